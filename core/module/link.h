@@ -7,10 +7,10 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include <deque>
-
 #include "core/module/exchange.h"
 #include "core/module/peer_table.h"
+#include "core/net/frame_queue.h"
+#include "core/rt/notify.h"
 
 namespace aspen::module {
 
@@ -22,23 +22,29 @@ class Link : public std::enable_shared_from_this<Link> {
   using Closed = std::function<void(const Error& why)>;
 
   // The stream keeps the link alive until `closed` has run.
-  static Link& of(net::Stream& stream, size_t queue_bytes_max, Receive receive, Closed closed = nullptr);
+  static Link& of(rt::Executor& executor, net::Stream& stream, size_t queue_bytes_max, Receive receive,
+                  Closed closed = nullptr);
+  Link(rt::Executor& executor, net::Stream& stream, size_t queue_bytes_max)
+      : queue_(executor, stream, queue_bytes_max), version_(stream.version()) {}
 
-  // Without a queue, the errors of Stream::send. With one, frames wait there for space in the stream, an
-  // overflow resets the stream, and only `closed` reports a failure.
-  Result<> send(Bytes frame);
+  // These are as net::FrameQueue's.
+  Result<> send(Bytes frame, const rt::QueueTerms& terms = {}) {
+    return queue_.send(std::move(frame), terms);
+  }
+  bool withdraw(uint64_t key) { return queue_.withdraw(key); }
+  size_t queued_bytes() const { return queue_.bytes(); }
+  // Waits until fewer bytes are queued.
+  rt::Task<Result<>> drain_below(rt::Cx& cx, size_t bytes);
+  // As net::Stream's; 0 once it has closed.
+  uint64_t progress() const { return queue_.stream() != nullptr ? queue_.stream()->progress() : 0; }
   void reset(Code code, std::string_view reason = {});
   uint32_t version() const { return version_; }
 
  private:
-  void flush();
-
-  net::Stream* stream_ = nullptr;
-  uint32_t version_ = 0;
+  net::FrameQueue queue_;
+  uint32_t version_;
   Receive receive_;
-  std::deque<Bytes> queue_;
-  size_t bytes_ = 0;
-  size_t bytes_max_ = 0;
+  rt::Notify drained_;
 };
 
 // A node's unanswered calls of one subprotocol. Requires: it outlives its streams.
@@ -53,7 +59,8 @@ class Calls {
     Answer (*lost)(const NodeId& node, const Error& why);            // for calls whose stream has closed
   };
 
-  Calls(PeerTable& peers, Protocol protocol) : peers_(peers), protocol_(protocol) {}
+  Calls(rt::Executor& executor, PeerTable& peers, Protocol protocol)
+      : executor_(executor), peers_(peers), protocol_(protocol) {}
 
   Link* find(const NodeId& node) const {
     const auto found = links_.find(node);
@@ -68,24 +75,30 @@ class Calls {
     if (connection == nullptr) return fail(Code::UNAVAILABLE, "node {} is unreachable", node.short_string());
     ASPEN_TRY(net::Stream * stream, peers_.open_stream(*connection, protocol_.id));
     return links_[node] =
-               &Link::of(*stream, protocol_.queue_bytes_max, std::bind_front(&Calls::receive, this),
-                         std::bind_front(&Calls::closed, this, node));
+               &Link::of(executor_, *stream, protocol_.queue_bytes_max,
+                         std::bind_front(&Calls::receive, this), std::bind_front(&Calls::closed, this, node));
   }
 
   // Sends `encode(number)` and returns the number. `done` runs once, never inside this call.
   // Errors: those of Link::send; nothing was sent, and `done` does not run.
-  Result<uint64_t> send(Link& link, const auto& encode, Done done) {
-    ASPEN_CHECK(link.send(encode(++last_number_)));
+  Result<uint64_t> send(Link& link, const auto& encode, Done done, rt::QueueTerms terms = {}) {
+    terms.key = ++last_number_;
+    ASPEN_CHECK(link.send(encode(terms.key), terms));
     waiting_.emplace(last_number_, Waiting{&link, std::move(done)});
     return last_number_;
   }
 
   // Drops the call's `done`. False if it has run already.
   bool forget(uint64_t number) { return waiting_.erase(number) > 0; }
+  // Takes back and forgets a call that has not left this node. False for any other.
+  bool withdraw(uint64_t number) {
+    const auto found = waiting_.find(number);
+    return found != waiting_.end() && found->second.link->withdraw(number) && forget(number);
+  }
 
  private:
   struct Waiting {
-    const Link* link;
+    Link* link;
     Done done;
   };
 
@@ -108,6 +121,7 @@ class Calls {
     for (const uint64_t number : lost) finish(link, number, protocol_.lost(node, why));
   }
 
+  rt::Executor& executor_;
   PeerTable& peers_;
   const Protocol protocol_;
   std::map<NodeId, Link*> links_;

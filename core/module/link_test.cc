@@ -36,7 +36,7 @@ struct LinkTest : testing::Test, rt::TestWorld {
       };
       return running->start("call", frame[0], frame.size(), handler, done);
     };
-    server = &Link::of(stream, 0, receive, [running](const Error&) { running->cancel_all(); });
+    server = &Link::of(executor, stream, 0, receive, [running](const Error&) { running->cancel_all(); });
   }
 
   uint64_t call(const Bytes& text) {
@@ -54,7 +54,7 @@ struct LinkTest : testing::Test, rt::TestWorld {
   Identity identity{key, {}, {}, {}};
   rt::Region region{executor};
   PeerTable peers{executor, identity, nullptr};
-  Calls<Bytes> calls{peers, {kDaemon, limits::kStreamSendBufferBytesMax, decode, lost}};
+  Calls<Bytes> calls{executor, peers, {kDaemon, limits::kStreamSendBufferBytesMax, decode, lost}};
   Link* server = nullptr;
   std::vector<Bytes> answers;
 };
@@ -88,14 +88,21 @@ TEST_F(LinkTest, ABadFrameFailsTheCallsAndCancelsTheirHandlers) {
   EXPECT_THAT(answers, ElementsAre("lost: empty frame", "1"));
 }
 
-TEST_F(LinkTest, CallsQueueBehindAFullStreamUpToTheLimit) {
-  const Bytes large(limits::kFrameBytesMax - 1, '0');  // the stream and the queue hold two each
-  for (int i = 0; i < 4; ++i) call(large);
+TEST_F(LinkTest, AFullQueueRefusesOnlyFurtherLargeCalls) {
+  const Bytes large(limits::kFrameBytesMax - 1, '0');  // the stream takes one and the queue two
+  for (int i = 0; i < 3; ++i) call(large);
+  EXPECT_EQ(calls.find(key.id())->send(large).error().code, Code::OVERLOADED);
+  call("1");
   ASSERT_TRUE(run());
-  EXPECT_EQ(std::exchange(answers, {}), std::vector<Bytes>(4, "busy"));
-  for (int i = 0; i < 5; ++i) call(large);
+  EXPECT_THAT(answers, ElementsAre("busy", "busy", "busy", "1"));
+}
+
+TEST_F(LinkTest, OnlyAQueuedCallCanBeWithdrawn) {
+  EXPECT_FALSE(calls.withdraw(call(Bytes(limits::kStreamUnsentBytes, '0'))));
+  EXPECT_TRUE(calls.withdraw(call("1")));
+  call("2");
   ASSERT_TRUE(run());
-  EXPECT_EQ(answers, std::vector<Bytes>(5, "lost: the peer reads too slowly"));
+  EXPECT_THAT(answers, ElementsAre("busy", "2"));
 }
 
 }  // namespace

@@ -39,12 +39,19 @@ Result<std::optional<Bytes>> Pipe::take() {
 }
 
 rt::Task<Result<Bytes>> Pipe::next(rt::Cx& cx, DurationNs patience) {
-  for (const TimeNs until = cx.after(patience);;) {
+  for (TimeNs until = cx.after(patience);;) {
     ASPEN_CO_TRY(std::optional<Bytes> frame, take());
     if (frame) co_return *std::move(frame);
+    if (cx.now() >= until && has_advanced()) until = cx.after(patience);
     if (cx.now() >= until) co_return fail(Code::CONNECTION_LOST, "node {} did not answer", peer_);
     ASPEN_CO_CHECK(co_await wait_until(cx, *arrived_, until));
   }
+}
+
+bool Pipe::has_advanced() {
+  if (stream_ == nullptr) return false;
+  const uint64_t before = std::exchange(progress_, stream_->progress());
+  return progress_ - before > limits::kSmallMessageBytes;
 }
 
 void Pipe::end() {

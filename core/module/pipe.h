@@ -27,8 +27,12 @@ class Pipe {
   void send(Bytes frame);
   // None yet, or a frame. Errors: CONNECTION_LOST; UNAVAILABLE and OVERLOADED if the peer refused the stream.
   Result<std::optional<Bytes>> take();
-  // Errors: as take(); CONNECTION_LOST also after `patience`.
+  // Errors: as take(); CONNECTION_LOST also after `patience` in which no transfer advanced.
   rt::Task<Result<Bytes>> next(rt::Cx& cx, DurationNs patience);
+  // Whether much has been sent or received since the last call.
+  bool has_advanced();
+  // Whether the peer's ticket is short of buffers.
+  bool congested() const { return stream_ != nullptr && stream_->connection().short_of_buffers(); }
   // Drops what still arrives. The end that opened the stream also closes it.
   void end();
   // What Stream::on_close said, once it has.
@@ -36,6 +40,7 @@ class Pipe {
 
  private:
   net::Stream* stream_ = nullptr;
+  uint64_t progress_ = 0;
   std::string peer_;
   std::shared_ptr<rt::Notify> arrived_;
   std::deque<Bytes> frames_;

@@ -177,6 +177,7 @@ def daemon() -> Row:
         "migrate": request({"message": 4, "target": NODE, "timeout": 10**9}),
         "step": request(STEP),
         "actor call": request(ACTOR_CALL, "cart/ada"),
+        "actor cancel": request({"message": 26, "actor_kind": "cart", "session": 9, "sequence": 4}, "cart/ada"),
         "actor query": request({"message": 25, "actor_kind": "cart", "deleted": True}, "cart/ada"),
         "reply": response({"message": 1, "data": b"41", "error": None}),
         "raised": response({"message": 1, "data": b"", "error": RAISED}),

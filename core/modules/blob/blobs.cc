@@ -47,7 +47,8 @@ class BlobModule final : public Blobs {
         channels_(channels),
         keeper_(parts_, mesh),
         server_(parts_, keeper_, std::move(quotas_over)),
-        puts_(context.background, kPutsMax, "blob puts"),
+        small_puts_(context.executor, "blob puts", {.count = kPutsMax}),
+        large_puts_(context.executor, "blob puts", {.bytes = kPutBytesMax, .count = kPutsMax}),
         outside_lane_(context.disk->open_lane()) {}
 
   std::vector<net::Subprotocol> subprotocols() override {
@@ -111,7 +112,9 @@ class BlobModule final : public Blobs {
     }
     ASPEN_CO_CHECK(check_channel(options.channel));
     ASPEN_CO_TRY(const std::optional<ErasureCode> code, co_await prepare_code(cx, options));
-    ASPEN_CO_TRY(const auto permit, co_await puts_.acquire(cx));
+    rt::Window& puts = data.size() > limits::kSmallMessageBytes ? large_puts_ : small_puts_;
+    ASPEN_CO_TRY(const auto permit,
+                 co_await puts.enter(cx, std::min(data.size(), kWindowChunks * kChunkBytes)));
     const auto shared = std::make_shared<const Bytes>(std::move(data));
     Applied applied = Applied::NO;
     for (Retries retries(cx);;) {
@@ -349,7 +352,8 @@ class BlobModule final : public Blobs {
   Keeper keeper_;
   Server server_;
   Custody custody_{parts_, keeper_};
-  rt::Semaphore puts_;
+  rt::Window small_puts_;
+  rt::Window large_puts_;
   std::unique_ptr<rt::Lane> outside_lane_;
   module::TaskSet tasks_{parts_.context.background, "the node is closing"};
   std::map<uint64_t, OpenWriter> writers_;

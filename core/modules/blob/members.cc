@@ -33,7 +33,8 @@ rt::Task<Result<>> Retries::after(rt::Cx& cx, Error last) {
 Members::Members(const module::Context& context, bool is_member)
     : context_(context),
       is_member_(is_member),
-      asks_(context.background, kAsksMax, "blob requests"),
+      asks_(context.executor, "blob requests", {.count = kAsksMax}),
+      large_reads_(context.executor, "blob reads", {.count = kAsksMax}),
       rotation_(self().key.front()) {}
 
 std::vector<NodeId> Members::all() {
@@ -126,7 +127,10 @@ rt::Task<Result<OpenPipe>> Members::open(rt::Cx& cx, NodeId node, Request reques
 }
 
 rt::Task<Result<Bytes>> Members::read(rt::Cx& cx, NodeId node, Request request) {
-  ASPEN_CO_TRY(const auto permit, co_await asks_.acquire(cx));
+  const auto* whole = std::get_if<Read>(&request);
+  const size_t bytes = whole != nullptr ? whole->length : std::get<ReadShard>(request).length;
+  rt::Window& window = bytes > limits::kSmallMessageBytes ? large_reads_ : asks_;
+  ASPEN_CO_TRY(const auto permit, co_await window.enter(cx, bytes));
   ASPEN_CO_TRY(const OpenPipe pipe, co_await open(cx, node, std::move(request)));
   const Result<Bytes> head = co_await pipe->next(cx, kAnswerTime);
   if (!head && head.error().code == Code::CONNECTION_LOST) shun(node);
@@ -137,10 +141,9 @@ rt::Task<Result<Bytes>> Members::read(rt::Cx& cx, NodeId node, Request request) 
 
 rt::Task<Result<Bytes>> Members::ask_one(rt::Cx& cx, NodeId node, Request request) {
   const bool long_work = takes_long(request);
-  std::optional<rt::Semaphore::Permit> permit;  // long work would starve the reads that it depends on
+  rt::Window::Permit permit;  // long work would starve the reads that it depends on
   if (!long_work) {
-    ASPEN_CO_TRY(auto acquired, co_await asks_.acquire(cx));
-    permit.emplace(std::move(acquired));
+    ASPEN_CO_TRY(permit, co_await asks_.enter(cx, 0));
   }
   ASPEN_CO_TRY(const OpenPipe pipe, co_await open(cx, node, std::move(request)));
   ASPEN_CO_TRY(Bytes reply, co_await pipe->next(cx, long_work ? kLongAnswerTime : kAnswerTime));

@@ -8,6 +8,7 @@
 #include "core/module/pipe.h"
 #include "core/modules/blob/protocol.h"
 #include "core/rt/semaphore.h"
+#include "core/rt/window.h"
 
 namespace aspen::blob {
 
@@ -70,7 +71,8 @@ class Members {
 
   module::Context context_;
   bool is_member_;
-  rt::Semaphore asks_;
+  rt::Window asks_;
+  rt::Window large_reads_;
   std::map<NodeId, TimeNs> shunned_until_;
   std::map<NodeId, TimeNs> probes_due_;
   std::set<NodeId> redialing_;

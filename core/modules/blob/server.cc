@@ -105,7 +105,18 @@ rt::Task<Result<Bytes>> Server::read_coded(rt::Cx& cx, Read range) {
 rt::Task<Result<>> Server::send_range(rt::Cx& cx, const Call& call, Read request, std::string file) {
   if (!reads_all_blobs(call.who)) ASPEN_CO_CHECK(co_await readable(cx, call, request.digest));
   ASPEN_CO_CHECK(co_await parts_.files.load(cx));
+  rt::Window::Permit permit;
+  if (request.length > limits::kSmallMessageBytes) {
+    // Beyond its share of memory, the ticket would lose a connection.
+    while (!permit || call.pipe->congested()) {
+      permit.reset();
+      if (call.pipe->congested()) ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));
+      ASPEN_CO_TRY(permit, co_await reading_.enter(cx, request.length));
+    }
+    if (call.pipe->close_message()) co_return Result<>();  // the caller has given up
+  }
   Result<Bytes> bytes = co_await parts_.files.read(cx, file, request.offset, request.length);
+  permit.reset();
   if (!bytes && call.version < kCodesVersion && !parts_.files.shards_of(request.digest).empty())
     bytes = co_await read_coded(cx, request);
   if (!bytes && bytes.error().code == Code::IO) keeper_.review(request.digest, 0, true);

@@ -51,6 +51,7 @@ class Server {
   Parts& parts_;
   Keeper& keeper_;
   Admission admission_;
+  rt::Window reading_{parts_.context.executor, "reads of blob files", {.count = kAsksMax}};
   DurationNs upload_idle_ = kUploadIdleTime;
 };
 

@@ -115,6 +115,11 @@ rt::Task<Result<>> Writer::await_holders(rt::Cx& cx, size_t unanswered_max) {
   TimeNs next_probe = cx.after(kProbePeriod);
   // At the end a holder that has the blob already verifies all of it.
   for (TimeNs until = cx.after(ending_ ? kAnswerTime * (1 + size_ / kCallBytesMax) : kAnswerTime);;) {
+    // On a slow link, the holders that a majority needs are waited for while their chunks advance.
+    const auto advances = [&](const Holder& holder) { return behind(holder) && holder.pipe->has_advanced(); };
+    if (cx.now() >= until && holders_.size() - std::ranges::count_if(holders_, behind) < majority_ &&
+        std::ranges::count_if(holders_, advances) > 0)
+      until = cx.after(kAnswerTime);
     for (Holder& holder : holders_) {
       Result<> alive = receive(holder);
       if (alive && behind(holder) && cx.now() >= until)

@@ -18,8 +18,12 @@ class DaemonModule final : public Daemons {
  public:
   DaemonModule(const module::Context& context, mesh::Mesh& mesh, channel::Channels& channels,
                blob::Blobs& blobs, const module::Authors& authors)
-      : blobs_(blobs),
-        services_{context, mesh, channels, authors, Links(context.peers, mesh), TaskSet(context.background)} {
+      : blobs_(blobs), services_{context,
+                                 mesh,
+                                 channels,
+                                 authors,
+                                 Links(context.executor, context.peers, mesh),
+                                 TaskSet(context.background)} {
     mesh.listen([this](const mesh::Change& change) {
       if (!change.peer.live()) services_.links.drop(change.peer.id());
       const mesh::State state = change.peer.state;
@@ -30,9 +34,9 @@ class DaemonModule final : public Daemons {
   std::vector<net::Subprotocol> subprotocols() override {
     net::Subprotocol protocol;
     protocol.id = module::kDaemon;
-    protocol.version_max = kHeadersVersion;
+    protocol.version_max = kActorCancelVersion;
     protocol.on_stream = [this](net::Stream& stream) {
-      Links::accept(stream, std::bind_front(&Server::handle, &server_));
+      services_.links.accept(stream, std::bind_front(&Server::handle, &server_));
     };
     return {protocol};
   }

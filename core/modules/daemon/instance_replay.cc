@@ -6,7 +6,12 @@ namespace aspen::daemon {
 // Replays at least to `position`, or to the end of the log.
 rt::Task<Result<>> Instance::replay(rt::Cx& cx, uint64_t position) {
   while (core_.inbox.accepted() < position) {
+    rt::Window::Permit permit;
+    if (how_ == Start::restart) {
+      ASPEN_CO_TRY(permit, co_await services_.restoring.enter(cx, limits::kRangeBytesMax));
+    }
     ASPEN_CO_TRY(std::vector<Batch> batches, co_await storage_.read_log(cx, core_.inbox.accepted() + 1));
+    permit.reset();
     if (batches.empty()) break;
     core_.survived(batches.back().processed);
     if (owns())

@@ -9,6 +9,8 @@ rt::Task<Result<>> Instance::load(rt::Cx& cx) {
   ASPEN_CO_CHECK(co_await initialize(cx, Callback::constructor, work(WorkKind::create)));
   const CheckpointId id = from_.record.checkpoint;
   if (id.bytes == 0) co_return Result<>();
+  ASPEN_CO_TRY(rt::Window::Permit permit,
+               co_await services_.restoring.enter(cx, std::min<uint64_t>(id.bytes, kRestoringBytesMax / 4)));
   ASPEN_CO_TRY(Checkpoint checkpoint, co_await storage_.read_checkpoint(cx, id, from_.read_revision));
   core_.restore(checkpoint);
 
@@ -20,6 +22,9 @@ rt::Task<Result<>> Instance::load(rt::Cx& cx) {
     ASPEN_CO_TRY(const Bytes part, co_await read_state(cx));
     item.data += part;
   } while (!queue_->streams_restore() && restored_bytes_ < item.size);
+  // A restore that hangs must not hold up the other daemons.
+  rt::Timer patience(cx.executor(), [&permit] { permit.reset(); });
+  patience.arm(cx.after(kRecheckPeriod));
   co_return co_await initialize(cx, Callback::restore, std::move(item));
 }
 

@@ -63,6 +63,11 @@ inline constexpr DurationNs kAvoidTimeMax = 600 * kSecond;
 // From one node to one daemon. Events beyond the window wait in the outbox; a full outbox is OVERLOADED.
 inline constexpr size_t kWindowEvents = 1024;
 inline constexpr size_t kWindowBytes = 8U << 20;
+inline constexpr size_t kRetryWindowBytes = 64U
+                                            << 10;  // after a refusal; it doubles with each round of replies
+inline constexpr size_t kCallWindowFirst = 16;      // unanswered calls; see call_window.h
+inline constexpr size_t kCallWindowMin = 4;
+inline constexpr DurationNs kCallQueueTime = 100 * kMillisecond;
 inline constexpr size_t kOutboxBytesMax = 256U << 20;
 inline constexpr DurationNs kSenderIdleTime = 30 * kSecond;  // then its session ends
 
@@ -88,6 +93,9 @@ inline constexpr size_t kSnapshotBufferBytes = 128U
                                                << 20;  // that a streamed snapshot runs ahead of the store
 inline constexpr size_t kPageRows = 256;
 
+// Of the checkpoints and logs that a host reads at once. One daemon counts for at most a quarter.
+inline constexpr size_t kRestoringBytesMax = 64U << 20;
+
 // A checkpoint is due when the log since the last one reaches any of these.
 inline constexpr size_t kCheckpointEvents = 1000;
 inline constexpr size_t kCheckpointBytes = 8U << 20;
@@ -109,8 +117,9 @@ inline constexpr DurationNs kFollowPeriod = 50 * kMillisecond;    // of a follow
 inline constexpr DurationNs kRetryDelayMin = 2 * kMillisecond;
 inline constexpr DurationNs kRetryDelayMax = 200 * kMillisecond;
 
-inline constexpr size_t kControlRequestsMax = 1024;       // that a host runs at once; more are retried
-inline constexpr size_t kLinkQueueBytesMax = 256U << 20;  // unsent on one stream; then it is reset
+inline constexpr size_t kControlRequestsMax = 1024;  // that a host runs at once; more are retried
+inline constexpr size_t kLinkQueueBytesMax = 256U
+                                             << 20;  // unsent on one stream; then large messages are retried
 inline constexpr size_t kWorkBatchItems = 256;
 inline constexpr size_t kReasonBytesMax = 4096;
 

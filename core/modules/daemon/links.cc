@@ -1,5 +1,6 @@
 #include "core/modules/daemon/links.h"
 
+#include "core/base/crc32c.h"
 #include "core/modules/daemon/tasks.h"
 
 namespace aspen::daemon {
@@ -14,27 +15,46 @@ Answer lost_connection(const NodeId& node, const Error& why) {
   return Retry{fmt::format("the connection to node {} ended: {}", node.short_string(), why.message), true};
 }
 
+TimeNs deadline_of(const Command& command, TimeNs now) {
+  const auto* call = std::get_if<ActorCall>(&command);
+  return call != nullptr && call->timeout != 0 ? now + call->timeout : kNever;
+}
+
 }  // namespace
 
 bool is_lost_connection(const Retry& retry) {
   return retry.maybe_applied && retry.reason.starts_with("the connection to node ");
 }
 
-Links::Links(module::PeerTable& peers, mesh::Mesh& mesh)
-    : peers_(peers),
+Links::Links(rt::Executor& executor, module::PeerTable& peers, mesh::Mesh& mesh)
+    : executor_(executor),
+      peers_(peers),
       mesh_(mesh),
-      calls_(peers, {module::kDaemon, kLinkQueueBytesMax, decode_response, lost_connection}) {}
+      calls_(executor, peers, {module::kDaemon, kLinkQueueBytesMax, decode_response, lost_connection}) {}
 
 void Links::accept(net::Stream& stream, Handler handler) {
-  auto receive = [&stream, handler = std::move(handler)](module::Link& link, BytesView frame) -> Result<> {
+  auto receive = [this, &stream, handler = std::move(handler)](module::Link& link,
+                                                               BytesView frame) -> Result<> {
     ASPEN_TRY(Request request, codec::decode<Request>(frame, "daemon request"));
-    auto respond = [link = link.shared_from_this(), id = request.id](Answer answer) {
-      std::ignore = link->send(codec::encode(Response{id, std::move(answer)}));
+    if (std::holds_alternative<ActorCancel>(request.command)) link.withdraw(request.id);
+    auto respond = [link = link.shared_from_this(), id = request.id,
+                    deadline = deadline_of(request.command, executor_.now())](Answer answer) {
+      const Result<> sent =
+          link->send(codec::encode(Response{id, std::move(answer)}), {.key = id, .deadline = deadline});
+      if (!sent) std::ignore = link->send(codec::encode(Response{id, Retry{sent.error().message, true}}));
     };
     handler(stream.connection(), std::move(request), std::move(respond));
     return {};
   };
-  module::Link::of(stream, kLinkQueueBytesMax, std::move(receive));
+  std::erase_if(incoming_, [](const auto& entry) { return entry.second.expired(); });
+  incoming_[stream.connection().peer()] =
+      module::Link::of(executor_, stream, kLinkQueueBytesMax, std::move(receive)).weak_from_this();
+}
+
+size_t Links::unsent_answers(const NodeId& node) const {
+  const auto found = incoming_.find(node);
+  const std::shared_ptr<module::Link> link = found != incoming_.end() ? found->second.lock() : nullptr;
+  return link ? link->queued_bytes() : 0;
 }
 
 rt::Task<Result<>> Links::connect(rt::Cx& cx, NodeId node) {
@@ -53,7 +73,21 @@ rt::Task<Result<>> Links::connect(rt::Cx& cx, NodeId node) {
 Result<uint64_t> Links::send(const NodeId& node, const std::string& name, Command command, Respond respond) {
   ASPEN_TRY(module::Link * link, calls_.open(node));
   const auto encode = [&](uint64_t id) { return codec::encode(Request{id, name, std::move(command)}); };
-  return calls_.send(*link, encode, std::move(respond));
+  // Daemons and kinds of actors take turns. A daemon's requests keep their order, and an actor's small calls
+  // get past its large ones.
+  uint64_t flow = crc32c(name) * rt::kSizeClasses;
+  if (const auto* call = std::get_if<ActorCall>(&command))
+    flow = (crc32c(call->kind) * rt::kSizeClasses) + rt::size_class(call->arguments.size()) + 1;
+  return calls_.send(*link, encode, std::move(respond),
+                     {.flow = flow, .deadline = deadline_of(command, executor_.now())});
+}
+
+bool Links::cancel(const NodeId& node, uint64_t request, const std::string& name, ActorCancel call) {
+  if (calls_.withdraw(request)) return true;
+  module::Link* link = calls_.find(node);
+  if (calls_.forget(request) && link != nullptr && link->version() >= kActorCancelVersion)
+    std::ignore = link->send(codec::encode(Request{request, name, std::move(call)}));
+  return false;
 }
 
 bool Links::takes_headers(const NodeId& node) {

@@ -12,6 +12,7 @@ Result<uint64_t> Outbox::add(Bytes data, bool wants_reply, Done done, Envelope e
   }
   bytes_ += event.size();
   events_.emplace(++last_added_, std::move(event));
+  if (!wants_reply) last_without_reply_ = last_added_;
   return last_added_;
 }
 
@@ -31,9 +32,25 @@ void Outbox::reject(uint64_t first, uint64_t last, const Error& why) {
   }
 }
 
-std::optional<Event> Outbox::next() {
+void Outbox::set_deadline(uint64_t sequence, TimeNs deadline) {
+  if (const auto it = events_.find(sequence); it != events_.end()) it->second.deadline = deadline;
+}
+
+void Outbox::shed_before(TimeNs time) {
+  if (events_.empty() || events_.rbegin()->second.deadline < time) return;
+  for (auto it = events_.upper_bound(last_sent_); it != events_.end() && it->second.deadline < time &&
+                                                  it->second.wants_reply && !it->second.maybe_applied;) {
+    complete(it++, fail(Code::OVERLOADED,
+                        "{} cannot answer before the deadline: {} events of this node wait for it", label_,
+                        events_.size()));
+  }
+}
+
+std::optional<Event> Outbox::next(bool hold_calls) {
   const auto it = events_.upper_bound(last_sent_);
-  if (stalled_ || it == events_.end() || flying_ >= kWindowEvents || flying_bytes_ >= kWindowBytes) return {};
+  if (stalled_ || it == events_.end() || flying_ >= kWindowEvents || flying_bytes_ >= window_bytes_)
+    return {};
+  if (hold_calls && it->first > last_without_reply_) return {};
   last_sent_ = it->first;
   it->second.flying = true;
   ++flying_;
@@ -59,11 +76,13 @@ void Outbox::answered(uint64_t sequence, Answer answer) {
   const auto* retry = std::get_if<Retry>(&answer);
   land(it->second, retry != nullptr && retry->maybe_applied);
   if (auto* reply = std::get_if<Reply>(&answer)) {
+    window_bytes_ = std::min(window_bytes_ + it->second.size(), kWindowBytes);
     if (!reply->error) return complete(it, std::move(reply->data));
     if (it->second.maybe_applied) reply->error->applied = Applied::MAYBE;
     return complete(it, std::unexpected(*reply->error));
   }
   if (const auto* expired = std::get_if<Expired>(&answer)) expired_ = *expired;
+  window_bytes_ = kRetryWindowBytes;
   stalled_ = true;
 }
 

@@ -27,8 +27,14 @@ class Outbox {
   // Fails the unfinished events from `first` to `last`, each saying whether it may have been applied.
   void reject(uint64_t first, uint64_t last, const Error& why);
 
-  // The next event to transmit, if the window allows one.
-  std::optional<Event> next();
+  // The next event to transmit, if the window allows one. With `hold_calls`, a call waits unless an event
+  // without a reply is behind it.
+  std::optional<Event> next(bool hold_calls = false);
+  void set_deadline(uint64_t sequence, TimeNs deadline);
+  // Refuses the next calls while their deadlines are before `time`, if a newer one can take their turn.
+  void shed_before(TimeNs time);
+  // The host has refused nothing for a while.
+  void open_window() { window_bytes_ = kWindowBytes; }
   void answered(uint64_t sequence, Answer answer);
   // Gives up on the answers that are outstanding; the driver must not deliver them later.
   void stall();
@@ -50,6 +56,7 @@ class Outbox {
     bool wants_reply;
     Done done;
     Envelope envelope;
+    TimeNs deadline = kNever;
     bool flying = false;
     bool maybe_applied = false;  // by an earlier transmission
 
@@ -72,6 +79,8 @@ class Outbox {
   uint64_t last_added_ = 0;
   uint64_t last_sent_ = 0;
   size_t bytes_ = 0;
+  uint64_t last_without_reply_ = 0;
+  size_t window_bytes_ = kWindowBytes;
   size_t flying_ = 0;
   size_t flying_bytes_ = 0;
 };

@@ -10,6 +10,7 @@
 namespace aspen::daemon {
 
 inline constexpr uint32_t kHeadersVersion = 2;  // of the subprotocol
+inline constexpr uint32_t kActorCancelVersion = 3;
 
 struct Event {
   static constexpr uint64_t kKind = 1;
@@ -108,7 +109,7 @@ struct Save {
 };
 
 using Command = std::variant<Event, Spawn, Subscribe, Migrate, Step, Inspect, Save, Rank, Probe, Close,
-                             ActorCall, ActorQuery>;
+                             ActorCall, ActorQuery, ActorCancel>;
 
 struct Request {
   static constexpr uint64_t kKind = 1;

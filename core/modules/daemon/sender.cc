@@ -42,6 +42,7 @@ struct Sender::Submission {
   }
 
   rt::Task<Result<Bytes>> wait(rt::Cx& cx) {
+    sender->outbox_.set_deadline(sequence, cx.deadline());
     auto result = co_await outcome.recv(cx);
     if (!result) {
       sender->abandon(sequence, result.error());  // sets the outcome
@@ -117,6 +118,10 @@ rt::Task<Result<>> Sender::locate(rt::Cx& cx) {
     co_return fail(Code::UNAVAILABLE, "{}", why_unhosted(*stored));
   }
   ASPEN_CO_CHECK(co_await check_cluster_version(cx));
+  if (stored->owner != host_) {
+    stall();
+    calls_.forget_path();
+  }
   host_ = stored->owner.value_or(Owner{});
   obstacle_ = fmt::format("its host {} is unreachable", host_.host.short_string());
   ASPEN_CO_CHECK(co_await services_.links.connect(cx, host_.host));
@@ -136,6 +141,8 @@ rt::Task<void> Sender::recheck(rt::Cx& cx) {
   if (stored) stuck_ = phase_of(*stored) == "stuck" ? stored->record.notes.problem : "";
   if (stored && stored->owner != host_) stall();
   active_at_ = cx.now();
+  if (!outbox_.stalled()) outbox_.open_window();
+  transmit();
 }
 
 // Fails the events that need their headers, if the store would refuse those.
@@ -169,7 +176,8 @@ std::optional<Answer> Sender::fit_headers(Event& event) {
 }
 
 void Sender::transmit() {
-  while (std::optional<Event> event = outbox_.next()) {
+  while (std::optional<Event> event = outbox_.next(!calls_.has_space())) {
+    const bool is_call = event->wants_reply;
     const uint64_t sequence = event->sequence;
     if (std::optional<Answer> refusal = fit_headers(*event)) {
       answered(sequence, std::move(*refusal));
@@ -181,7 +189,8 @@ void Sender::transmit() {
           transmit();
         });
     if (request) {
-      requests_[sequence] = *request;
+      requests_[sequence] = {*request, is_call ? std::optional(services_.node.executor.now()) : std::nullopt};
+      if (is_call) calls_.sent();
     } else {
       answered(sequence, Retry{request.error().message});
     }
@@ -189,9 +198,17 @@ void Sender::transmit() {
 }
 
 void Sender::answered(uint64_t sequence, Answer answer) {
-  requests_.erase(sequence);
   active_at_ = services_.node.executor.now();
+  if (const auto flight = requests_.extract(sequence); flight && flight.mapped().called_at) {
+    if (std::holds_alternative<Reply>(answer)) {
+      calls_.answered(active_at_ - *flight.mapped().called_at);
+      outbox_.shed_before(active_at_ + calls_.latency() + (calls_.latency() / 2));
+    } else {
+      calls_.lost();
+    }
+  }
   if (std::holds_alternative<Reply>(answer)) {
+    replied_at_ = active_at_;
     backoff_.reset();
     last_retry_.clear();
   }
@@ -202,10 +219,20 @@ void Sender::answered(uint64_t sequence, Answer answer) {
 }
 
 void Sender::abandon(uint64_t sequence, const Error& why) {
-  if (const auto request = requests_.extract(sequence)) services_.links.forget(request.mapped());
+  // The later events name this one, so they are taken back with it and sent anew.
+  if (requests_.contains(sequence) && services_.links.withdraw(requests_.at(sequence).request)) {
+    const Retry unsent{fmt::format("the stream to its host {} is full", host_.host.short_string())};
+    while (requests_.rbegin()->first > sequence &&
+           services_.links.withdraw(requests_.rbegin()->second.request))
+      answered(requests_.rbegin()->first, unsent);
+    answered(sequence, unsent);
+  }
   std::string cause = obstacle_.empty()
                           ? fmt::format("it is busy, or its host {} is silent", host_.host.short_string())
                           : obstacle_;
+  if (obstacle_.empty() && requests_.size() > 1 &&
+      services_.node.executor.now() - replied_at_ < kRecheckPeriod)
+    cause = "it is busy with its backlog of events";
   if (obstacle_ == kAwaitingStore) cause = services_.node.store->why_silent();
   if (!stuck_.empty()) cause = obstacle_.empty() ? stuck_ : cause + "; " + stuck_;
   if (!last_retry_.empty() && last_retry_ != cause) cause += "; before: " + last_retry_;
@@ -216,7 +243,10 @@ void Sender::abandon(uint64_t sequence, const Error& why) {
 }
 
 void Sender::stall() {
-  for (const auto& [sequence, request] : std::exchange(requests_, {})) services_.links.forget(request);
+  for (const auto& [sequence, flight] : std::exchange(requests_, {})) {
+    services_.links.forget(flight.request);
+    if (flight.called_at) calls_.lost();
+  }
   outbox_.stall();
   changed_.notify_all();
 }

@@ -3,6 +3,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/modules/daemon/call_window.h"
 #include "core/modules/daemon/outbox.h"
 #include "core/modules/daemon/services.h"
 
@@ -27,6 +28,10 @@ class Sender : public std::enable_shared_from_this<Sender> {
 
  private:
   struct Submission;
+  struct Flight {
+    uint64_t request;
+    std::optional<TimeNs> called_at;  // none for an event without a reply
+  };
 
   rt::Task<Result<>> locate(rt::Cx& cx);
   rt::Task<void> recheck(rt::Cx& cx);
@@ -42,11 +47,14 @@ class Sender : public std::enable_shared_from_this<Sender> {
   Storage storage_;
   Outbox outbox_;
   Owner host_;
-  std::map<uint64_t, uint64_t> requests_;  // in flight, by sequence number
-  std::string last_retry_;                 // the host's reason, until it replies
-  std::string obstacle_;                   // why the outbox is stalled
-  std::string stuck_;                      // what its host reported at the last recheck
+  CallWindow calls_;
+  std::map<uint64_t, Flight>
+      requests_;            // by sequence number; also abandoned ones, which the daemon still has
+  std::string last_retry_;  // the host's reason, until it replies
+  std::string obstacle_;    // why the outbox is stalled
+  std::string stuck_;       // what its host reported at the last recheck
   TimeNs active_at_ = 0;
+  TimeNs replied_at_ = 0;
   uint64_t failure_revision_ = 0;  // of a record that reports a failed restart
   TimeNs failure_seen_at_ = 0;
   rt::Backoff backoff_ = kRetries;

@@ -39,7 +39,8 @@ void Server::handle(const net::Connection& from, Request request, Respond respon
   if (!allowed) return respond(Reply{.error = allowed.error()});
 
   if (std::holds_alternative<ActorCall>(request.command) ||
-      std::holds_alternative<ActorQuery>(request.command))
+      std::holds_alternative<ActorQuery>(request.command) ||
+      std::holds_alternative<ActorCancel>(request.command))
     return services_.serve_actor(from, std::move(request), std::move(respond));
   if (std::holds_alternative<Probe>(request.command)) return respond(services_.drainer->report(request.name));
   if (const auto* rank = std::get_if<Rank>(&request.command)) {

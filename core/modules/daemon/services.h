@@ -6,6 +6,7 @@
 #include "core/modules/daemon/links.h"
 #include "core/modules/daemon/storage.h"
 #include "core/modules/daemon/turns.h"
+#include "core/rt/window.h"
 
 namespace aspen::daemon {
 
@@ -52,6 +53,7 @@ struct Services {
   TaskSet tasks;  // cancelled when the module stops
   Senders senders{*this};
   Turns turns = {};
+  rt::Window restoring{node.executor, "restoring daemons", {.bytes = kRestoringBytesMax}};
   Totals totals = {};
   ShareCounts buffered = {};    // bytes, of kHostBufferBytes
   ShareCounts subscribed = {};  // bytes, of the node's offers

@@ -29,9 +29,27 @@ std::unexpected<Error> not_sent(const NodeId& node, const Error& why) {
 
 void send_answer(module::Link& link, uint64_t number, Result<Reply> reply) {
   if (!reply) reply = Reply(Failed{reply.error(), reply.error().revision});
-  if (link.send(codec::encode(Answer{number, *std::move(reply)}))) return;
+  if (link.send(codec::encode(Answer{number, *std::move(reply)}), {.key = number})) return;
   const Error behind(Code::UNAVAILABLE, Applied::MAYBE, "too many replies wait for this node to read them");
-  if (!link.send(codec::encode(Answer{number, Failed{behind}}))) link.reset(Code::OVERLOADED);
+  std::ignore = link.send(codec::encode(Answer{number, Failed{behind}}));
+}
+
+size_t appended_bytes(const Request& request) {
+  size_t bytes = 0;
+  if (const Write* write = write_in(request)) {
+    for (const Item& item : write->items) {
+      if (const auto* append = std::get_if<Append>(&item)) bytes += append->records.size();
+    }
+  }
+  return bytes;
+}
+
+size_t bytes_read(const Result<Reply>& reply) {
+  size_t bytes = 0;
+  if (const auto* read = reply ? std::get_if<Events>(&*reply) : nullptr) {
+    for (const Event& event : read->events) bytes += sizeof event.time + event.data.size();
+  }
+  return bytes;
 }
 
 Result<std::pair<uint64_t, Result<Reply>>> decode_answer(BytesView frame) {
@@ -55,7 +73,8 @@ Links::Links(const module::Context& context, rt::Region& region, Handler handler
       region_(region),
       handler_(std::move(handler)),
       self_{context.identity.id(), context.identity.membership},
-      calls_(context.peers, {module::kEventLog, 0, decode_answer, lost_member}) {}
+      calls_(context.executor, context.peers,
+             {module::kEventLog, kUnsentBytesMax, decode_answer, lost_member}) {}
 
 rt::Task<Result<Reply>> Links::ask(rt::Cx& cx, NodeId node, const std::string& name, const Request& request,
                                    DurationNs patience) {
@@ -65,25 +84,40 @@ rt::Task<Result<Reply>> Links::ask(rt::Cx& cx, NodeId node, const std::string& n
     if (const auto dialed = co_await rt::timeout(cx, kDialTime, dial); !dialed)
       co_return not_sent(node, dialed.error());
   }
+  rt::Window::Permit permit;
+  if (const size_t bytes = appended_bytes(request); bytes > limits::kSmallMessageBytes) {
+    ASPEN_CO_TRY(permit, co_await writing_.enter(cx, bytes));
+  }
   const Result<module::Link*> opened = calls_.open(node);
   if (!opened) co_return not_sent(node, opened.error());
   module::Link& link = **opened;
   if (link.version() < kGuardedWriteVersion) {
-    if (const auto* guarded = std::get_if<GuardedWrite>(&request))
+    if (const auto* guarded = std::get_if<GuardedWrite>(&request)) {
+      permit.reset();
       co_return co_await check_and_write(cx, node, name, *guarded, patience);
+    }
   }
   rt::Oneshot<Result<Reply>> reply;
   const auto encode = [&](uint64_t number) { return codec::encode(CallView{number, name, request}); };
   const auto number = calls_.send(link, encode, [&](Result<Reply> got) { reply.set(std::move(got)); });
   if (!number) co_return not_sent(node, number.error());
+  uint64_t progress = link.progress();
   rt::Timer timer(cx.executor(), [&] {
+    if (has_advanced(node, progress)) return timer.arm(cx.after(patience));
     reply.set(fail(Code::CONNECTION_LOST, "member {} does not answer", node.short_string()));
   });
   timer.arm(cx.after(patience));
   Result<Result<Reply>> received = co_await reply.recv(cx);
-  if (calls_.forget(*number)) (void)link.send(codec::encode(Call{*number, {}, Cancel{}}));
+  if (!calls_.withdraw(*number) && calls_.forget(*number))
+    (void)link.send(codec::encode(Call{*number, {}, Cancel{}}));
   ASPEN_CO_CHECK(received);
   co_return *std::move(received);
+}
+
+bool Links::has_advanced(const NodeId& node, uint64_t& progress) const {
+  const module::Link* link = calls_.find(node);
+  return link != nullptr &&
+         std::exchange(progress, link->progress()) + limits::kSmallFrameBytes < link->progress();
 }
 
 // For a member that does not know GuardedWrite. If the log is replaced between the two calls, Written::id
@@ -105,13 +139,31 @@ void Links::accept(net::Stream& stream) {
   const Running::Limits limits{kRequestsMax, kRequestBytesMax,
                                "too many of this node's requests about logs wait at one member"};
   const auto running = std::make_shared<Running>(region_, stream.connection(), limits);
+  const auto rereads = std::make_shared<rt::Window>(context_.executor, "reads of logs",
+                                                    rt::Window::Limits{.count = kRereadsMax});
   module::Link::of(
-      stream, 0,
-      [this, running](module::Link& link, BytesView frame) { return receive(*running, link, frame); },
+      context_.executor, stream, kUnsentBytesMax,
+      [this, running, rereads](module::Link& link, BytesView frame) {
+        return receive(*running, rereads, link, frame);
+      },
       [running](const Error&) { running->cancel_all(); });
 }
 
-Result<> Links::receive(Running& running, module::Link& link, BytesView frame) {
+// A read may wait for records, so it cannot reserve space first. A large reply without space is read again
+// later.
+rt::Task<Result<Reply>> Links::read(rt::Cx& cx, const module::Caller& caller, const Call& call,
+                                    module::Link& link, rt::Window& rereads) {
+  Result<Reply> reply = co_await handler_(cx, caller, call.name, call.request);
+  const size_t bytes = link.queued_bytes() < kReadPauseBytes ? 0 : bytes_read(reply);
+  if (bytes <= limits::kSmallMessageBytes) co_return reply;
+  reply = Reply();
+  ASPEN_CO_TRY(const rt::Window::Permit permit, co_await rereads.enter(cx, bytes));
+  ASPEN_CO_CHECK(co_await link.drain_below(cx, kReadPauseBytes));
+  co_return co_await handler_(cx, caller, call.name, call.request);
+}
+
+Result<> Links::receive(Running& running, const std::shared_ptr<rt::Window>& rereads, module::Link& link,
+                        BytesView frame) {
   if (region_.state() != rt::Region::State::open) {
     link.reset(Code::SHUTDOWN);
     return {};
@@ -119,12 +171,14 @@ Result<> Links::receive(Running& running, module::Link& link, BytesView frame) {
   ASPEN_TRY(Call call, codec::decode<Call>(frame, "request about a log"));
   const uint64_t number = call.number;
   if (std::holds_alternative<Cancel>(call.request)) {
+    link.withdraw(number);
     running.cancel(number);
     return {};
   }
   return running.start(
       "log request", number, frame.size(),
-      [this, call = std::move(call)](rt::Cx& cx, const module::Caller& caller) {
+      [this, &link, rereads, call = std::move(call)](rt::Cx& cx, const module::Caller& caller) {
+        if (std::holds_alternative<Read>(call.request)) return read(cx, caller, call, link, *rereads);
         return handler_(cx, caller, call.name, call.request);
       },
       [link = link.shared_from_this(), number](Result<Reply> reply) {

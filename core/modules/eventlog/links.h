@@ -6,6 +6,7 @@
 
 #include "core/module/link.h"
 #include "core/modules/eventlog/protocol.h"
+#include "core/rt/window.h"
 
 namespace aspen::eventlog {
 
@@ -18,24 +19,31 @@ class Links {
   // Handlers run in `region`. Without a handler this node only calls.
   Links(const module::Context& context, rt::Region& region, Handler handler);
 
-  // Never returns Failed. Errors: the peer's; CONNECTION_LOST, also after `patience` without a reply; those
-  // of PeerTable::connect. Error::applied says whether the request may have been carried out.
+  // Never returns Failed. Errors: the peer's; CONNECTION_LOST, also after `patience` without a reply or a
+  // long transfer; those of PeerTable::connect. Error::applied says whether the request may have been carried
+  // out.
   rt::Task<Result<Reply>> ask(rt::Cx& cx, NodeId node, const std::string& name, const Request& request,
                               DurationNs patience);
   void accept(net::Stream& stream);
+  // Whether much has crossed the link to the node since it was at `progress`, which is updated.
+  bool has_advanced(const NodeId& node, uint64_t& progress) const;
 
  private:
   using Running = module::RunningCalls<Reply>;
 
   rt::Task<Result<Reply>> check_and_write(rt::Cx& cx, NodeId node, const std::string& name,
                                           const GuardedWrite& guarded, DurationNs patience);
-  Result<> receive(Running& running, module::Link& link, BytesView frame);
+  Result<> receive(Running& running, const std::shared_ptr<rt::Window>& rereads, module::Link& link,
+                   BytesView frame);
+  rt::Task<Result<Reply>> read(rt::Cx& cx, const module::Caller& caller, const Call& call, module::Link& link,
+                               rt::Window& rereads);
 
   const module::Context context_;
   rt::Region& region_;
   const Handler handler_;
   const module::Caller self_;
   module::Calls<Result<Reply>> calls_;
+  rt::Window writing_{context_.executor, "large appends", {.bytes = kWritingBytesMax}};
 };
 
 }  // namespace aspen::eventlog

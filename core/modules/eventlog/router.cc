@@ -69,7 +69,11 @@ rt::Task<Result<>> Router::choose(rt::Cx& cx, const std::string& name, Search& s
 
 rt::Task<Result<NodeId>> Router::await_successor(rt::Cx& cx, const std::string& name, NodeId silent) {
   const TimeNs began = cx.now();
-  ASPEN_CO_CHECK(co_await cx.sleep(kSuccessorDelay));
+  uint64_t progress = 0;
+  links_.has_advanced(silent, progress);
+  do {  // a leader that takes data is only slow
+    ASPEN_CO_CHECK(co_await cx.sleep(kSuccessorDelay));
+  } while (links_.has_advanced(silent, progress));
   const Request describe = Describe{};
   for (;;) {
     Search round;

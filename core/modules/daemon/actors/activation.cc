@@ -1,16 +1,43 @@
 #include "core/modules/daemon/actors/activation.h"
 
+#include "core/base/crc32c.h"
 #include "core/base/printable.h"
 #include "core/module/disk.h"
 #include "core/modules/daemon/event_headers.h"
 
 namespace aspen::daemon {
 
-void Activation::offer(ActorCall call, Respond respond) {
+void Activation::offer(const NodeId& sender, ActorCall call, Respond respond) {
   if (waiting_.size() >= kBacklogEventsMax) return respond(Retry{"its mailbox is full"});
   const TimeNs deadline = call.timeout == 0 ? kNever : now() + call.timeout;
-  waiting_.push_back({.request = std::move(call), .respond = std::move(respond), .deadline = deadline});
+  waiting_.push_back({.request = std::move(call),
+                      .respond = std::move(respond),
+                      .sender = sender,
+                      .deadline = deadline,
+                      .late_at = rt::Triage::late_at(now(), deadline)});
   advance();
+}
+
+void Activation::cancel(const NodeId& sender, const ActorCancel& call) {
+  const auto is_it = [&](const Call& one) {
+    return one.request.sequence == call.sequence && one.request.session == call.session &&
+           one.sender == sender;
+  };
+  if (const auto begun = std::ranges::find_if(running_, is_it); begun != running_.end()) {
+    begun->deadline = now();
+  } else if (const auto found = std::ranges::find_if(waiting_, is_it); found != waiting_.end()) {
+    found->respond(Retry{"it is busy"});
+    waiting_.erase(found);
+  }
+}
+
+bool Activation::drop_expired_batch() {
+  working_since_ = now();
+  if (std::ranges::any_of(running_, [this](const Call& call) { return call.deadline > now(); })) return false;
+  for (const Call& call : running_) services_.running.erase(call.work);
+  answer_all(std::exchange(running_, {}), Retry{"it is busy"});
+  advance();
+  return true;
 }
 
 void Activation::wake(WallNs due) {
@@ -18,6 +45,7 @@ void Activation::wake(WallNs due) {
   woken_at_ = std::max<WallNs>(wall(), 1);
   woken_for_ = due;
   blocked_.clear();
+  if (!std::exchange(counts_as_woken_, true)) ++kind_->woken;
   advance();
 }
 
@@ -55,10 +83,17 @@ void Activation::advance() {
   }
   if (loaded_ && !kind_->retiring) start_deliveries();
   if (kind_->retiring) kind_->changed.notify_all();
+  if (!has_calls() && std::exchange(counts_as_woken_, false)) --kind_->woken;
   if (idle()) services_.on_idle(*this);
 }
 
 rt::Task<Result<>> Activation::load(rt::Cx& cx) {
+  Result<rt::Window::Permit> permit = co_await services_.rows.enter(
+      cx, std::max(kind_->row_bytes, kActorLoadBytesMin), rt::kSizeClasses + crc32c(actor_.kind));
+  if (waiting_.empty() && woken_at_ == 0) {  // its callers have given up
+    busy_ = false;
+    co_return Result<>();
+  }
   ++services_.totals.loads;
   Result<StoredActor> read = co_await read_actor(cx, store(), actor_);
   if (const Result<> known = co_await services_.daemons.channels.await_policies(cx); !known)
@@ -79,6 +114,7 @@ rt::Task<Result<>> Activation::load(rt::Cx& cx) {
   stored_ = read->at;
   stored_output_ = row_.last_output;
   row_bytes_ = codec::encode(row_).size();
+  kind_->row_bytes = ((3 * kind_->row_bytes) + row_bytes_) / 4;
   loaded_ = true;
   if (row_.writer && row_.writer != rights_of(services_.daemons.node.identity.membership)) {
     for (ActorMessage& timer : row_.timers) add_author(timer.authors, *row_.writer);
@@ -144,24 +180,56 @@ bool Activation::take_timer() {
   return false;
 }
 
+// Returns the first call from `call` on that is not late, and drops the expired ones before it.
+Activation::Calls::iterator Activation::skip_late(Calls::iterator call) {
+  while (call != waiting_.end() && std::min(call->late_at, call->deadline) <= now()) {
+    if (std::exchange(call->late_at, 0) != 0) triage_.pass_over();
+    if (call->deadline > now()) {
+      ++call;
+      continue;
+    }
+    call->respond(Retry{"it is busy"});
+    call = waiting_.erase(call);
+  }
+  return call;
+}
+
 void Activation::take_calls() {
   std::set<std::pair<uint64_t, uint64_t>> taken;
-  const size_t count_max = kind_->options.batches ? kWorkBatchItems : 1;
-  for (size_t bytes = 0; !waiting_.empty() && running_.size() < count_max && bytes < kBatchBytes;) {
-    Call& call = waiting_.front();
-    if (call.deadline <= now()) {
-      call.respond(Retry{"it is busy"});
-      waiting_.pop_front();
-    } else if (std::optional<Answer> known = row_.recall(call.request)) {
-      call.answer = std::move(*known);
-      finished_.splice(finished_.end(), waiting_, waiting_.begin());
-    } else if (taken.emplace(call.request.session, call.request.sequence).second) {
-      bytes += call.request.arguments.size();
-      running_.splice(running_.end(), waiting_, waiting_.begin());
+  const size_t count_max = kind_->options.batches ? std::min(batch_max_, kWorkBatchItems) : 1;
+  size_t bytes = 0;
+  DurationNs time = 0;
+  for (auto oldest = skip_late(waiting_.begin());
+       !waiting_.empty() && running_.size() < count_max && bytes < kBatchBytes && time < kActorBatchTime;
+       oldest = skip_late(oldest)) {
+    const bool newest =
+        oldest == waiting_.end() || (waiting_.back().deadline > now() && triage_.take_newest());
+    const auto call = newest ? std::prev(waiting_.end()) : oldest;
+    if (call == oldest) ++oldest;
+    const MethodCost cost = kind_->cost_of(call->request.method);
+    if (cost.reply_bytes > limits::kSmallMessageBytes &&
+        services_.daemons.links.unsent_answers(call->sender) > kActorUnsentBytesMax) {
+      call->respond(Retry{"its host has too many replies for this node"});
+      waiting_.erase(call);
+    } else if (std::optional<Answer> known = row_.recall(call->request)) {
+      call->answer = std::move(*known);
+      finished_.splice(finished_.end(), waiting_, call);
+    } else if (taken.emplace(call->request.session, call->request.sequence).second) {
+      bytes += call->request.arguments.size() + cost.reply_bytes;
+      time += cost.time;
+      running_.splice(running_.end(), waiting_, call);
     } else {
-      return;
+      break;
     }
   }
+  batch_max_ = std::max(batch_max_, kActorBatchGrowth * running_.size());
+}
+
+void Activation::measure(const Call& call) {
+  const MethodCost last{now() - working_since_, *call.result ? (*call.result)->size() : 0};
+  if (kind_->costs.size() >= kActorMethodsMax) kind_->costs.clear();
+  MethodCost& cost = kind_->costs.try_emplace(call.request.method, last).first->second;
+  cost = {((7 * cost.time) + last.time) / 8, ((7 * cost.reply_bytes) + last.reply_bytes) / 8};
 }
 
 Activation::Call& Activation::running(uint64_t work) {
@@ -197,6 +265,7 @@ void Activation::answer(uint64_t work, Result<Bytes> reply, Bytes state) {
   Call& answered = running(work);
   answered.result = std::move(reply);
   answered.state = std::move(state);
+  measure(answered);
   working_since_ = now();
   while (!running_.empty() && running_.front().result) {
     Calls first;
@@ -272,6 +341,10 @@ Result<> Activation::accept(Call& call) {
 }
 
 rt::Task<Result<>> Activation::commit(rt::Cx& cx) {
+  // Loads share the window, so actors are not loaded faster than they are stored. A cancel shows below.
+  Result<rt::Window::Permit> permit;
+  if (const size_t bytes = row_.state ? row_.state->size() : 0; dirty_ && bytes > limits::kSmallMessageBytes)
+    permit = co_await services_.rows.enter(cx, bytes);
   Calls calls = std::exchange(finished_, {});
   const bool writes = std::exchange(dirty_, false);
   const uint64_t last_output = row_.last_output;
@@ -335,9 +408,11 @@ void Activation::requeue(Calls calls) {
   const auto first = waiting_.begin();
   for (Call& call : calls) {
     if (!call.respond) continue;
-    waiting_.insert(
-        first,
-        {.request = std::move(call.request), .respond = std::move(call.respond), .deadline = call.deadline});
+    waiting_.insert(first, {.request = std::move(call.request),
+                            .respond = std::move(call.respond),
+                            .sender = call.sender,
+                            .deadline = call.deadline,
+                            .late_at = call.late_at});
   }
 }
 

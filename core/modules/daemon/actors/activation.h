@@ -14,6 +14,7 @@
 #include <list>
 
 #include "core/modules/daemon/actors/actor_caller.h"
+#include "core/modules/daemon/actors/output_backlog.h"
 
 namespace aspen::daemon {
 
@@ -33,6 +34,7 @@ struct ActorTotals {
 struct ActorServices {
   Services& daemons;
   ActorCaller caller{daemons};
+  rt::Window rows{daemons.node.executor, "actors' rows", {.bytes = kActorRowsBytesMax}};
   ActorTotals totals = {};
   std::map<uint64_t, std::shared_ptr<Activation>> running = {};  // by the id of their unanswered work
   uint64_t last_work = 0;
@@ -40,16 +42,33 @@ struct ActorServices {
   std::function<void(Activation&)> on_idle = {};
 };
 
+// Moving averages for one method.
+struct MethodCost {
+  DurationNs time = 0;
+  size_t reply_bytes = 0;
+};
+
 // One registration.
 struct ActorKind {
   std::string name;
   ActorKindOptions options;
   TaskSet tasks;  // cancelled when it closes
+  OutputBacklog backlog;
+  rt::Notify backlogged = {};
+  std::map<std::string, MethodCost> costs = {};
+  size_t row_bytes = kActorStateBytesMax;  // a moving average of its loads
+  size_t woken = 0;                        // by alarms, and still busy
   mesh::Offer offer = {};
   bool retiring = false;
   std::deque<std::vector<ActorWork>> ready = {};
   std::map<std::string, std::shared_ptr<Activation>> actors = {};
   rt::Notify changed = {};
+
+  // A method that has not run yet counts as slow.
+  MethodCost cost_of(const std::string& method) const {
+    const auto found = costs.find(method);
+    return found != costs.end() ? found->second : MethodCost{kActorBatchTime};
+  }
 };
 
 class Activation : public std::enable_shared_from_this<Activation> {
@@ -58,7 +77,10 @@ class Activation : public std::enable_shared_from_this<Activation> {
       : services_(services), kind_(std::move(kind)), actor_{kind_->name, std::move(name)} {}
 
   // Requires: the sender is among the call's authors.
-  void offer(ActorCall call, Respond respond);
+  void offer(const NodeId& sender, ActorCall call, Respond respond);
+  void cancel(const NodeId& sender, const ActorCancel& call);
+  // Drops the batch that the program is about to get, if nobody waits for it any more.
+  bool drop_expired_batch();
   // Its alarm, which is at `due`, has passed.
   void wake(WallNs due);
   // The row may have changed.
@@ -89,7 +111,9 @@ class Activation : public std::enable_shared_from_this<Activation> {
     ActorCall request;
     Respond respond = nullptr;  // null for a timer
     std::string timer = {};
+    NodeId sender = {};
     TimeNs deadline = kNever;
+    TimeNs late_at = kNever;  // see rt::Triage; 0 once it was passed over
     uint64_t work = 0;
     std::vector<ActorMessage> effects = {};
     Result<> effects_valid = {};
@@ -106,6 +130,8 @@ class Activation : public std::enable_shared_from_this<Activation> {
   void dispatch();
   bool take_timer();
   void take_calls();
+  Calls::iterator skip_late(Calls::iterator call);
+  void measure(const Call& call);
   Call& running(uint64_t work);
   void finish(Call& call);
   Result<> accept(Call& call);
@@ -119,7 +145,8 @@ class Activation : public std::enable_shared_from_this<Activation> {
   bool is_revoked(const ActorAuthors& authors) const;
   bool is_stored(const ActorMessage& output) const;
   void start_deliveries();
-  rt::Task<Result<>> deliver(rt::Cx& cx, Queue queue);
+  void warn_undelivered(std::string_view why);
+  rt::Task<Result<>> deliver(rt::Cx& cx, ActorMessage receiver);
   rt::Task<Result<>> send_output(rt::Cx& cx, ActorMessage output, uint64_t life);
 
   module::SystemStore& store() const { return *services_.daemons.node.store; }
@@ -142,6 +169,9 @@ class Activation : public std::enable_shared_from_this<Activation> {
   bool busy_ = false;     // with a load or a commit
   bool spoiled_ = false;  // the running calls began with a state that was discarded
   bool timers_turn_ = true;
+  bool counts_as_woken_ = false;
+  rt::Triage triage_;
+  size_t batch_max_ = kActorBatchGrowth;
   TimeNs working_since_ = 0;
   std::set<Queue> delivering_;
   std::set<Queue> blocked_;  // until the next wake()

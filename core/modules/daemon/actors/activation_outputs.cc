@@ -34,13 +34,33 @@ bool Activation::is_stored(const ActorMessage& output) const {
 void Activation::start_deliveries() {
   for (const ActorMessage& output : row_.outputs) {
     const Queue queue = output.queue();
-    if (is_stored(output) && !blocked_.contains(queue) && delivering_.insert(queue).second)
-      launch("actor outputs", [this, queue](rt::Cx& cx) { return deliver(cx, queue); });
+    if (!is_stored(output) || blocked_.contains(queue) || delivering_.contains(queue)) continue;
+    // An output that is only to be dropped need not wait for its receiver.
+    if (kind_->backlog.begin(actor_.name, output, now(), is_revoked(output.authors))) {
+      delivering_.insert(queue);
+      const ActorMessage receiver{output.effect, output.target, output.id};
+      launch("actor outputs", [this, receiver](rt::Cx& cx) { return deliver(cx, receiver); });
+      continue;
+    }
+    blocked_.insert(queue);
+    if (output.effect == ActorEffect::tell && !place_actor(services_.daemons.mesh, {output.target}))
+      warn_undelivered(fmt::format("no running node has registered the actor kind {:?}", output.target));
   }
+  const ActorMessage* timer = row_.outputs.empty() ? nullptr : row_.next_timer();
+  const bool runs_timers = timer != nullptr && row_.version <= kind_->options.version;
+  kind_->backlog.set_timer(actor_.name, runs_timers ? timer->time : kNever);
+  if (kind_->backlog.has_waiting()) kind_->backlogged.notify_all();
 }
 
-// One round. After a failure, the alarm brings the next.
-rt::Task<Result<>> Activation::deliver(rt::Cx& cx, Queue queue) {
+void Activation::warn_undelivered(std::string_view why) {
+  if (now() < services_.warn_after) return;
+  services_.warn_after = now() + kRestartDelayMax;
+  log(LogLevel::warn, "{} cannot deliver an output yet: {:?}", actor_label(actor_.name), why);
+}
+
+// One round. After a failure, the backlog brings the next.
+rt::Task<Result<>> Activation::deliver(rt::Cx& cx, ActorMessage receiver) {
+  const Queue queue = receiver.queue();
   const uint64_t life = stored_.life;
   std::vector<ActorMessage> outputs;
   for (const ActorMessage& output : row_.outputs) {
@@ -61,15 +81,14 @@ rt::Task<Result<>> Activation::deliver(rt::Cx& cx, Queue queue) {
           output.destination(), sent.error().message);
     } else {
       blocked_.insert(queue);
-      if (cx.cancelled() || now() < services_.warn_after) break;
-      services_.warn_after = cx.after(kRestartDelayMax);
-      log(LogLevel::warn, "{} cannot deliver an output yet: {:?}", actor_label(actor_.name),
-          sent.error().message);
+      if (!cx.cancelled()) warn_undelivered(sent.error().message);
       break;
     }
     done = output.number;
   }
   delivering_.erase(queue);
+  kind_->backlog.end(actor_.name, receiver, !blocked_.contains(queue), now());
+  if (kind_->backlog.has_waiting()) kind_->backlogged.notify_all();
   const auto is_done = [&](const ActorMessage& one) { return one.number <= done && one.queue() == queue; };
   if (loaded_ && stored_.life == life && std::erase_if(row_.outputs, is_done) > 0) dirty_ = true;
   co_return Result<>();

@@ -7,6 +7,14 @@
 
 namespace aspen::daemon {
 
+namespace {
+
+bool is_about_load(std::string_view reason) {
+  return reason.contains("is full") || reason.contains("too many");
+}
+
+}  // namespace
+
 std::optional<NodeId> place_actor(const mesh::Mesh& mesh, const ActorName& actor) {
   const std::vector<const mesh::Peer*> peers = mesh.providers(mesh::OfferKind::actor_kind, actor.kind);
   std::optional<NodeId> best;
@@ -79,14 +87,25 @@ rt::Task<Result<Bytes>> ActorCaller::transmit(rt::Cx& cx, ActorName actor, Actor
       call.stamp = static_cast<WallNs>(std::min(expired->position, kTimeField.max - 1)) + 1;
     } else if (const auto* retry = std::get_if<Retry>(&*answer)) {
       call.repeated = call.repeated || retry->maybe_applied;
-      obstacle = retry->reason;
+      // An attempt that the deadline cut short says less than a refusal for load.
+      if (!cx.cancelled() || !is_about_load(obstacle)) obstacle = retry->reason;
       // Gossip may not have brought the record that its host went by.
-      std::ignore =
-          co_await within(cx, kRecheckPeriod, [this](rt::Cx& task) { return services_.mesh.sync(task); });
+      const auto sync = [this](rt::Cx& task) { return services_.mesh.sync(task); };
+      if (!cx.cancelled() && !is_about_load(obstacle))
+        std::ignore = co_await within(cx, kRecheckPeriod, sync);
     }
     ready = cx.checkpoint();
-    if (ready) ready = co_await cx.sleep(backoff.next());
+    if (ready) ready = co_await pause(cx, actor.kind + obstacle, backoff.next(), call.arguments.size());
   }
+}
+
+rt::Task<Result<>> ActorCaller::pause(rt::Cx& cx, std::string cause, DurationNs delay, size_t bytes) {
+  if (!gates_.contains(cause)) {
+    std::erase_if(gates_, [](const auto& entry) { return entry.second.use_count() == 1; });
+    gates_[cause] = std::make_shared<rt::RetryGate>(cx.executor());
+  }
+  const std::shared_ptr<rt::RetryGate> gate = gates_.at(cause);
+  co_return co_await gate->wait(cx, delay, bytes);
 }
 
 rt::Task<Answer> ActorCaller::attempt(rt::Cx& cx, NodeId host, const ActorName& actor,
@@ -94,14 +113,22 @@ rt::Task<Answer> ActorCaller::attempt(rt::Cx& cx, NodeId host, const ActorName& 
   const Result<> connected = co_await services_.links.connect(cx, host);
   if (!connected) co_return Retry{connected.error().message};
   rt::Oneshot<Answer> answered;
+  const TimeNs sent_at = cx.now();
   const Result<uint64_t> request = services_.links.send(
       host, actor.name, call, [&answered](Answer answer) { answered.set(std::move(answer)); });
   if (!request) co_return Retry{request.error().message};
   flights_.emplace(*request, Flight{host, actor, &answered});
   Result<Answer> answer = co_await answered.recv(cx);
   flights_.erase(*request);
-  services_.links.forget(*request);
-  if (answer) co_return std::move(*answer);
+  if (answer) {
+    services_.links.forget(*request);
+    if (std::holds_alternative<Reply>(*answer)) last_reply_ = {host, cx.now()};
+    co_return std::move(*answer);
+  }
+  if (services_.links.cancel(host, *request, actor.name, {call.kind, call.session, call.sequence}))
+    co_return Retry{fmt::format("the stream to its host {} is full", host.short_string())};
+  if (last_reply_.first == host && last_reply_.second > sent_at)
+    co_return Retry{"it is busy with the calls in its mailbox", true};
   co_return Retry{fmt::format("it is busy, or its host {} or the store is silent", host.short_string()),
                   true};
 }

@@ -8,7 +8,7 @@
 
 #include "core/modules/daemon/actors/actor_storage.h"
 #include "core/modules/daemon/services.h"
-#include "core/rt/oneshot.h"
+#include "core/rt/retry_gate.h"
 
 namespace aspen::daemon {
 
@@ -43,11 +43,15 @@ class ActorCaller {
   rt::Task<Result<Answer>> explain_unhosted(rt::Cx& cx, const ActorName& actor, bool in_doubt);
   rt::Task<std::vector<std::string>> find_cycle(rt::Cx& cx, std::string waiter, ActorName callee);
 
+  rt::Task<Result<>> pause(rt::Cx& cx, std::string cause, DurationNs delay, size_t bytes);
+
   Services& services_;
   uint64_t session_;
   uint64_t last_sequence_ = 0;
-  std::set<std::pair<std::string, uint64_t>> open_;  // by actor and sequence number
-  std::map<uint64_t, Flight> flights_;               // by request
+  std::set<std::pair<std::string, uint64_t>> open_;              // by actor and sequence number
+  std::map<uint64_t, Flight> flights_;                           // by request
+  std::map<std::string, std::shared_ptr<rt::RetryGate>> gates_;  // by kind and cause of the refusal
+  std::pair<NodeId, TimeNs> last_reply_;
 };
 
 // `path` begins and ends with the same actor.

@@ -2,6 +2,7 @@
 
 #include "core/crypto/tag_rules.h"
 #include "core/module/mirror.h"
+#include "core/modules/daemon/actors/actor_alarms.h"
 
 namespace aspen::daemon {
 
@@ -15,12 +16,16 @@ Result<uint64_t> ActorHost::add_kind(const std::string& name, ActorKindOptions o
     return fail(Code::ALREADY_EXISTS, "actor kind {:?} is already registered on this node", name);
   if (kinds_.size() >= kKindsMax)
     return fail(Code::LIMIT_EXCEEDED, "a node can register at most {} actor kinds", kKindsMax);
+  OutputBacklog backlog(
+      [this](const std::string& told) { return place_actor(daemons_.mesh, {told}).has_value(); });
   // NOLINTNEXTLINE(modernize-make-shared): an aggregate that cannot move
-  const std::shared_ptr<ActorKind> added(new ActorKind{name, options, TaskSet(daemons_.node.background)});
+  const std::shared_ptr<ActorKind> added(
+      new ActorKind{name, options, TaskSet(daemons_.node.background), std::move(backlog)});
   added->offer = offer_for(*added);
   ASPEN_CHECK(daemons_.mesh.offer(added->offer));
   kinds_[++last_registration_] = added;
-  added->tasks.spawn("actor alarms", [this, added](rt::Cx& cx) { return watch_alarms(cx, added); });
+  watch_actor_alarms(daemons_, added,
+                     [this, added](const ActorAlarm& alarm) { activate(added, alarm.name).wake(alarm.due); });
   if (last_registration_ == 1)
     daemons_.tasks.spawn("actor cordon", [this](rt::Cx& cx) { return follow_cordon(cx); });
   return last_registration_;
@@ -100,6 +105,12 @@ void ActorHost::close() {
 void ActorHost::handle(const net::Connection& from, Request request, Respond respond) {
   if (auto* call = std::get_if<ActorCall>(&request.command))
     return take(from, request.name, std::move(*call), std::move(respond));
+  if (const auto* cancel = std::get_if<ActorCancel>(&request.command)) {
+    const std::shared_ptr<ActorKind> hosted = serving(cancel->kind);
+    if (hosted && hosted->actors.contains(request.name))
+      hosted->actors.at(request.name)->cancel(from.peer(), *cancel);
+    return;
+  }
   const auto& query = std::get<ActorQuery>(request.command);
   const std::shared_ptr<ActorKind> hosted = serving(query.kind);
   ActorWaits waits;
@@ -127,10 +138,15 @@ void ActorHost::take(const net::Connection& from, const std::string& name, Actor
 
   const crypto::Membership& ticket = from.membership();
   const Share share = daemons_.share_of(ticket.share);
-  if (call_bytes_.total() >= kActorCallsBytesMax ||
-      !check_share(share, call_bytes_.use(share, kActorCallsBytesMax), "calls"))
+  const size_t data_bytes = call.arguments.size() + hosted->cost_of(call.method).reply_bytes;
+  // Large calls, and backlogs of single actors, leave space for the others.
+  const auto loaded = hosted->actors.find(name);
+  const bool queues = loaded != hosted->actors.end() && loaded->second->has_calls();
+  const size_t capacity =
+      queues || data_bytes > limits::kSmallMessageBytes ? kActorCallsBytesMax / 8 * 7 : kActorCallsBytesMax;
+  if (call_bytes_.total() >= capacity || !check_share(share, call_bytes_.use(share, capacity), "calls"))
     return respond(Retry{"its host has too many calls"});
-  const size_t bytes = call.arguments.size() + kActorCallOverheadBytes;
+  const size_t bytes = data_bytes + kActorCallOverheadBytes;
   call_bytes_.add(share, bytes);
 
   // A restarted node may have another ticket than its last record.
@@ -140,10 +156,11 @@ void ActorHost::take(const net::Connection& from, const std::string& name, Actor
   if (!sender.tags) sender.tags.emplace();
   add_author(call.authors, std::move(sender));
   activate(hosted, name)
-      .offer(std::move(call), [this, share, bytes, respond = std::move(respond)](Answer answer) mutable {
-        call_bytes_.remove(share, bytes);
-        respond(std::move(answer));
-      });
+      .offer(from.peer(), std::move(call),
+             [this, share, bytes, respond = std::move(respond)](Answer answer) mutable {
+               call_bytes_.remove(share, bytes);
+               respond(std::move(answer));
+             });
 }
 
 Activation& ActorHost::activate(const std::shared_ptr<ActorKind>& kind, const std::string& name) {
@@ -182,43 +199,6 @@ void ActorHost::sweep() {
   }
   for (const std::shared_ptr<Activation>& actor : idle) unload(*actor);
   if (loaded_ > 0) sweeper_.arm(now + kActorIdleTime);
-}
-
-rt::Task<Result<>> ActorHost::watch_alarms(rt::Cx& cx, std::shared_ptr<ActorKind> kind) {
-  for (;;) {
-    const Result<> waited = co_await wake_and_wait(cx, kind);
-    ASPEN_CO_CHECK(co_await cx.sleep(waited ? kActorScanPeriod : kRecheckPeriod));
-  }
-}
-
-// An alarm stays until its actor's row has moved it, so one that has passed is looked at again.
-rt::Task<Result<>> ActorHost::wake_and_wait(rt::Cx& cx, std::shared_ptr<ActorKind> kind) {
-  const Bytes prefix = actor_alarm_prefix(kind->name);
-  const module::Span span{prefix, prefix_end(prefix)};
-  kv::RangeRequest range{.start = span.start, .end = span.end, .limit = kPageRows, .keys_only = true};
-  DurationNs delay = kTimerRecheckPeriod;
-  uint64_t revision = 0;
-  for (bool more = true; more;) {
-    ASPEN_CO_TRY(const kv::RangeReply page, co_await daemons_.node.store->range(cx, range));
-    if (revision == 0) revision = page.revision;
-    more = page.more;
-    range.start = page.continuation;
-    const WallNs now = std::max<WallNs>(cx.env().wall_now(), 0);
-    for (const kv::KeyRecord& row : page.entries) {
-      const std::optional<ActorAlarm> alarm = parse_actor_alarm(row.key);
-      if (!alarm) continue;
-      delay = std::min(delay, alarm->due > now ? alarm->due - now : kRecheckPeriod);
-      if (alarm->due > now || loaded_ >= kActorsWokenMax || kind->retiring) {
-        more = false;
-        break;
-      }
-      if (place_actor(daemons_.mesh, {kind->name, alarm->name}) == daemons_.id())
-        activate(kind, alarm->name).wake(alarm->due);
-    }
-  }
-  co_return co_await first_of(
-      cx, [&](rt::Cx& task) { return module::await_change(task, *daemons_.node.store, span, revision); },
-      [delay](rt::Cx& task) -> rt::Task<Result<>> { co_return co_await task.sleep(delay); });
 }
 
 module::Counters ActorHost::status() const {

@@ -22,7 +22,7 @@ class ActorHost {
   // Null once the registration is closed.
   std::shared_ptr<ActorKind> kind(uint64_t registration) const;
 
-  // Requires: an ActorCall or an ActorQuery, and `from` may use the name.
+  // Requires: an ActorCall, ActorQuery or ActorCancel, and `from` may use the name.
   void handle(const net::Connection& from, Request request, Respond respond);
   module::Counters status() const;
 
@@ -36,8 +36,6 @@ class ActorHost {
   void unload(Activation& actor);
   void sweep();
   rt::Task<Result<>> follow_cordon(rt::Cx& cx);
-  rt::Task<Result<>> watch_alarms(rt::Cx& cx, std::shared_ptr<ActorKind> kind);
-  rt::Task<Result<>> wake_and_wait(rt::Cx& cx, std::shared_ptr<ActorKind> kind);
 
   ActorServices& services_;
   Services& daemons_;

@@ -14,9 +14,7 @@ Bytes actor_key(const ActorName& actor) {
 
 void change_alarm(kv::Transaction& transaction, kv::Op::Kind change, const ActorName& actor, WallNs due) {
   if (due == kNever) return;
-  Bytes key = actor_alarm_prefix(actor.kind);
-  for (int shift = 56; shift >= 0; shift -= 8) key += static_cast<char>(static_cast<uint64_t>(due) >> shift);
-  key += actor.name.substr(actor.kind.size() + 1);
+  Bytes key = actor_alarm_prefix(actor.kind, due) + actor.name.substr(actor.kind.size() + 1);
   transaction.then.push_back({.kind = change, .key = std::move(key), .nested = {}});
 }
 
@@ -30,6 +28,12 @@ Result<> check_actor_kind(const ActorName& actor, const ActorRow& row) {
 
 Bytes actor_alarm_prefix(const std::string& kind) {
   return module::system_key(module::Area::actor_alarm, kind + '/') + '\0';
+}
+
+Bytes actor_alarm_prefix(const std::string& kind, WallNs due) {
+  Bytes key = actor_alarm_prefix(kind);
+  for (int shift = 56; shift >= 0; shift -= 8) key += static_cast<char>(static_cast<uint64_t>(due) >> shift);
+  return key;
 }
 
 std::optional<ActorAlarm> parse_actor_alarm(BytesView key) {

@@ -33,6 +33,7 @@ struct ActorAlarm {
 };
 
 Bytes actor_alarm_prefix(const std::string& kind);
+Bytes actor_alarm_prefix(const std::string& kind, WallNs due);
 std::optional<ActorAlarm> parse_actor_alarm(BytesView key);
 Result<StoredActor> parse_actor(const std::string& name, const kv::Record& record);
 

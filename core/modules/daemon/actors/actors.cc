@@ -52,11 +52,18 @@ class ActorModule final : public Actors {
     const std::shared_ptr<ActorKind> kind = host_.kind(registration);
     std::vector<ActorWork> items;
     if (!kind) co_return items;
-    while (!kind->tasks.cancelled() && kind->ready.empty()) ASPEN_CO_CHECK(co_await kind->changed.wait(cx));
-    for (size_t bytes = 0; !kind->tasks.cancelled() && !kind->ready.empty() &&
-                           items.size() < kWorkBatchItems && bytes < kBatchBytes;
-         kind->ready.pop_front()) {
-      for (ActorWork& work : kind->ready.front()) {
+    for (size_t bytes = 0;
+         !kind->tasks.cancelled() && items.size() < kWorkBatchItems && bytes < kBatchBytes;) {
+      if (kind->ready.empty()) {
+        if (!items.empty()) break;
+        ASPEN_CO_CHECK(co_await kind->changed.wait(cx));
+        continue;
+      }
+      std::vector<ActorWork> batch = std::move(kind->ready.front());
+      kind->ready.pop_front();
+      const auto actor = services_.running.find(batch.front().id);
+      if (actor != services_.running.end() && std::shared_ptr(actor->second)->drop_expired_batch()) continue;
+      for (ActorWork& work : batch) {
         bytes += work.params.size() + work.state.size();
         items.push_back(std::move(work));
       }

@@ -25,7 +25,21 @@ inline constexpr size_t kActorAuthorsMax = 8;  // of one timer or output
 // Of one host. Callers wait while its calls take more, each counted with the overhead.
 inline constexpr size_t kActorCallsBytesMax = 256U << 20;
 inline constexpr size_t kActorCallOverheadBytes = 16U << 10;
-inline constexpr size_t kActorsWokenMax = 8192;  // loaded actors at which timers wait
+inline constexpr size_t kActorRowsBytesMax = 32U << 20;  // that are being read or written
+inline constexpr size_t kActorLoadBytesMin = 64U << 10;  // that a load counts
+inline constexpr size_t kActorUnsentBytesMax = 32U
+                                               << 20;  // of replies to one node; then its large calls wait
+
+// Of one kind. Actors that alarms have woken and that are still busy; a quarter of them for outputs.
+inline constexpr size_t kActorsWokenMax = 4096;
+inline constexpr size_t kActorsParkedMax = 1U << 20;     // with waiting outputs; scans find the others
+inline constexpr size_t kActorReceiverOutputsMax = 256;  // in flight to one receiver
+inline constexpr size_t kActorTargetOutputsMax = 2048;   // and to all actors of one kind
+
+// The program runs all calls of a batch, also after their deadlines. So a batch is short.
+inline constexpr DurationNs kActorBatchTime = 20 * kMillisecond;
+inline constexpr size_t kActorBatchGrowth = 4;    // the size of the first batch, and the factor to the next
+inline constexpr size_t kActorMethodsMax = 1024;  // of one kind, whose costs are remembered
 
 // An idle actor stays loaded for one to two times this, within the other two.
 inline constexpr DurationNs kActorIdleTime = kSecond;

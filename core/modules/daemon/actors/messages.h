@@ -54,6 +54,21 @@ struct ActorQuery {
   }
 };
 
+// The caller has given up a call, which is dropped unless it has started. It has the id of that call's
+// request, and no answer.
+struct ActorCancel {
+  static constexpr uint64_t kKind = 26;
+  std::string kind = {};
+  uint64_t session = 0;
+  uint64_t sequence = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("actor_kind", self.kind, kNameField);
+    field("session", self.session);
+    field("sequence", self.sequence);
+  }
+};
+
 struct ActorName {
   std::string kind = {};
   std::string name = {};  // KIND/ID
