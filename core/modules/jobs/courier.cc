@@ -1,12 +1,15 @@
 #include "core/modules/jobs/courier.h"
 
 #include "core/modules/jobs/limits.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::jobs {
 namespace {
 
 constexpr DurationNs kCourierIdleTime = 10 * kSecond;
 constexpr DurationNs kVersionRecheckTime = 5 * kSecond;
+constexpr DurationNs kStepTimeGrowth =
+    20 * kMillisecond;           // so one slow step, as in an election, counts little
 constexpr long kIdleOwners = 2;  // the module's table and the task
 
 bool may_repeat(const board::Operation& operation, const Error& error) {
@@ -21,6 +24,7 @@ void drop_optional_headers(Call& call) {
 }
 
 rt::Task<Result<board::Outcome>> await_answer(rt::Cx& cx, Call& call, const coord::Client& client) {
+  call.deadline = cx.deadline();
   Result<board::Outcome> outcome = co_await call.wait(cx);
   if (!outcome && !call.outcome && coord::is_overdue(cx, outcome.error()))
     outcome.error().message =
@@ -64,6 +68,7 @@ module::Ordered<board::Outcome> Courier::submit(board::Operation operation, bool
   }
   const CallPtr call = send(std::move(operation));
   call->headers_optional = headers_optional;
+  call->of_program = true;
   const auto give_up = [call](Call* /*call*/) { call->abandon(); };
   return [place = std::unique_ptr<Call, decltype(give_up)>(call.get(), give_up),
           &client = client_](rt::Cx& cx) { return await_answer(cx, *place, client); };
@@ -94,8 +99,27 @@ rt::Task<Result<board::Reply>> Courier::exchange(rt::Cx& cx, board::Batch batch)
   co_return reply;
 }
 
+// Workers end work, so they go first. Jobs that would be committed just after their callers have given up
+// make way for newer ones.
+void Courier::sort_backlog(TimeNs now) {
+  if (full_step_time_ == 0 || separate_ > 0 || unsent_.empty()) return;
+  const auto of_worker = [](const CallPtr& call) { return !call->of_program; };
+  std::vector<CallPtr> first;
+  std::ranges::copy_if(unsent_, std::back_inserter(first), of_worker);
+  std::erase_if(unsent_, of_worker);
+  unsent_.insert(unsent_.begin(), first.begin(), first.end());
+  const TimeNs end = now + (2 * full_step_time_);
+  if (unsent_.back()->deadline < end) return;
+  for (const CallPtr& call : unsent_) {
+    if (call->deadline < end && !call->sent && std::holds_alternative<board::Submit>(call->operation))
+      call->abandon();
+  }
+}
+
 rt::Task<Result<>> Courier::send_batch(rt::Cx& cx) {
   ASPEN_CO_CHECK(co_await pacer_.wait(cx));
+  const TimeNs began = cx.now();
+  sort_backlog(began);
   std::vector<CallPtr> calls;
   board::Batch batch;
   for (board::Weight weight; !unsent_.empty(); unsent_.pop_front()) {
@@ -110,7 +134,9 @@ rt::Task<Result<>> Courier::send_batch(rt::Cx& cx) {
   }
   const bool produces = std::ranges::any_of(batch.operations, board::is_producer);
   const bool recent = std::ranges::any_of(batch.operations, board::is_recent);
+  const bool full = !unsent_.empty();
   Result<board::Reply> reply = co_await exchange(cx, std::move(batch));
+  full_step_time_ = full && reply ? std::min(cx.now() - began, (2 * full_step_time_) + kStepTimeGrowth) : 0;
   pacer_.on_reply(cx.now(), reply ? calls.size() : 0);
   if (!reply && recent && reply.error().code == Code::UNSUPPORTED && reply.error().applied == Applied::NO) {
     old_until_ = cx.after(kVersionRecheckTime);
@@ -141,7 +167,8 @@ rt::Task<Result<>> Courier::send_batch(rt::Cx& cx) {
   co_return co_await cx.sleep(kRetryPause);
 }
 
-rt::Task<Result<>> Courier::run(rt::Cx& cx, const std::shared_ptr<Courier>& self) {
+rt::Task<Result<>> Courier::run(rt::Cx& cx, const std::shared_ptr<Courier>& self, bool crowded) {
+  rt::Backoff idle_time(crowded ? kMillisecond : kCourierIdleTime, kCourierIdleTime);
   rt::Timer idle(cx.executor(), [&self] { self->work_.notify_all(); });
   for (;;) {
     self->sending_ = !self->unsent_.empty();
@@ -150,7 +177,7 @@ rt::Task<Result<>> Courier::run(rt::Cx& cx, const std::shared_ptr<Courier>& self
       continue;
     }
     self->drained_.notify_all();
-    idle.arm(cx.after(kCourierIdleTime));
+    idle.arm(cx.after(idle_time.next()));
     ASPEN_CO_CHECK(co_await self->work_.wait(cx));
     if (!idle.armed() && self->unsent_.empty() && self.use_count() <= kIdleOwners) co_return Result<>();
   }

@@ -135,7 +135,7 @@ Result<std::shared_ptr<Courier>> Jobs::courier(const std::string& kind) {
                        kKindsInUseMax);
   auto made = std::make_shared<Courier>(client_, kind);
   auto task = context_.background.spawn("job courier", [this, kind, made](rt::Cx& cx) -> rt::Task<Result<>> {
-    const Result<> ended = co_await Courier::run(cx, made);
+    const Result<> ended = co_await Courier::run(cx, made, state_->couriers.size() > kKindsInUseMax / 8);
     state_->couriers.erase(kind);
     co_return ended;
   });

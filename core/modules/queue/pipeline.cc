@@ -3,6 +3,7 @@
 #include "core/base/codes.h"
 #include "core/base/mutant.h"
 #include "core/modules/queue/rows.h"
+#include "core/rt/backoff.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::coord::queue {
@@ -292,9 +293,18 @@ void Pipeline::on_headers_refusal(const std::vector<CallPtr>& calls, const Error
 
 rt::Task<Result<>> Pipeline::send(rt::Cx& cx) {
   ASPEN_CO_CHECK(co_await pacer_->wait(cx));
+  // Under lasting overload, the oldest puts would be committed just after their callers have given up.
+  const TimeNs began = cx.now();
+  const auto is_hopeless = [end = began + (2 * full_step_time_)](const Call& call) {
+    return !call.sent && std::holds_alternative<Put>(call.operation) && call.deadline.value_or(kNever) < end;
+  };
+  while (has_calls() && is_hopeless(*unsent_.front()) && !is_hopeless(*unsent_.back()))
+    abandon(*unsent_.front());
   const std::vector<CallPtr> calls = next_calls();
+  const bool full = has_calls();
   Result<Reply> reply;
   if (!calls.empty()) reply = co_await exchange(cx, calls);  // their callers may have given up meanwhile
+  full_step_time_ = full && reply ? std::min(cx.now() - began, (2 * full_step_time_) + kDiagnosisTime) : 0;
   if (!reply && reply.error().code == Code::QUOTA_EXCEEDED &&
       !std::holds_alternative<Put>(calls.front()->operation))
     co_return co_await on_quota_refusal(cx, calls, reply.error());
@@ -320,14 +330,16 @@ rt::Task<Result<>> Pipeline::send(rt::Cx& cx) {
   co_return Result<>();
 }
 
-rt::Task<Result<>> Pipeline::run(rt::Cx& cx) {
+// In a crowded table, an idle pipeline gives up its place at once.
+rt::Task<Result<>> Pipeline::run(rt::Cx& cx, bool crowded) {
+  rt::Backoff idle_time(crowded ? kMillisecond : kIdleTime, kIdleTime);
   const auto ending = guard(takers_, [](auto* takers) { takers->clear(); });
   rt::Timer idle(cx.executor(), [this] { work_.notify_all(); });
   for (;;) {
     sending_ = has_calls();
     if (!sending_) {
       drained_.notify_all();
-      idle.arm(cx.after(kIdleTime));
+      idle.arm(cx.after(idle_time.next()));
       ASPEN_CO_CHECK(co_await work_.wait(cx));
       if (!idle.armed()) remove_served();
       if (idle.armed() || !unsent_.empty() || takes_ > 0) continue;

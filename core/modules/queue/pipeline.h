@@ -37,7 +37,7 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   void close_takers();
 
   // Returns once the pipeline has been unused for a while and holds nothing.
-  rt::Task<Result<>> run(rt::Cx& cx);
+  rt::Task<Result<>> run(rt::Cx& cx, bool crowded);
   // Waits until all that was submitted is answered.
   rt::Task<Result<>> drain(rt::Cx& cx);
 
@@ -89,6 +89,7 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   std::vector<ClaimId> served_;                         // waiters' claims, which the next step removes
   rt::Notify work_;
   rt::Notify drained_;
+  DurationNs full_step_time_ = 0;  // of the last step, if it left calls behind
   bool sending_ = false;
   size_t takes_ = 0;  // in wait_and_take
 };

@@ -76,7 +76,7 @@ Result<Queues::PipelinePtr> Queues::pipeline(const std::string& name, Side side)
   auto made = std::make_shared<queue::Pipeline>(
       client_, name, sibling != pipelines_.end() ? sibling->second.first.get() : nullptr);
   auto task = context_.background.spawn("queue", [this, key, made](rt::Cx& cx) -> rt::Task<Result<>> {
-    const Result<> ended = co_await made->run(cx);
+    const Result<> ended = co_await made->run(cx, pipelines_.size() > queue::kPipelinesMax / 8);
     pipelines_.erase(key);
     co_return ended;
   });
