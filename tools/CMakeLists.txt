@@ -67,7 +67,7 @@ if(ASPEN_TESTS)
   add_test(NAME sim COMMAND aspen_command sim --scenario all --seeds 1..105 --faults all)
   set_tests_properties(sim PROPERTIES TIMEOUT 1200 RUN_SERIAL ON)
   aspen_long_test(sim_long aspen_command sim --scenario all --seeds 1..2000 --faults all)
-  foreach(scenario blob eventlog mesh channel rpc actors daemon-migration supervision scopes lock queue jobs revocation)
+  foreach(scenario blob bursts eventlog mesh channel rpc actors daemon-migration supervision scopes lock queue jobs revocation)
     aspen_long_test(sim_${scenario} aspen_command sim --scenario ${scenario} --seeds 1..500 --faults all)
   endforeach()
   aspen_long_test(revoke_cli

@@ -16,6 +16,7 @@
 #include "core/lab/workloads/actor_load.h"
 #include "core/lab/workloads/backup_drill.h"
 #include "core/lab/workloads/blob_load.h"
+#include "core/lab/workloads/burst_load.h"
 #include "core/lab/workloads/channel_load.h"
 #include "core/lab/workloads/daemon_matrix.h"
 #include "core/lab/workloads/deploy_load.h"
@@ -358,6 +359,13 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 60 * kMillisecond,
        .load = load<ActorLoad>},
+      {.info = {"bursts", "bursts of reads and writes overfill the buffers; all finite work ends"},
+       .clients = 1,
+       .duration = 4 * kSecond,
+       .cluster = {.client_machines = 2},
+       .pause_mean = 200 * kMillisecond,
+       .script = writer,
+       .load = load<BurstLoad>},
       {.info = {"blob", "blobs are put, read, moved and collected; none is lost and no wrong byte is read"},
        .nodes = 4,
        .clients = 1,
