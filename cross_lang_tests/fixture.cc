@@ -76,6 +76,7 @@ bool says(const Error& error, const std::string& reason) {
        {"unknown error code",
         "in the wrong order",
         "peer 0",
+        "a timeout of 0",
         "data members",
         "member role",
         "entry kind",

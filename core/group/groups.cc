@@ -408,6 +408,17 @@ rt::Task<Result<>> Groups::close_all(rt::Cx& cx) {
 // --- use ---
 
 rt::Task<Result<Bytes>> Groups::propose(rt::Cx& cx, raft::GroupId id, Bytes command) {
+  constexpr rt::Window::Limits kCommandsInFlight{.bytes = 8U << 20};
+  std::shared_ptr<rt::Window> window;
+  rt::Window::Permit permit;
+  if (command.size() > limits::kSmallMessageBytes) {
+    ASPEN_CO_CHECK(need(id));
+    std::shared_ptr<rt::Window>& kept = parts_.at(id)->large_commands;
+    if (!kept)
+      kept = std::make_shared<rt::Window>(cx.executor(), "a Raft group's commands", kCommandsInFlight);
+    window = kept;
+    ASPEN_CO_TRY(permit, co_await window->enter(cx, command.size()));
+  }
   rt::Backoff backoff(kAskAgainMin, kAskAgainMax);
   for (;;) {
     ASPEN_CO_TRY(Group * group, need(id));

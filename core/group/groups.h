@@ -36,6 +36,7 @@
 #include "core/group/platform.h"
 #include "core/rt/notify.h"
 #include "core/rt/semaphore.h"
+#include "core/rt/window.h"
 
 namespace aspen::node {
 
@@ -171,6 +172,7 @@ class Groups {
     std::unique_ptr<raft::StateMachine> machine;
     std::unique_ptr<Group> group;
     std::function<rt::Task<Result<>>(rt::Cx&)> on_closed;
+    std::shared_ptr<rt::Window> large_commands;  // made for the first; proposals can outlive the part
     bool opening = true;
     bool closing = false;
     bool in_memory = false;

@@ -57,8 +57,9 @@ TEST(Protocol, RequestsAreReadBack) {
     EXPECT_EQ(read->request.kind, kind);
     EXPECT_EQ(read->request.freshness, reads ? within : Freshness{});
     EXPECT_EQ(read->request.body, has_body ? body : Bytes());
-    expect_canonical(frame, decode_request,
-                     [](const IdentifiedRequest& r) { return encode_request(r.id, r.request); });
+    expect_canonical(
+        frame, [](BytesView frame) { return decode_request(frame, kDeadlinesVersion); },
+        [](const IdentifiedRequest& r) { return encode_request(r.id, r.request, r.timeout_ms); });
   }
 }
 

@@ -116,9 +116,9 @@ std::string MemberStreams::describe_load(Traffic traffic, TimeNs since) const {
   if (traffic == Traffic::control || !out.queue ||
       out.worked_at <= std::max(since, executor_.now() - kBusyTime))
     return {};
-  return fmt::format(
-      "this node's stream of {} is full ({} more are unanswered); do less at once, or allow more time",
-      traffic == Traffic::reads ? "reads" : "writes", out.unanswered);
+  return fmt::format("this node's stream of {} is full{}; do less at once, or allow more time",
+                     traffic == Traffic::reads ? "reads" : "writes",
+                     out.unanswered > 1 ? fmt::format(", with {} requests", out.unanswered) : "");
 }
 
 }  // namespace aspen::node

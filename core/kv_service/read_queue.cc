@@ -6,7 +6,7 @@
 namespace aspen::node {
 namespace {
 
-constexpr DurationNs kTrialTimePerByte = 2;  // so trials discard at most 500 MB/s
+constexpr DurationNs kTrialTimePerByte = 4;  // so trials discard at most 250 MB/s
 // Nothing announces that the ticket's other connections have freed memory.
 constexpr DurationNs kShareRecheckPeriod = 20 * kMillisecond;
 
@@ -34,8 +34,8 @@ void ReadQueue::count(const Response& response) {
   if (iteration_bytes_ > 0 || !waiting_.empty()) executor_.schedule(next_iteration_);
 }
 
-void ReadQueue::add(ReadPtr read) {
-  is_open() ? start(read, Run::first) : wait(std::move(read), false);
+void ReadQueue::add(ReadPtr read, bool is_large) {
+  is_open() ? start(read, Run::first) : wait(std::move(read), is_large);
 }
 
 // Reads of a known size have the flows of their size classes.

@@ -1,8 +1,9 @@
 // Pauses one caller's reads while its replies are backed up, and bounds the bytes that are read in one
 // iteration of the event loop.
 //
-// The size of a reply is known only after the read. So waiting reads are tried at a limited rate, the newest
-// first: a small reply leaves at once, and a large one is discarded and read again in its turn.
+// The size of a scan's or an uncached get's reply is known only after the read. So such reads are tried at a
+// limited rate, the newest first: a small reply leaves at once, and a large one is discarded and read again
+// in its turn.
 //
 // Invariants: each read is answered once, and runs at most twice.
 // Thread safety: none; the engine thread.
@@ -40,7 +41,8 @@ class ReadQueue : public std::enable_shared_from_this<ReadQueue> {
   // While this holds, a read that needs no wait may bypass add() and call count().
   bool is_open() const { return waiting_.empty() && has_space(); }
   void count(const Response& response);
-  void add(ReadPtr read);
+  // With `is_large`, Read::bytes is known to be the size of the reply.
+  void add(ReadPtr read, bool is_large = false);
   // Fails the read, unless it has started.
   void withdraw(uint64_t id);
   // The backlog may have shrunk.

@@ -53,6 +53,18 @@ Result<Bytes> encoded(const Result<kv::GetReply>& reply) {
   return kv::encode(*reply);
 }
 
+// The size of a get's row, if that is cached. It copies nothing.
+std::optional<size_t> cached_size(const kv::StateMachine& machine, const Request& request) {
+  const auto get = kv::decode_get_request(BytesView(request.body));
+  if (!get || get->revision != 0) return std::nullopt;
+  const store::Reader* cache = machine.store().cached();
+  const Result<store::RowPtr> row =
+      (cache != nullptr ? *cache : machine.store())
+          .find(kv::layout::record_key(machine.generation(request.keyspace), get->key));
+  if (!row) return std::nullopt;
+  return *row ? (*row)->value().size() : 0;
+}
+
 bool is_of_groups(RequestKind kind) {
   return kind == RequestKind::join || kind == RequestKind::remove_member ||
          kind == RequestKind::transfer_leadership || kind == RequestKind::group_command;
@@ -368,7 +380,9 @@ void Service::answer_in_turn(const Caller& caller, Request&& request, Respond re
                              const RequestSource& source) {
   ReadQueue& reads = source.reads != nullptr ? *source.reads : *own_reads_;
   const bool gets = request.kind == RequestKind::get;
-  const bool looked = gets && reads.is_open();
+  const bool open = gets && reads.is_open();
+  const std::optional<size_t> size = gets && !open ? cached_size(replica_.machine(), request) : std::nullopt;
+  const bool looked = open || (size && *size <= limits::kSmallMessageBytes);
   if (std::optional<Response> response = looked ? get_cached(request) : std::nullopt) {
     reads.count(*response);
     return respond(*std::move(response));
@@ -380,9 +394,10 @@ void Service::answer_in_turn(const Caller& caller, Request&& request, Respond re
     looked ? get_cold(request, std::move(done)) : answer(caller, request, std::move(done));
   };
   // Gets share batches of disk reads. A scan keeps its unfinished page in memory.
-  const size_t reserved = ReadQueue::kBytesMax / (gets ? 256 : 8);
+  const size_t reserved = size.value_or(ReadQueue::kBytesMax / (gets ? 256 : 8));
   reads.add(std::make_shared<ReadQueue::Read>(source.id, source.deadline, reserved, std::move(run),
-                                              std::move(respond)));
+                                              std::move(respond)),
+            size && !looked);
 }
 
 void Service::answer(const Caller& caller, const Request& request, Respond respond) {

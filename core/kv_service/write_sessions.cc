@@ -9,13 +9,20 @@ namespace {
 constexpr rt::Window::Limits kWritesInFlight{.bytes = 16U << 20, .count = limits::kSessionResultsMax};
 // A session can keep a full window of such replies.
 constexpr size_t kSmallReplyBytes = limits::kSessionReplyBytesMax / limits::kSessionResultsMax;
+constexpr DurationNs kWriteQueueTime = 200 * kMillisecond;
 
 }  // namespace
 
 WriteSessions::WriteSessions(rt::Executor& executor, Open open)
-    : open_(std::move(open)),
-      small_{{executor, "small writes", kWritesInFlight}},
-      large_{{executor, "large writes", kWritesInFlight}} {}
+    : executor_(executor),
+      open_(std::move(open)),
+      small_{.window = {executor, "small writes", kWritesInFlight}, .depth_min = 64},
+      large_{.window = {executor, "large writes", kWritesInFlight}, .depth_min = 3} {}
+
+void WriteSessions::SizeClass::resize() {
+  const size_t fitting = limits::kSessionReplyBytesMax / 2 / (reply_bytes + limits::kReplyOverheadBytes);
+  window.set_count_max(std::clamp<size_t>(fitting, 1, depth));
+}
 
 void WriteSessions::Session::wake() {
   while (!waiting.empty() && (id == 0 || waiting.begin()->first <= oldest()))
@@ -73,6 +80,8 @@ WriteSessions::Write::Write(WriteSessions& sessions, const kv::Command& command)
 }
 
 WriteSessions::Write::~Write() {
+  if (depth_ > 0) --class_.in_flight;
+  if (depth_ > 0 && permit_) note_latency();
   if (is_current()) {
     class_.session->outstanding.erase(sequence_);
     class_.session->wake();
@@ -95,6 +104,8 @@ rt::Task<Result<>> WriteSessions::Write::begin(rt::Cx& cx) {
     const size_t span = ASPEN_BUGGIFY("node-session-window-one") ? 1 : limits::kSessionResultsMax;
     if (sequence_ - session.oldest() >= span) ASPEN_CO_CHECK(co_await await_earlier(cx, span - 1));
   }
+  began_ = cx.now();
+  depth_ = ++class_.in_flight;
   co_return Result<>();
 }
 
@@ -109,9 +120,19 @@ void WriteSessions::Write::stamp(kv::Command& command) const {
 void WriteSessions::Write::note_reply(size_t bytes) {
   SizeClass& measured = weight_.returns_values ? sessions_.large_ : class_;
   measured.reply_bytes = ((7 * measured.reply_bytes) + bytes) / 8;
-  const size_t fitting =
-      limits::kSessionReplyBytesMax / 2 / (measured.reply_bytes + limits::kReplyOverheadBytes);
-  measured.window.set_count_max(std::clamp<size_t>(fitting, 1, kWritesInFlight.count));
+  if (&measured != &class_) measured.resize();
+  class_.fastest = std::min(class_.fastest, sessions_.executor_.now() - began_);
+  class_.depth = std::min(class_.depth + 1, kWritesInFlight.count);
+}
+
+// By Little's law. A write that had few others ahead of it was slow for another reason.
+void WriteSessions::Write::note_latency() {
+  const DurationNs took = sessions_.executor_.now() - began_;
+  const DurationNs target = kWriteQueueTime + (class_.fastest != kNever ? class_.fastest : 0);
+  if (took > target && depth_ >= class_.depth_min)
+    class_.depth =
+        std::max(class_.depth_min, depth_ * static_cast<size_t>(target) / static_cast<size_t>(took));
+  class_.resize();
 }
 
 rt::Task<Result<>> WriteSessions::Write::await_earlier(rt::Cx& cx, uint64_t but) {

@@ -4,6 +4,9 @@
 // in flight are limited by the size of recent replies, besides their own size. And while large writes are
 // under way, small ones use a second session, where they wait for none of those.
 //
+// A write that has left cannot be taken back. So no more are in flight than the store completes in a fifth of
+// a second beyond its usual latency.
+//
 // Thread safety: none; the engine thread.
 #pragma once
 
@@ -38,13 +41,20 @@ class WriteSessions {
   };
   struct SizeClass {
     rt::Window window;
+    size_t depth_min;
+    size_t depth = limits::kSessionResultsMax;  // writes in flight, as their latency allows
+    size_t in_flight = 0;
+    DurationNs fastest = kNever;
     size_t reply_bytes = 0;      // a moving average
     Session* session = nullptr;  // while it has writes
     size_t writes = 0;
+
+    void resize();
   };
 
   rt::Task<Result<>> open(rt::Cx& cx, Session& session);
 
+  rt::Executor& executor_;
   Open open_;
   std::array<Session, 2> sessions_;
   SizeClass small_;
@@ -78,6 +88,7 @@ class WriteSessions::Write {
     bool returns_values = false;
   };
   static Weight weigh(const kv::Transaction& transaction, Weight so_far);
+  void note_latency();
   bool is_current() const { return id_ != 0 && class_.session->id == id_; }
 
   WriteSessions& sessions_;
@@ -86,6 +97,8 @@ class WriteSessions::Write {
   rt::Window::Permit permit_;
   kv::SessionId id_ = 0;
   uint64_t sequence_ = 0;
+  TimeNs began_ = 0;
+  size_t depth_ = 0;  // the writes in flight when it began, with itself
 };
 
 }  // namespace aspen::node

@@ -192,9 +192,11 @@ void Driver::propose(Bytes command, Reply reply, Adds adds) {
   if (room && (adds == Adds::data || !takes_without_room(command.size()))) room = machine_.check_room();
   if (room && adds == Adds::data) room = check_room_for_data(command.size());
   if (!room && !ASPEN_MUTANT("raft-driver-fills-the-disk")) return reply(std::unexpected(room.error()));
-  bool full = proposals_bytes_ + command.size() > limits::kProposalsQueuedBytesMax;
+  // The core would refuse all commands of this turn, not only the excess.
+  const size_t queued = proposals_bytes_ + uncommitted_bytes_;
+  bool full = queued + command.size() > limits::kProposalsQueuedBytesMax;
   if (full || ASPEN_BUGGIFY("raft-driver-proposals-full")) {
-    return reply(fail(Code::OVERLOADED, "{} bytes of commands are queued; at most {}", proposals_bytes_,
+    return reply(fail(Code::OVERLOADED, "{} bytes of commands are queued; at most {}", queued,
                       limits::kProposalsQueuedBytesMax));
   }
   proposals_bytes_ += command.size();

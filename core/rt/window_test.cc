@@ -78,16 +78,15 @@ TEST(RetryGate, RefusedCallersShareABudgetAndAllPassSoonAfterwards) {
   TestWorld world;
   RetryGate gate(world.executor);
   Region region(world.executor);
-  bool refusing = true;
+  const TimeNs refused_until = world.env.time + kSecond;
   int retries = 0;
   const auto call = [&](Cx& cx) -> Task<Result<>> {
-    for (; refusing; ++retries) ASPEN_CO_CHECK(co_await gate.wait(cx, kMillisecond, 0));
+    for (; cx.now() <= refused_until; ++retries) ASPEN_CO_CHECK(co_await gate.wait(cx, kMillisecond, 0));
     co_return Result<>();
   };
   for (int i = 0; i < 2000; ++i) region.spawn("call", call);
   world.run_for(kSecond);
   EXPECT_LE(retries, 1000);
-  refusing = false;
   world.run_for(200 * kMillisecond);
   EXPECT_EQ(region.task_count(), 0U);
   region.close([] {});

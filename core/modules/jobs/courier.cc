@@ -108,7 +108,7 @@ void Courier::sort_backlog(TimeNs now) {
   std::ranges::copy_if(unsent_, std::back_inserter(first), of_worker);
   std::erase_if(unsent_, of_worker);
   unsent_.insert(unsent_.begin(), first.begin(), first.end());
-  const TimeNs end = now + (2 * full_step_time_);
+  const TimeNs end = now + (4 * full_step_time_);
   if (unsent_.back()->deadline < end) return;
   for (const CallPtr& call : unsent_) {
     if (call->deadline < end && !call->sent && std::holds_alternative<board::Submit>(call->operation))

@@ -295,7 +295,7 @@ rt::Task<Result<>> Pipeline::send(rt::Cx& cx) {
   ASPEN_CO_CHECK(co_await pacer_->wait(cx));
   // Under lasting overload, the oldest puts would be committed just after their callers have given up.
   const TimeNs began = cx.now();
-  const auto is_hopeless = [end = began + (2 * full_step_time_)](const Call& call) {
+  const auto is_hopeless = [end = began + (4 * full_step_time_)](const Call& call) {
     return !call.sent && std::holds_alternative<Put>(call.operation) && call.deadline.value_or(kNever) < end;
   };
   while (has_calls() && is_hopeless(*unsent_.front()) && !is_hopeless(*unsent_.back()))

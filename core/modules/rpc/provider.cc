@@ -57,20 +57,23 @@ bool Provider::has_calls_except_from(const NodeId& caller) const {
   });
 }
 
-std::vector<Request> Provider::take(uint64_t service) {
+std::vector<Request> Provider::take(uint64_t service, size_t untried_max) {
   Service& from = services_.at(service);
+  const TimeNs now = io_.now();
+  from.pace.note_request(now);
   std::vector<Request> requests = std::exchange(from.cancels, {});
   const size_t size_max = requests.size() + kRequestBatchMax;
   if (!from.saturated()) requests.reserve(std::min(size_max, requests.size() + from.waiting));
-  while (requests.size() < size_max && !from.saturated()) {
+  while (requests.size() < size_max && untried_max > 0 && !from.saturated()) {
     Call* next = next_queued(from);
     if (next == nullptr) break;
     Call& call = *next;
     if (!reserve_reply(call) || absorb_repeat(from, call)) continue;
+    if (*call.reply_bytes == 0 && call.shape == Shape::unary) --untried_max;
     call.running = true;
     --from.waiting;
     if (from.options.concurrency_max > 0) from.busy.insert(call.id);
-    if (call.deadline != kNever) call.request.timeout = std::max<DurationNs>(call.deadline - io_.now(), 1);
+    if (call.deadline != kNever) call.request.timeout = std::max<DurationNs>(call.deadline - now, 1);
     if (call.shape != Shape::unary) {
       io_.send(call.session, frame::Accepted{call.wire_id});
     } else if (call.reported_queued) {
@@ -79,6 +82,7 @@ std::vector<Request> Provider::take(uint64_t service) {
     requests.push_back(std::move(call.request));
     ++taken_;
     ++*from.served;
+    if (!from.pace.give(now, call.deadline)) break;
   }
   return requests;
 }

@@ -6,6 +6,7 @@
 // Thread safety: none.
 #pragma once
 
+#include "core/module/batch_pace.h"
 #include "core/module/series.h"
 #include "core/modules/rpc/part_queue.h"
 #include "core/modules/rpc/reply_cache.h"
@@ -52,8 +53,9 @@ class Provider {
   // True until the service is closed and its calls have ended.
   bool has_service(uint64_t service) const { return services_.contains(service); }
   bool has_calls_except_from(const NodeId& caller) const;
-  // Cancellations, then up to kRequestBatchMax calls.
-  std::vector<Request> take(uint64_t service);
+  // Cancellations, then up to kRequestBatchMax calls. Of those, up to `untried_max` are unary calls of
+  // methods that have not replied yet, and may have large replies.
+  std::vector<Request> take(uint64_t service, size_t untried_max = kRequestBatchMax);
 
   // As in Rpc. An invalid answer fails the call.
   void reply(uint64_t service, uint64_t call, BodyView body);
@@ -101,7 +103,7 @@ class Provider {
     Deadlines::iterator in_deadlines;  // unless `deadline` is kNever
     CallsByWireId::iterator in_session;
     TimeNs late_at = kNever;        // see rt::Triage
-    size_t* reply_bytes = nullptr;  // of its method's last reply
+    size_t* reply_bytes = nullptr;  // of its method's last reply; 0: none yet
     size_t expected_bytes = 0;      // while it runs, if that was large
     size_t request_bytes = 0;
     size_t unread = 0;  // cost of the parts without credit
@@ -118,6 +120,7 @@ class Provider {
     rt::List<Call, Call> queued;
     rt::List<Call, Call> late;  // the newest first
     rt::Triage triage;
+    module::BatchPace pace;
     std::map<Hash, rt::List<Call, Call>> repeats;  // by running call; queued again when that ends
     size_t waiting = 0;                            // calls that are not running
     std::set<uint64_t> busy;       // with a concurrency limit: taken and not answered, even if cancelled

@@ -53,7 +53,7 @@ void Provider::reply(uint64_t service, uint64_t call, BodyView body) {
     if (send(service, call, body)) finish(service, call);
     return;
   }
-  *running->reply_bytes = body.data.size();
+  if (body.data.size() <= kBodyBytesMax) *running->reply_bytes = std::max<size_t>(body.data.size(), 1);
   if (const Result<> valid = check_answer(*running, "reply", body); !valid) {
     send_error(*running, valid.error());
   } else if (running->shape == Shape::client_stream) {

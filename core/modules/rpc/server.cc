@@ -32,10 +32,12 @@ rt::Task<Result<uint64_t>> Server::serve(rt::Cx& cx, std::string name, std::vect
 }
 
 rt::Task<Result<std::vector<Request>>> Server::next_requests(rt::Cx& cx, uint64_t service) {
+  constexpr size_t kUntriedBatchMax = 8;
   while (provider_.has_service(service)) {
     // A cancelled reader leaves the calls in the queue, from where they can still fail over.
     ASPEN_CO_CHECK(cx.checkpoint());
-    if (std::vector<Request> requests = provider_.take(service); !requests.empty()) co_return requests;
+    if (std::vector<Request> requests = provider_.take(service, kUntriedBatchMax); !requests.empty())
+      co_return requests;
     const auto open = services_.find(service);
     ASPEN_CO_CHECK(co_await (open != services_.end() ? open->second.ready : draining_).wait(cx));
   }

@@ -25,15 +25,20 @@ void Activation::cancel(const NodeId& sender, const ActorCancel& call) {
   };
   if (const auto begun = std::ranges::find_if(running_, is_it); begun != running_.end()) {
     begun->deadline = now();
+    advance();
   } else if (const auto found = std::ranges::find_if(waiting_, is_it); found != waiting_.end()) {
     found->respond(Retry{"it is busy"});
     waiting_.erase(found);
   }
 }
 
+TimeNs Activation::batch_deadline() const {
+  return std::ranges::max_element(running_, {}, &Call::deadline)->deadline;
+}
+
 bool Activation::drop_expired_batch() {
   working_since_ = now();
-  if (std::ranges::any_of(running_, [this](const Call& call) { return call.deadline > now(); })) return false;
+  if (batch_deadline() > now()) return false;
   for (const Call& call : running_) services_.running.erase(call.work);
   answer_all(std::exchange(running_, {}), Retry{"it is busy"});
   advance();
@@ -72,6 +77,12 @@ void Activation::advance() {
     running_.splice(running_.end(), finished_);
     for (const Call& call : running_) services_.running.erase(call.work);
     return answer_all(std::exchange(running_, {}), Retry{"its host has closed"});
+  }
+  // A late batch may never get its turn, and would hold up the actor's newer calls.
+  if (!running_.empty() && running_.front().deadline <= now() && batch_deadline() <= now() &&
+      kind_->ready.remove(running_.front().work)) {
+    drop_expired_batch();
+    return;
   }
   if (loaded_ && running_.empty()) dispatch();
   if (!busy_ && !loaded_ && (!waiting_.empty() || woken_at_ != 0)) {
@@ -155,7 +166,7 @@ void Activation::dispatch() {
   }
   spoiled_ = false;
   working_since_ = now();
-  kind_->ready.push_back(std::move(batch));
+  kind_->ready.push(std::move(batch), 0, {.key = running_.front().work, .deadline = batch_deadline()}, now());
   kind_->changed.notify_all();
 }
 

@@ -10,9 +10,9 @@
 // thread.
 #pragma once
 
-#include <deque>
 #include <list>
 
+#include "core/module/batch_pace.h"
 #include "core/modules/daemon/actors/actor_caller.h"
 #include "core/modules/daemon/actors/output_backlog.h"
 
@@ -60,7 +60,8 @@ struct ActorKind {
   size_t woken = 0;                        // by alarms, and still busy
   mesh::Offer offer = {};
   bool retiring = false;
-  std::deque<std::vector<ActorWork>> ready = {};
+  rt::FairQueue<std::vector<ActorWork>> ready = {};  // by the id of a batch's first item
+  module::BatchPace pace = {};
   std::map<std::string, std::shared_ptr<Activation>> actors = {};
   rt::Notify changed = {};
 
@@ -81,6 +82,8 @@ class Activation : public std::enable_shared_from_this<Activation> {
   void cancel(const NodeId& sender, const ActorCancel& call);
   // Drops the batch that the program is about to get, if nobody waits for it any more.
   bool drop_expired_batch();
+  // The latest of its calls.
+  TimeNs batch_deadline() const;
   // Its alarm, which is at `due`, has passed.
   void wake(WallNs due);
   // The row may have changed.

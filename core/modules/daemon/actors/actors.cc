@@ -52,18 +52,22 @@ class ActorModule final : public Actors {
     const std::shared_ptr<ActorKind> kind = host_.kind(registration);
     std::vector<ActorWork> items;
     if (!kind) co_return items;
-    for (size_t bytes = 0;
-         !kind->tasks.cancelled() && items.size() < kWorkBatchItems && bytes < kBatchBytes;) {
+    kind->pace.note_request(cx.now());
+    size_t bytes = 0;
+    for (bool more = true;
+         more && !kind->tasks.cancelled() && items.size() < kWorkBatchItems && bytes < kBatchBytes;) {
       if (kind->ready.empty()) {
         if (!items.empty()) break;
         ASPEN_CO_CHECK(co_await kind->changed.wait(cx));
         continue;
       }
-      std::vector<ActorWork> batch = std::move(kind->ready.front());
-      kind->ready.pop_front();
-      const auto actor = services_.running.find(batch.front().id);
-      if (actor != services_.running.end() && std::shared_ptr(actor->second)->drop_expired_batch()) continue;
+      std::vector<ActorWork> batch = kind->ready.pop(cx.now());
+      const auto found = services_.running.find(batch.front().id);
+      const std::shared_ptr<Activation> actor = found != services_.running.end() ? found->second : nullptr;
+      if (!actor || actor->drop_expired_batch()) continue;
+      const TimeNs deadline = actor->batch_deadline();
       for (ActorWork& work : batch) {
+        more = kind->pace.give(cx.now(), deadline);
         bytes += work.params.size() + work.state.size();
         items.push_back(std::move(work));
       }
