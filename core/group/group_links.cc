@@ -7,6 +7,7 @@
 #include "core/base/mutant.h"
 #include "core/group/protocol.h"
 #include "core/group/raft_transport.h"
+#include "core/net/frame_queue.h"
 
 namespace aspen::node {
 namespace {
@@ -52,6 +53,10 @@ net::Stream* GroupLinks::stream_to(const NodeId& node, const std::string& addres
   }
   auto stream = open_stream(*connection, kRaft);
   if (!stream) return nullptr;
+  const auto queue =
+      std::make_shared<net::FrameQueue>(region_.executor(), **stream, limits::kStreamSendBufferBytesMax);
+  (*stream)->user_data = queue.get();
+  (*stream)->on_drain([queue] { queue->flush(); });
   (*stream)->on_close([this, node](const Error&) {
     streams_.erase(node);
     note_break(node);
@@ -63,11 +68,14 @@ net::Stream* GroupLinks::stream_to(const NodeId& node, const std::string& addres
 
 bool GroupLinks::send(const NodeId& node, const std::string& address, Bytes frame, Kind kind) {
   net::Stream* stream = stream_to(node, address);
-  if (kind == Kind::quiet && stream != nullptr && stream->version() < kQuietVersion) return false;
-  const bool full = stream != nullptr && stream->buffered() > limits::kStreamSendBufferBytesMax / 2;
-  if (full && kind == Kind::bulk && !ASPEN_MUTANT("node-bulk-fills-links")) return false;
-  if (stream != nullptr && ASPEN_BUGGIFY("node-raft-stream-reset")) stream->reset(Code::CANCELLED);
-  return stream != nullptr && stream->send(std::move(frame)).has_value();
+  if (stream == nullptr || (kind == Kind::quiet && stream->version() < kQuietVersion)) return false;
+  auto& queue = *static_cast<net::FrameQueue*>(stream->user_data);
+  const bool bulk = kind == Kind::bulk && !ASPEN_MUTANT("node-bulk-fills-links");
+  if (stream->buffered() + queue.bytes() > limits::kStreamSendBufferBytesMax / (bulk ? 2 : 1)) return false;
+  if (ASPEN_BUGGIFY("node-raft-stream-reset")) stream->reset(Code::CANCELLED);
+  // Groups take turns, so that one's entries do not delay another's heartbeats.
+  const raft::GroupId group = wire::Reader(frame).u64();
+  return queue.force(std::move(frame), {.flow = group}).has_value();
 }
 
 void GroupLinks::pulse_to(const NodeId& node, const std::string& address) {

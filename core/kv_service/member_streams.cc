@@ -6,7 +6,7 @@ namespace aspen::node {
 namespace {
 
 constexpr size_t kUnsentRequestBytesMax = 256U << 20;
-constexpr DurationNs kBusyTime = 500 * kMillisecond;
+constexpr DurationNs kBusyTime = kSecond;
 
 // Rounded up. A cleanup runs after its task's deadline, and then has none.
 uint32_t timeout_ms_until(TimeNs deadline, TimeNs now) {
@@ -113,6 +113,7 @@ void MemberStreams::measure() {
 
 std::string MemberStreams::describe_load(Traffic traffic, TimeNs since) const {
   const Outgoing& out = streams_[std::to_underlying(traffic)];
+  if (out.unanswered > 1) since = 0;
   if (traffic == Traffic::control || !out.queue ||
       out.worked_at <= std::max(since, executor_.now() - kBusyTime))
     return {};

@@ -43,7 +43,8 @@ class MemberStreams {
   TimeNs silent_since() const { return pending_.size() == waits_ ? kNever : heard_; }
   // Notes which streams are in a long transfer. To be called several times a second.
   void measure();
-  // What the stream is busy with. Empty unless it has done other work lately, and after `since`.
+  // What the stream is busy with. Empty unless it has done other work lately; for a lone request, after
+  // `since`.
   std::string describe_load(Traffic traffic, TimeNs since) const;
 
  private:

@@ -6,6 +6,7 @@
 namespace aspen::node {
 namespace {
 
+constexpr size_t kIterationBytes = 1U << 20;
 constexpr DurationNs kTrialTimePerByte = 4;  // so trials discard at most 250 MB/s
 // Nothing announces that the ticket's other connections have freed memory.
 constexpr DurationNs kShareRecheckPeriod = 20 * kMillisecond;
@@ -22,16 +23,33 @@ void refuse_read(const ReadQueue::ReadPtr& read) {
 
 }  // namespace
 
+void ReadTurns::next_iteration() {
+  std::shared_ptr<ReadTurns> alive;  // the queues own it
+  bytes_ = 0;
+  for (size_t left = line_.size(); left > 0 && bytes_ < kIterationBytes; --left) {
+    const std::shared_ptr<ReadQueue> queue = line_.front().lock();
+    line_.pop_front();
+    if (!queue) continue;
+    alive = queue->turns_;
+    queue->take_turn();
+  }
+  if (!line_.empty()) executor_.schedule(next_);
+}
+
+bool ReadQueue::is_open() const {
+  if (backlog_ && ASPEN_MUTANT("node-full-stream-is-reset")) return true;
+  return waiting_.empty() && turns_->line_.empty() && turns_->bytes_ < kIterationBytes && has_space();
+}
+
+// A read starts as late as it can, so that it is the right one and its reply takes little memory.
 bool ReadQueue::has_space() const {
-  if (!backlog_) return false;
-  if (ASPEN_MUTANT("node-full-stream-is-reset")) return true;
-  const size_t bytes = std::max(backlog_(), iteration_bytes_) + running_bytes_;
-  return bytes < kBytesMax && !ASPEN_BUGGIFY("node-read-buffer-shrinks");
+  return backlog_ && backlog_() < limits::kStreamUnsentBytes && running_bytes_ < kBytesMax &&
+         !ASPEN_BUGGIFY("node-read-buffer-shrinks");
 }
 
 void ReadQueue::count(const Response& response) {
-  iteration_bytes_ += large_reply_bytes(response);
-  if (iteration_bytes_ > 0 || !waiting_.empty()) executor_.schedule(next_iteration_);
+  turns_->bytes_ += large_reply_bytes(response);
+  if (turns_->bytes_ > 0) executor_.schedule(turns_->next_);
 }
 
 void ReadQueue::add(ReadPtr read, bool is_large) {
@@ -50,7 +68,7 @@ void ReadQueue::wait(ReadPtr read, bool tried) {
   order_.push(number, tried ? read->bytes : limits::kValueBytesMax / 4, terms, executor_.now());
   if (read->id != 0) numbers_[read->id] = number;
   waiting_.emplace(number, std::move(read));
-  executor_.schedule(next_iteration_);
+  resume();
 }
 
 ReadQueue::ReadPtr ReadQueue::take(uint64_t number) {
@@ -72,20 +90,23 @@ void ReadQueue::close() {
 }
 
 void ReadQueue::resume() {
-  while (!waiting_.empty() && has_space()) {
-    const uint64_t number = order_.pop(executor_.now());
+  if (waiting_.empty() || std::exchange(in_line_, true)) return;
+  turns_->line_.push_back(weak_from_this());
+  executor_.schedule(turns_->next_);
+}
+
+void ReadQueue::take_turn() {
+  const TimeNs now = executor_.now();
+  while (!waiting_.empty() && turns_->bytes_ < kIterationBytes && has_space()) {
+    const uint64_t number = order_.pop(now);
     const Run run = untried_.contains(number) ? Run::first : Run::last;
     start(take(number), run);
   }
-  try_newest();
-  if (waiting_.empty()) return;
-  timer_.arm(untried_.empty() || trying_ ? executor_.now() + kShareRecheckPeriod : next_trial_);
-}
-
-void ReadQueue::try_newest() {
-  next_trial_ = std::max(next_trial_, executor_.now() - kMillisecond);
-  while (!untried_.empty() && !trying_ && next_trial_ <= executor_.now())
-    start(take(*untried_.rbegin()), Run::trial);
+  next_trial_ = std::max(next_trial_, now - kMillisecond);
+  while (!untried_.empty() && !trying_ && next_trial_ <= now) start(take(*untried_.rbegin()), Run::trial);
+  in_line_ = false;
+  if (turns_->bytes_ >= kIterationBytes) return resume();
+  if (!waiting_.empty()) timer_.arm(untried_.empty() || trying_ ? now + kShareRecheckPeriod : next_trial_);
 }
 
 void ReadQueue::start(const ReadPtr& read, Run run) {
@@ -104,13 +125,13 @@ void ReadQueue::finish(ReadPtr read, Run run, Response response) {
     trying_ = false;
     next_trial_ += static_cast<DurationNs>(bytes) * kTrialTimePerByte;
   }
-  // A read that waited for the disk may find the space gone.
-  const bool crowded = run == Run::first && backlog_ && backlog_() >= kBytesMax;
-  if (bytes > 0 && (run == Run::trial || crowded)) {
+  count(response);
+  resume();
+  // A first run that waited for the disk may find the space gone too.
+  if (bytes > 0 && run != Run::last && backlog_ && backlog_() >= kBytesMax / 2) {
     read->bytes = bytes;
     return wait(std::move(read), true);
   }
-  count(response);
   read->respond(std::move(response));
 }
 

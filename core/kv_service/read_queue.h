@@ -1,5 +1,5 @@
-// Pauses one caller's reads while its replies are backed up, and bounds the bytes that are read in one
-// iteration of the event loop.
+// Pauses one caller's reads while its replies are backed up. The callers take turns at a budget for each
+// iteration of the event loop, so that heartbeats leave on time.
 //
 // The size of a scan's or an uncached get's reply is known only after the read. So such reads are tried at a
 // limited rate, the newest first: a small reply leaves at once, and a large one is discarded and read again
@@ -9,6 +9,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <set>
 
@@ -18,10 +19,26 @@
 
 namespace aspen::node {
 
+class ReadQueue;
+
+class ReadTurns {
+ public:
+  explicit ReadTurns(rt::Executor& executor) : executor_(executor) {}
+
+ private:
+  friend class ReadQueue;
+  void next_iteration();
+
+  rt::Executor& executor_;
+  size_t bytes_ = 0;  // read in this iteration
+  std::deque<std::weak_ptr<ReadQueue>> line_;
+  rt::Deferred next_{[this] { next_iteration(); }};
+};
+
 // Requires: a shared_ptr owns it.
 class ReadQueue : public std::enable_shared_from_this<ReadQueue> {
  public:
-  // Of unsent replies and running reads together, and of the replies of one loop iteration.
+  // Of running reads, and likewise of unsent replies.
   static constexpr size_t kBytesMax = 8U << 20;
 
   using Respond = std::move_only_function<void(Response)>;
@@ -35,11 +52,11 @@ class ReadQueue : public std::enable_shared_from_this<ReadQueue> {
   using ReadPtr = std::shared_ptr<Read>;
 
   // `backlog` gives the bytes of the caller's unsent replies.
-  ReadQueue(rt::Executor& executor, std::function<size_t()> backlog)
-      : executor_(executor), backlog_(std::move(backlog)) {}
+  ReadQueue(std::shared_ptr<ReadTurns> turns, std::function<size_t()> backlog)
+      : executor_(turns->executor_), turns_(std::move(turns)), backlog_(std::move(backlog)) {}
 
   // While this holds, a read that needs no wait may bypass add() and call count().
-  bool is_open() const { return waiting_.empty() && has_space(); }
+  bool is_open() const;
   void count(const Response& response);
   // With `is_large`, Read::bytes is known to be the size of the reply.
   void add(ReadPtr read, bool is_large = false);
@@ -51,6 +68,7 @@ class ReadQueue : public std::enable_shared_from_this<ReadQueue> {
   void close();
 
  private:
+  friend class ReadTurns;
   enum class Run : uint8_t { first, trial, last };
 
   bool has_space() const;
@@ -58,9 +76,10 @@ class ReadQueue : public std::enable_shared_from_this<ReadQueue> {
   ReadPtr take(uint64_t number);
   void start(const ReadPtr& read, Run run);
   void finish(ReadPtr read, Run run, Response response);
-  void try_newest();
+  void take_turn();
 
   rt::Executor& executor_;
+  std::shared_ptr<ReadTurns> turns_;
   std::function<size_t()> backlog_;      // null once closed
   std::map<uint64_t, ReadPtr> waiting_;  // by number
   rt::FairQueue<uint64_t> order_;
@@ -68,13 +87,9 @@ class ReadQueue : public std::enable_shared_from_this<ReadQueue> {
   std::map<uint64_t, uint64_t> numbers_;  // by id
   uint64_t last_number_ = 0;
   size_t running_bytes_ = 0;
-  size_t iteration_bytes_ = 0;
+  bool in_line_ = false;
   bool trying_ = false;
   TimeNs next_trial_ = 0;
-  rt::Deferred next_iteration_{[this] {
-    iteration_bytes_ = 0;
-    resume();
-  }};
   rt::Timer timer_{executor_, [this] { resume(); }};
 };
 

@@ -7,7 +7,7 @@
 namespace aspen::node {
 namespace {
 
-constexpr size_t kWritingBytesMax = 16U << 20;      // proposed and unanswered, of all streams
+constexpr size_t kWritingBytesMax = 8U << 20;       // proposed and unanswered, of all streams
 constexpr size_t kWaitingWriteBytesMax = 4U << 20;  // of one stream; then it is not read
 constexpr size_t kUnsentReplyBytesMax = 64U << 20;  // of one stream; its reads pause much earlier
 constexpr size_t kExemptRequestsMax = 4;
@@ -70,7 +70,7 @@ class RequestStreams::Shared : public std::enable_shared_from_this<Shared> {
         ++last_number_, Caller::peer(connection.peer(), connection.membership()),
         net::FrameQueue(executor_, stream, kUnsentReplyBytesMax),
         writes_.open(connection.membership().share));
-    from->reads = std::make_shared<ReadQueue>(executor_, [&replies = from->replies, &stream] {
+    from->reads = std::make_shared<ReadQueue>(turns_, [&replies = from->replies, &stream] {
       return stream.connection().short_of_buffers() ? ReadQueue::kBytesMax : replies.bytes();
     });
     stream.on_drain([from] {
@@ -174,6 +174,7 @@ class RequestStreams::Shared : public std::enable_shared_from_this<Shared> {
   Handler handler_;  // null once closed
   std::function<bool()> leads_;
   std::map<NodeId, size_t> streams_;
+  std::shared_ptr<ReadTurns> turns_ = std::make_shared<ReadTurns>(executor_);
   uint64_t last_number_ = 0;
   ShareBudget writes_{limits::kRequestsBytesMax};
   size_t writing_bytes_ = 0;

@@ -140,7 +140,8 @@ class Service {
   std::unordered_map<NodeId, InFlight> in_flight_;
   RequestStreams streams_{executor_, std::bind_front(&Service::handle, this),
                           [this] { return !has_stopped() && replica_.group().leads(); }};
-  std::shared_ptr<ReadQueue> own_reads_ = std::make_shared<ReadQueue>(executor_, [] { return size_t{0}; });
+  std::shared_ptr<ReadQueue> own_reads_ =
+      std::make_shared<ReadQueue>(std::make_shared<ReadTurns>(executor_), [] { return size_t{0}; });
   uint64_t requests_ = 0;
   size_t sent_on_ = 0;       // callers, since this member has stopped
   TimeNs fresh_as_of_ = -1;  // what was acknowledged before is in the state; -1: nothing is known

@@ -12,6 +12,19 @@ namespace {
 constexpr size_t kFramesCutMax = 1024;
 constexpr size_t kDrainBytes = limits::kStreamSendBufferBytesMax / 2;
 
+// On a slow path, limits::kStreamUnsentBytes would take seconds.
+bool has_little_unsent(const StreamState& stream) {
+  constexpr size_t kUnsentBytesMin = 16U << 10;
+  constexpr DurationNs kSlowRoundTrip = 10 * kMillisecond;
+  const size_t unsent = stream.out.untaken();
+  if (unsent < kUnsentBytesMin) return true;
+  if (unsent >= limits::kStreamUnsentBytes) return false;
+  const size_t in_flight = stream.out.buffered() - unsent;
+  if (unsent < std::max(in_flight, stream.link.window_bytes() / 4)) return true;
+  // A path that has carried little has a short round trip too.
+  return unsent < stream.out.acknowledged() / 4 && stream.link.round_trip() < kSlowRoundTrip;
+}
+
 }  // namespace
 
 StreamState::StreamState(Link& link, uint64_t serial, bool from_peer, size_t frame_bytes_max)
@@ -32,13 +45,13 @@ Result<> StreamState::offer(Bytes& frame) {
 }
 
 bool StreamState::writable() {
-  if (out.untaken() < limits::kStreamUnsentBytes) return true;
+  if (has_little_unsent(*this)) return true;
   awaits_writable = true;
   return false;
 }
 
 bool StreamState::became_writable() const {
-  return awaits_writable && out.untaken() < limits::kStreamUnsentBytes;
+  return awaits_writable && has_little_unsent(*this);
 }
 
 void StreamState::set_queued(size_t bytes) {

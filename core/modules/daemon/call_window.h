@@ -3,6 +3,9 @@
 // A daemon processes every event that it has logged, even if the caller has given up. So calls wait at their
 // caller instead, and the window holds only what the daemon answers within about kCallQueueTime.
 //
+// With many callers, or many daemons on one thread, even one call each is too many. So after a reply that
+// came too late, waiting calls also leave with pauses between them.
+//
 // Thread safety: none.
 #pragma once
 
@@ -14,27 +17,43 @@ namespace aspen::daemon {
 
 class CallWindow {
  public:
-  bool has_space() const { return open_ < limit_; }
+  bool has_space() const { return open_ < limit_ && abandoned_ == 0; }
+  // After a reply, if further calls wait.
+  DurationNs pause() const { return pause_; }
   // How long a call takes that is sent now. It rises slowly, so that one pause counts little.
   DurationNs latency() const { return latency_; }
 
   void sent() { ++open_; }
-  void lost() { --open_; }
-  void answered(DurationNs took) {
+  void abandon() { ++abandoned_; }
+  // For every call that was sent, after answered() if it has a reply.
+  void ended(bool abandoned) {
+    --open_;
+    abandoned_ -= abandoned ? 1 : 0;
+  }
+  void answered(DurationNs took, bool abandoned) {
     fastest_ = std::min(fastest_, took);
-    latency_ = std::min(took, latency_ + kCallQueueTime / 4);
-    if (took - fastest_ > kCallQueueTime) {
+    latency_ = abandoned ? took : std::min(took, latency_ + (kCallQueueTime / 4));
+    if (abandoned) {
+      limit_ = 1;
+      pause_ = std::min(pause_ + std::min(took / 4, kPauseStepMax), kPauseMax);
+    } else if (pause_ > 0) {
+      pause_ = took < pause_ / 32 || pause_ < kMillisecond ? 0 : pause_ / 4 * 3;
+    } else if (took - fastest_ > kCallQueueTime) {
       limit_ = std::max(limit_ - 1, kCallWindowMin);
     } else if (2 * open_ >= limit_) {
       ++limit_;
     }
-    --open_;
   }
   // The daemon has moved, perhaps further away.
   void forget_path() { fastest_ = kNever; }
 
  private:
+  static constexpr DurationNs kPauseStepMax = 250 * kMillisecond;
+  static constexpr DurationNs kPauseMax = kSecond;
+
   size_t open_ = 0;
+  size_t abandoned_ = 0;
+  DurationNs pause_ = 0;
   size_t limit_ = kCallWindowFirst;
   DurationNs fastest_ = kNever;
   DurationNs latency_ = 0;

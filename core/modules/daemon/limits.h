@@ -66,7 +66,7 @@ inline constexpr size_t kWindowBytes = 8U << 20;
 inline constexpr size_t kRetryWindowBytes = 64U
                                             << 10;  // after a refusal; it doubles with each round of replies
 inline constexpr size_t kCallWindowFirst = 16;      // unanswered calls; see call_window.h
-inline constexpr size_t kCallWindowMin = 4;
+inline constexpr size_t kCallWindowMin = 1;
 inline constexpr DurationNs kCallQueueTime = 100 * kMillisecond;
 inline constexpr size_t kOutboxBytesMax = 256U << 20;
 inline constexpr DurationNs kSenderIdleTime = 30 * kSecond;  // then its session ends

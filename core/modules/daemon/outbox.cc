@@ -36,8 +36,9 @@ void Outbox::set_deadline(uint64_t sequence, TimeNs deadline) {
   if (const auto it = events_.find(sequence); it != events_.end()) it->second.deadline = deadline;
 }
 
-void Outbox::shed_before(TimeNs time) {
-  if (events_.empty() || events_.rbegin()->second.deadline < time) return;
+void Outbox::shed(TimeNs now, DurationNs latency) {
+  if (!has_unsent()) return;
+  const TimeNs time = now + std::min(2 * latency, (events_.rbegin()->second.deadline - now) / 4 * 3);
   for (auto it = events_.upper_bound(last_sent_); it != events_.end() && it->second.deadline < time &&
                                                   it->second.wants_reply && !it->second.maybe_applied;) {
     complete(it++, fail(Code::OVERLOADED,

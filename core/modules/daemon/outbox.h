@@ -31,8 +31,8 @@ class Outbox {
   // without a reply is behind it.
   std::optional<Event> next(bool hold_calls = false);
   void set_deadline(uint64_t sequence, TimeNs deadline);
-  // Refuses the next calls while their deadlines are before `time`, if a newer one can take their turn.
-  void shed_before(TimeNs time);
+  // Refuses the next calls while they have too little time for `latency`, if a newer one can take their turn.
+  void shed(TimeNs now, DurationNs latency);
   // The host has refused nothing for a while.
   void open_window() { window_bytes_ = kWindowBytes; }
   void answered(uint64_t sequence, Answer answer);
@@ -42,6 +42,7 @@ class Outbox {
   void resume(uint64_t life, uint64_t epoch);
 
   bool empty() const { return events_.empty(); }
+  bool has_unsent() const { return events_.size() > flying_; }
   bool stalled() const { return stalled_; }
   size_t in_flight() const { return flying_; }
   uint64_t last_added() const { return last_added_; }

@@ -176,7 +176,7 @@ std::optional<Answer> Sender::fit_headers(Event& event) {
 }
 
 void Sender::transmit() {
-  while (std::optional<Event> event = outbox_.next(!calls_.has_space())) {
+  while (std::optional<Event> event = outbox_.next(!calls_.has_space() || pause_.armed())) {
     const bool is_call = event->wants_reply;
     const uint64_t sequence = event->sequence;
     if (std::optional<Answer> refusal = fit_headers(*event)) {
@@ -197,15 +197,23 @@ void Sender::transmit() {
   }
 }
 
+void Sender::resume_calls() {
+  outbox_.shed(services_.node.executor.now(), calls_.latency());
+  transmit();
+}
+
 void Sender::answered(uint64_t sequence, Answer answer) {
   active_at_ = services_.node.executor.now();
   if (const auto flight = requests_.extract(sequence); flight && flight.mapped().called_at) {
     if (std::holds_alternative<Reply>(answer)) {
-      calls_.answered(active_at_ - *flight.mapped().called_at);
-      outbox_.shed_before(active_at_ + calls_.latency() + (calls_.latency() / 2));
-    } else {
-      calls_.lost();
+      calls_.answered(active_at_ - *flight.mapped().called_at, flight.mapped().abandoned);
+      if (calls_.pause() > 0 && outbox_.has_unsent()) {
+        pause_.arm(active_at_ + calls_.pause());
+      } else {
+        outbox_.shed(active_at_, calls_.latency());
+      }
     }
+    calls_.ended(flight.mapped().abandoned);
   }
   if (std::holds_alternative<Reply>(answer)) {
     replied_at_ = active_at_;
@@ -227,11 +235,13 @@ void Sender::abandon(uint64_t sequence, const Error& why) {
       answered(requests_.rbegin()->first, unsent);
     answered(sequence, unsent);
   }
+  if (const auto flight = requests_.find(sequence);
+      flight != requests_.end() && flight->second.called_at && !std::exchange(flight->second.abandoned, true))
+    calls_.abandon();
   std::string cause = obstacle_.empty()
                           ? fmt::format("it is busy, or its host {} is silent", host_.host.short_string())
                           : obstacle_;
-  if (obstacle_.empty() && requests_.size() > 1 &&
-      services_.node.executor.now() - replied_at_ < kRecheckPeriod)
+  if (obstacle_.empty() && outbox_.has_unsent() && services_.node.executor.now() - replied_at_ < kLeaseTtl)
     cause = "it is busy with its backlog of events";
   if (obstacle_ == kAwaitingStore) cause = services_.node.store->why_silent();
   if (!stuck_.empty()) cause = obstacle_.empty() ? stuck_ : cause + "; " + stuck_;
@@ -243,9 +253,10 @@ void Sender::abandon(uint64_t sequence, const Error& why) {
 }
 
 void Sender::stall() {
+  pause_.disarm();
   for (const auto& [sequence, flight] : std::exchange(requests_, {})) {
     services_.links.forget(flight.request);
-    if (flight.called_at) calls_.lost();
+    if (flight.called_at) calls_.ended(flight.abandoned);
   }
   outbox_.stall();
   changed_.notify_all();

@@ -31,12 +31,14 @@ class Sender : public std::enable_shared_from_this<Sender> {
   struct Flight {
     uint64_t request;
     std::optional<TimeNs> called_at;  // none for an event without a reply
+    bool abandoned = false;
   };
 
   rt::Task<Result<>> locate(rt::Cx& cx);
   rt::Task<void> recheck(rt::Cx& cx);
   rt::Task<Result<>> check_cluster_version(rt::Cx& cx);
   void transmit();
+  void resume_calls();
   // Drops the headers that the host cannot take. Returns the answer if the event must not leave without them.
   std::optional<Answer> fit_headers(Event& event);
   void answered(uint64_t sequence, Answer answer);
@@ -59,6 +61,7 @@ class Sender : public std::enable_shared_from_this<Sender> {
   TimeNs failure_seen_at_ = 0;
   rt::Backoff backoff_ = kRetries;
   rt::Notify changed_;
+  rt::Timer pause_{services_.node.executor, [this] { resume_calls(); }};
 };
 
 }  // namespace aspen::daemon

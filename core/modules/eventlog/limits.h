@@ -39,7 +39,7 @@ inline constexpr size_t kListPage = 64;
 // Of one peer's stream. Further requests are refused, and retried.
 inline constexpr size_t kRequestsMax = 2 * kReadersMax;
 inline constexpr size_t kRequestBytesMax = 64u << 20;
-inline constexpr size_t kWritingBytesMax = 32u << 20;  // of one node's large writes; further ones wait
+inline constexpr size_t kWritingBytesMax = 8u << 20;   // of one node's large writes; further ones wait
 inline constexpr size_t kReadPauseBytes = 16u << 20;   // of unsent replies; then large reads wait
 inline constexpr size_t kRereadsMax = 4;               // of those, at once
 inline constexpr size_t kUnsentBytesMax = 256u << 20;  // of one stream

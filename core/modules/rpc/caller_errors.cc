@@ -10,6 +10,10 @@ std::string Caller::provider_of(const OutgoingCall& call) {
 std::string Caller::awaited(const OutgoingCall& call) {
   const std::string provider = provider_of(call);
   if (call.link_->phase == Phase::silent) return provider + " stopped responding; it may have run";
+  if (!call.queued_ && call.link_->sent.size() > kRequestBatchMax / 4) {
+    return fmt::format("{} or its stream is busy with {} calls of this node; it may have run", provider,
+                       call.link_->sent.size());
+  }
   if (!call.queued_) return provider + " did not complete it; it may have run";
   if (call.busy_ == 0) {
     return fmt::format(

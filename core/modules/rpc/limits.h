@@ -43,7 +43,7 @@ inline constexpr DurationNs kReplyCacheTime = 60 * kSecond;
 
 // Frames for one peer that wait for space in the send buffer.
 inline constexpr size_t kBacklogPauseBytes = 16u << 20;  // its calls with large replies are not started
-inline constexpr size_t kExpectedBytesMax = 128u << 20;  // likewise, by the replies of its running calls
+inline constexpr size_t kExpectedBytesMax = 128u << 20;  // likewise, by the replies of all running calls
 inline constexpr size_t kBacklogBytesMax = 1u << 30;     // further replies and parts fail their calls
 inline constexpr size_t kSessionsPerPeerMax = 4;         // a caller needs three
 

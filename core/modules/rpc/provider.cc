@@ -107,13 +107,16 @@ bool Provider::reserve_reply(Call& call) {
 
 void Provider::resume(uint64_t session) {
   Session& of = sessions_.at(session);
-  while (!of.deferred.empty() && of.expected_bytes < kExpectedBytesMax &&
-         io_.backlog(session) < kBacklogPauseBytes) {
+  while (!of.deferred.empty() && io_.backlog(session) < kBacklogPauseBytes) {
+    // Every caller may have one, whose end resumes the others.
+    const bool has_one = of.expected_bytes > 0 || io_.backlog(session) > 0;
+    if (has_one && (expected_bytes_ >= kExpectedBytesMax || io_.short_of_buffers(session))) return;
     const bool behind = calls_.at(*of.deferred.begin()).late_at <= io_.now();
     Call& call =
         calls_.at(of.deferred.extract(behind ? std::prev(of.deferred.end()) : of.deferred.begin()).value());
     call.expected_bytes = *call.reply_bytes;
     of.expected_bytes += call.expected_bytes;
+    expected_bytes_ += call.expected_bytes;
     services_.at(call.service).queued.push_front(call);
     io_.requests_ready(call.service);
   }
@@ -368,6 +371,7 @@ void Provider::forget(Call& call) {
   Session& session = sessions_.at(call.session);
   session.calls.erase(call.in_session);
   session.expected_bytes -= call.expected_bytes;
+  expected_bytes_ -= call.expected_bytes;
   if (!session.deferred.empty()) {
     session.deferred.erase(id);
     resume(call.session);

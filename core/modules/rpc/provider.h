@@ -30,6 +30,7 @@ class Provider {
     }
     // Errors: OVERLOADED if the caller's ticket has no memory for such a frame.
     virtual Result<> check_space(uint64_t /*session*/, size_t /*bytes*/) { return {}; }
+    virtual bool short_of_buffers(uint64_t /*session*/) { return false; }  // as net::Connection
     // Bytes that wait for space in the session's send buffer.
     virtual size_t backlog(uint64_t session) = 0;
     virtual size_t window_bytes(uint64_t /*session*/) { return 0; }  // as net::Connection
@@ -179,6 +180,7 @@ class Provider {
   ReplyCache replies_;
   module::CounterByName served_;
   module::CounterByName failed_;
+  size_t expected_bytes_ = 0;  // of all sessions
   bool shut_down_ = false;
   uint64_t last_id_ = 0;
   TimeNs report_at_ = kNever;  // for the calls after `reported_until_`, up to `watched_until_`

@@ -29,7 +29,7 @@ Provider::Call* Provider::conclude(uint64_t service, uint64_t call) {
 
 Result<> Provider::check_answer(const Call& call, const char* what, BodyView body) {
   ASPEN_CHECK(check_body(what, body));
-  if (call.shape == Shape::unary && body.data.size() > limits::kSmallMessageBytes)
+  if (call.shape == Shape::unary && body.data.size() > call.expected_bytes + limits::kSmallMessageBytes)
     ASPEN_CHECK(io_.check_space(call.session, body.data.size()));
   if (io_.backlog(call.session) + body.data.size() <= kBacklogBytesMax) return {};
   return aspen::fail(Code::OVERLOADED,

@@ -50,6 +50,9 @@ class Server final : private Provider::Io {
   Result<> check_space(uint64_t session, size_t bytes) override {
     return sessions_.at(session).check_space(bytes);
   }
+  bool short_of_buffers(uint64_t session) override {
+    return sessions_.at(session).connection().short_of_buffers();
+  }
   size_t backlog(uint64_t session) override { return sessions_.at(session).backlog(); }
   size_t window_bytes(uint64_t session) override { return sessions_.at(session).connection().window_bytes(); }
   void requests_ready(uint64_t service) override;

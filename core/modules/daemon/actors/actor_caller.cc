@@ -95,7 +95,11 @@ rt::Task<Result<Bytes>> ActorCaller::transmit(rt::Cx& cx, ActorName actor, Actor
         std::ignore = co_await within(cx, kRecheckPeriod, sync);
     }
     ready = cx.checkpoint();
-    if (ready) ready = co_await pause(cx, actor.kind + obstacle, backoff.next(), call.arguments.size());
+    if (ready && !std::holds_alternative<Retry>(*answer)) {
+      ready = co_await cx.sleep(backoff.next());
+    } else if (ready) {
+      ready = co_await pause(cx, actor.kind + obstacle, backoff.next(), call.arguments.size());
+    }
   }
 }
 
