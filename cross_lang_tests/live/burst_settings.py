@@ -57,6 +57,7 @@ def slow_link() -> Iterator[int]:
     command = [f"{BUILD}/bin/bench_link", "forward", *LINK.split()]
     with namespace(), subprocess.Popen(command, stdout=subprocess.PIPE) as forwarder:
         try:
+            assert forwarder.stdout is not None
             assert forwarder.stdout.readline()
             bring_up("far", NEAR, FAR)
             with namespace(forwarder.pid):

@@ -12,8 +12,8 @@ import random
 import tomllib
 from pathlib import Path
 
-import burst_rows_handled  # noqa: F401
-import burst_rows_stored  # noqa: F401
+import burst_rows_handled_test  # noqa: F401
+import burst_rows_stored_test  # noqa: F401
 import pytest
 from burst_reasons import REASONS
 from burst_settings import SETTINGS, WAIT, nodes_in

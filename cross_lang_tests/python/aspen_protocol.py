@@ -545,21 +545,6 @@ def request(d: Decoder) -> Row:
     return row
 
 
-def timed_request(d: Decoder) -> Row:
-    """A get or a withdrawal, in version 5 of the subprotocol."""
-
-    def get(d: Decoder) -> Row:
-        row = fields(d, id="u64", freshness="u64", age_max="u64", body=FRAME)
-        timed = d.position < d.end
-        timeout = d.limited(2**32 - 1) if timed else 0
-        require(timeout > 0 or not timed)
-        return {"id": row["id"], "body": row["body"], "timeout": timeout}
-
-    row = message(d, {2: get, 17: lambda d: fields(d, withdraws="u64")})
-    del row["kind"]
-    return row
-
-
 def hint(d: Decoder) -> Row:
     return fields(d, node=ID, address=ADDRESS)
 
@@ -650,7 +635,6 @@ FORMS: Dict[str, Callable[[Decoder], Row]] = {
     "index_scan_reply": index_scan_reply,
     "index_list": index_list,
     "request": request,
-    "timed_request": timed_request,
     "response": response,
     "snapshot_answer": snapshot_answer,
     "join_request": join_request,

@@ -12,6 +12,7 @@ sys.path.insert(0, HERE)
 
 import aspen_protocol  # noqa: E402
 import aspen_tuple  # noqa: E402
+import aspen_deadlines  # noqa: E402, F401
 import aspen_lease  # noqa: E402, F401
 import aspen_watch  # noqa: E402, F401
 import aspen_wire  # noqa: E402
