@@ -15,6 +15,28 @@ namespace {
 constexpr uint32_t kQuietVersion = 4;  // of kRaft
 constexpr raft::GroupId kPulseGroup = 0;
 
+// The user_data of a stream to a node. On a slow link, one large entry can take longer than an election
+// timeout. So while the stream is busy, heartbeats and votes take a second one.
+struct RaftSender : std::enable_shared_from_this<RaftSender> {
+  RaftSender(rt::Executor& executor, net::Stream& stream)
+      : queue(executor, stream, limits::kStreamSendBufferBytesMax) {}
+
+  void adopt_bypass(net::Stream* stream) {
+    bypass = stream;
+    if (stream != nullptr)
+      stream->on_close([self = shared_from_this()](const Error&) { self->bypass = nullptr; });
+  }
+
+  net::FrameQueue queue;
+  net::Stream* bypass = nullptr;
+};
+
+bool may_bypass(uint64_t kind) {
+  using enum raft::MessageKind;
+  constexpr std::array kKinds{pre_vote, pre_vote_reply, vote, vote_reply, heartbeat, heartbeat_reply};
+  return std::ranges::count(kKinds, static_cast<raft::MessageKind>(kind)) > 0;
+}
+
 }  // namespace
 
 void GroupLinks::limit_moves(uint64_t bytes_per_second) {
@@ -53,11 +75,11 @@ net::Stream* GroupLinks::stream_to(const NodeId& node, const std::string& addres
   }
   auto stream = open_stream(*connection, kRaft);
   if (!stream) return nullptr;
-  const auto queue =
-      std::make_shared<net::FrameQueue>(region_.executor(), **stream, limits::kStreamSendBufferBytesMax);
-  (*stream)->user_data = queue.get();
-  (*stream)->on_drain([queue] { queue->flush(); });
-  (*stream)->on_close([this, node](const Error&) {
+  const auto sender = std::make_shared<RaftSender>(region_.executor(), **stream);
+  (*stream)->user_data = sender.get();
+  (*stream)->on_drain([sender] { sender->queue.flush(); });
+  (*stream)->on_close([this, node, sender](const Error& why) {
+    if (sender->bypass != nullptr) sender->bypass->reset(Code::CANCELLED, why.message);
     streams_.erase(node);
     note_break(node);
     for (auto& [id, group] : groups_) group->unreachable(node);
@@ -69,12 +91,20 @@ net::Stream* GroupLinks::stream_to(const NodeId& node, const std::string& addres
 bool GroupLinks::send(const NodeId& node, const std::string& address, Bytes frame, Kind kind) {
   net::Stream* stream = stream_to(node, address);
   if (stream == nullptr || (kind == Kind::quiet && stream->version() < kQuietVersion)) return false;
-  auto& queue = *static_cast<net::FrameQueue*>(stream->user_data);
+  auto& sender = *static_cast<RaftSender*>(stream->user_data);
+  net::FrameQueue& queue = sender.queue;
+  wire::Reader head(frame);
+  const raft::GroupId group = head.u64();
+  const bool busy = stream->buffered() > limits::kSmallFrameBytes || ASPEN_BUGGIFY("node-raft-stream-busy");
+  if (busy && may_bypass(head.u64())) {
+    if (sender.bypass == nullptr)
+      sender.adopt_bypass(open_stream(stream->connection(), kRaft).value_or(nullptr));
+    if (sender.bypass != nullptr) return sender.bypass->send(std::move(frame)).has_value();
+  }
   const bool bulk = kind == Kind::bulk && !ASPEN_MUTANT("node-bulk-fills-links");
   if (stream->buffered() + queue.bytes() > limits::kStreamSendBufferBytesMax / (bulk ? 2 : 1)) return false;
   if (ASPEN_BUGGIFY("node-raft-stream-reset")) stream->reset(Code::CANCELLED);
-  // Groups take turns, so that one's entries do not delay another's heartbeats.
-  const raft::GroupId group = wire::Reader(frame).u64();
+  // Groups take turns, so that one's backlog does not delay another's entries.
   return queue.force(std::move(frame), {.flow = group}).has_value();
 }
 

@@ -45,7 +45,9 @@ TEST(RarePaths, AreTakenByRunsThatPass) {
   constexpr const char* kScenarios[] = {
       "kv-mixed", "snapshot-catchup", "membership", "transport-loss", "watch", "index", "quotas", "backup"};
   constexpr uint64_t kSeeds = 64;
-  constexpr uint64_t kChannelSeeds = 12;  // for the site that no scenario of the store reaches
+  // For the sites that no scenario of the store reaches.
+  constexpr const char* kOfModules[] = {"channel", "daemon-migration", "eventlog"};
+  constexpr uint64_t kModuleSeeds = 36;
   FaultSet faults;
   faults.add(Fault::buggify);
   std::set<std::string> fired;
@@ -53,8 +55,9 @@ TEST(RarePaths, AreTakenByRunsThatPass) {
   Result<> all = run_all(
       2,
       [&]() -> std::optional<RunOptions> {
-        if (++seed > kSeeds + kChannelSeeds) return std::nullopt;
-        return RunOptions{.scenario = seed > kSeeds ? "channel" : kScenarios[seed % std::size(kScenarios)],
+        if (++seed > kSeeds + kModuleSeeds) return std::nullopt;
+        return RunOptions{.scenario = seed > kSeeds ? kOfModules[seed % std::size(kOfModules)]
+                                                    : kScenarios[seed % std::size(kScenarios)],
                           .seed = seed,
                           .duration = 4 * kSecond,
                           .faults = faults};
