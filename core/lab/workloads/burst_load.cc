@@ -60,6 +60,25 @@ rt::Task<Result<>> run_burst(rt::Cx& cx, Visit at, BurstShape shape) {
   co_return outcome;
 }
 
+// Paced retries would hide a reset. Clients of earlier releases repeat everything at once, and would never
+// finish.
+rt::Task<Result<>> read_without_retries(rt::Cx& cx, Visit at, NodeId member) {
+  const BurstShape& shape = kBurstShapes.front();
+  const node::Request get{.body = kv::encode(kv::GetRequest{.key = burst_key(shape)})};
+  Result<> outcome;
+  rt::Region burst(cx);
+  for (size_t number = 0; number < shape.reads; ++number) {
+    burst.spawn("burst", [&](rt::Cx& task) -> rt::Task<Result<>> {
+      if (at.dead()) co_return Result<>();
+      const node::Response response = co_await at.router().ask(task, member, get);
+      if (!response.body) outcome = std::unexpected(response.body.error());
+      co_return Result<>();
+    });
+  }
+  co_await burst.close();
+  co_return outcome;
+}
+
 }  // namespace
 
 void BurstLoad::visit(Random& random) {
@@ -68,21 +87,30 @@ void BurstLoad::visit(Random& random) {
              [shape](rt::Cx& cx, Visit at) { return run_burst(cx, at, shape); });
 }
 
+void BurstLoad::audit(const VisitBody& burst) {
+  if (world_.violation()) return;
+  audited_.reset();
+  const auto body = [this, burst](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+    const Result<> outcome = co_await burst(cx, at);
+    if (!at.dead()) audited_ = outcome;
+    co_return outcome;
+  };
+  lab::visit(world_, cluster_, *cluster_.machines().back(), Random(0), kBurstTimeMax, "burst audit", body);
+  const TimeNs end = world_.now() + (2 * kBurstTimeMax);
+  while (!audited_ && !world_.violation() && world_.now() < end) world_.run_for(100 * kMillisecond);
+  const Result<> outcome = audited_.value_or(fail(Code::INTERNAL, "the burst did not end"));
+  if (!outcome) world_.violate("finite work ends", outcome.error().to_string());
+}
+
 void BurstLoad::finish() {
   world_.run_for(6 * kSecond);  // longer than any visit
-  for (const BurstShape& shape : kBurstShapes) {
-    audited_.reset();
-    const auto audit = [this, shape](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
-      const Result<> outcome = co_await run_burst(cx, at, shape);
-      if (!at.dead()) audited_ = outcome;
-      co_return outcome;
-    };
-    lab::visit(world_, cluster_, *cluster_.machines().back(), Random(0), kBurstTimeMax, "burst audit", audit);
-    const TimeNs end = world_.now() + (2 * kBurstTimeMax);
-    while (!audited_ && !world_.violation() && world_.now() < end) world_.run_for(100 * kMillisecond);
-    const Result<> outcome = audited_.value_or(fail(Code::INTERNAL, "the burst did not end"));
-    if (!outcome) return world_.violate("finite work ends", outcome.error().to_string());
-  }
+  for (const BurstShape& shape : kBurstShapes)
+    audit([shape](rt::Cx& cx, Visit at) { return run_burst(cx, at, shape); });
+  world_.set_buggify(0, 0);
+  world_.run_for(3 * kSecond);  // for an election that a rare path has begun
+  if (world_.violation() || !cluster_.settle()) return;
+  const NodeId leader = cluster_.leader()->engine()->id();
+  audit([leader](rt::Cx& cx, Visit at) { return read_without_retries(cx, at, leader); });
 }
 
 }  // namespace aspen::lab

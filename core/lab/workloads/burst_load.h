@@ -3,7 +3,8 @@
 //
 // Oracles:
 //   "bursts read right"  every reply has the whole value of its own key
-//   "finite work ends"   after the faults, every operation of a burst of each shape succeeds
+//   "finite work ends"   after the faults, every operation of a burst of each shape succeeds; without
+//                        rare paths, no large read has to be sent twice
 #pragma once
 
 #include "core/lab/workloads/load.h"
@@ -18,6 +19,8 @@ class BurstLoad : public Load {
   void finish() override;
 
  private:
+  void audit(const VisitBody& burst);
+
   World& world_;
   Cluster& cluster_;
   std::optional<Result<>> audited_;
