@@ -24,10 +24,7 @@ class CallWindow {
   DurationNs latency() const { return latency_; }
 
   void sent() { ++open_; }
-  void abandon(DurationNs after) {
-    ++abandoned_;
-    patience_ = after;
-  }
+  void abandon() { ++abandoned_; }
   // For every call that was sent, after answered() if it has a reply.
   void ended(bool abandoned) {
     --open_;
@@ -36,11 +33,11 @@ class CallWindow {
   void answered(DurationNs took, bool abandoned) {
     fastest_ = std::min(fastest_, took);
     latency_ = abandoned ? took : std::min(took, latency_ + (kCallQueueTime / 4));
-    if (abandoned || (pause_ > 0 && took > std::max(patience_ / 2, 2 * fastest_))) {
+    if (abandoned) {
       limit_ = 1;
       pause_ = std::min(pause_ + std::min(took / 4, kPauseStepMax), kPauseMax);
     } else if (pause_ > 0) {
-      pause_ = took < pause_ / 64 || pause_ < kMillisecond ? 0 : pause_ / 8 * 7;
+      pause_ = took < pause_ / 32 || pause_ < kMillisecond ? 0 : pause_ / 4 * 3;
     } else if (took - fastest_ > kCallQueueTime) {
       limit_ = std::max(limit_ - 1, kCallWindowMin);
     } else if (2 * open_ >= limit_) {
@@ -52,11 +49,10 @@ class CallWindow {
 
  private:
   static constexpr DurationNs kPauseStepMax = 250 * kMillisecond;
-  static constexpr DurationNs kPauseMax = 2 * kSecond;
+  static constexpr DurationNs kPauseMax = kSecond;
 
   size_t open_ = 0;
   size_t abandoned_ = 0;
-  DurationNs patience_ = 0;  // of the last call that was abandoned
   DurationNs pause_ = 0;
   size_t limit_ = kCallWindowFirst;
   DurationNs fastest_ = kNever;

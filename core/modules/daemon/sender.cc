@@ -237,7 +237,7 @@ void Sender::abandon(uint64_t sequence, const Error& why) {
   }
   if (const auto flight = requests_.find(sequence);
       flight != requests_.end() && flight->second.called_at && !std::exchange(flight->second.abandoned, true))
-    calls_.abandon(services_.node.executor.now() - *flight->second.called_at);
+    calls_.abandon();
   std::string cause = obstacle_.empty()
                           ? fmt::format("it is busy, or its host {} is silent", host_.host.short_string())
                           : obstacle_;
