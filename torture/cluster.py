@@ -30,16 +30,14 @@ class Violation(Exception):
 class Cluster:
     def __init__(self, size, directory, tools, mutant=None):
         self.directory = directory
-        self.tools = tools  # paths: aspen, python, go, preload, checker
+        self.tools = tools  # paths: aspen, python, go, preload, checker, and with a mutant its library
         names = [f"n{i + 1}" for i in range(size)]
         self.store_clients = ["py1", "py2", "go1"]
         self.workers = ["worker1", "worker2"]
         self.clients = [*self.store_clients, *PRODUCERS, *self.workers]
         self.auditors = {name: f"{AUDITOR}-{name}" for name in names}  # each reaches one member only
         self.network = Network([*names, *self.clients, AUDITOR, *self.auditors.values()])
-        self.members = [
-            Member(name, self.network, tools["aspen"], directory, tools["preload"], mutant) for name in names
-        ]
+        self.members = [Member(name, self.network, tools, directory, mutant) for name in names]
         self.ticket = ""
         self.operator = Operator(self.operator_command, os.path.join(directory, "operator.log"))
         self.loads = {}  # client: process

@@ -43,15 +43,14 @@ def own_monotonic_clock(offset_s):
 
 
 class Member:
-    def __init__(self, name, network, program, directory, preload, mutant=None):
+    def __init__(self, name, network, tools, directory, mutant=None):
         self.name = name
         self.network = network
-        self.program = program
+        self.tools = tools
         self.disk = os.path.join(directory, name)
         self.data = os.path.join(self.disk, "node")
         self.clock = os.path.join(directory, name + ".clock")
         self.log = os.path.join(directory, name + ".log")
-        self.preload = preload
         self.mutant = mutant
         self.ticket = None  # with which it joins; the founder has one when it has to join again
         self.id = ""
@@ -73,16 +72,17 @@ class Member:
 
     def start(self, monotonic_offset_s=0, bootstrap=False):
         address = f"{self.network.addresses[self.name]}:{PORT}"
-        command = [*self.network.inside(self.name), self.program, "node", "--dir", self.data, "--listen", address]
-        command += ["--timeout", f"{OPEN_SECONDS}s", "--log", "info"]
+        command = [*self.network.inside(self.name), self.tools["aspen"], "node", "--dir", self.data]
+        command += ["--listen", address, "--timeout", f"{OPEN_SECONDS}s", "--log", "info"]
         if bootstrap:
             command += ["--bootstrap"]
         elif self.ticket:
             command += ["--join", self.ticket]
-        environment = {**os.environ, "LD_PRELOAD": self.preload, "TORTURE_CLOCK": self.clock}
+        environment = {**os.environ, "LD_PRELOAD": self.tools["preload"], "TORTURE_CLOCK": self.clock}
         environment.pop("ASPEN_MUTANT", None)
         if self.mutant:
             environment["ASPEN_MUTANT"] = self.mutant
+            environment["LD_LIBRARY_PATH"] = os.path.dirname(self.tools["mutants"])
 
         def before():
             tie_to_parent()
