@@ -21,15 +21,16 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TypeVar
 
 import aspen
-from orders import PRODUCERS, State, checksum, content, order_id, problems
+from orders import PRODUCERS, Receipt, State, checksum, content, order_id, problems
 
 T = TypeVar("T")
+Note = Callable[..., None]  # writes a receipt
 CONNECT_SECONDS = 300
 STALL_SECONDS_MAX = 120  # without progress of the workers, in a check
 ORDER_PAUSE_SECONDS = 0.05
@@ -67,6 +68,31 @@ def or_exit(function: Callable[..., T], *arguments: object) -> T:
         raise
 
 
+@contextlib.contextmanager
+def writing_receipts(path: str) -> Iterator[Note]:
+    with open(path, "w", buffering=1) as receipts:
+
+        def note(order: str, step: str, outcome: str = "ok", **details: object) -> None:
+            receipts.write(json.dumps({"order": order, "step": step, "outcome": outcome, **details}) + "\n")
+
+        yield note
+
+
+def read_receipts(paths: Iterable[str]) -> list[Receipt]:
+    return [json.loads(line) for path in paths for line in Path(path).read_text().split("\n")[:-1]]
+
+
+def await_workers(work_left: Callable[[], tuple[int, ...]]) -> None:
+    """Returns when no work is left, or when the workers have stalled."""
+    before, deadline = None, 0.0
+    while True:
+        if (left := persist(work_left)) != before:
+            before, deadline = left, time.monotonic() + STALL_SECONDS_MAX
+        if not any(left) or time.monotonic() > deadline:
+            return
+        time.sleep(0.5)
+
+
 class Recorder(aspen.Daemon):
     def __init__(self) -> None:
         self.orders: list[str] = []
@@ -99,11 +125,7 @@ def find_daemon(node: aspen.Node, name: str) -> aspen.DaemonHandle:
 
 def produce(node: aspen.Node, name: str, path: str) -> None:
     log, till = node.event_log(name), find_daemon(node, "till")
-    with open(path, "w", buffering=1) as receipts:
-
-        def note(order: str, step: str, outcome: str = "ok", **details: object) -> None:
-            receipts.write(json.dumps({"order": order, "step": step, "outcome": outcome, **details}) + "\n")
-
+    with writing_receipts(path) as note:
         for number in itertools.count(1):
             order = order_id(name, number)
             digest = persist(partial(node.blobs.put, content(order), pin=PIN))
@@ -166,6 +188,7 @@ def queued(node: aspen.Node) -> int:
 
 def backlog(node: aspen.Node) -> tuple[int, ...]:
     """The work that is left at each stage. Stages are read in the order in which work passes through them."""
+    node.daemons.get("till").snapshot()  # follows the events in its mailbox
     logged = sum(node.event_log(producer).info().end for producer in PRODUCERS)
     unshipped = logged - sum(1 for _ in node.kv.range("shipped/", keys_only=True))
     jobs = sum(job.state not in ("succeeded", "failed") for job in node.jobs.list("inspect"))
@@ -196,15 +219,8 @@ def read_state(node: aspen.Node) -> State:
 
 
 def check(node: aspen.Node, *paths: str) -> None:
-    receipts = [json.loads(line) for path in paths for line in Path(path).read_text().split("\n")[:-1]]
-    before, deadline = None, 0.0
-    while True:
-        persist(node.daemons.get("till").snapshot)  # follows the events in its mailbox
-        if (left := persist(partial(backlog, node))) != before:
-            before, deadline = left, time.monotonic() + STALL_SECONDS_MAX
-        if not any(left) or time.monotonic() > deadline:
-            break
-        time.sleep(0.5)
+    receipts = read_receipts(paths)
+    await_workers(partial(backlog, node))
     state = persist(partial(read_state, node))
     counts = {
         "orders": len(state.shipped),
@@ -215,10 +231,10 @@ def check(node: aspen.Node, *paths: str) -> None:
     print(json.dumps({**counts, "problems": problems(state, receipts)}))
 
 
-def main() -> None:
-    commands: dict[str, Callable[..., Any]] = {"produce": produce, "work": work, "check": check}
+def main(usage: str, *functions: Callable[..., None]) -> None:
+    commands = {function.__name__: function for function in functions}
     if len(sys.argv) < 3 or sys.argv[1] not in commands:
-        sys.exit(__doc__)
+        sys.exit(usage)
     with aspen.connect(sys.argv[2], timeout=CONNECT_SECONDS) as node:
         if sys.argv[1] != "check":
             signal.signal(signal.SIGTERM, lambda *_: stopping.set())
@@ -226,4 +242,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    main(__doc__, produce, work, check)

@@ -1,7 +1,8 @@
-"""What must be true of the orders of application.py once its workers have caught up. No cluster is needed here.
+"""What must be true of the orders of application.py and billing.py once their workers have caught up.
+No cluster is needed here.
 
-A producer writes a receipt for each step of an order: {"order", "step", "outcome"}, with the blob's "digest" or the
-record's "offset". The outcome is "ok", or what the error said of the step: "no" (not applied) or "maybe".
+A producer writes a receipt for each step of an order: {"order", "step", "outcome"}, with details such as the blob's
+"digest". The outcome is "ok", or what the error said of the step: "no" (not applied) or "maybe".
 """
 
 import hashlib
@@ -9,10 +10,14 @@ import random
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 Receipt = dict[str, Any]
+Breaches = Iterator[tuple[str, Iterable[object]]]  # each promise, in the words of its failure, with what breaks it
 PRODUCERS = ("north", "south")  # each has a log of its name
+BILLING_STORE = "billing"
+INVOICE_STEPS = ("open", "close")
 LARGE_EVERY = 200
 EXAMPLES_MAX = 5
 
@@ -46,11 +51,31 @@ class State:
     ledger: list[str] = field(default_factory=list)  # the orders that the till passed on
 
 
-def breaches(state: State, receipts: list[Receipt]) -> Iterator[tuple[str, Iterable[object]]]:
-    """Each promise, in the words of its failure, with what breaks it."""
+@dataclass
+class Invoice:
+    """A run of the workflow."""
 
-    def told(step: str, outcome: str = "ok") -> list[Receipt]:
-        return [receipt for receipt in receipts if (receipt["step"], receipt["outcome"]) == (step, outcome)]
+    state: str  # of its job, with the error if it has one
+    result: dict[str, str]  # the value of each step, and the "payment" that it received
+    signals: list[str]  # the payments in its history, oldest first
+
+
+@dataclass
+class Billing:
+    """What the named store holds."""
+
+    accounts: dict[str, list[str]] = field(default_factory=dict)  # actor: the orders charged to it
+    books: dict[str, list[str]] = field(default_factory=dict)  # account: the orders that it told its book
+    invoices: dict[str, Invoice] = field(default_factory=dict)  # by job id
+    seen: dict[tuple[str, str], set[str]] = field(default_factory=dict)  # order and step: the values that replays got
+
+
+def select(receipts: list[Receipt], step: str, outcome: str = "ok") -> list[Receipt]:
+    return [receipt for receipt in receipts if (receipt["step"], receipt["outcome"]) == (step, outcome)]
+
+
+def breaches(state: State, receipts: list[Receipt]) -> Breaches:
+    told = partial(select, receipts)
 
     def unreadable(blobs: Iterable[tuple[str, str]]) -> list[str]:
         return [order for order, digest in blobs if state.blobs.get(digest) != checksum(content(order))]
@@ -90,6 +115,49 @@ def breaches(state: State, receipts: list[Receipt]) -> Iterator[tuple[str, Itera
     yield "a daemon's outputs did not arrive once and in order", [(len(seen), len(state.ledger))] if differ else []
 
 
+def actor_breaches(state: Billing, receipts: list[Receipt]) -> Breaches:
+    told = partial(select, receipts, "charge")
+    charged = Counter(order for orders in state.accounts.values() for order in orders)
+    places = {order: (name, i) for name, orders in state.accounts.items() for i, order in enumerate(orders)}
+    yield "acknowledged actor calls are lost", (r["order"] for r in told() if r["order"] not in charged)
+    yield "actor calls counted twice", (order for order, count in charged.items() if count > 1)
+    yield "refused actor calls counted", (r["order"] for r in told("no") if r["order"] in charged)
+    moved = (r for r in told() if r["order"] in places and places[r["order"]] != (r["account"], r["position"]))
+    yield "an actor's reply differs from its state", moved
+    differ = (name for name in state.accounts | state.books if state.accounts.get(name) != state.books.get(name))
+    yield "an actor's tells did not arrive once and in order", differ
+
+
+def workflow_breaches(state: Billing, receipts: list[Receipt]) -> Breaches:
+    told = partial(select, receipts)
+    jobs = {receipt["order"]: receipt["job"] for receipt in told("invoice")}
+    runs = {order: state.invoices[job] for order, job in jobs.items() if job in state.invoices}
+    done = {order: run for order, run in runs.items() if run.state == "succeeded"}
+    yield "acknowledged workflows are lost", jobs.keys() - runs.keys()
+    yield "workflows were started twice", state.invoices.keys() - set(jobs.values())
+    yield "workflows did not finish", (f"{jobs[order]}: {runs[order].state}" for order in runs.keys() - done.keys())
+    yield "recorded steps changed their value", (step for step, values in state.seen.items() if len(values) > 1)
+    steps = ((order, step, run.result.get(step)) for order, run in done.items() for step in INVOICE_STEPS)
+    wrong = ((order, step) for order, step, value in steps if value not in state.seen.get((order, step), ()))
+    yield "a workflow's result differs from its steps", wrong
+
+    kept = Counter((order, payment) for order, run in runs.items() for payment in run.signals)
+    sent, in_doubt = ({(r["order"], r["payment"]) for r in told("pay", outcome)} for outcome in ("ok", "maybe"))
+    yield "acknowledged signals are lost", sent - kept.keys()
+    yield "signals arrived twice", (signal for signal, count in kept.items() if count > 1)
+    yield "refused signals arrived", kept.keys() - sent - in_doubt
+    unpaid = (order for order, run in done.items() if [run.result.get("payment")] != run.signals[:1])
+    yield "a workflow did not receive its first signal", unpaid
+
+
 def problems(state: State, receipts: list[Receipt]) -> list[str]:
-    found = ((what, sorted(map(str, culprits))) for what, culprits in breaches(state, receipts))
+    return describe(breaches(state, receipts))
+
+
+def billing_problems(state: Billing, receipts: list[Receipt]) -> list[str]:
+    return describe(actor_breaches(state, receipts)) + describe(workflow_breaches(state, receipts))
+
+
+def describe(promises: Breaches) -> list[str]:
+    found = ((what, sorted(map(str, culprits))) for what, culprits in promises)
     return [f"{what} ({len(culprits)}): {', '.join(culprits[:EXAMPLES_MAX])}" for what, culprits in found if culprits]

@@ -1,9 +1,9 @@
-"""The checks of the application accept a right state, and name each kind of damage."""
+"""The checks of the application and its billing accept a right state, and name each kind of damage."""
 
 import unittest
 from collections.abc import Callable
 
-from orders import Receipt, State, checksum, content, order_id, problems
+from orders import Billing, Invoice, Receipt, State, billing_problems, checksum, content, order_id, problems
 
 A, B, C = (order_id("north", number) for number in (1, 2, 3))
 
@@ -63,6 +63,66 @@ class OrdersTest(unittest.TestCase):
                 state, receipts = finished()
                 damage(state)
                 self.assertIn(what, [problem.split(" (")[0] for problem in problems(state, receipts)])
+
+
+def billed() -> tuple[Billing, list[Receipt]]:
+    """Three orders. The account refused the third. Each first payment was refused, and each second one arrived."""
+    state = Billing(accounts={"0-0": [A, B]}, books={"0-0": [A, B]})
+    receipts: list[Receipt] = [
+        {"order": A, "step": "charge", "outcome": "ok", "account": "0-0", "position": 0},
+        {"order": B, "step": "charge", "outcome": "ok", "account": "0-0", "position": 1},
+        {"order": C, "step": "charge", "outcome": "no"},
+    ]
+    for order in (A, B, C):
+        state.invoices[order] = Invoice("succeeded", {"open": "x", "payment": "second", "close": "y"}, ["second"])
+        state.seen[order, "open"], state.seen[order, "close"] = {"x"}, {"y"}
+        receipts += [
+            {"order": order, "step": "invoice", "outcome": "ok", "job": order},
+            {"order": order, "step": "pay", "outcome": "no", "payment": "first"},
+            {"order": order, "step": "pay", "outcome": "ok", "payment": "second"},
+        ]
+    return state, receipts
+
+
+BILLING_DAMAGE: dict[str, Callable[[Billing], object]] = {
+    "acknowledged actor calls are lost": lambda state: state.accounts["0-0"].pop(),
+    "actor calls counted twice": lambda state: state.accounts["0-0"].append(B),
+    "refused actor calls counted": lambda state: state.accounts["0-0"].append(C),
+    "an actor's reply differs from its state": lambda state: state.accounts["0-0"].reverse(),
+    "an actor's tells did not arrive once and in order": lambda state: state.books["0-0"].append(B),
+    "acknowledged workflows are lost": lambda state: state.invoices.pop(B),
+    "workflows were started twice": lambda state: state.invoices.update(again=state.invoices[A]),
+    "workflows did not finish": lambda state: setattr(state.invoices[A], "state", "delayed"),
+    "recorded steps changed their value": lambda state: state.seen[A, "open"].add("z"),
+    "a workflow's result differs from its steps": lambda state: state.invoices[A].result.update(close="z"),
+    "acknowledged signals are lost": lambda state: state.invoices[A].signals.clear(),
+    "signals arrived twice": lambda state: state.invoices[A].signals.append("second"),
+    "refused signals arrived": lambda state: state.invoices[A].signals.append("first"),
+    "a workflow did not receive its first signal": lambda state: state.invoices[A].result.update(payment="other"),
+}
+
+
+class BillingTest(unittest.TestCase):
+    def test_a_right_state_has_no_problem(self) -> None:
+        self.assertEqual(billing_problems(*billed()), [])
+
+    def test_calls_and_signals_in_doubt_may_or_may_not_count(self) -> None:
+        state, receipts = billed()
+        for receipt in receipts:
+            if receipt["outcome"] == "no":
+                receipt["outcome"] = "maybe"
+        self.assertEqual(billing_problems(state, receipts), [])
+        state.accounts["0-0"] = state.books["0-0"] = [A, B, C]
+        state.invoices[A].signals.insert(0, "first")
+        state.invoices[A].result["payment"] = "first"
+        self.assertEqual(billing_problems(state, receipts), [])
+
+    def test_each_damage_is_named(self) -> None:
+        for what, damage in BILLING_DAMAGE.items():
+            with self.subTest(what):
+                state, receipts = billed()
+                damage(state)
+                self.assertIn(what, [problem.split(" (")[0] for problem in billing_problems(state, receipts)])
 
 
 if __name__ == "__main__":
