@@ -6,10 +6,12 @@ usage: client.py load TICKET RECORD --name NAME --start NS --seed N [--threads N
        client.py read-back TICKET RECORD GROUPS    ranges over each group of keys that the file GROUPS names
        client.py state TICKET                      what the member that answers has applied: count and hash
 
+Each takes --store NAME, to work in a named store.
 RECORD gets a line for each operation (history.py tells its form). Runs with the package `aspen` installed.
 """
 
 import argparse
+import contextlib
 import hashlib
 import json
 import random
@@ -41,6 +43,12 @@ class Recorder:
     def close(self):
         with self.lock:
             self.file.close()
+
+
+@contextlib.contextmanager
+def connect(arguments, timeout):
+    with aspen.connect(arguments.ticket, timeout=timeout) as node:
+        yield node.store(arguments.store) if arguments.store else node
 
 
 # --- calls, and all that their answers tell ---
@@ -167,7 +175,7 @@ def load(arguments):
             failures.append(f"{name}: {error!r}")
             stopping.set()
 
-    with aspen.connect(arguments.ticket, timeout=CONNECT_SECONDS) as node:
+    with connect(arguments, CONNECT_SECONDS) as node:
         names = [f"{arguments.name}.{i}" for i in range(arguments.threads)]
         threads = [threading.Thread(target=guarded, args=(node, name)) for name in names]
         for thread in threads:
@@ -184,7 +192,7 @@ def load(arguments):
 
 def probe(arguments):
     deadline = time.monotonic() + PROBE_SECONDS_MAX
-    with aspen.connect(arguments.ticket, timeout=PROBE_SECONDS_MAX) as node:
+    with connect(arguments, PROBE_SECONDS_MAX) as node:
         while True:
             try:
                 revision = node.kv.put("probe", "alive", timeout=5)
@@ -201,7 +209,7 @@ def read_back(arguments):
     recorder = Recorder(arguments.record)
     with open(arguments.groups) as file:
         groups = file.read().split()
-    with aspen.connect(arguments.ticket, timeout=CONNECT_SECONDS) as node:
+    with connect(arguments, CONNECT_SECONDS) as node:
         for group in groups:
             line = perform(node, READ_BACK, {"op": "range", "prefix": group + "/"}, 30)
             if line["outcome"] != "ok":
@@ -211,7 +219,7 @@ def read_back(arguments):
 
 
 def state(arguments):
-    with aspen.connect(arguments.ticket, timeout=20) as node:
+    with connect(arguments, 20) as node:
         digest = hashlib.sha256()
         count = newest = 0
         for entry in node.kv.range(start="\x01", stale=True, timeout=10):
@@ -228,6 +236,7 @@ def main():
         command = commands.add_parser(function.__name__.replace("_", "-"))
         command.set_defaults(function=function)
         command.add_argument("ticket")
+        command.add_argument("--store", default="")
         for name in extra:
             command.add_argument(name)
         if function is load:

@@ -1,6 +1,7 @@
 """A cluster for one phase: members, the network between them, the clients that load it, and the looks at its end."""
 
-import concurrent.futures
+import functools
+import itertools
 import json
 import os
 import subprocess
@@ -10,7 +11,7 @@ import history
 from members import Member, tie_to_parent
 from network import Network
 from operator_commands import Operator
-from orders import PRODUCERS
+from orders import BILLING_STORE, PRODUCERS
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 START_SECONDS_MAX = 60
@@ -21,29 +22,52 @@ ORDERS_SECONDS_MAX = 900
 STATUS_SECONDS = 2
 AUDITOR = "auditor"
 READ_BACK = "read-back"
+DATA_MEMBER = "d1"
+DEFAULT_STORE = ""
+HISTORY_STORE = "history"
+NAMED_STORES = (HISTORY_STORE, BILLING_STORE)
+# The clients that record a history: their store, and their threads.
+STORE_CLIENTS = {
+    "py1": (DEFAULT_STORE, 4),
+    "py2": (DEFAULT_STORE, 4),
+    "go1": (DEFAULT_STORE, 8),
+    "py3": (HISTORY_STORE, 3),
+    "py4": (HISTORY_STORE, 3),
+}
+PROGRAMS = ("application", "billing")  # each producer's and each worker's host runs both
 
 
 class Violation(Exception):
     """What must never be: the run has failed."""
 
 
+def label(store):
+    return store or "default"
+
+
+def processes(hosts):
+    """The names of the PROGRAMS on these hosts."""
+    return [f"{host}.{program}" for host in hosts for program in PROGRAMS]
+
+
 class Cluster:
     def __init__(self, size, directory, tools, mutant=None):
         self.directory = directory
         self.tools = tools  # paths: aspen, python, go, preload, checker, and with a mutant its library
-        names = [f"n{i + 1}" for i in range(size)]
-        self.store_clients = ["py1", "py2", "go1"]
+        names = [f"n{i + 1}" for i in range(size)] + [DATA_MEMBER]
+        self.store_clients = list(STORE_CLIENTS)
         self.workers = ["worker1", "worker2"]
         self.clients = [*self.store_clients, *PRODUCERS, *self.workers]
         self.auditors = {name: f"{AUDITOR}-{name}" for name in names}  # each reaches one member only
         self.network = Network([*names, *self.clients, AUDITOR, *self.auditors.values()])
-        self.members = [Member(name, self.network, tools, directory, mutant) for name in names]
+        self.members = [Member(name, self.network, tools, directory, mutant, name == DATA_MEMBER) for name in names]
+        *self.voters, self.data_member = self.members
         self.ticket = ""
         self.operator = Operator(self.operator_command, os.path.join(directory, "operator.log"))
-        self.loads = {}  # client: process
+        self.loads = {}  # HOST or HOST.PROGRAM: process
         self.last_leader = None
         self.proxy_counts = {}
-        self.records = []
+        self.records = {}  # store: the files of its history
 
     # --- up and down ---
 
@@ -57,6 +81,11 @@ class Cluster:
             member.start(bootstrap=i == 0)
             self.ticket = member.wait_ready(START_SECONDS_MAX)["ticket"] or self.ticket
         self.wait(self.whole, WHOLE_SECONDS_MAX, "the new cluster is not whole")
+        replicas = max(3, (len(self.members) + 1) // len(NAMED_STORES))  # enough for every member to get one
+        for store in NAMED_STORES:
+            create = functools.partial(self.operator.succeeded, "store", "create", store, "--replicas", str(replicas))
+            self.wait(create, START_SECONDS_MAX, f"the store {store} cannot be created")
+        self.await_placement()
 
     def down(self):
         """Ends and removes everything; returns what went wrong with it."""
@@ -115,10 +144,31 @@ class Cluster:
     def operator_command(self, arguments):
         return [*self.network.inside(AUDITOR), self.tools["aspen"], *arguments, "--ticket", self.ticket]
 
-    def status(self):
-        command = [self.tools["aspen"], "status", "--ticket", self.ticket, "--timeout", f"{STATUS_SECONDS}s"]
+    def ask(self, *arguments):
+        command = [self.tools["aspen"], *arguments, "--ticket", self.ticket, "--timeout", f"{STATUS_SECONDS}s"]
         code, out, _ = self.run(AUDITOR, [*command, "-o", "json"], STATUS_SECONDS + 3)
         return json.loads(out) if code == 0 else None
+
+    def status(self):
+        return self.ask("status")
+
+    def placements(self):
+        """Where each named store is; empty when the cluster does not answer."""
+        return {row["name"]: row for row in (self.ask("store", "list") or {"stores": []})["stores"]}
+
+    def store_leader(self, store):
+        """The member that leads a named store, as far as can be told."""
+        leader = self.placements().get(store, {}).get("leader")
+        return next((m for m in self.members if m.id and m.id == leader), None)
+
+    def placed(self):
+        """No named store moves, and the data member holds a replica."""
+        rows = self.placements().values()
+        moving = any(row["adding"] or row["removing"] for row in rows)
+        return not moving and any(self.data_member.id in row["nodes"] for row in rows)
+
+    def await_placement(self):
+        self.wait(self.placed, WHOLE_SECONDS_MAX, "a named store still moves, or the data member holds none")
 
     def leader(self):
         """The member that leads, as far as can be told."""
@@ -129,14 +179,15 @@ class Cluster:
         return None
 
     def whole(self):
-        """Every member serves, votes and is reached."""
+        """Every member serves, has its role and is reached."""
         if not all(member.serving() for member in self.members):
             return False
         status = self.status()
         if not status or not status["leader"]:
             return False
-        voters = {m["node_id"] for m in status["members"] if m["role"] == "voter" and m["reachable"]}
-        return len(status["members"]) == len(self.members) and voters == {m.id for m in self.members}
+        roles = {m["node_id"]: m["role"] for m in status["members"] if m["reachable"]}
+        wanted = {m.id: "data" if m.data_only else "voter" for m in self.members}
+        return len(status["members"]) == len(self.members) and roles == wanted
 
     def healthy(self):
         return self.operator.succeeded("health", "--strict")
@@ -159,24 +210,26 @@ class Cluster:
 
     def begin_load(self, seed):
         start = str(time.monotonic_ns())
-        for i, client in enumerate(self.store_clients):
+        for i, (client, (store, threads)) in enumerate(STORE_CLIENTS.items()):
             record = os.path.join(self.directory, client + ".jsonl")
-            self.records.append(record)
+            self.records.setdefault(store, []).append(record)
             if client.startswith("go"):
-                command = [self.tools["go"], "load", self.ticket, record, client, start, str(seed), "8"]
+                command = [self.tools["go"], "load", self.ticket, record, client, start, str(seed), str(threads)]
             else:
                 command = [self.tools["python"], os.path.join(HERE, "client.py"), "load", self.ticket, record]
-                command += ["--name", client, "--start", start, "--seed", f"{seed}.{i}", "--threads", "4"]
+                command += ["--name", client, "--start", start, "--seed", f"{seed}.{i}", "--threads", str(threads)]
+                command += ["--store", store]
             self.start_load(client, command)
         for worker in self.workers:
-            self.start_application(worker, "work")
-        for producer in PRODUCERS:
-            self.start_application(producer, "produce", producer, self.receipts(producer))
+            self.start_worker(worker)
+        for producer, program in itertools.product(PRODUCERS, PROGRAMS):
+            command = self.application(program, "produce", producer, self.receipts(producer, program))
+            self.start_load(f"{producer}.{program}", command)
 
     def start_load(self, client, command):
         with open(os.path.join(self.directory, client + ".log"), "ab") as log:
             self.loads[client] = subprocess.Popen(
-                [*self.network.inside(client), *command],
+                [*self.network.inside(client.partition(".")[0]), *command],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -184,23 +237,25 @@ class Cluster:
                 start_new_session=True,
             )
 
-    def application(self, role, *arguments):
-        return [self.tools["python"], "-B", os.path.join(HERE, "application.py"), role, self.ticket, *arguments]
+    def application(self, program, role, *arguments):
+        return [self.tools["python"], "-B", os.path.join(HERE, program + ".py"), role, self.ticket, *arguments]
 
-    def start_application(self, client, *arguments):
-        self.start_load(client, self.application(*arguments))
+    def start_worker(self, worker):
+        for program in PROGRAMS:
+            self.start_load(f"{worker}.{program}", self.application(program, "work"))
 
-    def receipts(self, producer):
-        return os.path.join(self.directory, producer + ".receipts")
+    def receipts(self, producer, program):
+        return os.path.join(self.directory, f"{producer}.{program}.receipts")
 
     def producing(self):
-        return all(os.path.exists(path) and os.path.getsize(path) for path in map(self.receipts, PRODUCERS))
+        paths = itertools.starmap(self.receipts, itertools.product(PRODUCERS, PROGRAMS))
+        return all(os.path.exists(path) and os.path.getsize(path) for path in paths)
 
-    def kill_load(self, client):
+    def kill_worker(self, worker):
         self.check_load()
-        process = self.loads.pop(client)
-        process.kill()
-        process.wait()
+        for process in map(self.loads.pop, processes([worker])):
+            process.kill()
+            process.wait()
 
     def check_load(self):
         for client, process in self.loads.items():
@@ -231,50 +286,69 @@ class Cluster:
         return self.run(host, command, seconds)
 
     def probe(self):
-        """Liveness: a write and a read work again."""
-        status, _, error = self.client("probe", self.ticket, seconds=100)
-        if status != 0:
-            raise Violation(f"no progress after all faults have ended: {error.strip()[-1000:]}")
+        """Liveness: a write and a read work again, in every store."""
+        for store in (DEFAULT_STORE, *NAMED_STORES):
+            status, _, error = self.client("probe", self.ticket, "--store", store, seconds=100)
+            if status != 0:
+                raise Violation(f"no progress after all faults have ended: {error.strip()[-1000:]}")
 
     def check_orders(self):
         """Ends the application; returns its counts and problems."""
-        self.end_load(PRODUCERS)
-        command = self.application("check", *map(self.receipts, PRODUCERS))
-        status, out, error = self.run(AUDITOR, command, ORDERS_SECONDS_MAX)
-        if status != 0:
-            raise Violation(f"the orders cannot be checked: {error.strip()[-1000:]}")
-        self.end_load(self.workers)
-        return json.loads(out)
+        self.end_load(processes(PRODUCERS))
+        counts, problems = {}, []
+        for program in PROGRAMS:
+            command = self.application(program, "check", *(self.receipts(name, program) for name in PRODUCERS))
+            status, out, error = self.run(AUDITOR, command, ORDERS_SECONDS_MAX)
+            if status != 0:
+                raise Violation(f"the orders of {program}.py cannot be checked: {error.strip()[-1000:]}")
+            counts.update(json.loads(out))
+            problems += counts.pop("problems")
+        self.end_load(processes(self.workers))
+        problems += [f"the application has no {name} to check" for name, count in counts.items() if count == 0]
+        return counts, problems
 
-    def read_back(self):
+    def read_back(self, store):
         """Reads all groups once more into a record of their own, so that no lost write goes unseen."""
         groups = os.path.join(self.directory, "groups")
         with open(groups, "w") as file:
-            file.write("\n".join(history.groups(history.read(self.records))))
-        record = os.path.join(self.directory, READ_BACK + ".jsonl")
-        status, _, error = self.client("read-back", self.ticket, record, groups, seconds=300)
+            file.write("\n".join(history.groups(history.read(self.records[store]))))
+        record = os.path.join(self.directory, f"{READ_BACK}-{label(store)}.jsonl")
+        status, _, error = self.client("read-back", self.ticket, record, groups, "--store", store, seconds=300)
         if status != 0:
             raise Violation(f"reading back failed: {error.strip()[-1000:]}")
-        self.records.append(record)
+        self.records[store].append(record)
 
-    def state_of(self, name):
-        """What the member has applied."""
-        status, out, error = self.client("state", self.ticket, seconds=40, host=self.auditors[name])
-        return json.loads(out) if status == 0 else {"error": error.strip()[-300:]}
+    def holders(self, store):
+        """The members with a replica of the store; empty when the cluster does not answer."""
+        if store == DEFAULT_STORE:
+            return self.voters
+        nodes = self.placements().get(store, {}).get("nodes", [])
+        return [member for member in self.members if member.id in nodes]
 
-    def equal_states(self):
-        """The members' common state; every member's is looked at, from a host that reaches it alone."""
-        names = [member.name for member in self.members]
-        ways = [(host, other) for name, host in self.auditors.items() for other in names if other != name]
+    def state_of(self, store, member, holders):
+        """What the member has applied, read from a host that reaches no other replica of the store."""
+        reached = {member}
+        if store != DEFAULT_STORE:  # a client finds a named store only through the default store's leader
+            others = [voter for voter in self.voters if voter not in holders]
+            guide = (others or self.voters)[0] if member.data_only else member
+            self.ask("member", "lead", guide.id)
+            reached.add(guide)
+        host = self.auditors[member.name]
+        ways = [(host, other.name) for other in self.members if other not in reached]
         self.network.drops["audit"] = {*ways, *((b, a) for a, b in ways)}
         self.network.apply()
+        status, out, error = self.client("state", self.ticket, "--store", store, seconds=40, host=host)
+        return json.loads(out) if status == 0 else {"error": error.strip()[-300:]}
+
+    def equal_states(self, store):
+        """The common state of the store's replicas, and who holds them."""
         deadline = time.monotonic() + EQUAL_SECONDS_MAX
         while True:
-            with concurrent.futures.ThreadPoolExecutor(len(names)) as pool:
-                states = dict(zip(names, pool.map(self.state_of, names)))
-            first = next(iter(states.values()))
+            holders = self.holders(store)
+            states = {member.name: self.state_of(store, member, holders) for member in holders}
+            first = next(iter(states.values()), {"error": "no replica is listed"})
             if "error" not in first and all(state == first for state in states.values()):
-                return first
+                return {**first, "members": list(states)}
             if time.monotonic() > deadline:
-                raise Violation(f"the members' states are not equal: {states}")
+                raise Violation(f"the members' states of the {label(store)} store are not equal: {states}")
             time.sleep(0.5)

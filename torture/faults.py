@@ -9,6 +9,8 @@ succeeded, so what was acknowledged is never allowed to be lost.
 Availability is: majorities are killed, paused and cut off for a while.
 """
 
+from cluster import NAMED_STORES
+
 
 class Fault:
     kind = ""
@@ -33,9 +35,17 @@ class Fault:
     # --- for all kinds ---
 
     def one_member(self):
-        """The leader as often as not: it is where most can go wrong."""
-        leader = self.cluster.leader() if self.random.random() < 0.5 else None
-        return leader or self.random.choice(self.cluster.members)
+        """The leader as often as not: it is where most can go wrong.
+
+        The rest goes in equal parts to the data member, to a named store's leader and to any member.
+        """
+        draw, store = self.random.randrange(6), self.random.choice(NAMED_STORES)
+        anybody = self.random.choice(self.cluster.members)
+        if draw < 3:
+            return self.cluster.leader() or anybody
+        if draw == 3:
+            return self.cluster.store_leader(store) or anybody
+        return self.cluster.data_member if draw == 4 else anybody
 
     def some_members(self, low, high):
         return self.random.sample(self.cluster.members, self.random.randint(low, high))
@@ -70,29 +80,34 @@ class Kill(Fault):
 
 
 class KillMost(Kill):
-    """A majority or all at once. What was acknowledged is on their disks."""
+    """A majority of the voters or all at once, and every other time the data member.
+
+    What was acknowledged is on their disks.
+    """
 
     kind = "kill-most"
 
     def start(self):
-        count = len(self.cluster.members)
-        self.victims = self.some_members(count // 2 + 1, count)
+        voters = self.cluster.voters
+        self.victims = self.random.sample(voters, self.random.randint(len(voters) // 2 + 1, len(voters)))
+        if self.random.random() < 0.5:
+            self.victims.append(self.cluster.data_member)
         return self.kill()
 
 
 class KillWorker(Fault):
-    """One of the application's workers, with the items, jobs and daemons that it holds."""
+    """One of the application's workers, with the items, jobs, daemons, actors and workflows that it holds."""
 
     kind = "kill-worker"
     seconds = (0.2, 5.0)
 
     def start(self):
         self.victim = self.random.choice(self.cluster.workers)
-        self.cluster.kill_load(self.victim)
+        self.cluster.kill_worker(self.victim)
         return f"SIGKILL: {self.victim}"
 
     def stop(self):
-        self.cluster.start_application(self.victim, "work")
+        self.cluster.start_worker(self.victim)
 
 
 class Pause(Fault):
@@ -151,7 +166,7 @@ class Replace(Fault):
         self.restart([self.victim])
 
     def settled(self):
-        # It says that it serves when it is a voter that has caught up.
+        # It says that it serves when it is a voter that has caught up; a data member, when it has joined.
         return super().settled() and self.cluster.whole()
 
 
@@ -220,22 +235,24 @@ class NetworkFault(Fault):
 
 
 class Partition(NetworkFault):
-    """In two sides; or, of five, so that two that cannot meet both have a majority with the ones between."""
+    """In two sides; or, of five voters, so that two that cannot meet both have a majority with the ones between."""
 
     kind = "partition"
 
     def start(self):
-        names = [m.name for m in self.cluster.members]
+        names = [m.name for m in self.cluster.voters]
         self.random.shuffle(names)
         if len(names) >= 5 and self.random.random() < 0.3:
             half = len(names) // 2
             left, right = names[:half], names[half + 1 :]
+            self.random.choice([left, right]).append(self.cluster.data_member.name)
             what = f"{left} | {right}, and {names[half]} between"
         else:
             size = self.random.randint(1, len(names) // 2)
             left, right = names[:size], names[size:]
             if self.random.random() < 0.4 and (leader := self.cluster.leader()):
                 left, right = [leader.name], [n for n in names if n != leader.name]
+            self.random.choice([left, right]).append(self.cluster.data_member.name)
             for client in self.cluster.clients:
                 side = self.random.choice([left, right, []])  # in none: it reaches all
                 side += [client] if side else []

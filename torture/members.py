@@ -43,7 +43,7 @@ def own_monotonic_clock(offset_s):
 
 
 class Member:
-    def __init__(self, name, network, tools, directory, mutant=None):
+    def __init__(self, name, network, tools, directory, mutant=None, data_only=False):
         self.name = name
         self.network = network
         self.tools = tools
@@ -52,6 +52,7 @@ class Member:
         self.clock = os.path.join(directory, name + ".clock")
         self.log = os.path.join(directory, name + ".log")
         self.mutant = mutant
+        self.data_only = data_only
         self.ticket = None  # with which it joins; the founder has one when it has to join again
         self.id = ""
         self.process = None
@@ -78,6 +79,8 @@ class Member:
             command += ["--bootstrap"]
         elif self.ticket:
             command += ["--join", self.ticket]
+        if self.data_only:
+            command += ["--data-only"]
         environment = {**os.environ, "LD_PRELOAD": self.tools["preload"], "TORTURE_CLOCK": self.clock}
         environment.pop("ASPEN_MUTANT", None)
         if self.mutant:
@@ -210,8 +213,8 @@ class Member:
             os.remove(self.filler())
 
     def wipe(self):
-        """Takes its journal and state away; who it is it still knows. Requires: it does not run."""
-        for store in ("journal", "state"):
+        """Takes its journal and all stores' states away; who it is it still knows. Requires: it does not run."""
+        for store in ("journal", "state", "stores"):
             shutil.rmtree(os.path.join(self.data, store), ignore_errors=True)
 
     def empty(self):
