@@ -40,6 +40,7 @@
 #endif
 
 #include "core/journal/journal.h"
+#include "core/journal/limits.h"
 #include "core/journal/posix_directory.h"
 
 namespace aspen::bench {

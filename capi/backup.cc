@@ -5,6 +5,7 @@
 #include <system_error>
 
 #include "capi/kv_call.h"
+#include "core/backup/backups.h"
 #include "core/base/blocked_signals.h"
 #include "core/node/verify.h"
 

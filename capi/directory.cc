@@ -2,7 +2,8 @@
 #include <algorithm>
 
 #include "capi/kv_call.h"
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
+#include "core/kv_service/directories.h"
 
 using aspen::Code;
 using aspen::fail;

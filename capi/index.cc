@@ -9,6 +9,7 @@
 #include "core/kv/index_limits.h"
 #include "core/kv/index_numbers.h"
 #include "core/kv/index_read.h"
+#include "core/kv/limits.h"
 #include "core/kv/tuple.h"
 
 using aspen::Bytes;

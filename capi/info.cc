@@ -11,6 +11,7 @@
 #include "core/crypto/statement.h"
 #include "core/crypto/ticket.h"
 #include "core/kv/index_limits.h"
+#include "core/kv/limits.h"
 #include "core/kv/transaction_limits.h"
 #include "core/modules/revocation/ids.h"
 

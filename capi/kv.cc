@@ -4,6 +4,7 @@
 #include "capi/kv_call.h"
 #include "capi/same_store.h"
 #include "capi/steps.h"
+#include "core/kv_service/range_eraser.h"
 
 using aspen::Bytes;
 using aspen::Result;

@@ -4,7 +4,7 @@
 
 #include "capi/same_store.h"
 #include "capi/steps.h"
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
 
 namespace aspen::capi {
 namespace {

@@ -1,6 +1,7 @@
 // State machines of the program's own (aspen_machine_*, aspen_group_*).
 #include "capi/kv_call.h"
-#include "core/base/limits.h"
+#include "core/group/program_machine.h"
+#include "core/kv/limits.h"
 #include "core/modules/named_groups/group_key.h"
 
 using aspen::Applied;

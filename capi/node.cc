@@ -14,6 +14,7 @@
 #include "capi/options.h"
 #include "capi/plugin_library.h"
 #include "core/base/limits.h"
+#include "core/journal/limits.h"
 #include "core/modules/fleet/fleet.h"
 #include "core/modules/stores/stores.h"
 #include "core/node/forming_protocol.h"

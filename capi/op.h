@@ -17,6 +17,7 @@
 
 #include "capi/cq.h"
 #include "core/base/error.h"
+#include "core/group/job_queue.h"
 #include "core/kv/read.h"
 #include "core/kv/reply.h"
 #include "core/node/node.h"

@@ -1,6 +1,7 @@
 #include "capi/steps.h"
 
 #include "capi/arguments.h"
+#include "core/kv/limits.h"
 #include "core/module/access.h"
 #include "core/modules/blob/pin_step.h"
 #include "core/modules/queue/protocol.h"

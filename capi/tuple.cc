@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "capi/include/aspen.h"
-#include "core/base/limits.h"
 #include "core/base/utf8.h"
+#include "core/kv/limits.h"
 #include "core/kv/subspace.h"
 
 using aspen::Bytes;

@@ -1,7 +1,7 @@
 // Watches (aspen_watch_*).
 #include "capi/kv_call.h"
 #include "capi/simulated.h"
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
 
 using aspen::Bytes;
 using aspen::Code;

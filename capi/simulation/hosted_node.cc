@@ -1,7 +1,10 @@
 #include "capi/simulation/hosted_node.h"
 
 #include "capi/simulation/run.h"
+#include "core/backup/backups.h"
 #include "core/base/limits.h"
+#include "core/kv_service/directories.h"
+#include "core/kv_service/range_eraser.h"
 
 namespace aspen::simulation {
 

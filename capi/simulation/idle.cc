@@ -1,8 +1,8 @@
 #include "capi/simulation/idle.h"
 
 #include "capi/simulation/run.h"
-#include "core/base/limits.h"
 #include "core/crypto/ticket.h"
+#include "core/kv/limits.h"
 #include "core/module/area.h"
 #include "core/modules/daemon/actors/actor_storage.h"
 #include "core/modules/daemon/limits.h"

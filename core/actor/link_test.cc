@@ -1,4 +1,5 @@
 // Links, trapped exits and monitors.
+#include "core/actor/limits.h"
 #include "core/actor/test_actors.h"
 
 namespace aspen::actor {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/actor/limits.h"
 #include "core/base/mutant.h"
 
 namespace aspen::actor {

@@ -22,8 +22,8 @@
 #include <list>
 #include <map>
 
+#include "core/actor/limits.h"
 #include "core/actor/message.h"
-#include "core/base/limits.h"
 #include "core/rt/wait_queue.h"
 
 namespace aspen::actor {

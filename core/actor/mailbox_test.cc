@@ -1,5 +1,6 @@
 #include "core/actor/mailbox.h"
 
+#include "core/actor/limits.h"
 #include "core/actor/test_actors.h"
 
 namespace aspen::actor {

@@ -1,7 +1,7 @@
 #include "core/actor/registry.h"
 
+#include "core/actor/limits.h"
 #include "core/base/assert.h"
-#include "core/base/limits.h"
 
 namespace aspen::actor {
 

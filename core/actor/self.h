@@ -4,6 +4,7 @@
 // Thread safety: none; one executor's thread.
 #pragma once
 
+#include "core/actor/limits.h"
 #include "core/actor/system.h"
 
 namespace aspen::actor {

@@ -4,6 +4,7 @@
 #include <ranges>
 #include <set>
 
+#include "core/actor/limits.h"
 #include "core/base/assert.h"
 #include "core/base/mutant.h"
 #include "core/rt/backoff.h"

@@ -45,7 +45,6 @@
 #include <vector>
 
 #include "core/actor/exit_reason.h"
-#include "core/base/limits.h"
 
 namespace aspen::actor {
 

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/actor/limits.h"
+
 namespace aspen::actor {
 namespace {
 

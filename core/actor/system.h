@@ -19,6 +19,7 @@
 #pragma once
 
 #include "core/actor/cell.h"
+#include "core/actor/limits.h"
 #include "core/actor/registry.h"
 #include "core/actor/relations.h"
 

@@ -1,6 +1,8 @@
 #include "core/actor/system.h"
 
+#include "core/actor/limits.h"
 #include "core/actor/test_actors.h"
+#include "core/rt/limits.h"
 
 namespace aspen::actor {
 namespace {

@@ -11,6 +11,7 @@
 #include "core/base/mutant.h"
 #include "core/group/protocol.h"
 #include "core/module/roles.h"
+#include "core/raft/limits.h"
 #include "core/rt/oneshot.h"
 #include "core/rt/timeout.h"
 

@@ -9,11 +9,11 @@ namespace aspen::crypto {
 
 enum class Permission : uint8_t {
 #define ASPEN_PERMISSION(id, number, name) id = (number),
-#include "core/base/numbers.def"
+#include "core/crypto/permissions.def"
 };
 inline constexpr std::string_view kPermissionNames[] = {
 #define ASPEN_PERMISSION(id, number, name) name,
-#include "core/base/numbers.def"
+#include "core/crypto/permissions.def"
 };
 inline constexpr uint8_t kPermissionCount = std::size(kPermissionNames);
 

@@ -8,6 +8,8 @@
 #include "core/group/protocol.h"
 #include "core/group/raft_transport.h"
 #include "core/net/frame_queue.h"
+#include "core/net/limits.h"
+#include "core/raft/limits.h"
 
 namespace aspen::node {
 namespace {

@@ -6,6 +6,7 @@
 #include "core/base/mutant.h"
 #include "core/group/member_access.h"
 #include "core/group/protocol.h"
+#include "core/net/limits.h"
 #include "core/rt/backoff.h"
 #include "core/rt/oneshot.h"
 

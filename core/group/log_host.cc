@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "core/base/mutant.h"
+#include "core/journal/limits.h"
 #include "core/journal/volatile_directory.h"
+#include "core/raft/limits.h"
 
 namespace aspen::node {
 namespace {

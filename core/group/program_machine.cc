@@ -7,6 +7,7 @@
 #include "core/base/hash.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/raft/limits.h"
 
 namespace aspen::node {
 namespace {

@@ -1,6 +1,7 @@
 #include "core/group/protocol.h"
 
 #include "core/base/limits.h"
+#include "core/kv/limits.h"
 #include "core/net/address.h"
 
 namespace aspen::node {

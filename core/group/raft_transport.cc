@@ -4,6 +4,7 @@
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/group/protocol.h"
+#include "core/raft/limits.h"
 #include "core/rt/oneshot.h"
 
 namespace aspen::node {

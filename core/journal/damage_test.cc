@@ -3,6 +3,7 @@
 
 #include <ranges>
 
+#include "core/journal/limits.h"
 #include "core/journal/names.h"
 #include "core/journal/test_journal.h"
 

@@ -2,8 +2,8 @@
 
 #include "core/base/assert.h"
 #include "core/base/crc32c.h"
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/journal/limits.h"
 
 namespace aspen::journal {
 namespace {

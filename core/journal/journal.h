@@ -79,10 +79,10 @@
 #include <optional>
 #include <span>
 
-#include "core/base/limits.h"
 #include "core/journal/cursor.h"
 #include "core/journal/directory.h"
 #include "core/journal/format.h"
+#include "core/journal/limits.h"
 #include "core/journal/spare_pool.h"
 
 namespace aspen::journal {

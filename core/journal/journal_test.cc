@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "core/base/assert.h"
+#include "core/journal/limits.h"
 #include "core/journal/names.h"
 #include "core/journal/posix_directory.h"
 #include "core/journal/test_journal.h"

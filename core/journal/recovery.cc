@@ -4,6 +4,7 @@
 #include "core/base/assert.h"
 #include "core/base/mutant.h"
 #include "core/journal/journal.h"
+#include "core/journal/limits.h"
 #include "core/journal/names.h"
 
 namespace aspen::journal {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "core/base/assert.h"
-#include "core/base/limits.h"
+#include "core/journal/limits.h"
 
 namespace aspen::journal {
 

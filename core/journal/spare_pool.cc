@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "core/base/assert.h"
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/journal/limits.h"
 #include "core/journal/names.h"
 
 namespace aspen::journal {

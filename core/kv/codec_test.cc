@@ -4,10 +4,10 @@
 #include <algorithm>
 #include <random>
 
-#include "core/base/limits.h"
 #include "core/kv/command.h"
 #include "core/kv/index_read.h"
 #include "core/kv/layout.h"
+#include "core/kv/limits.h"
 #include "core/kv/read.h"
 
 namespace aspen::kv {

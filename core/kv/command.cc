@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "core/base/limits.h"
 #include "core/kv/index_commands.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/layout.h"
+#include "core/kv/limits.h"
 
 namespace aspen::kv {
 namespace {

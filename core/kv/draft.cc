@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "core/base/assert.h"
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/kv/limits.h"
 
 namespace aspen::kv {
 namespace {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <random>
 
+#include "core/kv/limits.h"
 #include "core/kv/test_log.h"
 #include "core/kv/test_model.h"
 

@@ -5,6 +5,7 @@
 
 #include "core/base/mutant.h"
 #include "core/kv/history.h"
+#include "core/kv/limits.h"
 #include "core/kv/range_read.h"
 #include "core/kv/transaction_limits.h"
 

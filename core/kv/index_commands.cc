@@ -3,6 +3,7 @@
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"
 #include "core/kv/index_limits.h"
+#include "core/kv/limits.h"
 #include "core/kv/range_read.h"
 
 namespace aspen::kv {

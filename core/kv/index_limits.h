@@ -1,8 +1,6 @@
 // The bounds of secondary indexes.
 #pragma once
 
-#include "core/base/limits.h"
-
 namespace aspen::limits {
 
 inline constexpr size_t kIndexesMax = 64;                   // of a store, those being dropped included

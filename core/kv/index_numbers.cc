@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "core/kv/index_limits.h"
+#include "core/kv/limits.h"
 #include "core/kv/range_limits.h"
 #include "core/kv/tuple.h"
 

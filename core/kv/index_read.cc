@@ -5,6 +5,7 @@
 
 #include "core/base/mutant.h"
 #include "core/kv/index_limits.h"
+#include "core/kv/limits.h"
 #include "core/kv/range_limits.h"
 
 namespace aspen::kv {

@@ -4,6 +4,7 @@
 #include "core/kv/index_commands.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/index_numbers.h"
+#include "core/kv/limits.h"
 #include "core/kv/test_log.h"
 #include "core/kv/test_model.h"
 #include "core/kv/test_programs.h"

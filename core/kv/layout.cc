@@ -1,6 +1,7 @@
 #include "core/kv/layout.h"
 
 #include "core/kv/index_limits.h"
+#include "core/kv/limits.h"
 
 namespace aspen::kv::layout {
 namespace {

@@ -1,7 +1,7 @@
 #include "core/kv/leases.h"
 
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/kv/limits.h"
 
 namespace aspen::kv {
 namespace {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/mutant.h"
+#include "core/kv/limits.h"
 #include "core/kv/quota_limits.h"
 #include "core/kv/range_read.h"
 

@@ -1,8 +1,6 @@
 // The bounds of counting quotas (quotas.h).
 #pragma once
 
-#include "core/base/limits.h"
-
 namespace aspen::limits {
 
 // What one step looks at.

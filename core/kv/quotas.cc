@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"
+#include "core/kv/limits.h"
 #include "core/kv/quota_limits.h"
 
 namespace aspen::kv {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
 
 namespace aspen::kv {
 namespace {

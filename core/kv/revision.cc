@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
 #include "core/kv/extension.h"
+#include "core/kv/limits.h"
 
 namespace aspen::kv {
 

@@ -5,6 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/buggify.h"
 #include "core/base/mutant.h"
+#include "core/kv/limits.h"
 
 namespace aspen::kv {
 namespace {

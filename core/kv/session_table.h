@@ -18,7 +18,6 @@
 #include <unordered_map>
 #include <vector>
 
-#include "core/base/limits.h"
 #include "core/base/node_id.h"
 #include "core/base/time.h"
 #include "core/kv/layout.h"

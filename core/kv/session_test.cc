@@ -1,7 +1,7 @@
 // A command that arrives more than once is applied once, whatever happens in between.
 #include <gtest/gtest.h>
 
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
 #include "core/kv/test_log.h"
 
 namespace aspen::kv {

@@ -5,6 +5,7 @@
 #include "core/base/mutant.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/layout.h"
+#include "core/kv/limits.h"
 #include "core/kv/session_table.h"
 
 namespace aspen::kv {

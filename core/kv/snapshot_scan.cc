@@ -2,9 +2,9 @@
 
 #include <cstring>
 
-#include "core/base/limits.h"
 #include "core/kv/derived_rows.h"
 #include "core/kv/layout.h"
+#include "core/raft/limits.h"
 
 namespace aspen::kv {
 

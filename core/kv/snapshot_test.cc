@@ -7,9 +7,9 @@
 #include <random>
 #include <thread>
 
-#include "core/base/limits.h"
 #include "core/kv/layout.h"
 #include "core/kv/test_log.h"
+#include "core/raft/limits.h"
 #include "core/store/store_test_dir.h"
 
 namespace aspen::kv {

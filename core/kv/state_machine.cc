@@ -2,7 +2,6 @@
 
 #include "core/base/assert.h"
 #include "core/base/buggify.h"
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
 #include "core/kv/evaluator.h"
 #include "core/kv/extension.h"
@@ -10,12 +9,14 @@
 #include "core/kv/index_commands.h"
 #include "core/kv/index_numbers.h"
 #include "core/kv/layout.h"
+#include "core/kv/limits.h"
 #include "core/kv/overlay.h"
 #include "core/kv/quota_commands.h"
 #include "core/kv/range_read.h"
 #include "core/kv/revision.h"
 #include "core/kv/snapshot.h"
 #include "core/kv/tuple.h"
+#include "core/raft/limits.h"
 
 namespace aspen::kv {
 namespace {

@@ -22,6 +22,7 @@
 #include "core/kv/command.h"
 #include "core/kv/index_read.h"
 #include "core/kv/leases.h"
+#include "core/kv/limits.h"
 #include "core/kv/quotas.h"
 #include "core/kv/range_read.h"
 #include "core/kv/read.h"

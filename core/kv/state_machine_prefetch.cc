@@ -2,6 +2,7 @@
 // thread, from the current state. So errors are ignored here, and met again there.
 #include "core/base/buggify.h"
 #include "core/kv/index_numbers.h"
+#include "core/kv/limits.h"
 #include "core/kv/state_machine.h"
 
 namespace aspen::kv {

@@ -10,8 +10,8 @@
 #include <span>
 
 #include "core/base/buggify.h"
-#include "core/base/limits.h"
 #include "core/kv/layout.h"
+#include "core/kv/limits.h"
 #include "core/kv/test_log.h"
 #include "core/kv/test_model.h"
 #include "core/kv/test_programs.h"

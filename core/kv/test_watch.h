@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "core/kv/history.h"
+#include "core/kv/limits.h"
 #include "core/kv/watch_hub.h"
 
 namespace aspen::kv {

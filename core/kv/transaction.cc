@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/kv/limits.h"
 
 namespace aspen::kv {
 namespace {

@@ -1,7 +1,5 @@
-// The bounds of transactions that no message has (transaction.h); the others are in core/base/limits.h.
+// The bounds of transactions that no message has (transaction.h); the others are in core/kv/limits.h.
 #pragma once
-
-#include "core/base/limits.h"
 
 namespace aspen::limits {
 

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
 #include "core/kv/test_log.h"
 
 namespace aspen::kv {

@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "core/base/assert.h"
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"
+#include "core/kv/limits.h"
 
 namespace aspen::kv {
 namespace {

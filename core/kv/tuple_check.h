@@ -10,7 +10,7 @@
 #include <memory>
 #include <optional>
 
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
 #include "core/kv/subspace.h"
 
 namespace aspen::kv {

@@ -8,7 +8,7 @@
 #include <limits>
 #include <random>
 
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
 #include "core/kv/subspace.h"
 #include "core/kv/tuple_check.h"
 

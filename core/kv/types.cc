@@ -1,5 +1,7 @@
 #include "core/kv/types.h"
 
+#include "core/kv/limits.h"
+
 namespace aspen::kv {
 
 Result<> validate_key(BytesView key) {

@@ -6,8 +6,8 @@
 
 #include "core/base/bytes.h"
 #include "core/base/error.h"
-#include "core/base/limits.h"
 #include "core/base/wire.h"
+#include "core/kv/limits.h"
 
 namespace aspen::kv {
 

@@ -35,10 +35,10 @@
 #include <unordered_map>
 #include <vector>
 
-#include "core/base/limits.h"
 #include "core/base/time.h"
 #include "core/kv/change.h"
 #include "core/kv/interval_index.h"
+#include "core/kv/limits.h"
 
 namespace aspen::kv {
 

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/kv/limits.h"
 #include "core/kv/test_watch.h"
 
 namespace aspen::kv {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/wire.h"
+#include "core/kv/limits.h"
 
 namespace aspen::node {
 namespace {

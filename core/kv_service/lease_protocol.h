@@ -4,7 +4,6 @@
 
 #include <vector>
 
-#include "core/base/limits.h"
 #include "core/kv/types.h"
 
 namespace aspen::node {

@@ -4,6 +4,7 @@
 
 #include "core/base/mutant.h"
 #include "core/kv/key_ranges.h"
+#include "core/kv/limits.h"
 
 namespace aspen::node {
 namespace {

@@ -1,6 +1,6 @@
 #include "core/kv_service/member_streams.h"
 
-#include "core/base/limits.h"
+#include "core/net/limits.h"
 
 namespace aspen::node {
 namespace {

@@ -1,7 +1,8 @@
 #include "core/kv_service/read_queue.h"
 
 #include "core/base/buggify.h"
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
+#include "core/net/limits.h"
 
 namespace aspen::node {
 namespace {

@@ -1,8 +1,8 @@
 #include "core/kv_service/replica_leases.h"
 
-#include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/kv/limits.h"
 
 namespace aspen::node {
 

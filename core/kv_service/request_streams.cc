@@ -1,8 +1,9 @@
 #include "core/kv_service/request_streams.h"
 
 #include "core/base/buggify.h"
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
 #include "core/net/frame_queue.h"
+#include "core/net/limits.h"
 
 namespace aspen::node {
 namespace {

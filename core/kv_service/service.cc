@@ -3,13 +3,14 @@
 #include <algorithm>
 
 #include "core/base/buggify.h"
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/kv/limits.h"
 #include "core/kv/quota_limits.h"
 #include "core/kv_service/growth.h"
 #include "core/kv_service/oversight.h"
 #include "core/module/steps/step_kind.h"
 #include "core/module/steps/step_version.h"
+#include "core/net/limits.h"
 
 namespace aspen::node {
 namespace {

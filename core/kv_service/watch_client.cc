@@ -5,6 +5,8 @@
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/kv/limits.h"
+#include "core/net/limits.h"
 #include "core/rt/backoff.h"
 
 namespace aspen::node {

@@ -20,6 +20,7 @@
 #include <memory>
 #include <unordered_map>
 
+#include "core/kv/limits.h"
 #include "core/kv_service/router.h"
 #include "core/kv_service/watch_cursor.h"
 #include "core/kv_service/watch_service.h"

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/mutant.h"
+#include "core/kv/limits.h"
 
 namespace aspen::node {
 namespace {

@@ -4,6 +4,7 @@
 
 #include <random>
 
+#include "core/kv/limits.h"
 #include "core/kv/test_watch.h"
 
 namespace aspen::node {

@@ -1,5 +1,7 @@
 #include "core/kv_service/watch_protocol.h"
 
+#include "core/kv/limits.h"
+
 namespace aspen::node {
 namespace {
 

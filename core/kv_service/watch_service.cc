@@ -4,7 +4,9 @@
 
 #include "core/base/buggify.h"
 #include "core/base/mutant.h"
+#include "core/kv/limits.h"
 #include "core/kv_service/named_store.h"
+#include "core/net/limits.h"
 
 namespace aspen::node {
 namespace {

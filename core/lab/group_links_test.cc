@@ -2,6 +2,7 @@
 
 #include "core/group/protocol.h"
 #include "core/lab/world/network_test_world.h"
+#include "core/net/limits.h"
 
 namespace aspen::lab::network_test {
 namespace {

@@ -13,7 +13,7 @@ namespace aspen::module {
 
 enum class Area : uint8_t {
 #define ASPEN_AREA(id, number) id = (number),
-#include "core/base/numbers.def"
+#include "core/module/areas.def"
 };
 
 inline Bytes system_key(Area area, BytesView rest) {

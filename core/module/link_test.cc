@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "core/net/limits.h"
 #include "core/rt/test_world.h"
 
 namespace aspen::module {

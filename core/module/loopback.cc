@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <deque>
 
+#include "core/net/limits.h"
+
 namespace aspen::module {
 
 class Loopback::End final : public net::Stream {

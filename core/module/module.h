@@ -26,7 +26,7 @@ class SystemStore;
 
 enum SubprotocolId : uint8_t {
 #define ASPEN_SUBPROTOCOL(id, number) id = (number),
-#include "core/base/numbers.def"
+#include "core/module/subprotocols.def"
 };
 
 struct Identity {

@@ -1,5 +1,7 @@
 #include "core/module/pipe.h"
 
+#include "core/net/limits.h"
+
 namespace aspen::module {
 
 std::shared_ptr<Pipe> Pipe::of(net::Stream& stream, Limits limits, std::shared_ptr<rt::Notify> arrived) {

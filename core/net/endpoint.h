@@ -31,10 +31,10 @@
 #include <string>
 #include <vector>
 
-#include "core/base/limits.h"
 #include "core/crypto/grant.h"
 #include "core/crypto/key.h"
 #include "core/net/connection.h"
+#include "core/net/limits.h"
 
 namespace aspen::rt {
 class Executor;

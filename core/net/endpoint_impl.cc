@@ -8,6 +8,7 @@
 
 #include "core/base/buggify.h"
 #include "core/base/log.h"
+#include "core/net/limits.h"
 #include "core/net/quic.h"
 
 namespace aspen::net {

@@ -22,6 +22,7 @@
 #include "core/net/connection_state.h"
 #include "core/net/endpoint.h"
 #include "core/net/failed_attempts.h"
+#include "core/net/limits.h"
 #include "core/net/link.h"
 #include "core/net/resolver.h"
 

@@ -5,6 +5,8 @@
 
 #include <algorithm>
 
+#include "core/base/limits.h"
+#include "core/net/limits.h"
 #include "core/net/test_node.h"
 
 namespace aspen::net {

@@ -2,6 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/net/connection.h"
+#include "core/net/limits.h"
 
 namespace aspen::net {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <limits>
 
-#include "core/base/limits.h"
+#include "core/net/limits.h"
 
 namespace aspen::net {
 namespace {

@@ -5,6 +5,7 @@
 
 #include "core/base/limits.h"
 #include "core/net/close_code.h"
+#include "core/net/limits.h"
 #include "core/net/test_node.h"
 
 namespace aspen::net {

@@ -4,6 +4,7 @@
 
 #include "core/base/buggify.h"
 #include "core/base/limits.h"
+#include "core/net/limits.h"
 #include "core/net/quic.h"
 
 namespace aspen::net {

@@ -7,6 +7,7 @@
 #include "core/base/buggify.h"
 #include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/net/limits.h"
 #include "core/net/link.h"
 #include "core/net/quic.h"
 

@@ -4,8 +4,8 @@
 // ngtcp2 builds a packet over several calls: with the MORE flag it returns WRITE_MORE while there is room,
 // and until it has returned the packet no other of its functions may be called.
 #include "core/base/buggify.h"
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/net/limits.h"
 #include "core/net/link.h"
 #include "core/net/quic.h"
 

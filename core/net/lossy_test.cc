@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "core/net/limits.h"
 #include "core/net/simulated_network.h"
 #include "core/net/test_node.h"
 

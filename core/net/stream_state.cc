@@ -1,8 +1,8 @@
 #include "core/net/stream_state.h"
 
 #include "core/base/buggify.h"
-#include "core/base/limits.h"
 #include "core/net/connection_state.h"
+#include "core/net/limits.h"
 #include "core/net/link.h"
 
 namespace aspen::net {

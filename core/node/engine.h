@@ -21,6 +21,7 @@
 #include "core/backup/backups.h"
 #include "core/group/groups.h"
 #include "core/group/platform.h"
+#include "core/group/program_machine.h"
 #include "core/kv_service/data_service.h"
 #include "core/kv_service/lease_renewer.h"
 #include "core/kv_service/member_router.h"

@@ -4,6 +4,7 @@
 // Thread safety: any thread but the engine's; callbacks run on the engine thread.
 #pragma once
 
+#include "core/group/program_machine.h"
 #include "core/node/node.h"
 
 namespace aspen::node {

@@ -1,4 +1,5 @@
 // Peers that send commands in sessions that are not theirs, and open more than anybody needs.
+#include "core/kv/limits.h"
 #include "core/node/test_hostile.h"
 
 namespace aspen::node {

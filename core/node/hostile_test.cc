@@ -1,4 +1,5 @@
 // Peers that hold a grant and do not behave: what they send is refused, and the node goes on.
+#include "core/kv/limits.h"
 #include "core/node/test_hostile.h"
 
 namespace aspen::node {

@@ -1,4 +1,5 @@
 // Peers that misuse watches: what they send is refused or bounded, and the node goes on.
+#include "core/kv/limits.h"
 #include "core/kv_service/watch_protocol.h"
 #include "core/node/test_hostile.h"
 

@@ -1,5 +1,6 @@
 // Leases on real clusters: their keys go when the time has run out, at the whole cluster at once, and never
 // before.
+#include "core/kv/limits.h"
 #include "core/kv_service/lease_renewer.h"
 #include "core/node/test_cluster.h"
 

@@ -1,4 +1,5 @@
 // Members that an operator removes, and leadership that it hands on.
+#include "core/backup/backups.h"
 #include "core/net/udp_socket.h"
 #include "core/node/test_cluster.h"
 #include "core/node/test_hostile.h"

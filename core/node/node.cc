@@ -1,5 +1,7 @@
 #include "core/node/node.h"
 
+#include "core/kv_service/directories.h"
+#include "core/kv_service/range_eraser.h"
 #include "core/node/engine.h"
 #include "core/node/engine_thread.h"
 

@@ -15,21 +15,17 @@
 #include <string>
 #include <thread>
 
-#include "core/backup/backups.h"
-#include "core/group/groups.h"
-#include "core/group/program_machine.h"
 #include "core/group/protocol.h"
 #include "core/kv/command.h"
-#include "core/kv/compaction_policy.h"
 #include "core/kv/index_read.h"
 #include "core/kv/read.h"
-#include "core/kv_service/directories.h"
+#include "core/kv/tuple.h"
 #include "core/kv_service/lease_protocol.h"
 #include "core/kv_service/open_watches.h"
-#include "core/kv_service/range_eraser.h"
 #include "core/kv_service/shared_draft.h"
 #include "core/module/module_set.h"
 #include "core/module/node_options.h"
+#include "core/node/fwd.h"
 #include "core/node/store_door.h"
 #include "core/rt/loop.h"
 #include "core/rt/region.h"

@@ -1,6 +1,7 @@
 // One node: embedded, founding, and what keeps a node from opening.
 #include "core/node/node.h"
 
+#include "core/kv/limits.h"
 #include "core/kv/quota_limits.h"
 #include "core/node/test_cluster.h"
 

@@ -1,5 +1,6 @@
 #include "core/kv_service/open_watches.h"
 
+#include "core/kv/limits.h"
 #include "core/node/test_cluster.h"
 
 namespace aspen::node {

@@ -1,5 +1,9 @@
 // Every operation with only its permissions, with all but one of them, and after revocation.
 // indirect_routes_test.cc and daemon_routes_test.cc have the work that is done on a ticket's behalf.
+#include "core/backup/backups.h"
+#include "core/kv/limits.h"
+#include "core/kv_service/directories.h"
+#include "core/kv_service/range_eraser.h"
 #include "core/module/system_store.h"
 #include "core/modules/daemon/protocol.h"
 #include "core/modules/daemon/test_node.h"

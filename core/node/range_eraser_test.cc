@@ -1,6 +1,7 @@
 // Ranges that are too much for one command go in several, and nothing beside them does.
 #include "core/kv_service/range_eraser.h"
 
+#include "core/kv/limits.h"
 #include "core/node/test_cluster.h"
 
 namespace aspen::node {

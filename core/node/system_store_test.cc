@@ -1,5 +1,6 @@
 #include "core/module/system_store.h"
 
+#include "core/backup/backups.h"
 #include "core/node/engine.h"
 #include "core/node/test_hostile.h"
 #include "core/node/verify.h"

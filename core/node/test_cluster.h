@@ -7,7 +7,6 @@
 #include <future>
 #include <nlohmann/json.hpp>
 
-#include "core/base/limits.h"
 #include "core/node/data_dir.h"
 #include "core/node/node.h"
 #include "core/store/store_test_dir.h"

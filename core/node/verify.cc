@@ -7,7 +7,6 @@
 #include "core/backup/backup_reader.h"
 #include "core/backup/backup_references.h"
 #include "core/backup/coded_directory.h"
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
 #include "core/group/program_machine.h"
 #include "core/group/protocol.h"

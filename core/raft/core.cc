@@ -5,6 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/buggify.h"
 #include "core/base/mutant.h"
+#include "core/raft/limits.h"
 #include "core/raft/quorum.h"
 
 namespace aspen::raft {

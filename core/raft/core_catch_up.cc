@@ -21,6 +21,7 @@
 #include "core/base/buggify.h"
 #include "core/base/mutant.h"
 #include "core/raft/core.h"
+#include "core/raft/limits.h"
 
 namespace aspen::raft {
 

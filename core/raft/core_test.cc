@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "core/raft/limits.h"
 #include "core/raft/test_node.h"
 
 namespace aspen::raft {

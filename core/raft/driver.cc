@@ -6,6 +6,7 @@
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/raft/limits.h"
 
 namespace aspen::raft {
 namespace {

@@ -48,6 +48,7 @@
 #include <memory>
 
 #include "core/raft/core.h"
+#include "core/raft/limits.h"
 #include "core/raft/log_clock.h"
 #include "core/raft/log_store.h"
 #include "core/raft/state_machine.h"

@@ -1,4 +1,5 @@
 // Members whose disks are slow, full, or fail.
+#include "core/raft/limits.h"
 #include "core/raft/test_driver.h"
 
 namespace aspen::raft {

@@ -4,6 +4,7 @@
 #include "core/base/buggify.h"
 #include "core/base/mutant.h"
 #include "core/raft/driver.h"
+#include "core/raft/limits.h"
 
 namespace aspen::raft {
 namespace {

@@ -1,4 +1,5 @@
 // Members that are brought forward by a snapshot.
+#include "core/raft/limits.h"
 #include "core/raft/test_driver.h"
 
 namespace aspen::raft {

@@ -6,6 +6,8 @@
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/journal/limits.h"
+#include "core/raft/limits.h"
 #include "core/raft/log_appender.h"
 
 namespace aspen::raft {

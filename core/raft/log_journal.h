@@ -37,6 +37,8 @@
 #include <mutex>
 
 #include "core/journal/journal.h"
+#include "core/journal/limits.h"
+#include "core/raft/limits.h"
 #include "core/raft/log_replay.h"
 
 namespace aspen::raft {

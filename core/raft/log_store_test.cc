@@ -5,8 +5,10 @@
 
 #include <random>
 
+#include "core/journal/limits.h"
 #include "core/journal/memory_directory.h"
 #include "core/journal/scanner.h"
+#include "core/raft/limits.h"
 #include "core/raft/log_journal.h"
 #include "core/raft/test_node.h"
 

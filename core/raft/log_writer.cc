@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/log.h"
+#include "core/raft/limits.h"
 
 namespace aspen::raft {
 

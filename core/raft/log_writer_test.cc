@@ -1,6 +1,7 @@
 // Writes of several groups on a disk that has no room for all of them.
 #include "core/raft/log_writer.h"
 
+#include "core/raft/limits.h"
 #include "core/raft/test_log.h"
 #include "core/raft/test_loop.h"
 #include "core/raft/test_node.h"

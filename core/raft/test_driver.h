@@ -6,6 +6,7 @@
 #include <set>
 
 #include "core/raft/driver.h"
+#include "core/raft/limits.h"
 #include "core/raft/list_machine.h"
 #include "core/raft/test_log.h"
 #include "core/raft/test_loop.h"

@@ -5,6 +5,7 @@
 #include "core/base/blocked_signals.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/rt/limits.h"
 
 namespace aspen::rt {
 

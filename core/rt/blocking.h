@@ -13,7 +13,7 @@
 #include <mutex>
 #include <thread>
 
-#include "core/base/limits.h"
+#include "core/rt/limits.h"
 #include "core/rt/loop.h"
 #include "core/rt/offload.h"
 

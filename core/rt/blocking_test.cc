@@ -5,6 +5,7 @@
 #include <atomic>
 #include <semaphore>
 
+#include "core/rt/limits.h"
 #include "core/rt/test_world.h"
 
 namespace aspen::rt {

@@ -1,7 +1,7 @@
 #include "core/rt/cancel.h"
 
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/rt/limits.h"
 
 namespace aspen::rt {
 namespace {

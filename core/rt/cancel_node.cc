@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/rt/limits.h"
 #include "core/rt/observer.h"
 
 namespace aspen::rt {

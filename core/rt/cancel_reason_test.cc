@@ -2,8 +2,8 @@
 
 #include <random>
 
-#include "core/base/limits.h"
 #include "core/rt/cancel.h"
+#include "core/rt/limits.h"
 
 namespace aspen::rt {
 namespace {

@@ -1,6 +1,6 @@
 // Cleanup is bounded: what a cancel cannot end in its cleanup budget is forced, then reported; never
 // destroyed.
-#include "core/base/limits.h"
+#include "core/rt/limits.h"
 #include "core/rt/oneshot.h"
 #include "core/rt/region.h"
 #include "core/rt/test_world.h"

@@ -1,7 +1,7 @@
 #include "core/rt/cx.h"
 
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/rt/limits.h"
 #include "core/rt/spawned_task.h"
 
 namespace aspen::rt {

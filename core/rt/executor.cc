@@ -4,9 +4,9 @@
 #include <exception>
 
 #include "core/base/buggify.h"
-#include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/rt/limits.h"
 
 namespace aspen::rt {
 

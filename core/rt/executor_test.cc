@@ -5,7 +5,7 @@
 #include <memory>
 #include <set>
 
-#include "core/base/limits.h"
+#include "core/rt/limits.h"
 #include "core/rt/test_world.h"
 
 namespace aspen::rt {

@@ -1,5 +1,7 @@
 #include "core/rt/frame_cache.h"
 
+#include "core/rt/limits.h"
+
 namespace aspen::rt {
 
 // Its end is the thread's.

@@ -20,8 +20,8 @@
 #include <cstddef>
 #include <new>
 
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/rt/limits.h"
 
 namespace aspen::rt {
 

@@ -3,6 +3,7 @@
 #include <thread>
 #include <vector>
 
+#include "core/rt/limits.h"
 #include "core/rt/test_world.h"
 
 namespace aspen::rt {

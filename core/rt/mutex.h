@@ -14,6 +14,7 @@
 // Thread safety: none; one executor's thread.
 #pragma once
 
+#include "core/rt/limits.h"
 #include "core/rt/semaphore.h"
 
 namespace aspen::rt {

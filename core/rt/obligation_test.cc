@@ -1,6 +1,6 @@
 #include "core/rt/obligation.h"
 
-#include "core/base/limits.h"
+#include "core/rt/limits.h"
 #include "core/rt/test_world.h"
 
 namespace aspen::rt {

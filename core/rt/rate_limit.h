@@ -15,6 +15,7 @@
 // Lifetime: who waits when it goes hears UNAVAILABLE. Thread safety: none; one executor's thread.
 #pragma once
 
+#include "core/rt/limits.h"
 #include "core/rt/wait_queue.h"
 
 namespace aspen::rt {

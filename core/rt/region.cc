@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/mutant.h"
+#include "core/rt/limits.h"
 #include "core/rt/observer.h"
 
 namespace aspen::rt {

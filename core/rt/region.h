@@ -40,9 +40,9 @@
 #include <string>
 #include <vector>
 
-#include "core/base/limits.h"
 #include "core/rt/budget.h"
 #include "core/rt/join.h"
+#include "core/rt/limits.h"
 #include "core/rt/obligation.h"
 
 namespace aspen::rt {

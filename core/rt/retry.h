@@ -14,10 +14,10 @@
 // INVALID_ARGUMENT for no attempts. Bounds: `attempts_max` attempts; each wait is at most `backoff_max`.
 #pragma once
 
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
 #include "core/rt/attempt.h"
 #include "core/rt/backoff.h"
+#include "core/rt/limits.h"
 
 namespace aspen::rt {
 

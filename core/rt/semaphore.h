@@ -19,6 +19,7 @@
 // waits when the semaphore goes hears UNAVAILABLE. Thread safety: none; one executor's thread.
 #pragma once
 
+#include "core/rt/limits.h"
 #include "core/rt/wait_queue.h"
 
 namespace aspen::rt {

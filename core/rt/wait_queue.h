@@ -18,7 +18,7 @@
 // Thread safety: none; one executor's thread.
 #pragma once
 
-#include "core/base/limits.h"
+#include "core/rt/limits.h"
 #include "core/rt/region.h"
 
 namespace aspen::rt {

@@ -4,6 +4,7 @@
 
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/rt/limits.h"
 
 namespace aspen::rt {
 

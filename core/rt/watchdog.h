@@ -10,9 +10,9 @@
 
 #include <functional>
 
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
 #include "core/rt/env.h"
+#include "core/rt/limits.h"
 
 namespace aspen::rt {
 

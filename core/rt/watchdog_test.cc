@@ -2,6 +2,7 @@
 
 #include <thread>
 
+#include "core/rt/limits.h"
 #include "core/rt/loop.h"
 #include "core/rt/test_world.h"
 

@@ -13,7 +13,7 @@ std::string permission_list() {
   std::string list;
 #define ASPEN_PERMISSION(id, number, name) \
   list.append((number) == 1 ? "" : ",").append((number) % kPerLine == 1 ? "\n" : " ").append(name);
-#include "core/base/numbers.def"
+#include "core/crypto/permissions.def"
   return list;
 }
 

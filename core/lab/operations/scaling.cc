@@ -1,5 +1,6 @@
 #include "core/lab/operations/scaling.h"
 
+#include "core/kv/limits.h"
 #include "core/lab/operations/member_steps.h"
 #include "core/lab/oracles/kv_check.h"
 #include "core/lab/workloads/scripts.h"

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <array>
 
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
 #include "core/lab/oracles/history.h"
 #include "core/lab/world/text.h"
 

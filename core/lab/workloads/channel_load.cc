@@ -2,6 +2,7 @@
 
 #include "core/modules/channel/limits.h"
 #include "core/modules/channel/pattern.h"
+#include "core/net/limits.h"
 
 namespace aspen::lab {
 namespace {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/kv/tuple.h"
+#include "core/kv_service/directories.h"
 
 namespace aspen::lab {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::lab {

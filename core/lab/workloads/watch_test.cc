@@ -3,7 +3,7 @@
 
 #include <deque>
 
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
 #include "core/kv_service/watch_client.h"
 #include "core/lab/cluster.h"
 

@@ -1,6 +1,6 @@
 #include "core/lab/world/disk_lane.h"
 
-#include "core/base/limits.h"
+#include "core/rt/limits.h"
 
 namespace aspen::lab {
 namespace {

@@ -4,8 +4,8 @@
 
 #include <set>
 
-#include "core/base/limits.h"
 #include "core/lab/world/host.h"
+#include "core/rt/limits.h"
 
 namespace aspen::lab {
 namespace {

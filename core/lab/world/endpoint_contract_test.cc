@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "core/lab/world/network_test_world.h"
+#include "core/net/limits.h"
 
 namespace aspen::lab::network_test {
 namespace {

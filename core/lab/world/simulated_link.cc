@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "core/base/buggify.h"
-#include "core/base/limits.h"
 #include "core/base/mutant.h"
 #include "core/lab/world/simulated_connection.h"
 #include "core/lab/world/simulated_endpoint.h"
 #include "core/net/close_code.h"
+#include "core/net/limits.h"
 #include "core/net/link.h"
 
 namespace aspen::lab {

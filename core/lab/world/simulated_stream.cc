@@ -7,6 +7,7 @@
 #include "core/lab/world/simulated_link.h"
 #include "core/net/close_code.h"
 #include "core/net/frame.h"
+#include "core/net/limits.h"
 
 namespace aspen::lab {
 namespace {

@@ -1,5 +1,6 @@
 #include "core/module/steps/extension.h"
 
+#include "core/kv/limits.h"
 #include "core/kv/range_read.h"
 #include "core/kv/state_machine.h"
 #include "core/module/object_name.h"

@@ -1,6 +1,7 @@
 #include "core/module/steps/object.h"
 
 #include "core/kv/extension.h"
+#include "core/kv/limits.h"
 #include "core/kv/range_read.h"
 #include "core/module/object_name.h"
 #include "core/module/steps/limits.h"

@@ -20,11 +20,11 @@ namespace aspen::coord {
 
 enum class Kind : uint8_t {
 #define ASPEN_STEP_KIND(id, number, name) id = (number),
-#include "core/base/numbers.def"
+#include "core/module/steps/step_kinds.def"
 };
 inline constexpr const char* kKindNames[] = {
 #define ASPEN_STEP_KIND(id, number, name) name,
-#include "core/base/numbers.def"
+#include "core/module/steps/step_kinds.def"
 };
 inline constexpr codec::Bounds kKindBounds{.min = 1, .max = std::size(kKindNames)};
 const char* to_string(Kind kind);

@@ -8,6 +8,7 @@
 #include "core/modules/blob/writer.h"
 #include "core/modules/channel/channels.h"
 #include "core/modules/channel/pattern.h"
+#include "core/net/limits.h"
 
 namespace aspen::blob {
 namespace {

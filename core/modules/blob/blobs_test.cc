@@ -4,6 +4,7 @@
 
 #include <filesystem>
 
+#include "core/backup/backups.h"
 #include "core/modules/blob/digest.h"
 #include "core/node/test_cluster.h"
 #include "core/node/verify.h"

@@ -1,6 +1,7 @@
 #include "core/modules/blob/members.h"
 
 #include "core/module/peer_table.h"
+#include "core/net/limits.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::blob {

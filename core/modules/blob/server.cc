@@ -4,6 +4,7 @@
 #include "core/modules/blob/conversion.h"
 #include "core/modules/blob/outside.h"
 #include "core/modules/blob/reader.h"
+#include "core/net/limits.h"
 
 namespace aspen::blob {
 namespace {

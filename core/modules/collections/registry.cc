@@ -1,6 +1,7 @@
 #include "core/modules/collections/registry.h"
 
 #include "core/base/log.h"
+#include "core/kv/limits.h"
 
 namespace aspen::collections {
 namespace {

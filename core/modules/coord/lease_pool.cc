@@ -1,5 +1,6 @@
 #include "core/modules/coord/lease_pool.h"
 
+#include "core/kv/limits.h"
 #include "core/modules/coord/limits.h"
 
 namespace aspen::coord {

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "core/kv/limits.h"
 #include "core/modules/collections/protocol.h"
 #include "core/modules/coord/barrier_rules.h"
 #include "core/modules/coord/lock_rules.h"

@@ -2,6 +2,7 @@
 // no claim may outlive its lease.
 #include <cstdlib>
 
+#include "core/kv/limits.h"
 #include "core/module/system_store.h"
 #include "core/node/test_machine.h"
 

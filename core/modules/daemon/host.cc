@@ -4,6 +4,7 @@
 #include "core/module/peer_table.h"
 #include "core/modules/daemon/placement/placer.h"
 #include "core/modules/daemon/row_access.h"
+#include "core/net/limits.h"
 
 namespace aspen::daemon {
 namespace {

@@ -1,4 +1,5 @@
 // Reads the log into an Instance: after a restart, as the target of a migration, or as a follower.
+#include "core/kv/limits.h"
 #include "core/modules/daemon/instance.h"
 
 namespace aspen::daemon {

@@ -2,6 +2,7 @@
 
 #include "core/modules/daemon/placement/drainer.h"
 #include "core/modules/daemon/placement/placement.h"
+#include "core/net/limits.h"
 
 namespace aspen::daemon {
 namespace {

@@ -1,6 +1,7 @@
 #include "core/modules/daemon/storage.h"
 
 #include "core/base/utf8.h"
+#include "core/kv/limits.h"
 #include "core/module/disk.h"
 #include "core/modules/daemon/event_headers.h"
 #include "core/modules/daemon/placement/edit.h"

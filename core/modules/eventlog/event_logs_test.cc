@@ -3,6 +3,7 @@
 
 #include <filesystem>
 
+#include "core/backup/backups.h"
 #include "core/base/codes.h"
 #include "core/node/test_cluster.h"
 #include "core/node/verify.h"

@@ -1,5 +1,6 @@
 #include "core/modules/eventlog/links.h"
 
+#include "core/net/limits.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::eventlog {

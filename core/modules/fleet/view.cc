@@ -1,6 +1,7 @@
 #include "core/modules/fleet/view.h"
 
 #include "core/module/peer_table.h"
+#include "core/net/limits.h"
 
 namespace aspen::daemon {
 

@@ -1,6 +1,7 @@
 #include "core/modules/group_reads/group_reads.h"
 
 #include "core/group/groups.h"
+#include "core/kv/limits.h"
 #include "core/rt/oneshot.h"
 
 namespace aspen::node {

@@ -6,6 +6,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/kv/limits.h"
 #include "core/module/mirror.h"
 #include "core/module/module.h"
 #include "core/modules/jobs/types.h"

@@ -1,6 +1,7 @@
 #include "core/modules/jobs/jobs.h"
 
 #include "core/crypto/tag_rules.h"
+#include "core/kv/limits.h"
 #include "core/module/access.h"
 #include "core/modules/blob/blobs.h"
 #include "core/modules/coord/limits.h"

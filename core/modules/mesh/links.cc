@@ -1,6 +1,7 @@
 #include "core/modules/mesh/links.h"
 
 #include "core/modules/mesh/limits.h"
+#include "core/net/limits.h"
 
 namespace aspen::mesh {
 

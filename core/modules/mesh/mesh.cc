@@ -1,9 +1,9 @@
 // Runs Gossip on the node's clock and connections.
 #include "core/modules/mesh/mesh.h"
 
-#include "core/base/limits.h"
 #include "core/crypto/statement.h"
 #include "core/crypto/tag_rules.h"
+#include "core/kv/limits.h"
 #include "core/module/access.h"
 #include "core/modules/mesh/capabilities.h"
 #include "core/modules/mesh/connection_watches.h"

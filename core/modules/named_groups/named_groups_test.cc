@@ -3,6 +3,7 @@
 
 #include <list>
 
+#include "core/group/job_queue.h"
 #include "core/modules/named_groups/group_key.h"
 #include "core/node/test_cluster.h"
 

@@ -1,5 +1,6 @@
 #include "core/modules/queue/queues.h"
 
+#include "core/kv/limits.h"
 #include "core/module/series.h"
 #include "core/modules/queue/pipeline.h"
 #include "core/modules/queue/worker.h"

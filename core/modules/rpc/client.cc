@@ -1,5 +1,6 @@
 #include "core/modules/rpc/client.h"
 
+#include "core/net/limits.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::rpc {

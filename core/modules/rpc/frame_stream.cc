@@ -1,5 +1,7 @@
 #include "core/modules/rpc/frame_stream.h"
 
+#include "core/net/limits.h"
+
 namespace aspen::rpc {
 
 FrameStream::FrameStream(rt::Executor& executor, net::Stream& stream, Callbacks callbacks)

@@ -2,6 +2,7 @@
 
 #include "core/base/mutant.h"
 #include "core/modules/rpc/validate.h"
+#include "core/net/limits.h"
 
 namespace aspen::rpc {
 

@@ -1,6 +1,7 @@
 // What handlers do with a Provider's running calls: read the request's parts, and answer.
 #include "core/modules/rpc/provider.h"
 #include "core/modules/rpc/validate.h"
+#include "core/net/limits.h"
 
 namespace aspen::rpc {
 namespace {

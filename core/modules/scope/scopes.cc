@@ -2,6 +2,7 @@
 
 #include <deque>
 
+#include "core/kv/limits.h"
 #include "core/module/lease.h"
 #include "core/modules/coord/limits.h"
 #include "core/modules/daemon/placement/edit.h"

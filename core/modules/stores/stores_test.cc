@@ -1,5 +1,6 @@
 #include "core/modules/stores/stores.h"
 
+#include "core/backup/backups.h"
 #include "core/modules/copies/copies.h"
 #include "core/node/test_cluster.h"
 

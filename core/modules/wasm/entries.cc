@@ -3,7 +3,7 @@
 #include <cstring>
 #include <utility>
 
-#include "core/base/limits.h"
+#include "core/kv/limits.h"
 #include "core/modules/wasm/limits.h"
 
 namespace aspen::wasm {

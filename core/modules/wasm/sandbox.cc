@@ -1,6 +1,7 @@
 #include "core/modules/wasm/sandbox.h"
 
 #include "core/modules/blob/blobs.h"
+#include "core/rt/limits.h"
 
 namespace aspen::wasm {
 

@@ -4,6 +4,7 @@
 #include "core/base/printable.h"
 #include "core/module/disk.h"
 #include "core/modules/daemon/event_headers.h"
+#include "core/net/limits.h"
 
 namespace aspen::daemon {
 

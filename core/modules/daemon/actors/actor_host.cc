@@ -3,6 +3,7 @@
 #include "core/crypto/tag_rules.h"
 #include "core/module/mirror.h"
 #include "core/modules/daemon/actors/actor_alarms.h"
+#include "core/net/limits.h"
 
 namespace aspen::daemon {
 
