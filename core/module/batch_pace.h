@@ -25,8 +25,11 @@ class BatchPace {
   // Adds a call to the batch. False if it should be the last one.
   bool give(TimeNs now, TimeNs deadline) {
     given_at_ = now;
-    const double wait = static_cast<double>(++given_) * time_ / calls_;
-    return 8 * wait <= static_cast<double>(deadline - now);
+    return 8 * time_for(++given_) <= deadline - now;
+  }
+  // How long the program stays away with so many calls.
+  DurationNs time_for(size_t calls) const {
+    return static_cast<DurationNs>(static_cast<double>(calls) * time_ / calls_);
   }
 
  private:

@@ -20,6 +20,7 @@
 //
 // A released message grows by a last field of type Added<T>. While that is absent, the message is encoded as
 // it was. Older nodes refuse it otherwise, so set it only once the cluster version or the peer allows it.
+// A further Added field may be present only together with the one before it.
 // A struct that is also an inline field of another cannot have one.
 #pragma once
 

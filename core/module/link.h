@@ -10,6 +10,7 @@
 #include "core/module/exchange.h"
 #include "core/module/peer_table.h"
 #include "core/net/frame_queue.h"
+#include "core/net/limits.h"
 #include "core/rt/notify.h"
 
 namespace aspen::module {
@@ -39,6 +40,8 @@ class Link : public std::enable_shared_from_this<Link> {
   uint64_t progress() const { return queue_.stream() != nullptr ? queue_.stream()->progress() : 0; }
   void reset(Code code, std::string_view reason = {});
   uint32_t version() const { return version_; }
+
+  TimeNs answered_at = 0;  // when the latest answer to one of its Calls arrived
 
  private:
   net::FrameQueue queue_;
@@ -109,6 +112,7 @@ class Calls {
   }
   Result<> receive(Link& link, BytesView frame) {
     ASPEN_TRY(auto decoded, protocol_.decode(frame));
+    link.answered_at = executor_.now();
     finish(&link, decoded.first, std::move(decoded.second));
     return {};
   }

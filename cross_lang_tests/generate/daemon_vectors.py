@@ -170,6 +170,7 @@ def daemon() -> Row:
         "event": request(EVENT),
         "output": request(EVENT | {"wants_reply": False, "source": SOURCE}),
         "event with headers": request(EVENT | {"headers": HEADERS}),
+        "call with a timeout": request(EVENT | {"headers": [], "timeout": 10**9}),
         "inspect": request({"message": 6, "epoch": 2}),
         "save": request({"message": 7, "timeout": 10**9}),
         "spawn": request(RECORD | {"message": 2, "timeout": 10**9}),

@@ -3,8 +3,8 @@
 // A daemon processes every event that it has logged, even if the caller has given up. So calls wait at their
 // caller instead, and the window holds only what the daemon answers within about kCallQueueTime.
 //
-// With many callers, or many daemons on one thread, even one call each is too many. So after a reply that
-// came too late, waiting calls also leave with pauses between them.
+// With many callers, even one call each is too many. So after a reply that came too late, waiting calls also
+// leave with pauses between them. Many daemons on one thread are the host's concern: see WorkQueue::delay().
 //
 // Thread safety: none.
 #pragma once
@@ -44,6 +44,8 @@ class CallWindow {
       ++limit_;
     }
   }
+  // The host had no time for a call. Those behind it on the stream are sent again, so keep them few.
+  void refused() { limit_ = kCallWindowMin; }
   // The daemon has moved, perhaps further away.
   void forget_path() { fastest_ = kNever; }
 

@@ -16,6 +16,15 @@ void Instance::offer(const NodeId& sender, Event event, Respond respond, Share s
   // Undelivered outputs must not keep out those of other daemons, or two could wait for each other.
   const size_t bytes = event.source ? core_.inbox.backlog_bytes() : buffered_bytes_ + event.data.size();
   if (const Result<> space = check_buffers(bytes); !space) return respond(Retry{space.error().message});
+  // A logged call is processed even if its caller has given up.
+  if (const DurationNs delay = queue_->delay(now()); event.timeout && delay > *event.timeout / 4 * 3) {
+    ++services_.totals.events_refused;
+    const Error why(Code::OVERLOADED, Applied::NO,
+                    fmt::format("{} cannot answer before the deadline: its host {} has {} ms of work queued; "
+                                "call less, or add hosts",
+                                label(name_), owner_.host.short_string(), delay / kMillisecond));
+    return core_.inbox.offer(sender, std::move(event), std::move(respond), Reply{.error = why}, sender_share);
+  }
   if (!core_.offer(sender, std::move(event), std::move(respond), sender_share)) {
     ++services_.totals.events_refused;
     if (const auto notice = core_.pressure(true)) control(*notice);

@@ -51,6 +51,28 @@ TEST_F(OneHost, AReplayRepeatsNoOutputAndAMissingReceiverBlocksNothing) {
   EXPECT_GT(only_.statistics().outputs_dropped, 0U);
 }
 
+TEST_F(OneHost, AHostThatIsBehindRefusesACallThatWouldTimeOut) {
+  const auto block_behind = [this](int events) {
+    only_.program->blocked = true;
+    for (int i = 0; i < events; ++i) EXPECT_EQ(only_.send("."), "ok");
+    std::this_thread::sleep_for(std::chrono::nanoseconds(3 * kCallQueueTime));
+  };
+  start({});
+  ASSERT_EQ(only_.spawn("other"), "ok");
+  block_behind(1);  // so the host takes the program for slow
+  only_.program->blocked = false;
+  ASSERT_TRUE(eventually([&] { return only_.program->events == 1; }));
+
+  block_behind(200);
+  const Result<Bytes> hurried = only_.begin_call("hurried", "other", 5 * kSecond).get();
+  auto patient = only_.begin_call("patient", "other", 0);
+  only_.program->blocked = false;
+  ASSERT_THAT(outcome(hurried), ContainsRegex("^OVERLOADED.*work queued"));
+  EXPECT_EQ(hurried.error().applied, Applied::NO);
+  EXPECT_EQ(outcome(patient.get()), "ok");
+  EXPECT_EQ(only_.call("?", "other"), "patient");
+}
+
 TEST_F(OneHost, AnInvalidEffectFailsTheEventAndAllItsEffects) {
   start({}, {{EffectKind::set_timer, "fine", "", kSecond}, {EffectKind::publish, "a/*"}});
   EXPECT_THAT(only_.call("do"), ContainsRegex("^REMOTE_ERROR.*a/\\*"));

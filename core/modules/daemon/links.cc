@@ -90,6 +90,16 @@ bool Links::cancel(const NodeId& node, uint64_t request, const std::string& name
   return false;
 }
 
+bool Links::takes_timeouts(const NodeId& node) const {
+  const module::Link* link = calls_.find(node);
+  return link != nullptr && link->version() >= kCallTimeoutVersion;
+}
+
+bool Links::has_answered(const NodeId& node, TimeNs since) const {
+  const module::Link* link = calls_.find(node);
+  return link != nullptr && link->answered_at > since;
+}
+
 bool Links::takes_headers(const NodeId& node) {
   const Result<module::Link*> link = calls_.open(node);
   return !link || (*link)->version() >= kHeadersVersion;

@@ -28,6 +28,10 @@ class Links {
   // Returns the request's id. `respond` runs once, never inside this call; if the stream closes, with a
   // Retry. Errors: there is no connection or the queue is full, and nothing was sent.
   Result<uint64_t> send(const NodeId& node, const std::string& name, Command command, Respond respond);
+  // Whether the node is connected and reads Event::timeout.
+  bool takes_timeouts(const NodeId& node) const;
+  // Whether the node has answered any request since then.
+  bool has_answered(const NodeId& node, TimeNs since) const;
   // False if the node is connected and runs a release from before kHeadersVersion.
   bool takes_headers(const NodeId& node);
   // Takes back and forgets a request that has not left this node. False for any other.

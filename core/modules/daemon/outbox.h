@@ -31,6 +31,8 @@ class Outbox {
   // without a reply is behind it.
   std::optional<Event> next(bool hold_calls = false);
   void set_deadline(uint64_t sequence, TimeNs deadline);
+  // Requires: the event is unfinished.
+  TimeNs deadline(uint64_t sequence) const { return events_.at(sequence).deadline; }
   // Refuses the next calls while they have too little time for `latency`, if a newer one can take their turn.
   void shed(TimeNs now, DurationNs latency);
   // The host has refused nothing for a while.

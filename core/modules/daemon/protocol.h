@@ -11,6 +11,7 @@ namespace aspen::daemon {
 
 inline constexpr uint32_t kHeadersVersion = 2;  // of the subprotocol
 inline constexpr uint32_t kActorCancelVersion = 3;
+inline constexpr uint32_t kCallTimeoutVersion = 3;
 
 struct Event {
   static constexpr uint64_t kKind = 1;
@@ -25,6 +26,7 @@ struct Event {
   Bytes data = {};
   std::optional<Source> source = {};           // of a daemon's output
   codec::Added<module::Headers> headers = {};  // from kHeadersVersion on
+  codec::Added<DurationNs> timeout = {};       // of a call, from kCallTimeoutVersion on; only with `headers`
 
   static void fields(auto& self, auto& field) {
     field("life", self.life);
@@ -38,6 +40,7 @@ struct Event {
     field("data", self.data, {.max = kEventBytesMax});
     field("source", self.source);
     field("headers", self.headers, {.count = module::kHeadersMax});
+    field("timeout", self.timeout, {.min = 1, .max = kControlTimeMax});
   }
 };
 

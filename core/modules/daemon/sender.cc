@@ -43,6 +43,7 @@ struct Sender::Submission {
 
   rt::Task<Result<Bytes>> wait(rt::Cx& cx) {
     sender->outbox_.set_deadline(sequence, cx.deadline());
+    sender->transmit();
     auto result = co_await outcome.recv(cx);
     if (!result) {
       sender->abandon(sequence, result.error());  // sets the outcome
@@ -78,7 +79,7 @@ module::Ordered<Bytes> Sender::submit(Bytes data, bool wants_reply, Envelope env
       std::move(envelope));
   if (!added) return module::ready<Bytes>(forward_error(std::move(added)));
   submission->sequence = *added;
-  transmit();
+  if (!wants_reply) transmit();  // a call leaves once its deadline is known
   return [submission = std::move(submission)](rt::Cx& cx) { return submission->wait(cx); };
 }
 
@@ -175,6 +176,15 @@ std::optional<Answer> Sender::fit_headers(Event& event) {
                                  label(name_), host_.host.short_string()))};
 }
 
+void Sender::add_timeout(Event& call) const {
+  const TimeNs now = services_.node.executor.now();
+  const TimeNs deadline = outbox_.deadline(call.sequence);
+  if (deadline <= now || deadline - now > kControlTimeMax || !services_.links.takes_timeouts(host_.host))
+    return;
+  if (!call.headers) call.headers.emplace();
+  call.timeout = deadline - now;
+}
+
 void Sender::transmit() {
   while (std::optional<Event> event = outbox_.next(!calls_.has_space() || pause_.armed())) {
     const bool is_call = event->wants_reply;
@@ -183,6 +193,7 @@ void Sender::transmit() {
       answered(sequence, std::move(*refusal));
       continue;
     }
+    if (is_call) add_timeout(*event);
     const auto request =
         services_.links.send(host_.host, name_, std::move(*event), [this, sequence](Answer answer) {
           answered(sequence, std::move(answer));
@@ -205,7 +216,10 @@ void Sender::resume_calls() {
 void Sender::answered(uint64_t sequence, Answer answer) {
   active_at_ = services_.node.executor.now();
   if (const auto flight = requests_.extract(sequence); flight && flight.mapped().called_at) {
-    if (std::holds_alternative<Reply>(answer)) {
+    const auto* reply = std::get_if<Reply>(&answer);
+    if (reply != nullptr && reply->error && reply->error->code == Code::OVERLOADED) {
+      calls_.refused();
+    } else if (reply != nullptr) {
       calls_.answered(active_at_ - *flight.mapped().called_at, flight.mapped().abandoned);
       if (calls_.pause() > 0 && outbox_.has_unsent()) {
         pause_.arm(active_at_ + calls_.pause());
@@ -226,6 +240,23 @@ void Sender::answered(uint64_t sequence, Answer answer) {
   if (outbox_.stalled()) changed_.notify_all();
 }
 
+std::string Sender::why_unanswered() const {
+  const TimeNs now = services_.node.executor.now();
+  std::string cause = obstacle_ == kAwaitingStore ? services_.node.store->why_silent() : obstacle_;
+  if (obstacle_.empty()) {
+    if (outbox_.has_unsent() && now - replied_at_ < kLeaseTtl) {
+      cause = "it is busy with its backlog of events";
+    } else if (services_.links.has_answered(host_.host, now - kCallQueueTime)) {
+      cause = fmt::format("it is busy, or waits for other daemons on its host {}", host_.host.short_string());
+    } else {
+      cause = fmt::format("it is busy, or its host {} is silent", host_.host.short_string());
+    }
+  }
+  if (!stuck_.empty()) cause = obstacle_.empty() ? stuck_ : cause + "; " + stuck_;
+  if (!last_retry_.empty() && last_retry_ != cause) cause += "; before: " + last_retry_;
+  return cause;
+}
+
 void Sender::abandon(uint64_t sequence, const Error& why) {
   // The later events name this one, so they are taken back with it and sent anew.
   if (requests_.contains(sequence) && services_.links.withdraw(requests_.at(sequence).request)) {
@@ -238,16 +269,9 @@ void Sender::abandon(uint64_t sequence, const Error& why) {
   if (const auto flight = requests_.find(sequence);
       flight != requests_.end() && flight->second.called_at && !std::exchange(flight->second.abandoned, true))
     calls_.abandon();
-  std::string cause = obstacle_.empty()
-                          ? fmt::format("it is busy, or its host {} is silent", host_.host.short_string())
-                          : obstacle_;
-  if (obstacle_.empty() && outbox_.has_unsent() && services_.node.executor.now() - replied_at_ < kLeaseTtl)
-    cause = "it is busy with its backlog of events";
-  if (obstacle_ == kAwaitingStore) cause = services_.node.store->why_silent();
-  if (!stuck_.empty()) cause = obstacle_.empty() ? stuck_ : cause + "; " + stuck_;
-  if (!last_retry_.empty() && last_retry_ != cause) cause += "; before: " + last_retry_;
-  outbox_.reject(sequence, sequence,
-                 {why.code, fmt::format("{}, waiting for {}: {}", why.message, label(name_), cause)});
+  outbox_.reject(
+      sequence, sequence,
+      {why.code, fmt::format("{}, waiting for {}: {}", why.message, label(name_), why_unanswered())});
   transmit();
   changed_.notify_all();
 }

@@ -41,7 +41,9 @@ class Sender : public std::enable_shared_from_this<Sender> {
   void resume_calls();
   // Drops the headers that the host cannot take. Returns the answer if the event must not leave without them.
   std::optional<Answer> fit_headers(Event& event);
+  void add_timeout(Event& call) const;
   void answered(uint64_t sequence, Answer answer);
+  std::string why_unanswered() const;
   void abandon(uint64_t sequence, const Error& why);
 
   Services& services_;

@@ -21,6 +21,7 @@ struct TestProgram {
   std::atomic<size_t> replayed = 0;
   std::atomic<uint32_t> restored_version = 0;
   std::atomic<size_t> hung = 0;
+  std::atomic<bool> blocked = false;  // it keeps its batch and asks for no other
   std::atomic<EventKind> last_control = EventKind::message;
   std::vector<Effect> effects;
   uint64_t registration = 0;
@@ -30,6 +31,7 @@ struct TestProgram {
     for (;;) {
       ASPEN_CO_TRY(const auto batch, co_await daemons.next_work(cx, registration));
       if (batch.empty()) co_return Result<>();
+      while (blocked) ASPEN_CO_CHECK(co_await cx.sleep(kMillisecond));
       for (const Work& work : batch) {
         Bytes answer = perform(work);
         objects = states.size();

@@ -1,5 +1,6 @@
 #include "core/modules/daemon/work_queue.h"
 
+#include "core/base/mutant.h"
 #include "core/modules/channel/limits.h"
 #include "core/modules/channel/pattern.h"
 
@@ -31,6 +32,11 @@ Result<> check_effect(const Effect& effect) {
 
 }  // namespace
 
+DurationNs WorkQueue::delay(TimeNs now) const {
+  if (behind_since_ > now - kCallQueueTime || ASPEN_MUTANT("daemon-host-admits-late-calls")) return 0;
+  return pace_.time_for(ready_.size() + taken_.size());
+}
+
 void WorkQueue::submit(Work work, Done done, Transfer transfer) {
   work.id = ++last_id_;
   if (done)
@@ -56,13 +62,17 @@ void WorkQueue::close() {
 }
 
 rt::Task<Result<std::vector<Work>>> WorkQueue::next(rt::Cx& cx) {
+  pace_.note_request(cx.now());
+  if (ready_.empty()) behind_since_ = kNever;
   while (!closed_ && ready_.empty()) ASPEN_CO_CHECK(co_await changed_.wait(cx));
+  behind_since_ = std::min(behind_since_, cx.now());
   std::vector<Work> batch;
   size_t bytes = 0;
   while (!closed_ && !ready_.empty() && batch.size() < kWorkBatchItems && bytes < kBatchBytes) {
     const Work& work = batch.emplace_back(std::move(ready_.front()));
     ready_.pop_front();
     bytes += work.data.size();
+    pace_.give(cx.now(), kNever);
     if (work.kind == WorkKind::create) created_.insert(work.instance);
     if (work.kind != WorkKind::destroy) taken_[work.id] = work.instance;
   }

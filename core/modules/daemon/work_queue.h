@@ -6,6 +6,7 @@
 
 #include <deque>
 
+#include "core/module/batch_pace.h"
 #include "core/modules/daemon/daemons.h"
 #include "core/rt/notify.h"
 
@@ -24,6 +25,9 @@ class WorkQueue {
   bool streams_restore() const { return options_.stream_restore; }
   // How many objects the program has.
   size_t objects() const { return created_.size(); }
+  // How long new work would wait for the work of all instances. That is 0 unless the program has been behind
+  // for a while, and a program that runs its daemons in parallel never is.
+  DurationNs delay(TimeNs now) const;
 
   // Assigns the work's id.
   void submit(Work work, Done done, Transfer transfer = nullptr);
@@ -60,6 +64,8 @@ class WorkQueue {
   std::set<uint64_t> created_;
   uint64_t last_id_ = 0;
   bool closed_ = false;
+  module::BatchPace pace_;
+  TimeNs behind_since_ = kNever;  // since when the program has not had to wait for work
   rt::Notify changed_;
 };
 
