@@ -2,13 +2,17 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "core/base/redact.h"
 #include "core/base/utf8.h"
 
 namespace aspen {
 
 std::string printable_message(std::string_view text, std::string_view keep) {
-  const std::string redacted = redact_tickets(text);
+  std::string redacted = redact_tickets(text);
+  // Under overload this runs for every refusal.
+  if (std::ranges::all_of(redacted, [](char byte) { return byte >= ' ' && byte <= '~'; })) return redacted;
   std::string result;
   for (size_t at = 0; at < redacted.size();) {
     const std::string_view character =

@@ -1,7 +1,9 @@
 #include "core/kv_service/write_sessions.h"
 
 #include "core/base/buggify.h"
-#include "core/base/limits.h"
+#include "core/base/mutant.h"
+#include "core/kv/limits.h"
+#include "core/net/limits.h"
 
 namespace aspen::node {
 namespace {
@@ -92,7 +94,9 @@ WriteSessions::Write::~Write() {
 rt::Task<Result<>> WriteSessions::Write::begin(rt::Cx& cx) {
   permit_ = class_.window.try_enter(weight_.bytes);
   if (!permit_) {
+    const TimeNs came = cx.now();
     ASPEN_CO_TRY(permit_, co_await class_.window.enter(cx, weight_.bytes));
+    ASPEN_CO_CHECK(check_time_left(cx, cx.now() - came));
   }
   Session& session = *class_.session;
   if (session.id != 0 && ASPEN_BUGGIFY("node-session-forgotten")) session.forget();
@@ -109,6 +113,18 @@ rt::Task<Result<>> WriteSessions::Write::begin(rt::Cx& cx) {
   co_return Result<>();
 }
 
+// The latency is capped, because it is stale after writes have waited for an election.
+Result<> WriteSessions::Write::check_time_left(const rt::Cx& cx, DurationNs waited) const {
+  const DurationNs needed = std::min(2 * class_.latency, 3 * kWriteQueueTime);
+  if (waited < kWriteQueueTime || cx.deadline() - cx.now() >= needed ||
+      ASPEN_MUTANT("node-write-leaves-too-late"))
+    return {};
+  return fail(
+      Code::OVERLOADED,
+      "this node's window for writes was full, and the write would end after its deadline; write less at "
+      "once, or allow more time");
+}
+
 void WriteSessions::Write::stamp(kv::Command& command) const {
   command.session = id_;
   command.sequence = sequence_;
@@ -121,7 +137,9 @@ void WriteSessions::Write::note_reply(size_t bytes) {
   SizeClass& measured = weight_.returns_values ? sessions_.large_ : class_;
   measured.reply_bytes = ((7 * measured.reply_bytes) + bytes) / 8;
   if (&measured != &class_) measured.resize();
-  class_.fastest = std::min(class_.fastest, sessions_.executor_.now() - began_);
+  const DurationNs took = sessions_.executor_.now() - began_;
+  class_.fastest = std::min(class_.fastest, took);
+  class_.latency = ((7 * class_.latency) + took) / 8;
   class_.depth = std::min(class_.depth + 1, kWritesInFlight.count);
 }
 

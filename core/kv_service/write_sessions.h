@@ -5,7 +5,7 @@
 // under way, small ones use a second session, where they wait for none of those.
 //
 // A write that has left cannot be taken back. So no more are in flight than the store completes in a fifth of
-// a second beyond its usual latency.
+// a second beyond its usual latency, and one that has waited does not leave if it would end too late.
 //
 // Thread safety: none; the engine thread.
 #pragma once
@@ -14,6 +14,7 @@
 #include <set>
 
 #include "core/kv/command.h"
+#include "core/kv/limits.h"
 #include "core/rt/event.h"
 #include "core/rt/window.h"
 
@@ -45,6 +46,7 @@ class WriteSessions {
     size_t depth = limits::kSessionResultsMax;  // writes in flight, as their latency allows
     size_t in_flight = 0;
     DurationNs fastest = kNever;
+    DurationNs latency = 0;      // of writes that succeeded; a moving average
     size_t reply_bytes = 0;      // a moving average
     Session* session = nullptr;  // while it has writes
     size_t writes = 0;
@@ -69,7 +71,8 @@ class WriteSessions::Write {
   Write(const Write&) = delete;
   Write& operator=(const Write&) = delete;
 
-  // Waits for the write's turn and numbers it. Errors: the cancel reason, and those of opening a session.
+  // Waits for the write's turn and numbers it. Errors: the cancel reason, those of opening a
+  // session, and OVERLOADED if the wait has left too little time.
   rt::Task<Result<>> begin(rt::Cx& cx);
   // The rest require that begin() has succeeded.
   void stamp(kv::Command& command) const;
@@ -88,6 +91,7 @@ class WriteSessions::Write {
     bool returns_values = false;
   };
   static Weight weigh(const kv::Transaction& transaction, Weight so_far);
+  Result<> check_time_left(const rt::Cx& cx, DurationNs waited) const;
   void note_latency();
   bool is_current() const { return id_ != 0 && class_.session->id == id_; }
 
