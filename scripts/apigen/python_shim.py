@@ -75,7 +75,7 @@ def bindings(module: Module) -> Iterator[str]:
     for each in module.readers:
         read = "read_records" if each.many else "read_record"
         yield f'module.def("{python_reader(each)}", &{read}<{reader_name(each)}, {each.record.name}_tuple>);'
-    yield from (f'module.def("{op.name}", &{op.name});' for op in module.operations)
+    yield from (f'module.def("{op.name}", &unpacked<{op.name}>);' for op in module.operations)
 
 
 def source(modules: list[Module]) -> Iterator[str]:

@@ -15,6 +15,12 @@ namespace aspen::python {
 // Adds the generated functions, handle classes and constants. Requires: Node, Op and Queue are bound.
 void bind_api(py::module_& module);
 
+[[noreturn]] inline void throw_wrong_argument(py::handle value, size_t index) {
+  throw py::type_error("argument " + std::to_string(index + 1) +
+                       " has a wrong type or is out of range; it is of type " +
+                       Py_TYPE(value.ptr())->tp_name);
+}
+
 // Raises ValueError for text that C would read only in part.
 inline const char* c_text(const char* name, const py::str& text) {
   Py_ssize_t size = 0;
@@ -112,6 +118,37 @@ py::list read_records(const Op& op) {
   py::list list(count);
   for (size_t i = 0; i < count; ++i) list[i] = ToTuple(*records[i]);
   return list;
+}
+
+// One argument of a call, converted as pybind11 converts it for a parameter of type T.
+template <typename T>
+class Argument {
+ public:
+  Argument(const py::args& all, size_t index) {
+    const py::handle value = PyTuple_GET_ITEM(all.ptr(), static_cast<Py_ssize_t>(index));
+    if (!caster_.load(value, true)) throw_wrong_argument(value, index);
+  }
+  T get() && { return py::detail::cast_op<T>(std::move(caster_)); }
+
+ private:
+  py::detail::make_caster<T> caster_;
+};
+
+template <typename Result, typename... Parameters, size_t... Index>
+py::object call_with(Result (*function)(Parameters...), const py::args& all, std::index_sequence<Index...>) {
+  if (all.size() != sizeof...(Index)) throw py::type_error("wrong number of arguments");
+  return py::cast(function(Argument<Parameters>(all, Index).get()...));
+}
+
+template <typename Result, typename... Parameters>
+constexpr auto indexes_of(Result (*)(Parameters...)) {
+  return std::index_sequence_for<Parameters...>();
+}
+
+// Gives every function one signature. pybind11 takes a tenth of a second to compile each different one.
+template <auto Function>
+py::object unpacked(const py::args& all) {
+  return call_with(Function, all, indexes_of(Function));
 }
 
 template <typename Owner, auto Take, auto Close>
