@@ -1,15 +1,16 @@
 # libaspen.so: the engine behind aspen.h. Only aspen_* is exported.
 set(exports ${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
-file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cc)
+file(GLOB sources CONFIGURE_DEPENDS *.cc)
 file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_test.cc)
-list(FILTER sources EXCLUDE REGEX "^test_|_test[._]")
-add_library(aspen_capi OBJECT ${sources})
-aspen_engine_options(aspen_capi aspen_node_pch)
+list(FILTER sources EXCLUDE REGEX "/(test_[^/]*|[^/]*_test[._][^/]*)$")
+add_library(aspen_capi STATIC ${sources})
 target_link_libraries(aspen_capi PUBLIC aspen_options aspen_node nlohmann_json::nlohmann_json)
+aspen_engine_options(aspen_capi aspen_service_pch)
+file(CONFIGURE OUTPUT empty.cc CONTENT "")  # CMake wants a source, but all code comes from archives
 
 function(aspen_shared name)
-  add_library(${name} SHARED $<TARGET_OBJECTS:aspen_capi>)
-  target_link_libraries(${name} PRIVATE aspen_node aspen_options)
+  add_library(${name} SHARED ${CMAKE_BINARY_DIR}/capi/empty.cc)
+  target_link_libraries(${name} PRIVATE aspen_capi aspen_options)
   aspen_link_fastest_first(${name})
   target_include_directories(${name} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_FUNCTION_LIST_DIR}/include>)
   target_link_options(${name} PRIVATE -Wl,--version-script=${exports} -Wl,--gc-sections ${ARGN})
@@ -75,6 +76,12 @@ if(ASPEN_TESTS)
     ENVIRONMENT ASPEN_PLUGIN_PATH=${ASPEN_TEST_PLUGINS})
   add_dependencies(capi_c_test aspen_test_plugins)
   add_dependencies(capi_hpp_test aspen_test_plugins)
+
+  # One that obeys ASPEN_MUTANT, for `scripts/torture --mutant`.
+  aspen_shared(aspen_with_mutants)
+  target_link_libraries(aspen_with_mutants PRIVATE aspen_mutant_switch)
+  set_target_properties(aspen_with_mutants PROPERTIES
+    EXCLUDE_FROM_ALL ON OUTPUT_NAME aspen SOVERSION 0 LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/mutants)
 
   # With symbols, for bench/profile.
   aspen_shared(aspen_unstripped)

@@ -3,50 +3,30 @@
 # A new file needs no entry: the unlisted sources of a target form one more batch per folder. Add an entry to split a
 # batch that has become slow, or to separate files that define the same file-local name.
 
-aspen_batch(capi backup cq directory info lease machine op tuple watch)
-aspen_batch(capi batch housekeeping index kv kv_call members node txn)
-aspen_batch(capi channel_gen publish_buffer)
-aspen_batch(capi daemon_gen fleet_gen actors_gen)
-aspen_batch(capi queue_gen collection_gen lock_gen number_gen registry_gen)
-aspen_batch(capi jobs_gen)
-aspen_batch(capi rpc_gen)
+aspen_batch(capi backup batch directory housekeeping index info lease machine members node tuple txn watch)
+aspen_batch(capi actors_gen daemon_gen fleet_gen jobs_gen queue_gen scope_gen wasm_gen)
 aspen_batch(capi backup_test directory_test housekeeping_test transaction_test txn_test)
 aspen_batch(capi capi_test lease_test tuple_test)
 aspen_batch(capi index_test machine_test members_test watch_test)
-aspen_batch(core/actor call exit_reason mailbox message registry relations self supervision system)
 aspen_batch(core/actor call_test link_test mailbox_test relations_test supervision_model_test system_test)
 aspen_batch(core/actor registry_test supervision_test)
-aspen_batch(core/backup backup_manifest backup_protocol backup_reader backup_writer backups tar_directory)
 aspen_batch(core/backup backup_test)
-aspen_batch(core/base assert base32 bytes crc32c error hash log mutant node_id utf8 wire)
 aspen_batch(core/base assert_test base32_test bytes_test crc32c_test error_test hash_test log_test node_id_test)
 aspen_batch(core/base utf8_test wire_test)
-aspen_batch(core/modules/channel value)
-aspen_batch(core/crypto grant key ticket)
 aspen_batch(core/crypto grant_test)
 aspen_batch(core/crypto key_test ticket_test)
-aspen_batch(core/group group job_queue log_host program_machine)
-aspen_batch(core/group group_links groups node_file protocol raft_transport)
 aspen_batch(core/group protocol_test)
-aspen_batch(core/journal cursor format journal memory_directory names overlay_directory posix_directory recovery
-  scanner segment_reader spare_pool)
 aspen_batch(core/journal crash_test directory_test scanner_test)
 aspen_batch(core/journal damage_test format_test journal_test)
 aspen_batch(core/kv command compaction_policy derived_rows evaluator index_commands indexes key_ranges layout
   range_read read reply snapshot subspace tuple types unfinished_restore watch_hub)
-aspen_batch(core/kv draft extractor history index_read interval_index json_scalars lease_clock leases overlay
-  quota_commands quotas revision session_table snapshot_scan state_machine transaction)
 aspen_batch(core/kv codec_test compaction_policy_test extractor_test interval_index_test tuple_test
   watch_hub_model_test watch_hub_test)
 aspen_batch(core/kv derived_rows_test index_test lease_clock_test session_test snapshot_scan_test snapshot_test
   transaction_test)
 aspen_batch(core/kv draft_test history_test state_machine_test)
-aspen_batch(core/kv_service directories lease_protocol lease_service replica_leases watch_cursor watch_service)
-aspen_batch(core/kv_service lease_keeper lease_renewer open_watches range_eraser replica router watch_protocol)
-aspen_batch(core/kv_service renewal_plan service shared_draft watch_client)
 aspen_batch(core/kv_service lease_keeper_test router_test watch_protocol_test)
 aspen_batch(core/kv_service lease_protocol_test renewal_plan_test watch_cursor_test)
-aspen_batch(core/lab cluster fault_injector runner scenario)
 aspen_batch(core/lab cluster_test)
 aspen_batch(core/lab fault_injector_test group_links_test observed_quorum_test rare_paths_test scenario_test)
 aspen_batch(core/lab/exploration cancel_injection explore_channel explore_raft)
@@ -63,29 +43,17 @@ aspen_batch(core/lab/workloads client history_load index_lab lease_load model_lo
 aspen_batch(core/lab/workloads directory_load draft_load visit watch_load)
 aspen_batch(core/lab/workloads job_load)
 aspen_batch(core/lab/workloads group_load_test index_lab_test watch_test)
-aspen_batch(core/lab/world disk disk_directory disk_lane disk_record disk_store events host machine network random
-  simulated_connection simulated_endpoint simulated_link simulated_peers simulated_socket simulated_stream text trace
-  world)
 aspen_batch(core/lab/world disk_directory_test disk_lane_test disk_model_test disk_test endpoint_contract_test
   host_test network_test stream_contract_test trace_test)
-aspen_batch(core/net address close_code closed_links connection_state endpoint endpoint_impl endpoint_peers frame
-  hello link link_quic link_send send_buffer stateless stream_state tls udp_socket)
 aspen_batch(core/net endpoint_test frame_test hello_test lifecycle_test lossy_test refusal_test speed_test
   udp_socket_test)
-aspen_batch(core/node data_dir engine engine_status node system_platform verify)
 aspen_batch(core/node cluster_test data_dir_test directories_test exactly_once_test groups_test hostile_session_test
   hostile_test hostile_watch_test lease_test members_test node_test open_watches_test program_machine_test
   range_eraser_test restore_test)
-aspen_batch(core/raft core core_lease core_member core_replication driver_snapshot durability log log_appender
-  log_index log_journal log_writer message)
-aspen_batch(core/raft core_catch_up core_election core_linger core_read core_snapshot core_state driver log_record
-  log_replay log_store membership progress session_table steward unfinished_snapshots)
 aspen_batch(core/raft core_test election_test interaction_test lease_test log_record_test log_store_test log_test
   log_writer_test membership_test message_test quorum_test simulation_test steward_test)
 aspen_batch(core/raft driver_disk_test driver_snapshot_test driver_test durability_test machine_test
   unfinished_snapshots_test)
-aspen_batch(core/rt blocking cancel cancel_node circuit_breaker cx env executor frame_cache loop notify obligation
-  rate_limit region semaphore spawned_task timer_wheel wait_queue watchdog)
 aspen_batch(core/rt all_test blocking_test budget_test cancel_reason_test channel_test combinator_test env_test
   event_test frame_cache_test hedge_test join_test loop_test mutex_test notify_test observer_test oneshot_test
   policy_test quorum_test quota_test ref_test region_test retry_test scope_test semaphore_test spinner_test task_test
@@ -93,8 +61,6 @@ aspen_batch(core/rt all_test blocking_test budget_test cancel_reason_test channe
 aspen_batch(core/rt allocation_test callback_test cancel_injection_test cancel_test circuit_breaker_test cleanup_test
   cx_test executor_test hand_over_test list_test obligation_test once_test outcome_test race_test rate_limit_test
   ring_test rwlock_test wait_queue_test watchdog_test)
-aspen_batch(core/store disk_space layer memory rocks_files)
-aspen_batch(core/store gaps rocksdb row row_cache store tree)
 aspen_batch(core/store disk_space_test rocksdb_test tree_test)
 aspen_batch(core/store gaps_test row_cache_test store_test)
 aspen_batch(cross_lang_tests fixture lease_forms protocol_fixtures_test tuple_fixtures_test)

@@ -16,4 +16,4 @@ if(ASPEN_SANITIZE)  # the sanitizers' C++ parts live in the executable
   set_target_properties(example_channel example_call example_daemon PROPERTIES LINKER_LANGUAGE CXX)
 endif()
 add_test(NAME examples_c COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/c/test.sh $<TARGET_FILE_DIR:example_call>)
-set_tests_properties(examples_c PROPERTIES TIMEOUT 120)
+set_tests_properties(examples_c PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})

@@ -26,4 +26,4 @@ add_test(NAME generated_api COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE
 add_test(NAME gen_asyncio_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_asyncio_test.py)
 add_test(NAME generated_asyncio COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_asyncio --check)
 add_test(NAME generated_fixtures COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_fixtures --check)
-set_tests_properties(tidy check_test lint_test PROPERTIES TIMEOUT 600)
+set_tests_properties(tidy check_test lint_test PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})

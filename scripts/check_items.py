@@ -14,7 +14,7 @@ FUZZ_SECONDS = 15
 TORTURE_SECONDS = 300
 # Items that run in several parts. Each part of a scenario adds seeds; the others divide their tests.
 PARTS = {"sim/operations": 9, "sim/scaling": 9, "sim/bursts": 9, "live/bursts": 16}
-PARTS |= {f"{sanitizer}/{folder}": 4 for sanitizer in ("asan", "tsan") for folder in ("node", "lab")}
+PARTS |= {"asan/node": 4, "asan/lab": 4, "tsan/node": 4}
 
 BUILD_FILES = ("CMakeLists.txt", "CMakePresets.json", "cmake")
 ENGINE = (*BUILD_FILES, "core", "capi")
@@ -96,6 +96,10 @@ def linked_by(folder: str) -> tuple[str, ...]:
     return *BUILD_FILES, *sorted(folders), *ALSO_READS.get(folder, ())
 
 
+def has_tests(folder: str) -> bool:
+    return bool(find(f"{folder}/**/*_test.c*"))
+
+
 def modules() -> dict[str, str]:
     """The engine's folders that have tests, by name."""
     folders = [path.parent for path in find("core/**/CMakeLists.txt") if "aspen_module(" in path.read_text()]
@@ -162,7 +166,7 @@ def mutants() -> Iterator[Item]:
     for program, rows in rows_of.items():
         name = program.removesuffix("_test")
         inputs = (*(linked_by(folders[name]) if name in folders else EVERYTHING), "scripts/mutants")
-        builds = build("mutants", "aspen_sim" if program == "sim" else program)
+        builds = build("release", "aspen_sim" if program == "sim" else program)
         for number, start in enumerate(range(0, len(rows), MUTANTS_PER_ITEM), 1):
             catchers = dict(rows[start : start + MUTANTS_PER_ITEM])
             command = f"scripts/mutants {' '.join(catchers)}"
@@ -173,10 +177,15 @@ def sanitizers() -> Iterator[Item]:
     folders = modules() | {folder: folder for folder in ("capi", "layers", "cross_lang_tests")}
     for preset in "asan", "tsan":
         for module, folder in folders.items():
+            if f"{preset}/{module}" in ("asan/layers", "tsan/lab") or not (preset == "asan" or has_tests(folder)):
+                continue  # the layers follow, and the lab and the fuzzers' corpora run on one thread
             inputs = (*linked_by(folder), "scripts/sanitize", "scripts/tsan.supp")
             for name, index, count in parts(f"{preset}/{module}"):
                 shard = f"GTEST_TOTAL_SHARDS={count} GTEST_SHARD_INDEX={index} " if count > 1 else ""
                 yield Item(name, f"{shard}scripts/sanitize {preset} {folder}", inputs, build(preset, f"{folder}/all"))
+    for layer in dict.fromkeys(path.parts[1] for path in find("layers/*/**/*_test.*")):  # layers load each other
+        builds = (*(DEMO if layer == "console" else ()), *build("asan", "aspen_command layers/all aspen_test_plugins"))
+        yield Item(f"asan/layers/{layer}", f"scripts/sanitize asan layers/{layer}", (*BINDINGS, "layers"), builds)
     yield Item("asan/guests", "scripts/sanitize asan guests", PROGRAMS, (*DEMO, *build("asan", "aspen")))
 
 
@@ -185,9 +194,9 @@ def fuzzers() -> Iterator[Item]:
         folder = next(parent for parent in path.parents if (parent / "CMakeLists.txt").exists())
         target, inputs = path.stem, (*linked_by(str(folder)), "scripts/fuzz")
         # libFuzzer draws its own seed, so a second run would miss an earlier finding unless it replayed the input.
-        replay = f"find build/fuzz/findings -name '{target}-*' -exec build/fuzz/bin/{target} -timeout=10 {{}} +"
+        replay = f"find build/fuzz/findings -name '{target}-*' -exec build/asan/bin/{target} -timeout=10 {{}} +"
         command = f"scripts/fuzz {FUZZ_SECONDS} {target}; {replay}"
-        yield Item(f"fuzz/{target.removesuffix('_fuzz')}", command, inputs, build("fuzz", target), range(1))
+        yield Item(f"fuzz/{target.removesuffix('_fuzz')}", command, inputs, build("asan", target), range(1))
 
 
 def packages() -> Iterator[Item]:

@@ -23,6 +23,7 @@ SOURCES = {
     ".gitignore": "/build/\n",
     "core/lab/scenario.cc": '{.info = {"lock", "what it does"}}',
     "layers/dns/knot_long_test.py": "",
+    "layers/dns/zone_test.cpp": "",
     "scripts/mutants.txt": "rt-bug | rt_test A.* | a bug\nkv-bug | kv_test B.* | a bug\n",
 }
 for module in "rt", "raft", "kv", "modules/rpc":
@@ -98,11 +99,11 @@ class CheckTest(unittest.TestCase):
     def test_an_edit_in_a_layer_keeps_the_results_of_the_engine(self):
         self.run_items()
         self.write("layers/dns/zone.cpp", "new")
-        self.assertEqual(set(self.run_items()), {"asan/layers", "tsan/layers", "long/layer_dns_knot_long_test"})
+        self.assertEqual(set(self.run_items()), {"asan/layers/dns", "tsan/layers", "long/layer_dns_knot_long_test"})
 
     def test_an_edit_in_raft_voids_all_that_links_it(self):
         every = set(self.run_items())
-        self.assertLess({"asan/kv", "asan/rpc", "asan/layers", "mutants/kv/1", "sim/lock", "torture/3-nodes"}, every)
+        self.assertLess({"asan/kv", "asan/rpc", "tsan/layers", "mutants/kv/1", "sim/lock", "torture/3-nodes"}, every)
         self.write("core/raft/core.cc", "new")
         self.assertEqual(every - self.items_in("stale"), {"asan/rt", "tsan/rt", "mutants/rt/1"})
 

@@ -1,14 +1,5 @@
 # The `aspen` command: one file per command in commands/, over aspen.h only. support/ has what they share.
 
-if(NOT ASPEN_TOOLS)
-  # The fuzz preset: only the parsers. The linker drops the unused functions that call the engine.
-  add_library(aspen_parsers STATIC support/bytes_text.cc support/json_input.cc support/output.cc support/quantity.cc)
-  target_link_libraries(aspen_parsers PUBLIC aspen_base nlohmann_json::nlohmann_json -Wl,--gc-sections)
-  target_compile_options(aspen_parsers PRIVATE -ffunction-sections)
-  aspen_fuzzer(tests/json_input_fuzz.cc aspen_parsers)
-  return()
-endif()
-
 find_package(CLI11 REQUIRED)
 pkg_check_modules(operator_libraries REQUIRED IMPORTED_TARGET libmicrohttpd tomlplusplus)
 
@@ -27,7 +18,10 @@ pkg_check_modules(jemalloc REQUIRED IMPORTED_TARGET jemalloc)
 
 function(aspen_program target name)
   add_executable(${target} ${ARGN})
-  target_link_libraries(${target} PRIVATE aspen_tools PkgConfig::jemalloc)
+  target_link_libraries(${target} PRIVATE aspen_tools)
+  if(NOT ASPEN_SANITIZE)  # a sanitizer has its own allocator
+    target_link_libraries(${target} PRIVATE PkgConfig::jemalloc)
+  endif()
   aspen_engine_options(${target} aspen_tools_pch)
   # Finds the library beside it, wherever the two are put together.
   set_target_properties(${target} PROPERTIES
@@ -35,6 +29,17 @@ function(aspen_program target name)
 endfunction()
 
 aspen_program(aspen_command aspen main.cc)
+if(ASPEN_TESTS)
+  add_executable(tools_test ${tests})
+  target_link_libraries(tools_test PRIVATE aspen_tools GTest::gtest GTest::gtest_main)
+  aspen_test_options(tools_test)
+  add_test(NAME tools COMMAND tools_test --gtest_brief=1)
+  aspen_fuzzer(tests/json_input_fuzz.cc aspen_tools)
+endif()
+if(ASPEN_SANITIZE)  # that build has the command only for the layers' suites
+  return()
+endif()
+
 # The lab is a separate program, which `aspen sim` runs.
 aspen_program(aspen_sim aspen-sim sim_main.cc commands/sim.cc)
 target_link_libraries(aspen_sim PRIVATE aspen_lab)
@@ -42,33 +47,29 @@ aspen_link_fastest_first(aspen_sim)
 add_dependencies(aspen_sim aspen_command)
 
 if(ASPEN_TESTS)
-  add_executable(tools_test ${tests})
-  target_link_libraries(tools_test PRIVATE aspen_tools GTest::gtest GTest::gtest_main)
-  aspen_test_options(tools_test)
-  add_test(NAME tools COMMAND tools_test --gtest_brief=1)
-  aspen_fuzzer(tests/json_input_fuzz.cc aspen_tools)
+  target_link_libraries(aspen_sim PRIVATE aspen_mutant_switch)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
-  foreach(cli stored_data admin_cli aspen_cli blob_cli channel_cli collection_cli data_member_cli find_cli forming_cli in_store_cli input_cli job_cli member_cli node_cli placement_cli plugin_cli process_cli sim_cli worker_cli)
+  foreach(cli stored_data admin_cli aspen_cli blob_cli channel_cli collection_cli data_member_cli erasure_cli find_cli
+      forming_cli in_store_cli input_cli job_cli member_cli node_cli placement_cli plugin_cli process_cli sim_cli worker_cli)
     add_test(NAME ${cli}
       COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/${cli}_test.py $<TARGET_FILE:aspen_command>)
-    set_tests_properties(${cli} PROPERTIES TIMEOUT 300)
+    set_tests_properties(${cli} PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX} LABELS command)
   endforeach()
+  set_tests_properties(sim_cli PROPERTIES LABELS "")  # it needs aspen-sim too
   aspen_long_test(blob_2gib ${CMAKE_COMMAND} -E env BLOB_MIB=2048
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/blob_cli_test.py $<TARGET_FILE:aspen_command>)
   aspen_long_test(placement_balance ${CMAKE_COMMAND} -E env PLACEMENT_LONG=1
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/placement_cli_test.py $<TARGET_FILE:aspen_command> Balance)
-  add_test(NAME erasure_cli
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/erasure_cli_test.py $<TARGET_FILE:aspen_command>)
-  set_tests_properties(erasure_cli PROPERTIES TIMEOUT 300)
   aspen_long_test(erasure_parity go -C ${CMAKE_SOURCE_DIR}/cross_lang_tests/reedsolomon run . -check parity.txt)
   aspen_long_test(full_disk
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/full_disk_test.py $<TARGET_FILE:aspen_command>)
-  # The lab: a failing seed prints the command that replays it. It uses all cores by itself.
+  # The lab: a failing seed prints the command that replays it.
   add_test(NAME sim COMMAND aspen_command sim --scenario all --seeds 1..105 --faults all)
-  set_tests_properties(sim PROPERTIES TIMEOUT 1200 RUN_SERIAL ON)
-  aspen_long_test(sim_long aspen_command sim --scenario all --seeds 1..2000 --faults all)
-  foreach(scenario blob bursts eventlog mesh channel rpc actors daemon-migration supervision scopes lock queue jobs revocation)
-    aspen_long_test(sim_${scenario} aspen_command sim --scenario ${scenario} --seeds 1..500 --faults all)
+  set_tests_properties(sim PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX} PROCESSORS 2 COST 100)
+  # About 25 seeds of each scenario, and more where capabilities meet. scripts/check and `make soak` add new ones.
+  aspen_long_test(sim_long aspen_command sim --scenario all --seeds 1..1100 --faults all)
+  foreach(scenario bursts operations scaling)
+    aspen_long_test(sim_${scenario} aspen_command sim --scenario ${scenario} --seeds 2001..2200 --faults all)
   endforeach()
   aspen_long_test(revoke_cli
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/revoke_cli_test.py $<TARGET_FILE:aspen_command>)

@@ -1,7 +1,7 @@
 # What scripts/torture needs besides the `aspen` command: our own checker as a program, and what is preloaded into members.
 add_executable(aspen_check_history check_history.cc)
 target_link_libraries(aspen_check_history PRIVATE aspen_lab nlohmann_json::nlohmann_json)
-aspen_use_pch(aspen_check_history aspen_node_pch)
+aspen_engine_options(aspen_check_history aspen_service_pch)
 
 add_library(torture_preload MODULE preload.c)
 target_link_libraries(torture_preload PRIVATE ${CMAKE_DL_LIBS})
@@ -9,9 +9,10 @@ target_link_libraries(torture_preload PRIVATE ${CMAKE_DL_LIBS})
 add_custom_target(torture_tools DEPENDS aspen_check_history torture_preload)
 
 if(ASPEN_TESTS)
+  add_dependencies(torture_tools aspen_with_mutants)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
   add_test(NAME torture_parts COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/torture_test.py
     $<TARGET_FILE:aspen_check_history> $<TARGET_FILE:torture_preload>)
   add_test(NAME torture_orders COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/orders_test.py)
-  set_tests_properties(torture_parts PROPERTIES TIMEOUT 120)
+  set_tests_properties(torture_parts PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
 endif()

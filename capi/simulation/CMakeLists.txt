@@ -1,11 +1,10 @@
 # libaspen_sim.so: the objects of libaspen.so, with a simulated world and the functions of aspen_sim.h.
-add_library(aspen_simulation OBJECT api.cc faults.cc hosted_node.cc idle.cc leaks.cc run.cc search.cc timeline.cc waiters.cc)
-aspen_engine_options(aspen_simulation aspen_node_pch)
+add_library(aspen_simulation STATIC api.cc faults.cc hosted_node.cc idle.cc leaks.cc run.cc search.cc timeline.cc waiters.cc)
+aspen_engine_options(aspen_simulation aspen_service_pch)
 target_link_libraries(aspen_simulation PUBLIC aspen_options aspen_lab_world nlohmann_json::nlohmann_json)
 
 aspen_shared(aspen_sim_library $<$<CONFIG:Release>:-Wl,--strip-all>)
-target_sources(aspen_sim_library PRIVATE $<TARGET_OBJECTS:aspen_simulation>)
-target_link_libraries(aspen_sim_library PRIVATE aspen_lab_world)
+target_link_libraries(aspen_sim_library PRIVATE aspen_simulation)
 set_target_properties(aspen_sim_library PROPERTIES OUTPUT_NAME aspen_sim SOVERSION 0 VERSION ${PROJECT_VERSION})
 add_dependencies(aspen_plugins aspen_sim_library)  # that target has all that packages put beside libaspen.so
 

@@ -1,1 +1,2 @@
 aspen_module(group aspen_net aspen_raft aspen_journal aspen_kv)
+aspen_file_local(aspen_group kHandOverTimeout)

@@ -1,1 +1,2 @@
 aspen_module(kv_service aspen_group aspen_module nlohmann_json::nlohmann_json TEST_LINKS aspen_modules)
+aspen_file_local(aspen_kv_service_hot kBackoffMin kBackoffMax)

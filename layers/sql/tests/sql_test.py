@@ -269,6 +269,8 @@ print(*db.execute({query!r}).fetchone(), sep="|")"""
         shell = ["sqlite3", ":memory:", f".load {LIBRARY}", setup, query]
         for command, ticket in (shell, None), (["/usr/bin/python3", "-c", program], ""):
             env = self.cluster.environment(ticket)
+            if preload := env.get("ASPEN_HOST_PRELOAD"):  # scripts/sanitize: these hosts have no sanitizer
+                env |= {"LD_PRELOAD": preload, "ASAN_OPTIONS": env["ASAN_OPTIONS"] + ":detect_leaks=0"}
             done = subprocess.run(
                 command,
                 input=self.cluster.ticket,
