@@ -24,13 +24,12 @@ export ASPEN_PLUGIN_PATH="$root/build/release/plugins"
 export ASPEN_WASMTIME="${ASPEN_WASMTIME:-$root/build/venv/lib/libwasmtime.so}"
 export GOFLAGS="-buildvcs=false ${GOFLAGS:-}"
 
-echo "go: gofmt and go vet ($(go version))"
+echo "go: gofmt ($(go version))"
 unformatted=$(gofmt -l .)
 if [ -n "$unformatted" ]; then
   echo "go: gofmt would change $unformatted" >&2
   exit 1
 fi
-go vet ./...
 if [ "$(CGO_ENABLED=0 go list -f '{{.GoFiles}}')" != "[no_cgo.go]" ]; then
   echo 'go: every file without import "C" needs //go:build cgo (see no_cgo.go)' >&2
   exit 1
@@ -49,10 +48,10 @@ cp testdata/program/main.go "$program"
 )
 
 echo "go: the tests (engine $lib, command ${ASPEN_BIN:-none})"
-env --default-signal go test -count=1 -v -run NothingIsLeft ./...  # memory is measured without the race detector's own
+# Memory is measured without the race detector's own. -vet=all is `go vet`, without a second run of cgo.
+env --default-signal go test -count=1 -v -vet=all -run NothingIsLeft ./...
 env --default-signal go test -count=1 -v -race "$@" ./...
 
 echo "go: the OpenTelemetry module"
 cd otel
-go vet ./...
-env --default-signal go test -count=1 -v -race "$@" ./...
+env --default-signal go test -count=1 -v -vet=all -race "$@" ./...
