@@ -51,7 +51,7 @@ spec:
             matchLabels: {app: aspen}
       containers:
         - name: aspen
-          image: aspen:0.2.0
+          image: aspen:0.3.0
           command:
             - sh
             - -c
