@@ -55,7 +55,7 @@ if(ASPEN_TESTS)
       COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/${cli}_test.py $<TARGET_FILE:aspen_command>)
     set_tests_properties(${cli} PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX} LABELS command)
   endforeach()
-  set_tests_properties(sim_cli PROPERTIES LABELS "")  # it needs aspen-sim too
+  set_tests_properties(aspen_cli sim_cli PROPERTIES LABELS "")  # these need aspen-sim too
   aspen_long_test(blob_2gib ${CMAKE_COMMAND} -E env BLOB_MIB=2048
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/blob_cli_test.py $<TARGET_FILE:aspen_command>)
   aspen_long_test(placement_balance ${CMAKE_COMMAND} -E env PLACEMENT_LONG=1
