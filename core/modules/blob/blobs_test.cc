@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "core/backup/backups.h"
+#include "core/module/custodian.h"
 #include "core/modules/blob/digest.h"
 #include "core/node/test_cluster.h"
 #include "core/node/verify.h"
@@ -264,6 +265,20 @@ TEST_F(BlobsTest, MovesTowardsReadersAndAwayFromAFullMember) {
   EXPECT_TRUE(eventually([&] { return holds(nodes_[1], cold) && !holds(nodes_[0], cold); }));
   EXPECT_TRUE(holds(nodes_[0], warm));
   EXPECT_EQ(get(nodes_[0], cold), content(3000, 2));
+}
+
+// The other member does not know of its removal, as after a restart, so it confirms its copy.
+TEST_F(BlobsTest, KeepsItsCopyWhileTheOtherHolderIsBeingRemoved) {
+  form(2);
+  const std::string hot = put(nodes_[0], content(3000), {.replicas = 1});
+  const NodeId other = NodeId::parse(nodes_[1].facts.id).value();
+  nodes_[0].node->post([other](module::ModuleSet& modules) {
+    static_cast<module::Module&>(modules.get<Blobs>()).custodian()->leave_until(other, kNever);
+  });
+  for (int i = 0; i < 3; ++i) EXPECT_TRUE(get(nodes_[1], hot));
+  EXPECT_TRUE(
+      eventually([&] { return counter(nodes_[0], "maintenance_failing") > 0 || !holds(nodes_[0], hot); }));
+  EXPECT_TRUE(holds(nodes_[0], hot));
 }
 
 TEST_F(BlobsTest, AnExpiredPinGivesNoAccess) {

@@ -2,6 +2,7 @@
 
 #include <cmath>
 
+#include "core/base/mutant.h"
 #include "core/module/peer_table.h"
 #include "core/modules/blob/reader.h"
 
@@ -363,6 +364,9 @@ rt::Task<Result<>> Keeper::tend(rt::Cx& cx, std::string digest, Chore chore) {
   if (chore == Chore::discard) co_return co_await shards_.discard(cx, digest);
   if (chore >= Chore::confirm) {
     ASPEN_CO_CHECK(check_staying());  // the asker would count on this copy
+    // The asker may be a member that is being removed, and that confirmed its own copy before it knew that.
+    for (auto [one, end] = dropping_.equal_range(digest); chore == Chore::copy && one != end; ++one)
+      one->second = true;
     co_return co_await hold(cx, digest, chore);
   }
   if (!parts_.files.names_of(digest).empty()) review(digest, 0, chore == Chore::damaged);
@@ -480,6 +484,13 @@ rt::Task<Result<>> Keeper::confirm_other(rt::Cx& cx, const Entry& entry) {
 }
 
 rt::Task<Result<>> Keeper::leave(rt::Cx& cx, const Entry& entry) {
+  const auto dropping = dropping_.emplace(entry.digest, false);
+  Result<> dropped = co_await drop_copy(cx, entry, dropping->second);
+  dropping_.erase(dropping);
+  co_return dropped;
+}
+
+rt::Task<Result<>> Keeper::drop_copy(rt::Cx& cx, const Entry& entry, const bool& counted_on) {
   std::set<NodeId> confirmed;
   Result<> last;
   for (const NodeId& node : parts_.members.all()) {
@@ -489,8 +500,12 @@ rt::Task<Result<>> Keeper::leave(rt::Cx& cx, const Entry& entry) {
     if (confirmed.size() >= entry.replicas) break;
   }
   const auto unlist = [&](Entry& current) -> Result<bool> {
-    const size_t copies =
-        std::ranges::count_if(confirmed, [&](const NodeId& node) { return current.holders.contains(node); });
+    if (counted_on) return fail(Code::UNAVAILABLE, "another member has just counted on this copy");
+    // A member that has restarted does not know that it is being removed.
+    const size_t copies = std::ranges::count_if(confirmed, [&](const NodeId& node) {
+      return current.holders.contains(node) &&
+             (!leaving().contains(node) || ASPEN_MUTANT("blob-counts-on-a-leaving-member"));
+    });
     if (copies < std::max<size_t>(current.replicas, 1))
       return fail(Code::UNAVAILABLE, "too few other copies are confirmed{}",
                   last ? "" : ": " + last.error().message);

@@ -5,8 +5,9 @@
 // does the step that plan.h names, and backs off if that fails.
 //
 // Invariant: a copy of a listed blob is deleted only after `replicas` other holders have verified theirs,
-// and only if those are still listed when this member unlists itself. shards.h has the rule for coded blobs.
-// Thread safety: none; the engine thread.
+// and only if those are still listed and staying when this member unlists itself. It is kept if another
+// member has come to count on it meanwhile. shards.h has the rule for coded blobs. Thread safety: none; the
+// engine thread.
 #pragma once
 
 #include "core/modules/blob/shards.h"
@@ -89,6 +90,7 @@ class Keeper {
   rt::Task<Result<>> hold(rt::Cx& cx, std::string digest, Chore chore);
   rt::Task<Result<>> spread(rt::Cx& cx, const Entry& entry, Chore chore);
   rt::Task<Result<>> leave(rt::Cx& cx, const Entry& entry);
+  rt::Task<Result<>> drop_copy(rt::Cx& cx, const Entry& entry, const bool& counted_on);
   rt::Task<Result<>> confirm_other(rt::Cx& cx, const Entry& entry);
   rt::Task<Result<>> shed(rt::Cx& cx);
 
@@ -104,6 +106,8 @@ class Keeper {
   bool members_changed_ = false;      // since the last sweep
   bool was_leaving_ = false;
   std::set<std::string> confirmed_;  // as View::confirmed
+  // The copies that leave() is dropping, and whether another member has asked for each since.
+  std::multimap<std::string, bool> dropping_;
   WallNs retain_since_ = 0;
   uint64_t received_bytes_ = 0;
   rt::Semaphore large_copies_;
