@@ -123,6 +123,14 @@ TEST_F(SessionTest, LargeRepliesAreBounded) {
   EXPECT_EQ(version(), 1u);
 }
 
+TEST_F(SessionTest, TheOldestWriteIsTakenDespiteLargeReplies) {
+  log_.run(*machine_, write({put("large", Bytes(2u << 20, 'v'))}));
+  for (uint64_t sequence = 2; sequence <= 3; ++sequence)
+    log_.run(*machine_, in_session(session_, sequence, 1, write({}, {key_absent("large")})));
+  EXPECT_EQ(refusal(count(4, 1)), Code::OVERLOADED);
+  EXPECT_EQ(refusal(count(1, 1)), Code::OK);
+}
+
 TEST_F(SessionTest, AllSessionsTogetherAreBounded) {
   log_.run(*machine_, write({put("large", Bytes(limits::kValueBytesMax, 'v'))}));
   for (size_t i = 0; i <= limits::kSessionsReplyBytesMax / limits::kValueBytesMax; ++i) {

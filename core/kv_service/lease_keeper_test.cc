@@ -198,6 +198,7 @@ TEST_F(LeaseKeeperTest, AnotherTermBeginsWithFullLeases) {
   run(900 * kMillisecond);
   confirm();
   EXPECT_EQ(*before, "NOT_LEADER") << "another may have led since it came";
+  run(LeaseKeeper::kTickPeriod);
   EXPECT_EQ(next_proposed(), Ids());
   run(200 * kMillisecond);
   EXPECT_EQ(next_proposed(), Ids{1});

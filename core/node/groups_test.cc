@@ -5,6 +5,7 @@
 #include <set>
 
 #include "core/journal/posix_directory.h"
+#include "core/node/engine.h"
 #include "core/node/test_hostile.h"
 #include "core/raft/list_machine.h"
 
@@ -201,6 +202,23 @@ TEST_F(GroupsTest, WhoHasClosedItsPartLeadsNoMore) {
 
 // Also by a part that has stopped, which answers for itself alone.
 // Its part in other groups would lead them for ever, and nobody could use them.
+TEST_F(GroupsTest, ANodeWhoseStoreHasFailedHandsItsGroupsOver) {
+  auto nodes = cluster(3);
+  found(nodes, kOrders);
+  const size_t leader = leader_of_group(nodes, kOrders);
+  ASSERT_TRUE(propose(nodes[leader], kOrders, "before"));
+  auto stop = [](const Target& to, rt::Cx&) -> rt::Task<Result<>> {
+    to.engine.replica()->driver().storage_failed(Error(Code::IO, "the test broke the state's disk"));
+    co_return Result<>();
+  };
+  ASSERT_TRUE(wait_for<void>([&](auto done) {
+    nodes[leader].node->enqueue(
+        "stop", kCallTimeout, false,
+        std::make_unique<TypedOperation<void, decltype(stop)>>(stop, std::move(done)));
+  }));
+  EXPECT_TRUE(eventually([&] { return leader_of_group(nodes, kOrders) != leader; }));
+}
+
 TEST_F(GroupsTest, ANodeWhoseStoreHasStoppedLeadsNoGroup) {
   auto nodes = cluster(4);
   found(nodes, kOrders);

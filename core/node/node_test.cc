@@ -326,6 +326,19 @@ TEST_F(NodeTest, TheStateOfAnotherNodeIsRefused) {
   EXPECT_EQ(refused(options(Mode::embedded, "second")).code, Code::WRONG_NODE);
 }
 
+TEST_F(NodeTest, AWatchEndsWithItsTicketWhileNoMemberAnswers) {
+  TestNode founder = open(options(Mode::found, "founder"));
+  TestNode client = open(options(Mode::client, "", *founder.ticket({.valid = 4 * kSecond})));
+  auto watch = wait_for<OpenWatches::Opened>([&](auto done) {
+    client.node->open_watch({}, limits::kWatchWindowBytes, kCallTimeout, std::move(done));
+  });
+  ASSERT_TRUE(watch) << watch.error().to_string();
+  founder.close();
+  auto ended = wait_for<WatchBatch>([&](auto done) { client.node->next(watch->id, std::move(done)); });
+  ASSERT_FALSE(ended);
+  EXPECT_EQ(ended.error().code, Code::GRANT_EXPIRED) << ended.error().to_string();
+}
+
 TEST_F(NodeTest, AConnectionEndsWithItsMembership) {
   TestNode founder = open(options(Mode::found, "founder"));
   TestNode client = open(options(Mode::client, "", *founder.ticket({.valid = kSecond})));
@@ -431,6 +444,9 @@ TEST_F(NodeTest, ManyLargeRepliesAtATimeAreNoError) {
   TestNode node = embedded();
   for (int round = 0; round < 2; ++round) {
     std::vector<std::future<Result<kv::WriteReply>>> replies;
+    // All leave before the first reply shows the node how large the replies are.
+    std::promise<void> submitted;
+    node.node->post([all = submitted.get_future().share()](module::ModuleSet&) { all.wait(); });
     for (size_t i = 0; i < kWrites; ++i) {
       auto promise = std::make_shared<std::promise<Result<kv::WriteReply>>>();
       replies.push_back(promise->get_future());
@@ -438,6 +454,7 @@ TEST_F(NodeTest, ManyLargeRepliesAtATimeAreNoError) {
       node.node->write({.transaction = {.then = {std::move(put)}}}, kCallTimeout,
                        [promise](Result<kv::WriteReply> reply) { promise->set_value(std::move(reply)); });
     }
+    submitted.set_value();
     for (auto& reply : replies) {
       auto got = reply.get();
       EXPECT_TRUE(got) << got.error().to_string();

@@ -320,7 +320,7 @@ TEST_F(DriverTest, APausedProcessDoesNotBlameItsDisk) {
   Answers answers;
   propose(one, "y", answers);
   run_for(5 * kMillisecond);
-  env_.jump(400 * kMillisecond);
+  env_.jump(2 * kSecond);
   run_for(5 * kMillisecond);
   EXPECT_EQ(one.driver->trouble(), "");
   EXPECT_EQ(answers.total(), 0u);
