@@ -72,9 +72,10 @@ rt::Task<Result<std::vector<Work>>> WorkQueue::next(rt::Cx& cx) {
     const Work& work = batch.emplace_back(std::move(ready_.front()));
     ready_.pop_front();
     bytes += work.data.size();
-    pace_.give(cx.now(), kNever);
     if (work.kind == WorkKind::create) created_.insert(work.instance);
     if (work.kind != WorkKind::destroy) taken_[work.id] = work.instance;
+    // An event loop may answer nothing until it has run the whole batch.
+    if (!pace_.give(cx.now(), cx.now() + (8 * kCallQueueTime))) break;
   }
   co_return batch;
 }
