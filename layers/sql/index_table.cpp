@@ -135,7 +135,8 @@ Range text_stretch(const TermBounds& bounds, char code) {
   Range range = Range::of_prefix(std::string(1, code));
   if (const Cell low = bounds.low.cell(); low.type == Type::kText)
     range.start = packed(low.bytes.substr(0, kBoundBytesMax));
-  if (const Cell high = bounds.high.value_or(Value()).cell(); high.type == Type::kText) {
+  const Value upper = bounds.high.value_or(Value());  // a cell only refers to its value
+  if (const Cell high = upper.cell(); high.type == Type::kText) {
     range.end = packed(high.bytes.substr(0, kBoundBytesMax));
     if (high.bytes.size() > kBoundBytesMax) range.end.pop_back();
     range.end = high.bytes.size() > kBoundBytesMax ? Range::of_prefix(range.end).end : range.end + '\xff';
@@ -144,7 +145,8 @@ Range text_stretch(const TermBounds& bounds, char code) {
 }
 
 void add_number_stretches(Ranges& ranges, const TermBounds& bounds, const std::string& extractor) {
-  const Cell low = bounds.low.cell(), high = bounds.high.value_or(Value()).cell();
+  const Value upper = bounds.high.value_or(Value());
+  const Cell low = bounds.low.cell(), high = upper.cell();
   const long double from = low.is_number() ? low.number() : -HUGE_VALL,
                     to = high.is_number() ? high.number() : HUGE_VALL;
   // An index of JSON compares its integers with these doubles by value.
