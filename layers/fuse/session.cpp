@@ -7,6 +7,8 @@
 
 #include <cstring>
 #include <filesystem>
+#include <mutex>
+#include <unordered_map>
 
 namespace layers::fuse {
 namespace {
@@ -15,11 +17,31 @@ constexpr unsigned kRequestThreadsMax = 64;
 constexpr uint64_t kBlockBytes = 4096;
 constexpr uint64_t kNominalCapacityBytes = uint64_t{1} << 40;
 
+// Owns what the kernel has open, which it does not release if a signal ends the session.
+class OpenHandles {
+ public:
+  uint64_t add(std::shared_ptr<void> handle) {
+    const auto number = reinterpret_cast<uint64_t>(handle.get());
+    const std::scoped_lock lock(mutex_);
+    handles_.emplace(number, std::move(handle));
+    return number;
+  }
+  void remove(uint64_t number) {
+    const std::scoped_lock lock(mutex_);
+    handles_.erase(number);
+  }
+
+ private:
+  std::mutex mutex_;
+  std::unordered_map<uint64_t, std::shared_ptr<void>> handles_;
+};
+
 struct Mount {
   FileSystem& files;
   Store& store;
   const MountOptions& options;
   fuse_session* session = nullptr;
+  OpenHandles handles = {};
 };
 using Listing = std::vector<DirectoryEntry>;
 
@@ -168,15 +190,16 @@ std::unique_ptr<Handle> new_handle(const fuse_file_info* info) {
   return handle;
 }
 
-void hand_over(const FileSystem& files, std::unique_ptr<Handle> handle, fuse_file_info* info) {
-  info->direct_io = !files.cacheable();
+void hand_over(Mount& mount, std::unique_ptr<Handle> handle, fuse_file_info* info) {
+  info->direct_io = !mount.files.cacheable();
   info->keep_cache = handle->keep_cache;
   info->noflush = (handle->flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY;
-  info->fh = reinterpret_cast<uint64_t>(handle.release());
+  info->fh = mount.handles.add(std::move(handle));
 }
 
-void close_handle(FileSystem& files, InodeId id, const fuse_file_info* info) {
-  delete handle_of<Handle>(info);
+void close_handle(Mount& mount, InodeId id, const fuse_file_info* info) {
+  FileSystem& files = mount.files;
+  mount.handles.remove(info->fh);
   try {
     files.release(id);
   } catch (...) {
@@ -186,24 +209,26 @@ void close_handle(FileSystem& files, InodeId id, const fuse_file_info* info) {
 
 void on_open(fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
   answer(request, "open", id, nullptr, [&](FileSystem& files) {
+    Mount& mount = mount_of(request);  // a reply frees the request
     std::unique_ptr<Handle> handle = new_handle(info);
     files.open(caller_of(request), id, *handle);
-    hand_over(files, std::move(handle), info);
+    hand_over(mount, std::move(handle), info);
     // Otherwise the kernel would keep a size from before the open for up to a second.
-    if (files.cacheable()) fuse_lowlevel_notify_inval_inode(mount_of(request).session, id, -1, 0);
-    if (fuse_reply_open(request, info) != 0) close_handle(files, id, info);
+    if (files.cacheable()) fuse_lowlevel_notify_inval_inode(mount.session, id, -1, 0);
+    if (fuse_reply_open(request, info) != 0) close_handle(mount, id, info);
   });
 }
 
 void on_create(fuse_req_t request, fuse_ino_t directory, const char* name, mode_t mode,
                fuse_file_info* info) {
   answer(request, "create", directory, name, [&](FileSystem& files) {
+    Mount& mount = mount_of(request);  // a reply frees the request
     std::unique_ptr<Handle> handle = new_handle(info);
     const fuse_entry_param entry =
         entry_of(files, files.create(caller_of(request), place_of(directory, name), mode, *handle));
-    hand_over(files, std::move(handle), info);
+    hand_over(mount, std::move(handle), info);
     if (fuse_reply_create(request, &entry, info) == 0) return;
-    close_handle(files, entry.ino, info);
+    close_handle(mount, entry.ino, info);
     files.forget(entry.ino, 1);
   });
 }
@@ -233,13 +258,14 @@ void on_sync(fuse_req_t request, fuse_ino_t id) {
 }
 
 void on_release(fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
-  close_handle(mount_of(request).files, id, info);
+  close_handle(mount_of(request), id, info);
   fuse_reply_err(request, 0);
 }
 
 void on_opendir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
-  info->fh = reinterpret_cast<uint64_t>(new Listing());
-  if (fuse_reply_open(request, info) != 0) delete handle_of<Listing>(info);
+  OpenHandles& handles = mount_of(request).handles;
+  info->fh = handles.add(std::make_shared<Listing>());
+  if (fuse_reply_open(request, info) != 0) handles.remove(info->fh);
 }
 
 void on_readdir(fuse_req_t request, fuse_ino_t id, size_t size, off_t offset, fuse_file_info* info) {
@@ -262,7 +288,7 @@ void on_readdir(fuse_req_t request, fuse_ino_t id, size_t size, off_t offset, fu
 }
 
 void on_releasedir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
-  delete handle_of<Listing>(info);
+  mount_of(request).handles.remove(info->fh);
   fuse_reply_err(request, 0);
 }
 
