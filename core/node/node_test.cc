@@ -442,6 +442,8 @@ TEST_F(NodeTest, ClosingWithOperationsInFlightCompletesEachOnce) {
 TEST_F(NodeTest, ManyLargeRepliesAtATimeAreNoError) {
   constexpr size_t kWrites = 100;
   TestNode node = embedded();
+  // One at a time, because a slow burst would shrink the window.
+  for (size_t i = 0; i < kWrites; ++i) ASSERT_TRUE(node.put(fmt::format("k{}", i), Bytes(100'000, 'v')));
   for (int round = 0; round < 2; ++round) {
     std::vector<std::future<Result<kv::WriteReply>>> replies;
     // All leave before the first reply shows the node how large the replies are.
