@@ -45,6 +45,7 @@
 #include <vector>
 
 #include "core/actor/exit_reason.h"
+#include "core/base/time.h"
 
 namespace aspen::actor {
 

@@ -1,6 +1,10 @@
 // The bounds of secondary indexes.
 #pragma once
 
+#include <cstddef>
+
+#include "core/kv/limits.h"
+
 namespace aspen::limits {
 
 inline constexpr size_t kIndexesMax = 64;                   // of a store, those being dropped included

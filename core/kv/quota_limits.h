@@ -1,6 +1,9 @@
 // The bounds of counting quotas (quotas.h).
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
+
 namespace aspen::limits {
 
 // What one step looks at.

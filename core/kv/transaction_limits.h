@@ -1,6 +1,8 @@
 // The bounds of transactions that no message has (transaction.h); the others are in core/kv/limits.h.
 #pragma once
 
+#include <cstddef>
+
 namespace aspen::limits {
 
 // Of values that were there before. They become history, and are in memory meanwhile.
