@@ -141,6 +141,8 @@ def handle(each: Handle, operations: list[Operation]) -> Iterator[str]:
         if op.waits and not op.args and isinstance(op.result, Records):
             bases.append(f"public Stream<{name}, {pascal(op.result.record.name)}>")
     yield f"\n{comment(each.doc)}\nclass {name} : {commas(*bases)} {{\npublic:\nusing Handle::Handle;"
+    if len(bases) > 1 and any(op.name == f"{each.name}_end" for op in own):
+        yield "using Stream::end;  // the operation of that name would hide it"
     yield "\n// Idempotent, and safe from any thread. The destructor closes too."
     yield f"void close() const {{ aspen_{each.name}_close(handle()); }}"
     yield from (line for op in own for line in method(op))
