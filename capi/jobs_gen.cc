@@ -4,10 +4,71 @@
 
 namespace capi = aspen::capi;
 
+static_assert(ASPEN_JOBS_COMMAND_STEP == static_cast<int>(aspen::jobs::CommandKind::step));
+static_assert(ASPEN_JOBS_COMMAND_SLEEP == static_cast<int>(aspen::jobs::CommandKind::sleep));
+static_assert(ASPEN_JOBS_COMMAND_DEADLINE == static_cast<int>(aspen::jobs::CommandKind::deadline));
+static_assert(ASPEN_JOBS_COMMAND_WAIT == static_cast<int>(aspen::jobs::CommandKind::wait));
+static_assert(ASPEN_JOBS_COMMAND_START == static_cast<int>(aspen::jobs::CommandKind::start));
+static_assert(ASPEN_JOBS_COMMAND_JOIN == static_cast<int>(aspen::jobs::CommandKind::join));
+static_assert(ASPEN_JOBS_COMMAND_CHILD == static_cast<int>(aspen::jobs::CommandKind::child));
+static_assert(ASPEN_JOBS_COMMAND_CALL == static_cast<int>(aspen::jobs::CommandKind::call));
+static_assert(ASPEN_JOBS_COMMAND_SEND == static_cast<int>(aspen::jobs::CommandKind::send));
+static_assert(ASPEN_JOBS_COMMAND_DEFER == static_cast<int>(aspen::jobs::CommandKind::defer));
+static_assert(ASPEN_JOBS_COMMAND_VERSION == static_cast<int>(aspen::jobs::CommandKind::version));
+static_assert(ASPEN_JOBS_COMMAND_SET == static_cast<int>(aspen::jobs::CommandKind::set));
+static_assert(ASPEN_JOBS_COMMAND_CONTINUE_AS_NEW ==
+              static_cast<int>(aspen::jobs::CommandKind::continue_as_new));
+static_assert(ASPEN_JOBS_TIMING_TURN == static_cast<int>(aspen::jobs::Timing::turn));
+static_assert(ASPEN_JOBS_TIMING_STRAY == static_cast<int>(aspen::jobs::Timing::stray));
+static_assert(ASPEN_JOBS_TIMING_RACE == static_cast<int>(aspen::jobs::Timing::race));
+static_assert(ASPEN_JOBS_CHANGE_WITHDRAW == static_cast<int>(aspen::jobs::Change::withdraw));
+static_assert(ASPEN_JOBS_CHANGE_RESUME == static_cast<int>(aspen::jobs::Change::resume));
+static_assert(ASPEN_JOBS_CHANGE_CANCEL == static_cast<int>(aspen::jobs::Change::cancel));
+static_assert(ASPEN_JOBS_CHANGE_REFUSE == static_cast<int>(aspen::jobs::Change::refuse));
+static_assert(ASPEN_JOBS_TRY_RETURNED == static_cast<int>(aspen::jobs::TryEnd::returned));
+static_assert(ASPEN_JOBS_TRY_FAILED == static_cast<int>(aspen::jobs::TryEnd::failed));
+static_assert(ASPEN_JOBS_TRY_REJECTED == static_cast<int>(aspen::jobs::TryEnd::rejected));
+static_assert(ASPEN_JOBS_ACTION_KIND_VALUE == static_cast<int>(aspen::jobs::ActionKind::value));
+static_assert(ASPEN_JOBS_ACTION_KIND_ERROR == static_cast<int>(aspen::jobs::ActionKind::error));
+static_assert(ASPEN_JOBS_ACTION_KIND_STEP_ERROR == static_cast<int>(aspen::jobs::ActionKind::step_error));
+static_assert(ASPEN_JOBS_ACTION_KIND_SKIPPED == static_cast<int>(aspen::jobs::ActionKind::skipped));
+static_assert(ASPEN_JOBS_ACTION_KIND_RAISE == static_cast<int>(aspen::jobs::ActionKind::raise));
+static_assert(ASPEN_JOBS_ACTION_KIND_RUN == static_cast<int>(aspen::jobs::ActionKind::run));
+static_assert(ASPEN_JOBS_ACTION_KIND_STOP == static_cast<int>(aspen::jobs::ActionKind::stop));
+static_assert(ASPEN_JOBS_ACTION_KIND_COMPENSATE == static_cast<int>(aspen::jobs::ActionKind::compensate));
+static_assert(ASPEN_JOBS_ACTION_KIND_LEAVE == static_cast<int>(aspen::jobs::ActionKind::leave));
+
 namespace {
 
 constexpr capi::HandleKind kJobsWorkerKind{
     "jobs worker", capi::close_with<aspen::jobs::Jobs, &aspen::jobs::Jobs::close_worker>};
+
+void export_jobs_action(capi::RecordStore& store, const aspen::jobs::Action& from, aspen_jobs_action_t& to) {
+  store.set(from.kind, to.kind);
+  store.set(from.command, to.command);
+  store.set(from.data, to.data, to.data_size);
+  store.set(from.json, to.json);
+  store.set(from.text, to.text);
+  store.set(from.key, to.key);
+  store.set(from.number, to.number);
+  store.set(from.attempt, to.attempt);
+  store.set(from.alone, to.alone);
+  store.set(from.status, to.status);
+  store.set(from.time_ms, to.time_ms);
+}
+
+void export_jobs_wait(capi::RecordStore& store, const aspen::jobs::WaitInfo& from, aspen_jobs_wait_t& to) {
+  store.set(from.kind, to.kind);
+  store.set(from.name, to.name);
+  store.set(from.until_ms, to.until_ms);
+}
+
+void export_jobs_published(capi::RecordStore& store, const aspen::jobs::Published& from,
+                           aspen_jobs_published_t& to) {
+  store.set(from.name, to.name);
+  store.set(from.data, to.data, to.data_size);
+  store.set(from.json, to.json);
+}
 
 void export_jobs_submitted(capi::RecordStore& store, const aspen::jobs::Submitted& from,
                            aspen_jobs_submitted_t& to) {
@@ -124,6 +185,7 @@ void export_jobs_request(capi::RecordStore& store, const aspen::jobs::Request& f
   store.set(from.compensating, to.compensating);
   store.set(from.tick_ms, to.tick_ms);
   store.set(from.headers, to.headers, to.headers_count);
+  store.set(from.ordered, to.ordered);
 }
 
 void export_jobs_step(capi::RecordStore& store, const aspen::jobs::StepState& from, aspen_jobs_step_t& to) {
@@ -186,6 +248,14 @@ const aspen_jobs_event_t* const* aspen_op_jobs_event_list(const aspen_op_t* op, 
   return capi::records_of<aspen_jobs_event_t>(op, count);
 }
 
+const aspen_jobs_wait_t* const* aspen_op_jobs_wait_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_jobs_wait_t>(op, count);
+}
+
+const aspen_jobs_published_t* const* aspen_op_jobs_published_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_jobs_published_t>(op, count);
+}
+
 const aspen_jobs_changed_t* aspen_op_jobs_changed(const aspen_op_t* op) {
   return capi::record_of<aspen_jobs_changed_t>(op);
 }
@@ -237,6 +307,10 @@ const aspen_jobs_step_t* aspen_op_jobs_step(const aspen_op_t* op) {
 
 const aspen_jobs_compensation_t* aspen_op_jobs_compensation(const aspen_op_t* op) {
   return capi::record_of<aspen_jobs_compensation_t>(op);
+}
+
+const aspen_jobs_action_t* const* aspen_op_jobs_action_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_jobs_action_t>(op, count);
 }
 
 void aspen_jobs_options_init(aspen_jobs_options_t* options, size_t struct_size) {
@@ -340,6 +414,31 @@ int32_t aspen_jobs_history(aspen_node_t* node, const char* id, const aspen_jobs_
   capi::ModuleCall in({.name = "jobs_history", .read_only = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::jobs::Jobs::history, std::tuple{in.text("id", id)}, &export_jobs_event);
+}
+
+int32_t aspen_jobs_waits(aspen_node_t* node, const char* id, const aspen_jobs_options_t* options,
+                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "jobs_waits", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::jobs::Jobs::waits, std::tuple{in.text("id", id)}, &export_jobs_wait);
+}
+
+int32_t aspen_jobs_values(aspen_node_t* node, const char* id, const char* name,
+                          const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                          aspen_op_t** op) {
+  capi::ModuleCall in({.name = "jobs_values", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::jobs::Jobs::values, std::tuple{in.text("id", id), in.text("name", name)},
+                   &export_jobs_published);
+}
+
+int32_t aspen_jobs_lookup(aspen_node_t* node, const char* kind, const char* dedup_id,
+                          const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                          aspen_op_t** op) {
+  capi::ModuleCall in({.name = "jobs_lookup", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::jobs::Jobs::lookup,
+                   std::tuple{in.text("kind", kind), in.text("dedup_id", dedup_id)}, &export_jobs_submitted);
 }
 
 int32_t aspen_jobs_pause(aspen_node_t* node, const char* kind, const aspen_jobs_options_t* options,
@@ -520,7 +619,9 @@ int32_t aspen_jobs_work(aspen_node_t* node, const char* kind, const aspen_jobs_w
                                             .lease = in.duration("lease_ns", given.lease_ns),
                                             .tags = in.text_list("tags", given.tags, given.tags_count),
                                             .workflow = given.workflow != 0,
-                                            .strict = given.strict != 0}},
+                                            .strict = given.strict != 0,
+                                            .turns = given.turns != 0,
+                                            .replay_always = given.replay_always != 0}},
       &kJobsWorkerKind);
 }
 
@@ -718,4 +819,70 @@ int32_t aspen_jobs_worker_unwind(aspen_jobs_worker_t* jobs_worker, uint64_t toke
   return in.submit(&aspen::jobs::Jobs::unwind,
                    std::tuple{in.handle_id(), token, in.text("compensated", compensated)},
                    &export_jobs_compensation);
+}
+
+int32_t aspen_jobs_worker_issue(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
+                                int32_t kind, const char* name, const char* target, const char* id,
+                                const void* data, size_t data_size, uint8_t json, int64_t duration_ns,
+                                uint8_t compensable, uint8_t concurrent, int32_t timing, uint32_t branch,
+                                const char* place) {
+  capi::ModuleAnswer in(jobs_worker);
+  return in.post(
+      &aspen::jobs::Jobs::issue,
+      std::tuple{in.handle_id(), token, command,
+                 in.enumerator("kind", kind, aspen::jobs::CommandKind::step,
+                               aspen::jobs::CommandKind::continue_as_new),
+                 in.text("name", name), in.text("target", target), in.text("id", id),
+                 in.bytes("data", data, data_size), json != 0, in.duration("duration_ns", duration_ns),
+                 compensable != 0, concurrent != 0,
+                 in.enumerator("timing", timing, aspen::jobs::Timing::turn, aspen::jobs::Timing::race),
+                 branch, in.error_text("place", place)});
+}
+
+int32_t aspen_jobs_worker_configure(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
+                                    int64_t priority, const char* const* tags, size_t tags_count,
+                                    uint32_t attempts_max, int64_t backoff_ns, int64_t attempt_timeout_ns,
+                                    int64_t retention_ns) {
+  capi::ModuleAnswer in(jobs_worker);
+  return in.post(&aspen::jobs::Jobs::configure,
+                 std::tuple{in.handle_id(), token, command, priority, in.text_list("tags", tags, tags_count),
+                            attempts_max, in.duration("backoff_ns", backoff_ns),
+                            in.duration("attempt_timeout_ns", attempt_timeout_ns),
+                            in.duration("retention_ns", retention_ns)});
+}
+
+int32_t aspen_jobs_worker_change(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
+                                 int32_t change, const char* reason) {
+  capi::ModuleAnswer in(jobs_worker);
+  return in.post(
+      &aspen::jobs::Jobs::change,
+      std::tuple{in.handle_id(), token, command,
+                 in.enumerator("change", change, aspen::jobs::Change::withdraw, aspen::jobs::Change::refuse),
+                 in.error_text("reason", reason)});
+}
+
+int32_t aspen_jobs_worker_complete(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
+                                   uint32_t number, int32_t end, const void* data, size_t data_size,
+                                   uint8_t json, const char* text) {
+  capi::ModuleAnswer in(jobs_worker);
+  return in.post(
+      &aspen::jobs::Jobs::complete,
+      std::tuple{in.handle_id(), token, command, number,
+                 in.enumerator("end", end, aspen::jobs::TryEnd::returned, aspen::jobs::TryEnd::rejected),
+                 in.bytes("data", data, data_size), json != 0, in.error_text("text", text)});
+}
+
+int32_t aspen_jobs_worker_end(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint8_t failed,
+                              uint64_t cause) {
+  capi::ModuleAnswer in(jobs_worker);
+  return in.post(&aspen::jobs::Jobs::end, std::tuple{in.handle_id(), token, failed != 0, cause});
+}
+
+int32_t aspen_jobs_worker_turn(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                               const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                               aspen_op_t** op) {
+  capi::ModuleCall in({.name = "jobs_worker_turn", .blocks = true, .uncounted = true}, jobs_worker, queue,
+                      tag, op);
+  in.options(options);
+  return in.submit(&aspen::jobs::Jobs::turn, std::tuple{in.handle_id(), token}, &export_jobs_action);
 }

@@ -12,6 +12,131 @@ import (
 	"unsafe"
 )
 
+const apiJobsCommandStep = 1 // run the step `name`
+
+const apiJobsCommandSleep = 2 // wait for `duration_ns`
+
+const apiJobsCommandDeadline = 3 // like `sleep`, for a timeout around other work; alone it keeps the attempt in memory
+
+const apiJobsCommandWait = 4 // receive the next signal `name`; DEADLINE_EXCEEDED after `duration_ns`, unless that is 0
+
+const apiJobsCommandStart = 5 // submit a child of the kind `name` with the payload `data`; the value is its id
+
+const apiJobsCommandJoin = 6 // wait for the result of the child whose id is `name`
+
+const apiJobsCommandChild = 7 // `start` and `join` in one
+
+const apiJobsCommandCall = 8 // call the method `name` of the actor `id` of the kind `target` once, with the arguments `data`
+
+const apiJobsCommandSend = 9 // send the job `target` the signal `name` with the value `data`, once
+
+const apiJobsCommandDefer = 10 // register the compensation `name`, which needs no value
+
+const apiJobsCommandVersion = 11 // the value is the JSON true if the run takes the new side of the change `name`
+
+const apiJobsCommandSet = 12 // publish `data` as the run's value `name`
+
+const apiJobsCommandContinueAsNew = 13 // end the function, and start it again with the payload `data`
+
+const apiJobsTimingTurn = 0 // as a consequence of its start or of a delivered outcome
+
+const apiJobsTimingStray = 1 // after such a wait, during which no command was open
+
+const apiJobsTimingRace = 2 // after such a wait beside an open command other than a deadline; a strict run pauses
+
+const apiJobsChangeWithdraw = 1 // a wait stops waiting and a step is not tried again; a running step is still delivered
+
+const apiJobsChangeResume = 2 // undo `withdraw`; a wait keeps its deadline
+
+const apiJobsChangeCancel = 3 // ask a step or a child to stop, and deliver its outcome; a wait gives CANCELLED
+
+const apiJobsChangeRefuse = 4 // the signal just delivered is unusable because of `reason`; wait for the next one
+
+const apiJobsTryReturned = 0 // `data` is its value, and `text` is stored with it for the binding
+
+const apiJobsTryFailed = 1 // `text` is the error, and `data` the stack trace
+
+const apiJobsTryRejected = 2 // likewise, and no further try may follow
+
+const apiJobsActionKindValue = 1 // the value is `data`; `text` is what was stored with a step's value
+
+const apiJobsActionKindError = 2 // it failed with `status` and the message `text`
+
+const apiJobsActionKindStepError = 3 // a step's recorded failure, with the message `text` and the stack trace `data`
+
+const apiJobsActionKindSkipped = 4 // a replay for compensation passes this command; its value is null
+
+const apiJobsActionKindRaise = 5 // deliver the error of the step's own last try
+
+const apiJobsActionKindRun = 6 // begin a try of the step, and complete it
+
+const apiJobsActionKindStop = 7 // cancel the running try of the step
+
+const apiJobsActionKindCompensate = 8 // unwind the function, call the compensation of `command` with `data`, and then call end
+
+const apiJobsActionKindLeave = 9 // stop all steps, unwind the function, and answer the attempt
+
+// An instruction for the worker of a workflow.
+type apiJobsAction struct {
+	kind    int32
+	command uint64
+	data    []byte
+	json    bool
+	text    string
+	key     string
+	number  uint32
+	attempt uint32
+	alone   bool
+	status  uint32
+	timeMs  int64
+}
+
+func apiCopyJobsAction(from *C.aspen_jobs_action_t, texts *apiTexts) apiJobsAction {
+	return apiJobsAction{
+		int32(from.kind),
+		uint64(from.command),
+		apiBytes(from.data, from.data_size),
+		apiBool(from.json),
+		texts.get(0, from.text),
+		texts.get(1, from.key),
+		uint32(from.number),
+		uint32(from.attempt),
+		apiBool(from.alone),
+		uint32(from.status),
+		int64(from.time_ms),
+	}
+}
+
+// Something that a workflow waits for.
+type apiJobsWait struct {
+	kind    string
+	name    string
+	untilMs int64
+}
+
+func apiCopyJobsWait(from *C.aspen_jobs_wait_t, texts *apiTexts) apiJobsWait {
+	return apiJobsWait{
+		texts.get(0, from.kind),
+		texts.get(1, from.name),
+		int64(from.until_ms),
+	}
+}
+
+// A value that a workflow has published.
+type apiJobsPublished struct {
+	name string
+	data []byte
+	json bool
+}
+
+func apiCopyJobsPublished(from *C.aspen_jobs_published_t, texts *apiTexts) apiJobsPublished {
+	return apiJobsPublished{
+		texts.get(0, from.name),
+		apiBytes(from.data, from.data_size),
+		apiBool(from.json),
+	}
+}
+
 // A job that was submitted.
 type apiJobsSubmitted struct {
 	id string
@@ -251,6 +376,7 @@ type apiJobsRequest struct {
 	compensating bool
 	tickMs       int64
 	headers      map[string]string
+	ordered      bool
 }
 
 func apiCopyJobsRequest(from *C.aspen_jobs_request_t, texts *apiTexts) apiJobsRequest {
@@ -264,6 +390,7 @@ func apiCopyJobsRequest(from *C.aspen_jobs_request_t, texts *apiTexts) apiJobsRe
 		apiBool(from.compensating),
 		int64(from.tick_ms),
 		apiHeaders(from.headers, from.headers_count),
+		apiBool(from.ordered),
 	}
 }
 
@@ -468,6 +595,64 @@ func apiJobsHistory(ctx context.Context, node *Node, id string) (result []apiJob
 	var count C.size_t
 	items := C.aspen_op_jobs_event_list(op.result.op, &count)
 	return apiRecords(items, count, apiCopyJobsEvent), nil
+}
+
+// apiJobsWaits lists up to 64 things that a workflow waits for. It is empty for any other job.
+func apiJobsWaits(ctx context.Context, node *Node, id string) (result []apiJobsWait, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cId := in.text("id", id)
+	options := C.aspen_jobs_options_t{struct_size: C.sizeof_aspen_jobs_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_jobs_waits(node.pointer, cId, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_jobs_wait_list(op.result.op, &count)
+	return apiRecords(items, count, apiCopyJobsWait), nil
+}
+
+// apiJobsValues reads the value `name` that a workflow has published, if there is one. An empty `name`
+// means all.
+func apiJobsValues(ctx context.Context, node *Node, id string, name string) (result []apiJobsPublished, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cId := in.text("id", id)
+	cName := in.text("name", name)
+	options := C.aspen_jobs_options_t{struct_size: C.sizeof_aspen_jobs_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_jobs_values(node.pointer, cId, cName, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_jobs_published_list(op.result.op, &count)
+	return apiRecords(items, count, apiCopyJobsPublished), nil
+}
+
+// apiJobsLookup finds the retained job of a kind that was submitted with `dedup_id`. The list has one job
+// or none.
+func apiJobsLookup(ctx context.Context, node *Node, kind string, dedupId string) (result []apiJobsSubmitted, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cKind := in.text("kind", kind)
+	cDedupId := in.text("dedupId", dedupId)
+	options := C.aspen_jobs_options_t{struct_size: C.sizeof_aspen_jobs_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_jobs_lookup(node.pointer, cKind, cDedupId, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_jobs_submitted_list(op.result.op, &count)
+	return apiRecords(items, count, apiCopyJobsSubmitted), nil
 }
 
 // apiJobsPause stops handing a kind's jobs to workers. Running jobs finish, and new ones are accepted.
@@ -809,7 +994,7 @@ func apiJobsHooks(ctx context.Context, node *Node) (result []apiJobsHookInfo, er
 }
 
 // apiJobsWork starts a worker for a kind.
-func apiJobsWork(ctx context.Context, node *Node, kind string, concurrency uint32, lease time.Duration, tags []string, workflow bool, strict bool) (result *apiJobsWorker, err error) {
+func apiJobsWork(ctx context.Context, node *Node, kind string, concurrency uint32, lease time.Duration, tags []string, workflow bool, strict bool, turns bool, replayAlways bool) (result *apiJobsWorker, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -818,12 +1003,16 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, concurrency uint3
 	cTags := in.textList("tags", tags)
 	cWorkflow := apiFlag(workflow)
 	cStrict := apiFlag(strict)
+	cTurns := apiFlag(turns)
+	cReplayAlways := apiFlag(replayAlways)
 	options := C.aspen_jobs_work_options_t{struct_size: C.sizeof_aspen_jobs_work_options_t, timeout_ns: timeout(ctx)}
 	options.concurrency = cConcurrency
 	options.lease_ns = cLeaseNs
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
 	options.workflow = cWorkflow
 	options.strict = cStrict
+	options.turns = cTurns
+	options.replay_always = cReplayAlways
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_jobs_work(node.pointer, cKind, &options, queue, tag, op)
 	})
@@ -1179,4 +1368,118 @@ func apiJobsWorkerUnwind(ctx context.Context, handle *apiJobsWorker, token uint6
 	}
 	defer op.free()
 	return apiCopyJobsCompensation(C.aspen_op_jobs_compensation(op.result.op), nil), nil
+}
+
+// apiJobsWorkerIssue issues a command of a workflow whose worker has the option `turns`. Number the
+// attempt's commands from 1. A bad command gets an error as its outcome, or fails the attempt if it has
+// none. `compensable` says that a step or a child has a compensation. `concurrent` says that the command
+// may race others; a run of an earlier release then becomes ordered. `branch` is a number that the
+// issuing task has in every replay, or 0. `place` is the file and line, for errors. Does not wait, and
+// ignores a request that has ended.
+func apiJobsWorkerIssue(handle *apiJobsWorker, token uint64, command uint64, kind int32, name string, target string, id string, data []byte, json bool, duration time.Duration, compensable bool, concurrent bool, timing int32, branch uint32, place string) error {
+	var in apiInputs
+	defer in.release(handle)
+	cToken := C.uint64_t(token)
+	cCommand := C.uint64_t(command)
+	cKind := C.int32_t(kind)
+	cName := in.text("name", name)
+	cTarget := in.text("target", target)
+	cId := in.text("id", id)
+	cData := lend(data)
+	cJson := apiFlag(json)
+	cDurationNs := C.int64_t(duration)
+	cCompensable := apiFlag(compensable)
+	cConcurrent := apiFlag(concurrent)
+	cTiming := C.int32_t(timing)
+	cBranch := C.uint32_t(branch)
+	cPlace := apiErrorText(place)
+	return in.answer(func() C.int32_t {
+		return C.aspen_jobs_worker_issue(handle.pointer, cToken, cCommand, cKind, cName, cTarget, cId, unsafe.Pointer(&cData[0]), C.size_t(len(data)), cJson, cDurationNs, cCompensable, cConcurrent, cTiming, cBranch, cPlace)
+	})
+}
+
+// apiJobsWorkerConfigure gives options to the command that is issued next under this number. A child
+// takes all of them. A step takes `attempts_max`, `backoff_ns` and `attempt_timeout_ns` as its policy,
+// and then its last failure is recorded. Does not wait, and ignores a request that has ended.
+func apiJobsWorkerConfigure(handle *apiJobsWorker, token uint64, command uint64, priority int64, tags []string, attemptsMax uint32, backoff time.Duration, attemptTimeout time.Duration, retention time.Duration) error {
+	var in apiInputs
+	defer in.release(handle)
+	cToken := C.uint64_t(token)
+	cCommand := C.uint64_t(command)
+	cPriority := C.int64_t(priority)
+	cTags := in.textList("tags", tags)
+	cAttemptsMax := C.uint32_t(attemptsMax)
+	cBackoffNs := C.int64_t(backoff)
+	cAttemptTimeoutNs := C.int64_t(attemptTimeout)
+	cRetentionNs := C.int64_t(retention)
+	return in.answer(func() C.int32_t {
+		return C.aspen_jobs_worker_configure(handle.pointer, cToken, cCommand, cPriority, cTags, C.size_t(len(tags)), cAttemptsMax, cBackoffNs, cAttemptTimeoutNs, cRetentionNs)
+	})
+}
+
+// apiJobsWorkerChange withdraws, resumes or cancels a command, or refuses a signal. Does not wait, and
+// ignores a request that has ended.
+func apiJobsWorkerChange(handle *apiJobsWorker, token uint64, command uint64, change int32, reason string) error {
+	var in apiInputs
+	defer in.release(handle)
+	cToken := C.uint64_t(token)
+	cCommand := C.uint64_t(command)
+	cChange := C.int32_t(change)
+	cReason := apiErrorText(reason)
+	return in.answer(func() C.int32_t {
+		return C.aspen_jobs_worker_change(handle.pointer, cToken, cCommand, cChange, cReason)
+	})
+}
+
+// apiJobsWorkerComplete ends the try `number` of a step. Any thread may call it. The function sees the
+// outcome only in a later action. Does not wait, and ignores a request that has ended.
+func apiJobsWorkerComplete(handle *apiJobsWorker, token uint64, command uint64, number uint32, end int32, data []byte, json bool, text string) error {
+	var in apiInputs
+	defer in.release(handle)
+	cToken := C.uint64_t(token)
+	cCommand := C.uint64_t(command)
+	cNumber := C.uint32_t(number)
+	cEnd := C.int32_t(end)
+	cData := lend(data)
+	cJson := apiFlag(json)
+	cText := apiErrorText(text)
+	return in.answer(func() C.int32_t {
+		return C.aspen_jobs_worker_complete(handle.pointer, cToken, cCommand, cNumber, cEnd, unsafe.Pointer(&cData[0]), C.size_t(len(data)), cJson, cText)
+	})
+}
+
+// apiJobsWorkerEnd says that the workflow's function, or the current compensation, has returned or
+// `failed`. `cause` is the command whose error it did not catch, or 0. Go on calling
+// aspen_jobs_worker_turn until the action is `leave`. Does not wait, and ignores a request that has
+// ended.
+func apiJobsWorkerEnd(handle *apiJobsWorker, token uint64, failed bool, cause uint64) error {
+	var in apiInputs
+	defer in.release(handle)
+	cToken := C.uint64_t(token)
+	cFailed := apiFlag(failed)
+	cCause := C.uint64_t(cause)
+	return in.answer(func() C.int32_t {
+		return C.aspen_jobs_worker_end(handle.pointer, cToken, cFailed, cCause)
+	})
+}
+
+// apiJobsWorkerTurn says that all branches of a workflow are blocked, and waits for what to do. Only the
+// last action can be an outcome, `compensate` or `leave`. Perform the actions, let the function run until
+// it is blocked, and call it again. The list is empty if the function has gone on meanwhile. One call at
+// a time per attempt.
+func apiJobsWorkerTurn(ctx context.Context, handle *apiJobsWorker, token uint64) (result []apiJobsAction, err error) {
+	var in apiInputs
+	defer in.release(handle)
+	cToken := C.uint64_t(token)
+	options := C.aspen_jobs_options_t{struct_size: C.sizeof_aspen_jobs_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_jobs_worker_turn(handle.pointer, cToken, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_jobs_action_list(op.result.op, &count)
+	return apiRecords(items, count, apiCopyJobsAction), nil
 }

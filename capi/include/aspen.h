@@ -69,7 +69,7 @@ ASPEN_API const char* aspen_version(void);
 /* Grows when functions or trailing struct fields are added; never shrinks within a major version. */
 ASPEN_API uint32_t aspen_abi_version(void);
 /* That of this header. */
-enum { ASPEN_ABI_VERSION = 9 };
+enum { ASPEN_ABI_VERSION = 10 };
 
 /* ---- errors ----------------------------------------------------------------------------------------- */
 
@@ -3725,6 +3725,104 @@ ASPEN_API int32_t aspen_group_wait(aspen_node_t* node, uint64_t group, int32_t c
 /* Durable jobs, workflows, schedules and hooks. A job's id is KIND/NUMBER. `json` says that a value is a
  * JSON document, not raw bytes. Times that end in _ms count from the Unix epoch, and 0 means none. */
 
+/* What a workflow can ask for. All but `defer`, `set` and `continue_as_new` have an outcome. */
+enum {
+  ASPEN_JOBS_COMMAND_STEP = 1,  /* run the step `name` */
+  ASPEN_JOBS_COMMAND_SLEEP = 2, /* wait for `duration_ns` */
+  ASPEN_JOBS_COMMAND_DEADLINE =
+      3, /* like `sleep`, for a timeout around other work; alone it keeps the attempt in memory */
+  ASPEN_JOBS_COMMAND_WAIT =
+      4, /* receive the next signal `name`; DEADLINE_EXCEEDED after `duration_ns`, unless that is 0 */
+  ASPEN_JOBS_COMMAND_START =
+      5, /* submit a child of the kind `name` with the payload `data`; the value is its id */
+  ASPEN_JOBS_COMMAND_JOIN = 6,  /* wait for the result of the child whose id is `name` */
+  ASPEN_JOBS_COMMAND_CHILD = 7, /* `start` and `join` in one */
+  ASPEN_JOBS_COMMAND_CALL =
+      8, /* call the method `name` of the actor `id` of the kind `target` once, with the arguments `data` */
+  ASPEN_JOBS_COMMAND_SEND = 9,   /* send the job `target` the signal `name` with the value `data`, once */
+  ASPEN_JOBS_COMMAND_DEFER = 10, /* register the compensation `name`, which needs no value */
+  ASPEN_JOBS_COMMAND_VERSION =
+      11, /* the value is the JSON true if the run takes the new side of the change `name` */
+  ASPEN_JOBS_COMMAND_SET = 12,            /* publish `data` as the run's value `name` */
+  ASPEN_JOBS_COMMAND_CONTINUE_AS_NEW = 13 /* end the function, and start it again with the payload `data` */
+};
+
+/* When a workflow issued a command. A stray follows a wait for something that is not a command. */
+enum {
+  ASPEN_JOBS_TIMING_TURN = 0,  /* as a consequence of its start or of a delivered outcome */
+  ASPEN_JOBS_TIMING_STRAY = 1, /* after such a wait, during which no command was open */
+  ASPEN_JOBS_TIMING_RACE =
+      2 /* after such a wait beside an open command other than a deadline; a strict run pauses */
+};
+
+/* What a workflow can do to a command that it has issued. */
+enum {
+  ASPEN_JOBS_CHANGE_WITHDRAW =
+      1, /* a wait stops waiting and a step is not tried again; a running step is still delivered */
+  ASPEN_JOBS_CHANGE_RESUME = 2, /* undo `withdraw`; a wait keeps its deadline */
+  ASPEN_JOBS_CHANGE_CANCEL =
+      3, /* ask a step or a child to stop, and deliver its outcome; a wait gives CANCELLED */
+  ASPEN_JOBS_CHANGE_REFUSE =
+      4 /* the signal just delivered is unusable because of `reason`; wait for the next one */
+};
+
+/* How one try of a step ended. */
+enum {
+  ASPEN_JOBS_TRY_RETURNED = 0, /* `data` is its value, and `text` is stored with it for the binding */
+  ASPEN_JOBS_TRY_FAILED = 1,   /* `text` is the error, and `data` the stack trace */
+  ASPEN_JOBS_TRY_REJECTED = 2  /* likewise, and no further try may follow */
+};
+
+/* What a workflow's worker does next. The first five deliver the outcome of `command`. */
+enum {
+  ASPEN_JOBS_ACTION_KIND_VALUE = 1, /* the value is `data`; `text` is what was stored with a step's value */
+  ASPEN_JOBS_ACTION_KIND_ERROR = 2, /* it failed with `status` and the message `text` */
+  ASPEN_JOBS_ACTION_KIND_STEP_ERROR =
+      3, /* a step's recorded failure, with the message `text` and the stack trace `data` */
+  ASPEN_JOBS_ACTION_KIND_SKIPPED = 4, /* a replay for compensation passes this command; its value is null */
+  ASPEN_JOBS_ACTION_KIND_RAISE = 5,   /* deliver the error of the step's own last try */
+  ASPEN_JOBS_ACTION_KIND_RUN = 6,     /* begin a try of the step, and complete it */
+  ASPEN_JOBS_ACTION_KIND_STOP = 7,    /* cancel the running try of the step */
+  ASPEN_JOBS_ACTION_KIND_COMPENSATE =
+      8, /* unwind the function, call the compensation of `command` with `data`, and then call end */
+  ASPEN_JOBS_ACTION_KIND_LEAVE = 9 /* stop all steps, unwind the function, and answer the attempt */
+};
+
+/* An instruction for the worker of a workflow. */
+typedef struct aspen_jobs_action {
+  int32_t kind; /* ASPEN_JOBS_ACTION_KIND_* */
+  uint64_t command;
+  const void* data;
+  size_t data_size;
+  uint8_t json;
+  const char* text; /* of `compensate`: as for `value` */
+  const char* key;  /* of `run` and `compensate`: the idempotency key, which is the same in every try */
+  uint32_t number;  /* of `run`: identifies the try */
+  uint32_t attempt; /* of `run`: counts the step's tries under its policy, from 1 */
+  uint8_t alone;    /* of `run`: nothing else can happen meanwhile, so the caller of turn may run it */
+  uint32_t status;
+  int64_t time_ms; /* of an outcome: how long after the start of the run it occurred */
+} aspen_jobs_action_t;
+ASPEN_API const aspen_jobs_action_t* const* aspen_op_jobs_action_list(const aspen_op_t* op, size_t* count);
+
+/* Something that a workflow waits for. */
+typedef struct aspen_jobs_wait {
+  const char* kind; /* signal, sleep, child, call or retry */
+  const char* name; /* of the signal or the step, the child's id, or the actor and its method */
+  int64_t until_ms; /* its deadline, or the time of the next try */
+} aspen_jobs_wait_t;
+ASPEN_API const aspen_jobs_wait_t* const* aspen_op_jobs_wait_list(const aspen_op_t* op, size_t* count);
+
+/* A value that a workflow has published. */
+typedef struct aspen_jobs_published {
+  const char* name;
+  const void* data;
+  size_t data_size;
+  uint8_t json;
+} aspen_jobs_published_t;
+ASPEN_API const aspen_jobs_published_t* const* aspen_op_jobs_published_list(const aspen_op_t* op,
+                                                                            size_t* count);
+
 /* A job that was submitted. */
 typedef struct aspen_jobs_submitted {
   const char* id;
@@ -3869,6 +3967,7 @@ typedef struct aspen_jobs_request {
   int64_t tick_ms;      /* the tick for which a schedule submitted it */
   const aspen_header_t* headers;
   size_t headers_count;
+  uint8_t ordered; /* the run replays its outcomes in order; 0 for a run of an earlier release */
 } aspen_jobs_request_t;
 ASPEN_API const aspen_jobs_request_t* const* aspen_op_jobs_request_list(const aspen_op_t* op, size_t* count);
 
@@ -3888,8 +3987,8 @@ ASPEN_API const aspen_jobs_step_t* aspen_op_jobs_step(const aspen_op_t* op);
 typedef struct aspen_jobs_event {
   int64_t time_ms;
   uint32_t attempt; /* 0 for a signal or a child's outcome that has not been received */
-  const char* kind; /* attempt, failure, step, compensation, sleep, version, wait, signal, timeout, child,
-                       result or error */
+  const char* kind; /* attempt, failure, step, retry, compensation, sleep, version, wait, signal, timeout,
+                       child, call, send, result or error */
   const char* name; /* of the step, version or signal, or the child's id */
   const void* data; /* the value; of a failure or an error, its text */
   size_t data_size;
@@ -3971,6 +4070,23 @@ ASPEN_API int32_t aspen_jobs_signal(aspen_node_t* node, const char* id, const ch
  * aspen_op_jobs_event_list. Errors: NOT_FOUND, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_jobs_history(aspen_node_t* node, const char* id, const aspen_jobs_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Lists up to 64 things that a workflow waits for. It is empty for any other job. Result:
+ * aspen_op_jobs_wait_list. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_waits(aspen_node_t* node, const char* id, const aspen_jobs_options_t* options,
+                                   aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Reads the value `name` that a workflow has published, if there is one. An empty `name` means all.
+ * Result: aspen_op_jobs_published_list. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_values(aspen_node_t* node, const char* id, const char* name,
+                                    const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op);
+
+/* Finds the retained job of a kind that was submitted with `dedup_id`. The list has one job or none.
+ * Result: aspen_op_jobs_submitted_list. Errors: PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_lookup(aspen_node_t* node, const char* kind, const char* dedup_id,
+                                    const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op);
 
 /* Stops handing a kind's jobs to workers. Running jobs finish, and new ones are accepted. Result:
  * aspen_op_jobs_changed. Errors: PERMISSION_DENIED, UNSUPPORTED. */
@@ -4118,6 +4234,8 @@ typedef struct aspen_jobs_work_options {
   size_t tags_count;
   uint8_t workflow; /* its jobs have steps */
   uint8_t strict;   /* pause a workflow whose recorded steps do not fit the code */
+  uint8_t turns; /* the workflow uses aspen_jobs_worker_issue and _turn; only such workers get ordered runs */
+  uint8_t replay_always; /* for tests: with `turns`, leave the function after every new outcome */
 } aspen_jobs_work_options_t;
 ASPEN_API void aspen_jobs_work_options_init(aspen_jobs_work_options_t* options, size_t struct_size);
 
@@ -4273,6 +4391,51 @@ ASPEN_API int32_t aspen_jobs_worker_unwind(aspen_jobs_worker_t* jobs_worker, uin
                                            const char* compensated,
                                            const aspen_jobs_unwind_options_t* options, aspen_cq_t* queue,
                                            uint64_t tag, aspen_op_t** op);
+
+/* Issues a command of a workflow whose worker has the option `turns`. Number the attempt's commands from
+ * 1. A bad command gets an error as its outcome, or fails the attempt if it has none. `compensable` says
+ * that a step or a child has a compensation. `concurrent` says that the command may race others; a run of
+ * an earlier release then becomes ordered. `branch` is a number that the issuing task has in every
+ * replay, or 0. `place` is the file and line, for errors. Does not wait, and ignores a request that has
+ * ended. `kind`: ASPEN_JOBS_COMMAND_*. `timing`: ASPEN_JOBS_TIMING_*. */
+ASPEN_API int32_t aspen_jobs_worker_issue(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
+                                          int32_t kind, const char* name, const char* target, const char* id,
+                                          const void* data, size_t data_size, uint8_t json,
+                                          int64_t duration_ns, uint8_t compensable, uint8_t concurrent,
+                                          int32_t timing, uint32_t branch, const char* place);
+
+/* Gives options to the command that is issued next under this number. A child takes all of them. A step
+ * takes `attempts_max`, `backoff_ns` and `attempt_timeout_ns` as its policy, and then its last failure is
+ * recorded. Does not wait, and ignores a request that has ended. */
+ASPEN_API int32_t aspen_jobs_worker_configure(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                              uint64_t command, int64_t priority, const char* const* tags,
+                                              size_t tags_count, uint32_t attempts_max, int64_t backoff_ns,
+                                              int64_t attempt_timeout_ns, int64_t retention_ns);
+
+/* Withdraws, resumes or cancels a command, or refuses a signal. Does not wait, and ignores a request that
+ * has ended. `change`: ASPEN_JOBS_CHANGE_*. */
+ASPEN_API int32_t aspen_jobs_worker_change(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
+                                           int32_t change, const char* reason);
+
+/* Ends the try `number` of a step. Any thread may call it. The function sees the outcome only in a later
+ * action. Does not wait, and ignores a request that has ended. `end`: ASPEN_JOBS_TRY_*. */
+ASPEN_API int32_t aspen_jobs_worker_complete(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                             uint64_t command, uint32_t number, int32_t end, const void* data,
+                                             size_t data_size, uint8_t json, const char* text);
+
+/* Says that the workflow's function, or the current compensation, has returned or `failed`. `cause` is
+ * the command whose error it did not catch, or 0. Go on calling aspen_jobs_worker_turn until the action
+ * is `leave`. Does not wait, and ignores a request that has ended. */
+ASPEN_API int32_t aspen_jobs_worker_end(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint8_t failed,
+                                        uint64_t cause);
+
+/* Says that all branches of a workflow are blocked, and waits for what to do. Only the last action can be
+ * an outcome, `compensate` or `leave`. Perform the actions, let the function run until it is blocked, and
+ * call it again. The list is empty if the function has gone on meanwhile. One call at a time per attempt.
+ * Result: aspen_op_jobs_action_list. */
+ASPEN_API int32_t aspen_jobs_worker_turn(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                         const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                         aspen_op_t** op);
 
 /* ---- Locks, elections and barriers ------------------------------------------------------------------ */
 

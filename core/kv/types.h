@@ -58,8 +58,9 @@ inline constexpr uint32_t kClusterVersionSystemKeyspace = 2;
 inline constexpr uint32_t kClusterVersionShares = 2;
 inline constexpr uint32_t kClusterVersionSteps = 3;
 inline constexpr uint32_t kClusterVersionTeams =
-    4;                                             // quotas of all kinds of data; the authors of stored work
-inline constexpr uint32_t kClusterVersionMax = 4;  // the newest that this build can apply
+    4;  // quotas of all kinds of data; the authors of stored work
+inline constexpr uint32_t kClusterVersionOrderedRuns = 5;  // workflows with an ordered log
+inline constexpr uint32_t kClusterVersionMax = 5;          // the newest that this build can apply
 constexpr uint32_t version_needed(Keyspace keyspace) {
   return keyspace == Keyspace::system ? kClusterVersionSystemKeyspace : kClusterVersionFirst;
 }

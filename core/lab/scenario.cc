@@ -16,6 +16,7 @@
 #include "core/lab/workloads/actor_load.h"
 #include "core/lab/workloads/backup_drill.h"
 #include "core/lab/workloads/blob_load.h"
+#include "core/lab/workloads/branch_load.h"
 #include "core/lab/workloads/burst_load.h"
 #include "core/lab/workloads/channel_load.h"
 #include "core/lab/workloads/daemon_matrix.h"
@@ -446,14 +447,15 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 120 * kMillisecond,
        .load = load<JobLoad>},
-      {.info = {"workflows", "signals, children and changed code under faults; no recorded effect repeats"},
+      {.info = {"workflows",
+                "branches, races, signals and changed code under faults; no recorded effect repeats"},
        .clients = 1,
        .duration = 10 * kSecond,
        .cluster = {.client_machines = 2, .clients_fail = true},
        .pause_mean = 300 * kMillisecond,
        .script = writer,
        .every = 120 * kMillisecond,
-       .load = load<WorkflowLoad>},
+       .load = load<BothLoads<WorkflowLoad, BranchLoad>>},
       {.info = {"revocation", "a ticket is revoked under faults; its work stops, and another's goes on"},
        .clients = 1,
        .duration = 6 * kSecond,

@@ -1773,9 +1773,143 @@ export function groupWait(
   node: NodeHandle, tag: number, timeoutNs: number, group: bigint, condition: number, known: string,
 ): Promise<GroupLeader>;
 
+/** run the step `name` */
+export const JOBS_COMMAND_STEP: 1;
+
+/** wait for `duration_ns` */
+export const JOBS_COMMAND_SLEEP: 2;
+
+/** like `sleep`, for a timeout around other work; alone it keeps the attempt in memory */
+export const JOBS_COMMAND_DEADLINE: 3;
+
+/** receive the next signal `name`; DEADLINE_EXCEEDED after `duration_ns`, unless that is 0 */
+export const JOBS_COMMAND_WAIT: 4;
+
+/** submit a child of the kind `name` with the payload `data`; the value is its id */
+export const JOBS_COMMAND_START: 5;
+
+/** wait for the result of the child whose id is `name` */
+export const JOBS_COMMAND_JOIN: 6;
+
+/** `start` and `join` in one */
+export const JOBS_COMMAND_CHILD: 7;
+
+/** call the method `name` of the actor `id` of the kind `target` once, with the arguments `data` */
+export const JOBS_COMMAND_CALL: 8;
+
+/** send the job `target` the signal `name` with the value `data`, once */
+export const JOBS_COMMAND_SEND: 9;
+
+/** register the compensation `name`, which needs no value */
+export const JOBS_COMMAND_DEFER: 10;
+
+/** the value is the JSON true if the run takes the new side of the change `name` */
+export const JOBS_COMMAND_VERSION: 11;
+
+/** publish `data` as the run's value `name` */
+export const JOBS_COMMAND_SET: 12;
+
+/** end the function, and start it again with the payload `data` */
+export const JOBS_COMMAND_CONTINUE_AS_NEW: 13;
+
+/** as a consequence of its start or of a delivered outcome */
+export const JOBS_TIMING_TURN: 0;
+
+/** after such a wait, during which no command was open */
+export const JOBS_TIMING_STRAY: 1;
+
+/** after such a wait beside an open command other than a deadline; a strict run pauses */
+export const JOBS_TIMING_RACE: 2;
+
+/** a wait stops waiting and a step is not tried again; a running step is still delivered */
+export const JOBS_CHANGE_WITHDRAW: 1;
+
+/** undo `withdraw`; a wait keeps its deadline */
+export const JOBS_CHANGE_RESUME: 2;
+
+/** ask a step or a child to stop, and deliver its outcome; a wait gives CANCELLED */
+export const JOBS_CHANGE_CANCEL: 3;
+
+/** the signal just delivered is unusable because of `reason`; wait for the next one */
+export const JOBS_CHANGE_REFUSE: 4;
+
+/** `data` is its value, and `text` is stored with it for the binding */
+export const JOBS_TRY_RETURNED: 0;
+
+/** `text` is the error, and `data` the stack trace */
+export const JOBS_TRY_FAILED: 1;
+
+/** likewise, and no further try may follow */
+export const JOBS_TRY_REJECTED: 2;
+
+/** the value is `data`; `text` is what was stored with a step's value */
+export const JOBS_ACTION_KIND_VALUE: 1;
+
+/** it failed with `status` and the message `text` */
+export const JOBS_ACTION_KIND_ERROR: 2;
+
+/** a step's recorded failure, with the message `text` and the stack trace `data` */
+export const JOBS_ACTION_KIND_STEP_ERROR: 3;
+
+/** a replay for compensation passes this command; its value is null */
+export const JOBS_ACTION_KIND_SKIPPED: 4;
+
+/** deliver the error of the step's own last try */
+export const JOBS_ACTION_KIND_RAISE: 5;
+
+/** begin a try of the step, and complete it */
+export const JOBS_ACTION_KIND_RUN: 6;
+
+/** cancel the running try of the step */
+export const JOBS_ACTION_KIND_STOP: 7;
+
+/** unwind the function, call the compensation of `command` with `data`, and then call end */
+export const JOBS_ACTION_KIND_COMPENSATE: 8;
+
+/** stop all steps, unwind the function, and answer the attempt */
+export const JOBS_ACTION_KIND_LEAVE: 9;
+
 /** Receives jobs of one kind. After it is closed, the attempts already received can still be answered. */
 export interface JobsWorkerHandle { readonly opaque: 'jobs_worker' }
 export function jobsWorkerClose(handle: JobsWorkerHandle): void;
+
+/** An instruction for the worker of a workflow. */
+export interface JobsAction {
+  kind: number;
+  command: bigint;
+  data: Buffer;
+  json: boolean;
+  /** of `compensate`: as for `value` */
+  text: string;
+  /** of `run` and `compensate`: the idempotency key, which is the same in every try */
+  key: string;
+  /** of `run`: identifies the try */
+  number: number;
+  /** of `run`: counts the step's tries under its policy, from 1 */
+  attempt: number;
+  /** of `run`: nothing else can happen meanwhile, so the caller of turn may run it */
+  alone: boolean;
+  status: number;
+  /** of an outcome: how long after the start of the run it occurred */
+  timeMs: bigint;
+}
+
+/** Something that a workflow waits for. */
+export interface JobsWait {
+  /** signal, sleep, child, call or retry */
+  kind: string;
+  /** of the signal or the step, the child's id, or the actor and its method */
+  name: string;
+  /** its deadline, or the time of the next try */
+  untilMs: bigint;
+}
+
+/** A value that a workflow has published. */
+export interface JobsPublished {
+  name: string;
+  data: Buffer;
+  json: boolean;
+}
 
 /** A job that was submitted. */
 export interface JobsSubmitted {
@@ -1918,6 +2052,8 @@ export interface JobsRequest {
   /** the tick for which a schedule submitted it */
   tickMs: bigint;
   headers: Readonly<Record<string, string>>;
+  /** the run replays its outcomes in order; 0 for a run of an earlier release */
+  ordered: boolean;
 }
 
 /** What a workflow does at a step. With neither `stop` nor `recorded`, run the step and record it. */
@@ -1939,7 +2075,7 @@ export interface JobsEvent {
   timeMs: bigint;
   /** 0 for a signal or a child's outcome that has not been received */
   attempt: number;
-  /** attempt, failure, step, compensation, sleep, version, wait, signal, timeout, child, result or error */
+  /** attempt, failure, step, retry, compensation, sleep, version, wait, signal, timeout, child, call, send, result or error */
   kind: string;
   /** of the step, version or signal, or the child's id */
   name: string;
@@ -1989,6 +2125,21 @@ export function jobsSignal(
 export function jobsHistory(
   node: NodeHandle, tag: number, timeoutNs: number, id: string,
 ): Promise<JobsEvent[]>;
+
+/** Lists up to 64 things that a workflow waits for. It is empty for any other job. */
+export function jobsWaits(
+  node: NodeHandle, tag: number, timeoutNs: number, id: string,
+): Promise<JobsWait[]>;
+
+/** Reads the value `name` that a workflow has published, if there is one. An empty `name` means all. */
+export function jobsValues(
+  node: NodeHandle, tag: number, timeoutNs: number, id: string, name: string,
+): Promise<JobsPublished[]>;
+
+/** Finds the retained job of a kind that was submitted with `dedup_id`. The list has one job or none. */
+export function jobsLookup(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, dedupId: string,
+): Promise<JobsSubmitted[]>;
 
 /** Stops handing a kind's jobs to workers. Running jobs finish, and new ones are accepted. */
 export function jobsPause(
@@ -2077,7 +2228,7 @@ export function jobsHooks(
 
 /** Starts a worker for a kind. */
 export function jobsWork(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean, strict: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean, strict: boolean, turns: boolean, replayAlways: boolean,
 ): Promise<JobsWorkerHandle>;
 
 /** Waits for requests, also through outages. Once closed, waits until all answers are recorded. An empty
@@ -2198,6 +2349,49 @@ export function jobsWorkerRenamed(
 export function jobsWorkerUnwind(
   jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint, compensated: string,
 ): Promise<JobsCompensation>;
+
+/** Issues a command of a workflow whose worker has the option `turns`. Number the attempt's commands from
+ * 1. A bad command gets an error as its outcome, or fails the attempt if it has none. `compensable` says
+ * that a step or a child has a compensation. `concurrent` says that the command may race others; a run of
+ * an earlier release then becomes ordered. `branch` is a number that the issuing task has in every
+ * replay, or 0. `place` is the file and line, for errors. Does not wait, and ignores a request that has
+ * ended. */
+export function jobsWorkerIssue(
+  jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, kind: number, name: string, target: string, id: string, data: Uint8Array, json: boolean, durationNs: number, compensable: boolean, concurrent: boolean, timing: number, branch: number, place: string,
+): number;
+
+/** Gives options to the command that is issued next under this number. A child takes all of them. A step
+ * takes `attempts_max`, `backoff_ns` and `attempt_timeout_ns` as its policy, and then its last failure is
+ * recorded. Does not wait, and ignores a request that has ended. */
+export function jobsWorkerConfigure(
+  jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number,
+): number;
+
+/** Withdraws, resumes or cancels a command, or refuses a signal. Does not wait, and ignores a request that
+ * has ended. */
+export function jobsWorkerChange(
+  jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, change: number, reason: string,
+): number;
+
+/** Ends the try `number` of a step. Any thread may call it. The function sees the outcome only in a later
+ * action. Does not wait, and ignores a request that has ended. */
+export function jobsWorkerComplete(
+  jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, number: number, end: number, data: Uint8Array, json: boolean, text: string,
+): number;
+
+/** Says that the workflow's function, or the current compensation, has returned or `failed`. `cause` is
+ * the command whose error it did not catch, or 0. Go on calling aspen_jobs_worker_turn until the action
+ * is `leave`. Does not wait, and ignores a request that has ended. */
+export function jobsWorkerEnd(
+  jobsWorker: JobsWorkerHandle, token: bigint, failed: boolean, cause: bigint,
+): number;
+
+/** Says that all branches of a workflow are blocked, and waits for what to do. Only the last action can be
+ * an outcome, `compensate` or `leave`. Perform the actions, let the function run until it is blocked, and
+ * call it again. The list is empty if the function has gone on meanwhile. One call at a time per attempt. */
+export function jobsWorkerTurn(
+  jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint,
+): Promise<JobsAction[]>;
 
 /** A lock, permits of a semaphore, or a leadership. Closing it releases it in the background. */
 export interface HeldHandle { readonly opaque: 'held' }

@@ -1271,6 +1271,32 @@ function readJobsEventList(flat) {
 }
 
 /** @param {unknown[]} flat */
+function readJobsWaitList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 3) {
+    records.push({
+      kind: flat[at + 0],
+      name: flat[at + 1],
+      untilMs: flat[at + 2],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readJobsPublishedList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 3) {
+    records.push({
+      name: flat[at + 0],
+      data: flat[at + 1],
+      json: flat[at + 2],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
 function readJobsChanged(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 1) {
@@ -1449,7 +1475,7 @@ function readJobsHookInfoList(flat) {
 /** @param {unknown[]} flat */
 function readJobsRequestList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 9) {
+  for (let at = 0; at < flat.length; at += 10) {
     records.push({
       token: flat[at + 0],
       cancel: flat[at + 1],
@@ -1460,6 +1486,7 @@ function readJobsRequestList(flat) {
       compensating: flat[at + 6],
       tickMs: flat[at + 7],
       headers: flat[at + 8] ?? {},
+      ordered: flat[at + 9],
     });
   }
   return records;
@@ -1494,6 +1521,59 @@ function readJobsCompensation(flat) {
   return records[0];
 }
 
+/** @param {unknown[]} flat */
+function readJobsActionList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 11) {
+    records.push({
+      kind: flat[at + 0],
+      command: flat[at + 1],
+      data: flat[at + 2],
+      json: flat[at + 3],
+      text: flat[at + 4],
+      key: flat[at + 5],
+      number: flat[at + 6],
+      attempt: flat[at + 7],
+      alone: flat[at + 8],
+      status: flat[at + 9],
+      timeMs: flat[at + 10],
+    });
+  }
+  return records;
+}
+
+exports.JOBS_COMMAND_STEP = 1;
+exports.JOBS_COMMAND_SLEEP = 2;
+exports.JOBS_COMMAND_DEADLINE = 3;
+exports.JOBS_COMMAND_WAIT = 4;
+exports.JOBS_COMMAND_START = 5;
+exports.JOBS_COMMAND_JOIN = 6;
+exports.JOBS_COMMAND_CHILD = 7;
+exports.JOBS_COMMAND_CALL = 8;
+exports.JOBS_COMMAND_SEND = 9;
+exports.JOBS_COMMAND_DEFER = 10;
+exports.JOBS_COMMAND_VERSION = 11;
+exports.JOBS_COMMAND_SET = 12;
+exports.JOBS_COMMAND_CONTINUE_AS_NEW = 13;
+exports.JOBS_TIMING_TURN = 0;
+exports.JOBS_TIMING_STRAY = 1;
+exports.JOBS_TIMING_RACE = 2;
+exports.JOBS_CHANGE_WITHDRAW = 1;
+exports.JOBS_CHANGE_RESUME = 2;
+exports.JOBS_CHANGE_CANCEL = 3;
+exports.JOBS_CHANGE_REFUSE = 4;
+exports.JOBS_TRY_RETURNED = 0;
+exports.JOBS_TRY_FAILED = 1;
+exports.JOBS_TRY_REJECTED = 2;
+exports.JOBS_ACTION_KIND_VALUE = 1;
+exports.JOBS_ACTION_KIND_ERROR = 2;
+exports.JOBS_ACTION_KIND_STEP_ERROR = 3;
+exports.JOBS_ACTION_KIND_SKIPPED = 4;
+exports.JOBS_ACTION_KIND_RAISE = 5;
+exports.JOBS_ACTION_KIND_RUN = 6;
+exports.JOBS_ACTION_KIND_STOP = 7;
+exports.JOBS_ACTION_KIND_COMPENSATE = 8;
+exports.JOBS_ACTION_KIND_LEAVE = 9;
 exports.jobsWorkerClose = native.jobsWorkerClose;
 /** @param {unknown[]} args */
 exports.jobsSubmit = (...args) => native.jobsSubmit(...args).then(readJobsSubmittedList);
@@ -1505,6 +1585,12 @@ exports.jobsRetry = native.jobsRetry;
 exports.jobsSignal = native.jobsSignal;
 /** @param {unknown[]} args */
 exports.jobsHistory = (...args) => native.jobsHistory(...args).then(readJobsEventList);
+/** @param {unknown[]} args */
+exports.jobsWaits = (...args) => native.jobsWaits(...args).then(readJobsWaitList);
+/** @param {unknown[]} args */
+exports.jobsValues = (...args) => native.jobsValues(...args).then(readJobsPublishedList);
+/** @param {unknown[]} args */
+exports.jobsLookup = (...args) => native.jobsLookup(...args).then(readJobsSubmittedList);
 /** @param {unknown[]} args */
 exports.jobsPause = (...args) => native.jobsPause(...args).then(readJobsChanged);
 /** @param {unknown[]} args */
@@ -1566,6 +1652,13 @@ exports.jobsWorkerResult = (...args) => native.jobsWorkerResult(...args).then(re
 exports.jobsWorkerRenamed = native.jobsWorkerRenamed;
 /** @param {unknown[]} args */
 exports.jobsWorkerUnwind = (...args) => native.jobsWorkerUnwind(...args).then(readJobsCompensation);
+exports.jobsWorkerIssue = native.jobsWorkerIssue;
+exports.jobsWorkerConfigure = native.jobsWorkerConfigure;
+exports.jobsWorkerChange = native.jobsWorkerChange;
+exports.jobsWorkerComplete = native.jobsWorkerComplete;
+exports.jobsWorkerEnd = native.jobsWorkerEnd;
+/** @param {unknown[]} args */
+exports.jobsWorkerTurn = (...args) => native.jobsWorkerTurn(...args).then(readJobsActionList);
 
 /** @param {unknown[]} flat */
 function readHeldState(flat) {

@@ -3488,6 +3488,32 @@ Napi::Value group_wait(Info info) {
       .promise_on(*handle, c_tag, convert_record<aspen_op_group_leader, flatten_group_leader>, start);
 }
 
+void flatten_jobs_action(FlatArray& to, const aspen_jobs_action_t& from) {
+  to.add(from.kind);
+  to.add(from.command);
+  to.add(from.data, from.data_size);
+  to.add(from.json);
+  to.add(from.text);
+  to.add(from.key);
+  to.add(from.number);
+  to.add(from.attempt);
+  to.add(from.alone);
+  to.add(from.status);
+  to.add_signed(from.time_ms);
+}
+
+void flatten_jobs_wait(FlatArray& to, const aspen_jobs_wait_t& from) {
+  to.add(from.kind);
+  to.add(from.name);
+  to.add_signed(from.until_ms);
+}
+
+void flatten_jobs_published(FlatArray& to, const aspen_jobs_published_t& from) {
+  to.add(from.name);
+  to.add(from.data, from.data_size);
+  to.add(from.json);
+}
+
 void flatten_jobs_submitted(FlatArray& to, const aspen_jobs_submitted_t& from) {
   to.add(from.id);
 }
@@ -3594,6 +3620,7 @@ void flatten_jobs_request(FlatArray& to, const aspen_jobs_request_t& from) {
   to.add(from.compensating);
   to.add_signed(from.tick_ms);
   to.add(from.headers, from.headers_count);
+  to.add(from.ordered);
 }
 
 void flatten_jobs_step(FlatArray& to, const aspen_jobs_step_t& from) {
@@ -3751,6 +3778,61 @@ Napi::Value jobs_history(Info info) {
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_records<aspen_op_jobs_event_list, flatten_jobs_event>, start);
+}
+
+Napi::Value jobs_waits(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.text("id");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_waits(node, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_jobs_wait_list, flatten_jobs_wait>, start);
+}
+
+Napi::Value jobs_values(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.text("id");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_values(node, c_id, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_jobs_published_list, flatten_jobs_published>,
+                  start);
+}
+
+Napi::Value jobs_lookup(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_dedup_id = in.text("dedupId");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_lookup(node, c_kind, c_dedup_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_jobs_submitted_list, flatten_jobs_submitted>,
+                  start);
 }
 
 Napi::Value jobs_pause(Info info) {
@@ -4100,6 +4182,8 @@ Napi::Value jobs_work(Info info) {
   const auto c_tags = in.text_list("tags");
   const auto c_workflow = in.flag("workflow");
   const auto c_strict = in.flag("strict");
+  const auto c_turns = in.flag("turns");
+  const auto c_replay_always = in.flag("replayAlways");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_work_options_t options;
   aspen_jobs_work_options_init(&options, sizeof options);
@@ -4110,6 +4194,8 @@ Napi::Value jobs_work(Info info) {
   options.tags_count = c_tags.size();
   options.workflow = c_workflow;
   options.strict = c_strict;
+  options.turns = c_turns;
+  options.replay_always = c_replay_always;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_jobs_work(node, c_kind, &options, queue, tag, op);
   };
@@ -4439,6 +4525,103 @@ Napi::Value jobs_worker_unwind(Info info) {
   };
   return Instance::of(info.Env())
       .promise(c_tag, convert_record<aspen_op_jobs_compensation, flatten_jobs_compensation>, start);
+}
+
+Napi::Value jobs_worker_issue(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_token = in.bigint("token");
+  const auto c_command = in.bigint("command");
+  const auto c_kind = in.number<int32_t>("kind");
+  const auto c_name = in.text("name");
+  const auto c_target = in.text("target");
+  const auto c_id = in.text("id");
+  const auto c_data = in.bytes("data");
+  const auto c_json = in.flag("json");
+  const auto c_duration_ns = in.number<int64_t>("durationNs");
+  const auto c_compensable = in.flag("compensable");
+  const auto c_concurrent = in.flag("concurrent");
+  const auto c_timing = in.number<int32_t>("timing");
+  const auto c_branch = in.number<uint32_t>("branch");
+  const auto c_place = in.error_text("place");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(
+      info.Env(), aspen_jobs_worker_issue(handle, c_token, c_command, c_kind, c_name, c_target, c_id,
+                                          c_data.data(), c_data.size(), c_json, c_duration_ns, c_compensable,
+                                          c_concurrent, c_timing, c_branch, c_place));
+}
+
+Napi::Value jobs_worker_configure(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_token = in.bigint("token");
+  const auto c_command = in.bigint("command");
+  const auto c_priority = in.signed_bigint("priority");
+  const auto c_tags = in.text_list("tags");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_attempt_timeout_ns = in.number<int64_t>("attemptTimeoutNs");
+  const auto c_retention_ns = in.number<int64_t>("retentionNs");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(
+      info.Env(),
+      aspen_jobs_worker_configure(handle, c_token, c_command, c_priority, c_tags.data(), c_tags.size(),
+                                  c_attempts_max, c_backoff_ns, c_attempt_timeout_ns, c_retention_ns));
+}
+
+Napi::Value jobs_worker_change(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_token = in.bigint("token");
+  const auto c_command = in.bigint("command");
+  const auto c_change = in.number<int32_t>("change");
+  const auto c_reason = in.error_text("reason");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(),
+                           aspen_jobs_worker_change(handle, c_token, c_command, c_change, c_reason));
+}
+
+Napi::Value jobs_worker_complete(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_token = in.bigint("token");
+  const auto c_command = in.bigint("command");
+  const auto c_number = in.number<uint32_t>("number");
+  const auto c_end = in.number<int32_t>("end");
+  const auto c_data = in.bytes("data");
+  const auto c_json = in.flag("json");
+  const auto c_text = in.error_text("text");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(
+      info.Env(), aspen_jobs_worker_complete(handle, c_token, c_command, c_number, c_end, c_data.data(),
+                                             c_data.size(), c_json, c_text));
+}
+
+Napi::Value jobs_worker_end(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_token = in.bigint("token");
+  const auto c_failed = in.flag("failed");
+  const auto c_cause = in.bigint("cause");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(), aspen_jobs_worker_end(handle, c_token, c_failed, c_cause));
+}
+
+Napi::Value jobs_worker_turn(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_token = in.bigint("token");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_worker_turn(handle, c_token, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_jobs_action_list, flatten_jobs_action>, start);
 }
 
 void flatten_held_state(FlatArray& to, const aspen_held_state_t& from) {
@@ -7095,6 +7278,9 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "jobsRetry", jobs_retry);
   add_function(exports, "jobsSignal", jobs_signal);
   add_function(exports, "jobsHistory", jobs_history);
+  add_function(exports, "jobsWaits", jobs_waits);
+  add_function(exports, "jobsValues", jobs_values);
+  add_function(exports, "jobsLookup", jobs_lookup);
   add_function(exports, "jobsPause", jobs_pause);
   add_function(exports, "jobsResume", jobs_resume);
   add_function(exports, "jobsPurge", jobs_purge);
@@ -7132,6 +7318,12 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "jobsWorkerResult", jobs_worker_result);
   add_function(exports, "jobsWorkerRenamed", jobs_worker_renamed);
   add_function(exports, "jobsWorkerUnwind", jobs_worker_unwind);
+  add_function(exports, "jobsWorkerIssue", jobs_worker_issue);
+  add_function(exports, "jobsWorkerConfigure", jobs_worker_configure);
+  add_function(exports, "jobsWorkerChange", jobs_worker_change);
+  add_function(exports, "jobsWorkerComplete", jobs_worker_complete);
+  add_function(exports, "jobsWorkerEnd", jobs_worker_end);
+  add_function(exports, "jobsWorkerTurn", jobs_worker_turn);
   add_function(exports, "jobsWorkerClose", close_handle<aspen_jobs_worker_t, aspen_jobs_worker_close>);
   add_function(exports, "lockAcquire", lock_acquire);
   add_function(exports, "semaphoreAcquire", semaphore_acquire);

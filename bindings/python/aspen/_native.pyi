@@ -1676,6 +1676,39 @@ def group_wait(
 ) -> Op:
     """Waits until a condition holds, by default without a time limit. Result: read_group_leader."""
 
+JOBS_COMMAND_STEP: int
+JOBS_COMMAND_SLEEP: int
+JOBS_COMMAND_DEADLINE: int
+JOBS_COMMAND_WAIT: int
+JOBS_COMMAND_START: int
+JOBS_COMMAND_JOIN: int
+JOBS_COMMAND_CHILD: int
+JOBS_COMMAND_CALL: int
+JOBS_COMMAND_SEND: int
+JOBS_COMMAND_DEFER: int
+JOBS_COMMAND_VERSION: int
+JOBS_COMMAND_SET: int
+JOBS_COMMAND_CONTINUE_AS_NEW: int
+JOBS_TIMING_TURN: int
+JOBS_TIMING_STRAY: int
+JOBS_TIMING_RACE: int
+JOBS_CHANGE_WITHDRAW: int
+JOBS_CHANGE_RESUME: int
+JOBS_CHANGE_CANCEL: int
+JOBS_CHANGE_REFUSE: int
+JOBS_TRY_RETURNED: int
+JOBS_TRY_FAILED: int
+JOBS_TRY_REJECTED: int
+JOBS_ACTION_KIND_VALUE: int
+JOBS_ACTION_KIND_ERROR: int
+JOBS_ACTION_KIND_STEP_ERROR: int
+JOBS_ACTION_KIND_SKIPPED: int
+JOBS_ACTION_KIND_RAISE: int
+JOBS_ACTION_KIND_RUN: int
+JOBS_ACTION_KIND_STOP: int
+JOBS_ACTION_KIND_COMPENSATE: int
+JOBS_ACTION_KIND_LEAVE: int
+
 class JobsWorker:
     """Receives jobs of one kind. After it is closed, the attempts already received can still be
     answered."""
@@ -1695,6 +1728,12 @@ def read_jobs_cancelled(op: Op, /) -> tuple[bool]:
 
 def read_jobs_event_list(op: Op, /) -> list[tuple[int, int, str, str, bytes, bool]]:
     """(time_ms, attempt, kind, name, data, json)"""
+
+def read_jobs_wait_list(op: Op, /) -> list[tuple[str, str, int]]:
+    """(kind, name, until_ms)"""
+
+def read_jobs_published_list(op: Op, /) -> list[tuple[str, bytes, bool]]:
+    """(name, data, json)"""
 
 def read_jobs_changed(op: Op, /) -> tuple[bool]:
     """(changed)"""
@@ -1729,14 +1768,17 @@ def read_jobs_tick_list(op: Op, /) -> list[tuple[int]]:
 def read_jobs_hook_info_list(op: Op, /) -> list[tuple[str, str, bool, bytes]]:
     """(kind, name, members, prefix)"""
 
-def read_jobs_request_list(op: Op, /) -> list[tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str]]]:
-    """(token, cancel, id, payload, json, attempt, compensating, tick_ms, headers)"""
+def read_jobs_request_list(op: Op, /) -> list[tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool]]:
+    """(token, cancel, id, payload, json, attempt, compensating, tick_ms, headers, ordered)"""
 
 def read_jobs_step(op: Op, /) -> tuple[str, bool, bool, bytes, bool, bool]:
     """(key, stop, recorded, data, json, skipped)"""
 
 def read_jobs_compensation(op: Op, /) -> tuple[str, bytes, bool]:
     """(key, data, json)"""
+
+def read_jobs_action_list(op: Op, /) -> list[tuple[int, int, bytes, bool, str, str, int, int, bool, int, int]]:
+    """(kind, command, data, json, text, key, number, attempt, alone, status, time_ms)"""
 
 def jobs_submit(
     node: Node, kind: str, payloads: list[bytes], json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, delay_ns: int, dedup_id: str, after: list[str], headers: dict[str, str], headers_optional: bool, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1774,6 +1816,24 @@ def jobs_history(
 ) -> Op:
     """Reads the steps, signals, sleeps, children and attempts of a job's current run, oldest first.
     Result: read_jobs_event_list."""
+
+def jobs_waits(
+    node: Node, id: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists up to 64 things that a workflow waits for. It is empty for any other job. Result:
+    read_jobs_wait_list."""
+
+def jobs_values(
+    node: Node, id: str, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reads the value `name` that a workflow has published, if there is one. An empty `name` means all.
+    Result: read_jobs_published_list."""
+
+def jobs_lookup(
+    node: Node, kind: str, dedup_id: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Finds the retained job of a kind that was submitted with `dedup_id`. The list has one job or none.
+    Result: read_jobs_submitted_list."""
 
 def jobs_pause(
     node: Node, kind: str, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1865,7 +1925,7 @@ def jobs_hooks(
     """Lists all hooks by kind and name. Result: read_jobs_hook_info_list."""
 
 def jobs_work(
-    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, strict: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, strict: bool, turns: bool, replay_always: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a worker for a kind. Result: take_jobs_worker."""
 
@@ -1992,6 +2052,50 @@ def jobs_worker_unwind(
     has ended in any way, and again with the key of each compensation that succeeds, which records it. If
     one fails, fail the attempt. After the last one the engine answers a compensating attempt itself, so
     the function's outcome is ignored. Result: read_jobs_compensation."""
+
+def jobs_worker_issue(
+    jobs_worker: JobsWorker, token: int, command: int, kind: int, name: str, target: str, id: str, data: bytes, json: bool, duration_ns: int, compensable: bool, concurrent: bool, timing: int, branch: int, place: str, /
+) -> int:
+    """Issues a command of a workflow whose worker has the option `turns`. Number the attempt's commands
+    from 1. A bad command gets an error as its outcome, or fails the attempt if it has none. `compensable`
+    says that a step or a child has a compensation. `concurrent` says that the command may race others; a
+    run of an earlier release then becomes ordered. `branch` is a number that the issuing task has in
+    every replay, or 0. `place` is the file and line, for errors. Does not wait, and ignores a request
+    that has ended."""
+
+def jobs_worker_configure(
+    jobs_worker: JobsWorker, token: int, command: int, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, /
+) -> int:
+    """Gives options to the command that is issued next under this number. A child takes all of them. A
+    step takes `attempts_max`, `backoff_ns` and `attempt_timeout_ns` as its policy, and then its last
+    failure is recorded. Does not wait, and ignores a request that has ended."""
+
+def jobs_worker_change(
+    jobs_worker: JobsWorker, token: int, command: int, change: int, reason: str, /
+) -> int:
+    """Withdraws, resumes or cancels a command, or refuses a signal. Does not wait, and ignores a request
+    that has ended."""
+
+def jobs_worker_complete(
+    jobs_worker: JobsWorker, token: int, command: int, number: int, end: int, data: bytes, json: bool, text: str, /
+) -> int:
+    """Ends the try `number` of a step. Any thread may call it. The function sees the outcome only in a
+    later action. Does not wait, and ignores a request that has ended."""
+
+def jobs_worker_end(
+    jobs_worker: JobsWorker, token: int, failed: bool, cause: int, /
+) -> int:
+    """Says that the workflow's function, or the current compensation, has returned or `failed`. `cause`
+    is the command whose error it did not catch, or 0. Go on calling aspen_jobs_worker_turn until the
+    action is `leave`. Does not wait, and ignores a request that has ended."""
+
+def jobs_worker_turn(
+    jobs_worker: JobsWorker, token: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Says that all branches of a workflow are blocked, and waits for what to do. Only the last action
+    can be an outcome, `compensate` or `leave`. Perform the actions, let the function run until it is
+    blocked, and call it again. The list is empty if the function has gone on meanwhile. One call at a
+    time per attempt. Result: read_jobs_action_list."""
 
 class Held:
     """A lock, permits of a semaphore, or a leadership. Closing it releases it in the background."""

@@ -2748,6 +2748,21 @@ Op group_wait(Node& node, uint64_t group, int32_t condition, const py::str& know
 
 using JobsWorker = Handle<aspen_jobs_worker_t, aspen_jobs_worker_free>;
 
+py::tuple jobs_action_tuple(const aspen_jobs_action_t& from) {
+  return py::make_tuple(to_python(from.kind), to_python(from.command), to_python(from.data, from.data_size),
+                        to_python(from.json), to_python(from.text), to_python(from.key),
+                        to_python(from.number), to_python(from.attempt), to_python(from.alone),
+                        to_python(from.status), to_python(from.time_ms));
+}
+
+py::tuple jobs_wait_tuple(const aspen_jobs_wait_t& from) {
+  return py::make_tuple(to_python(from.kind), to_python(from.name), to_python(from.until_ms));
+}
+
+py::tuple jobs_published_tuple(const aspen_jobs_published_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.data, from.data_size), to_python(from.json));
+}
+
 py::tuple jobs_submitted_tuple(const aspen_jobs_submitted_t& from) {
   return py::make_tuple(to_python(from.id));
 }
@@ -2814,7 +2829,7 @@ py::tuple jobs_request_tuple(const aspen_jobs_request_t& from) {
   return py::make_tuple(to_python(from.token), to_python(from.cancel), to_python(from.id),
                         to_python(from.payload, from.payload_size), to_python(from.json),
                         to_python(from.attempt), to_python(from.compensating), to_python(from.tick_ms),
-                        to_python(from.headers, from.headers_count));
+                        to_python(from.headers, from.headers_count), to_python(from.ordered));
 }
 
 py::tuple jobs_step_tuple(const aspen_jobs_step_t& from) {
@@ -2932,6 +2947,45 @@ Op jobs_history(Node& node, const py::str& id, int64_t timeout_ns, Queue* queue,
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_jobs_history(node.handle(), c_id, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_jobs_history");
+}
+
+Op jobs_waits(Node& node, const py::str& id, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_id = c_text("id", id);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_waits(node.handle(), c_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_waits");
+}
+
+Op jobs_values(Node& node, const py::str& id, const py::str& name, int64_t timeout_ns, Queue* queue,
+               uint64_t tag) {
+  const auto c_id = c_text("id", id);
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_jobs_values(node.handle(), c_id, c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_values");
+}
+
+Op jobs_lookup(Node& node, const py::str& kind, const py::str& dedup_id, int64_t timeout_ns, Queue* queue,
+               uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_dedup_id = c_text("dedup_id", dedup_id);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_jobs_lookup(node.handle(), c_kind, c_dedup_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_lookup");
 }
 
 Op jobs_pause(Node& node, const py::str& kind, int64_t timeout_ns, Queue* queue, uint64_t tag) {
@@ -3198,14 +3252,16 @@ Op jobs_hooks(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
 }
 
 Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t lease_ns,
-             const std::vector<py::str>& tags, bool workflow, bool strict, int64_t timeout_ns, Queue* queue,
-             uint64_t tag) {
+             const std::vector<py::str>& tags, bool workflow, bool strict, bool turns, bool replay_always,
+             int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_concurrency = concurrency;
   const auto c_lease_ns = lease_ns;
   const auto c_tags = c_text_list("tags", tags);
   const auto c_workflow = static_cast<uint8_t>(workflow);
   const auto c_strict = static_cast<uint8_t>(strict);
+  const auto c_turns = static_cast<uint8_t>(turns);
+  const auto c_replay_always = static_cast<uint8_t>(replay_always);
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_work_options_t options;
   aspen_jobs_work_options_init(&options, sizeof options);
@@ -3216,6 +3272,8 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
   options.tags_count = c_tags.size();
   options.workflow = c_workflow;
   options.strict = c_strict;
+  options.turns = c_turns;
+  options.replay_always = c_replay_always;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_jobs_work(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_jobs_work");
@@ -3472,6 +3530,86 @@ Op jobs_worker_unwind(JobsWorker& jobs_worker, uint64_t token, const py::str& co
   const int32_t status = aspen_jobs_worker_unwind(jobs_worker.get(), c_token, c_compensated, &options,
                                                   queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_jobs_worker_unwind");
+}
+
+int32_t jobs_worker_issue(JobsWorker& jobs_worker, uint64_t token, uint64_t command, int32_t kind,
+                          const py::str& name, const py::str& target, const py::str& id,
+                          const py::bytes& data, bool json, int64_t duration_ns, bool compensable,
+                          bool concurrent, int32_t timing, uint32_t branch, const py::str& place) {
+  const auto c_token = token;
+  const auto c_command = command;
+  const auto c_kind = kind;
+  const auto c_name = c_text("name", name);
+  const auto c_target = c_text("target", target);
+  const auto c_id = c_text("id", id);
+  const auto c_data = std::string_view(data);
+  const auto c_json = static_cast<uint8_t>(json);
+  const auto c_duration_ns = duration_ns;
+  const auto c_compensable = static_cast<uint8_t>(compensable);
+  const auto c_concurrent = static_cast<uint8_t>(concurrent);
+  const auto c_timing = timing;
+  const auto c_branch = branch;
+  const auto c_place = ErrorText(place);
+  return aspen_jobs_worker_issue(jobs_worker.get(), c_token, c_command, c_kind, c_name, c_target, c_id,
+                                 c_data.data(), c_data.size(), c_json, c_duration_ns, c_compensable,
+                                 c_concurrent, c_timing, c_branch, c_place);
+}
+
+int32_t jobs_worker_configure(JobsWorker& jobs_worker, uint64_t token, uint64_t command, int64_t priority,
+                              const std::vector<py::str>& tags, uint32_t attempts_max, int64_t backoff_ns,
+                              int64_t attempt_timeout_ns, int64_t retention_ns) {
+  const auto c_token = token;
+  const auto c_command = command;
+  const auto c_priority = priority;
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_attempts_max = attempts_max;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_attempt_timeout_ns = attempt_timeout_ns;
+  const auto c_retention_ns = retention_ns;
+  return aspen_jobs_worker_configure(jobs_worker.get(), c_token, c_command, c_priority, c_tags.data(),
+                                     c_tags.size(), c_attempts_max, c_backoff_ns, c_attempt_timeout_ns,
+                                     c_retention_ns);
+}
+
+int32_t jobs_worker_change(JobsWorker& jobs_worker, uint64_t token, uint64_t command, int32_t change,
+                           const py::str& reason) {
+  const auto c_token = token;
+  const auto c_command = command;
+  const auto c_change = change;
+  const auto c_reason = ErrorText(reason);
+  return aspen_jobs_worker_change(jobs_worker.get(), c_token, c_command, c_change, c_reason);
+}
+
+int32_t jobs_worker_complete(JobsWorker& jobs_worker, uint64_t token, uint64_t command, uint32_t number,
+                             int32_t end, const py::bytes& data, bool json, const py::str& text) {
+  const auto c_token = token;
+  const auto c_command = command;
+  const auto c_number = number;
+  const auto c_end = end;
+  const auto c_data = std::string_view(data);
+  const auto c_json = static_cast<uint8_t>(json);
+  const auto c_text = ErrorText(text);
+  return aspen_jobs_worker_complete(jobs_worker.get(), c_token, c_command, c_number, c_end, c_data.data(),
+                                    c_data.size(), c_json, c_text);
+}
+
+int32_t jobs_worker_end(JobsWorker& jobs_worker, uint64_t token, bool failed, uint64_t cause) {
+  const auto c_token = token;
+  const auto c_failed = static_cast<uint8_t>(failed);
+  const auto c_cause = cause;
+  return aspen_jobs_worker_end(jobs_worker.get(), c_token, c_failed, c_cause);
+}
+
+Op jobs_worker_turn(JobsWorker& jobs_worker, uint64_t token, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_token = token;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_jobs_worker_turn(jobs_worker.get(), c_token, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_worker_turn");
 }
 
 using Held = Handle<aspen_held_t, aspen_held_free>;
@@ -5750,12 +5888,46 @@ void bind_api(py::module_& module) {
   module.def("read_group_leader", &read_record<aspen_op_group_leader, group_leader_tuple>);
   module.def("group_query_local", &unpacked<group_query_local>);
   module.def("group_wait", &unpacked<group_wait>);
+  module.attr("JOBS_COMMAND_STEP") = 1;
+  module.attr("JOBS_COMMAND_SLEEP") = 2;
+  module.attr("JOBS_COMMAND_DEADLINE") = 3;
+  module.attr("JOBS_COMMAND_WAIT") = 4;
+  module.attr("JOBS_COMMAND_START") = 5;
+  module.attr("JOBS_COMMAND_JOIN") = 6;
+  module.attr("JOBS_COMMAND_CHILD") = 7;
+  module.attr("JOBS_COMMAND_CALL") = 8;
+  module.attr("JOBS_COMMAND_SEND") = 9;
+  module.attr("JOBS_COMMAND_DEFER") = 10;
+  module.attr("JOBS_COMMAND_VERSION") = 11;
+  module.attr("JOBS_COMMAND_SET") = 12;
+  module.attr("JOBS_COMMAND_CONTINUE_AS_NEW") = 13;
+  module.attr("JOBS_TIMING_TURN") = 0;
+  module.attr("JOBS_TIMING_STRAY") = 1;
+  module.attr("JOBS_TIMING_RACE") = 2;
+  module.attr("JOBS_CHANGE_WITHDRAW") = 1;
+  module.attr("JOBS_CHANGE_RESUME") = 2;
+  module.attr("JOBS_CHANGE_CANCEL") = 3;
+  module.attr("JOBS_CHANGE_REFUSE") = 4;
+  module.attr("JOBS_TRY_RETURNED") = 0;
+  module.attr("JOBS_TRY_FAILED") = 1;
+  module.attr("JOBS_TRY_REJECTED") = 2;
+  module.attr("JOBS_ACTION_KIND_VALUE") = 1;
+  module.attr("JOBS_ACTION_KIND_ERROR") = 2;
+  module.attr("JOBS_ACTION_KIND_STEP_ERROR") = 3;
+  module.attr("JOBS_ACTION_KIND_SKIPPED") = 4;
+  module.attr("JOBS_ACTION_KIND_RAISE") = 5;
+  module.attr("JOBS_ACTION_KIND_RUN") = 6;
+  module.attr("JOBS_ACTION_KIND_STOP") = 7;
+  module.attr("JOBS_ACTION_KIND_COMPENSATE") = 8;
+  module.attr("JOBS_ACTION_KIND_LEAVE") = 9;
   bind_handle<JobsWorker, aspen_op_take_jobs_worker, aspen_jobs_worker_close>(module, "JobsWorker",
                                                                               "take_jobs_worker");
   module.def("read_jobs_submitted_list", &read_records<aspen_op_jobs_submitted_list, jobs_submitted_tuple>);
   module.def("read_jobs_value", &read_record<aspen_op_jobs_value, jobs_value_tuple>);
   module.def("read_jobs_cancelled", &read_record<aspen_op_jobs_cancelled, jobs_cancelled_tuple>);
   module.def("read_jobs_event_list", &read_records<aspen_op_jobs_event_list, jobs_event_tuple>);
+  module.def("read_jobs_wait_list", &read_records<aspen_op_jobs_wait_list, jobs_wait_tuple>);
+  module.def("read_jobs_published_list", &read_records<aspen_op_jobs_published_list, jobs_published_tuple>);
   module.def("read_jobs_changed", &read_record<aspen_op_jobs_changed, jobs_changed_tuple>);
   module.def("read_jobs_count", &read_record<aspen_op_jobs_count, jobs_count_tuple>);
   module.def("read_jobs_info", &read_record<aspen_op_jobs_info, jobs_info_tuple>);
@@ -5770,12 +5942,16 @@ void bind_api(py::module_& module) {
   module.def("read_jobs_request_list", &read_records<aspen_op_jobs_request_list, jobs_request_tuple>);
   module.def("read_jobs_step", &read_record<aspen_op_jobs_step, jobs_step_tuple>);
   module.def("read_jobs_compensation", &read_record<aspen_op_jobs_compensation, jobs_compensation_tuple>);
+  module.def("read_jobs_action_list", &read_records<aspen_op_jobs_action_list, jobs_action_tuple>);
   module.def("jobs_submit", &unpacked<jobs_submit>);
   module.def("jobs_result", &unpacked<jobs_result>);
   module.def("jobs_cancel", &unpacked<jobs_cancel>);
   module.def("jobs_retry", &unpacked<jobs_retry>);
   module.def("jobs_signal", &unpacked<jobs_signal>);
   module.def("jobs_history", &unpacked<jobs_history>);
+  module.def("jobs_waits", &unpacked<jobs_waits>);
+  module.def("jobs_values", &unpacked<jobs_values>);
+  module.def("jobs_lookup", &unpacked<jobs_lookup>);
   module.def("jobs_pause", &unpacked<jobs_pause>);
   module.def("jobs_resume", &unpacked<jobs_resume>);
   module.def("jobs_purge", &unpacked<jobs_purge>);
@@ -5813,6 +5989,12 @@ void bind_api(py::module_& module) {
   module.def("jobs_worker_result", &unpacked<jobs_worker_result>);
   module.def("jobs_worker_renamed", &unpacked<jobs_worker_renamed>);
   module.def("jobs_worker_unwind", &unpacked<jobs_worker_unwind>);
+  module.def("jobs_worker_issue", &unpacked<jobs_worker_issue>);
+  module.def("jobs_worker_configure", &unpacked<jobs_worker_configure>);
+  module.def("jobs_worker_change", &unpacked<jobs_worker_change>);
+  module.def("jobs_worker_complete", &unpacked<jobs_worker_complete>);
+  module.def("jobs_worker_end", &unpacked<jobs_worker_end>);
+  module.def("jobs_worker_turn", &unpacked<jobs_worker_turn>);
   bind_handle<Held, aspen_op_take_held, aspen_held_close>(module, "Held", "take_held");
   bind_handle<LeaderWatch, aspen_op_take_leader_watch, aspen_leader_watch_close>(module, "LeaderWatch",
                                                                                  "take_leader_watch");

@@ -2160,6 +2160,133 @@ inline aspen_group_wait_options_t group_wait_options(Arguments& in, const GroupW
 }
 }  // namespace detail
 
+// What a workflow can ask for. All but `defer`, `set` and `continue_as_new` have an outcome.
+enum class JobsCommand : int32_t {
+  kStep = ASPEN_JOBS_COMMAND_STEP,          // run the step `name`
+  kSleep = ASPEN_JOBS_COMMAND_SLEEP,        // wait for `duration_ns`
+  kDeadline = ASPEN_JOBS_COMMAND_DEADLINE,  // like `sleep`, for a timeout around other work; alone it keeps
+                                            // the attempt in memory
+  kWait = ASPEN_JOBS_COMMAND_WAIT,  // receive the next signal `name`; DEADLINE_EXCEEDED after `duration_ns`,
+                                    // unless that is 0
+  kStart = ASPEN_JOBS_COMMAND_START,  // submit a child of the kind `name` with the payload `data`; the value
+                                      // is its id
+  kJoin = ASPEN_JOBS_COMMAND_JOIN,    // wait for the result of the child whose id is `name`
+  kChild = ASPEN_JOBS_COMMAND_CHILD,  // `start` and `join` in one
+  kCall = ASPEN_JOBS_COMMAND_CALL,    // call the method `name` of the actor `id` of the kind `target` once,
+                                      // with the arguments `data`
+  kSend = ASPEN_JOBS_COMMAND_SEND,    // send the job `target` the signal `name` with the value `data`, once
+  kDefer = ASPEN_JOBS_COMMAND_DEFER,  // register the compensation `name`, which needs no value
+  kVersion = ASPEN_JOBS_COMMAND_VERSION,  // the value is the JSON true if the run takes the new side of the
+                                          // change `name`
+  kSet = ASPEN_JOBS_COMMAND_SET,          // publish `data` as the run's value `name`
+  kContinueAsNew =
+      ASPEN_JOBS_COMMAND_CONTINUE_AS_NEW,  // end the function, and start it again with the payload `data`
+};
+
+// When a workflow issued a command. A stray follows a wait for something that is not a command.
+enum class JobsTiming : int32_t {
+  kTurn = ASPEN_JOBS_TIMING_TURN,    // as a consequence of its start or of a delivered outcome
+  kStray = ASPEN_JOBS_TIMING_STRAY,  // after such a wait, during which no command was open
+  kRace = ASPEN_JOBS_TIMING_RACE,  // after such a wait beside an open command other than a deadline; a strict
+                                   // run pauses
+};
+
+// What a workflow can do to a command that it has issued.
+enum class JobsChange : int32_t {
+  kWithdraw = ASPEN_JOBS_CHANGE_WITHDRAW,  // a wait stops waiting and a step is not tried again; a running
+                                           // step is still delivered
+  kResume = ASPEN_JOBS_CHANGE_RESUME,      // undo `withdraw`; a wait keeps its deadline
+  kCancel = ASPEN_JOBS_CHANGE_CANCEL,  // ask a step or a child to stop, and deliver its outcome; a wait gives
+                                       // CANCELLED
+  kRefuse = ASPEN_JOBS_CHANGE_REFUSE,  // the signal just delivered is unusable because of `reason`; wait for
+                                       // the next one
+};
+
+// How one try of a step ended.
+enum class JobsTry : int32_t {
+  kReturned = ASPEN_JOBS_TRY_RETURNED,  // `data` is its value, and `text` is stored with it for the binding
+  kFailed = ASPEN_JOBS_TRY_FAILED,      // `text` is the error, and `data` the stack trace
+  kRejected = ASPEN_JOBS_TRY_REJECTED,  // likewise, and no further try may follow
+};
+
+// What a workflow's worker does next. The first five deliver the outcome of `command`.
+enum class JobsActionKind : int32_t {
+  kValue =
+      ASPEN_JOBS_ACTION_KIND_VALUE,  // the value is `data`; `text` is what was stored with a step's value
+  kError = ASPEN_JOBS_ACTION_KIND_ERROR,           // it failed with `status` and the message `text`
+  kStepError = ASPEN_JOBS_ACTION_KIND_STEP_ERROR,  // a step's recorded failure, with the message `text` and
+                                                   // the stack trace `data`
+  kSkipped =
+      ASPEN_JOBS_ACTION_KIND_SKIPPED,     // a replay for compensation passes this command; its value is null
+  kRaise = ASPEN_JOBS_ACTION_KIND_RAISE,  // deliver the error of the step's own last try
+  kRun = ASPEN_JOBS_ACTION_KIND_RUN,      // begin a try of the step, and complete it
+  kStop = ASPEN_JOBS_ACTION_KIND_STOP,    // cancel the running try of the step
+  kCompensate = ASPEN_JOBS_ACTION_KIND_COMPENSATE,  // unwind the function, call the compensation of `command`
+                                                    // with `data`, and then call end
+  kLeave = ASPEN_JOBS_ACTION_KIND_LEAVE,  // stop all steps, unwind the function, and answer the attempt
+};
+
+// An instruction for the worker of a workflow.
+struct JobsAction {
+  JobsActionKind kind{};
+  uint64_t command{};
+  std::string data{};
+  bool json{};
+  std::string text{};  // of `compensate`: as for `value`
+  std::string key{};   // of `run` and `compensate`: the idempotency key, which is the same in every try
+  uint32_t number{};   // of `run`: identifies the try
+  uint32_t attempt{};  // of `run`: counts the step's tries under its policy, from 1
+  bool alone{};        // of `run`: nothing else can happen meanwhile, so the caller of turn may run it
+  uint32_t status{};
+  int64_t time_ms{};  // of an outcome: how long after the start of the run it occurred
+};
+
+template <>
+struct detail::From<JobsAction> {
+  static JobsAction convert(const aspen_jobs_action_t& c) {
+    return {static_cast<JobsActionKind>(c.kind),
+            c.command,
+            to_bytes(c.data, c.data_size),
+            static_cast<bool>(c.json),
+            c.text,
+            c.key,
+            c.number,
+            c.attempt,
+            static_cast<bool>(c.alone),
+            c.status,
+            c.time_ms};
+  }
+  static constexpr auto list = aspen_op_jobs_action_list;
+};
+
+// Something that a workflow waits for.
+struct JobsWait {
+  std::string kind{};  // signal, sleep, child, call or retry
+  std::string name{};  // of the signal or the step, the child's id, or the actor and its method
+  int64_t until_ms{};  // its deadline, or the time of the next try
+};
+
+template <>
+struct detail::From<JobsWait> {
+  static JobsWait convert(const aspen_jobs_wait_t& c) { return {c.kind, c.name, c.until_ms}; }
+  static constexpr auto list = aspen_op_jobs_wait_list;
+};
+
+// A value that a workflow has published.
+struct JobsPublished {
+  std::string name{};
+  std::string data{};
+  bool json{};
+};
+
+template <>
+struct detail::From<JobsPublished> {
+  static JobsPublished convert(const aspen_jobs_published_t& c) {
+    return {c.name, to_bytes(c.data, c.data_size), static_cast<bool>(c.json)};
+  }
+  static constexpr auto list = aspen_op_jobs_published_list;
+};
+
 // A job that was submitted.
 struct JobsSubmitted {
   std::string id{};
@@ -2396,6 +2523,7 @@ struct JobsRequest {
   bool compensating{};  // the workflow is replayed only to compensate its steps
   int64_t tick_ms{};    // the tick for which a schedule submitted it
   Headers headers{};
+  bool ordered{};  // the run replays its outcomes in order; 0 for a run of an earlier release
 };
 
 template <>
@@ -2409,7 +2537,8 @@ struct detail::From<JobsRequest> {
             c.attempt,
             static_cast<bool>(c.compensating),
             c.tick_ms,
-            to_header_list(c.headers, c.headers_count)};
+            to_header_list(c.headers, c.headers_count),
+            static_cast<bool>(c.ordered)};
   }
   static constexpr auto list = aspen_op_jobs_request_list;
 };
@@ -2441,8 +2570,8 @@ struct detail::From<JobsStep> {
 struct JobsEvent {
   int64_t time_ms{};
   uint32_t attempt{};  // 0 for a signal or a child's outcome that has not been received
-  std::string kind{};  // attempt, failure, step, compensation, sleep, version, wait, signal, timeout, child,
-                       // result or error
+  std::string kind{};  // attempt, failure, step, retry, compensation, sleep, version, wait, signal, timeout,
+                       // child, call, send, result or error
   std::string name{};  // of the step, version or signal, or the child's id
   std::string data{};  // the value; of a failure or an error, its text
   bool json{};
@@ -2668,6 +2797,8 @@ struct JobsWorkOptions {
   Strings tags{};          // in addition to the node's
   bool workflow{};         // its jobs have steps
   bool strict{};           // pause a workflow whose recorded steps do not fit the code
+  bool turns{};  // the workflow uses aspen_jobs_worker_issue and _turn; only such workers get ordered runs
+  bool replay_always{};  // for tests: with `turns`, leave the function after every new outcome
 };
 
 namespace detail {
@@ -2681,6 +2812,8 @@ inline aspen_jobs_work_options_t jobs_work_options(Arguments& in, const JobsWork
   c.tags_count = options.tags.size();
   c.workflow = options.workflow;
   c.strict = options.strict;
+  c.turns = options.turns;
+  c.replay_always = options.replay_always;
   return c;
 }
 }  // namespace detail
@@ -4683,6 +4816,7 @@ class JobsWorker : public detail::Handle<aspen_jobs_worker_t, aspen_jobs_worker_
                    public Stream<JobsWorker, JobsRequest> {
  public:
   using Handle::Handle;
+  using Stream::end;  // the operation of that name would hide it
 
   // Idempotent, and safe from any thread. The destructor closes too.
   void close() const { aspen_jobs_worker_close(handle()); }
@@ -4858,6 +4992,69 @@ class JobsWorker : public detail::Handle<aspen_jobs_worker_t, aspen_jobs_worker_
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::jobs_unwind_options(in, options);
       return aspen_jobs_worker_unwind(handle(), token, in.text(compensated), &c, nullptr, 0, op);
+    });
+  }
+
+  // Issues a command of a workflow whose worker has the option `turns`. Number the attempt's commands from
+  // 1. A bad command gets an error as its outcome, or fails the attempt if it has none. `compensable` says
+  // that a step or a child has a compensation. `concurrent` says that the command may race others; a run of
+  // an earlier release then becomes ordered. `branch` is a number that the issuing task has in every
+  // replay, or 0. `place` is the file and line, for errors. Does not wait, and ignores a request that has
+  // ended.
+  void issue(uint64_t token, uint64_t command, JobsCommand kind, std::string_view name,
+             std::string_view target, std::string_view id, std::string_view data, bool json,
+             Duration duration, bool compensable, bool concurrent, JobsTiming timing, uint32_t branch,
+             std::string_view place) const {
+    detail::Arguments in;
+    detail::check(aspen_jobs_worker_issue(handle(), token, command, static_cast<int32_t>(kind), in.text(name),
+                                          in.text(target), in.text(id), detail::data(data), data.size(), json,
+                                          duration.count(), compensable, concurrent,
+                                          static_cast<int32_t>(timing), branch, in.message(place)));
+  }
+
+  // Gives options to the command that is issued next under this number. A child takes all of them. A step
+  // takes `attempts_max`, `backoff_ns` and `attempt_timeout_ns` as its policy, and then its last failure is
+  // recorded. Does not wait, and ignores a request that has ended.
+  void configure(uint64_t token, uint64_t command, int64_t priority, const Strings& tags,
+                 uint32_t attempts_max, Duration backoff, Duration attempt_timeout,
+                 Duration retention) const {
+    detail::Arguments in;
+    detail::check(aspen_jobs_worker_configure(handle(), token, command, priority, in.text_list(tags),
+                                              tags.size(), attempts_max, backoff.count(),
+                                              attempt_timeout.count(), retention.count()));
+  }
+
+  // Withdraws, resumes or cancels a command, or refuses a signal. Does not wait, and ignores a request that
+  // has ended.
+  void change(uint64_t token, uint64_t command, JobsChange change, std::string_view reason) const {
+    detail::Arguments in;
+    detail::check(
+        aspen_jobs_worker_change(handle(), token, command, static_cast<int32_t>(change), in.message(reason)));
+  }
+
+  // Ends the try `number` of a step. Any thread may call it. The function sees the outcome only in a later
+  // action. Does not wait, and ignores a request that has ended.
+  void complete(uint64_t token, uint64_t command, uint32_t number, JobsTry end, std::string_view data,
+                bool json, std::string_view text) const {
+    detail::Arguments in;
+    detail::check(aspen_jobs_worker_complete(handle(), token, command, number, static_cast<int32_t>(end),
+                                             detail::data(data), data.size(), json, in.message(text)));
+  }
+
+  // Says that the workflow's function, or the current compensation, has returned or `failed`. `cause` is
+  // the command whose error it did not catch, or 0. Go on calling aspen_jobs_worker_turn until the action
+  // is `leave`. Does not wait, and ignores a request that has ended.
+  void end(uint64_t token, bool failed, uint64_t cause) const {
+    detail::check(aspen_jobs_worker_end(handle(), token, failed, cause));
+  }
+
+  // Says that all branches of a workflow are blocked, and waits for what to do. Only the last action can be
+  // an outcome, `compensate` or `leave`. Perform the actions, let the function run until it is blocked, and
+  // call it again. The list is empty if the function has gone on meanwhile. One call at a time per attempt.
+  Op<std::vector<JobsAction>> turn(uint64_t token, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::jobs_options(in, options);
+      return aspen_jobs_worker_turn(handle(), token, &c, nullptr, 0, op);
     });
   }
 };
@@ -6384,6 +6581,35 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::jobs_options(in, options);
       return aspen_jobs_history(handle(), in.text(id), &c, nullptr, 0, op);
+    });
+  }
+
+  // Lists up to 64 things that a workflow waits for. It is empty for any other job. Errors: NOT_FOUND,
+  // PERMISSION_DENIED.
+  Op<std::vector<JobsWait>> jobs_waits(std::string_view id, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::jobs_options(in, options);
+      return aspen_jobs_waits(handle(), in.text(id), &c, nullptr, 0, op);
+    });
+  }
+
+  // Reads the value `name` that a workflow has published, if there is one. An empty `name` means all.
+  // Errors: NOT_FOUND, PERMISSION_DENIED.
+  Op<std::vector<JobsPublished>> jobs_values(std::string_view id, std::string_view name,
+                                             const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::jobs_options(in, options);
+      return aspen_jobs_values(handle(), in.text(id), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
+  // Finds the retained job of a kind that was submitted with `dedup_id`. The list has one job or none.
+  // Errors: PERMISSION_DENIED.
+  Op<std::vector<JobsSubmitted>> jobs_lookup(std::string_view kind, std::string_view dedup_id,
+                                             const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::jobs_options(in, options);
+      return aspen_jobs_lookup(handle(), in.text(kind), in.text(dedup_id), &c, nullptr, 0, op);
     });
   }
 

@@ -32,4 +32,32 @@ class Load {
   virtual void finish() = 0;
 };
 
+// Two loads in one scenario.
+template <typename First, typename Second>
+class BothLoads final : public Load {
+ public:
+  BothLoads(auto& world, auto& cluster) : first_(world, cluster), second_(world, cluster) {}
+
+  void start() override {
+    first_.start();
+    second_.start();
+  }
+  void visit(Random& random) override {
+    first_.visit(random);
+    second_.visit(random);
+  }
+  void stop() override {
+    first_.stop();
+    second_.stop();
+  }
+  void finish() override {
+    first_.finish();
+    second_.finish();
+  }
+
+ private:
+  First first_;
+  Second second_;
+};
+
 }  // namespace aspen::lab

@@ -15,6 +15,7 @@ constexpr long kIdleOwners = 2;  // the module's table and the task
 bool may_repeat(const board::Operation& operation, const Error& error) {
   return error.applied == Applied::NO || std::holds_alternative<board::Finish>(operation) ||
          std::holds_alternative<board::Record>(operation) ||
+         std::holds_alternative<board::Advance>(operation) ||
          std::holds_alternative<board::Withdraw>(operation);
 }
 
@@ -95,7 +96,8 @@ rt::Task<Result<board::Reply>> Courier::exchange(rt::Cx& cx, board::Batch batch)
   ASPEN_CO_TRY(board::Reply reply, codec::decode<board::Reply>(bytes, "job reply"));
   if (reply.outcomes.size() != count)
     co_return fail(Code::PROTOCOL, "the job reply does not match the request");
-  for (board::Outcome& outcome : reply.outcomes) board::attach_headers(reply.headers, outcome.deliveries);
+  for (board::Outcome& outcome : reply.outcomes)
+    board::attach_details(reply.headers, reply.terms, outcome.deliveries);
   co_return reply;
 }
 

@@ -65,6 +65,7 @@ using ReleasedSteps =
 
 using ManagementSteps = coord::Since<4, board::Retry, board::Pause, board::Purge, board::Own>;
 using WorkflowSteps = coord::Since<4, board::Signal, board::Receive, board::Spawn>;
+using RunSteps = coord::Since<5, board::Advance, board::Accuse>;
 
 std::optional<Bytes> outline_job(BytesView key, BytesView value) {
   if (!key.starts_with(board::row_key(kind_in(key), board::Table::job))) return std::nullopt;
@@ -96,7 +97,7 @@ constexpr module::AreaRule kAreas[] = {
 constexpr coord::StepKind kSteps[] = {
     {.kind = coord::Kind::job_board,
      .rules = coord::kJobBoardRules,
-     .versions = coord::versions<board::Request, ReleasedSteps, WorkflowSteps, ManagementSteps>,
+     .versions = coord::versions<board::Request, ReleasedSteps, WorkflowSteps, ManagementSteps, RunSteps>,
      .can_linger = coord::is_idle_worker_step,
      .authorize = coord::authorize_dependencies,
      .with_author = coord::job_step_with_author},
@@ -124,8 +125,10 @@ constexpr module::Metric kMetrics[] = {
 };
 
 module::Made make_jobs_module(const module::Wiring& wiring) {
-  return std::make_unique<Jobs>(wiring.context, wiring.get<coord::Client>(), wiring.get<blob::Blobs>(),
-                                Jobs::Options{wiring.node.options().tags, wiring.node.holds_default_store()});
+  return std::make_unique<Jobs>(
+      wiring.context, wiring.get<coord::Client>(), wiring.get<blob::Blobs>(),
+      Jobs::Options{wiring.node.options().tags, wiring.node.holds_default_store(),
+                    [&modules = wiring.node.modules()] { return &modules.get<module::RecordedCalls>(); }});
 }
 
 std::optional<module::AuditEvent> audit_hook(const kv::Op& change) {

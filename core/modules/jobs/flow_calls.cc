@@ -1,6 +1,7 @@
 // The part of Jobs that talks to workflows, and that their handlers call.
 #include "core/module/access.h"
 #include "core/modules/jobs/jobs.h"
+#include "core/modules/jobs/runs/run.h"
 #include "core/modules/jobs/worker.h"
 
 namespace aspen::jobs {
@@ -17,11 +18,8 @@ module::Ordered<> Jobs::signal(const std::string& id, const std::string& name, B
     ASPEN_TRY(const board::JobRef job, check_id(id));
     ASPEN_CHECK(context_.identity.membership.require(crypto::Permission::job, job.kind));
     ASPEN_CHECK(module::check_name("signal name", name));
-    if (value.size() > board::kInlineResultBytesMax) {
-      return aspen::fail(Code::LIMIT_EXCEEDED,
-                         "the signal's value is {} bytes; at most {}; send a blob's digest instead",
-                         value.size(), board::kInlineResultBytesMax);
-    }
+    if (value.size() > board::kInlineResultBytesMax)
+      return std::unexpected(board::signal_too_large(value.size()));
     ASPEN_TRY(const auto line, courier(job.kind));
     return line->submit(board::Signal{job.id, name, std::move(value), json});
   };
@@ -63,7 +61,9 @@ rt::Task<Result<StepState>> Jobs::version(rt::Cx& cx, uint64_t worker, uint64_t 
 }
 
 void Jobs::rename(uint64_t worker, uint64_t token, std::string former, std::string name) {
-  if (Worker* found = find_worker(worker)) found->rename(token, std::move(former), std::move(name));
+  if (const std::shared_ptr<Run> run = find_run(worker, token))
+    return run->rename(std::move(former), std::move(name));
+  if (Worker* found = find_worker(worker)) found->rename_step(token, std::move(former), std::move(name));
 }
 
 rt::Task<Result<Value>> Jobs::result_in(rt::Cx& cx, uint64_t worker, uint64_t token, std::string id) {

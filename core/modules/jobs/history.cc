@@ -2,6 +2,7 @@
 #include "core/modules/jobs/board/flow_rows.h"
 #include "core/modules/jobs/job_scan.h"
 #include "core/modules/jobs/jobs.h"
+#include "core/modules/jobs/runs/run_rows.h"
 
 namespace aspen::jobs {
 namespace {
@@ -49,6 +50,58 @@ Result<HistoryEvent> step_event(std::string_view key, Value value) {
   return event("step");
 }
 
+// The same for the entries of an ordered run, in their order.
+class LogEvents {
+ public:
+  // `answered` says that the write also has the command's outcome.
+  HistoryEvent of(board::Entry entry, bool answered) {
+    std::string_view name = entry.key;
+    if (take_mark(name, board::kVersionMark)) return {0, 0, "version", std::string(name)};
+    take_count(name);
+    const std::pair<std::string, std::string> command{entry.scope, entry.key};
+    if (entry.is_command()) kinds_[command] = entry.kind;
+    if (entry.kind == EntryKind::started) children_[command] = entry.value.data;
+    const bool signals = take_mark(name, board::kSignalName), calls = take_mark(name, board::kCallName);
+    const bool sends = take_mark(name, board::kSendName), joins = take_mark(name, board::kJoinName);
+    const bool starts = take_mark(name, board::kChildName);
+    if (starts && children_.contains(command)) name = children_.at(command);
+    take_mark(name, board::kDeferName);
+    const auto event = [&](const char* kind) {
+      if (entry.status != 0) entry.value = {std::move(entry.text)};
+      return HistoryEvent{entry.time / kMillisecond, 0, kind, std::string(name), std::move(entry.value.data),
+                          entry.value.json};
+    };
+    switch (entry.kind) {
+      case EntryKind::sleep:
+        return {0, 0, "sleep"};
+      case EntryKind::wait:
+      case EntryKind::join:
+        return answered ? HistoryEvent() : event("wait");
+      case EntryKind::started:
+        return entry.status != 0 ? HistoryEvent() : HistoryEvent{0, 0, "child", std::string(name)};
+      case EntryKind::retry:
+        return entry.delay > 0 ? event("retry") : HistoryEvent();
+      case EntryKind::undone:
+        return event("compensation");
+      case EntryKind::outcome:
+        break;
+      default:
+        return {};
+    }
+    if (signals)
+      return entry.status != 0 ? HistoryEvent{entry.time / kMillisecond, 0, "timeout", std::string(name)}
+                               : event("signal");
+    if (entry.status != 0) return event("error");
+    if (kinds_[command] == EntryKind::start) return {0, 0, "child", std::move(entry.value.data)};
+    if (name == board::kSleepName || name == board::kDeadlineName) return {};
+    return event(joins || starts ? "result" : calls ? "call" : sends ? "send" : "step");
+  }
+
+ private:
+  std::map<std::pair<std::string, std::string>, EntryKind> kinds_;  // by scope and key
+  std::map<std::pair<std::string, std::string>, std::string> children_;
+};
+
 class Timeline {
  public:
   // Events of one time are ordered by attempt, and then by `number`.
@@ -58,6 +111,24 @@ class Timeline {
   }
   void add_attempt(uint32_t attempt, WallNs started) {
     if (attempt > 0 && attempts_.insert(attempt).second) add({started / kMillisecond, attempt, "attempt"}, 0);
+  }
+  void add_log(std::vector<board::EntriesRow> log) {
+    LogEvents events;
+    uint64_t number = board::kStepsMax * 2;  // after inherited steps
+    for (board::EntriesRow& row : log) {
+      add_attempt(row.attempt, row.started);
+      std::set<std::string> answered;
+      for (const board::Entry& entry : row.entries) {
+        if (entry.kind == EntryKind::outcome) answered.insert(entry.key);
+      }
+      for (board::Entry& entry : row.entries) {
+        const bool is_answered = answered.contains(entry.key);
+        HistoryEvent event = events.of(std::move(entry), is_answered);
+        if (event.time_ms == 0) event.time_ms = row.time / kMillisecond;
+        event.attempt = row.attempt;
+        if (!event.kind.empty()) add(std::move(event), ++number);
+      }
+    }
   }
   std::vector<HistoryEvent> take() {
     std::vector<HistoryEvent> all;
@@ -82,19 +153,6 @@ rt::Task<Result<std::vector<HistoryEvent>>> Jobs::history(rt::Cx& cx, std::strin
     return board::row_key(job.kind, table, coord::sortable(job.id));
   };
   Timeline timeline;
-  uint32_t first_attempt = 0;
-  const auto add_mail = [&](Bytes key, BytesView row) -> Result<> {
-    if (key.empty()) {
-      ASPEN_TRY(const board::FlowRow flow, codec::decode<board::FlowRow>(row, "workflow"));
-      first_attempt = flow.first_attempt;
-    } else if (key[0] == board::mail_prefix(0).back()) {
-      ASPEN_TRY(board::Mail mail, codec::decode<board::Mail>(row, "mail"));
-      HistoryEvent event = mail_event(key.substr(1, key.find('\0') - 1), std::move(mail));
-      event.attempt = UINT32_MAX;  // after the steps of that time
-      timeline.add(std::move(event), 0);
-    }
-    return {};
-  };
   std::map<Bytes, board::HistoryRow> times;
   const auto add_time = [&](Bytes key, BytesView row) -> Result<> {
     ASPEN_TRY(times[key], codec::decode<board::HistoryRow>(row, "history"));
@@ -118,7 +176,14 @@ rt::Task<Result<std::vector<HistoryEvent>>> Jobs::history(rt::Cx& cx, std::strin
   // In this order, a step that is recorded meanwhile has its time, and no mail appears twice.
   ASPEN_CO_CHECK(co_await scan_rows(cx, *context_.store, prefix(board::Table::step), keep_step));
   ASPEN_CO_CHECK(co_await scan_rows(cx, *context_.store, prefix(board::Table::history), add_time));
-  ASPEN_CO_CHECK(co_await scan_rows(cx, *context_.store, prefix(board::Table::flow), add_mail));
+  ASPEN_CO_TRY(StoredRun stored, co_await read_run(cx, *context_.store, job));
+  const uint32_t first_attempt = stored.flow.first_attempt;
+  timeline.add_log(std::move(stored.log));
+  for (Letter& letter : stored.letters) {
+    HistoryEvent event = mail_event(letter.mailbox, std::move(letter.mail));
+    event.attempt = UINT32_MAX;  // after the steps of that time
+    timeline.add(std::move(event), letter.number);
+  }
   for (auto& [key, row] : steps) ASPEN_CO_CHECK(add_step(std::move(key), std::exchange(row, {})));
   for (Failure& failure : failed) {
     if (failure.attempt >= first_attempt)

@@ -69,6 +69,8 @@ rt::Task<Result<std::string>> explain_ready(rt::Cx& cx, module::SystemStore& sto
   const uint64_t running = state.count(board::Status::running);
   if (!tags.empty() && (header.waiters > 0 || running == 0))
     co_return fmt::format("it is ready, but no free worker has its tags {}", fmt::join(tags, ", "));
+  if (header.waiters > 0 && state.ready_runs() > 0)
+    co_return "it is ready, but the free workers cannot replay an ordered run; start a workflow worker of this release";
   if (running == 0)
     co_return "it is ready, and no worker has taken it yet; one may have stalled or be stopping";
 
@@ -85,6 +87,18 @@ rt::Task<Result<std::string>> explain_ready(rt::Cx& cx, module::SystemStore& sto
   }
   co_return fmt::format("it is ready, but the workers are busy (workers {}, running {}, ready {}){}",
                         state.workers, running, state.count(board::Status::ready), example);
+}
+
+// Empty if it only sleeps.
+std::string describe_waits(const std::vector<board::Wait>& waits) {
+  const auto first =
+      std::ranges::find_if(waits, [](const board::Wait& wait) { return wait.kind != "sleep"; });
+  if (first == waits.end()) return "";
+  const char* noun = first->kind == "signal"  ? "the signal"
+                     : first->kind == "child" ? "its child"
+                     : first->kind == "call"  ? "its call to"
+                                              : "the next try of its step";
+  return fmt::format("it waits for {} {}{}", noun, first->name, waits.size() > 1 ? ", and for more" : "");
 }
 
 }  // namespace
@@ -108,9 +122,8 @@ rt::Task<Result<std::string>> find_holdup(rt::Cx& cx, module::SystemStore& store
     ASPEN_CO_TRY(const auto flow,
                  co_await fetch_row<board::FlowRow>(cx, store, table_key(reference, board::Table::flow)));
     if (flow && flow->diverged) co_return "it is " + job->error;
-    if (flow && !flow->awaited.empty())
-      co_return (flow->awaited.starts_with(' ') ? "it waits for its child" : "it waits for the signal ") +
-          flow->awaited;
+    ASPEN_CO_TRY(const std::vector<board::Wait> waits, co_await read_waits(cx, store, reference.kind, *job));
+    if (std::string said = describe_waits(waits); !said.empty()) co_return said;
   }
   co_return fmt::format("it is delayed for another {:.1f} s{}",
                         in_seconds(std::max<DurationNs>(job->not_before - now, 0)),

@@ -218,11 +218,13 @@ rt::Task<Result<std::vector<KindInfo>>> Jobs::kinds(rt::Cx& cx, std::string afte
   ASPEN_CO_TRY(const auto rows, co_await page(cx, boards_prefix(), after + '\0'));
   std::vector<KindInfo> all;
   for (const kv::KeyRecord& row : rows) {
-    ASPEN_CO_TRY(const board::State state, state_in(row));
+    ASPEN_CO_TRY(const coord::Header header, codec::decode<coord::Header>(row.record.value, "object"));
+    ASPEN_CO_TRY(const board::State state, board::State::decode(header.state));
     all.push_back({row.key.substr(boards_prefix().size()), state.count(Status::blocked),
                    state.count(Status::delayed), state.count(Status::ready), state.count(Status::running),
                    state.count(Status::succeeded), state.count(Status::failed),
-                   state.count(Status::cancelled), state.workers, state.schedules, state.paused()});
+                   state.count(Status::cancelled), state.workers, state.schedules, state.paused(),
+                   header.waiters > 0 ? state.ready_runs() : 0});
   }
   co_return all;
 }

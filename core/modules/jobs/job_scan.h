@@ -30,9 +30,16 @@ struct JobScan {
 rt::Task<Result<>> scan_jobs(rt::Cx& cx, module::SystemStore& store, JobScan scan,
                              std::function<bool(const coord::board::JobRow&)> visit);
 
-// Calls `visit` for each row under `prefix`, with the rest of its key.
+// Calls `visit` for each row under `prefix`, with the rest of its key, which is at least `from`.
 rt::Task<Result<>> scan_rows(rt::Cx& cx, module::SystemStore& store, Bytes prefix,
-                             std::function<Result<>(Bytes, BytesView)> visit);
+                             std::function<Result<>(Bytes, BytesView)> visit, Bytes from = {});
+
+// What a workflow waits for, as of its last write.
+rt::Task<Result<std::vector<coord::board::Wait>>> read_waits(rt::Cx& cx, module::SystemStore& store,
+                                                             std::string kind, coord::board::JobRow job);
+// `blob` is that of the child's Mail. Errors: NOT_FOUND, LIMIT_EXCEEDED.
+rt::Task<Result<Bytes>> read_child_result(rt::Cx& cx, module::SystemStore& store, blob::Blobs& blobs,
+                                          std::string child, std::string blob);
 
 rt::Task<Result<Bytes>> read_result_blob(rt::Cx& cx, blob::Blobs& blobs, coord::board::JobRef job,
                                          std::string digest);

@@ -22,9 +22,12 @@ constexpr DurationNs kJobsDrainTime = 2 * kSecond;  // for unsent results, when 
 
 Error failure_of(const board::JobRef& reference, const board::JobRow& job, size_t failed) {
   const std::string id = reference.to_string();
-  if (job.status == board::Status::cancelled)
+  if (job.status == board::Status::cancelled) {
+    const std::string caveat =
+        job.error.substr(std::min(job.error.find(board::kCaveatMark), job.error.size()));
     return {Code::CANCELLED,
-            fmt::format("job {} was cancelled{}", id, job.cancelling ? "" : ": " + job.error)};
+            fmt::format("job {} was cancelled{}", id, job.cancelling ? caveat : ": " + job.error)};
+  }
   const std::string attempts = failed > 1 ? fmt::format(" after {} attempts", failed) : "";
   return {code::REMOTE_ERROR, fmt::format("job {} failed{}: {}", id, attempts, job.error)};
 }
@@ -248,6 +251,7 @@ rt::Task<Result<Cancelled>> Jobs::cancel(rt::Cx& cx, std::string id) {
 
 rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOptions options) {
   if (options.concurrency == 0) options.concurrency = 1;
+  options.turns = options.turns && options.workflow;
   if (options.lease == 0) options.lease = coord::kTtlDefault;
   if (options.concurrency > board::kBatchJobsMax)
     co_return aspen::fail(Code::LIMIT_EXCEEDED, "the concurrency is {}; at most {}", options.concurrency,
@@ -267,8 +271,9 @@ rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOption
   if (state_->workers.size() >= kWorkersMax)
     co_return aspen::fail(Code::LIMIT_EXCEEDED, "this node has {} job workers; close some", kWorkersMax);
   ASPEN_CO_TRY(auto line, courier(kind));
-  auto worker = std::make_shared<Worker>(Worker::Services{context_, client_, blobs_, state_->counters},
-                                         std::move(line), std::move(kind), std::move(options));
+  auto worker =
+      std::make_shared<Worker>(Worker::Services{context_, client_, blobs_, state_->counters, options_.actors},
+                               std::move(line), std::move(kind), std::move(options));
   ASPEN_CO_CHECK(co_await worker->open(cx));
   const uint64_t id = ++state_->last_worker;
   auto task = context_.background.spawn("job worker", [this, id, worker](rt::Cx& own) -> rt::Task<Result<>> {

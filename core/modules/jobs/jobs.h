@@ -8,8 +8,9 @@
 
 #include "core/module/belongings.h"
 #include "core/modules/coord/client.h"
+#include "core/modules/jobs/board/rows.h"
 #include "core/modules/jobs/limits.h"
-#include "core/modules/jobs/types.h"
+#include "core/modules/jobs/runs/commands.h"
 
 namespace aspen::blob {
 class Blobs;
@@ -18,13 +19,15 @@ class Blobs;
 namespace aspen::jobs {
 
 class Courier;
+class Run;
 class Worker;
 
 class Jobs final : public module::Module, public module::Belongings {
  public:
   struct Options {
-    std::vector<std::string> tags;  // of the node, which all its workers have
-    bool has_replica = false;       // then status() has the counts of all kinds
+    std::vector<std::string> tags;                        // of the node, which all its workers have
+    bool has_replica = false;                             // then status() has the counts of all kinds
+    std::function<module::RecordedCalls*()> actors = {};  // once all modules are made
   };
 
   Jobs(const module::Context& context, coord::Client& client, blob::Blobs& blobs, Options options);
@@ -73,6 +76,26 @@ class Jobs final : public module::Module, public module::Belongings {
   void rename(uint64_t worker, uint64_t token, std::string former, std::string name);
   rt::Task<Result<Value>> result_in(rt::Cx& cx, uint64_t worker, uint64_t token, std::string id);
 
+  // In runs/run_calls.cc.
+  void issue(uint64_t worker, uint64_t token, uint64_t command, CommandKind kind, std::string name,
+             std::string target, std::string id, Bytes data, bool json, DurationNs duration, bool compensable,
+             bool concurrent, Timing timing, uint32_t branch, std::string place);
+  void configure(uint64_t worker, uint64_t token, uint64_t command, int64_t priority,
+                 std::vector<std::string> tags, uint32_t attempts_max, DurationNs backoff,
+                 DurationNs attempt_timeout, DurationNs retention);
+  void change(uint64_t worker, uint64_t token, uint64_t command, Change change, std::string reason);
+  void complete(uint64_t worker, uint64_t token, uint64_t command, uint32_t number, TryEnd end, Bytes data,
+                bool json, std::string text);
+  void end(uint64_t worker, uint64_t token, bool failed, uint64_t cause);
+  module::Ordered<std::vector<Action>> turn(uint64_t worker, uint64_t token);
+  // Null if the attempt has been answered.
+  std::shared_ptr<Run> find_run(uint64_t worker, uint64_t token) const;
+
+  // In runs/run_inspection.cc.
+  rt::Task<Result<std::vector<WaitInfo>>> waits(rt::Cx& cx, std::string id);
+  rt::Task<Result<std::vector<Published>>> values(rt::Cx& cx, std::string id, std::string name);
+  rt::Task<Result<std::vector<Submitted>>> lookup(rt::Cx& cx, std::string kind, std::string dedup_id);
+
   // In history.cc.
   rt::Task<Result<std::vector<HistoryEvent>>> history(rt::Cx& cx, std::string id);
 
@@ -115,6 +138,8 @@ class Jobs final : public module::Module, public module::Belongings {
   // Both let `admin` pass, as coord::Client::check_or_admin does.
   Result<> check_kind(std::string_view kind) const;
   Result<board::JobRef> check_id(std::string_view id) const;
+  // For what `admin` alone may not read.
+  rt::Task<Result<board::JobRow>> read_own_job(rt::Cx& cx, board::JobRef job);
   Result<std::shared_ptr<Courier>> courier(const std::string& kind);
   rt::Task<Result<board::Outcome>> run(rt::Cx& cx, std::string kind, board::Operation operation);
   rt::Task<Result<>> unpin_results(rt::Cx& cx, std::string kind, std::set<std::string> digests,

@@ -24,6 +24,22 @@ inline constexpr DurationNs kDivergedPause = 60 * kSecond;  // until a paused wo
 inline constexpr DurationNs kUpgradePause = 10 * kSecond;   // until it asks an older cluster again
 inline constexpr DurationNs kBranchTime = kSecond;          // for a parallel branch to replay its next step
 inline constexpr DurationNs kDeadlockTime = kSecond;  // between the checks of a handler that waits for a job
+// Of ordered runs.
+inline constexpr DurationNs kStepGrace =
+    5 * kSecond;  // for a step that was cancelled, or that a timeout left behind
+inline constexpr DurationNs kRevokedProbePeriod =
+    kSecond;  // between the checks whether a revoked attempt is over
+inline constexpr DurationNs kRunCallTime = 60 * kSecond;  // of one try of a call to an actor
+inline constexpr DurationNs kRunCallPause = 2 * kSecond;  // until the next
+inline constexpr size_t kLingerEntriesMin = 64;           // a blocked run with a longer log stays in memory
+inline constexpr DurationNs kLingerPerEntry = kMillisecond / 2;
+inline constexpr DurationNs kLingerMax = 5 * kSecond;
+inline constexpr size_t kUnjoinedMax =
+    2000;  // outcomes of children that a new run keeps, besides those that it names
+inline constexpr size_t kUnjoinedBytesMax = 16U << 20;
+inline constexpr size_t kRunWarningsMax = 8;  // per attempt
+inline constexpr size_t kParkedKnownMax =
+    4096;  // of a worker's latest attempts, which a late stray can pause
 // Where the pause stops doubling while a quota refuses. Each refusal costs a log entry.
 inline constexpr DurationNs kQuotaPauseMax = 2 * kSecond;
 

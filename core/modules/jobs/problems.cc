@@ -20,6 +20,12 @@ void add_job_problems(const KindInfo& kind, std::vector<module::Diagnosis::Probl
     problems.push_back({false,
                         fmt::format("job kind {} has {} and no worker", kind.name, jobs(kind.ready, "ready")),
                         "start a worker for it, or check the kind's spelling"});
+  } else if (kind.unserved_runs > 0) {
+    problems.push_back(
+        {false,
+         fmt::format("workflow {} has {} that no free worker takes", kind.name,
+                     jobs(kind.unserved_runs, "ready")),
+         "start a workflow worker of this release with their tags; older ones cannot replay ordered runs"});
   }
   if (kind.failed == 0) return;
   problems.push_back(

@@ -12,11 +12,14 @@ std::string Replay::describe(std::string_view key) {
   if (key.starts_with(board::kOpenMark)) key.remove_prefix(board::kOpenMark.size());
   const std::string_view name = key.substr(key.find(' ') + 1);
   if (name == board::kSleepName) return "a sleep";
+  if (name == board::kDeadlineName) return "a timeout";
   if (name == board::kContinueName) return "continue_as_new";
   for (const auto& [mark, noun] :
        {std::pair{board::kSignalName, "the wait for signal"},
         std::pair{board::kChildName, "the child of kind"}, std::pair{board::kJoinName, "the wait for child"},
-        std::pair{board::kBlobName, "the wait for child"}}) {
+        std::pair{board::kBlobName, "the wait for child"}, std::pair{board::kCallName, "the call"},
+        std::pair{board::kSendName, "the sending of signal"},
+        std::pair{board::kDeferName, "the deferred compensation"}}) {
     if (name.starts_with(mark))
       return fmt::format("{} {}", noun, aspen::quoted(name.substr(mark.size()), kShownBytes));
   }

@@ -70,6 +70,8 @@ struct WorkerOptions {
   std::vector<std::string> tags = {};
   bool workflow = false;
   bool strict = false;
+  bool turns = false;
+  bool replay_always = false;
 };
 
 struct Submitted {
@@ -120,6 +122,7 @@ struct KindInfo {
   std::string name;
   uint64_t blocked, delayed, ready, running, succeeded, failed, cancelled, workers, schedules;
   bool paused = false;
+  uint64_t unserved_runs = 0;  // ordered runs that are ready while workers are idle
 };
 
 struct ScheduleInfo {
@@ -152,6 +155,18 @@ struct Request {
   bool compensating = false;
   int64_t tick_ms = 0;
   module::Headers headers = {};
+  bool ordered = false;
+};
+
+struct WaitInfo {
+  std::string kind, name;
+  int64_t until_ms = 0;
+};
+
+struct Published {
+  std::string name;
+  Bytes data;
+  bool json = false;
 };
 
 // What a workflow does at a step: end the attempt, use the recorded value, or else run and record it.

@@ -38,11 +38,7 @@ rt::Task<Result<StepState>> Worker::make_step(rt::Cx& cx, uint64_t token, board:
       co_return StepState{.recorded = true, .data = std::move(value.data), .json = value.json};
     }
     const Error error = outcome.error();
-    if (error.code == Code::UNSUPPORTED) {
-      const std::string note = "it waits for an upgrade: " + error.message;
-      log(token, note);
-      suspend(token, std::string(board::kUpgradeKey), kUpgradePause, {});
-    }
+    if (error.code == Code::UNSUPPORTED) await_upgrade(token, error);
     if (error.code == code::FENCED || error.code == Code::UNSUPPORTED) co_return StepState{.stop = true};
     if (!error.retryable() && error.code != Code::QUOTA_EXCEEDED && error.applied == Applied::NO)
       co_return std::unexpected(error);

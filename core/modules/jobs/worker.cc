@@ -8,6 +8,7 @@
 #include "core/modules/jobs/board/rows.h"
 #include "core/modules/jobs/job_scan.h"
 #include "core/modules/jobs/limits.h"
+#include "core/modules/jobs/runs/run.h"
 #include "core/rt/backoff.h"
 #include "core/rt/race.h"
 
@@ -54,12 +55,26 @@ std::string bounded_trace(std::string_view trace) {
 
 }  // namespace
 
+Worker::~Worker() {
+  for (const auto& [token, attempt] : attempts_) {
+    if (attempt.run != nullptr) attempt.run->fence();
+  }
+}
+
 rt::Task<Result<>> Worker::open(rt::Cx& cx) {
+  // A cluster of one member raises its version only when a step needs that. An older cluster refuses this
+  // one.
+  if (options_.turns && taken_ == 0)
+    std::ignore = co_await services_.client.run(cx, board::make_step(kind_, board::Batch{{board::Accuse()}}));
   ASPEN_CO_TRY(std::unique_ptr<coord::Hold> hold, co_await services_.client.hold(cx, options_.lease));
   const module::Identity& self = services_.context.identity;
   board::Open offer{self.id(), {options_.tags.begin(), options_.tags.end()}, options_.workflow};
   if (offer.tags.size() < board::kWorkerTagsMax)
     offer.tags.insert(' ' + module::describe(self.id(), self.process));  // Open::label
+  if (offer.tags.size() + 1 < board::kWorkerTagsMax) {
+    offer.tags.emplace(board::kTermsTag);
+    if (options_.turns) offer.tags.emplace(board::kTurnsTag);
+  }
   ASPEN_CO_CHECK(co_await hold->acquire(cx, {board::make_step(kind_, offer)}));
   hold_ = std::move(hold);
   co_return Result<>();
@@ -171,7 +186,7 @@ rt::Task<Result<std::vector<board::Delivery>>> Worker::await_take(rt::Cx& cx) {
   }
   if (!grant || !*grant) co_return std::vector<board::Delivery>();
   ASPEN_CO_TRY(board::Grant handed, codec::decode<board::Grant>(**grant, "job grant"));
-  board::attach_headers(handed.headers, handed.deliveries);
+  board::attach_details(handed.headers, handed.terms, handed.deliveries);
   co_return std::move(handed.deliveries);
 }
 
@@ -199,8 +214,12 @@ void Worker::accept(board::Delivery delivery) {
   requests_.push_back({token, false, board::JobRef{kind_, delivery.receipt.id}.to_string(),
                        std::exchange(delivery.payload.data, {}), delivery.payload.json, delivery.attempt,
                        delivery.compensating, delivery.tick / kMillisecond,
-                       std::exchange(delivery.headers, {})});
-  attempts_.try_emplace(token, Attempt{hold_->id(), std::move(delivery), services_.context.executor.now()});
+                       std::exchange(delivery.headers, {}), delivery.terms && delivery.terms->ordered});
+  Attempt& attempt =
+      attempts_
+          .try_emplace(token, Attempt{hold_->id(), std::move(delivery), services_.context.executor.now()})
+          .first->second;
+  if (options_.turns) attempt.run = Run::make(*this, attempt.delivery);
   ++services_.counters.attempts;
   ++taken_;
   if (closed_ || revoked_.contains(token) || hold_->lost()) revoke(token);
@@ -231,6 +250,16 @@ void Worker::revoke(uint64_t token) {
     return finish(token, {.ending = board::Ending::release});
   requests_.push_back({.token = token, .cancel = true});
   requested_.notify_all();
+  if (attempt->run != nullptr) attempt->run->revoke();
+}
+
+void Worker::check_lease(uint64_t token) {
+  if (hold_ != nullptr && hold_->lost()) revoke(token);
+}
+
+std::shared_ptr<Run> Worker::find_run(uint64_t token) {
+  const Attempt* attempt = find(token);
+  return attempt != nullptr ? attempt->run : nullptr;
 }
 
 rt::Task<Result<std::vector<Request>>> Worker::next(rt::Cx& cx) {
@@ -290,6 +319,7 @@ Worker::Attempt* Worker::find(uint64_t token) {
 void Worker::finish(uint64_t token, board::Finish how) {
   const auto attempt = attempts_.extract(token);
   if (!attempt) return;
+  if (attempt.mapped().run != nullptr) attempt.mapped().run->fence();
   quick_ = services_.context.executor.now() - attempt.mapped().began < kTakeDelay;
   how.worker = attempt.mapped().worker;
   how.receipt = attempt.mapped().delivery.receipt;
@@ -344,6 +374,7 @@ void Worker::fail(uint64_t token, std::string error, bool permanent, std::string
   // says.
   if (attempt->revoked)
     return finish(token, {.ending = board::Ending::failure, .text = "its worker lost its lease"});
+  permanent = permanent || (attempt->run != nullptr && attempt->run->has_failed_for_good());
   std::string kept = bounded_trace(trace);
   if (!logged && !kept.empty()) log(token, kept);
   // The stop may be the cause: it withdraws the program's services, and its signal reaches child processes.
@@ -365,7 +396,10 @@ void Worker::succeed(uint64_t token, Value result) {
   Attempt* attempt = find(token);
   if (attempt == nullptr || attempt->revoked) return fail(token, {}, false);
   if (parts_instead_of_success(token)) return;
-  if (result.data.size() <= board::kInlineResultBytesMax) return finish(token, {.result = std::move(result)});
+  const std::optional<board::Terms>& terms = attempt->delivery.terms;
+  if (result.data.size() <=
+      (terms && terms->inline_result ? board::kPayloadBytesMax : board::kInlineResultBytesMax))
+    return finish(token, {.result = std::move(result)});
   attempt->uploading = true;
   services_.context.background.spawn(
       "job result",

@@ -15,6 +15,8 @@ class Blobs;
 
 namespace aspen::jobs {
 
+class Run;
+
 struct WorkerCounters {
   uint64_t attempts = 0;
   uint64_t failures = 0;
@@ -30,6 +32,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
     coord::Client& client;
     blob::Blobs& blobs;
     WorkerCounters& counters;
+    std::function<module::RecordedCalls*()> actors;
   };
 
   // `options` has no defaults left.
@@ -38,6 +41,8 @@ class Worker : public std::enable_shared_from_this<Worker> {
         courier_(std::move(courier)),
         kind_(std::move(kind)),
         options_(std::move(options)) {}
+
+  ~Worker();
 
   rt::Task<Result<>> open(rt::Cx& cx);
   // Returns once it is closed and all attempts are recorded. Requires: open() succeeded.
@@ -68,7 +73,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
   module::Ordered<StepState> begin_step(uint64_t token, const std::string& name, board::StepRole role);
   module::Ordered<> record_step(uint64_t token, const std::string& key, Value value);
   rt::Task<Result<StepState>> version(rt::Cx& cx, uint64_t token, std::string name);
-  void rename(uint64_t token, std::string former, std::string name);
+  void rename_step(uint64_t token, std::string former, std::string name);
   module::Ordered<Compensation> unwind(uint64_t token, const std::string& compensated);
 
   // In waits.cc.
@@ -82,6 +87,25 @@ class Worker : public std::enable_shared_from_this<Worker> {
   void count_wait(uint64_t token, int change);
   // Fails once `awaited` needs a slot that only such waits occupy.
   rt::Task<Result<>> detect_deadlock(rt::Cx& cx, uint64_t token, board::JobRef awaited);
+
+  // For a Run. Null if the attempt has been answered, or the worker takes no turns.
+  std::shared_ptr<Run> find_run(uint64_t token);
+  const Services& services() const { return services_; }
+  const WorkerOptions& options() const { return options_; }
+  Courier& courier() const { return *courier_; }
+  bool is_closed() const { return closed_; }
+  void finish(uint64_t token, board::Finish how);
+  rt::Task<Result<>> pause_for_quota(rt::Cx& cx, Error refusal, DurationNs pause);
+  // Revokes the attempt if the process was paused for longer than the lease.
+  void check_lease(uint64_t token);
+  // In workflow.cc. These require that the attempt exists. `reason` includes the remedy.
+  void pause_run(uint64_t token, const std::string& reason);
+  void await_upgrade(uint64_t token, const Error& refusal);
+  void park(uint64_t token, const board::Parked& parked);
+  // To the job's log, and now and then to the node's.
+  void warn(uint64_t token, const std::string& text);
+  // The function of a parked attempt has gone on at `place`.
+  void accuse(uint64_t token, const std::string& place);
 
  private:
   using OwnStep = std::function<rt::Task<Result<StepState>>(rt::Cx&, StepState)>;
@@ -97,6 +121,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
     bool loading = false;                       // its steps; delivery.has_steps is cleared afterwards
     std::optional<board::Finish> parting = {};  // it ends so, once the steps in progress have ended
     int waits = 0;
+    std::shared_ptr<Run> run = {};
   };
 
   bool drained() const { return closed_ && attempts_.empty() && unrecorded_ == 0 && take_ == nullptr; }
@@ -109,12 +134,10 @@ class Worker : public std::enable_shared_from_this<Worker> {
   void accept(board::Delivery delivery);
   void revoke(uint64_t token);
   Attempt* find(uint64_t token);
-  void finish(uint64_t token, board::Finish how);
   void pin_again(std::string digest, DurationNs retention) const;
   void on_finished(const Result<>& recorded);
   // Waits for a Finish or a Record, and sends it again while a quota refuses it.
   rt::Task<Result<>> await_recorded(rt::Cx& cx, CallPtr call);
-  rt::Task<Result<>> pause_for_quota(rt::Cx& cx, Error refusal, DurationNs pause);
   rt::Task<Result<std::string>> upload(rt::Cx& cx, uint64_t token, Bytes data, DurationNs retention);
   board::Report* pending_report(uint64_t token);
 
@@ -127,8 +150,8 @@ class Worker : public std::enable_shared_from_this<Worker> {
   // Ends the attempt with a sleep: at once, or with the handler's answer if a step is in progress.
   void suspend(uint64_t token, std::string key, DurationNs delay, Bytes suspension);
   bool part(uint64_t token);
+  void warn_node(uint64_t id, const std::string& text);
   // These require that the attempt exists.
-  void pause_run(uint64_t token, const std::string& problem);
   bool parts_instead_of_success(uint64_t token);
   rt::Task<Result<>> check_compensated(rt::Cx& cx, uint64_t token);
 
@@ -147,10 +170,11 @@ class Worker : public std::enable_shared_from_this<Worker> {
   const std::shared_ptr<Courier> courier_;
   const std::string kind_;
   const WorkerOptions options_;
-  std::unique_ptr<coord::Hold> hold_;     // null between sessions
-  CallPtr take_;                          // until its jobs have arrived
-  std::map<uint64_t, Attempt> attempts_;  // by token
-  std::set<uint64_t> revoked_;            // as last read; may name jobs that have not arrived yet
+  std::unique_ptr<coord::Hold> hold_;         // null between sessions
+  CallPtr take_;                              // until its jobs have arrived
+  std::map<uint64_t, Attempt> attempts_;      // by token
+  std::set<uint64_t> revoked_;                // as last read; may name jobs that have not arrived yet
+  std::map<uint64_t, board::Accuse> parked_;  // the latest, by token
   std::vector<Request> requests_;
   size_t unrecorded_ = 0;  // attempts whose Finish has no reply yet
   size_t refused_ = 0;     // those of them that wait for a quota, and keep their slots meanwhile

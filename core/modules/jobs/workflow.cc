@@ -1,9 +1,11 @@
 // The steps of a workflow's attempt: reads and writes the store for the decisions of replay.h.
 #include "core/base/log.h"
+#include "core/base/printable.h"
 #include "core/base/utf8.h"
 #include "core/module/tasks.h"
 #include "core/modules/jobs/job_scan.h"
 #include "core/modules/jobs/limits.h"
+#include "core/modules/jobs/runs/commands.h"
 #include "core/modules/jobs/worker.h"
 
 namespace aspen::jobs {
@@ -72,11 +74,12 @@ rt::Task<Result<StepState>> Worker::look_up_step(rt::Cx& cx, uint64_t token, std
     if (cx.now() < until) {
       ASPEN_CO_CHECK(co_await module::wait_until(cx, replayed_, until));
     } else {
-      pause_run(token, fmt::format("the code comes to {}, which is new, before {}", Replay::describe(key),
-                                   Replay::describe(*attempt->replay.ahead().rbegin())));
+      pause_run(token, changed_code(fmt::format("the code comes to {}, which is new, before {}",
+                                                Replay::describe(key),
+                                                Replay::describe(*attempt->replay.ahead().rbegin()))));
     }
   }
-  if (attempt != nullptr && hold_ != nullptr && hold_->lost()) revoke(token);  // the process was paused
+  check_lease(token);
   if (attempt == nullptr || attempt->parting) co_return StepState{.stop = true};
   replayed_.notify_all();
   co_return attempt->replay.decide(std::move(key), role, attempt->revoked);
@@ -129,29 +132,60 @@ bool Worker::part(uint64_t token) {
 }
 
 // To a cluster of an earlier release this is a sleep whose step is recorded already.
-void Worker::pause_run(uint64_t token, const std::string& problem) {
+void Worker::pause_run(uint64_t token, const std::string& reason) {
   const Attempt* attempt = find(token);
-  const std::string id = board::JobRef{kind_, attempt->delivery.receipt.id}.to_string();
-  const std::string reason =
-      problem + "; deploy code that has the recorded steps, as with flow.version or flow.renamed";
   ++services_.counters.diverged;
-  if (const TimeNs now = services_.context.executor.now(); now >= diverged_warn_at_) {
-    diverged_warn_at_ = now + kDivergedPause;
-    aspen::log(LogLevel::warn, "job {} is {}{}", id, board::kDivergedMark, reason);
-  }
+  warn_node(attempt->delivery.receipt.id, "is " + board::marked(board::kDivergedMark, reason));
   log(token, board::marked(board::kDivergedMark, reason));
   suspend(token, attempt->replay.any_recorded(), kDivergedPause, codec::encode(board::Diverged{reason}));
+}
+
+void Worker::warn_node(uint64_t id, const std::string& text) {
+  const TimeNs now = services_.context.executor.now();
+  if (now < diverged_warn_at_) return;
+  diverged_warn_at_ = now + kDivergedPause;
+  aspen::log(LogLevel::warn, "job {} {}", board::JobRef{kind_, id}.to_string(), printable_message(text));
+}
+
+void Worker::warn(uint64_t token, const std::string& text) {
+  if (const Attempt* attempt = find(token)) warn_node(attempt->delivery.receipt.id, "warns: " + text);
+  log(token, text);
+}
+
+void Worker::await_upgrade(uint64_t token, const Error& refusal) {
+  log(token, "it waits for an upgrade: " + refusal.message);
+  suspend(token, std::string(board::kUpgradeKey), kUpgradePause, {});
+}
+
+void Worker::park(uint64_t token, const board::Parked& parked) {
+  const board::Delivery& delivery = find(token)->delivery;
+  if (parked_.size() >= kParkedKnownMax) parked_.erase(parked_.begin());
+  parked_[token] = {.id = delivery.receipt.id, .attempt = delivery.attempt, .delay = kDivergedPause};
+  finish(token, {.ending = board::Ending::sleep, .result = {codec::encode(parked)}});
+}
+
+void Worker::accuse(uint64_t token, const std::string& place) {
+  auto known = parked_.extract(token);
+  if (!known) return;
+  board::Accuse& accusation = known.mapped();
+  accusation.reason =
+      stray_problem(fmt::format("the code goes on at {}", board::cut_text(place, board::kLabelBytesMax)));
+  if (!options_.strict) return warn_node(accusation.id, "may be stuck, because " + accusation.reason);
+  ++services_.counters.diverged;
+  warn_node(accusation.id, "is " + board::marked(board::kDivergedMark, accusation.reason));
+  courier_->send(std::move(accusation));
 }
 
 bool Worker::parts_instead_of_success(uint64_t token) {
   const Attempt* attempt = find(token);
   if (options_.strict && !attempt->parting && !attempt->delivery.compensating &&
       !attempt->replay.ahead().empty())
-    pause_run(token, "the code ends before " + Replay::describe(*attempt->replay.ahead().rbegin()));
+    pause_run(token,
+              changed_code("the code ends before " + Replay::describe(*attempt->replay.ahead().rbegin())));
   return find(token) == nullptr || part(token);
 }
 
-void Worker::rename(uint64_t token, std::string former, std::string name) {
+void Worker::rename_step(uint64_t token, std::string former, std::string name) {
   if (Attempt* attempt = find(token)) attempt->replay.rename(std::move(former), std::move(name));
 }
 
@@ -187,9 +221,9 @@ rt::Task<Result<>> Worker::check_compensated(rt::Cx& cx, uint64_t token) {
   ASPEN_CO_TRY(const board::JobRow job, codec::decode<board::JobRow>(got.record->value, "job"));
   if (job.uncompensated == 0) co_return Result<>();
   const std::set<std::string>& ahead = attempt->replay.ahead();
-  pause_run(token, ahead.empty() ? std::string("a step has lost its compensation")
-                                 : "a compensation is due, and the code ends before " +
-                                       Replay::describe(*ahead.rbegin()));
+  pause_run(token, changed_code(ahead.empty() ? std::string("a step has lost its compensation")
+                                              : "a compensation is due, and the code ends before " +
+                                                    Replay::describe(*ahead.rbegin())));
   co_return Result<>();
 }
 

@@ -10,6 +10,13 @@ namespace aspen::daemon {
 
 void Activation::offer(const NodeId& sender, ActorCall call, Respond respond) {
   if (waiting_.size() >= kBacklogEventsMax) return respond(Retry{"its mailbox is full"});
+  if (call.record && !records_.insert(*call.record).second) return respond(Retry{"it has that call", true});
+  if (call.record) {
+    respond = [this, record = *call.record, respond = std::move(respond)](Answer answer) mutable {
+      records_.erase(record);
+      respond(std::move(answer));
+    };
+  }
   const TimeNs deadline = call.timeout == 0 ? kNever : now() + call.timeout;
   waiting_.push_back({.request = std::move(call),
                       .respond = std::move(respond),
@@ -85,7 +92,7 @@ void Activation::advance() {
     drop_expired_batch();
     return;
   }
-  if (loaded_ && running_.empty()) dispatch();
+  if (loaded_ && running_.empty() && !has_many_replies()) dispatch();
   if (!busy_ && !loaded_ && (!waiting_.empty() || woken_at_ != 0)) {
     busy_ = true;
     launch("actor load", [this](rt::Cx& cx) { return load(cx); });
@@ -133,6 +140,17 @@ rt::Task<Result<>> Activation::load(rt::Cx& cx) {
     for (ActorMessage& output : row_.outputs) add_author(output.authors, *row_.writer);
   }
   co_return Result<>();
+}
+
+bool Activation::has_many_replies() const {
+  if (records_.empty()) return false;
+  size_t count = 0, bytes = 0;
+  for (const Call& call : finished_) {
+    if (!call.request.record) continue;
+    ++count;
+    bytes += std::get<Reply>(call.answer).data.size();
+  }
+  return count >= kActorRecordsMax || bytes >= kActorRecordsBytesMax;
 }
 
 void Activation::dispatch() {
@@ -320,8 +338,8 @@ void Activation::finish(Call& call) {
           printable_message(reply.error->message));
   }
   // Without a receipt, a delayed transmission could take effect after the caller has got this reply.
-  call.writes = call.writes || !call.timer.empty() || call.request.repeated;
-  if (call.writes && call.timer.empty()) row_.remember(call.request, reply, wall());
+  call.writes = call.writes || !call.timer.empty() || call.request.repeated || call.request.record;
+  if (call.writes && call.timer.empty() && !call.request.record) row_.remember(call.request, reply, wall());
   dirty_ = dirty_ || call.writes;
   call.answer = std::move(reply);
 }
@@ -369,7 +387,14 @@ rt::Task<Result<>> Activation::commit(rt::Cx& cx) {
       row_.writer = rights_of(services_.daemons.node.identity.membership);
     Bytes encoded = codec::encode(row_);
     row_bytes_ = encoded.size();
-    stored = co_await write_actor(cx, store(), actor_, stored_, std::move(encoded), row_.alarm());
+    kv::Transaction replies;
+    for (const Call& call : calls) {
+      if (!call.request.record) continue;
+      const Reply& reply = std::get<Reply>(call.answer);
+      add_reply(replies, actor_, *call.request.record, {reply.data, reply.error});
+    }
+    stored = co_await write_actor(cx, store(), actor_, stored_, std::move(encoded), row_.alarm(),
+                                  std::move(replies));
   } else {
     stored = co_await verify_actor(cx, store(), actor_, stored_);
   }
@@ -383,6 +408,12 @@ rt::Task<Result<>> Activation::commit(rt::Cx& cx) {
     co_return Result<>();
   }
   discard_changes();
+  // A record that is no longer open may be the cause, and only its caller reads it.
+  calls.remove_if([&](Call& call) {
+    if (call.request.record)
+      call.respond(Retry{stored ? "another write came first" : stored.error().message, true});
+    return call.request.record.has_value();
+  });
   if (stored) {
     ++services_.totals.conflicts;
     requeue(std::move(calls));

@@ -130,6 +130,7 @@ class Activation : public std::enable_shared_from_this<Activation> {
 
   void launch(const char* name, module::Ordered<> body);
   rt::Task<Result<>> load(rt::Cx& cx);
+  bool has_many_replies() const;
   void dispatch();
   bool take_timer();
   void take_calls();
@@ -167,6 +168,7 @@ class Activation : public std::enable_shared_from_this<Activation> {
   Calls waiting_;
   Calls running_;
   Calls finished_;
+  std::set<std::string> records_;  // of workflows' calls that have no answer yet
   bool loaded_ = false;
   bool dirty_ = false;    // the row differs from the last one that was written
   bool busy_ = false;     // with a load or a commit

@@ -52,6 +52,37 @@ rt::Task<Result<Bytes>> ActorCaller::call(rt::Cx& cx, ActorName actor, ActorCall
   co_return reply;
 }
 
+// A host does not read the record. So after any doubt the caller does, instead of having the method run
+// again.
+rt::Task<Result<module::CallRecord>> ActorCaller::call_once(rt::Cx& cx, module::RecordedCall call) {
+  const ActorName actor = ActorName::of(call.kind, call.id);
+  const Bytes key = module::call_record_key(actor.name, call.record);
+  module::SystemStore& store = *services_.node.store;
+  for (rt::Backoff backoff = kRetries;; call.repeated = true) {
+    if (call.repeated) {
+      ASPEN_CO_TRY(const kv::GetReply got, co_await store.get(cx, {key}));
+      if (!got.record) co_return fail(code::FENCED, "the call to {} has ended", actor_label(actor.name));
+      if (!got.record->value.empty()) co_return codec::decode<module::CallRecord>(got.record->value, "reply");
+    }
+    ActorCall request{.kind = call.kind, .method = call.method, .arguments = call.arguments};
+    request.record.emplace(call.record);
+    Result<Bytes> reply = co_await this->call(cx, actor, std::move(request));
+    if (reply) co_return module::CallRecord{*std::move(reply)};
+    const module::CallRecord refusal{.error = reply.error()};
+    const Code why = reply.error().code;
+    if (why == code::REMOTE_ERROR) co_return refusal;
+    if (cx.cancelled() || why == Code::NOT_FOUND) co_return forward_error(std::move(reply));
+    if (reply.error().retryable() || reply.error().applied != Applied::NO) {
+      ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
+      continue;
+    }
+    // An earlier transmission may yet arrive, so a refusal counts only once the record has it.
+    kv::Transaction settle;
+    add_reply(settle, actor, call.record, refusal);
+    ASPEN_CO_CHECK(co_await store.write(cx, std::move(settle)));
+  }
+}
+
 rt::Task<Result<Bytes>> ActorCaller::transmit(rt::Cx& cx, ActorName actor, ActorCall call) {
   const auto failure = [&call](Code code, std::string message) {
     return std::unexpected(Error(code, call.repeated ? Applied::MAYBE : Applied::NO, std::move(message)));
@@ -87,6 +118,7 @@ rt::Task<Result<Bytes>> ActorCaller::transmit(rt::Cx& cx, ActorName actor, Actor
       call.stamp = static_cast<WallNs>(std::min(expired->position, kTimeField.max - 1)) + 1;
     } else if (const auto* retry = std::get_if<Retry>(&*answer)) {
       call.repeated = call.repeated || retry->maybe_applied;
+      if (call.repeated && call.record) co_return failure(Code::UNAVAILABLE, retry->reason);
       // An attempt that the deadline cut short says less than a refusal for load.
       if (!cx.cancelled() || !is_about_load(obstacle)) obstacle = retry->reason;
       // Gossip may not have brought the record that its host went by.

@@ -24,6 +24,8 @@ class ActorCaller {
   rt::Task<Result<Bytes>> call(rt::Cx& cx, ActorName actor, ActorCall call);
   // Sends a call that has its numbers.
   rt::Task<Result<Bytes>> transmit(rt::Cx& cx, ActorName actor, ActorCall call);
+  // As module::RecordedCalls::call_once.
+  rt::Task<Result<module::CallRecord>> call_once(rt::Cx& cx, module::RecordedCall call);
   // While a method of `waiter` calls `callee`. Fails once that one waits for `waiter`, on whoever's behalf.
   rt::Task<Result<>> watch_for_cycle(rt::Cx& cx, std::string waiter, ActorName callee);
   // Empty if the host does not answer in time.

@@ -43,6 +43,11 @@ constexpr module::AreaRule kActorAreas[] = {
      .use = {module::charge_row<kv::UseKind::daemons, kv::Refusal::beyond_reserve>},
      .version_of = actors_version,
      .removal = alarm_removal},
+    {.area = module::Area::actor_call,
+     .read = module::by_name(crypto::Permission::daemon),
+     .write = module::by_name(crypto::Permission::daemon),
+     .use = {module::charge_row<kv::UseKind::daemons>},
+     .version_of = [](const kv::Op& /*put*/) { return kv::kClusterVersionOrderedRuns; }},
 };
 
 constexpr module::Metric kActorMetrics[] = {

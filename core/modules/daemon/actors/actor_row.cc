@@ -57,6 +57,7 @@ Result<> check_actor_effect(const ActorMessage& effect) {
 }
 
 std::optional<Answer> ActorRow::recall(const ActorCall& call) const {
+  if (call.record) return {};
   const auto session = std::ranges::find(sessions, call.session, &ActorSession::id);
   if (session != sessions.end() && !ASPEN_MUTANT("actor-repeats-calls")) {
     if (call.sequence < session->floor) return Reply{};  // only an output's sender still listens

@@ -77,10 +77,10 @@ rt::Task<Result<std::optional<ActorRevision>>> verify_actor(rt::Cx& cx, module::
 
 rt::Task<Result<std::optional<ActorRevision>>> write_actor(rt::Cx& cx, module::SystemStore& store,
                                                            ActorName actor, ActorRevision from, Bytes row,
-                                                           WallNs alarm) {
-  kv::Transaction transaction;
+                                                           WallNs alarm, kv::Transaction replies) {
+  kv::Transaction transaction = std::move(replies);
   if (!ASPEN_MUTANT("actor-writes-unfenced"))
-    transaction.compares = {kv::mod_revision_is(actor_key(actor), from.revision)};
+    transaction.compares.push_back(kv::mod_revision_is(actor_key(actor), from.revision));
   transaction.then.push_back({.key = actor_key(actor), .value = std::move(row), .nested = {}});
   if (alarm != from.alarm) {
     change_alarm(transaction, kv::Op::Kind::erase, actor, from.alarm);
@@ -89,6 +89,13 @@ rt::Task<Result<std::optional<ActorRevision>>> write_actor(rt::Cx& cx, module::S
   ASPEN_CO_TRY(const kv::WriteReply reply, co_await store.write(cx, std::move(transaction)));
   if (!reply.succeeded) co_return std::nullopt;
   co_return ActorRevision{from.life != 0 ? from.life : reply.revision, reply.revision, alarm};
+}
+
+void add_reply(kv::Transaction& transaction, const ActorName& actor, const std::string& record,
+               const module::CallRecord& reply) {
+  Bytes key = module::call_record_key(actor.name, record);
+  transaction.compares.push_back(kv::value_is(key, {}));
+  transaction.then.push_back({.key = std::move(key), .value = codec::encode(reply), .nested = {}});
 }
 
 // Unconditional, so that a busy actor cannot outrun it. A host removes the alarm if that has moved meanwhile.

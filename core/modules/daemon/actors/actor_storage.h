@@ -2,6 +2,7 @@
 //
 //   Area::actor        KIND/ID                          ActorRow
 //   Area::actor_alarm  KIND/, 0, ActorRow::alarm(), ID  empty
+//   Area::actor_call   KIND/ID, 0, the call's id        empty, or module::CallRecord
 //
 // There is no owner: a write compares the revision of the row that it replaces, which fences every other
 // host. So an idle actor costs nothing but its row.
@@ -44,7 +45,10 @@ rt::Task<Result<std::optional<ActorRevision>>> verify_actor(rt::Cx& cx, module::
                                                             ActorName actor, ActorRevision from);
 rt::Task<Result<std::optional<ActorRevision>>> write_actor(rt::Cx& cx, module::SystemStore& store,
                                                            ActorName actor, ActorRevision from, Bytes row,
-                                                           WallNs alarm);
+                                                           WallNs alarm, kv::Transaction replies);
+// Makes the transaction answer the record of a workflow's call, and fail unless that is open.
+void add_reply(kv::Transaction& transaction, const ActorName& actor, const std::string& record,
+               const module::CallRecord& reply);
 // Errors: NOT_FOUND.
 rt::Task<Result<>> erase_actor(rt::Cx& cx, module::SystemStore& store, ActorName actor);
 // Requires: the row `at` has another alarm than `due`.

@@ -104,14 +104,8 @@ class ActorModule final : public Actors {
   rt::Task<Result<Bytes>> call(rt::Cx& cx, std::string kind, std::string id, std::string method,
                                Bytes arguments, ActorCallOptions options) override {
     const ActorName actor = ActorName::of(kind, id);
-    ASPEN_CO_CHECK(check_actor(kind, id));
-    ASPEN_CO_CHECK(check_daemon(membership(), actor.name));
-    ASPEN_CO_CHECK(module::check_name("method", method));
+    ASPEN_CO_CHECK(check_call(actor, id, method, arguments));
     ASPEN_CO_CHECK(module::check_headers(options.headers));
-    if (arguments.size() > kActorDataBytesMax) {
-      co_return aspen::fail(Code::LIMIT_EXCEEDED, "the arguments for {} are {} bytes; at most {}",
-                            actor_label(actor.name), arguments.size(), kActorDataBytesMax);
-    }
     ActorCall request{.kind = std::move(kind),
                       .method = std::move(method),
                       .arguments = std::move(arguments),
@@ -121,6 +115,14 @@ class ActorModule final : public Actors {
       co_return co_await services_.caller.call(cx, actor, std::move(request));
     request.chain = found->second->chain(options.caller);
     co_return co_await call_nested(cx, found->second, actor, std::move(request));
+  }
+
+  Result<> check(const module::RecordedCall& call) const override {
+    return check_call(ActorName::of(call.kind, call.id), call.id, call.method, call.arguments);
+  }
+
+  rt::Task<Result<module::CallRecord>> call_once(rt::Cx& cx, module::RecordedCall call) override {
+    return services_.caller.call_once(cx, std::move(call));
   }
 
   rt::Task<Result<ActorInfo>> info(rt::Cx& cx, std::string kind, std::string id) override {
@@ -199,6 +201,16 @@ class ActorModule final : public Actors {
   }
 
  private:
+  Result<> check_call(const ActorName& actor, const std::string& id, const std::string& method,
+                      BytesView arguments) const {
+    ASPEN_CHECK(check_actor(actor.kind, id));
+    ASPEN_CHECK(check_daemon(membership(), actor.name));
+    ASPEN_CHECK(module::check_name("method", method));
+    if (arguments.size() <= kActorDataBytesMax) return {};
+    return aspen::fail(Code::LIMIT_EXCEEDED, "the arguments for {} are {} bytes; at most {}",
+                       actor_label(actor.name), arguments.size(), kActorDataBytesMax);
+  }
+
   const crypto::Membership& membership() const { return daemons_.node.identity.membership; }
 
   ActorInfo describe_actor(const std::string& name, const ActorRow& row) const {

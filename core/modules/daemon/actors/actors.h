@@ -6,12 +6,13 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/call_record.h"
 #include "core/modules/daemon/actors/types.h"
 #include "core/modules/daemon/daemons.h"
 
 namespace aspen::daemon {
 
-class Actors : public module::Module, public module::Belongings {
+class Actors : public module::Module, public module::Belongings, public module::RecordedCalls {
  public:
   static std::unique_ptr<Actors> make(Daemons& daemons);
 

@@ -20,6 +20,10 @@ inline constexpr size_t kActorSessionsMin = 32;              // kept at any age,
 inline constexpr size_t kActorOldReplyBytesMax = 256;        // in a session that is kept beyond its time
 inline constexpr size_t kActorRepliesBytesMax = 256U << 10;  // besides the latest; older ones lose their data
 
+// Of workflows' calls that share a write. Beyond these, the next call waits for it.
+inline constexpr size_t kActorRecordsMax = 512;
+inline constexpr size_t kActorRecordsBytesMax = 2U << 20;
+
 inline constexpr size_t kActorAuthorsMax = 8;  // of one timer or output
 
 // Of one host. Callers wait while its calls take more, each counted with the overhead.

@@ -1,6 +1,7 @@
 // What actors add to the daemon subprotocol; see docs/wire.md. Only a node that offers a kind is sent these.
 #pragma once
 
+#include "core/module/call_record.h"
 #include "core/modules/daemon/actors/types.h"
 #include "core/modules/daemon/rows.h"
 
@@ -24,6 +25,8 @@ struct ActorCall {
   std::vector<std::string> chain = {};  // the actors whose methods wait for it, the outermost first
   module::Headers headers = {};
   ActorAuthors authors = {};  // besides the sender
+  // Of a workflow's call, from kRecordedCallVersion on: the row that takes the place of a receipt.
+  codec::Added<std::string> record = {};
 
   static void fields(auto& self, auto& field) {
     field("actor_kind", self.kind, kNameField);
@@ -39,6 +42,7 @@ struct ActorCall {
     field("chain", self.chain, {.max = module::kNameBytesMax, .count = kActorChainMax, .text = true});
     field("headers", self.headers, {.count = module::kHeadersMax});
     field("authors", self.authors, {.count = kActorAuthorsMax});
+    field("record", self.record, {.max = module::kCallIdBytesMax});
   }
 };
 

@@ -39,6 +39,12 @@ std::string dependency_error(const std::string& dependency, Status status) {
                      status == Status::failed ? "failed" : "was cancelled");
 }
 
+// The error is cut first, because it is also among the job's failures.
+std::string with_caveat(const std::string& error, const std::string& caveat) {
+  const std::string end = marked(kCaveatMark, caveat);
+  return std::string(cut_text(error, kTextBytesMax - std::min(end.size(), kTextBytesMax / 2))) + end;
+}
+
 }  // namespace
 
 struct Board::Sibling {
@@ -128,15 +134,26 @@ Lane* Board::find_lane(const Policy& policy) {
   return nullptr;
 }
 
+Result<Lane*> Board::ready_lane(const JobRow& job) {
+  ASPEN_TRY(const std::optional<RunRow> run, read_run(job));
+  if (!run) return find_lane(job.policy);
+  const Policy ordered{job.policy.rank + Lane::kOrderedRank, job.policy.tags};
+  join_lane(ordered, 0);
+  return find_lane(ordered);
+}
+
 Result<> Board::check_space(const Policy& policy, size_t count) {
-  uint64_t jobs = 0;
-  for (const Lane& lane : state_.lanes) jobs += lane.jobs;
+  uint64_t jobs = 0, lanes = 0;
+  for (const Lane& lane : state_.lanes) {
+    jobs += lane.jobs;
+    if (!lane.ordered()) ++lanes;
+  }
   if (jobs + count > kUnfinishedJobsMax || state_.unfinished_bytes >= kUnfinishedBytesMax) {
     return fail(Code::LIMIT_EXCEEDED,
                 "job kind {} is full: it has {} unfinished jobs with {} bytes; add workers or cancel jobs",
                 kind_, jobs, state_.unfinished_bytes);
   }
-  if (find_lane(policy) == nullptr && state_.lanes.size() >= kLanesMax) {
+  if (find_lane(policy) == nullptr && lanes >= kLanesMax) {
     return fail(Code::LIMIT_EXCEEDED,
                 "the unfinished jobs of kind {} have {} combinations of priority and tags; use one of those",
                 kind_, kLanesMax);
@@ -228,8 +245,8 @@ Result<> Board::set_timer(JobRow& job, WallNs time) {
 
 Result<> Board::leave_lane(JobRow& job) {
   if (job.position == 0) return {};
-  Lane& lane = *find_lane(job.policy);
-  return remove(lane.ready, Table::ready, sortable(lane.number) + sortable(std::exchange(job.position, 0)));
+  ASPEN_TRY(Lane * lane, ready_lane(job));
+  return remove(lane->ready, Table::ready, sortable(lane->number) + sortable(std::exchange(job.position, 0)));
 }
 
 Result<> Board::enqueue(JobRow& job, WallNs not_before) {
@@ -240,10 +257,10 @@ Result<> Board::enqueue(JobRow& job, WallNs not_before) {
   set_status(job, waits ? Status::delayed : Status::ready);
   ASPEN_CHECK(set_timer(job, waits ? not_before : 0));
   if (waits) return {};
-  Lane& lane = *find_lane(job.policy);
+  ASPEN_TRY(Lane * lane, ready_lane(job));
   job.position = ++state_.last_number;
   state_.unserved = true;
-  return push(lane.ready, Table::ready, sortable(lane.number) + sortable(job.position), sortable(job.id));
+  return push(lane->ready, Table::ready, sortable(lane->number) + sortable(job.position), sortable(job.id));
 }
 
 Result<> Board::resume(JobRow& job) {
@@ -282,11 +299,15 @@ Result<> Board::give_up(JobRow& job) {
 Result<> Board::end(JobRow& job, Status status) {
   if (job.status <= Status::delayed) ASPEN_CHECK(erase_author(key(Table::job, sortable(job.id))));
   ASPEN_TRY(const FlowRow flow, stop_waiting(job));
+  if (status != Status::succeeded) {
+    ASPEN_TRY(const std::optional<RunRow> run, read_run(job));
+    if (run && !run->caveat.empty()) job.error = with_caveat(job.error, run->caveat);
+  }
   set_status(job, status);
   job.finished = object_.now();
   state_.unfinished_bytes -= job.payload_bytes;
   if (--find_lane(job.policy)->jobs == 0)
-    std::erase_if(state_.lanes, [](const Lane& lane) { return lane.jobs == 0; });
+    std::erase_if(state_.lanes, [](const Lane& lane) { return lane.jobs == 0 && lane.ready.size == 0; });
   object_.signal(key(Table::job, sortable(job.id)));
   return job.dependents > 0 || flow.children > 0 ? set_timer(job, object_.now()) : notify_dependents(job);
 }

@@ -60,6 +60,10 @@ class Board {
   Result<Outcome> run(const Receive& receive);
   Result<Outcome> run(const Spawn& spawn);
 
+  // In runs.cc.
+  Result<Outcome> run(const Advance& advance);
+  Result<Outcome> run(const Accuse& accuse);
+
   // In schedules.cc.
   Result<Outcome> run(const SetSchedule& plan);
   Result<Outcome> run(const RemoveSchedule& remove);
@@ -95,6 +99,8 @@ class Board {
   void join_lane(const Policy& policy, size_t count);
   Result<> add_dependencies(JobRow& job, const std::set<JobRef>& after);
   Lane* find_lane(const Policy& policy);
+  // The lane in which the job waits for a worker. It may add one.
+  Result<Lane*> ready_lane(const JobRow& job);
   void set_status(JobRow& job, Status status);
   Result<> set_timer(JobRow& job, WallNs time);
   Result<> leave_lane(JobRow& job);
@@ -154,6 +160,9 @@ class Board {
   Result<> post(JobRow& job, const std::string& mailbox, Mail mail);
   Result<std::vector<kv::KeyRecord>> first_mail(const JobRow& job, const std::string& mailbox);
   Result<WallNs> deadline_of(const JobRow& job, const std::string& open_key);
+  // Its outcome has the child's id as first_id.
+  Result<Outcome> add_child(JobRow& job, const StartChild& child);
+  Result<> mark_diverged(JobRow& job, const std::string& reason);
   Result<> collect_child(JobRow& job, const std::string& child, Mail outcome);
   Result<> on_child_ended(uint64_t id, const std::string& child_id, const JobRow& child);
   // Some of an ended job's children. Returns whether none was left.
@@ -167,6 +176,30 @@ class Board {
   Result<> erase_steps(JobRow& job);
   Result<> clear_old_run(JobRow& job);
   Result<bool> erase_flow(JobRow& job);
+
+  // In runs.cc.
+  bool orders_runs() const;
+  // Empty unless the job is an ordered run.
+  Result<std::optional<RunRow>> read_run(const JobRow& job);
+  Result<> store_run(const JobRow& job, const RunRow& run);
+  Result<std::optional<Terms>> terms_for(const JobRow& job, const Open& offer, bool ordered);
+  Result<bool> is_child_of_run(const JobRow& job);
+  // An error is a refusal.
+  Result<std::optional<Error>> check_advance(const JobRow& job, const Advance& advance);
+  Result<> append(JobRow& job, RunRow& run, const Advance& advance, EntriesRow& row);
+  // These may write their result to the entry.
+  Result<> apply(JobRow& job, const StartChild& child, Entry& entry);
+  Result<> apply(JobRow& job, const SendSignal& signal, Entry& entry);
+  Result<> apply(JobRow& job, const CancelChild& cancel, Entry& entry);
+  Result<> apply(JobRow& job, const TakeMail& take, Entry& entry);
+  Result<> apply(JobRow& job, const OpenCall& call, Entry& entry);
+  Result<> apply(JobRow& job, const CloseCall& call, Entry& entry);
+  Result<> apply(JobRow& job, const Publish& publish, Entry& entry);
+  Result<> suspend(JobRow& job, const Finish& finish, const Parked& parked);
+  // Deletes a part of the log, and returns whether any remains.
+  Result<bool> erase_log(JobRow& job);
+  // A row of Table::flow, and the record of a call if it names one.
+  Result<> erase_flow_row(const JobRow& job, const Bytes& row);
 
   // In schedules.cc.
   Result<> set_tick(ScheduleRow& schedule, WallNs time);

@@ -15,6 +15,11 @@ inline constexpr std::string_view kChildName = "\tchild ";       // the kind; th
 inline constexpr std::string_view kJoinName = "\tjoin ";         // the child's id; the value is Mail
 inline constexpr std::string_view kBlobName = "\tblob ";         // likewise; the value is its large result
 inline constexpr std::string_view kContinueName = "\tcontinue";  // never recorded
+// Only in ordered runs.
+inline constexpr std::string_view kDeadlineName = "\tdeadline";
+inline constexpr std::string_view kCallName = "\tcall ";    // the actor, a space and the method
+inline constexpr std::string_view kSendName = "\tsend ";    // the signal
+inline constexpr std::string_view kDeferName = "\tdefer ";  // the compensation
 // These keys have no count.
 inline constexpr std::string_view kUpgradeKey = "\tupgrade";  // of all sleeps until cluster version 4
 inline constexpr std::string_view kUndoMark = "undo ";        // the key of the step that was compensated
@@ -44,6 +49,63 @@ inline Bytes child_prefix(uint64_t id) {
 inline Bytes mail_prefix(uint64_t id) {
   return sortable(id) + 'm';  // the mailbox, a zero byte, a number: Mail
 }
+// Only ordered runs have the following.
+inline Bytes call_prefix(uint64_t id) {
+  return sortable(id) + 'a';  // the key of an open call's record (core/module/call_record.h): empty
+}
+inline Bytes log_prefix(uint64_t id) {
+  return sortable(id) + 'o';  // a number from 0: EntriesRow
+}
+inline Bytes queue_prefix(uint64_t id) {
+  return sortable(id) + 'q';  // a number, the mailbox: Mail that came after the RunRow was made
+}
+inline Bytes run_key(uint64_t id) {
+  return sortable(id) + 'r';  // RunRow
+}
+inline Bytes value_prefix(uint64_t id) {
+  return sortable(id) + 'v';  // a published value's name: StepRow
+}
+
+// In Mail::blob: the result did not fit, and is in the child's JobRow.
+inline constexpr std::string_view kResultInRow = "-";
+
+// Makes a job an ordered run, for good.
+struct RunRow {
+  static constexpr uint64_t kKind = 50;
+  uint64_t writes = 0;      // of its log
+  bool inherited = false;   // it also has steps from before it became ordered
+  bool undone = false;      // a compensation has run
+  std::string caveat = {};  // as in Advance
+  std::vector<Wait> waits = {};
+  uint32_t parked_attempt = 0;  // while the job is delayed and has this attempt, `parked` says what wakes it
+  Parked parked = {};
+
+  static void fields(auto& self, auto& field) {
+    field("writes", self.writes);
+    field("inherited", self.inherited);
+    field("undone", self.undone);
+    field("caveat", self.caveat, kTextBounds);
+    field("waits", self.waits, {.count = kWaitsShownMax});
+    field("parked_attempt", self.parked_attempt);
+    field("parked", self.parked);
+  }
+};
+
+// What one Advance added to the log.
+struct EntriesRow {
+  static constexpr uint64_t kKind = 51;
+  WallNs time = 0;
+  uint32_t attempt = 0;
+  WallNs started = 0;  // that attempt
+  std::vector<Entry> entries = {};
+
+  static void fields(auto& self, auto& field) {
+    field("time", self.time);
+    field("attempt", self.attempt);
+    field("started", self.started);
+    field("entries", self.entries, {.count = kChangesMax});
+  }
+};
 
 struct FlowRow {
   static constexpr uint64_t kKind = 46;

@@ -47,10 +47,17 @@ Result<> Board::post(JobRow& job, const std::string& mailbox, Mail mail) {
   const Bytes row = codec::encode(mail);
   ++flow.mails;
   job.extra_bytes += kExtraRowBytes + row.size();
-  ASPEN_CHECK(
-      object_.put(key(Table::flow, mail_prefix(job.id) + mailbox + '\0' + sortable(++flow.last_mail)), row));
+  ASPEN_TRY(const std::optional<RunRow> run, read_run(job));
+  const Bytes number = sortable(++flow.last_mail);
+  const Bytes rest =
+      run ? queue_prefix(job.id) + number + mailbox : mail_prefix(job.id) + mailbox + '\0' + number;
+  ASPEN_CHECK(object_.put(key(Table::flow, rest), row));
   ASPEN_CHECK(store_flow(job, flow));
-  return flow.awaited == mailbox ? enqueue(job, 0) : Result<>();
+  if (!run) return flow.awaited == mailbox ? enqueue(job, 0) : Result<>();
+  if (job.status == Status::running) object_.signal(key(Table::flow, sortable(job.id)));
+  const bool wakes =
+      job.status == Status::delayed && run->parked_attempt == job.attempt && run->parked.awaits(mailbox);
+  return wakes ? enqueue(job, 0) : Result<>();
 }
 
 Result<std::vector<kv::KeyRecord>> Board::first_mail(const JobRow& job, const std::string& mailbox) {
@@ -136,25 +143,31 @@ Result<Outcome> Board::run(const Spawn& spawn) {
   if (known) return with_step(std::move(known->value));
   if (job->steps >= kStepsMax || job->extra_bytes > kJobBytesMax) return Outcome{too_many_steps()};
 
-  ASPEN_TRY(InputRow input, read_input(*job));
-  Submit submit{{spawn.payload.data}, spawn.payload.json, spawn.policy};
-  if (!input.headers.empty()) submit.headers.emplace(std::move(input.headers));
-  ASPEN_TRY(Board * board, board_of(spawn.kind));
-  ASPEN_TRY(Outcome added, board->add_jobs(submit, 0));
+  ASPEN_TRY(Outcome added, add_child(*job, {spawn.kind, spawn.payload, spawn.policy}));
   if (added.refusal) return added;
-  ASPEN_TRY(JobRow child, board->require(added.first_id));
-  const Bytes dependent = board->key(Table::dependent, sortable(child.id) + sortable(child.dependents++));
-  ASPEN_CHECK(board->object_.put(dependent, codec::encode(JobRef{kind_, job->id})));
-  ASPEN_CHECK(board->store(child));
-
-  Value id{board->name(child.id)};
-  ASPEN_TRY(FlowRow flow, read_flow(*job));
-  ++flow.children;
-  ASPEN_CHECK(store_flow(*job, flow));
-  ASPEN_CHECK(object_.put(key(Table::flow, child_prefix(job->id) + id.data), {}));
+  Value id{JobRef{spawn.kind, added.first_id}.to_string()};
   ASPEN_CHECK(store_step(*job, spawn.key, id));
   ASPEN_CHECK(store(*job));
   return with_step(std::move(id));
+}
+
+Result<Outcome> Board::add_child(JobRow& job, const StartChild& child) {
+  ASPEN_TRY(InputRow input, read_input(job));
+  Submit submit{{child.payload.data}, child.payload.json, child.policy};
+  if (!input.headers.empty()) submit.headers.emplace(std::move(input.headers));
+  ASPEN_TRY(Board * board, board_of(child.kind));
+  ASPEN_TRY(Outcome added, board->add_jobs(submit, 0));
+  if (added.refusal) return added;
+  ASPEN_TRY(JobRow row, board->require(added.first_id));
+  const Bytes dependent = board->key(Table::dependent, sortable(row.id) + sortable(row.dependents++));
+  ASPEN_CHECK(board->object_.put(dependent, codec::encode(JobRef{kind_, job.id})));
+  ASPEN_CHECK(board->store(row));
+
+  ASPEN_TRY(FlowRow flow, read_flow(job));
+  ++flow.children;
+  ASPEN_CHECK(store_flow(job, flow));
+  ASPEN_CHECK(object_.put(key(Table::flow, child_prefix(job.id) + board->name(row.id)), {}));
+  return added;
 }
 
 Result<> Board::collect_child(JobRow& job, const std::string& child, Mail outcome) {
@@ -162,7 +175,12 @@ Result<> Board::collect_child(JobRow& job, const std::string& child, Mail outcom
   --flow.children;
   ASPEN_CHECK(store_flow(job, flow));
   ASPEN_CHECK(object_.erase(key(Table::flow, child_prefix(job.id) + child)));
-  bytes_ += outcome.value.data.size();
+  const size_t size = outcome.value.data.size();
+  if (size > kInlineResultBytesMax && job.extra_bytes + size > kJobBytesMax / 2) {
+    outcome.value.data.clear();
+    outcome.blob = kResultInRow;
+  }
+  bytes_ += size;
   return post(job, child_mailbox(child), std::move(outcome));
 }
 
@@ -227,7 +245,11 @@ Result<> Board::suspend(JobRow& job, const Finish& finish, const Awaiting& await
 
 Result<> Board::suspend(JobRow& job, const Finish& finish, const Diverged& diverged) {
   ASPEN_CHECK(enqueue(job, object_.now() + std::max<DurationNs>(finish.delay, 1)));
-  job.error = marked(kDivergedMark, diverged.reason) +
+  return mark_diverged(job, diverged.reason);
+}
+
+Result<> Board::mark_diverged(JobRow& job, const std::string& reason) {
+  job.error = marked(kDivergedMark, reason) +
               (job.compensating ? marked(kCompensationCause, job.error) : std::string());
   ASPEN_TRY(FlowRow flow, read_flow(job));
   flow.diverged = true;
@@ -273,7 +295,8 @@ Result<> Board::clear_old_run(JobRow& job) {
   ASPEN_TRY(FlowRow flow, read_flow(job));
   if (!flow.restarting) return {};
   if (job.steps > 0) ASPEN_CHECK(erase_steps(job));
-  flow.restarting = job.steps > 0;
+  ASPEN_TRY(const bool has_log, erase_log(job));
+  flow.restarting = job.steps > 0 || has_log;
   return store_flow(job, flow);
 }
 
@@ -288,7 +311,10 @@ Result<bool> Board::erase_flow(JobRow& job) {
   ASPEN_TRY(const std::optional<Bytes> flow, object_.get(prefix));
   if (!flow) return false;
   ASPEN_TRY(const auto rows, object_.scan(prefix, prefix_end(prefix), kFlowRowsPerScan, true));
-  for (const kv::KeyRecord& row : rows) ASPEN_CHECK(object_.erase(row.key));
+  for (const kv::KeyRecord& row : rows) {
+    if (orders_runs()) bytes_ += row.record.value.size();
+    ASPEN_CHECK(erase_flow_row(job, row.key));
+  }
   return true;
 }
 

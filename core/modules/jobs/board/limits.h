@@ -27,6 +27,10 @@ inline constexpr uint64_t kJobBytesMax = 64U << 20;      // of a workflow with i
 inline constexpr uint64_t kMailsMax = 10'000;            // signals that a workflow has not received
 inline constexpr size_t kContinuedBytesMax = 1'000'000;  // the payload of a workflow's new run
 
+inline constexpr size_t kRunValuesMax = 100;             // that a workflow publishes, of 64 KiB each
+inline constexpr size_t kValueNoteBytesMax = 64U << 10;  // that a binding stores with a step's value
+inline constexpr size_t kWaitsShownMax = 64;             // of a workflow; with more, any mail wakes it
+
 // Per kind.
 inline constexpr uint64_t kUnfinishedJobsMax = 10'000'000;
 inline constexpr uint64_t kUnfinishedBytesMax = uint64_t{2} << 30;  // of payloads

@@ -8,7 +8,9 @@ Result<std::string> Board::find_obstacle(const JobRow& job) {
   if (!job.ended())
     return fmt::format("it is {}; only a failed or cancelled job can be",
                        kStatusNames[static_cast<size_t>(job.status)]);
-  if (job.compensating && job.uncompensated == 0) return "its steps were compensated; submit a new job";
+  ASPEN_TRY(const std::optional<RunRow> run, read_run(job));
+  if (job.compensating && job.uncompensated == 0 && (!run || run->undone))
+    return "its steps were compensated; submit a new job";
   if (job.attempt > 0 || (job.status == Status::cancelled && job.dependencies == 0)) return "";
   // It ended while it waited for its dependencies.
   ASPEN_TRY(const InputRow input, read_input(job));
@@ -53,6 +55,9 @@ Result<Outcome> Board::run(const Retry& retry) {
   job->finished = 0;
   job->failures = job->dependencies = 0;
   job->progress = {};
+  ASPEN_TRY(const std::optional<RunRow> run, read_run(*job));
+  if (run) job->error.resize(std::min(job->error.size(), job->error.rfind(kCaveatMark)));
+  if (job->uncompensated == 0) job->compensating = false;  // it found nothing to compensate
   if (!job->compensating) {
     job->cancelling = false;
   } else if (const size_t cause = job->error.find(kCompensationCause); cause != std::string::npos) {

@@ -31,23 +31,63 @@ Result<JobRef> JobRef::parse(std::string_view text) {
               quoted(text, kLabelBytesMax));
 }
 
+std::string_view cut_text(std::string_view text, size_t size) {
+  if (size >= text.size()) return text;
+  while (size > 0 && (static_cast<uint8_t>(text[size]) & 0xc0U) == 0x80) --size;
+  return text.substr(0, size);
+}
+
+const std::string* kind_named(const Effect& effect) {
+  if (const auto* child = std::get_if<StartChild>(&effect)) return &child->kind;
+  if (const auto* signal = std::get_if<SendSignal>(&effect)) return &signal->job.kind;
+  if (const auto* cancel = std::get_if<CancelChild>(&effect)) return &cancel->child.kind;
+  return nullptr;
+}
+
 std::string JobRef::to_string() const {
   return fmt::format("{}/{}", kind, id);
 }
 
-void detach_headers(std::vector<Delivery>& deliveries, DeliveredHeaders& into) {
+void detach_details(std::vector<Delivery>& deliveries, DeliveredHeaders& headers, DeliveredTerms& terms) {
   for (Delivery& delivery : deliveries) {
-    if (delivery.headers.empty()) continue;
-    if (!into) into.emplace();
-    into->push_back({delivery.receipt.token, std::move(delivery.headers)});
+    if (!headers && (delivery.terms || !delivery.headers.empty())) headers.emplace();
+    if (!delivery.headers.empty()) headers->push_back({delivery.receipt.token, std::move(delivery.headers)});
+    if (!delivery.terms) continue;
+    if (!terms) terms.emplace();
+    terms->push_back(*delivery.terms);
   }
 }
 
-void attach_headers(DeliveredHeaders& from, std::vector<Delivery>& deliveries) {
-  if (!from) return;
+void attach_details(DeliveredHeaders& headers, const DeliveredTerms& terms,
+                    std::vector<Delivery>& deliveries) {
+  if (!headers) return;
   for (Delivery& delivery : deliveries) {
-    const auto found = std::ranges::find(*from, delivery.receipt.token, &AttemptHeaders::token);
-    if (found != from->end()) delivery.headers = std::move(found->headers);
+    const auto found = std::ranges::find(*headers, delivery.receipt.token, &AttemptHeaders::token);
+    if (found != headers->end()) delivery.headers = std::move(found->headers);
+    if (!terms) continue;
+    const auto own = std::ranges::find(*terms, delivery.receipt.token, &Terms::token);
+    if (own != terms->end()) delivery.terms = *own;
+  }
+}
+
+bool Weight::fits() const {
+  return rows <= kEntryRowsMax && bytes <= kPayloadBytesMax && header_bytes <= kPayloadBytesMax;
+}
+
+// The texts have a budget of their own, so that a value of the largest size fits.
+void Weight::add(const Change& change) {
+  rows += change.effect ? kOperationRows : 1;
+  bytes += change.entry.value.data.size();
+  header_bytes += change.entry.scope.size() + change.entry.key.size() + change.entry.text.size();
+  if (!change.effect) return;
+  if (const auto* child = std::get_if<StartChild>(&*change.effect)) {
+    rows += kSpawnRows;
+    bytes += child->payload.data.size();
+  } else if (const auto* signal = std::get_if<SendSignal>(&*change.effect)) {
+    rows += 2 * kOperationRows;
+    bytes += signal->value.data.size();
+  } else if (std::holds_alternative<CancelChild>(*change.effect)) {
+    rows += 2 * kOperationRows;
   }
 }
 
@@ -84,11 +124,19 @@ bool Weight::add(const Operation& operation) {
     bytes += spawn->payload.data.size();
   } else if (std::holds_alternative<Purge>(operation)) {
     rows += kEntryRowsMax - kOperationRows;
+  } else if (const auto* advance = std::get_if<Advance>(&operation)) {
+    for (const Change& change : advance->changes) add(change);
   }
-  return rows <= kEntryRowsMax && bytes <= kPayloadBytesMax && header_bytes <= kPayloadBytesMax;
+  return fits();
 }
 
 bool is_producer(const Operation& operation) {
+  if (const auto* advance = std::get_if<Advance>(&operation)) {
+    return std::ranges::any_of(advance->changes, [](const Change& change) {
+      return change.effect && (std::holds_alternative<StartChild>(*change.effect) ||
+                               std::holds_alternative<SendSignal>(*change.effect));
+    });
+  }
   if (std::holds_alternative<Signal>(operation) || std::holds_alternative<Spawn>(operation)) return true;
   return std::holds_alternative<Submit>(operation) || std::holds_alternative<SetSchedule>(operation);
 }
@@ -100,6 +148,7 @@ bool starts_later(const Operation& operation) {
 }
 
 bool is_recent(const Operation& operation) {
+  if (std::holds_alternative<Advance>(operation) || std::holds_alternative<Accuse>(operation)) return true;
   if (std::holds_alternative<Signal>(operation) || std::holds_alternative<Receive>(operation) ||
       std::holds_alternative<Spawn>(operation))
     return true;
@@ -116,6 +165,12 @@ Error too_many_steps() {
   return {Code::LIMIT_EXCEEDED,
           fmt::format("a workflow has at most {} steps with {} MiB; let it continue as a new run", kStepsMax,
                       kJobBytesMax >> 20U)};
+}
+
+Error signal_too_large(size_t bytes) {
+  return {Code::LIMIT_EXCEEDED,
+          fmt::format("the signal's value is {} bytes; at most {}; send a blob's digest instead", bytes,
+                      kInlineResultBytesMax)};
 }
 
 std::string object_name(std::string_view kind) {

@@ -6,70 +6,9 @@
 #include "core/module/headers.h"
 #include "core/module/steps/step.h"
 #include "core/modules/jobs/board/cron.h"
-#include "core/modules/jobs/board/limits.h"
+#include "core/modules/jobs/board/run_protocol.h"
 
 namespace aspen::coord::board {
-
-inline constexpr codec::Bounds kLabelBounds{.max = kLabelBytesMax, .text = true};
-inline constexpr codec::Bounds kTextBounds{.max = kTextBytesMax, .text = true};
-inline constexpr codec::Bounds kTagBounds{.max = kLabelBytesMax, .count = kTagsMax, .text = true};
-inline constexpr codec::Bounds kDurationBounds{.max = kDurationMax};
-
-using Tags = std::set<std::string>;
-
-struct Value {
-  Bytes data = {};
-  bool json = false;
-
-  static void fields(auto& self, auto& field) {
-    field("data", self.data, {.max = kPayloadBytesMax});
-    field("json", self.json);
-  }
-};
-
-struct Policy {
-  uint32_t rank = kPriorityMax;  // the priority plus kPriorityMax
-  Tags tags = {};
-  uint32_t attempts_max = kAttemptsDefault;
-  DurationNs backoff = kBackoffDefault;
-  DurationNs timeout = 0;  // of an attempt; 0: none
-  DurationNs retention = kRetentionDefault;
-
-  static void fields(auto& self, auto& field) {
-    field("rank", self.rank, {.max = 2 * kPriorityMax});
-    field("tags", self.tags, kTagBounds);
-    field("attempts_max", self.attempts_max, {.min = 1});
-    field("backoff", self.backoff, kDurationBounds);
-    field("timeout", self.timeout, kDurationBounds);
-    field("retention", self.retention, kDurationBounds);
-  }
-};
-
-struct JobRef {
-  static constexpr uint64_t kKind = 20;
-  std::string kind = {};
-  uint64_t id = 0;
-
-  auto operator<=>(const JobRef&) const = default;
-  // KIND/NUMBER. Errors: INVALID_ARGUMENT.
-  static Result<JobRef> parse(std::string_view text);
-  std::string to_string() const;
-  static void fields(auto& self, auto& field) {
-    field("kind", self.kind, kLabelBounds);
-    field("id", self.id);
-  }
-};
-
-// Identifies one attempt.
-struct Receipt {
-  uint64_t id = 0;
-  uint64_t token = 0;
-
-  static void fields(auto& self, auto& field) {
-    field("id", self.id);
-    field("token", self.token);
-  }
-};
 
 struct Submit {
   static constexpr uint64_t kKind = 1;
@@ -325,11 +264,11 @@ struct Continued {
   static void fields(auto& self, auto& field) { field("payload", self.payload); }
 };
 
-// From cluster version 4, what the result of a Finish with Ending::sleep may hold.
-using Suspension = std::variant<Awaiting, Diverged, Continued>;
+// From cluster version 4, what the result of a Finish with Ending::sleep may hold. Parked needs version 5.
+using Suspension = std::variant<Awaiting, Diverged, Continued, Parked>;
 
 using Operation = std::variant<Submit, Take, Withdraw, Report, Record, Finish, Cancel, SetSchedule,
-                               RemoveSchedule, Retry, Pause, Purge, Signal, Receive, Spawn>;
+                               RemoveSchedule, Retry, Pause, Purge, Signal, Receive, Spawn, Advance, Accuse>;
 
 struct Batch {
   static constexpr uint64_t kKind = 10;
@@ -357,6 +296,7 @@ struct Open {
     return !tags.empty() && tags.begin()->starts_with(' ') ? std::string_view(*tags.begin()).substr(1)
                                                            : std::string_view();
   }
+  bool has(std::string_view tag) const { return tags.contains(std::string(tag)); }
   static void fields(auto& self, auto& field) {
     field("node", self.node);
     field("tags", self.tags, {.max = kLabelBytesMax, .count = kWorkerTagsMax, .text = true});
@@ -382,7 +322,8 @@ struct Delivery {
   bool compensating = false;
   WallNs tick = 0;
   DurationNs retention = 0;
-  module::Headers headers = {};  // not a field, because a delivery is inline: see DeliveredHeaders
+  module::Headers headers = {};     // not a field, because a delivery is inline: see DeliveredHeaders
+  std::optional<Terms> terms = {};  // likewise
 
   static void fields(auto& self, auto& field) {
     field("receipt", self.receipt);
@@ -407,9 +348,11 @@ struct AttemptHeaders {
 
 // The headers of a message's deliveries, at its end. Absent unless one has some.
 using DeliveredHeaders = codec::Added<std::vector<AttemptHeaders>>;
+using DeliveredTerms = codec::Added<std::vector<Terms>>;
 // Before the message is encoded, and after it is decoded.
-void detach_headers(std::vector<Delivery>& deliveries, DeliveredHeaders& into);
-void attach_headers(DeliveredHeaders& from, std::vector<Delivery>& deliveries);
+void detach_details(std::vector<Delivery>& deliveries, DeliveredHeaders& headers, DeliveredTerms& terms);
+void attach_details(DeliveredHeaders& headers, const DeliveredTerms& terms,
+                    std::vector<Delivery>& deliveries);
 
 // The data of a waiter's claim once it has been served.
 struct Grant {
@@ -417,11 +360,13 @@ struct Grant {
   ClaimId worker = {};
   std::vector<Delivery> deliveries = {};
   DeliveredHeaders headers = {};
+  DeliveredTerms terms = {};
 
   static void fields(auto& self, auto& field) {
     field("worker", self.worker);
     field("deliveries", self.deliveries, {.count = kBatchJobsMax});
     field("headers", self.headers, {.count = kBatchJobsMax});
+    field("terms", self.terms, {.count = kBatchJobsMax});
   }
 };
 
@@ -445,10 +390,12 @@ struct Reply {
   static constexpr uint64_t kKind = 13;
   std::vector<Outcome> outcomes = {};
   DeliveredHeaders headers = {};
+  DeliveredTerms terms = {};
 
   static void fields(auto& self, auto& field) {
     field("outcomes", self.outcomes, {.count = kBatchJobsMax});
     field("headers", self.headers, {.count = 2 * kBatchJobsMax});
+    field("terms", self.terms, {.count = 2 * kBatchJobsMax});
   }
 };
 
@@ -463,6 +410,9 @@ struct Weight {
 
   // Returns whether the batch is still within its limits.
   bool add(const Operation& operation);
+  // One of an Advance's.
+  void add(const Change& change);
+  bool fits() const;
 };
 
 // Whether it adds work, and so is refused on a full disk.
@@ -473,6 +423,7 @@ bool starts_later(const Operation& operation);
 bool is_recent(const Operation& operation);
 Error no_such_job(const JobRef& job);
 Error too_many_steps();
+Error signal_too_large(size_t bytes);
 std::string object_name(std::string_view kind);
 Step make_step(std::string_view kind, const Request& request);
 

@@ -18,6 +18,12 @@ Bytes failure_key(std::string_view kind, uint64_t id, uint32_t attempt) {
   return row_key(kind, Table::failure, sortable(id) + static_cast<char>(attempt % kFailuresMax));
 }
 
+uint64_t State::ready_runs() const {
+  uint64_t runs = 0;
+  for (const Lane& lane : lanes) runs += lane.ordered() ? lane.ready.size : 0;
+  return runs;
+}
+
 Result<State> State::decode(BytesView bytes) {
   ASPEN_TRY(State state, decode_state<State>(bytes));
   state.counts.resize(kStatusCount);

@@ -38,6 +38,8 @@ inline constexpr const char* kStatusNames[] = {"blocked",   "delayed", "ready", 
 inline constexpr size_t kStatusCount = std::size(kStatusNames);
 // In the error of a workflow, between that of a compensation and the original one.
 inline constexpr std::string_view kCompensationCause = "; it began because: ";
+// Before the last part of such an error, which names the steps whose effects may remain.
+inline constexpr std::string_view kCaveatMark = "; not compensated: ";
 inline constexpr uint64_t kExtraRowBytes = 128;  // what a row adds to JobRow::extra_bytes, beside its value
 
 struct JobRow {
@@ -208,14 +210,18 @@ struct Line {
   }
 };
 
-// The unfinished jobs with one priority and one set of tags.
+// The unfinished jobs with one priority and one set of tags. Ready ordered runs are in a second lane, which
+// counts no jobs and is closed to workers that cannot replay them.
 struct Lane {
+  static constexpr uint32_t kOrderedRank = 256;  // is added to the rank of such a lane
   uint64_t number = 0;
   uint32_t rank = 0;
   Tags tags = {};
   uint64_t jobs = 0;
   Line ready = {};
 
+  bool ordered() const { return rank >= kOrderedRank; }
+  uint32_t priority() const { return rank % kOrderedRank; }
   static void fields(auto& self, auto& field) {
     field("number", self.number);
     field("rank", self.rank);
@@ -242,6 +248,8 @@ struct State {
   bool unserved = false;  // a waiter may match a ready job
 
   uint64_t count(Status status) const { return counts[static_cast<size_t>(status)]; }
+  // The ordered runs among the ready jobs.
+  uint64_t ready_runs() const;
   // No job ever enters Status::blocked, so its total is free to hold this.
   bool paused() const { return totals[0] != 0; }
   void set_paused(bool paused) { totals[0] = paused ? 1 : 0; }
@@ -250,7 +258,7 @@ struct State {
   static void fields(auto& self, auto& field) {
     field("last_id", self.last_id);
     field("last_number", self.last_number);
-    field("lanes", self.lanes, {.count = kLanesMax});
+    field("lanes", self.lanes, {.count = 2 * kLanesMax});
     field("timers", self.timers);
     field("expiries", self.expiries);
     field("counts", self.counts, {.count = kStatusCount});

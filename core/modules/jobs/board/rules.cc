@@ -13,7 +13,7 @@ Result<Reply> run_batch(Object& object, Board& board, const Batch& batch) {
     if (!weight.add(operation)) return fail(Code::LIMIT_EXCEEDED, "the batch of job operations is too large");
     ASPEN_TRY(Outcome outcome, std::visit([&board](const auto& one) { return board.run(one); }, operation));
     if (batch.atomic && outcome.refusal) return std::unexpected(*outcome.refusal);
-    detach_headers(outcome.deliveries, reply.headers);
+    detach_details(outcome.deliveries, reply.headers, reply.terms);
     reply.outcomes.push_back(std::move(outcome));
   }
   ASPEN_CHECK(board.maintain());
@@ -73,6 +73,17 @@ bool only_removes(const Step& step) {
          });
 }
 
+Result<> authorize_effects(const crypto::Membership& who, const Advance& advance) {
+  for (const Change& change : advance.changes) {
+    if (!change.effect) continue;
+    if (const std::string* kind = kind_named(*change.effect))
+      ASPEN_CHECK(who.require(crypto::Permission::job, *kind));
+    if (const auto* call = std::get_if<OpenCall>(&*change.effect))
+      ASPEN_CHECK(who.require(crypto::Permission::daemon, call->actor));
+  }
+  return {};
+}
+
 Result<bool> erase_kind(Object& object) {
   Board board(object);
   ASPEN_CHECK(board.load());
@@ -88,11 +99,13 @@ const Rules kJobBoardRules{board::apply_request, board::on_abandoned, board::on_
                            board::adds_work,     board::only_removes, board::erase_kind};
 
 Result<> authorize_dependencies(const crypto::Membership& who, const Step& step) {
-  if (who.allows(crypto::Permission::job, {})) return {};
+  if (who.allows(crypto::Permission::job, {}) && who.allows(crypto::Permission::daemon, {})) return {};
   const auto batch = codec::decode<board::Batch>(step.body, "job step").value_or(board::Batch{});
   for (const board::Operation& operation : batch.operations) {
     if (const auto* spawn = std::get_if<board::Spawn>(&operation))
       ASPEN_CHECK(who.require(crypto::Permission::job, spawn->kind));
+    if (const auto* advance = std::get_if<board::Advance>(&operation))
+      ASPEN_CHECK(board::authorize_effects(who, *advance));
     const auto* submit = std::get_if<board::Submit>(&operation);
     if (submit == nullptr) continue;
     for (const board::JobRef& dependency : submit->after)

@@ -89,7 +89,10 @@ Lane* Board::best_lane(const WorkerRow& worker) {
   Lane* best = nullptr;
   for (Lane& lane : state_.lanes) {
     if (lane.ready.size == 0 || !std::ranges::includes(worker.offer.tags, lane.tags)) continue;
-    if (best == nullptr || lane.rank > best->rank || (lane.rank == best->rank && age(lane) < age(*best)))
+    if (lane.ordered() && !worker.offer.has(kTurnsTag) && !ASPEN_MUTANT("workflow-old-worker-gets-run"))
+      continue;
+    if (best == nullptr || lane.priority() > best->priority() ||
+        (lane.priority() == best->priority() && age(lane) < age(*best)))
       best = &lane;
   }
   return best;
@@ -124,6 +127,7 @@ Result<Outcome> Board::deliver(const Take& take, WorkerRow& worker) {
       ASPEN_TRY(InputRow input, read_input(job));
       if (worker.offer.label().empty()) input.headers.clear();
       bytes_ += job.payload_bytes + module::header_bytes(input.headers);
+      ASPEN_TRY(const std::optional<Terms> terms, terms_for(job, worker.offer, lane->ordered()));
       outcome.deliveries.push_back({{job.id, job.token},
                                     {std::move(payload).value_or(""), job.json},
                                     job.attempt,
@@ -131,7 +135,8 @@ Result<Outcome> Board::deliver(const Take& take, WorkerRow& worker) {
                                     job.compensating,
                                     job.tick,
                                     job.policy.retention,
-                                    std::move(input.headers)});
+                                    std::move(input.headers),
+                                    terms});
     }
   }
   return outcome;
@@ -168,7 +173,7 @@ Result<> Board::serve_waiters() {
       if (worker != nullptr && lives && best_lane(*worker) != nullptr) {
         ASPEN_TRY(Outcome outcome, deliver(take, *worker));
         Grant grant{take.worker, std::move(outcome.deliveries)};
-        detach_headers(grant.deliveries, grant.headers);
+        detach_details(grant.deliveries, grant.headers, grant.terms);
         ASPEN_CHECK(object_.grant(claim.id, codec::encode(grant), true));
       } else if (!loaded) {
         workers_.erase(take.worker);  // unchanged, so it need not be saved
@@ -244,8 +249,11 @@ Result<Outcome> Board::run(const Finish& finish) {
   if (finish.ending == Ending::sleep && !finish.result.data.empty() && keeps_details()) {
     Result<Suspension> decoded = codec::decode<Suspension>(finish.result.data, "suspension");
     if (!decoded) return Outcome{decoded.error()};
+    if (std::holds_alternative<Parked>(*decoded) && !orders_runs())
+      return Outcome{Error(Code::PROTOCOL, "only an ordered run is parked")};
     suspension = *std::move(decoded);
-  } else if (finish.result.data.size() > kInlineResultBytesMax) {
+  } else if (finish.result.data.size() > kInlineResultBytesMax &&
+             !(finish.ending == Ending::success && orders_runs())) {
     return Outcome{Error(Code::LIMIT_EXCEEDED, "a result of this size must be a blob")};
   }
   ASPEN_TRY(WorkerRow * worker, find_worker(finish.worker));

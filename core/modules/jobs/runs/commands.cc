@@ -1,0 +1,177 @@
+#include "core/modules/jobs/runs/commands.h"
+
+#include <fmt/ranges.h>
+
+#include <nlohmann/json.hpp>
+
+#include "core/base/crc32c.h"
+#include "core/base/hash.h"
+#include "core/base/utf8.h"
+#include "core/module/access.h"
+#include "core/modules/jobs/board/flow_rows.h"
+#include "core/modules/jobs/policy.h"
+
+namespace aspen::jobs {
+namespace {
+
+constexpr size_t kIdempotencyKeyBytes = 16;
+
+// Adds up a checksum of each scalar with its path, so that the order of an object's members does not count.
+class JsonDigest final : public nlohmann::json::json_sax_t {
+ public:
+  uint64_t sum() const { return sum_; }
+
+  bool null() override { return add("n"); }
+  bool boolean(bool value) override { return add(value ? "t" : "f"); }
+  bool number_integer(number_integer_t value) override { return add(fmt::format("{}", value)); }
+  bool number_unsigned(number_unsigned_t value) override { return add(fmt::format("{}", value)); }
+  bool number_float(number_float_t value, const string_t& /*text*/) override {
+    return add(fmt::format("{}", value));
+  }
+  bool string(string_t& value) override { return add('"' + value); }
+  bool binary(binary_t& /*value*/) override { return false; }
+  bool start_object(size_t /*size*/) override { return descend("{"); }
+  bool start_array(size_t /*size*/) override { return descend("["); }
+  bool end_object() override { return ascend(); }
+  bool end_array() override { return ascend(); }
+  bool key(string_t& name) override {
+    levels_.back().member = crc32c(name);
+    return true;
+  }
+  bool parse_error(size_t /*at*/, const std::string& /*token*/,
+                   const nlohmann::json::exception& /*why*/) override {
+    return false;
+  }
+
+ private:
+  struct Level {
+    uint32_t path = 0;
+    uint32_t member = 0;  // its name's checksum, or its index
+  };
+
+  uint32_t visit(std::string_view token) {
+    Level& level = levels_.back();
+    const uint32_t mark = crc32c(fmt::format("{} {} {}", level.path, level.member++, token));
+    sum_ += uint64_t{mark} * mark;
+    return mark;
+  }
+  bool add(std::string_view token) {
+    visit(token);
+    return true;
+  }
+  bool descend(std::string_view token) {
+    levels_.push_back({visit(token)});
+    return true;
+  }
+  bool ascend() {
+    levels_.pop_back();
+    return true;
+  }
+
+  std::vector<Level> levels_{Level()};
+  uint64_t sum_ = 0;
+};
+
+Result<> check_step_name(std::string_view name) {
+  if (!name.empty() && name.size() <= board::kLabelBytesMax) return {};
+  return fail(Code::INVALID_ARGUMENT, "the step name {} must have 1 to {} bytes",
+              quoted(name, board::kLabelBytesMax), board::kLabelBytesMax);
+}
+
+Result<> check_size(const char* what, size_t bytes, size_t bytes_max) {
+  if (bytes <= bytes_max) return {};
+  return fail(Code::LIMIT_EXCEEDED, "{} is {} bytes; at most {}; pass a blob's digest instead", what, bytes,
+              bytes_max);
+}
+
+}  // namespace
+
+std::string Command::key_name() const {
+  switch (kind) {
+    case CommandKind::sleep:
+      return std::string(board::kSleepName);
+    case CommandKind::deadline:
+      return std::string(board::kDeadlineName);
+    case CommandKind::wait:
+      return board::marked(board::kSignalName, name);
+    case CommandKind::start:
+    case CommandKind::child:
+      return board::marked(board::kChildName, name);
+    case CommandKind::join:
+      return board::marked(board::kJoinName, name);
+    case CommandKind::call:
+      return fmt::format("{}{}/{} {}", board::kCallName, target, id, name);
+    case CommandKind::send:
+      return board::marked(board::kSendName, name);
+    case CommandKind::defer:
+      return board::marked(board::kDeferName, name);
+    case CommandKind::version:
+      return board::marked(board::kVersionMark, name);
+    case CommandKind::continue_as_new:
+      return std::string(board::kContinueName);
+    default:
+      return name;
+  }
+}
+
+Result<> Command::check(const crypto::Membership& ticket) const {
+  if (options) ASPEN_CHECK(check_policy(*options));
+  switch (kind) {
+    case CommandKind::sleep:
+    case CommandKind::deadline:
+      if (duration <= board::kDurationMax) return {};
+      return fail(Code::INVALID_ARGUMENT, "a workflow sleeps for at most 3650 days");
+    case CommandKind::wait:
+      ASPEN_CHECK(module::check_name("signal name", name));
+      return check_duration("timeout", duration);
+    case CommandKind::start:
+    case CommandKind::child:
+      ASPEN_CHECK(module::check_name("job kind", name));
+      ASPEN_CHECK(ticket.require(crypto::Permission::job, name));
+      return check_payload(value.data.size());
+    case CommandKind::join:
+      ASPEN_CHECK(board::JobRef::parse(name));
+      return {};
+    case CommandKind::send: {
+      ASPEN_TRY(const board::JobRef job, board::JobRef::parse(target));
+      ASPEN_CHECK(ticket.require(crypto::Permission::job, job.kind));
+      ASPEN_CHECK(module::check_name("signal name", name));
+      return check_size("the signal's value", value.data.size(), board::kInlineResultBytesMax);
+    }
+    case CommandKind::set:
+      ASPEN_CHECK(module::check_name("value name", name));
+      return check_size("the published value", value.data.size(), board::kInlineResultBytesMax);
+    case CommandKind::continue_as_new:
+      return check_size("the new run's payload", value.data.size(), board::kContinuedBytesMax);
+    case CommandKind::call:
+      return {};
+    default:
+      return check_step_name(name);
+  }
+}
+
+std::string RunIdentity::key_of(std::string_view scope, std::string_view key) const {
+  const Hash whole = hash("aspen step", {job, coord::sortable(static_cast<uint64_t>(submitted)),
+                                         coord::sortable(first_attempt), scope, key});
+  return fmt::format("{:02x}", fmt::join(std::span(whole).first(kIdempotencyKeyBytes), ""));
+}
+
+std::string changed_code(std::string_view problem) {
+  return fmt::format("{}; deploy code that has the recorded steps, as with flow.version or flow.renamed",
+                     problem);
+}
+
+std::string stray_problem(std::string_view what) {
+  return fmt::format(
+      "{} after waiting for something that is not the flow's, beside another branch; move that wait into a "
+      "step",
+      what);
+}
+
+std::string digest_of(const Value& value) {
+  JsonDigest digest;
+  const bool parsed = value.json && nlohmann::json::sax_parse(value.data, &digest);
+  return fmt::format("{:x}", parsed ? digest.sum() : crc32c(value.data));
+}
+
+}  // namespace aspen::jobs

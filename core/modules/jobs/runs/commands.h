@@ -1,0 +1,108 @@
+// What a workflow's worker and the engine tell each other. docs/workflow-protocol.md describes the exchange,
+// and capi/api/jobs.toml each field.
+#pragma once
+
+#include "core/modules/jobs/types.h"
+
+namespace aspen::jobs {
+
+enum class CommandKind : uint8_t {
+  step = 1,
+  sleep = 2,
+  deadline = 3,
+  wait = 4,
+  start = 5,
+  join = 6,
+  child = 7,
+  call = 8,
+  send = 9,
+  defer = 10,
+  version = 11,
+  set = 12,
+  continue_as_new = 13,
+};
+enum class Timing : uint8_t { turn = 0, stray = 1, race = 2 };
+enum class Change : uint8_t { withdraw = 1, resume = 2, cancel = 3, refuse = 4 };
+enum class TryEnd : uint8_t { returned = 0, failed = 1, rejected = 2 };
+enum class ActionKind : uint8_t {
+  value = 1,
+  error = 2,
+  step_error = 3,
+  skipped = 4,
+  raise = 5,
+  run = 6,
+  stop = 7,
+  compensate = 8,
+  leave = 9,
+};
+
+struct Command {
+  uint64_t number = 0;
+  CommandKind kind = CommandKind::step;
+  std::string name = {};
+  std::string target = {};
+  std::string id = {};
+  Value value = {};
+  DurationNs duration = 0;
+  bool compensable = false;
+  bool concurrent = false;
+  Timing timing = Timing::turn;
+  uint32_t branch = 0;
+  std::string place = {};
+  std::optional<HookOptions> options = {};
+
+  bool has_outcome() const { return kind != CommandKind::defer && kind < CommandKind::set; }
+  // What its key has after the count.
+  std::string key_name() const;
+  // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED, PERMISSION_DENIED. It does not check a call.
+  Result<> check(const crypto::Membership& ticket) const;
+};
+
+struct Completion {
+  uint64_t command = 0;
+  uint32_t number = 0;
+  TryEnd end = TryEnd::returned;
+  Value value = {};
+  std::string text = {};
+};
+
+struct Action {
+  ActionKind kind = ActionKind::leave;
+  uint64_t command = 0;
+  Bytes data = {};
+  bool json = false;
+  std::string text = {};
+  std::string key = {};
+  uint32_t number = 0;
+  uint32_t attempt = 0;
+  bool alone = false;
+  uint32_t status = 0;
+  int64_t time_ms = 0;
+
+  static Action error(uint64_t command, const Error& error) {
+    return {.kind = ActionKind::error,
+            .command = command,
+            .text = error.message,
+            .status = static_cast<uint32_t>(error.code)};
+  }
+  // The function goes on after it.
+  bool is_outcome() const { return kind <= ActionKind::raise; }
+};
+
+// Makes the idempotency keys of one run, which differ from those of all other runs.
+struct RunIdentity {
+  std::string job;
+  WallNs submitted = 0;
+  uint32_t first_attempt = 0;
+
+  std::string key_of(std::string_view scope, std::string_view key) const;
+};
+
+// Why a run pauses, with the remedy.
+std::string changed_code(std::string_view problem);
+std::string stray_problem(std::string_view what);
+
+// Equal for JSON documents with equal values, whichever language wrote them.
+std::string digest_of(const Value& value);
+
+}  // namespace aspen::jobs

@@ -1,0 +1,438 @@
+#include "core/modules/jobs/runs/ordered_run.h"
+
+#include "core/base/log.h"
+#include "core/base/printable.h"
+#include "core/modules/jobs/job_scan.h"
+#include "core/modules/jobs/limits.h"
+#include "core/modules/jobs/runs/run_rows.h"
+#include "core/modules/jobs/runs/turns.h"
+#include "core/modules/jobs/worker.h"
+#include "core/rt/backoff.h"
+
+namespace aspen::jobs {
+namespace {
+
+class OrderedRun final : public Run {
+ public:
+  OrderedRun(Worker& worker, const board::Delivery& delivery)
+      : Run(worker, delivery),
+        terms_(*delivery.terms),
+        job_{worker.kind(), delivery.receipt.id},
+        identity_{job_.to_string(), terms_.submitted},
+        log_(terms_.started),
+        horizon_(terms_.started),
+        board_time_(terms_.started),
+        board_time_at_(now()) {}
+
+  void open() {
+    if (terms_.has_rows) return spawn("workflow load", [this](rt::Cx& cx) { return load(cx); });
+    begin_scope("");
+  }
+
+  void rename(std::string former, std::string name) override {
+    once_loaded([=, this] { turns_->rename(former, name); });
+  }
+
+  void change(uint64_t command, Change change, std::string reason) override {
+    once_loaded([=, this] { turns_->change(command, change, reason, now()); });
+    changed_.notify_all();
+  }
+
+  void complete(Completion completion) override {
+    if (!turns_) return;
+    turns_->commitments().complete(std::move(completion));
+    turns_->release_outcomes(horizon_);
+    write();
+    changed_.notify_all();
+  }
+
+  bool has_failed_for_good() const override { return turns_ && turns_->has_failed_for_good(); }
+
+ private:
+  template <typename Work>
+  void once_loaded(Work work) {
+    if (turns_) return work();
+    early_.emplace_back(std::move(work));
+  }
+
+  void on_issued(Command command) override {
+    once_loaded([this, command = std::move(command)]() mutable { accept(std::move(command)); });
+  }
+
+  void on_ended(bool failed, uint64_t cause) override {
+    once_loaded([=, this] { turns_->end(failed, cause); });
+  }
+
+  bool is_review() const { return compensating_ && turns_->scope().empty(); }
+  module::SystemStore& store() const { return *worker_.services().context.store; }
+
+  void begin_scope(const std::string& scope) {
+    const WorkerOptions& options = worker_.options();
+    turns_.emplace(RunParts{log_, waits_, identity_}, scope,
+                   Turns::Options{options.strict, compensating_ && scope.empty(), options.replay_always});
+  }
+
+  void accept(Command command) {
+    Result<> valid = command.check(worker_.services().context.identity.membership);
+    if (valid && command.kind == CommandKind::call)
+      valid = worker_.services().actors()->check(
+          {command.target, command.id, command.name, command.value.data, {}});
+    if (valid && !command.has_outcome() && command.kind != CommandKind::set && !turns_->scope().empty())
+      valid = fail(Code::INVALID_ARGUMENT, "a compensation cannot use defer or continue_as_new");
+    if (valid && command.kind == CommandKind::set && !values_.contains(command.name) &&
+        values_.size() + unpublished_.size() >= board::kRunValuesMax && !unpublished_.contains(command.name))
+      valid = fail(Code::LIMIT_EXCEEDED, "a workflow publishes at most {} names", board::kRunValuesMax);
+    if (!valid && !command.has_outcome()) {
+      if (is_review() || failure_) return;
+      failure_ = fmt::format("{} ({})", valid.error().message, command.place);
+      return turns_->halt();
+    }
+    if (command.kind != CommandKind::set) return turns_->issue(std::move(command), valid);
+    if (!is_review()) unpublished_[command.name] = std::move(command.value);
+  }
+
+  std::vector<Action> next(TimeNs& wake_at) override {
+    if (!turns_) return {};
+    if (revoked_) turns_->halt();
+    std::vector<Action> actions = turns_->next(now(), horizon_);
+    Commitments& commitments = turns_->commitments();
+    for (const std::string& warning : turns_->take_warnings()) worker_.warn(receipt_.token, warning);
+    if (turns_->is_live()) publish();
+    for (auto& [number, call] : commitments.take_calls())
+      spawn("workflow call",
+            [this, number, call = std::move(call)](rt::Cx& cx) { return make_call(cx, number, call); });
+    if (!commitments.missing_result().empty() && !std::exchange(fetching_, true))
+      spawn("child result",
+            [this, child = commitments.missing_result()](rt::Cx& cx) { return fetch_result(cx, child); });
+
+    wake_at = commitments.next_stop();
+    if (actions.empty() && !commitments.is_busy() && !fetching_) actions = come_to_rest(wake_at);
+    if (fenced_) return {};
+    if (actions.empty()) follow_waits(wake_at);
+    write();
+    return actions;
+  }
+
+  void publish() {
+    for (auto& [name, value] : std::exchange(unpublished_, {})) {
+      const auto [stored, is_new] = values_.try_emplace(name);
+      if (!is_new && stored->second.data == value.data && stored->second.json == value.json) continue;
+      stored->second = value;
+      log_.require(
+          log_.append({{.kind = EntryKind::note, .key = name, .value = std::move(value)}, board::Publish()}));
+    }
+  }
+
+  bool is_written(bool all) {
+    return (all ? log_.require(log_.end()) : log_.require_results()) && !writing_ && !log_.wants_write();
+  }
+
+  // Nothing is in progress, so the attempt may end.
+  std::vector<Action> come_to_rest(TimeNs& wake_at) {
+    const uint64_t token = receipt_.token;
+    if (turns_->is_halted()) {
+      const bool starts_again = turns_->problem().empty() && !turns_->has_failed() && !revoked_ && !failure_;
+      if (!is_written(starts_again)) return {};
+      if (revoked_ || failure_) {
+        worker_.fail(token, failure_.value_or(""), false);
+      } else if (!turns_->problem().empty()) {
+        worker_.pause_run(token, turns_->problem());
+      } else if (starts_again) {
+        worker_.finish(token, {.ending = board::Ending::release});
+      }
+      return {Action()};
+    }
+    if (turns_->is_finished()) return is_written(false) ? conclude() : std::vector<Action>();
+    if (!turns_->is_waiting() || !is_written(true) || !knows_mail()) return {};
+    if (const TimeNs until = linger_until(); now() < until) {
+      wake_at = std::min(wake_at, until);
+      return {};
+    }
+    board::Parked parked = waits_.parking(seen_mail_);
+    parked.waits = turns_->commitments().describe_waits();
+    worker_.park(token, parked);
+    return {};
+  }
+
+  // Replaying a long log for each child would take quadratic time. So the attempt waits for about as long as
+  // a replay costs, if an outcome is likely to come.
+  TimeNs linger_until() {
+    if (std::exchange(idle_position_, log_.end()) != log_.end()) idle_since_ = now();
+    const DurationNs time = std::min(static_cast<DurationNs>(log_.end()) * kLingerPerEntry, kLingerMax);
+    if (log_.end() < kLingerEntriesMin || terms_.timed || worker_.is_closed()) return 0;
+    const std::vector<board::Wait> waits = turns_->commitments().describe_waits();
+    const bool is_full = worker_.running() >= worker_.options().concurrency;
+    const bool is_near = std::ranges::any_of(waits, [&](const board::Wait& wait) {
+      if (wait.kind == "child") return !is_full || !wait.name.starts_with(job_.kind + '/');
+      return wait.until != 0 && local_time(wait.until) < idle_since_ + time;
+    });
+    return is_near ? idle_since_ + time : 0;
+  }
+
+  std::vector<Action> conclude() {
+    if (!compensating_ && turns_->continuation()) return continue_as_new();
+    if (!compensating_ || (!is_review() && turns_->has_failed())) return {Action()};
+    if (is_review()) {
+      if (const std::string lost = turns_->lost_compensation(); !lost.empty()) {
+        if (turns_->has_skipped_failure() && !log_.reruns_failures()) {
+          log_.require(log_.append({{.kind = EntryKind::rerun}}));
+          turns_->restart();
+          return {};
+        }
+        if (worker_.options().strict) worker_.pause_run(receipt_.token, lost);
+        if (fenced_) return {};
+      }
+      undos_ = turns_->compensations();
+    } else if (const Record& record = log_.scope("").records.at(turns_->scope()); !record.undone) {
+      const bool is_owed = record.owed || record.inherited;
+      log_.require(log_.append({{.kind = EntryKind::undone,
+                                 .key = turns_->scope(),
+                                 .debt = is_owed ? board::Debt::remove : board::Debt::none}}));
+      return {};
+    }
+    // The board fails an attempt whose replay missed a step.
+    if (undos_.empty()) worker_.succeed(receipt_.token, {});
+    if (undos_.empty()) return {};
+    Turns::Undo undo = std::move(undos_.back());
+    undos_.pop_back();
+    begin_scope(undo.key);
+    return {std::move(undo.action)};
+  }
+
+  std::vector<Action> continue_as_new() {
+    if (!knows_mail()) return {};
+    const Value& payload = *turns_->continuation();
+    for (const std::string& mailbox : waits_.surplus(payload.data))
+      log_.require(log_.append({{.kind = EntryKind::note}, waits_.take(mailbox).first}));
+    if (log_.wants_write()) return {};
+    worker_.finish(receipt_.token,
+                   {.ending = board::Ending::sleep, .result = {codec::encode(board::Continued{payload})}});
+    return {};
+  }
+
+  // ---- the board's time, and mail ----
+
+  TimeNs local_time(WallNs time) const { return board_time_at_ + (time - board_time_); }
+
+  // Starts to read what it lacks.
+  bool knows_mail() {
+    if (last_mail_ <= seen_mail_) return true;
+    if (!std::exchange(reading_, true))
+      spawn("workflow mail", [this](rt::Cx& cx) { return read_new_mail(cx); });
+    return false;
+  }
+
+  // For an attempt that stays in memory while waits are open.
+  void follow_waits(TimeNs& wake_at) {
+    const WallNs deadline = waits_.first_deadline();
+    if ((deadline == 0 && !waits_.awaits_mail()) || turns_->is_halted() || !knows_mail()) return;
+    if (deadline > horizon_ && local_time(deadline) <= now()) {
+      asks_time_ = true;
+    } else if (deadline > horizon_) {
+      wake_at = std::min(wake_at, local_time(deadline) + kMillisecond);
+    }
+    const bool is_parking =
+        turns_->is_waiting() && !turns_->commitments().is_busy() && now() >= linger_until();
+    if (!waits_.awaits_mail() || is_parking) return;
+    // The first write makes the row that is watched, and each one says what the run waits for.
+    if (log_.require(log_.end()) && !std::exchange(watching_, true))
+      spawn("workflow mail watch", [this](rt::Cx& cx) { return watch_mail(cx); });
+  }
+
+  void add_letters(std::vector<Letter> letters, uint64_t last) {
+    for (Letter& letter : letters) {
+      if (letter.mailbox.starts_with(' ')) log_.children.insert(letter.mailbox.substr(1));
+      if (letter.number > last) continue;
+      horizon_ = std::max(horizon_, letter.mail.time);
+      waits_.add_mail(letter.mailbox, letter.number, std::move(letter.mail));
+    }
+    seen_mail_ = last;
+    last_mail_ = std::max(last_mail_, last);
+    if (seen_mail_ >= mail_at_board_time_) horizon_ = std::max(horizon_, board_time_);
+  }
+
+  // False if the attempt has ended. It pauses after an error that may pass, and fails the attempt after
+  // another.
+  rt::Task<bool> survives(rt::Cx& cx, Error error) {
+    if (!fenced_ && !error.retryable() && error.code != Code::QUOTA_EXCEEDED && error.applied == Applied::NO)
+      worker_.fail(receipt_.token, error.message, false);
+    co_return co_await cx.sleep(kRetryPause) && !fenced_;
+  }
+
+  rt::Task<Result<>> read_new_mail(rt::Cx& cx) {
+    Result<std::vector<Letter>> letters;
+    while (!(letters = co_await read_mail(cx, store(), job_, seen_mail_, last_mail_))) {
+      if (!co_await survives(cx, letters.error())) co_return Result<>();
+    }
+    reading_ = false;
+    const uint64_t last = letters->empty() ? last_mail_ : letters->back().number;
+    add_letters(*std::move(letters), last);
+    co_return Result<>();
+  }
+
+  rt::Task<Result<>> watch_mail(rt::Cx& cx) {
+    const Bytes key = board::row_key(job_.kind, board::Table::flow, coord::sortable(job_.id));
+    for (uint64_t revision = 0; !fenced_;) {
+      const Result<kv::GetReply> got = co_await store().wait(cx, key, revision);
+      if (!got || !got->record) {
+        ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));
+        continue;
+      }
+      revision = got->revision;
+      const auto flow = codec::decode<board::FlowRow>(got->record->value, "workflow");
+      if (flow && flow->last_mail > last_mail_) {
+        last_mail_ = flow->last_mail;
+        changed_.notify_all();
+      }
+    }
+    co_return Result<>();
+  }
+
+  // ---- reads and writes ----
+
+  rt::Task<Result<>> load(rt::Cx& cx) {
+    Result<StoredRun> stored;
+    while (!(stored = co_await read_run(cx, store(), job_))) {
+      if (!co_await survives(cx, stored.error())) co_return Result<>();
+    }
+    const auto inherit = [this](Bytes key, BytesView row) -> Result<> {
+      ASPEN_TRY(board::StepRow step, codec::decode<board::StepRow>(row, "step"));
+      return log_.inherit(key, std::move(step.value));
+    };
+    while (!fenced_ && stored->run && stored->run->inherited) {
+      const Bytes steps = board::row_key(job_.kind, board::Table::step, coord::sortable(job_.id));
+      const Result<> inherited = co_await scan_rows(cx, store(), steps, inherit);
+      if (inherited || !co_await survives(cx, inherited.error())) break;
+    }
+    if (fenced_) co_return Result<>();
+    identity_.first_attempt = stored->flow.first_attempt;
+    for (board::EntriesRow& row : stored->log) log_.load(std::move(row));
+    log_.children.merge(stored->children);
+    values_ = std::move(stored->values);
+    add_letters(std::move(stored->letters), stored->flow.last_mail);
+    begin_scope("");
+    for (auto& work : std::exchange(early_, {})) work();
+    co_return Result<>();
+  }
+
+  void write() {
+    if (fenced_ || writing_ || !(log_.wants_write() || asks_time_)) return;
+    writing_ = true;
+    asks_time_ = false;
+    board::Advance advance = log_.next_write();
+    advance.receipt = receipt_;
+    advance.waits = turns_->commitments().describe_waits();
+    send(std::move(advance), rt::Backoff(kRetryPause, kQuotaPauseMax));
+  }
+
+  void send(board::Operation advance, rt::Backoff backoff) {
+    const CallPtr call = worker_.courier().send(std::move(advance));
+    call->then = [self = shared_from_this(), this, &sent = call->operation,
+                  backoff](const board::Outcome& outcome) mutable {
+      if (fenced_) return;
+      const Result<> committed = outcome.refusal ? std::unexpected(*outcome.refusal) : commit(outcome);
+      if (committed) return;
+      const Error& error = committed.error();
+      if (!error.retryable() && error.code != Code::QUOTA_EXCEEDED && error.applied == Applied::NO)
+        return worker_.fail(receipt_.token, error.message, false);
+      const DurationNs pause = backoff.next();
+      spawn("workflow write",
+            [this, again = std::move(sent), backoff, error, pause](rt::Cx& cx) mutable -> rt::Task<Result<>> {
+              ASPEN_CO_CHECK(co_await worker_.pause_for_quota(cx, error, pause));
+              if (!fenced_) send(std::move(again), backoff);
+              co_return Result<>();
+            });
+    };
+  }
+
+  Result<> commit(const board::Outcome& outcome) {
+    if (outcome.deliveries.empty()) return fail(Code::PROTOCOL, "the job reply does not match the request");
+    ASPEN_TRY(board::Advanced reply,
+              codec::decode<board::Advanced>(outcome.deliveries[0].payload.data, "job reply"));
+    board_time_ = reply.now;
+    board_time_at_ = now();
+    mail_at_board_time_ = reply.last_mail;
+    last_mail_ = std::max(last_mail_, reply.last_mail);
+    add_letters({}, seen_mail_);
+    ASPEN_TRY(const std::vector<std::string> keys, log_.commit(std::move(reply), turns_->scope()));
+    for (const std::string& key : keys) turns_->on_written(key);
+    writing_ = false;
+    write();
+    changed_.notify_all();
+    return {};
+  }
+
+  rt::Task<Result<>> make_call(rt::Cx& cx, uint64_t number, module::RecordedCall call) {
+    Result<module::CallRecord> reply;
+    module::RecordedCalls& actors = *worker_.services().actors();
+    const Result<> ended = co_await module::within(cx, kRunCallTime, [&](rt::Cx& task) -> rt::Task<Result<>> {
+      reply = co_await actors.call_once(task, std::move(call));
+      co_return reply ? Result<>() : std::unexpected(reply.error());
+    });
+    if (fenced_) co_return Result<>();
+    if (reply && ended) {
+      turns_->commitments().answer_call(number, *std::move(reply));
+    } else {
+      const std::string obstacle(
+          board::cut_text((reply ? ended.error() : reply.error()).message, board::kLabelBytesMax));
+      turns_->commitments().postpone_call(number, board_time_ + (now() - board_time_at_) + kRunCallPause,
+                                          obstacle);
+    }
+    turns_->release_outcomes(horizon_);
+    write();
+    co_return Result<>();
+  }
+
+  // From a worker of an earlier release, or of a parent that was too full for it.
+  rt::Task<Result<>> fetch_result(rt::Cx& cx, std::string child) {
+    const std::string mailbox = board::child_mailbox(child);
+    Result<Bytes> result = co_await read_child_result(cx, store(), worker_.services().blobs, child,
+                                                      waits_.first_mail(mailbox).blob);
+    if (!result && (result.error().retryable() || cx.cancelled())) {
+      std::ignore = co_await cx.sleep(kRetryPause);
+    } else {
+      board::Mail& mail = waits_.first_mail(mailbox);
+      mail.blob.clear();
+      (result ? mail.value.data : mail.error) = result ? *std::move(result) : result.error().message;
+    }
+    fetching_ = false;
+    co_return Result<>();
+  }
+
+  const board::Terms terms_;
+  const board::JobRef job_;
+  RunIdentity identity_;
+  RunLog log_;
+  OpenWaits waits_;
+  std::optional<Turns> turns_;                          // none until the log is loaded
+  std::vector<std::move_only_function<void()>> early_;  // what the function has said until then
+  std::vector<Turns::Undo> undos_;
+  std::map<std::string, Value> values_;
+  std::map<std::string, Value> unpublished_;
+  std::optional<std::string> failure_;  // of a bad command that has no outcome
+
+  uint64_t last_mail_ = 0;  // that is known to exist
+  uint64_t seen_mail_ = 0;
+  WallNs horizon_;  // all mail up to this time has been seen
+  WallNs board_time_;
+  TimeNs board_time_at_;
+  uint64_t mail_at_board_time_ = 0;
+  uint64_t idle_position_ = 0;
+  TimeNs idle_since_ = 0;
+
+  bool writing_ = false;
+  bool asks_time_ = false;
+  bool reading_ = false;
+  bool watching_ = false;
+  bool fetching_ = false;
+};
+
+}  // namespace
+
+std::shared_ptr<Run> make_ordered_run(Worker& worker, const board::Delivery& delivery) {
+  auto run = std::make_shared<OrderedRun>(worker, delivery);
+  run->open();
+  return run;
+}
+
+}  // namespace aspen::jobs

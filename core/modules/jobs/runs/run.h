@@ -1,0 +1,63 @@
+// One attempt of a workflow whose worker takes turns (docs/workflow-protocol.md), in either stored format.
+//
+// Lifetime: its Worker, its tasks and a pending turn share ownership. It uses the Worker only until fence().
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/module/tasks.h"
+#include "core/modules/jobs/runs/commands.h"
+
+namespace aspen::jobs {
+
+class Worker;
+
+class Run : public std::enable_shared_from_this<Run> {
+ public:
+  // Requires: `delivery` is of an attempt of the worker, which has the option `turns`.
+  static std::shared_ptr<Run> make(Worker& worker, const board::Delivery& delivery);
+  virtual ~Run() = default;
+
+  void configure(uint64_t command, HookOptions options) { configured_[command] = std::move(options); }
+  void issue(Command command);
+  virtual void rename(std::string former, std::string name) = 0;
+  virtual void change(uint64_t command, Change change, std::string reason) = 0;
+  virtual void complete(Completion completion) = 0;
+  void end(bool failed, uint64_t cause);
+  module::Ordered<std::vector<Action>> turn();
+
+  // The attempt should stop. It goes on while the board records its steps.
+  void revoke();
+  // The attempt has been answered.
+  void fence();
+  // Whether another attempt would only repeat the function's failure.
+  virtual bool has_failed_for_good() const { return false; }
+
+ protected:
+  Run(Worker& worker, const board::Delivery& delivery);
+
+  virtual void on_issued(Command command) = 0;
+  virtual void on_ended(bool failed, uint64_t cause) = 0;
+  // Called while the function is blocked. Without actions, it is called again when `changed_` is notified, or
+  // at `wake_at`.
+  virtual std::vector<Action> next(TimeNs& wake_at) = 0;
+  // The task is cancelled by fence(), after which it must not use the worker.
+  void spawn(const char* name, module::Ordered<> body);
+  TimeNs now() const;
+
+  Worker& worker_;
+  const board::Receipt receipt_;
+  const bool compensating_;
+  bool revoked_ = false;
+  bool fenced_ = false;
+  rt::Notify changed_;
+
+ private:
+  rt::Task<Result<std::vector<Action>>> await_actions(rt::Cx& cx);
+  rt::Task<Result<>> await_end_of_attempt(rt::Cx& cx);
+
+  module::TaskSet tasks_;
+  std::map<uint64_t, HookOptions> configured_;
+  bool blocked_ = false;  // the function has said nothing since it asked for a turn
+};
+
+}  // namespace aspen::jobs

@@ -1,0 +1,288 @@
+// The part of Turns that takes what the function says. turn_order.cc has what it gets.
+#include "core/modules/jobs/runs/turns.h"
+
+#include "core/base/mutant.h"
+#include "core/modules/jobs/limits.h"
+#include "core/modules/jobs/replay.h"
+
+namespace aspen::jobs {
+namespace {
+
+constexpr uint32_t kNoTurn = UINT32_MAX;  // of an inherited command
+
+uint32_t turn_of(const Record& record) {
+  return record.kind ? record.turn : kNoTurn;
+}
+
+Entry error_event(const Error& error) {
+  Entry event{.kind = EntryKind::outcome};
+  event.set_error(error);
+  return event;
+}
+
+}  // namespace
+
+Turns::Turns(RunParts parts, std::string scope, Options options)
+    : log_(parts.log),
+      waits_(parts.waits),
+      identity_(parts.identity),
+      scope_name_(std::move(scope)),
+      scope_(log_.scope(scope_name_)),
+      options_(options),
+      stored_events_(scope_.events.size()),
+      commitments_(parts, scope_name_) {
+  uint64_t last_command = 0;
+  for (const auto& [key, record] : scope_.records) last_command = std::max(last_command, record.position);
+  for (const auto& [key, record] : scope_.records) {
+    const std::string_view name = std::string_view(key).substr(key.find(' ') + 1);
+    // A version is ahead only while no command follows it. So older code cannot take the other side, and the
+    // call can be removed later. One command may stand for an inherited child and its join.
+    if (key.starts_with(board::kVersionMark) ? record.kind && record.position == last_command
+        : record.inherited ? !name.starts_with(board::kJoinName) && !name.starts_with(board::kBlobName)
+                           : record.kind.has_value())
+      ahead_.emplace(turn_of(record), key);
+    if (record.kind) busy_turns_.insert(record.turn);
+  }
+}
+
+Issued* Turns::issued_as(const std::string& key) {
+  const auto found = by_key_.find(key);
+  return found != by_key_.end() ? found->second : nullptr;
+}
+
+std::string Turns::next_key(const std::string& name) {
+  const uint32_t count = ++occurrences_[name];
+  std::string key = fmt::format("{} {}", count, name);
+  const auto former = former_names_.find(name);
+  if (former == former_names_.end() || scope_.records.contains(key)) return key;
+  const std::string old = fmt::format("{} {}", count, former->second);
+  return scope_.records.contains(old) && !by_key_.contains(old) ? old : key;
+}
+
+void Turns::diverge(std::string problem) {
+  halted_ = true;
+  if (problem_.empty()) problem_ = std::move(problem);
+}
+
+void Turns::warn(std::string text) {
+  if (warned_.size() < kRunWarningsMax && warned_.insert(text).second) warnings_.push_back(std::move(text));
+}
+
+void Turns::issue(Command command, const Result<>& valid) {
+  if (ended_ || commitments_.find(command.number) != nullptr) return;
+  if (command.kind == CommandKind::continue_as_new) {
+    continuation_ = std::move(command.value);
+    return end(false, 0);
+  }
+  if (!scope_name_.empty()) command.compensable = false;
+  const std::string name = command.key_name();
+  Issued& one = commitments_.add(std::move(command));
+  if (!valid) {
+    immediate_.emplace_back(&one, error_event(valid.error()));
+    return;
+  }
+  one.key = one.command.kind == CommandKind::version ? name : next_key(name);
+  one.record = &scope_.records[one.key];
+  ahead_.erase({turn_of(*one.record), one.key});
+  if (one.command.kind == CommandKind::version) {
+    immediate_.emplace_back(&one, std::nullopt);
+    return;
+  }
+  by_key_[one.key] = &one;
+  late_deadlines_.clear();
+  interrupted_ = false;
+  check_stray(one);
+  check_swap(one);
+  if (one.record->kind) compare(one);
+  claim(one);
+}
+
+// The log keeps the name, because the next attempt may be lucky in its timing and swap two keys unseen.
+void Turns::check_stray(const Issued& one) {
+  const Timing timing = one.command.timing;
+  const std::string name = one.command.key_name();
+  if (options_.reviews || timing == Timing::turn || (timing == Timing::stray && !log_.has_raced(name)))
+    return;
+  std::string problem = stray_problem("the code comes to " + describe(one));
+  if (!options_.strict) return warn("the run may not replay rightly, because " + problem);
+  if (!log_.has_raced(name)) log_.append({{.kind = EntryKind::stray, .key = name}});
+  diverge(std::move(problem));
+}
+
+// Also without `strict`: a payload that has moved to another key would be sent twice.
+void Turns::check_swap(const Issued& one) {
+  const std::string& recorded = one.record->digest;
+  if (options_.reviews || (recorded.empty() && moved_.empty())) return;
+  const std::string name = one.command.key_name(), digest = one.digest();
+  if (moved_.contains({name, digest}))
+    return diverge(
+        changed_code(describe(one) + " has the payload of an earlier one, so their order has changed"));
+  if (recorded.empty() || recorded == digest || ASPEN_MUTANT("run-ignores-payload")) return;
+  moved_.emplace(name, recorded);
+  if (options_.strict) diverge(changed_code(describe(one) + " has another payload than the recorded one"));
+}
+
+void Turns::compare(const Issued& one) {
+  const Record& record = *one.record;
+  const Command& command = one.command;
+  if (record.kind != static_cast<EntryKind>(command.kind))
+    return diverge(changed_code(describe(one) + " was another kind of command when it was recorded"));
+  if (!options_.strict || options_.reviews) return;
+  const bool strays = command.timing != Timing::turn;
+  if (strays && record.branch != 0 && record.branch != command.branch + 1) {
+    diverge(stray_problem("another branch than in the recorded run comes to " + describe(one)));
+  } else if (record.turn > turn_ && !strays && record.branch == 0) {
+    diverge(changed_code("the code comes to " + describe(one) + " earlier than the recorded run"));
+  }
+}
+
+// Finds out where its outcome will come from.
+void Turns::claim(Issued& one) {
+  const Record& record = *one.record;
+  const CommandKind kind = one.command.kind;
+  if (record.kind || record.inherited) {
+    dormant_.push_back(&one);
+    one.try_number = kind == CommandKind::call ? 1 : 0;  // an earlier attempt may have sent it
+  } else if (kind != CommandKind::deadline && one.command.has_outcome() && scope_name_.empty() &&
+             log_.steps() + fresh_.size() >= board::kStepsMax) {
+    immediate_.emplace_back(&one, error_event(board::too_many_steps()));
+    return;
+  } else {
+    fresh_.push_back(&one);
+  }
+  const Entry* event = record.last_event ? &scope_.events[*record.last_event].entry : nullptr;
+  const std::string& child = kind == CommandKind::join ? one.command.name : record.child;
+  if (event != nullptr && event->kind == EntryKind::raised) failed_before_.push_back(&one);
+  if (event != nullptr && event->kind == EntryKind::outcome && !awaits_event(one) && !record.reopened) {
+    immediate_.emplace_back(&one, *event);  // it was passed over
+  } else if (kind != CommandKind::start && log_.joined.contains(child)) {
+    immediate_.emplace_back(&one, log_.joined.at(child));
+  } else if (record.outcome && kind != CommandKind::child && !record.last_event) {
+    immediate_.emplace_back(&one, record.outcome);
+  } else if (kind == CommandKind::join) {
+    joins_.emplace(child, &one);
+  } else if (kind == CommandKind::wait && !record.kind && !one.command.concurrent) {
+    const Issued* previous =
+        issued_as(fmt::format("{} {}", occurrences_[one.command.key_name()] - 1, one.command.key_name()));
+    if (previous != nullptr && previous->is_open() && previous->record->kind) {
+      warn(describe(one) +
+           " follows one that is still open, and that takes the next signal; race waits with select");
+    }
+  }
+}
+
+void Turns::change(uint64_t number, Change change, const std::string& reason, TimeNs now) {
+  Issued* one = commitments_.find(number);
+  if (ended_ || one == nullptr || one->record == nullptr) return;
+  const CommandKind kind = one->command.kind;
+  if (change == Change::refuse && kind == CommandKind::wait && one->ended) {
+    if (one->record->last_event >= stored_events_)
+      warnings_.push_back(fmt::format("{} goes on, because it refuses a signal: {}", describe(*one), reason));
+    commitments_.set_ended(*one, false);
+  } else if (one->ended || kind == CommandKind::call || kind == CommandKind::version ||
+             change == Change::refuse) {
+    return;
+  } else if (change == Change::withdraw) {
+    if (kind == CommandKind::deadline) late_deadlines_.push_back(one);
+    interrupted_ = interrupted_ || kind == CommandKind::step;
+    if (timed_out_) commitments_.stop_by(*one, now + kStepGrace);
+    return commitments_.set_withdrawn(*one, true);
+  } else if (change == Change::resume) {
+    commitments_.set_withdrawn(*one, false);
+  } else if (kind == CommandKind::step || kind == CommandKind::child || kind == CommandKind::join) {
+    one->cancelled = true;
+    commitments_.set_withdrawn(*one, false);
+    commitments_.stop_by(*one, now + kStepGrace);
+    if (one->state == Issued::Try::running) stops_.push_back({.kind = ActionKind::stop, .command = number});
+  } else if (kind != CommandKind::start && kind != CommandKind::send) {
+    commitments_.set_withdrawn(*one, true);
+    immediate_.emplace_back(one,
+                            error_event({Code::CANCELLED, Replay::describe(one->key) + " was cancelled"}));
+    return;
+  }
+  if (one->record->kind || one->record->inherited) dormant_.push_back(one);
+}
+
+void Turns::on_written(const std::string& key) {
+  if (Issued* one = issued_as(key)) dormant_.push_back(one);
+}
+
+void Turns::end(bool failed, uint64_t cause) {
+  if (std::exchange(ended_, true)) return;
+  failed_ = failed;
+  immediate_.clear();
+  if (options_.reviews) return;
+  if (failed && problem_.empty()) reopen_for_retry(commitments_.find(cause));
+  for (const auto& [number, issued] : commitments_.all()) {
+    Issued& one = *commitments_.find(number);
+    if (one.is_open() && (!one.is_work() || one.record == nullptr)) commitments_.set_withdrawn(one, true);
+    if (one.is_open() && one.record->tries > 0) dormant_.push_back(&one);
+  }
+}
+
+// Otherwise a later attempt would get the same failure from the log, without having run the step.
+void Turns::reopen_for_retry(Issued* cause) {
+  const auto has_step_error = [this](const Issued& one) {
+    if (one.command.kind != CommandKind::step || one.record == nullptr || !one.record->last_event)
+      return false;
+    const Entry& event = scope_.events[*one.record->last_event].entry;
+    return event.kind == EntryKind::outcome && event.status == static_cast<uint32_t>(code::REMOTE_ERROR);
+  };
+  const auto reopen = [this](const Issued& one) {
+    if (one.record->kind || one.record->inherited)
+      log_.require(commitments_.append(one, {.kind = EntryKind::reopen}));
+  };
+  failed_for_good_ = cause != nullptr && has_step_error(*cause);
+  for (const auto& [number, one] : commitments_.all()) {
+    if (!failed_for_good_ || !has_step_error(one) || one.record->reopened) continue;
+    if (&one == cause || busy_turns_.upper_bound(*one.record->last_event) == busy_turns_.end()) reopen(one);
+  }
+  for (const Issued* deadline : late_deadlines_) {
+    if (interrupted_ && deadline->record->armed) reopen(*deadline);
+  }
+}
+
+bool Turns::has_value(const Issued& one) const {
+  const Record& record = *one.record;
+  if (!record.last_event) return record.outcome && one.command.kind == CommandKind::step;
+  const Entry& event = scope_.events[*record.last_event].entry;
+  return event.kind == EntryKind::outcome && event.status == 0;
+}
+
+std::vector<Turns::Undo> Turns::compensations() const {
+  std::map<std::pair<uint64_t, uint64_t>, Undo> by_position;
+  for (const auto& [number, one] : commitments_.all()) {
+    if (one.record == nullptr || one.record->undone) continue;
+    const Record& record = *one.record;
+    Undo undo{{.kind = ActionKind::compensate, .command = number, .key = identity_.key_of(one.key, "")},
+              one.key};
+    if (one.command.kind == CommandKind::defer && record.kind) {
+      by_position[{record.position, number}] = std::move(undo);
+    } else if (one.command.compensable && has_value(one)) {
+      const Event* event = record.last_event ? &scope_.events[*record.last_event] : nullptr;
+      const Entry& outcome = event != nullptr ? event->entry : *record.outcome;
+      undo.action.data = outcome.value.data;
+      undo.action.json = outcome.value.json;
+      undo.action.text = outcome.text;
+      by_position[{event != nullptr ? event->position : 0, number}] = std::move(undo);
+    }
+  }
+  std::vector<Undo> all;
+  all.reserve(by_position.size());
+  for (auto& [position, undo] : by_position) all.push_back(std::move(undo));
+  return all;
+}
+
+std::string Turns::lost_compensation() const {
+  for (const auto& [key, record] : scope_.records) {
+    if (!record.owed) continue;
+    const auto found = by_key_.find(key);
+    if (found == by_key_.end())
+      return changed_code("a compensation is due, and the code ends before " + Replay::describe(key));
+    if (!found->second->command.compensable && record.kind != EntryKind::defer)
+      return changed_code(describe(*found->second) + " has lost its compensation");
+  }
+  return "";
+}
+
+}  // namespace aspen::jobs
