@@ -56,14 +56,20 @@ from ._plugins._aio_sql import SqlRows
 from ._queue._aio_queue import Queue, QueueItem, Worker
 from ._rpc._aio_rpc_node import Duplex, Service, Stream
 from ._scope._aio_scope import Scope
-from ._stores._aio_partitions import PartitionedHost, PartitionedQueue, PartitionedWorker, Partitions
+from ._stores._aio_partitions import (
+    PartitionedHost,
+    PartitionedQueue,
+    PartitionedWorker,
+    Partitions,
+)
 from ._stores._aio_stores import Store
 from ._base._aio_run import Items, Range
 from ._daemons._aio_supervision import DaemonExits, DaemonGroup
 from ._kv._aio_transaction import Branch, Transaction
 from ._wasm._aio_wasm import Wasm, WasmHost
 from ._kv._aio_watch import Watch
-from ._jobs._job_attempt import AsyncWorkflow as Workflow
+from ._jobs._flow_async import AsyncFlowHandle as FlowHandle
+from ._jobs._flow_async import AsyncWorkflow as Workflow
 
 __all__ = [
     "ActorRegistration",
@@ -93,6 +99,7 @@ __all__ = [
     "Duplex",
     "Election",
     "EventLog",
+    "FlowHandle",
     "Fold",
     "FoldWatch",
     "LogReader",

@@ -1,0 +1,237 @@
+"""Workflows whose function blocks."""
+
+from __future__ import annotations
+
+import copy
+import inspect
+from collections.abc import Callable, Mapping
+from typing import Any, NoReturn, Unpack, cast
+
+from .._actors._actor_calls import Proxy
+from .._base._callables import require_plain
+from ._flow_async import AsyncWorkflow
+from ._flow_base import Compensation, FlowBase, Selected, first_ended
+from ._flow_commands import Command, Outcome
+from ._flow_steps import Duration, StepPolicy
+from ._flow_threads import Branch, Threads
+from ._job_attempt import JobAttempt, Suspended
+from ._job_calls import JobBase, JobOptions
+
+
+class FlowHandle:
+    """A step, a timer, a wait for a signal, a child or a branch that has been started."""
+
+    def __init__(self, flow: Workflow, outcome: Outcome) -> None:
+        self._flow = flow
+        self._outcome = outcome
+
+    def result(self) -> Any:
+        """Waits for its value, or raises its error."""
+        return self._flow._result_of(self._outcome)
+
+    def done(self) -> bool:
+        """Whether `result` would not wait."""
+        return self._outcome.order != 0
+
+    def cancel(self) -> None:
+        """Asks a step or a child to stop; its result says what became of it. A wait's result is Cancelled."""
+        self._flow._threads.cancel(self._outcome)
+
+
+class Workflow(FlowBase):
+    """The second argument of a workflow's function. The function is run again after a crash, a retry or a wait."""
+
+    _threads: Threads
+    _root: JobAttempt
+    _branch: Branch | None = None
+
+    @property
+    def cancelled(self) -> bool:
+        """Whether the function should stop: the job was cancelled, timed out or handed back, or its lease ended."""
+        return self._root._cancelled
+
+    def wait_cancelled(self, timeout: float | None = None) -> bool:
+        """Blocks the thread until `cancelled` (True) or `timeout` seconds pass (False)."""
+        return JobAttempt.wait_cancelled(self._root, timeout)
+
+    def step(
+        self,
+        name: str,
+        function: Callable[..., Any],
+        *args: object,
+        compensate: Compensation | None = None,
+        returns: Any = ...,
+        policy: StepPolicy | None = None,
+    ) -> Any:
+        """Calls `function(*args)` and records its value, or returns the value that an earlier attempt recorded.
+
+        If the workflow later fails or is cancelled, `compensate` is called with that value. The value is decoded as
+        `returns`, which in a typed workflow defaults to the function's annotation. With a `policy` the step has its own
+        retries, and raises StepError after the last.
+        """
+        return self._perform(
+            self._step(name, (function, args), compensate, returns, policy)
+        )
+
+    def sleep(self, seconds: Duration) -> None:
+        """Frees the worker. After `seconds`, or a timedelta, any worker resumes the workflow."""
+        self._perform(self._sleep(seconds))
+
+    def parallel(
+        self,
+        steps: Mapping[str, Callable[[], Any]],
+        *,
+        compensate: Mapping[str, Compensation] | None = None,
+    ) -> dict[str, Any]:
+        """Runs steps on up to 64 threads, and returns their values by name. An error is raised once all have ended."""
+        commands = self._parallel(steps, compensate)
+        for command in commands.values():
+            assert command.step is not None
+            command.step.is_parallel = True
+            self._issue(command, False)
+        for command in commands.values():
+            self._threads.wait(self._branch, command)
+        return {name: command.result() for name, command in commands.items()}
+
+    def wait(
+        self, name: str, timeout: Duration | None = None, *, returns: Any = Any
+    ) -> Any:
+        """The value of the next signal `name`. Frees the worker until there is one. Errors: DeadlineExceeded.
+
+        A signal that cannot be decoded as `returns` is noted in the job's log, and the wait goes on.
+        """
+        return self._perform(self._wait(name, timeout, returns))
+
+    def start(
+        self, kind: str, payload: object = None, **options: Unpack[JobOptions]
+    ) -> str:
+        """Submits a child job, once, and returns its id. It is cancelled if this workflow ends first."""
+        return cast(str, self._perform(self._start(kind, payload, options)))
+
+    def join(self, child: str, *, returns: Any = Any) -> Any:
+        """The result of a child. Frees the worker until it ends. Errors: RemoteError if it failed or was cancelled."""
+        return self._perform(self._join(child, returns))
+
+    def child(
+        self,
+        kind: str,
+        payload: object = None,
+        *,
+        returns: Any = Any,
+        compensate: Compensation | None = None,
+        **options: Unpack[JobOptions],
+    ) -> Any:
+        """Starts a child job and joins it. `compensate` is as for a step, and gets the child's result."""
+        return self._perform(self._child(kind, payload, returns, compensate, options))
+
+    def actor(self, actor: type | str, id: str) -> Any:
+        """A proxy as from `node.actors.get`, whose calls count exactly once and keep their order."""
+        return Proxy(
+            actor, id, lambda *call: self._perform(self._call((actor, id), *call))
+        )
+
+    def signal(self, job: JobBase | str, name: str, value: object = None) -> None:
+        """Sends another workflow a signal, exactly once. Errors: those of `Job.signal`."""
+        self._perform(self._send(job, name, value))
+
+    def step_of(
+        self,
+        name: str,
+        function: Callable[..., Any],
+        *args: object,
+        compensate: Compensation | None = None,
+        returns: Any = ...,
+        policy: StepPolicy | None = None,
+    ) -> FlowHandle:
+        """As `step`, without waiting."""
+        return self._begin(
+            self._step(name, (function, args), compensate, returns, policy)
+        )
+
+    def timer(self, seconds: Duration) -> FlowHandle:
+        """As `sleep`, without waiting."""
+        return self._begin(self._sleep(seconds))
+
+    def signal_of(self, name: str, *, returns: Any = Any) -> FlowHandle:
+        """As `wait`, without waiting."""
+        return self._begin(self._wait(name, None, returns))
+
+    def child_of(
+        self,
+        kind: str,
+        payload: object = None,
+        *,
+        returns: Any = Any,
+        compensate: Compensation | None = None,
+        **options: Unpack[JobOptions],
+    ) -> FlowHandle:
+        """As `child`, without waiting."""
+        return self._begin(self._child(kind, payload, returns, compensate, options))
+
+    def spawn(self, function: Callable[..., Any], *args: object) -> FlowHandle:
+        """Starts a branch: `function(flow, *args)`, with a flow of its own. One branch runs at a time."""
+
+        def run(branch: Branch) -> object:
+            flow = copy.copy(self)
+            flow._branch = branch
+            return require_plain(
+                function(flow, *args), "a branch of a blocking workflow"
+            )
+
+        if not callable(function):
+            raise TypeError(
+                f"the branch is {type(function).__name__}; it must be a function"
+            )
+        return FlowHandle(self, self._threads.spawn(run))
+
+    def select(self, /, **handles: FlowHandle) -> Selected:
+        """Waits for the first handle to end, and returns its name and value, or raises its error.
+
+        The other waits are withdrawn, so they take no signal. Using one of those handles again resumes its wait.
+        """
+        if not handles or not all(
+            isinstance(handle, FlowHandle) for handle in handles.values()
+        ):
+            raise TypeError(
+                "select takes one or more handles, from signal_of, timer, step_of, child_of or spawn"
+            )
+        outcomes = {name: handle._outcome for name, handle in handles.items()}
+        self._threads.wait(self._branch, *outcomes.values())
+        name = first_ended(outcomes) or ""
+        return Selected(name, self._result_of(outcomes[name]))
+
+    def version(self, name: str) -> bool:
+        """False for runs that passed this point before the code had this call, and True for all others."""
+        return cast(bool, self._perform(self._version(name)))
+
+    def continue_as_new(self, payload: object = None) -> NoReturn:
+        """Starts the workflow again, under its id, with `payload` and no steps. Unreceived signals stay."""
+        self._perform(self._continue(payload))
+        raise Suspended
+
+    def _issue(self, command: Command, concurrent: bool) -> Command:
+        return self._threads.issue(command, concurrent, self._branch)
+
+    def _begin(self, command: Command) -> FlowHandle:
+        return FlowHandle(self, self._issue(command, True))
+
+    def _perform(self, command: Command) -> Any:
+        return self._result_of(self._issue(command, False))
+
+    def _result_of(self, outcome: Outcome) -> Any:
+        self._threads.wait(self._branch, outcome)
+        if isinstance(outcome, Branch):
+            outcome.is_observed = True
+        return outcome.result()
+
+    def _drive(self, function: Callable[[], object]) -> object:
+        """Runs the attempt. Returns or raises what the function or a failed compensation did, or raises Suspended."""
+        self._root = self
+        self._threads = Threads(self)
+        outcome = self._threads.run(function)
+        if not inspect.isawaitable(outcome.value):
+            return self._threads.finish(outcome)
+        # Only its result shows that a wrapped function is async. Its body has not started.
+        attempt: Any = self
+        attempt.__class__ = AsyncWorkflow
+        return self._bridge.resolve(attempt._drive(lambda: outcome.value))

@@ -1,0 +1,364 @@
+"""Workflows whose function is `async def`."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Mapping
+from contextlib import suppress
+from functools import partial
+from typing import Any, NoReturn, Unpack
+
+from .. import _native
+from .._actors._actor_calls import Proxy
+from .._base import _aio_run
+from .._base._callables import awaited, is_async, require_run
+from ._flow_base import Compensation, FlowBase, Selected, first_ended
+from ._flow_commands import Action, Command, Outcome
+from ._flow_loop import WrappedLoop, scope
+from ._flow_steps import (
+    Duration,
+    Step,
+    StepAttempt,
+    StepPolicy,
+    running_step,
+    start_timed_thread,
+)
+from ._flow_tasks import Routine
+from ._job_attempt import Suspended
+from ._job_calls import JobBase, JobOptions
+
+
+class FlowCall(Coroutine[Any, Any, Any]):
+    """A coroutine that is hashed by its number, so that `as_completed` starts them alike in every replay."""
+
+    __slots__ = ("_coroutine", "_number", "command")
+
+    def __init__(
+        self, coroutine: Coroutine[Any, Any, Any], number: int, command: Command | None
+    ) -> None:
+        self._coroutine = coroutine
+        self._number = number
+        self.command = command
+
+    def __hash__(self) -> int:
+        return self._number
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        return self._coroutine.__await__()
+
+    def send(self, value: Any) -> Any:
+        return self._coroutine.send(value)
+
+    def throw(self, *error: Any) -> Any:  # type: ignore[override]
+        return self._coroutine.throw(*error)
+
+    def close(self) -> None:
+        self._coroutine.close()
+
+
+class AsyncFlowHandle:
+    """As `aspen.FlowHandle`. Await it for the result."""
+
+    def __init__(self, flow: AsyncWorkflow, command: Command) -> None:
+        self._flow = flow
+        self._outcome = command
+
+    def __hash__(self) -> int:
+        return self._outcome.number
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        return self.result().__await__()
+
+    async def result(self) -> Any:
+        """As `aspen.FlowHandle.result`."""
+        return await self._flow._result_of(self._outcome)
+
+    def done(self) -> bool:
+        """As `aspen.FlowHandle.done`."""
+        return self._outcome.order != 0
+
+    def cancel(self) -> None:
+        """As `aspen.FlowHandle.cancel`."""
+        self._flow._commands.cancel(self._outcome)
+
+
+async def _call_on_thread(step: Step) -> Any:
+    """A plain function would block the loop, and with it the timeout."""
+    loop = asyncio.get_running_loop()
+    ended: asyncio.Future[Outcome] = loop.create_future()
+
+    def run() -> None:
+        outcome = Outcome()
+        try:
+            outcome.value = step.function(*step.args)
+        except BaseException as error:
+            outcome.error = error
+        with suppress(RuntimeError):  # the loop has closed
+            loop.call_soon_threadsafe(lambda: ended.done() or ended.set_result(outcome))
+
+    start_timed_thread(running_step.get(), run)
+    return (await ended).result()
+
+
+class AsyncWorkflow(FlowBase):
+    """As `aspen.Workflow`, for an `async def` function. Steps and compensations may be async too.
+
+    Branches are asyncio's own: `gather`, `TaskGroup`, `wait`, `timeout` and `sleep` replay rightly.
+    """
+
+    _routine: Routine
+    _calls: itertools.count[int]
+    _tries: dict[int, tuple[StepAttempt, asyncio.Task[None]]]  # by command
+
+    def step(
+        self,
+        name: str,
+        function: Callable[..., Any],
+        *args: object,
+        compensate: Compensation | None = None,
+        returns: Any = ...,
+        policy: StepPolicy | None = None,
+    ) -> Coroutine[Any, Any, Any]:
+        """As `aspen.Workflow.step`. If its task is cancelled, a step that has begun still finishes and is recorded."""
+        return self._lazy(
+            self._step(name, (function, args), compensate, returns, policy)
+        )
+
+    def sleep(self, seconds: Duration) -> Coroutine[Any, Any, None]:
+        """As `aspen.Workflow.sleep`."""
+        return self._lazy(self._sleep(seconds))
+
+    def parallel(
+        self,
+        steps: Mapping[str, Callable[[], Any]],
+        *,
+        compensate: Mapping[str, Compensation] | None = None,
+    ) -> Coroutine[Any, Any, dict[str, Any]]:
+        """As `aspen.Workflow.parallel`, on this event loop. `asyncio.gather` of steps works too."""
+        return FlowCall(
+            self._all(self._parallel(steps, compensate)), next(self._calls), None
+        )
+
+    def wait(
+        self, name: str, timeout: Duration | None = None, *, returns: Any = Any
+    ) -> Coroutine[Any, Any, Any]:
+        """As `aspen.Workflow.wait`."""
+        return self._lazy(self._wait(name, timeout, returns))
+
+    def start(
+        self, kind: str, payload: object = None, **options: Unpack[JobOptions]
+    ) -> Coroutine[Any, Any, str]:
+        """As `aspen.Workflow.start`."""
+        return self._lazy(self._start(kind, payload, options))
+
+    def join(self, child: str, *, returns: Any = Any) -> Coroutine[Any, Any, Any]:
+        """As `aspen.Workflow.join`."""
+        return self._lazy(self._join(child, returns))
+
+    def child(
+        self,
+        kind: str,
+        payload: object = None,
+        *,
+        returns: Any = Any,
+        compensate: Compensation | None = None,
+        **options: Unpack[JobOptions],
+    ) -> Coroutine[Any, Any, Any]:
+        """As `aspen.Workflow.child`. If its task is cancelled, the child goes on."""
+        return self._lazy(self._child(kind, payload, returns, compensate, options))
+
+    def actor(self, actor: type | str, id: str) -> Any:
+        """As `aspen.Workflow.actor`. Await each call."""
+        return Proxy(
+            actor, id, lambda *call: self._lazy(self._call((actor, id), *call))
+        )
+
+    def signal(
+        self, job: JobBase | str, name: str, value: object = None
+    ) -> Coroutine[Any, Any, None]:
+        """As `aspen.Workflow.signal`."""
+        return self._lazy(self._send(job, name, value))
+
+    def step_of(
+        self,
+        name: str,
+        function: Callable[..., Any],
+        *args: object,
+        compensate: Compensation | None = None,
+        returns: Any = ...,
+        policy: StepPolicy | None = None,
+    ) -> AsyncFlowHandle:
+        """As `aspen.Workflow.step_of`."""
+        return self._begin(
+            self._step(name, (function, args), compensate, returns, policy)
+        )
+
+    def timer(self, seconds: Duration) -> AsyncFlowHandle:
+        """As `aspen.Workflow.timer`."""
+        return self._begin(self._sleep(seconds))
+
+    def signal_of(self, name: str, *, returns: Any = Any) -> AsyncFlowHandle:
+        """As `aspen.Workflow.signal_of`."""
+        return self._begin(self._wait(name, None, returns))
+
+    def child_of(
+        self,
+        kind: str,
+        payload: object = None,
+        *,
+        returns: Any = Any,
+        compensate: Compensation | None = None,
+        **options: Unpack[JobOptions],
+    ) -> AsyncFlowHandle:
+        """As `aspen.Workflow.child_of`."""
+        return self._begin(self._child(kind, payload, returns, compensate, options))
+
+    async def select(self, /, **handles: Awaitable[Any]) -> Selected:
+        """As `aspen.Workflow.select`. It also takes the flow's other calls, coroutines and tasks."""
+        if not handles:
+            raise TypeError(
+                "select needs at least one handle, as in select(approval=flow.signal_of('approval'))"
+            )
+        outcomes = {name: self._outcome_of(handle) for name, handle in handles.items()}
+        await self._routine.wait(*outcomes.values())
+        name = first_ended(outcomes) or ""
+        return Selected(name, outcomes[name].result())
+
+    def version(self, name: str) -> Coroutine[Any, Any, bool]:
+        """As `aspen.Workflow.version`."""
+        return self._perform(self._version(name))
+
+    async def continue_as_new(self, payload: object = None) -> NoReturn:
+        """As `aspen.Workflow.continue_as_new`."""
+        await self._perform(self._continue(payload))
+        raise Suspended
+
+    def _issue(self, command: Command, concurrent: bool) -> Command:
+        return self._routine.issue(command, concurrent)
+
+    def _begin(self, command: Command) -> AsyncFlowHandle:
+        return AsyncFlowHandle(self, self._issue(command, True))
+
+    def _lazy(self, command: Command) -> FlowCall:
+        return FlowCall(self._perform(command), next(self._calls), command)
+
+    async def _perform(self, command: Command) -> Any:
+        return await self._result_of(self._issue(command, False))
+
+    async def _result_of(self, command: Command) -> Any:
+        await self._routine.wait(command)
+        if isinstance(command.error, SystemExit) and not self._routine.is_main_task():
+            raise RuntimeError(
+                f"step {command.name!r} raised SystemExit"
+            ) from command.error  # it would end the loop
+        return command.result()
+
+    async def _all(self, commands: dict[str, Command]) -> dict[str, Any]:
+        for command in commands.values():
+            self._issue(command, False)
+        try:
+            for command in commands.values():
+                await self._routine.wait(command)
+        finally:
+            for command in commands.values():
+                self._commands.set_withdrawn(command, True)
+        return {name: command.result() for name, command in commands.items()}
+
+    def _outcome_of(self, handle: Awaitable[Any]) -> Outcome:
+        if isinstance(handle, AsyncFlowHandle):
+            return handle._outcome
+        if isinstance(handle, FlowCall) and handle.command is not None:
+            if not handle.command.number:
+                handle.close()
+                self._issue(handle.command, True)
+            return handle.command
+        outcome = Outcome()
+
+        def on_done(task: asyncio.Future[Any]) -> None:
+            error = asyncio.CancelledError() if task.cancelled() else task.exception()
+            self._commands.settle(
+                outcome, None if error is not None else task.result(), error
+            )
+
+        asyncio.ensure_future(handle).add_done_callback(on_done)
+        return outcome
+
+    async def _drive(self, function: Callable[[], object]) -> Any:
+        """Runs the attempt. Returns or raises what the function or a failed compensation did, or raises Suspended."""
+        self._calls = itertools.count()
+        self._tries = {}
+        real = WrappedLoop.acquire(asyncio.get_running_loop())
+        is_cancelled = True
+        try:
+            self._routine = Routine(self, real, function, True)
+            while (action := await self._take_turns())[
+                0
+            ] == _native.JOBS_ACTION_KIND_COMPENSATE:
+                self._routine.stop(False)
+                await self._routine.until_unwound()
+                self._commands.begin_compensation()
+                self._routine = Routine(
+                    self, real, partial(self._compensate, action), False
+                )
+            is_cancelled = False
+        finally:
+            for number in list(self._tries):
+                self._stop_try(number)
+            self._routine.stop(is_cancelled)
+            real.release()
+        await self._routine.until_unwound()
+        if not self._routine.outcome.order:
+            raise Suspended
+        return self._routine.outcome.result()
+
+    async def _take_turns(self) -> Action:
+        while True:
+            await self._routine.until_blocked()
+            for action in await _aio_run.run(self._commands.turn()):
+                if action[0] < _native.JOBS_ACTION_KIND_RUN:
+                    self._routine.deliver(action)
+                elif action[0] == _native.JOBS_ACTION_KIND_RUN:
+                    self._start_try(action)
+                elif action[0] == _native.JOBS_ACTION_KIND_STOP:
+                    self._stop_try(action[1])
+                else:
+                    return action
+
+    async def _compensate(self, action: Action) -> None:
+        running_step.set(StepAttempt(self, action[5], 1))
+        compensate = self._commands[action[1]].compensate
+        assert compensate is not None
+        require_run(await awaited(compensate(action[2], action[3])), "the compensation")
+
+    def _start_try(self, action: Action) -> None:
+        step = self._commands[action[1]].step
+        assert step is not None
+        attempt, context = StepAttempt(self, action[5], action[7]), step.context.copy()
+        context.run(scope.set, None)
+        self._tries[action[1]] = (
+            attempt,
+            asyncio.create_task(self._try(action, step, attempt), context=context),
+        )
+
+    async def _try(self, action: Action, step: Step, attempt: StepAttempt) -> None:
+        running_step.set(attempt)
+        try:
+            on_thread = step.has_timeout and not is_async(step.function)
+            value = await awaited(
+                await _call_on_thread(step) if on_thread else step.function(*step.args)
+            )
+        except (KeyboardInterrupt, GeneratorExit):
+            raise
+        except BaseException as error:
+            self._commands.fail(action, step, error)
+        else:
+            self._commands.complete(action, step, value)
+        if not attempt._stopped:
+            del self._tries[action[1]]
+
+    def _stop_try(self, number: int) -> None:
+        if (running := self._tries.pop(number, None)) is not None:
+            running[0]._stopped = True
+            # Later, so that a task that has not started yet reports its end.
+            running[1].get_loop().call_soon(running[1].cancel)

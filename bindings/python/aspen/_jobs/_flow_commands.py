@@ -1,0 +1,235 @@
+"""What a workflow tells the engine, and the outcomes that it gets (docs/workflow-protocol.md)."""
+
+from __future__ import annotations
+
+import itertools
+import sys
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any
+
+from .. import _native
+from .._base._calls import Call
+from .._base._dispatcher import describe
+from .._base._failure import stack_of
+from .._payload._codec import is_permanent
+from .._payload._faults import DecodeError
+from ..errors import make
+from ._flow_steps import Step, StepError
+from ._job_attempt import JobAttempt, PermanentError, Suspended
+from ._job_calls import encode
+
+# kind, command, data, json, text, key, number, attempt, alone, status, time_ms
+Action = tuple[int, int, bytes, bool, str, str, int, int, bool, int, int]
+Reader = Callable[[bytes, bool], Any]
+Options = tuple[int, list[str], int, int, int, int]
+
+_PACKAGE = __name__.partition(".")[0] + "."
+
+
+def caller() -> str:
+    """The file and line of the program's call, for errors."""
+    frame = sys._getframe(2)
+    while frame.f_back is not None and frame.f_globals.get("__name__", "").startswith(
+        _PACKAGE
+    ):
+        frame = frame.f_back
+    return f"{frame.f_code.co_filename}:{frame.f_lineno}"
+
+
+class Outcome:
+    """A command or a branch, which ends once."""
+
+    def __init__(self) -> None:
+        self.order = 0  # among the outcomes of the attempt; 0: it has not ended
+        self.value: Any = None
+        self.error: BaseException | None = None
+        self.listeners: list[Callable[[], object]] = []
+
+    def result(self) -> Any:
+        if self.error is not None:
+            raise self.error
+        return self.value
+
+
+class Command(Outcome):
+    def __init__(
+        self, kind: int, name: str, place: str, read: Reader | None = None
+    ) -> None:
+        super().__init__()
+        self.kind = kind
+        self.name = name
+        self.place = place
+        self.read = read
+        self.names = "", ""  # the target, and an actor's id
+        self.data, self.json = b"", False
+        self.duration_ns = 0
+        self.options: Options | None = None
+        self.step: Step | None = None
+        self.compensate: Reader | None = None
+        self.number = 0
+        self.withdrawn = False
+        self.counts_as_open = (
+            kind != _native.JOBS_COMMAND_DEADLINE and kind < _native.JOBS_COMMAND_DEFER
+        )
+
+
+def _causes(error: BaseException | None, seen: set[int]) -> Iterator[BaseException]:
+    if error is not None and id(error) not in seen:
+        seen.add(id(error))
+        yield error
+        for inner in (
+            error.exceptions
+            if isinstance(error, BaseExceptionGroup)
+            else (error.__cause__,)
+        ):
+            yield from _causes(inner, seen)
+
+
+class Commands:
+    """Those of one attempt. Only `complete` and `fail` may be called while another thread uses it."""
+
+    def __init__(self, attempt: JobAttempt) -> None:
+        self._of = attempt._handle, attempt._token
+        self._all: list[Command] = []
+        self._order = itertools.count(1)
+        self._failed: dict[int, Command] = {}  # by the id of the error
+        self.open = 0  # without deadlines
+        self.fenced = False  # nothing that the function does counts
+
+    def __getitem__(self, number: int) -> Command:
+        return self._all[number - 1]
+
+    def issue(
+        self, command: Command, concurrent: bool, timing: int, branch: int = 0
+    ) -> Command:
+        if self.fenced:
+            raise Suspended
+        number = len(self._all) + 1
+        if command.options is not None:
+            _native.jobs_worker_configure(*self._of, number, *command.options)
+        what = (
+            command.kind,
+            command.name,
+            *command.names,
+            command.data,
+            command.json,
+            command.duration_ns,
+        )
+        how = command.compensate is not None, concurrent, timing, branch, command.place
+        _native.jobs_worker_issue(*self._of, number, *what, *how)
+        command.number, command.data = number, b""
+        self._all.append(command)
+        self.open += command.counts_as_open
+        return command
+
+    def report_stray(self, place: str) -> None:
+        """For a branch that was waiting for something else when the function was suspended."""
+        what = _native.JOBS_COMMAND_SLEEP, "", "", "", b"", False, 0
+        _native.jobs_worker_issue(
+            *self._of, 0, *what, False, False, _native.JOBS_TIMING_RACE, 0, place
+        )
+
+    def set_withdrawn(self, outcome: Outcome, withdrawn: bool) -> None:
+        if isinstance(outcome, Command) and not (
+            outcome.order or self.fenced or outcome.withdrawn == withdrawn
+        ):
+            change = (
+                _native.JOBS_CHANGE_WITHDRAW
+                if withdrawn
+                else _native.JOBS_CHANGE_RESUME
+            )
+            _native.jobs_worker_change(*self._of, outcome.number, change, "")
+            outcome.withdrawn = withdrawn
+            self.open += (
+                -outcome.counts_as_open if withdrawn else outcome.counts_as_open
+            )
+
+    def cancel(self, command: Command) -> None:
+        if not (command.order or self.fenced):
+            self.set_withdrawn(command, False)
+            _native.jobs_worker_change(
+                *self._of, command.number, _native.JOBS_CHANGE_CANCEL, ""
+            )
+
+    def turn(self) -> Call[list[Action]]:
+        return Call(
+            partial(_native.jobs_worker_turn, *self._of, 0),
+            _native.read_jobs_action_list,
+        )
+
+    def deliver(self, action: Action) -> None:
+        kind, number, data, json, text = action[:5]
+        command = self[number]
+        value, error = None, None
+        if kind == _native.JOBS_ACTION_KIND_VALUE and command.read is not None:
+            try:
+                value = command.read(data, json)
+            except Exception as failure:
+                if (
+                    isinstance(failure, DecodeError)
+                    and command.kind == _native.JOBS_COMMAND_WAIT
+                ):
+                    _native.jobs_worker_change(
+                        *self._of, number, _native.JOBS_CHANGE_REFUSE, str(failure)
+                    )
+                    return
+                error = failure
+        elif kind == _native.JOBS_ACTION_KIND_ERROR:
+            error = make(action[9], text, "no", False)
+        elif kind == _native.JOBS_ACTION_KIND_STEP_ERROR:
+            error = StepError(text, command.name, data.decode(errors="replace"))
+        elif kind == _native.JOBS_ACTION_KIND_RAISE and command.step is not None:
+            error = command.step.error
+        if error is not None:
+            self._failed[id(error)] = command
+        self.open -= command.counts_as_open and not command.withdrawn
+        command.step = None
+        self.settle(command, value, error)
+
+    def settle(
+        self, outcome: Outcome, value: object, error: BaseException | None
+    ) -> None:
+        outcome.value, outcome.error, outcome.order = value, error, next(self._order)
+        for listener in outcome.listeners:
+            listener()
+        outcome.listeners.clear()
+
+    def complete(self, run: Action, step: Step, value: object) -> None:
+        try:
+            body = encode(value, "step's value", step.declared.containers)
+        except Exception as error:
+            self.fail(run, step, error)
+        else:
+            _native.jobs_worker_complete(
+                *self._of, run[1], run[6], _native.JOBS_TRY_RETURNED, *body, ""
+            )
+
+    def fail(self, run: Action, step: Step, error: BaseException) -> None:
+        step.error = error
+        permanent = isinstance(error, PermanentError) or is_permanent(error)
+        end = _native.JOBS_TRY_REJECTED if permanent else _native.JOBS_TRY_FAILED
+        trace = (
+            stack_of(error).encode(errors="replace")
+            if self[run[1]].options is not None
+            else b""
+        )
+        _native.jobs_worker_complete(
+            *self._of, run[1], run[6], end, trace, False, describe(error)
+        )
+
+    def end(self, error: BaseException | None) -> None:
+        """The function or a compensation has returned, or raised `error`."""
+        if self.fenced:
+            return
+        self.fenced = True
+        causes = (
+            self._failed[id(cause)].number
+            for cause in _causes(error, set())
+            if id(cause) in self._failed
+        )
+        _native.jobs_worker_end(*self._of, error is not None, next(causes, 0))
+
+    def begin_compensation(self) -> None:
+        self.fenced = False
+        self.open = 0

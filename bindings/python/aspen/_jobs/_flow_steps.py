@@ -1,0 +1,145 @@
+"""The steps of workflows: their policy, their failure, and what one knows while it runs."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from contextvars import Context, ContextVar, copy_context
+from dataclasses import dataclass, field
+from datetime import timedelta
+from typing import Any
+
+from .._base._calls import to_nanoseconds
+from .._payload._handlers import StepType
+from .._rpc._rpc_options import to_count
+from ._job_attempt import JobAttempt
+
+Duration = float | timedelta
+
+HUNG_THREADS_MAX = 64
+
+running_step: ContextVar[StepAttempt] = ContextVar("aspen.current_step")
+
+
+def to_seconds(duration: Duration) -> float:
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
+def to_delay_ns(duration: Duration, what: str) -> int:
+    """A time in the past is due now."""
+    seconds = to_seconds(duration)
+    return 0 if seconds <= 0 else to_nanoseconds(seconds, what)
+
+
+@dataclass(frozen=True, kw_only=True)
+class StepPolicy:
+    """Gives a step its own retries. Its last failure is recorded, and raised as `StepError`."""
+
+    attempts_max: int = 3
+    backoff: Duration = 1
+    """The delay before the first retry, which then doubles up to 5 minutes."""
+    timeout: Duration | None = None
+    """After so long a try is cancelled, and counts as failed."""
+
+    def __post_init__(self) -> None:
+        self._options()
+
+    def _options(self) -> tuple[int, list[str], int, int, int, int]:
+        timeout = None if self.timeout is None else to_seconds(self.timeout)
+        backoff_ns = (
+            1
+            if to_seconds(self.backoff) == 0
+            else to_nanoseconds(to_seconds(self.backoff), "backoff")
+        )
+        return (
+            0,
+            [],
+            to_count(self.attempts_max, "attempts_max"),
+            backoff_ns,
+            to_nanoseconds(timeout),
+            0,
+        )
+
+
+class StepError(Exception):
+    """The last failure of a step that has a policy. Replays raise it too. Uncaught, it fails the job for good."""
+
+    def __init__(self, message: str, step: str = "", trace: str = "") -> None:
+        super().__init__(message)
+        self.message = message
+        #: The step's name.
+        self.step = step
+        #: The stack trace of the last try, or empty after a timeout.
+        self.trace = trace
+        if trace:
+            self.add_note(trace)
+
+
+class StepAttempt:
+    """The try of a step, or the compensation, that is running: `aspen.current_step()`."""
+
+    def __init__(self, job: JobAttempt, key: str, attempt: int) -> None:
+        self._job = job
+        self._stopped = False
+        #: An idempotency key for other services: the same in every try, and different for every other step.
+        self.key = key
+        #: Counts the tries under the step's policy, from 1.
+        self.attempt = attempt
+
+    @property
+    def cancelled(self) -> bool:
+        """Whether it should stop, because it timed out or it or the job was cancelled."""
+        return self._stopped or self._job.cancelled
+
+
+def current_step() -> StepAttempt:
+    """The step or compensation that is running. Raises RuntimeError elsewhere."""
+    step = running_step.get(None)
+    if step is None:
+        raise RuntimeError(
+            "aspen.current_step() works only inside a workflow's step or compensation"
+        )
+    return step
+
+
+@dataclass(slots=True)
+class Step:
+    """What it takes to run a step."""
+
+    function: Callable[..., Any]
+    args: tuple[object, ...]
+    declared: StepType
+    has_timeout: bool
+    is_parallel: bool = False  # of `flow.parallel`
+    context: Context = field(default_factory=copy_context)
+    error: BaseException | None = None  # of its last try
+
+
+_timed: set[StepAttempt] = set()  # that have a thread
+
+
+def start_timed_thread(attempt: StepAttempt, run: Callable[[], None]) -> None:
+    """For a try that has a timeout. A thread cannot be stopped, so those that outlast it are bounded."""
+    if (
+        len(_timed) >= HUNG_THREADS_MAX
+        and sum(one._stopped for one in list(_timed)) >= HUNG_THREADS_MAX
+    ):
+        raise RuntimeError(
+            f"{HUNG_THREADS_MAX} steps still run after their timeout; give their calls a timeout too"
+        )
+
+    def work() -> None:
+        try:
+            run()
+        finally:
+            _timed.discard(attempt)
+
+    thread = threading.Thread(
+        target=copy_context().run, args=(work,), name="aspen step", daemon=True
+    )
+    _timed.add(attempt)
+    try:
+        thread.start()
+    except RuntimeError:
+        _timed.discard(attempt)
+        raise

@@ -1,0 +1,309 @@
+"""The tasks of an async workflow's function, or of one compensation: whether they are all blocked, and who woke them."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+import sysconfig
+import types
+import zlib
+from collections.abc import Callable, Coroutine, Generator
+from contextvars import Context, copy_context
+from typing import Any
+
+from .. import _native
+from .._base._callables import awaited
+from ._flow_base import FlowBase
+from ._flow_commands import Action, Command, Outcome
+from ._flow_loop import Scope, WrappedLoop, scope
+from ._flow_timers import Timer, Timers
+from ._job_attempt import Suspended
+
+# A function that polls with `sleep(0)` counts as blocked after so many iterations of the loop.
+_ITERATIONS_MAX = 100_000
+_LIBRARIES = (
+    *(sysconfig.get_path(name) for name in ("stdlib", "purelib")),
+    os.path.dirname(os.path.dirname(__file__)),
+)
+_ASYNCIO = os.path.dirname(asyncio.__file__)
+_OWN_WAITS = (
+    *(
+        os.path.join(_ASYNCIO, name)
+        for name in ("locks.py", "queues.py", "tasks.py", "taskgroups.py")
+    ),
+    os.path.dirname(__file__),
+)
+
+
+@types.coroutine
+def _next_iteration() -> Generator[None, None, None]:
+    yield
+
+
+class Branch(asyncio.Task[Any]):
+    """Hashed by its number, so that a set of tasks has the same order in every replay."""
+
+    def __init__(self, coroutine: Any, number: int, salt: int, **options: Any) -> None:
+        self.number = number
+        self._hash = salt + number
+        self.strayed: int | None = (
+            None  # its commands since something else than the flow woke it
+        )
+        self.unordered: tuple[int, int] | None = (
+            None  # which call of `as_completed` started it, and as which task
+        )
+        super().__init__(coroutine, **options)
+
+    def __hash__(self) -> int:
+        return self._hash
+
+
+def _is_started_by_address() -> bool:
+    """Only to refuse it: `asyncio.as_completed` starts coroutines in the order of a set."""
+    frame = sys._getframe(3)
+    while frame.f_back is not None and frame.f_code.co_filename == _OWN_WAITS[2]:
+        if frame.f_code.co_qualname.startswith(
+            ("as_completed", "_AsCompletedIterator")
+        ):
+            return True
+        frame = frame.f_back
+    return False
+
+
+def _foreign_wait(task: asyncio.Task[Any]) -> str | None:
+    """Only for an error: the program's line, if the task waits for a library or a thread."""
+    frames = []
+    coroutine: Any = task.get_coro()
+    while (frame := getattr(coroutine, "cr_frame", None)) is not None:
+        frames.append(frame)
+        coroutine = coroutine.cr_await
+    if not frames or frames[-1].f_code.co_filename.startswith(_OWN_WAITS):
+        return None
+    waiter = getattr(task, "_fut_waiter", None)
+    own = [
+        frame for frame in frames if not frame.f_code.co_filename.startswith(_LIBRARIES)
+    ]
+    is_chained = any(
+        "_chain_future" in repr(callback)
+        for callback, _ in getattr(waiter, "_callbacks", None) or ()
+    )
+    if type(waiter) is not asyncio.Future or (frames[-1] in own and not is_chained):
+        return None
+    frame = (own or frames)[-1]
+    return f"{frame.f_code.co_filename}:{frame.f_lineno}"
+
+
+class Routine:
+    """Runs `body` in a task. The tasks that it creates belong to it too."""
+
+    def __init__(
+        self,
+        flow: FlowBase,
+        real: WrappedLoop,
+        body: Callable[[], object],
+        is_function: bool,
+    ) -> None:
+        self._flow = flow
+        self._commands = flow._commands
+        self._real = real
+        self._loop = asyncio.get_running_loop()
+        self._is_function = is_function
+        self._timers = Timers(self._loop, real, self._commands)
+        self._scope = Scope(self, self._loop)
+        self._tasks: list[Branch] = []
+        self._waiters: set[asyncio.Future[None]] = set()
+        self._names: dict[
+            tuple[int, int, str], int
+        ] = {}  # of the commands of unordered tasks
+        self.salt = zlib.crc32(flow.id.encode()) << 20
+        self._turns = 0
+        self._busy = True  # a callback of its own may be ready
+        self._scheduled = False  # one was added since the last look
+        self._watched = 0  # iterations of work outside a turn
+        self._timing = _native.JOBS_TIMING_TURN
+        self.outcome = Outcome()
+        self._timers.freeze()
+        self._context = copy_context()
+        self._context.run(scope.set, self._scope)
+        self._context.run(self.create_task, self._main(body), {})
+
+    async def _main(self, body: Callable[[], object]) -> None:
+        value, error = None, None
+        try:
+            value = await awaited(body())
+        except (KeyboardInterrupt, GeneratorExit):
+            raise
+        except BaseException as failure:
+            error = failure
+        if not self._commands.fenced:
+            self._commands.settle(self.outcome, value, error)
+            self._commands.end(error)
+
+    # ---- what the loop's wrappers call ----
+
+    def scheduled(self, callback: object, is_foreign: bool) -> None:
+        self._scheduled = True
+        if type(task := getattr(callback, "__self__", None)) is Branch:
+            task.strayed = 0 if is_foreign else None
+        if not self._busy:
+            self._busy, self._watched = True, 1
+            self._timing = (
+                _native.JOBS_TIMING_RACE
+                if self._commands.open
+                else _native.JOBS_TIMING_STRAY
+            )
+            self._timers.freeze()
+            self._real.call_soon(self._watch, context=Context())
+
+    def create_task(
+        self, coroutine: Coroutine[Any, Any, Any], options: dict[str, Any]
+    ) -> asyncio.Task[Any]:
+        task = Branch(
+            coroutine, len(self._tasks), self.salt, loop=self._loop, **options
+        )
+        if self._tasks:
+            task.unordered = getattr(
+                asyncio.current_task(self._loop), "unordered", None
+            )
+            if type(coroutine) is types.CoroutineType and _is_started_by_address():
+                task.unordered = self._turns, task.number
+        self._tasks.append(task)
+        return task
+
+    def add_timer(
+        self,
+        when: float,
+        callback: Callable[..., object],
+        args: tuple[Any, ...],
+        context: Context,
+    ) -> Timer:
+        timer = self._timers.add(when, callback, args, context)
+        self.scheduled(None, False)
+        return timer
+
+    def time(self) -> float:
+        return self._timers.time()
+
+    # ---- turns ----
+
+    def _watch(self) -> None:
+        if self._watched and self._scheduled and self._watched < _ITERATIONS_MAX:
+            self._scheduled = False
+            self._watched += 1
+            self._real.call_soon(self._watch)
+        elif self._watched:
+            self._on_blocked()
+
+    async def until_blocked(self) -> None:
+        self._busy, self._watched = True, 0
+        for _ in range(_ITERATIONS_MAX):
+            if not self._scheduled:
+                break
+            self._scheduled = False
+            await _next_iteration()
+        self._on_blocked()
+
+    def _on_blocked(self) -> None:
+        self._busy, self._scheduled, self._watched = False, False, 0
+        is_durable = self._flow._ordered and not self._commands.fenced
+        self._timers.on_blocked(
+            self._issue_timer if is_durable else None,
+            self._flow._strict and self._is_function,
+        )
+
+    def _issue_timer(self, command: Command) -> None:
+        timing = min(self._timing, _native.JOBS_TIMING_STRAY)
+        self._commands.issue(command, True, timing)
+
+    def deliver(self, action: Action) -> None:
+        self._busy, self._timing = True, _native.JOBS_TIMING_TURN
+        self._turns += 1
+        self._timers.freeze(action[10] / 1000)
+        self._context.run(self._commands.deliver, action)
+
+    # ---- what the function calls ----
+
+    def issue(self, command: Command, concurrent: bool) -> Command:
+        task = asyncio.current_task()
+        timing, number = self._timing, 0
+        if type(task) is not Branch or scope.get() is not self._scope:
+            if scope.get() is not self._scope:
+                timing = (
+                    _native.JOBS_TIMING_RACE
+                    if self._commands.open
+                    else _native.JOBS_TIMING_STRAY
+                )
+        elif task.unordered is not None:
+            call, number = task.unordered
+            if (
+                self._names.setdefault((call, command.kind, command.name), number)
+                != number
+            ):
+                timing = _native.JOBS_TIMING_RACE
+                command.place += ", which as_completed starts in no fixed order unless it is given tasks,"
+            number = 0
+        else:
+            number = task.number
+        if type(task) is Branch and task.strayed is not None:
+            raced = self._commands.open > task.strayed
+            timing = max(
+                timing, _native.JOBS_TIMING_RACE if raced else _native.JOBS_TIMING_STRAY
+            )
+            task.strayed += command.counts_as_open
+        return self._commands.issue(command, concurrent, timing, number)
+
+    async def wait(self, *outcomes: Outcome) -> None:
+        """Until one has ended. Then, or if the task is cancelled, the commands that nobody awaits are withdrawn."""
+        future: asyncio.Future[None] = self._loop.create_future()
+
+        def wake() -> None:
+            if not future.done():
+                future.set_result(None)
+
+        try:
+            if not any(outcome.order for outcome in outcomes):
+                if self._commands.fenced:
+                    raise Suspended
+                self._waiters.add(future)
+                for outcome in outcomes:
+                    self._commands.set_withdrawn(outcome, False)
+                    outcome.listeners.append(wake)
+                await future
+        finally:
+            self._waiters.discard(future)
+            for outcome in outcomes:
+                if wake in outcome.listeners:
+                    outcome.listeners.remove(wake)
+                if not outcome.listeners:
+                    self._commands.set_withdrawn(outcome, True)
+
+    def is_main_task(self) -> bool:
+        return asyncio.current_task() is self._tasks[0]
+
+    # ---- the end ----
+
+    def stop(self, is_cancelled: bool) -> None:
+        """Unwinds it, unless it has ended. Other tasks of a function that has ended go on, without the flow."""
+        self._commands.fenced = True
+        self._scope.follower = None
+        self._watched = 0
+        self._timers.close()
+        alive = [task for task in self._tasks if not task.done()]
+        if self.outcome.order:
+            for waiter in self._waiters:
+                waiter.cancel()
+        elif len(alive) == 1 and self._waiters and not is_cancelled:
+            for waiter in self._waiters:
+                if not waiter.done():
+                    waiter.set_exception(Suspended())
+        else:
+            for place in filter(None, map(_foreign_wait, alive)):
+                self._commands.report_stray(place)
+                break
+            for task in alive:
+                task.cancel()
+
+    async def until_unwound(self) -> None:
+        if not self._tasks[0].done():
+            await asyncio.wait([self._tasks[0]])

@@ -1,0 +1,157 @@
+"""Runs the programs of random_workflows.py as strict workflows. Arguments: TICKET KIND [asyncio]."""
+
+import asyncio
+import os
+import sys
+import time
+from typing import Any
+
+import aspen
+from aspen import aio
+
+TWICE = aspen.StepPolicy(attempts_max=2, backoff=0.001)
+
+
+def effect(label: str, failures: int = 0) -> str:
+    step = aspen.current_step()
+    os.write(
+        1,
+        f"effect {aspen.current_job().id} {label} {step.key} {step.attempt}\n".encode(),
+    )
+    if step.attempt <= failures:
+        raise ConnectionError(label)
+    return label
+
+
+def work(label: str, ms: int) -> str:
+    effect(label)
+    time.sleep(ms / 1000)
+    return label
+
+
+async def work_async(label: str, ms: int) -> str:
+    effect(label)
+    await asyncio.sleep(ms / 1000)
+    return label
+
+
+def run(flow: aspen.Workflow, node: list[Any]) -> Any:
+    match node:
+        case ["step", label, ms]:
+            return flow.step("s", work, label, ms)
+        case ["flaky", label, failures]:
+            try:
+                return flow.step("s", effect, label, failures, policy=TWICE)
+            except aspen.StepError:
+                return "failed"
+        case ["sleep", ms]:
+            flow.sleep(ms / 1000)
+            return "slept"
+        case ["child", label]:
+            return flow.child("echo", label)
+        case ["signal", label]:
+            return flow.wait(label)
+        case ["call", label]:
+            return flow.actor("ledger", flow.id).add(label)
+        case ["seq", *parts]:
+            return [run(flow, part) for part in parts]
+        case ["all", *parts]:
+            return [
+                branch.result() for branch in [flow.spawn(run, part) for part in parts]
+            ]
+        case ["race", label, *parts]:
+            first = flow.select(
+                **{
+                    str(index): flow.spawn(run, part)
+                    for index, part in enumerate(parts)
+                }
+            )
+            flow.step("s", work, f"{label}={first.name}", 0)
+            return [int(first.name), first.value]
+        case ["select", label, ms]:
+            first = flow.select(
+                signal=flow.signal_of(label), timer=flow.timer(ms / 1000)
+            )
+            flow.step("s", work, f"{label}={first.name}", 0)
+            return first.name
+    raise aspen.PermanentError(f"unknown node {node}")
+
+
+async def run_async(flow: aio.Workflow, node: list[Any]) -> Any:
+    """Equal nodes use different means of asyncio, by their size."""
+    match node:
+        case ["step", label, ms] if ms % 2:
+            return await asyncio.wait_for(flow.step("s", work_async, label, ms), 3600)
+        case ["step", label, ms]:
+            return await flow.step("s", work_async, label, ms)
+        case ["flaky", label, failures]:
+            try:
+                return await flow.step("s", effect, label, failures, policy=TWICE)
+            except aspen.StepError:
+                return "failed"
+        case ["sleep", ms]:
+            await (asyncio.sleep if ms % 2 else flow.sleep)(ms / 1000)
+            return "slept"
+        case ["child", label]:
+            return await flow.child("echo", label)
+        case ["signal", label]:
+            return await flow.wait(label)
+        case ["call", label]:
+            return await flow.actor("ledger", flow.id).add(label)
+        case ["seq", *parts]:
+            return [await run_async(flow, part) for part in parts]
+        case ["all", *parts] if len(parts) % 2:
+            async with asyncio.TaskGroup() as group:
+                tasks = [group.create_task(run_async(flow, part)) for part in parts]
+            return [task.result() for task in tasks]
+        case ["all", *parts]:
+            return await asyncio.gather(*(run_async(flow, part) for part in parts))
+        case ["race", label, *parts]:
+            tasks = [asyncio.create_task(run_async(flow, part)) for part in parts]
+            done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            index = tasks.index(done.pop())
+            await flow.step("s", work_async, f"{label}={index}", 0)
+            return [index, tasks[index].result()]
+        case ["select", label, ms] if ms % 2:
+            try:
+                async with asyncio.timeout(ms / 1000):
+                    await flow.wait(label)
+                name = "signal"
+            except TimeoutError:
+                name = "timer"
+            await flow.step("s", work_async, f"{label}={name}", 0)
+            return name
+        case ["select", label, ms]:
+            first = await flow.select(
+                signal=flow.signal_of(label), timer=flow.timer(ms / 1000)
+            )
+            await flow.step("s", work_async, f"{label}={first.name}", 0)
+            return first.name
+    raise aspen.PermanentError(f"unknown node {node}")
+
+
+async def serve_async(ticket: str, kind: str) -> None:
+    async def program(node: list[Any], flow: aio.Workflow) -> Any:
+        return await run_async(flow, node)
+
+    async with (
+        await aio.connect(ticket) as node,
+        node.jobs.workflow(kind, program, 32, lease=2, strict=True),
+    ):
+        print("ready", flush=True)
+        await asyncio.to_thread(sys.stdin.read)
+
+
+def serve(ticket: str, kind: str) -> None:
+    with aspen.connect(ticket) as node:
+        with node.jobs.workflow(
+            kind, lambda program, flow: run(flow, program), 32, lease=2, strict=True
+        ):
+            print("ready", flush=True)
+            sys.stdin.read()
+
+
+if sys.argv[3:]:
+    asyncio.run(serve_async(*sys.argv[1:3]))
+else:
+    serve(*sys.argv[1:3])

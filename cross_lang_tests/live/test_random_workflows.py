@@ -1,0 +1,147 @@
+"""Seeded concurrent workflows in every language: effects run once, branches get their own values, races keep winners.
+
+ASPEN_WORKFLOW_SEED gives the first seed.
+"""
+
+import os
+import random
+import threading
+import time
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+
+import aspen
+import pytest
+import random_workflows
+
+FIRST_SEED = int(os.environ.get("ASPEN_WORKFLOW_SEED", "1"))
+LANGUAGES = {
+    "asyncio": 1000,
+    "node": 1000,
+    "go": 1000,
+    "python": 200,
+    "cpp": 200,
+}  # programs of a long test
+MODES = "plain", "leaving", "crashing"
+QUICK_PROGRAMS = 20
+RUNS_AT_ONCE = 16
+WAIT = 180
+
+
+@aspen.actor("ledger")
+class Ledger:
+    def __init__(self):
+        self.labels = []
+
+    def add(self, label):
+        self.labels.append(label)
+        return label
+
+    def read(self):
+        return self.labels
+
+
+@pytest.fixture(scope="module")
+def node(cluster):
+    with (
+        aspen.connect(cluster.ticket) as connected,
+        connected.jobs.worker("echo", lambda label: label, 8),
+    ):
+        connected.actors.register(Ledger)
+        yield connected
+
+
+class Interpreter:
+    """A worker process, and the effects that it and its predecessors have printed."""
+
+    def __init__(self, programs, language, kind, leaving):
+        environment = {**programs.environment, "ASPEN_REPLAY_ALWAYS": str(int(leaving))}
+        arguments = (
+            environment["ASPEN_TICKET"],
+            kind,
+            *(["asyncio"] if language == "asyncio" else []),
+        )
+        source = "python" if language == "asyncio" else language
+        self._launch = lambda: programs.start(
+            source, "workflow_interpreter", *arguments, env=environment
+        )
+        self.effects = defaultdict(random_workflows.Effects)
+        self.start()
+
+    def start(self):
+        self._process = self._launch()
+        ready = threading.Event()
+        self._reader = threading.Thread(target=self._read, args=(ready,))
+        self._reader.start()
+        assert ready.wait(WAIT)
+
+    def _read(self, ready):
+        for line in self._process.stdout:
+            ready.set()
+            if line.startswith("effect "):
+                _, job, label, key, attempt = line.split()
+                self.effects[job].steps[label].append((key, int(attempt)))
+
+    def kill(self):
+        assert self._process.poll() is None, "the worker has ended"
+        self._process.kill()
+        self._process.wait()
+        self._reader.join()
+
+
+def execute(node, kind, seed):
+    program, chance = random_workflows.generate(seed), random.Random(seed)
+    job = node.jobs.submit(kind, program, attempts_max=100, backoff=0.01, timeout=WAIT)
+    names = [
+        part[1]
+        for part in random_workflows.walk(program)
+        if part[0] in ("signal", "select")
+    ]
+    for name in chance.sample(names, len(names)):
+        time.sleep(chance.random() * 0.05)
+        try:
+            job.signal(name, name, timeout=WAIT)
+        except aspen.InvalidArgument:  # it has ended
+            break
+    return program, job, job.result(WAIT)
+
+
+def run_programs(node, programs, language, mode, count):
+    kind, seeds = f"{language}-{mode}-{count}", range(FIRST_SEED, FIRST_SEED + count)
+    interpreter = Interpreter(programs, language, kind, mode == "leaving")
+    with ThreadPoolExecutor(RUNS_AT_ONCE) as pool:
+        running = [pool.submit(execute, node, kind, seed) for seed in seeds]
+        for progress in running[2 :: max(count // 5, 10)] if mode == "crashing" else ():
+            progress.exception()
+            interpreter.kill()
+            interpreter.start()
+        runs = [one.result() for one in running]
+    interpreter.kill()
+    for seed, (program, job, value) in zip(seeds, runs, strict=True):
+        effects = interpreter.effects[job.id]
+        effects.calls = node.actors.get(Ledger, job.id).read()
+        children = [event.name for event in job.history() if event.kind == "child"]
+        effects.children.update(
+            node.jobs.get(child).info().payload for child in children
+        )
+        try:
+            random_workflows.check(program, value, effects, mode == "crashing")
+            assert mode == "crashing" or not job.failures()
+        except AssertionError as error:
+            error.add_note(
+                f"seed {seed}: {program}\nvalue: {value}\nfailures: {job.failures()}"
+            )
+            raise
+
+
+@pytest.mark.parametrize("mode", MODES)
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_a_sample_of_programs(node, programs, language, mode):
+    run_programs(node, programs, language, mode, QUICK_PROGRAMS)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("mode", MODES)
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_all_programs(node, programs, language, mode):
+    run_programs(node, programs, language, mode, LANGUAGES[language])
