@@ -297,6 +297,9 @@ func (c *ActorContext) SetTimer(name string, delay, period time.Duration, method
 	if err != nil {
 		return err
 	}
+	if delay < 0 { // a time in the past is due now
+		delay = 0
+	}
 	return c.emit(apiActorEffectSetTimer, name, "", method, params, delay, period)
 }
 

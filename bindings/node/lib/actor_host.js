@@ -76,7 +76,7 @@ class ActorContext {
     const { args, everyMs, name = method } = knownOptions(
       /** @type {aspen.ActorTimerOptions & aspen.CallOptions} */ (options), 'args', 'everyMs', 'name');
     this.#emit(api.ACTOR_EFFECT_SET_TIMER, text(name, 'name'), '', text(method, 'method'), encodeArguments(args),
-      delayMs === 0 ? 0 : nanoseconds(delayMs, 'delayMs'), nanoseconds(everyMs, 'everyMs'));
+      typeof delayMs === 'number' && delayMs <= 0 ? 0 : nanoseconds(delayMs, 'delayMs'), nanoseconds(everyMs, 'everyMs'));
   }
 
   /** @type {aspen.ActorContext['cancelTimer']} */
