@@ -67,7 +67,7 @@ if(ASPEN_TESTS)
   add_test(NAME capi COMMAND capi_test --gtest_brief=1)
 
   # aspen.hpp as its users compile it: C++20, without the engine's precompiled headers.
-  add_executable(capi_hpp_test hpp_test.cpp)
+  add_executable(capi_hpp_test hpp_test.cpp hpp_workflow_test.cpp)
   target_link_libraries(capi_hpp_test PRIVATE aspen aspen_options aspen_default_signals GTest::gtest_main Threads::Threads)
   target_compile_options(capi_hpp_test PRIVATE -pedantic -O0)
   set_target_properties(capi_hpp_test PROPERTIES CXX_STANDARD 20)

@@ -95,6 +95,88 @@ static void queue(aspen_node_t* node) {
   aspen_cq_free(cq);
 }
 
+/* Turns until `command` has its value (1) or the attempt has to leave (0). Every step returns "paid". */
+static int await_value(aspen_jobs_worker_t* worker, uint64_t token, uint64_t command, int* steps_run) {
+  int outcome = -1;
+  while (outcome < 0) {
+    aspen_op_t* op = NULL;
+    size_t count = 0;
+    const aspen_jobs_action_t* const* actions;
+    CHECK(aspen_jobs_worker_turn(worker, token, NULL, NULL, 0, &op) == ASPEN_OK);
+    if (finish(op) != ASPEN_OK) outcome = 0;
+    actions = aspen_op_jobs_action_list(op, &count);
+    for (size_t i = 0; i < count; ++i) {
+      const aspen_jobs_action_t* action = actions[i];
+      if (action->kind == ASPEN_JOBS_ACTION_KIND_RUN) {
+        ++*steps_run;
+        aspen_jobs_worker_complete(worker, token, action->command, action->number, ASPEN_JOBS_TRY_RETURNED,
+                                   "paid", 4, 0, "");
+      } else if (action->kind == ASPEN_JOBS_ACTION_KIND_VALUE) {
+        CHECK(action->command == command);
+        CHECK(command != 1 || (action->data_size == 4 && memcmp(action->data, "paid", 4) == 0));
+        outcome = 1;
+      } else {
+        CHECK(action->kind == ASPEN_JOBS_ACTION_KIND_LEAVE);
+        outcome = 0;
+      }
+    }
+    aspen_op_free(op);
+  }
+  return outcome;
+}
+
+/* One attempt of a workflow with a step and a sleep. 1 if its function returned. */
+static int pay_and_sleep(aspen_jobs_worker_t* worker, uint64_t token, int* steps_run) {
+  aspen_jobs_worker_issue(worker, token, 1, ASPEN_JOBS_COMMAND_STEP, "pay", "", "", NULL, 0, 0, 0, 0, 0,
+                          ASPEN_JOBS_TIMING_TURN, 0, __FILE__);
+  if (!await_value(worker, token, 1, steps_run)) return 0;
+  aspen_jobs_worker_issue(worker, token, 2, ASPEN_JOBS_COMMAND_SLEEP, "", "", "", NULL, 0, 0, 1000000, 0, 0,
+                          ASPEN_JOBS_TIMING_TURN, 0, __FILE__);
+  if (!await_value(worker, token, 2, steps_run)) return 0;
+  aspen_jobs_worker_end(worker, token, 0, 0);
+  CHECK(!await_value(worker, token, 0, steps_run));
+  return 1;
+}
+
+/* Follows docs/workflow-protocol.md. */
+static void workflow(aspen_node_t* node) {
+  const aspen_bytes_t payload = {"", 0};
+  aspen_jobs_work_options_t options;
+  aspen_jobs_worker_t* worker;
+  aspen_op_t* submit = NULL;
+  aspen_op_t* op = NULL;
+  size_t count = 0;
+  int steps_run = 0;
+  aspen_jobs_work_options_init(&options, sizeof options);
+  options.workflow = options.turns = 1;
+  CHECK(aspen_jobs_work(node, "order", &options, NULL, 0, &op) == ASPEN_OK && finish(op) == ASPEN_OK);
+  worker = aspen_op_take_jobs_worker(op);
+  aspen_op_free(op);
+  CHECK(aspen_jobs_submit(node, "order", &payload, 1, 0, NULL, NULL, 0, &submit) == ASPEN_OK);
+  CHECK(finish(submit) == ASPEN_OK);
+  for (int returned = 0; !returned && failed == 0; aspen_op_free(op)) {
+    const aspen_jobs_request_t* const* requests;
+    CHECK(aspen_jobs_worker_next(worker, NULL, NULL, 0, &op) == ASPEN_OK && finish(op) == ASPEN_OK);
+    requests = aspen_op_jobs_request_list(op, &count);
+    for (size_t i = 0; i < count; ++i) {
+      if (requests[i]->cancel) continue;
+      returned = pay_and_sleep(worker, requests[i]->token, &steps_run);
+      if (returned) {
+        aspen_jobs_worker_succeed(worker, requests[i]->token, "done", 4, 0);
+      } else {
+        aspen_jobs_worker_fail(worker, requests[i]->token, "suspended", 0);
+      }
+    }
+  }
+  CHECK(aspen_jobs_result(node, aspen_op_jobs_submitted_list(submit, &count)[0]->id, NULL, NULL, 0, &op) ==
+        ASPEN_OK);
+  CHECK(failed == 0 && finish(op) == ASPEN_OK && aspen_op_jobs_value(op)->data_size == 4);
+  CHECK(steps_run == 1);
+  aspen_op_free(op);
+  aspen_op_free(submit);
+  aspen_jobs_worker_free(worker);
+}
+
 static void constants(void) {
   for (int32_t code = 1; code <= aspen_error_count(); ++code) {
     CHECK(aspen_error_code(aspen_error_name(code)) == code);
@@ -145,6 +227,7 @@ int main(int argc, char** argv) {
   CHECK(aspen_node_address(node)[0] == '\0');
   put_and_get(node);
   queue(node);
+  workflow(node);
   plugin(node);
   aspen_node_free(node);
   if (system(command) != 0) return 2;

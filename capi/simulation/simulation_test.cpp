@@ -51,6 +51,29 @@ TEST(Simulation, AWorkflowSleepsForAMonth) {
   EXPECT_EQ(report_of(test, "1"), "");
 }
 
+TEST(Simulation, AWorkflowsBranchesRace) {
+  const auto test = [](aspen::Simulation& simulation) {
+    simulation.start("worker", [](const aspen::Node& node) {
+      const auto race = [](aspen::Workflow& flow) {
+        const auto after = [&flow](aspen::Duration delay) {
+          return flow.spawn([delay](aspen::Workflow& branch) {
+            branch.sleep(delay);
+            branch.step_of("book", [] {}).result();
+          });
+        };
+        const auto slow = after(48h);
+        const auto fast = after(24h);
+        return flow.select({{"slow", slow}, {"fast", fast}}).name;
+      };
+      node.workflow("race", race, {.strict = true}).wait();
+    });
+    const aspen::Node client = simulation.connect();
+    EXPECT_EQ(client.jobs_result(client.jobs_submit("race", {""}).get()[0].id).get().data, "fast");
+    EXPECT_LT(simulation.now(), 24h + 5s);
+  };
+  EXPECT_EQ(report_of(test, "1..2"), "");
+}
+
 TEST(Simulation, AFailureIsShrunkToOneFaultAndReplays) {
   const auto test = [](aspen::Simulation& simulation) {
     const auto starts = std::make_shared<std::atomic<int>>(0);

@@ -5,9 +5,9 @@
 
 #include "actor.hpp"
 #include "daemon.hpp"
-#include "job.hpp"
 #include "machine.hpp"
 #include "store.hpp"
+#include "workflow.hpp"
 
 namespace aspen::inline v1 {
 
@@ -153,7 +153,9 @@ class Node : public detail::StoreOperations {
   // Like work, with `handler(Workflow&)`.
   template <class Handler>
   Server workflow(std::string_view kind, Handler handler, JobsWorkOptions options = {}) const {
-    options.workflow = true;
+    options.workflow = options.turns = true;
+    const char* replay_always = std::getenv("ASPEN_REPLAY_ALWAYS");
+    if (replay_always != nullptr && std::string_view(replay_always) == "1") options.replay_always = true;
     auto run = [handler = std::move(handler)](Workflow& flow) mutable { return flow.run(handler); };
     return detail::run_server(jobs_work(kind, options).get(),
                               detail::JobDispatcher<Workflow>{std::move(run)});

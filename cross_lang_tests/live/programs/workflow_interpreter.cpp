@@ -1,0 +1,114 @@
+// The C++ worker of test_random_workflows.py: its payload is a program. Arguments: TICKET KIND.
+#include <aspen.hpp>
+#include <iostream>
+#include <nlohmann/json.hpp>
+
+namespace {
+
+using Json = nlohmann::json;
+using Handles = std::vector<aspen::Workflow::Handle>;
+using std::chrono::milliseconds;
+
+aspen::Body encode(const Json& value) {
+  return aspen::json(value.dump());
+}
+
+Json decode(const aspen::Body& body) {
+  return Json::parse(body.data);
+}
+
+void print(const std::string& line) {
+  static std::mutex mutex;
+  const std::lock_guard lock(mutex);
+  std::cout << line + '\n' << std::flush;
+}
+
+void print_effect(const std::string& job, const std::string& label) {
+  const aspen::CurrentStep& step = aspen::current_step();
+  print("effect " + job + ' ' + label + ' ' + step.key + ' ' + std::to_string(step.attempt));
+}
+
+Json step(aspen::Workflow& flow, const std::string& label, int duration_ms = 0) {
+  return decode(flow.step("s", [&] {
+    print_effect(flow.id, label);
+    std::this_thread::sleep_for(milliseconds(duration_ms));
+    return encode(label);
+  }));
+}
+
+Json flaky(aspen::Workflow& flow, const std::string& label, uint32_t failures) {
+  try {
+    return decode(flow.step("s", {.attempts_max = 2, .backoff = milliseconds(1)}, [&] {
+      print_effect(flow.id, label);
+      if (aspen::current_step().attempt <= failures) throw std::runtime_error("flaky");
+      return encode(label);
+    }));
+  } catch (const aspen::StepError&) {
+    return "failed";
+  }
+}
+
+Json evaluate(aspen::Workflow& flow, const Json& node);
+
+Handles spawn_from(aspen::Workflow& flow, const Json& node, size_t first) {
+  Handles branches;
+  for (size_t i = first; i < node.size(); ++i) {
+    branches.push_back(
+        flow.spawn([part = node[i]](aspen::Workflow& branch) { return encode(evaluate(branch, part)); }));
+  }
+  return branches;
+}
+
+Json race(aspen::Workflow& flow, const std::string& label, Handles branches) {
+  std::vector<aspen::Workflow::Choice> choices;
+  for (const auto& branch : branches) choices.push_back({std::to_string(choices.size()), branch});
+  const auto [index, value] = flow.select(choices);
+  for (auto& branch : branches) branch.detach();
+  step(flow, label + '=' + index);
+  return Json::array({std::stoi(index), decode(value)});
+}
+
+Json signal_or_timer(aspen::Workflow& flow, const std::string& label, milliseconds timeout) {
+  std::string name = flow.select({{"signal", flow.signal_of(label)}, {"timer", flow.timer(timeout)}}).name;
+  step(flow, label + '=' + name);
+  return name;
+}
+
+Json evaluate(aspen::Workflow& flow, const Json& node) {
+  const std::string kind = node.at(0);
+  if (kind == "step") return step(flow, node.at(1), node.at(2));
+  if (kind == "flaky") return flaky(flow, node.at(1), node.at(2));
+  if (kind == "child") return decode(flow.child("echo", encode(node.at(1))));
+  if (kind == "signal") return decode(flow.wait(node.at(1).get<std::string>()));
+  if (kind == "call")
+    return decode(flow.actor_call("ledger", flow.id, "add", Json::array({node.at(1)}).dump()));
+  if (kind == "race") return race(flow, node.at(1), spawn_from(flow, node, 2));
+  if (kind == "select") return signal_or_timer(flow, node.at(1), milliseconds(node.at(2).get<int>()));
+  if (kind == "sleep") {
+    flow.sleep(milliseconds(node.at(1).get<int>()));
+    return "slept";
+  }
+  Json values = Json::array();
+  if (kind == "seq") {
+    for (size_t i = 1; i < node.size(); ++i) values.push_back(evaluate(flow, node[i]));
+  } else if (kind == "all") {
+    for (const auto& branch : spawn_from(flow, node, 1)) values.push_back(decode(branch.result()));
+  } else {
+    throw aspen::PermanentError("unknown node " + kind);
+  }
+  return values;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  if (argc != 3) return 2;
+  const aspen::Node node = aspen::connect(argv[1]).get();
+  const aspen::Server worker = node.workflow(
+      argv[2], [](aspen::Workflow& flow) { return encode(evaluate(flow, Json::parse(flow.payload))); },
+      {.concurrency = 32, .lease = std::chrono::seconds(2), .strict = true});
+  std::cin.tie(nullptr);  // reading must not flush while a step prints
+  print("ready");
+  for (std::string line; std::getline(std::cin, line);) {
+  }
+}
