@@ -16,6 +16,14 @@ const toInfo = (info) => ({
   ...info, host: info.host || null, stateBytes: Number(info.stateBytes), outputsPending: Number(info.outputsPending),
 });
 
+/**
+ * An object that has every method but `then`, so that it can be the result of an async function.
+ * @type {(make: (method: string) => (...args: unknown[]) => unknown) => any}
+ */
+const methodProxy = (make) => new Proxy(Object.freeze({}), {
+  get: (_, method) => (typeof method === 'string' && method !== 'then' && method !== 'toJSON' ? make(method) : undefined),
+});
+
 /** @implements {aspen.Actors} */
 class Actors {
   #owner;
@@ -41,12 +49,7 @@ class Actors {
   get(kind, id, options) {
     text(kind, 'kind');
     text(id, 'id');
-    // Without `then`, a proxy can be the result of an async function.
-    const get = (/** @type {unknown} */ _, /** @type {string | symbol} */ method) => (
-      typeof method === 'string' && method !== 'then' && method !== 'toJSON'
-        ? (/** @type {unknown[]} */ ...args) => this.call(kind, id, method, args, options)
-        : undefined);
-    return /** @type {any} */ (new Proxy(Object.freeze({}), { get }));
+    return methodProxy((method) => (...args) => this.call(kind, id, method, args, options));
   }
 
   /** @type {aspen.Actors['call']} */
@@ -89,4 +92,4 @@ class Actors {
   }
 }
 
-module.exports = { Actors };
+module.exports = { Actors, methodProxy };

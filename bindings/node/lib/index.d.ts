@@ -88,6 +88,7 @@ export * from './types/paths.js';
 export * from './types/monitor.js';
 export * from './types/interceptors.js';
 export * from './types/jobs.js';
+export * from './types/workflow.js';
 export * from './types/queue.js';
 export * from './types/lock.js';
 export * from './types/number.js';

@@ -12,7 +12,7 @@ export const {
   verify, verifySignature,
   StatusError, detached, typed, typedParts,
   encode, decode,
-  PermanentError,
+  PermanentError, StepError, currentStep,
   Daemon, currentActor,
   RemoteError,
 } = aspen;

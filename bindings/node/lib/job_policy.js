@@ -1,7 +1,7 @@
-// The options that jobs, children, schedules and hooks share.
+// The options that jobs, children, steps, schedules and hooks share.
 'use strict';
 
-const { count, nanoseconds } = require('./call.js');
+const { checkOptions, count, nanoseconds } = require('./call.js');
 const { tagList } = require('./operation.js');
 
 /** @import * as aspen from './index.js' */
@@ -21,4 +21,13 @@ function policy({ priority = 0, tags, attemptsMax, backoffMs, attemptTimeoutMs, 
   ];
 }
 
-module.exports = { POLICY, count32, policy };
+/** @type {(given: aspen.StepPolicy) => ReturnType<typeof policy>} */
+function stepPolicy(given) {
+  const { attemptsMax, backoffMs, timeoutMs, ...others } = checkOptions(given);
+  const [unknown] = Object.keys(others);
+  if (unknown) throw new TypeError(`unknown option "${unknown}"; a policy has attemptsMax, backoffMs and timeoutMs`);
+  nanoseconds(timeoutMs, 'timeoutMs');
+  return policy({ attemptsMax, backoffMs, attemptTimeoutMs: timeoutMs });
+}
+
+module.exports = { POLICY, count32, policy, stepPolicy };

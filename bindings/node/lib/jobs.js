@@ -5,8 +5,9 @@ const { types } = require('node:util');
 const api = require('./api_gen.js');
 const { bytes, count, nanoseconds, text } = require('./call.js');
 const { sending } = require('./interceptors.js');
+const { decodeValue, encodeValue, handlers, toDate } = require('./job_attempt.js');
 const { POLICY, count32, policy } = require('./job_policy.js');
-const { JobWorker, decodeValue, encodeValue, handlers, toDate } = require('./job_worker.js');
+const { JobWorker } = require('./job_worker.js');
 const { headerList, invoke, knownOptions, tagList } = require('./operation.js');
 const { replyReader } = require('./payload.js');
 
@@ -83,10 +84,25 @@ class Job {
   async history(options) {
     const events = await invoke(api.jobsHistory, this.#owner.handle, options, this.id);
     return events.map(({ timeMs, attempt, kind, name, data, json }) => {
-      const message = ['failure', 'error'].includes(kind) ? String(data) : undefined;
-      const value = ['step', 'signal', 'result'].includes(kind) ? decodeValue({ data, json }) : message;
+      const message = ['failure', 'retry', 'error'].includes(kind) ? String(data) : undefined;
+      const value = ['step', 'signal', 'call', 'result'].includes(kind) ? decodeValue({ data, json }) : message;
       return { time: toDate(timeMs), attempt, kind: /** @type {aspen.JobEvent['kind']} */ (kind), name, value };
     });
+  }
+
+  /** @type {(name: string, options?: aspen.CallOptions & { returns?: aspen.Schema }) => Promise<any>} */
+  async get(name, options) {
+    const { returns, ...call } = knownOptions(options, 'returns');
+    const read = replyReader(returns);
+    const values = await invoke(api.jobsValues, this.#owner.handle, call, this.id, text(name, 'name'));
+    const found = values.find((value) => value.name === name);
+    return found && read(found.data, found.json);
+  }
+
+  /** @type {aspen.Job['waits']} */
+  async waits(options) {
+    return (await invoke(api.jobsWaits, this.#owner.handle, options, this.id)).map(
+      ({ kind, name, untilMs }) => ({ kind: /** @type {aspen.JobWait['kind']} */ (kind), name, until: toDate(untilMs) }));
   }
 
   /** @type {aspen.Job['cancel']} */
@@ -167,6 +183,12 @@ class Jobs {
     return new Job(this.#owner, id);
   }
 
+  /** @type {aspen.Jobs['find']} */
+  async find(kind, dedupId, options) {
+    const [job] = await invoke(api.jobsLookup, this.#owner.handle, options, text(kind, 'kind'), text(dedupId, 'dedupId'));
+    return job ? this.get(job.id) : null;
+  }
+
   /** @type {aspen.Jobs['list']} */
   async *list(options) {
     const { kind = '', state = '', limit, since, before, order = '', ...call } =
@@ -227,8 +249,9 @@ class Jobs {
     const { concurrency, leaseMs, tags, strict, ...call } =
       knownOptions(options, 'concurrency', 'leaseMs', 'tags', ...workflow ? ['strict'] : []);
     const handle = await invoke(api.jobsWork, this.#owner.handle, call, text(kind, 'kind'),
-      count32(concurrency, 'concurrency'), nanoseconds(leaseMs, 'leaseMs'), tagList(tags), workflow, strict === true);
-    return new JobWorker(this.#owner, kind, handle, handler, workflow);
+      count32(concurrency, 'concurrency'), nanoseconds(leaseMs, 'leaseMs'), tagList(tags), workflow, strict === true,
+      workflow, workflow && process.env.ASPEN_REPLAY_ALWAYS === '1');
+    return new JobWorker(this.#owner, kind, handle, handler, workflow ? { strict: strict === true } : undefined);
   }
 
   /** @type {aspen.Jobs['schedule']} */

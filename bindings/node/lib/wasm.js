@@ -3,7 +3,7 @@
 
 const api = require('./api_gen.js');
 const { bytes, count, nanoseconds, text } = require('./call.js');
-const { decodeValue, encodeValue } = require('./job_worker.js');
+const { decodeValue, encodeValue } = require('./job_attempt.js');
 const { invoke, kindVersion, knownOptions, prefixList } = require('./operation.js');
 
 /** @import * as aspen from './index.js' */

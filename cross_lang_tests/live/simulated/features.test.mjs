@@ -68,6 +68,17 @@ test('a workflow sleeps for 30 days', (t) => simulate(t, async (simulation) => {
   assert.ok(late >= 0 && late < 2000, `${late} ms late`);
 }, once));
 
+test('the branches of a workflow keep their values under faults', (t) => simulate(t, async (simulation) => {
+  const branch = async (flow, ms) => {
+    const { name } = await flow.select({ never: flow.signalOf('never'), due: flow.timer(ms) });
+    return flow.step('work', () => sleep(500 * Math.random(), `${name} ${ms}`));
+  };
+  await simulation.start((node) => node.jobs.workflow('branches',
+    (_, flow) => Promise.all([3000, 1, 200].map((ms) => branch(flow, ms))), { strict: true }));
+  const job = await (await simulation.connect()).jobs.submit('branches', null, { attemptsMax: 100 });
+  assert.deepEqual(await simulation.faults('all', () => job.result()), ['due 3000', 'due 1', 'due 200']);
+}));
+
 test('a crash runs no more code, and a pause holds it', (t) => simulate(t, async (simulation) => {
   const seen = [];
   const host = await simulation.start(async (node) => {

@@ -1,6 +1,7 @@
 import type { Bytes, CallOptions } from '../index.js';
 import type { Worker } from './queue.js';
 import type { Infer, Returns, Schema } from './schema.js';
+import type { Workflow } from './workflow.js';
 
 /** Throw it in a job's handler to fail the job without further attempts. */
 export class PermanentError extends Error {}
@@ -84,7 +85,10 @@ export interface JobWorkerOptions extends CallOptions {
 }
 
 export interface WorkflowOptions extends JobWorkerOptions {
-  /** A run whose recorded steps do not fit the handler pauses. Otherwise it runs the new steps. */
+  /**
+   * A run whose recorded steps do not fit the handler pauses, and a wait runs no `catch` or `finally` block. Otherwise
+   * the run takes the new steps, and a lone wait rejects with an error named Suspended.
+   */
   strict?: boolean;
 }
 
@@ -96,12 +100,21 @@ export interface JobEvent {
   readonly time: Date | null;
   /** 0 for a signal or a child's outcome that has not been received. */
   readonly attempt: number;
-  readonly kind: 'attempt' | 'failure' | 'step' | 'compensation' | 'sleep' | 'version' | 'wait' | 'signal' | 'timeout'
-    | 'child' | 'result' | 'error';
+  readonly kind: 'attempt' | 'failure' | 'step' | 'retry' | 'compensation' | 'sleep' | 'version' | 'wait' | 'signal'
+    | 'timeout' | 'child' | 'call' | 'send' | 'result' | 'error';
   /** Of the step, version or signal, or the child's id. */
   readonly name: string;
-  /** Of a failure or an error, its text. */
+  /** Of a failure, a retry or an error, its text. */
   readonly value: unknown;
+}
+
+/** Something that a workflow waits for. */
+export interface JobWait {
+  readonly kind: 'signal' | 'sleep' | 'child' | 'call' | 'retry';
+  /** Of the signal or the step, the child's id, or the actor and its method. */
+  readonly name: string;
+  /** Its deadline, or the time of the next try. */
+  readonly until: Date | null;
 }
 
 export interface JobInfo {
@@ -185,6 +198,11 @@ export interface Job {
   signal(name: string, value?: unknown, options?: CallOptions): Promise<void>;
   /** The steps, signals, sleeps, children and attempts of its current run, oldest first. */
   history(options?: CallOptions): Promise<JobEvent[]>;
+  /** The value that the workflow has published with `flow.set`, or undefined. It needs no worker. */
+  get<const S extends Schema>(name: string, options: CallOptions & Returns<S>): Promise<Infer<S> | undefined>;
+  get(name: string, options?: CallOptions): Promise<unknown>;
+  /** Up to 64 things that the workflow waits for. */
+  waits(options?: CallOptions): Promise<JobWait[]>;
   /** The errors and stack traces of its last 20 attempts, oldest first. */
   failures(options?: CallOptions): Promise<JobFailure[]>;
   info(options?: CallOptions): Promise<JobInfo>;
@@ -209,38 +227,6 @@ export interface JobAttempt {
   log(text: string): void;
 }
 
-/** The attempt of a workflow, whose handler is run again after a crash, a retry or a wait. */
-export interface Workflow extends JobAttempt {
-  /**
-   * Calls `run` and records its value, or resolves to the value that an earlier attempt recorded. If the workflow
-   * later fails or is cancelled, `compensate` is called with that value. `Promise.all` runs steps in parallel.
-   */
-  step<T>(name: string, run: () => T | Promise<T>, compensate?: (value: T) => unknown): Promise<T>;
-  /** The value is recorded as JSON. A schema gives back what JSON lacks, such as a Date or a Buffer. */
-  step<const S extends Schema>(
-    name: string, run: () => unknown, compensate: ((value: Infer<S>) => unknown) | undefined, options: Returns<S>,
-  ): Promise<Infer<S>>;
-  /** Frees the worker. After `ms`, any worker resumes the workflow. */
-  sleep(ms: number): Promise<void>;
-  /** The value of the next signal `name`. Frees the worker until there is one. Errors: DEADLINE_EXCEEDED. */
-  wait<const S extends Schema>(name: string, options: { timeoutMs?: number } & Returns<S>): Promise<Infer<S>>;
-  wait(name: string, options?: { timeoutMs?: number }): Promise<unknown>;
-  /** Submits a child job, once, and resolves to its id. It is cancelled if this workflow ends first. */
-  start(kind: string, payload?: unknown, options?: ChildOptions): Promise<string>;
-  /** The result of a child. Frees the worker until it ends. Errors: REMOTE_ERROR if it failed or was cancelled. */
-  join<const S extends Schema>(child: string, options: Returns<S>): Promise<Infer<S>>;
-  join(child: string): Promise<unknown>;
-  /** Starts a child job and joins it. */
-  child<const S extends Schema>(kind: string, payload: unknown, options: ChildOptions & Returns<S>): Promise<Infer<S>>;
-  child(kind: string, payload?: unknown, options?: ChildOptions): Promise<unknown>;
-  /** False for runs that passed this point before the code had this call, and true for all others. */
-  version(name: string): Promise<boolean>;
-  /** Lets the following steps `name` use what was recorded under the name `former`. */
-  renamed(former: string, name: string): void;
-  /** Starts the workflow again, under its id, with `payload` and no steps. Unreceived signals stay. */
-  continueAsNew(payload?: unknown): Promise<never>;
-}
-
 // Declared as methods, so that a handler may name the type of its payload.
 export type JobHandler = { handle(payload: unknown, job: JobAttempt): unknown }['handle'];
 export type WorkflowHandler = { handle(payload: unknown, flow: Workflow): unknown }['handle'];
@@ -252,6 +238,8 @@ export interface Jobs {
   /** Submits up to 1,000 jobs of 1 MiB in total: all of them, or none. */
   submitMany(kind: string, payloads: unknown[], options?: SubmitOptions): Promise<Job[]>;
   get(id: string): Job;
+  /** The retained job of the kind that was submitted with `dedupId`. */
+  find(kind: string, dedupId: string, options?: CallOptions): Promise<Job | null>;
   /** The retained jobs. */
   list(options?: JobListOptions): AsyncGenerator<JobInfo, void, undefined>;
   /** Stops handing the kind's jobs to workers. Running ones finish. False if it was paused already. */

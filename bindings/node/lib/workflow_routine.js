@@ -1,0 +1,79 @@
+// One call of a workflow's function or of a compensation, and how it is stopped.
+//
+// A routine is *dropped* by never settling its promises again, so none of its branches can tell. It is *unwound* by
+// rejecting them with Suspended, which runs its `finally` blocks.
+'use strict';
+
+const { setImmediate } = require('node:timers');  // not the global one, which a program's tests may replace
+
+/** @import { Command } from './workflow_command.js' */
+/** @import { PromiseWatch } from './workflow_promises.js' */
+/** @typedef {{ failed: boolean, value: unknown }} Outcome */
+
+// A loop that catches Suspended would never end.
+const REFUSALS_MAX = 100;
+
+/** Ends the attempt of a workflow that waits, is paused, was cancelled, or has replayed its steps to compensate them. */
+class Suspended extends Error {
+  name = 'Suspended';
+
+  constructor() {
+    super('the workflow stops here; do not catch this');
+  }
+}
+
+class Routine {
+  /** @type {'running' | 'ended' | 'unwound' | 'dropped'} */
+  state = 'running';
+  /** @type {Outcome | undefined} of one that ended by itself */
+  outcome;
+  /** @type {Set<Command>} those that have no outcome and are not withdrawn */
+  open = new Set();
+  #unwinds;
+  #refusals = 0;
+  #finish = () => {};
+  #finished = new Promise((resolve) => (this.#finish = () => resolve(undefined)));
+
+  /**
+   * @param {PromiseWatch} promises
+   * @param {boolean} unwinds whether its program may count on Suspended
+   */
+  constructor(promises, unwinds) {
+    this.promises = promises;
+    this.#unwinds = unwinds;
+  }
+
+  /** @param {Outcome} outcome */
+  end(outcome) {
+    this.#finish();
+    if (this.state !== 'running') return;
+    this.state = 'ended';
+    this.outcome = outcome;
+  }
+
+  /** Unwinds it, and waits for that, unless it has to be dropped. */
+  async stop() {
+    if (!this.#unwinds || this.open.size > 1) {
+      if (this.state === 'running') this.state = 'dropped';
+      return;
+    }
+    this.state = 'unwound';
+    for (const command of this.open) command.fail(new Suspended());
+    if (this.outcome) return;
+    await new Promise((resolve) => setImmediate(resolve));
+    // A rejection that nothing awaits does not reach the function.
+    if (!this.promises.ignored.some((error) => error instanceof Suspended)) await this.#finished;
+  }
+
+  /**
+   * Answers a command that comes when the routine no longer runs.
+   * @param {Command} command
+   */
+  refuse(command) {
+    if (!this.#unwinds || this.state === 'dropped') return;
+    if (++this.#refusals > REFUSALS_MAX) this.#finish();
+    else command.fail(new Suspended());
+  }
+}
+
+module.exports = { Routine, Suspended };

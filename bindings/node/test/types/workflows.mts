@@ -1,0 +1,19 @@
+import * as aspen from 'aspen';
+
+export async function order(_: unknown, flow: aspen.Workflow): Promise<number> {
+  const price = await flow.step('price', () => 5, { policy: { attemptsMax: 2 }, compensate: (paid) => paid.toFixed() });
+  const due = await flow.step('due', () => aspen.currentStep().key, { returns: 'instant', compensate: (at) => at.getTime() });
+  const late = flow.timer(due.getTime());
+  const first = await flow.select({ count: flow.signalOf('count', { returns: 'integer' }), late, plain: flow.step('s', () => 'a') });
+  if (!late.done) late.cancel();
+  // @ts-expect-error only the count is a number
+  first.value.toFixed();
+  if (first.name === 'count') return first.value;
+  const total = await flow.actor<{ add(amount: number): number }>('account', 'ada').add(price);
+  return total + await flow.childOf('tax', total, { returns: 'number', compensate: (tax) => tax.toFixed() });
+}
+
+export async function status(jobs: aspen.Jobs, error: unknown): Promise<string | undefined> {
+  if (error instanceof aspen.StepError) return error.step;
+  return (await jobs.find('order', 'order-7'))?.get('status', { returns: 'string' });
+}
