@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -37,8 +39,10 @@ type JobAttempt struct {
 	Tick    time.Time         // for which a schedule submitted the job
 	Headers map[string]string // those that the job was submitted with
 
-	handle *apiJobsWorker
-	token  uint64
+	handle  *apiJobsWorker
+	token   uint64
+	ordered bool   // false for a workflow's run that an earlier release began
+	trace   string // of a panic that a workflow repeats, where it first occurred
 }
 
 // Progress reports progress from 0 to 100, without waiting.
@@ -48,85 +52,6 @@ func (a *JobAttempt) Progress(percent uint32, note string) {
 
 // Log appends lines to the job's log, without waiting.
 func (a *JobAttempt) Log(text string) { _ = apiJobsWorkerLog(a.handle, a.token, text) }
-
-// A Workflow is the attempt of a workflow, whose handler is run again after a crash, a retry or a wait. Use it from
-// one goroutine; Parallel runs steps on several.
-type Workflow struct {
-	*JobAttempt
-	compensations sync.Map // func(Body) error by the step's key
-}
-
-func unlessStopped(step apiJobsStep, err error) (apiJobsStep, error) {
-	if step.stop {
-		return step, ErrSuspended
-	}
-	return step, err
-}
-
-// Step calls run and records its value, or returns the value that an earlier attempt recorded. If the workflow later
-// fails or is cancelled, compensate is called with that value, unless it is nil.
-func Step[T any](flow *Workflow, name string, run func() (T, error), compensate func(T) error) (value T, err error) {
-	// Not the handler's context: a step that has run must be recorded even after a cancellation.
-	ctx := context.Background()
-	step, err := unlessStopped(apiJobsWorkerStep(ctx, flow.handle, flow.token, name, compensate != nil))
-	if step.skipped {
-		return value, nil
-	}
-	if err == nil && compensate != nil {
-		flow.compensations.Store(step.key, func(body Body) error {
-			var recorded T
-			if err := decodeStep(body, &recorded); err != nil {
-				return err
-			}
-			return compensate(recorded)
-		})
-	}
-	body := Body{step.data, step.json}
-	if err == nil && !step.recorded {
-		var fresh T
-		if fresh, err = run(); err == nil {
-			body, err = encodeJobValue(fresh)
-		}
-		if err == nil {
-			err = apiJobsWorkerRecord(ctx, flow.handle, flow.token, step.key, body.Data, body.JSON)
-		}
-	}
-	if err == nil {
-		err = decodeStep(body, &value)
-	}
-	return value, err
-}
-
-// Sleep returns ErrSuspended, which frees the worker. After duration any worker runs the handler again, and there
-// Sleep returns nil.
-func (w *Workflow) Sleep(duration time.Duration) error {
-	_, err := unlessStopped(apiJobsWorkerSleep(context.Background(), w.handle, w.token, duration))
-	return err
-}
-
-// run calls handler, and then the compensations that the engine asks for.
-func (w *Workflow) run(ctx context.Context, handler func(context.Context, *Workflow) (any, error)) (_ any, err error) {
-	defer func() {
-		if failure := w.unwind(); failure != nil {
-			_, err = recover(), failure // it replaces the handler's panic too
-		}
-	}()
-	return handler(ctx, w)
-}
-
-func (w *Workflow) unwind() error {
-	for done := ""; ; {
-		next, err := apiJobsWorkerUnwind(context.Background(), w.handle, w.token, done)
-		if err != nil || next.key == "" {
-			return err
-		}
-		compensate, _ := w.compensations.Load(next.key)
-		if err := compensate.(func(Body) error)(Body{next.data, next.json}); err != nil {
-			return err
-		}
-		done = next.key
-	}
-}
 
 // Worker starts calling handler, whose value is the job's result. An error or a panic fails the attempt. The worker
 // outlives ctx. A handler's context ends when the job is cancelled, times out or is handed back, or the worker
@@ -145,8 +70,9 @@ func (j *Jobs) Workflow(ctx context.Context, kind string, o JobWorkerOptions,
 	if handler == nil {
 		return nil, localError(ErrInvalidArgument, "the handler is nil")
 	}
+	var abandoned atomic.Int32
 	return j.work(ctx, kind, o, true, func(ctx context.Context, attempt *JobAttempt) (any, error) {
-		return (&Workflow{JobAttempt: attempt}).run(ctx, handler)
+		return runWorkflow(ctx, attempt, &abandoned, handler)
 	})
 }
 
@@ -154,7 +80,9 @@ type jobHandler func(ctx context.Context, attempt *JobAttempt) (any, error)
 
 func (j *Jobs) work(ctx context.Context, kind string, o JobWorkerOptions, workflow bool,
 	run jobHandler) (*Worker, error) {
-	handle, err := apiJobsWork(ctx, j.node, kind, o.Concurrency, o.Lease, o.Tags, workflow, o.OnChange == PauseOnChange)
+	replayAlways := workflow && os.Getenv("ASPEN_REPLAY_ALWAYS") == "1"
+	handle, err := apiJobsWork(ctx, j.node, kind, o.Concurrency, o.Lease, o.Tags, workflow, o.OnChange == PauseOnChange,
+		workflow, replayAlways)
 	if err != nil {
 		return nil, err
 	}
@@ -188,8 +116,9 @@ func (j *Jobs) work(ctx context.Context, kind string, o JobWorkerOptions, workfl
 func answerJob(ctx context.Context, handle *apiJobsWorker, r apiJobsRequest, run jobHandler, failures *failureLog) {
 	var permanent *PermanentError
 	quiet := false
+	attempt := &JobAttempt{ID: r.id, Payload: Body{r.payload, r.json}, Attempt: r.attempt, Tick: jobTime(r.tickMs),
+		Headers: r.headers, handle: handle, token: r.token, ordered: r.ordered}
 	containWithStack(func() error {
-		attempt := &JobAttempt{r.id, Body{r.payload, r.json}, r.attempt, jobTime(r.tickMs), r.headers, handle, r.token}
 		result, err := run(ctx, attempt)
 		var body Body
 		if err == nil {
@@ -204,6 +133,9 @@ func answerJob(ctx context.Context, handle *apiJobsWorker, r apiJobsRequest, run
 		}
 		return apiJobsWorkerSucceed(handle, r.token, body.Data, body.JSON)
 	}, func(reason, stack string) {
+		if attempt.trace != "" {
+			stack = attempt.trace
+		}
 		if !quiet && ctx.Err() == nil {
 			failures.report(fmt.Sprintf("attempt %d of job %s", r.attempt, r.id), stack)
 		}

@@ -105,6 +105,6 @@ func TestCompensationGetsTheRecordedValueAndItsFailureIsReported(t *testing.T) {
 		err := must(client.Jobs().SubmitWith(ctx, "trip", nil, once)).Result(ctx, nil)
 		wantCode(t, err, ErrRemote)
 		_, cause, _ := strings.Cut(err.Error(), "compensation failed: ")
-		wantEqual(t, cause, "error: flight; it began because: panic: no car")
+		wantEqual(t, cause, `error: flight; it began because: panic: no car; not compensated: step "book"`)
 	})
 }

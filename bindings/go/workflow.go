@@ -4,8 +4,7 @@ package aspen
 
 import (
 	"context"
-	"strings"
-	"sync"
+	"reflect"
 	"time"
 )
 
@@ -19,95 +18,146 @@ const (
 	RunOnChange                         // the new steps run
 )
 
-// A JobEvent is an entry of a job's history.
-type JobEvent struct {
-	Time    time.Time
-	Attempt uint32 // 0 for a signal or a child's outcome that has not been received
-	Kind    string // attempt, failure, step, compensation, sleep, version, wait, signal, timeout, child, result or error
-	Name    string // of the step, version or signal, or the child's id
-	Value   Body   // of a failure or an error, its text
+// A Workflow is the attempt of a workflow, whose handler is run again after a crash, a retry or a wait. Any call that
+// waits may return ErrSuspended.
+//
+// Use it from one goroutine, and outside steps; Spawn gives each branch its own. Calls that overlap have no fixed
+// order in a replay, so they pause a run under PauseOnChange.
+type Workflow struct {
+	*JobAttempt
+
+	run       *workflowRun
+	branch    uint32    // rootBranch for the handler's
+	waiters   []*waiter // more than one only if calls overlap
+	cancelled bool      // until a wait has ended with an error
 }
 
-// Signal sends a workflow a value of up to 64 KiB, which is kept until it waits for name. Errors: ErrInvalidArgument
-// if it has ended.
-func (j *Job) Signal(ctx context.Context, name string, value any) error {
-	body, err := encodeJobValue(value)
-	if err != nil {
-		return err
+// Sleep waits for duration. If nothing else is running it returns ErrSuspended, which frees the worker. After duration
+// any worker runs the handler again, and there Sleep returns nil.
+func (w *Workflow) Sleep(duration time.Duration) error {
+	return w.perform(sleepCommand(duration, callerPlace())).err
+}
+
+func sleepCommand(duration time.Duration, place string) *command {
+	if duration < 0 {
+		duration = 0
 	}
-	return apiJobsSignal(ctx, j.node, j.ID, name, body.Data, body.JSON)
+	return &command{kind: apiJobsCommandSleep, duration: duration, place: place}
 }
 
-// History returns the steps, signals, sleeps, children and attempts of the job's current run, oldest first.
-func (j *Job) History(ctx context.Context) ([]JobEvent, error) {
-	events, err := apiJobsHistory(ctx, j.node, j.ID)
-	return convertAll(events, func(e apiJobsEvent) JobEvent {
-		return JobEvent{jobTime(e.timeMs), e.attempt, e.kind, e.name, Body{e.data, e.json}}
-	}), err
-}
-
-type jobWaiterKey struct{}
-
-// A jobWaiter is in a handler's context, so that the engine knows who waits for a job.
-type jobWaiter struct {
-	node   *Node
-	prefix string // of the ids of its kind
-	handle *apiJobsWorker
-	token  uint64
-}
-
-func (j *Job) await(ctx context.Context) (apiJobsValue, error) {
-	if w, ok := ctx.Value(jobWaiterKey{}).(jobWaiter); ok && w.node.storeHandle == j.node.storeHandle && strings.HasPrefix(j.ID, w.prefix) {
-		return apiJobsWorkerResult(ctx, w.handle, w.token, j.ID)
-	}
-	return apiJobsResult(ctx, j.node, j.ID)
-}
-
-func storeReceived(step apiJobsStep, err error, into any) error {
-	if _, err = unlessStopped(step, err); err != nil || step.skipped || into == nil {
-		return err
-	}
-	return decodeStep(Body{step.data, step.json}, into)
-}
-
-// Wait stores the value of the next signal name, as Body.Decode does; a nil into discards it. Until there is one it
-// returns ErrSuspended, like Sleep. After timeout, unless that is 0, it returns ErrDeadlineExceeded.
+// Wait waits for the next signal name, like Sleep, and stores its value as Body.Decode does; a nil into discards it. A
+// signal that does not fit into is passed over. After timeout, unless that is 0, it returns ErrDeadlineExceeded.
 func (w *Workflow) Wait(name string, timeout time.Duration, into any) error {
-	step, err := apiJobsWorkerWait(context.Background(), w.handle, w.token, name, timeout)
-	return storeReceived(step, err, into)
+	if timeout < 0 {
+		timeout = time.Nanosecond
+	}
+	wait := &command{kind: apiJobsCommandWait, name: name, duration: timeout, place: callerPlace()}
+	if into != nil && checkPointer(into) == nil {
+		// A copy, so that a refused signal leaves nothing in into.
+		wait.accept = func(body Body) error { return body.Decode(reflect.New(reflect.TypeOf(into).Elem()).Interface()) }
+	}
+	return w.perform(wait).store(into)
+}
+
+func childCommand(as int32, kind string, payload any, options *JobOptions, place string) *command {
+	child := &command{kind: as, name: kind, options: options, place: place}
+	child.data, child.invalid = encodeJobValue(payload)
+	return child
 }
 
 // Start submits a child job, once, and returns its id. The child is cancelled if this workflow ends first.
 func (w *Workflow) Start(kind string, payload any, options ...JobOptions) (string, error) {
-	body, err := encodeJobValue(payload)
-	if err != nil {
-		return "", err
-	}
 	o := lastOrZero(options)
-	step, err := unlessStopped(apiJobsWorkerStart(context.Background(), w.handle, w.token, kind, body.Data, body.JSON,
-		int64(o.Priority), o.Tags, o.AttemptsMax, o.Backoff, o.AttemptTimeout, o.Retention))
-	return string(step.data), err
+	started := w.perform(childCommand(apiJobsCommandStart, kind, payload, &o, callerPlace()))
+	return string(started.value.Data), started.err
 }
 
 // Join stores the result of a child, as Wait stores a signal. Errors: ErrRemote if it failed or was cancelled.
 func (w *Workflow) Join(child string, into any) error {
-	step, err := apiJobsWorkerJoin(context.Background(), w.handle, w.token, child)
-	return storeReceived(step, err, into)
+	return w.perform(&command{kind: apiJobsCommandJoin, name: child, place: callerPlace()}).store(into)
 }
 
 // Child starts a child job and joins it.
 func (w *Workflow) Child(kind string, payload, into any, options ...JobOptions) error {
-	child, err := w.Start(kind, payload, options...)
+	o := lastOrZero(options)
+	return w.perform(childCommand(apiJobsCommandChild, kind, payload, &o, callerPlace())).store(into)
+}
+
+// ChildOptions are the options of ChildWith and ChildOf.
+type ChildOptions[T any] struct {
+	JobOptions
+	// Compensate is called with the child's result if the workflow later fails or is cancelled.
+	Compensate func(context.Context, T) error
+}
+
+// ChildWith is Workflow.Child with a compensation, for a result of type T, which is checked as Decode does.
+func ChildWith[T any](flow *Workflow, kind string, payload any, options ...ChildOptions[T]) (T, error) {
+	return valueOf(flow.perform(typedChild(kind, payload, lastOrZero(options), callerPlace())), decodeReceived[T])
+}
+
+func typedChild[T any](kind string, payload any, o ChildOptions[T], place string) *command {
+	child := childCommand(apiJobsCommandChild, kind, payload, &o.JobOptions, place)
+	child.compensate = compensation(o.Compensate, decodeReceived[T])
+	return child
+}
+
+// decodeReceived fails for good, because a replay would find the same value.
+func decodeReceived[T any](body Body) (T, error) {
+	value, err := decodeBody[T](body)
 	if err != nil {
-		return err
+		err = &PermanentError{err}
 	}
-	return w.Join(child, into)
+	return value, err
+}
+
+// Defer registers a compensation that needs no value. Like a step's, it is called only if the workflow fails or is
+// cancelled.
+func (w *Workflow) Defer(name string, compensate func(context.Context) error) error {
+	if compensate == nil {
+		return localError(ErrInvalidArgument, "the compensation is nil")
+	}
+	return w.post(&command{kind: apiJobsCommandDefer, name: name, place: callerPlace(),
+		compensate: func(ctx context.Context, _ Body) error { return compensate(ctx) }})
+}
+
+// A WorkflowActor is an actor that a workflow calls.
+type WorkflowActor struct {
+	flow     *Workflow
+	kind, id string
+}
+
+// Actor returns an actor whose calls from this workflow count exactly once.
+func (w *Workflow) Actor(kind, id string) WorkflowActor { return WorkflowActor{w, kind, id} }
+
+// Call calls a method as Actors.Call does, and stores its result as Body.Decode does; a nil into discards it.
+func (a WorkflowActor) Call(method string, into any, args ...any) error {
+	params, err := encodeArguments(args)
+	reply := a.flow.perform(&command{kind: apiJobsCommandCall, name: method, target: a.kind, id: a.id,
+		data: Body{params, true}, invalid: err, place: callerPlace()})
+	if reply.value.JSON = true; len(reply.value.Data) == 0 {
+		reply.value.Data = []byte("null")
+	}
+	return reply.store(into)
+}
+
+// Signal is Job.Signal for the workflow with that id. It sends the signal once.
+func (w *Workflow) Signal(id, name string, value any) error {
+	send := &command{kind: apiJobsCommandSend, name: name, target: id, place: callerPlace()}
+	send.data, send.invalid = encodeJobValue(value)
+	return w.perform(send).err
+}
+
+// Set publishes a value, which Job.Get reads. It does not wait.
+func (w *Workflow) Set(name string, value any) error {
+	set := &command{kind: apiJobsCommandSet, name: name, place: callerPlace()}
+	set.data, set.invalid = encodeJobValue(value)
+	return w.post(set)
 }
 
 // Version returns false for runs that passed this point before the code had this call, and true for all others.
 func (w *Workflow) Version(name string) (bool, error) {
-	step, err := unlessStopped(apiJobsWorkerVersion(context.Background(), w.handle, w.token, name))
-	return step.recorded, err
+	answer := w.perform(&command{kind: apiJobsCommandVersion, name: name, place: callerPlace()})
+	return string(answer.value.Data) == "true", answer.err
 }
 
 // Renamed lets the following steps name use what was recorded under the name former.
@@ -118,56 +168,10 @@ func (w *Workflow) Renamed(former, name string) {
 // ContinueAsNew starts the workflow again, under its id, with payload and no steps. Unreceived signals stay. It
 // returns ErrSuspended or another error, which the handler must return.
 func (w *Workflow) ContinueAsNew(payload any) error {
-	body, err := encodeJobValue(payload)
-	if err == nil {
-		_, err = apiJobsWorkerContinueAsNew(context.Background(), w.handle, w.token, body.Data, body.JSON)
+	next := &command{kind: apiJobsCommandContinueAsNew, place: callerPlace()}
+	next.data, next.invalid = encodeJobValue(payload)
+	if err := w.perform(next).err; err != nil {
+		return err
 	}
-	if err == nil {
-		err = ErrSuspended
-	}
-	return err
-}
-
-// A ParallelStep is a step of Parallel.
-type ParallelStep[T any] struct {
-	Run        func() (T, error)
-	Compensate func(T) error
-}
-
-// Parallel runs steps, each on a goroutine, and returns their values by name. Once all have ended, it returns the
-// error of the first name that has one, or repeats a panic.
-func Parallel[T any](flow *Workflow, steps map[string]ParallelStep[T]) (map[string]T, error) {
-	var (
-		running  sync.WaitGroup
-		mutex    sync.Mutex
-		failed   string
-		failure  error
-		panicked any
-	)
-	values := make(map[string]T, len(steps))
-	for name, step := range steps {
-		running.Add(1)
-		go func(name string, step ParallelStep[T]) {
-			var value T
-			err := ErrSuspended // if it exits the goroutine
-			defer running.Done()
-			defer func() {
-				mutex.Lock()
-				defer mutex.Unlock()
-				if cause := recover(); cause != nil {
-					panicked = cause
-				} else if err == nil {
-					values[name] = value
-				} else if failure == nil || name < failed {
-					failed, failure = name, err
-				}
-			}()
-			value, err = Step(flow, name, step.Run, step.Compensate)
-		}(name, step)
-	}
-	running.Wait()
-	if panicked != nil {
-		panic(panicked)
-	}
-	return values, failure
+	return ErrSuspended
 }

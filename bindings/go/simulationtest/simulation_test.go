@@ -64,6 +64,54 @@ func TestAWorkflowSleepsThroughACrash(t *testing.T) {
 	}
 }
 
+func TestAWorkflowRacesBranchesUnderFaults(t *testing.T) {
+	race := func(_ context.Context, flow *aspen.Workflow) (any, error) {
+		offer := func(delay time.Duration) *aspen.Handle[string] {
+			return aspen.Spawn(flow, func(flow *aspen.Workflow) (string, error) {
+				if err := flow.Sleep(delay); err != nil {
+					return "", err
+				}
+				return aspen.StepWith(flow, "quote", func(ctx context.Context) (string, error) {
+					if time.Sleep(time.Second); aspen.CurrentStep(ctx).Attempt == 1 {
+						return "", errors.New("busy")
+					}
+					return delay.String(), nil
+				}, aspen.StepOptions[string]{Policy: aspen.StepPolicy{AttemptsMax: 100}})
+			})
+		}
+		offers := []*aspen.Handle[string]{offer(24 * time.Hour), offer(5 * time.Second)}
+		first, err := flow.Select(offers[0], offers[1])
+		if err != nil {
+			return nil, err
+		}
+		return offers[first].Result()
+	}
+	report := simulate(t, "1..3", func(ctx context.Context, sim *aspen.Simulation) error {
+		sim.Start("worker", func(ctx context.Context, node *aspen.Node) error {
+			_, err := node.Jobs().Workflow(ctx, "race", aspen.JobWorkerOptions{OnChange: aspen.PauseOnChange}, race)
+			return err
+		})
+		client, err := sim.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		job, err := client.Jobs().SubmitWith(ctx, "race", nil, aspen.SubmitOptions{JobOptions: aspen.JobOptions{AttemptsMax: 100}})
+		if err != nil {
+			return err
+		}
+		sim.Faults("all")
+		time.Sleep(15 * time.Second)
+		sim.Faults("none")
+		if winner, err := aspen.ResultAs[string](ctx, job); winner != "5s" {
+			return fmt.Errorf("the winner is %q: %v", winner, err)
+		}
+		return nil
+	})
+	if report != "" {
+		t.Fatal(report)
+	}
+}
+
 func TestASeedHasTheSameFaults(t *testing.T) {
 	faults := func(seed string) (lines []string) {
 		report := simulate(t, seed, func(ctx context.Context, sim *aspen.Simulation) error {
