@@ -5,6 +5,7 @@
 #include "tools/support/headers.h"
 #include "tools/support/job_options.h"
 #include "tools/support/json_input.h"
+#include "tools/support/workflow_status.h"
 
 namespace aspen::tools {
 namespace {
@@ -207,8 +208,10 @@ Result<int> job_get(const Common& common, JobArguments& arguments) {
   for (const aspen_header_t& header : std::span(job.headers, job.headers_count))
     document["headers"][header.name] = header.value;
   TOOLS_TRY(const Json failures, job_failures(client, arguments.id));
+  TOOLS_TRY(const Json workflow, workflow_status(client, arguments.id));
   if (common.format == Format::JSON) {
     add_bytes(document, "payload", payload);
+    document.update(workflow);
     document["failures"] = failures;
     print_json(document);
     return kExitOk;
@@ -220,6 +223,7 @@ Result<int> job_get(const Common& common, JobArguments& arguments) {
   }
   fields.emplace_back("payload", display(payload, 200));
   print_fields(fields);
+  print_workflow_status(workflow);
   for (const Json& failure : failures) print_job_failure(failure);
   return kExitOk;
 }
@@ -423,7 +427,7 @@ void add_jobs(Program& program) {
   list->add_option("--before", arguments->before, "only jobs submitted earlier")->option_text("TIME");
   list->add_option("--order", arguments->order, "newest or oldest first; default: by kind and number")
       ->option_text("ORDER");
-  add_by_id("get", "show a job's state, payload and failed attempts", job_get);
+  add_by_id("get", "show a job's state, payload, waits, published values and failed attempts", job_get);
   add_by_id("logs", "print a job's log", job_logs)
       ->add_flag("-f,--follow", arguments->follow, "until the job ends");
   add_by_id("history", "list a job's steps, signals and attempts", job_history);
