@@ -193,6 +193,20 @@ Json job_history(const Request& r) {
   return page;
 }
 
+Json job_waits(const Request& r) {
+  return page_json(json_list(r.wait(r.node.jobs_waits(r.text("id"), {r.timeout})),
+                             [](const auto& wait) { return CONSOLE_FIELDS(wait, kind, name, until_ms); }));
+}
+
+Json job_values(const Request& r) {
+  const std::string name = r.text("name");
+  const size_t bytes_max = name.empty() ? kPreviewBytes : kDetailBytes;
+  const auto describe = [bytes_max](const aspen::JobsPublished& one) {
+    return Json{{"name", one.name}, {"value", value_json(one.data, one.json, bytes_max)}};
+  };
+  return page_json(json_list(r.wait(r.node.jobs_values(r.text("id"), name, {r.timeout})), describe));
+}
+
 Json job_log(const Request& r) {
   const auto lines = r.wait(r.node.jobs_logs(r.text("id"), r.number("after"), {r.timeout}));
   const bool more =
@@ -266,6 +280,8 @@ void add_job_routes(Routes& routes) {
                                   {"jobs/result", kReads, "id", job_result},
                                   {"jobs/failures", kReads, "id", job_failures},
                                   {"jobs/history", kReads, "id", job_history},
+                                  {"jobs/waits", kReads, "id", job_waits},
+                                  {"jobs/values", kReads, "id name?", job_values},
                                   {"jobs/log", kReads, "id after:number?", job_log},
                                   {"jobs/schedules", kReads, "after?", schedules},
                                   {"jobs/submit", kWrites,

@@ -50,8 +50,8 @@ export function Card({ title, tools, children }: { title?: string; tools?: Child
 
 const TONES = Object.entries({
   good: 'healthy ok alive active succeeded success passed approve approved open leader holder live step result direct',
-  busy: 'running in_flight snapshot transfer restore replay cutover complete draining attempt signal child',
-  warn: 'degraded warning suspect delayed paused recovering cordoned drained waiting wait pending queued compensation relayed',
+  busy: 'running in_flight snapshot transfer restore replay cutover complete draining attempt signal child call send',
+  warn: 'degraded warning suspect delayed paused recovering cordoned drained waiting wait pending queued compensation retry relayed',
   bad: 'unhealthy failure failed failing unreachable diverged stuck exited reject error timeout dead',
   done: 'merged',
 }).map(([tone, words]) => [tone, words.split(' ')] as const);

@@ -35,6 +35,7 @@ export type Job = Texts<'id' | 'kind' | 'state' | 'note' | 'error' | 'worker' | 
   Numbers<'attempt' | 'attempts_max' | 'steps' | 'percent' | 'priority' | 'submitted_ms' | 'started_ms' | 'finished_ms'>;
 export type JobFailure = Texts<'worker' | 'error' | 'trace'> & Numbers<'attempt' | 'time_ms'>;
 export type JobEvent = Texts<'kind' | 'name'> & Numbers<'attempt' | 'time_ms'> & { value: Value };
+export type JobWait = Texts<'kind' | 'name'> & Numbers<'until_ms'>;
 export type Schedule = Texts<'kind' | 'name' | 'cron' | 'time_zone' | 'last_job'> & Numbers<'every_ms' | 'next_ms'>;
 export type Daemon = Texts<'name' | 'kind' | 'host' | 'phase' | 'target' | 'group' | 'exit_reason' | 'problem'> &
   Numbers<'epoch' | 'version'> & { subscriptions: string[] };
@@ -95,6 +96,8 @@ export interface Replies {
   'jobs/get': Job & { payload: Value; result?: Value };
   'jobs/failures': Page<JobFailure>;
   'jobs/history': Page<JobEvent> & { omitted: number };
+  'jobs/waits': Page<JobWait>;
+  'jobs/values': Page<{ name: string; value: Value }>;
   'jobs/log': Page<Numbers<'number' | 'time_ms' | 'attempt'> & { text: string }>;
   'jobs/schedules': Page<Schedule>;
   'daemons/list': Page<Daemon>;

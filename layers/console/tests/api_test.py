@@ -136,6 +136,11 @@ class Api(unittest.TestCase):
     def test_jobs(self):
         console = self.console
         job = console.post("jobs/submit", kind="fulfil", json={"order": 1})["id"]
+        waiting = [{"kind": "signal", "name": "approval", "until_ms": 0}]
+        until(lambda: console.get("jobs/waits", id=job)["items"] == waiting)
+        for name, values in ("", ["packed"]), ("status", ["packed"]), ("other", []):
+            published = console.get("jobs/values", id=job, name=name)["items"]
+            self.assertEqual([one["value"]["json"] for one in published], values)
         console.post("jobs/signal", id=job, name="approval", json="ada")
         self.assertEqual(console.get("jobs/result", id=job, timeout_ms=100_000)["json"], "approved by ada")
         steps = [event["name"] for event in console.get("jobs/history", id=job)["items"] if event["kind"] == "step"]
@@ -198,6 +203,8 @@ with aspen.connect() as n:
             ("keys/list", {}),
             ("keys/watch", {}),
             ("jobs/failures", {"id": "charge/1"}),
+            ("jobs/waits", {"id": "charge/1"}),
+            ("jobs/values", {"id": "charge/1"}),
             ("jobs/retry", {"id": "charge/1"}),
             ("jobs/list", {"kind": "charge", "state": "failed"}),
             ("services/call", {"target": "prices.quote"}),

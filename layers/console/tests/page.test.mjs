@@ -62,6 +62,19 @@ test('quick: hostile names and payloads stay text', async () => {
   await staysText('/key', { key: 'ticket' }, '<ticket>');
 });
 
+test('quick: shows what a workflow waits for and has published, and signals it', async () => {
+  await staysText('/job', { id: 'ask/1' }, 'Published values');
+  await sees(scene.hostile, region('Published values'));
+  await sees(scene.hostile, region('Waiting for'));
+  await button('Send', region('Waiting for')).click();
+  await page.getByLabel('Value, as JSON').fill('{"by": "ada"}');
+  await confirm('Send');
+  await state('succeeded');
+  await sees('"by": "ada"', region('Result'));
+  await region('Waiting for').waitFor({ state: 'detached' });
+  assert.equal(await page.getByRole('main').getByText(/attempts/i).count(), 0);
+});
+
 test('quick: a mirror without a runner shows its lag and that it had no contact', async () => {
   await staysText('/mirrors', {}, '<img src=x>/');
   for (const text of ['Lag', 'waiting', 'never']) await sees(text, page.getByRole('table'));

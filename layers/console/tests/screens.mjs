@@ -33,6 +33,7 @@ await shoot('job-failed', '/job', { id: 'charge/1' });
 await shoot('job-confirm', '/job', { id: 'charge/1' }, () => click('Retry'));
 await page.keyboard.press('Escape');
 await shoot('job-workflow', '/job', { id: 'fulfil/1' });
+await shoot('job-waiting', '/job', { id: 'fulfil/2' });
 await shoot('schedules', '/schedules');
 let release;
 await shoot('daemons', '/daemons', {}, async () => (release = await migrate()));

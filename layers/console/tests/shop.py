@@ -65,12 +65,18 @@ def fulfil(order, flow):
     flow.child("thumbnail", order)
     flow.sleep(0.4)
     flow.step("print label", lambda: time.sleep(0.3) or "1Z 999 AA1")
+    flow.set("status", "packed")
     return flow.step("ship", lambda by=flow.wait("approval"): f"approved by {by}")  # noqa: B008
 
 
 def refuse(text):
     aspen.current_job().log(text)
     raise aspen.PermanentError(text)
+
+
+def ask(text, flow):
+    flow.set(text, text)
+    return flow.wait(text, timeout=3600)
 
 
 def ended(job):
@@ -91,6 +97,8 @@ def dead_letters(name, payloads, reason):
 def add_hostile():
     kept.append(web.jobs.worker(HOSTILE, refuse))
     ended(web.jobs.submit(HOSTILE, HOSTILE))
+    kept.append(web.jobs.workflow("ask", ask))
+    web.jobs.submit("ask", HOSTILE)
     web.daemons.spawn("counter", HOSTILE)
     web.actors.call("cart", HOSTILE, "add", [HOSTILE, 1])
     web.kv.put(HOSTILE + "\u202e", HOSTILE)

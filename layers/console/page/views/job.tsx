@@ -1,12 +1,30 @@
-// One job: its attempts with their stack traces, a workflow's timeline, and its log.
+// One job: its attempts with their stack traces, a workflow's waits, values and timeline, and its log.
 import { Action } from '../action';
 import { post } from '../api';
 import { clock, duration, visible } from '../format';
 import { Badge, Card, Code, Facts, Id, Loaded, Name, Pager, Preview, Table, Time, toneOf, View, Whole } from '../parts';
-import { useQuery } from '../query';
+import { type Query, useQuery } from '../query';
 import type { Job as Info, JobEvent } from '../replies';
 import { href, type Search } from '../router';
 import { runTime } from './jobs';
+
+function SendSignal({ id, label, name }: { id: string; label: string; name?: string }) {
+  const fields = (
+    <>
+      <label>Name<input name="name" required defaultValue={name} /></label>
+      <label>Value, as JSON<input name="json_text" class="mono" defaultValue="true" /></label>
+    </>
+  );
+  return (
+    <Action
+      label={label}
+      question={`Send a signal to ${id}?`}
+      effect="The workflow gets the value when it waits for this name."
+      fields={fields}
+      run={(given) => post('jobs/signal', { id, ...given }).then(() => `Sent ${given.name} to ${id}`)}
+    />
+  );
+}
 
 function Actions({ job: { id, state, steps } }: { job: Info }) {
   if (state === 'succeeded') return null;
@@ -14,23 +32,9 @@ function Actions({ job: { id, state, steps } }: { job: Info }) {
     const effect = `It becomes ready again, with all its attempts.${steps > 0 ? ' Recorded steps do not run again.' : ''}`;
     return <Action label="Retry" question={`Retry ${id}?`} effect={effect} run={() => post('jobs/retry', { id }).then(() => `Retried ${id}`)} />;
   }
-  const fields = (
-    <>
-      <label>Name<input name="name" required /></label>
-      <label>Value, as JSON<input name="json_text" class="mono" defaultValue="true" /></label>
-    </>
-  );
   return (
     <>
-      {state === 'delayed' && (
-        <Action
-          label="Send a signal"
-          question={`Send a signal to ${id}?`}
-          effect="The workflow gets the value when it waits for this name."
-          fields={fields}
-          run={(given) => post('jobs/signal', { id, ...given }).then(() => `Sent ${given.name} to ${id}`)}
-        />
-      )}
+      {(state === 'delayed' || steps > 0) && <SendSignal id={id} label="Send a signal" />}
       <Action
         label="Cancel job"
         danger
@@ -64,6 +68,52 @@ function Failures({ id }: { id: string }) {
   );
 }
 
+// Most jobs are no workflows, and an earlier release has no waits or values to read.
+const hasRows = ({ data, error }: Query<{ items: unknown[] }>): boolean =>
+  data ? data.items.length > 0 : error !== undefined && error.code !== 'UNSUPPORTED';
+
+function Waits({ id }: { id: string }) {
+  const query = useQuery('jobs/waits', { id });
+  if (!hasRows(query)) return null;
+  return (
+    <Card title="Waiting for">
+      <Loaded query={query}>
+        {({ items }) => (
+          <Table
+            rows={items}
+            columns={[
+              ['Kind', ({ kind }) => <Badge state={kind} />],
+              ['Name', ({ kind, name }) => <Name text={name} to={kind === 'child' ? href('/job', { id: name }) : undefined} />, 'fill'],
+              ['Deadline', (wait) => <Time ms={wait.until_ms} />, 'number'],
+              ['', ({ kind, name }) => kind === 'signal' && <SendSignal id={id} label="Send" name={name} />, 'number'],
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+function Values({ id }: { id: string }) {
+  const query = useQuery('jobs/values', { id });
+  if (!hasRows(query)) return null;
+  return (
+    <Card title="Published values">
+      <Loaded query={query}>
+        {({ items }) => (
+          <Table
+            rows={items}
+            columns={[
+              ['Name', ({ name }) => <Name text={name} />],
+              ['Value', ({ value }) => <Preview value={value} />, 'fill'],
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
 // Only a workflow has one. An event has only its own time, so its bar begins at the event before it.
 function Timeline({ job }: { job: Info }) {
   const query = useQuery('jobs/history', { id: job.id });
@@ -73,7 +123,7 @@ function Timeline({ job }: { job: Info }) {
   const end = Math.max(job.finished_ms || Date.now(), events.at(-1)?.time_ms ?? 0, start + 1);
   const rows = events.map((event, i) => {
     const waits = event.kind === 'wait' || event.kind === 'sleep';
-    const instant = ['attempt', 'signal', 'result', 'error', 'timeout'].includes(event.kind);
+    const instant = ['attempt', 'signal', 'result', 'error', 'timeout', 'send'].includes(event.kind);
     const from = waits || instant ? event.time_ms : (events[i - 1]?.time_ms ?? start);
     return { ...event, from: Math.max(from, start), to: Math.max(waits ? (events[i + 1]?.time_ms ?? end) : event.time_ms, start) };
   });
@@ -136,13 +186,15 @@ export function Job({ search: { id, after } }: { search: Search }) {
             <Facts
               facts={{
                 Submitted: <Time ms={job.submitted_ms} />,
-                Attempts: job.attempt,
+                Starts: job.attempt, // a workflow starts again after each wait
                 'Last run time': runTime(job),
                 Worker: <Id id={job.worker} />,
                 Priority: job.priority,
                 Progress: job.percent > 0 || job.note ? `${job.percent}% ${visible(job.note)}` : null,
               }}
             />
+            <Waits id={id} />
+            <Values id={id} />
             <Failures id={id} />
             <Timeline job={job} />
             <div class="columns">

@@ -81,7 +81,7 @@ export function Jobs({ search }: { search: Search }) {
             ['Job', (job) => <Name text={job.id} to={href('/job', { id: job.id })} />],
             ['State', (job) => <Badge state={job.state} />],
             ['Note or error', (job) => <Line text={job.state === 'succeeded' ? job.note : job.error || job.note} />, 'fill extra'],
-            ['Attempts', (job) => <Count value={job.attempt} />, 'number extra'],
+            ['Starts', (job) => <Count value={job.attempt} />, 'number extra'],
             ['Run time', runTime, 'number extra'],
             ['Submitted', (job) => <Time ms={job.submitted_ms} />, 'number'],
           ]}
