@@ -3,18 +3,21 @@
 
 const FRAME = /^ +at (?:async )?(?:.*? \()?(?:file:\/\/)?(.+:\d+):\d+\)?$/m;
 
-/**
- * The FILE:LINE that called `callee`, which is running, or '' if that is unknown.
- * @type {(callee: Function) => string}
- */
-function callerOf(callee) {
+/** @type {(callee: Function, frames: number) => string | undefined} */
+function firstPlace(callee, frames) {
   const holder = { stack: '' };
   const limit = Error.stackTraceLimit;
-  // The second frame is for a call by a built-in function, which has no line. Error may be frozen.
-  Reflect.set(Error, 'stackTraceLimit', 2);
+  Reflect.set(Error, 'stackTraceLimit', frames);  // Error may be frozen
   Error.captureStackTrace(holder, callee);
   Reflect.set(Error, 'stackTraceLimit', limit);
-  return FRAME.exec(holder.stack)?.[1] ?? '';
+  return FRAME.exec(holder.stack)?.[1];
 }
+
+/**
+ * The FILE:LINE that called `callee`, which is running, or '' if that is unknown. Each frame costs microseconds, and a
+ * second one is needed only after a built-in function, which has no line.
+ * @type {(callee: Function) => string}
+ */
+const callerOf = (callee) => firstPlace(callee, 1) ?? firstPlace(callee, 2) ?? '';
 
 module.exports = { callerOf };
