@@ -135,7 +135,8 @@ TEST_P(Flow, ALoserOfASelectTakesNoSignalAndCanBeResumed) {
     std::string trace = flow.select({{"go", loser}, {"soon", flow.timer(-1s)}}).name;
     trace += flow.wait("mark").data;
     trace += flow.wait("go").data;
-    return trace + (loser.done() ? "done" : "") + loser.result().data;
+    EXPECT_FALSE(loser.done());
+    return trace + loser.result().data;
   });
   await_wait("mark");
   signal("go", "1");
@@ -365,7 +366,7 @@ TEST_P(Flow, StepsAndOtherThreadsMayUseTheFlow) {
 }
 
 TEST_P(Flow, OverlappingCallsPauseAStrictRunAndNameTheLine) {
-  start([](Workflow& flow) { return flow.step("outer", [&] { return flow.step("inner", [] {}); }); });
+  start([](Workflow& flow) { return flow.step("outer", [&] { flow.step_of("inner", [] {}).detach(); }); });
   while (node.jobs_get(id).get().error.empty()) std::this_thread::sleep_for(1ms);
   EXPECT_NE(node.jobs_get(id).get().error.find("hpp_workflow_test.cpp:"), std::string::npos);
 }
