@@ -366,7 +366,7 @@ TEST_P(Flow, StepsAndOtherThreadsMayUseTheFlow) {
 }
 
 TEST_P(Flow, OverlappingCallsPauseAStrictRunAndNameTheLine) {
-  start([](Workflow& flow) { return flow.step("outer", [&] { flow.step_of("inner", [] {}).detach(); }); });
+  start([](Workflow& flow) { return flow.step("outer", [&] { return flow.step("inner", [] {}); }); });
   while (node.jobs_get(id).get().error.empty()) std::this_thread::sleep_for(1ms);
   EXPECT_NE(node.jobs_get(id).get().error.find("hpp_workflow_test.cpp:"), std::string::npos);
 }
