@@ -192,13 +192,19 @@ func TestWorkflowCallsThatOverlapWorkWithoutStrict(t *testing.T) {
 	c.wantResult(c.submit("flow"), `["a","b","inner"]`)
 }
 
-func TestWorkflowBranchThatUsesItsParentsFlowPausesAndNamesTheLine(t *testing.T) {
+func TestWorkflowCallsThatOverlapPauseAStrictRunAndNameTheLine(t *testing.T) {
 	c := newFlowCase(t)
-	job := c.start(func(flow *Workflow) (any, error) {
+	c.serve("parents-flow", PauseOnChange, func(flow *Workflow) (any, error) {
 		return Spawn(flow, func(*Workflow) (any, error) { return nil, flow.Sleep(time.Millisecond) }).Result()
 	})
-	until(t, "the pause", func() bool { return must(job.Info(c.ctx)).Error != "" })
-	wantPart(t, must(job.Info(c.ctx)).Error, "workflow_handle_test.go:")
+	c.serve("nested", PauseOnChange, func(flow *Workflow) (any, error) {
+		return Step(flow, "outer", func() (any, error) { return nil, flow.Sleep(time.Millisecond) }, nil)
+	})
+	for _, job := range []*Job{c.submit("parents-flow"), c.submit("nested")} {
+		until(t, "the pause", func() bool { return must(job.Info(c.ctx)).Error != "" })
+		wantPart(t, must(job.Info(c.ctx)).Error, "workflow_handle_test.go:")
+		wantEqual(t, must(job.Info(c.ctx)).State, "delayed")
+	}
 }
 
 type flowLedger struct{ Total int }
