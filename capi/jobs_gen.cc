@@ -25,6 +25,7 @@ static_assert(ASPEN_JOBS_CHANGE_WITHDRAW == static_cast<int>(aspen::jobs::Change
 static_assert(ASPEN_JOBS_CHANGE_RESUME == static_cast<int>(aspen::jobs::Change::resume));
 static_assert(ASPEN_JOBS_CHANGE_CANCEL == static_cast<int>(aspen::jobs::Change::cancel));
 static_assert(ASPEN_JOBS_CHANGE_REFUSE == static_cast<int>(aspen::jobs::Change::refuse));
+static_assert(ASPEN_JOBS_CHANGE_ABANDON == static_cast<int>(aspen::jobs::Change::abandon));
 static_assert(ASPEN_JOBS_TRY_RETURNED == static_cast<int>(aspen::jobs::TryEnd::returned));
 static_assert(ASPEN_JOBS_TRY_FAILED == static_cast<int>(aspen::jobs::TryEnd::failed));
 static_assert(ASPEN_JOBS_TRY_REJECTED == static_cast<int>(aspen::jobs::TryEnd::rejected));
@@ -857,7 +858,7 @@ int32_t aspen_jobs_worker_change(aspen_jobs_worker_t* jobs_worker, uint64_t toke
   return in.post(
       &aspen::jobs::Jobs::change,
       std::tuple{in.handle_id(), token, command,
-                 in.enumerator("change", change, aspen::jobs::Change::withdraw, aspen::jobs::Change::refuse),
+                 in.enumerator("change", change, aspen::jobs::Change::withdraw, aspen::jobs::Change::abandon),
                  in.error_text("reason", reason)});
 }
 

@@ -13,7 +13,8 @@ aspen_hot(core/modules/channel channels inbox outbox pattern payload publisher r
 aspen_hot(core/modules/daemon history inbox instance_events links outbox processor processor_events sender sender_table
   work_queue)
 aspen_hot(core/modules/eventlog links machine pages protocol replica_requests state storage writer)
-aspen_hot(core/modules/jobs/board board protocol rows rules workers)
+aspen_hot(core/modules/jobs/board board protocol rows rules runs workers)
+aspen_hot(core/modules/jobs/runs commitments ordered_run run run_log turn_order turns)
 aspen_hot(core/modules/mesh catalog peer_index predicate term)
 aspen_hot(core/modules/queue backlog pipeline protocol rows rules)
 aspen_hot(core/node engine_thread node store_door)

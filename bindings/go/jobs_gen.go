@@ -44,13 +44,15 @@ const apiJobsTimingStray = 1 // after such a wait, during which no command was o
 
 const apiJobsTimingRace = 2 // after such a wait beside an open command other than a deadline; a strict run pauses
 
-const apiJobsChangeWithdraw = 1 // a wait stops waiting and a step is not tried again; a running step is still delivered
+const apiJobsChangeWithdraw = 1 // a wait stops waiting and a step is not tried again; a running step is still delivered; a call gives up if its actor is unreachable
 
 const apiJobsChangeResume = 2 // undo `withdraw`; a wait keeps its deadline
 
 const apiJobsChangeCancel = 3 // ask a step or a child to stop, and deliver its outcome; a wait gives CANCELLED
 
 const apiJobsChangeRefuse = 4 // the signal just delivered is unusable because of `reason`; wait for the next one
+
+const apiJobsChangeAbandon = 5 // like `withdraw`, and a step without a compensation is stopped if it runs for 5 s more
 
 const apiJobsTryReturned = 0 // `data` is its value, and `text` is stored with it for the binding
 

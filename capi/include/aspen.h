@@ -3757,13 +3757,15 @@ enum {
 
 /* What a workflow can do to a command that it has issued. */
 enum {
-  ASPEN_JOBS_CHANGE_WITHDRAW =
-      1, /* a wait stops waiting and a step is not tried again; a running step is still delivered */
-  ASPEN_JOBS_CHANGE_RESUME = 2, /* undo `withdraw`; a wait keeps its deadline */
+  ASPEN_JOBS_CHANGE_WITHDRAW = 1, /* a wait stops waiting and a step is not tried again; a running step is
+                                     still delivered; a call gives up if its actor is unreachable */
+  ASPEN_JOBS_CHANGE_RESUME = 2,   /* undo `withdraw`; a wait keeps its deadline */
   ASPEN_JOBS_CHANGE_CANCEL =
       3, /* ask a step or a child to stop, and deliver its outcome; a wait gives CANCELLED */
   ASPEN_JOBS_CHANGE_REFUSE =
-      4 /* the signal just delivered is unusable because of `reason`; wait for the next one */
+      4, /* the signal just delivered is unusable because of `reason`; wait for the next one */
+  ASPEN_JOBS_CHANGE_ABANDON =
+      5 /* like `withdraw`, and a step without a compensation is stopped if it runs for 5 s more */
 };
 
 /* How one try of a step ended. */

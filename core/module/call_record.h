@@ -38,6 +38,7 @@ struct RecordedCall {
   Bytes arguments;
   std::string record;     // the last part of its row's key
   bool repeated = false;  // it may have been sent before
+  bool gives_up = false;  // it is not sent, and answered with CANCELLED unless it has a reply
 };
 
 // A role (roles.h) of every store.

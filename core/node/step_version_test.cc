@@ -110,6 +110,20 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
 42: receipt( id token ) key<=1024 kind<=255 payload( data<=1048576 json )
    policy( rank<=200 [8] tags<=255 attempts_max>=1 backoff<=315360000000000000
    timeout<=315360000000000000 retention<=315360000000000000 )
+61: receipt( id token ) number [1000] changes( entry( entry_kind>=1<=25 key<=1024
+   scope<=1024 turn branch delay<=315360000000000000 time status value( data<=1048576
+   json ) text<=65536 debt<=2 ) ?
+70: child_kind<=255 payload( data<=1048576 json ) policy( rank<=200 [8] tags<=255
+   attempts_max>=1 backoff<=315360000000000000 timeout<=315360000000000000
+   retention<=315360000000000000 )
+71: job( kind<=255 id ) name<=255 value( data<=1048576 json )
+72: child( kind<=255 id )
+73: mailbox<=1024 number
+74: actor<=255 record<=64
+75: actor<=255 record<=64
+76:
+. ) caveat<=1024 [64] waits( wait_kind<=255 name<=1024 until )
+64: id attempt reason<=1024 delay<=315360000000000000
 . atomic + author( [4] tickets<=52 )
 11: node [256] tags<=255 workflow
 60:
@@ -146,6 +160,8 @@ TEST(StepVersion, ACommandNeedsTheVersionOfItsSteps) {
                            step_of(Kind::queue, codec::encode(with_headers))}) {
     EXPECT_EQ(version_with_steps(module::schema(), command_of({to_op(step)})).value(), 4U);
   }
+  const kv::Op advance = to_op(board::make_step("a", board::Batch{{board::Advance()}}));
+  EXPECT_EQ(version_with_steps(module::schema(), command_of({advance})).value(), 5U);
   const kv::Op pin = blob::pin_op(std::string(blob::kDigestSize, '0'), {}).value();
   EXPECT_EQ(version_with_steps(module::schema(), command_of({pin})).value(), 4U);
 }

@@ -1821,7 +1821,7 @@ export const JOBS_TIMING_STRAY: 1;
 /** after such a wait beside an open command other than a deadline; a strict run pauses */
 export const JOBS_TIMING_RACE: 2;
 
-/** a wait stops waiting and a step is not tried again; a running step is still delivered */
+/** a wait stops waiting and a step is not tried again; a running step is still delivered; a call gives up if its actor is unreachable */
 export const JOBS_CHANGE_WITHDRAW: 1;
 
 /** undo `withdraw`; a wait keeps its deadline */
@@ -1832,6 +1832,9 @@ export const JOBS_CHANGE_CANCEL: 3;
 
 /** the signal just delivered is unusable because of `reason`; wait for the next one */
 export const JOBS_CHANGE_REFUSE: 4;
+
+/** like `withdraw`, and a step without a compensation is stopped if it runs for 5 s more */
+export const JOBS_CHANGE_ABANDON: 5;
 
 /** `data` is its value, and `text` is stored with it for the binding */
 export const JOBS_TRY_RETURNED: 0;

@@ -5908,6 +5908,7 @@ void bind_api(py::module_& module) {
   module.attr("JOBS_CHANGE_RESUME") = 2;
   module.attr("JOBS_CHANGE_CANCEL") = 3;
   module.attr("JOBS_CHANGE_REFUSE") = 4;
+  module.attr("JOBS_CHANGE_ABANDON") = 5;
   module.attr("JOBS_TRY_RETURNED") = 0;
   module.attr("JOBS_TRY_FAILED") = 1;
   module.attr("JOBS_TRY_REJECTED") = 2;

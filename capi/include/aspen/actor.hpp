@@ -32,7 +32,8 @@ class ActorCall : public ActorWork, public Cancellable {
   // Calls `to_method` after `delay`, and then every `period` unless that is 0.
   void set_timer(std::string_view name, Duration delay, std::string_view to_method,
                  std::string_view arguments = "[]", Duration period = {}) const {
-    host_.emit(id, ActorEffect::kSetTimer, name, {}, to_method, arguments, std::max(delay, Duration()), period);
+    host_.emit(id, ActorEffect::kSetTimer, name, {}, to_method, arguments, std::max(delay, Duration()),
+               period);
   }
   void cancel_timer(std::string_view name) const {
     host_.emit(id, ActorEffect::kCancelTimer, name, {}, {}, {}, {}, {});

@@ -2193,13 +2193,16 @@ enum class JobsTiming : int32_t {
 
 // What a workflow can do to a command that it has issued.
 enum class JobsChange : int32_t {
-  kWithdraw = ASPEN_JOBS_CHANGE_WITHDRAW,  // a wait stops waiting and a step is not tried again; a running
-                                           // step is still delivered
-  kResume = ASPEN_JOBS_CHANGE_RESUME,      // undo `withdraw`; a wait keeps its deadline
+  kWithdraw =
+      ASPEN_JOBS_CHANGE_WITHDRAW,  // a wait stops waiting and a step is not tried again; a running step is
+                                   // still delivered; a call gives up if its actor is unreachable
+  kResume = ASPEN_JOBS_CHANGE_RESUME,  // undo `withdraw`; a wait keeps its deadline
   kCancel = ASPEN_JOBS_CHANGE_CANCEL,  // ask a step or a child to stop, and deliver its outcome; a wait gives
                                        // CANCELLED
   kRefuse = ASPEN_JOBS_CHANGE_REFUSE,  // the signal just delivered is unusable because of `reason`; wait for
                                        // the next one
+  kAbandon = ASPEN_JOBS_CHANGE_ABANDON,  // like `withdraw`, and a step without a compensation is stopped if
+                                         // it runs for 5 s more
 };
 
 // How one try of a step ended.

@@ -15,7 +15,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   ASPEN_ASSERT(tick == 0 || tick > kSecond);
 
   TestMachine cluster;
-  Step step = board::make_step("k", board::Open{});
+  Step step = board::make_step(
+      "k", board::Open{{}, {std::string(board::kTermsTag), std::string(board::kTurnsTag)}, true});
   step.claim = {cluster.grant(), 1};
   ASPEN_ASSERT(cluster.run(step).has_value());
   for (size_t at = 0; at < size; at += 1 + size_t{data[at]}) {
@@ -24,6 +25,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     ASPEN_ASSERT(codec::refused_or_canonical<board::Request>(step.body));
     ASPEN_ASSERT(codec::refused_or_canonical<board::Suspension>(step.body));
     ASPEN_ASSERT(codec::refused_or_canonical<board::Mail>(step.body));
+    ASPEN_ASSERT(codec::refused_or_canonical<board::RunRow>(step.body));
+    ASPEN_ASSERT(codec::refused_or_canonical<board::Advanced>(step.body));
+    ASPEN_ASSERT(codec::refused_or_canonical<module::CallRecord>(step.body));
     std::ignore = codec::decode<board::Reply>(step.body, "input");
     const Result<StepReply> reply = cluster.run(step);
     ASPEN_ASSERT(reply || reply.error().code != Code::CORRUPT);

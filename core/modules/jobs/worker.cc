@@ -276,6 +276,9 @@ void Worker::close() {
     if (!request.cancel) unseen.push_back(request.token);
   }
   for (const uint64_t token : unseen) revoke(token);
+  for (const auto& [token, attempt] : attempts_) {
+    if (attempt.run != nullptr) attempt.run->hurry();
+  }
   changed_.notify_all();
 }
 

@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/hash.h"
+#include "core/base/mutant.h"
 #include "core/modules/daemon/tasks.h"
 
 namespace aspen::daemon {
@@ -59,20 +60,23 @@ rt::Task<Result<module::CallRecord>> ActorCaller::call_once(rt::Cx& cx, module::
   const Bytes key = module::call_record_key(actor.name, call.record);
   module::SystemStore& store = *services_.node.store;
   for (rt::Backoff backoff = kRetries;; call.repeated = true) {
-    if (call.repeated) {
+    if (call.repeated && !ASPEN_MUTANT("run-call-counts-twice")) {
       ASPEN_CO_TRY(const kv::GetReply got, co_await store.get(cx, {key}));
       if (!got.record) co_return fail(code::FENCED, "the call to {} has ended", actor_label(actor.name));
       if (!got.record->value.empty()) co_return codec::decode<module::CallRecord>(got.record->value, "reply");
     }
     ActorCall request{.kind = call.kind, .method = call.method, .arguments = call.arguments};
     request.record.emplace(call.record);
-    Result<Bytes> reply = co_await this->call(cx, actor, std::move(request));
+    Result<Bytes> reply = std::unexpected(
+        Error(Code::CANCELLED, Applied::NO,
+              fmt::format("the call to {} was cancelled, and has no effect", actor_label(actor.name))));
+    if (!call.gives_up) reply = co_await this->call(cx, actor, std::move(request));
     if (reply) co_return module::CallRecord{*std::move(reply)};
     const module::CallRecord refusal{.error = reply.error()};
     const Code why = reply.error().code;
     if (why == code::REMOTE_ERROR) co_return refusal;
     if (cx.cancelled() || why == Code::NOT_FOUND) co_return forward_error(std::move(reply));
-    if (reply.error().retryable() || reply.error().applied != Applied::NO) {
+    if (!call.gives_up && (reply.error().retryable() || reply.error().applied != Applied::NO)) {
       ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
       continue;
     }
@@ -101,6 +105,9 @@ rt::Task<Result<Bytes>> ActorCaller::transmit(rt::Cx& cx, ActorName actor, Actor
       answer = co_await attempt(cx, *host, actor, call);
     } else {
       answer = co_await explain_unhosted(cx, actor, call.repeated);
+      // A workflow waits without a worker.
+      if (answer && call.record && !place_actor(services_.mesh, actor))
+        co_return failure(Code::NOT_FOUND, std::get<Retry>(*answer).reason);
     }
     if (!answer) co_return failure(answer.error().code, answer.error().message);
     if (auto* reply = std::get_if<Reply>(&*answer)) {

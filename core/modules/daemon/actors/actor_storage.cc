@@ -94,7 +94,7 @@ rt::Task<Result<std::optional<ActorRevision>>> write_actor(rt::Cx& cx, module::S
 void add_reply(kv::Transaction& transaction, const ActorName& actor, const std::string& record,
                const module::CallRecord& reply) {
   Bytes key = module::call_record_key(actor.name, record);
-  transaction.compares.push_back(kv::value_is(key, {}));
+  if (!ASPEN_MUTANT("run-call-counts-twice")) transaction.compares.push_back(kv::value_is(key, {}));
   transaction.then.push_back({.key = std::move(key), .value = codec::encode(reply), .nested = {}});
 }
 

@@ -55,8 +55,13 @@ Result<Outcome> Board::run(const Retry& retry) {
   job->finished = 0;
   job->failures = job->dependencies = 0;
   job->progress = {};
-  ASPEN_TRY(const std::optional<RunRow> run, read_run(*job));
-  if (run) job->error.resize(std::min(job->error.size(), job->error.rfind(kCaveatMark)));
+  ASPEN_TRY(std::optional<RunRow> run, read_run(*job));
+  if (run) {
+    job->error.resize(std::min(job->error.size(), job->error.rfind(kCaveatMark)));
+    EntriesRow row{object_.now(), job->attempt, job->started};
+    ASPEN_CHECK(
+        append(*job, *run, {.changes = {{{.kind = EntryKind::retried}}}, .caveat = run->caveat}, row));
+  }
   if (job->uncompensated == 0) job->compensating = false;  // it found nothing to compensate
   if (!job->compensating) {
     job->cancelling = false;

@@ -38,11 +38,13 @@ enum class EntryKind : uint8_t {
   reopen = 17,   // its failure or its deadline no longer counts
   cancel = 18,   // the child was asked to stop
   undone = 19,   // its compensation has run
+  fatal = 20,    // its failure has failed the job, so a retry of the job reopens it
   // Facts about the run.
-  stray = 20,    // a command with the name `key` has raced others
-  rerun = 21,    // a replay for compensation has to run failed steps again
-  inherit = 22,  // the run has steps from before it became ordered
-  note = 23,     // nothing; it carries an effect
+  stray = 21,    // a command with the name `key` has raced others
+  rerun = 22,    // a replay for compensation has to run failed steps again
+  inherit = 23,  // the run has steps from before it became ordered
+  retried = 24,  // the job was retried; the board appends it
+  note = 25,     // nothing; it carries an effect
 };
 
 // Changes the number of compensations that are due if the run fails.

@@ -1,7 +1,5 @@
 #include "core/modules/jobs/runs/commands.h"
 
-#include <fmt/ranges.h>
-
 #include <nlohmann/json.hpp>
 
 #include "core/base/crc32c.h"
@@ -13,8 +11,6 @@
 
 namespace aspen::jobs {
 namespace {
-
-constexpr size_t kIdempotencyKeyBytes = 16;
 
 // Adds up a checksum of each scalar with its path, so that the order of an object's members does not count.
 class JsonDigest final : public nlohmann::json::json_sax_t {
@@ -153,7 +149,9 @@ Result<> Command::check(const crypto::Membership& ticket) const {
 std::string RunIdentity::key_of(std::string_view scope, std::string_view key) const {
   const Hash whole = hash("aspen step", {job, coord::sortable(static_cast<uint64_t>(submitted)),
                                          coord::sortable(first_attempt), scope, key});
-  return fmt::format("{:02x}", fmt::join(std::span(whole).first(kIdempotencyKeyBytes), ""));
+  const BytesView bytes = hash_view(whole);
+  return fmt::format("{:016x}{:016x}", coord::from_sortable(bytes),
+                     coord::from_sortable(bytes.substr(sizeof(uint64_t))));
 }
 
 std::string changed_code(std::string_view problem) {

@@ -22,7 +22,7 @@ enum class CommandKind : uint8_t {
   continue_as_new = 13,
 };
 enum class Timing : uint8_t { turn = 0, stray = 1, race = 2 };
-enum class Change : uint8_t { withdraw = 1, resume = 2, cancel = 3, refuse = 4 };
+enum class Change : uint8_t { withdraw = 1, resume = 2, cancel = 3, refuse = 4, abandon = 5 };
 enum class TryEnd : uint8_t { returned = 0, failed = 1, rejected = 2 };
 enum class ActionKind : uint8_t {
   value = 1,

@@ -64,14 +64,14 @@ void Commitments::set_ended(Issued& one, bool ended) {
   update_open(one);
 }
 
-std::vector<board::Wait> Commitments::describe_waits() const {
+std::vector<board::Wait> Commitments::describe_waits(WallNs now) const {
   std::vector<board::Wait> waits;
   size_t looked_at = 0;
   for (auto number = open_.begin(); number != open_.end() && looked_at++ < board::kWaitsShownMax; ++number) {
     const Issued& one = issued_.at(*number);
     if (one.record == nullptr) continue;
     const Command& command = one.command;
-    const WallNs until = one.record->armed && !one.record->unwritten ? one.record->deadline : 0;
+    const WallNs until = one.record->armed ? one.record->deadline + (one.record->unwritten ? now : 0) : 0;
     if (command.kind == CommandKind::sleep) {
       waits.push_back({"sleep", "", until});
     } else if (command.kind == CommandKind::wait) {
@@ -143,7 +143,8 @@ void Commitments::activate(Issued& one) {
       return parts_.waits.open(number, "", deadline);
     case CommandKind::call:
       calls_[actor_of(one)].insert(number);
-      if (*calls_[actor_of(one)].begin() == number && !postponed_.contains(number)) queue(one);
+      if (*calls_[actor_of(one)].begin() == number && (one.cancelled || !postponed_.contains(number)))
+        queue(one);
       return;
     case CommandKind::deadline:
       if (!record.armed)
@@ -178,6 +179,7 @@ void Commitments::await_child(Issued& one, const std::string& child) {
 }
 
 void Commitments::queue(Issued& one) {
+  parts_.waits.close(one.command.number);
   one.state = Issued::Try::queued;
   one.failure.reset();
   one.after = one.command.kind == CommandKind::call ? std::max(one.after, barrier_) : barrier_;
@@ -234,7 +236,7 @@ void Commitments::expire(TimeNs now, std::vector<Action>& actions) {
     fail_try(
         one,
         {Code::DEADLINE_EXCEEDED, timeout != 0 ? fmt::format("it timed out after {} s", in_seconds(timeout))
-                                               : "it outlasted a timeout around it"},
+                                               : "nothing waited for it any more"},
         {}, false);
     if (!one.command.options)
       one.failure = Action::error(one.command.number,
@@ -317,8 +319,10 @@ std::vector<std::pair<uint64_t, module::RecordedCall>> Commitments::take_calls()
     one.state = Issued::Try::running;
     ++running_;
     const Command& call = one.command;
+    const bool gives_up =
+        one.cancelled && (postponed_.contains(number) || one.purpose != Issued::Purpose::progress);
     calls.emplace_back(number, module::RecordedCall{call.target, call.id, call.name, call.value.data,
-                                                    idempotency_key(one), one.try_number++ > 0});
+                                                    idempotency_key(one), one.try_number++ > 0, gives_up});
     return true;
   });
   return calls;
@@ -343,9 +347,21 @@ void Commitments::answer_call(uint64_t number, module::CallRecord reply) {
 }
 
 void Commitments::postpone_call(uint64_t number, WallNs until, std::string obstacle) {
-  stop_running(issued_.at(number));
-  postponed_[number] = {until, std::move(obstacle)};
+  Issued& one = issued_.at(number);
+  stop_running(one);
+  const bool is_first = postponed_.insert_or_assign(number, std::pair(until, std::move(obstacle))).second;
   parts_.waits.open(number, "", until);
+  if (defers_calls_) return defer_calls();
+  if (one.cancelled && is_first) queue(one);
+}
+
+void Commitments::defer_calls() {
+  defers_calls_ = true;
+  for (const auto& [actor, line] : calls_) {
+    const Issued& first = issued_.at(*line.begin());
+    if (!postponed_.contains(first.command.number) || first.state != Issued::Try::none) continue;
+    for (const uint64_t number : line) set_ended(issued_.at(number), true);
+  }
 }
 
 bool Commitments::end_wait(WallNs horizon) {

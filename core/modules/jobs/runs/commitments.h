@@ -67,7 +67,8 @@ class Commitments {
   const std::map<uint64_t, Issued>& all() const { return issued_; }
   // Whether a command other than a deadline is open.
   bool has_open() const { return !open_.empty(); }
-  std::vector<board::Wait> describe_waits() const;
+  // `now` estimates the board's time.
+  std::vector<board::Wait> describe_waits(WallNs now) const;
 
   // Appends the command and what it does at once.
   void store(Issued& one, uint32_t turn);
@@ -94,6 +95,8 @@ class Commitments {
   std::vector<std::pair<uint64_t, module::RecordedCall>> take_calls();
   void answer_call(uint64_t number, module::CallRecord reply);
   void postpone_call(uint64_t number, WallNs until, std::string obstacle);
+  // Leaves the calls that cannot reach their actor, now or later, to the next attempt.
+  void defer_calls();
 
   // Ends the earliest wait that is due, and returns whether that changed anything.
   bool end_wait(WallNs horizon);
@@ -125,6 +128,7 @@ class Commitments {
   std::map<std::string, std::set<uint64_t>> calls_;               // unanswered, by actor; the first is made
   std::map<uint64_t, std::pair<WallNs, std::string>> postponed_;  // calls: until when, and why
   std::vector<std::tuple<const Issued*, Entry, std::optional<board::Effect>>> held_;
+  bool defers_calls_ = false;
   uint64_t barrier_ = 0;
   std::string missing_result_;
 };

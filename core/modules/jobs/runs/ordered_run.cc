@@ -12,6 +12,8 @@
 namespace aspen::jobs {
 namespace {
 
+constexpr int kLingerRounds = 4;  // after so many times that long, a run gives its slot to others
+
 class OrderedRun final : public Run {
  public:
   OrderedRun(Worker& worker, const board::Delivery& delivery)
@@ -22,7 +24,7 @@ class OrderedRun final : public Run {
         log_(terms_.started),
         horizon_(terms_.started),
         board_time_(terms_.started),
-        board_time_at_(now()) {}
+        board_time_at_(began_) {}
 
   void open() {
     if (terms_.has_rows) return spawn("workflow load", [this](rt::Cx& cx) { return load(cx); });
@@ -149,7 +151,7 @@ class OrderedRun final : public Run {
       return {};
     }
     board::Parked parked = waits_.parking(seen_mail_);
-    parked.waits = turns_->commitments().describe_waits();
+    parked.waits = turns_->commitments().describe_waits(board_now());
     worker_.park(token, parked);
     return {};
   }
@@ -160,13 +162,14 @@ class OrderedRun final : public Run {
     if (std::exchange(idle_position_, log_.end()) != log_.end()) idle_since_ = now();
     const DurationNs time = std::min(static_cast<DurationNs>(log_.end()) * kLingerPerEntry, kLingerMax);
     if (log_.end() < kLingerEntriesMin || terms_.timed || worker_.is_closed()) return 0;
-    const std::vector<board::Wait> waits = turns_->commitments().describe_waits();
+    const std::vector<board::Wait> waits = turns_->commitments().describe_waits(board_now());
     const bool is_full = worker_.running() >= worker_.options().concurrency;
     const bool is_near = std::ranges::any_of(waits, [&](const board::Wait& wait) {
       if (wait.kind == "child") return !is_full || !wait.name.starts_with(job_.kind + '/');
       return wait.until != 0 && local_time(wait.until) < idle_since_ + time;
     });
-    return is_near ? idle_since_ + time : 0;
+    if (!is_near) return 0;
+    return is_full ? std::min(idle_since_ + time, began_ + (kLingerRounds * time)) : idle_since_ + time;
   }
 
   std::vector<Action> conclude() {
@@ -212,6 +215,7 @@ class OrderedRun final : public Run {
 
   // ---- the board's time, and mail ----
 
+  WallNs board_now() const { return board_time_ + (now() - board_time_at_); }
   TimeNs local_time(WallNs time) const { return board_time_at_ + (time - board_time_); }
 
   // Starts to read what it lacks.
@@ -321,7 +325,7 @@ class OrderedRun final : public Run {
     asks_time_ = false;
     board::Advance advance = log_.next_write();
     advance.receipt = receipt_;
-    advance.waits = turns_->commitments().describe_waits();
+    advance.waits = turns_->commitments().describe_waits(board_now());
     send(std::move(advance), rt::Backoff(kRetryPause, kQuotaPauseMax));
   }
 
@@ -375,8 +379,7 @@ class OrderedRun final : public Run {
     } else {
       const std::string obstacle(
           board::cut_text((reply ? ended.error() : reply.error()).message, board::kLabelBytesMax));
-      turns_->commitments().postpone_call(number, board_time_ + (now() - board_time_at_) + kRunCallPause,
-                                          obstacle);
+      turns_->commitments().postpone_call(number, board_now() + kRunCallPause, obstacle);
     }
     turns_->release_outcomes(horizon_);
     write();
@@ -401,6 +404,7 @@ class OrderedRun final : public Run {
 
   const board::Terms terms_;
   const board::JobRef job_;
+  const TimeNs began_ = now();
   RunIdentity identity_;
   RunLog log_;
   OpenWaits waits_;

@@ -27,6 +27,8 @@ class Run : public std::enable_shared_from_this<Run> {
 
   // The attempt should stop. It goes on while the board records its steps.
   void revoke();
+  // The worker has been closed, so it has no reason to linger.
+  void hurry() { changed_.notify_all(); }
   // The attempt has been answered.
   void fence();
   // Whether another attempt would only repeat the function's failure.

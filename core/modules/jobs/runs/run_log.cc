@@ -30,6 +30,12 @@ bool sets_deadline(const Entry& entry) {
   }
 }
 
+void reopen(Record* record) {
+  record->reopened = true;
+  record->armed = false;
+  record->tries = 0;
+}
+
 bool is_result(const Entry& entry) {
   return entry.debt != board::Debt::none ||
          (entry.kind != EntryKind::step && entry.kind != EntryKind::raised &&
@@ -103,13 +109,17 @@ uint64_t RunLog::append(board::Change change) {
 void RunLog::note(const Entry& entry, uint64_t position) {
   if (entry.kind == EntryKind::stray) raced_.insert(entry.key);
   reruns_ = reruns_ || entry.kind == EntryKind::rerun;
+  if (entry.kind == EntryKind::retried) std::ranges::for_each(std::exchange(fatal_, {}), reopen);
   if (entry.kind >= EntryKind::stray) return;
 
   Scope& own = scope(entry.scope);
   Record& record = own.records[entry.key];
   if (entry.debt != board::Debt::none) record.owed = entry.debt == board::Debt::add;
   if (entry.debt == board::Debt::add) uncompensated_.insert(entry.key);
-  if (sets_deadline(entry)) record.armed = record.unwritten = true;
+  if (sets_deadline(entry)) {
+    record.armed = record.unwritten = true;
+    record.deadline = entry.delay;
+  }
   if (entry.is_command()) {
     record.kind = entry.kind;
     record.position = position;
@@ -124,9 +134,9 @@ void RunLog::note(const Entry& entry, uint64_t position) {
   } else if (entry.kind == EntryKind::retry) {
     ++record.tries;
   } else if (entry.kind == EntryKind::reopen) {
-    record.reopened = true;
-    record.armed = false;
-    record.tries = 0;
+    reopen(&record);
+  } else if (entry.kind == EntryKind::fatal) {
+    fatal_.push_back(&record);
   } else if (entry.kind == EntryKind::cancel) {
     record.cancelled = true;
   } else if (entry.kind == EntryKind::undone) {
@@ -165,6 +175,7 @@ bool RunLog::require(uint64_t position) {
 }
 
 std::string RunLog::caveat() const {
+  if (uncompensated_.empty()) return "";
   std::vector<std::string> named;
   for (auto key = uncompensated_.begin(); key != uncompensated_.end() && named.size() < kCaveatStepsMax;
        ++key)
@@ -177,7 +188,7 @@ std::string RunLog::caveat() const {
 board::Advance RunLog::next_write() {
   board::Advance advance{.number = writes_, .caveat = caveat()};
   board::Weight weight;
-  weight.add(board::Operation(advance));
+  weight.add(board::Operation(board::Advance()));
   for (const board::Change& change : unwritten_) {
     weight.add(change);
     if (!advance.changes.empty() && (!weight.fits() || advance.changes.size() == board::kChangesMax)) break;

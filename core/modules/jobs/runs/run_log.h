@@ -30,7 +30,7 @@ struct Record {
   bool reopened = false;                  // that event no longer counts
 
   bool armed = false;      // it has a deadline, or will have one
-  bool unwritten = false;  // the deadline is not known yet
+  bool unwritten = false;  // then the deadline counts from the write that is to come
   WallNs deadline = 0;
   uint32_t tries = 0;  // that have failed
 
@@ -109,6 +109,7 @@ class RunLog {
   WallNs started_;
   std::set<std::string> uncompensated_;  // keys that have begun with a compensation, which has not run
   std::set<std::string> raced_;
+  std::vector<Record*> fatal_;  // since the last retry
   bool reruns_ = false;
 };
 

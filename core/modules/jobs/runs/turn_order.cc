@@ -22,6 +22,10 @@ std::vector<Action> Turns::next(TimeNs now, WallNs horizon) {
     verdict = turn_ < scope_.events.size() ? pass_event() : Blocked();
   }
   release_outcomes(horizon);
+  if (halted_ && !refusals_.empty()) {
+    verdict = std::move(refusals_.front());
+    refusals_.pop_front();
+  }
   Action* outcome = std::get_if<Action>(&verdict);
   if (outcome == nullptr) commitments_.start(now, halted_, actions);
   // The function may start something beside a step.
@@ -50,7 +54,12 @@ Turns::Verdict Turns::check_turn() {
     return ended_ || commitments_.has_open() || turn_ < stored_events_ ? Verdict() : Blocked();
   if (options_.strict && !ahead_.empty() && !failed_ && !ASPEN_MUTANT("run-ignores-changed-code")) {
     const std::string recorded = Replay::describe(ahead_.begin()->second);
-    if (!fresh_.empty()) {
+    if (healed_ != nullptr && (is_missing() || !fresh_.empty())) {
+      diverge(
+          fmt::format("{} has succeeded, and the recorded run went on after its failure with {}; give a step "
+                      "a policy if its error is caught, and finish this run on a worker without strict",
+                      describe(*healed_), recorded));
+    } else if (!fresh_.empty()) {
       diverge(changed_code(
           fmt::format("the code comes to {}, which is new, before {}", describe(*fresh_.front()), recorded)));
     } else if (ended_) {
@@ -63,6 +72,7 @@ Turns::Verdict Turns::check_turn() {
   // A function that fails in the middle of a replay has no further effect.
   if (failed_ && !ahead_.empty()) halted_ = true;
   if (halted_) return Blocked();
+  healed_ = nullptr;
   while (is_missing()) ahead_.erase(ahead_.begin());
   if (!fresh_.empty()) busy_turns_.insert(turn_);
   for (Issued* one : std::exchange(fresh_, {})) {
@@ -99,6 +109,7 @@ Turns::Verdict Turns::deliver_displaced() {
     const Event& last = scope_.events[*one->record->last_event];
     if (last.entry.kind == EntryKind::outcome) {
       if (last.position > log_.written()) return Blocked();
+      if (last.entry.status == 0 && one->command.kind == CommandKind::step) healed_ = one;
       return deliver(*one, last.entry);
     }
     if (!options_.reviews) continue;
@@ -155,7 +166,7 @@ void Turns::finish_review() {
     commitments_.set_ended(one, !is_unfinished);
     if (!is_unfinished) continue;
     one.purpose = Issued::Purpose::compensation;
-    one.cancelled = one.command.kind == CommandKind::child;
+    one.cancelled = one.command.kind != CommandKind::step;
     dormant_.push_back(&one);
   }
 }

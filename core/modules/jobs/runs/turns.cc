@@ -59,6 +59,12 @@ std::string Turns::next_key(const std::string& name) {
   return scope_.records.contains(old) && !by_key_.contains(old) ? old : key;
 }
 
+void Turns::bind(Issued& one, std::string key) {
+  one.key = std::move(key);
+  one.record = &scope_.records[one.key];
+  if (!ahead_.empty()) ahead_.erase({turn_of(*one.record), one.key});
+}
+
 void Turns::diverge(std::string problem) {
   halted_ = true;
   if (problem_.empty()) problem_ = std::move(problem);
@@ -74,16 +80,15 @@ void Turns::issue(Command command, const Result<>& valid) {
     continuation_ = std::move(command.value);
     return end(false, 0);
   }
-  if (!scope_name_.empty()) command.compensable = false;
+  if (!scope_name_.empty() || (command.kind != CommandKind::step && command.kind != CommandKind::child))
+    command.compensable = false;
   const std::string name = command.key_name();
   Issued& one = commitments_.add(std::move(command));
   if (!valid) {
     immediate_.emplace_back(&one, error_event(valid.error()));
     return;
   }
-  one.key = one.command.kind == CommandKind::version ? name : next_key(name);
-  one.record = &scope_.records[one.key];
-  ahead_.erase({turn_of(*one.record), one.key});
+  bind(one, one.command.kind == CommandKind::version ? name : next_key(name));
   if (one.command.kind == CommandKind::version) {
     immediate_.emplace_back(&one, std::nullopt);
     return;
@@ -100,12 +105,15 @@ void Turns::issue(Command command, const Result<>& valid) {
 // The log keeps the name, because the next attempt may be lucky in its timing and swap two keys unseen.
 void Turns::check_stray(const Issued& one) {
   const Timing timing = one.command.timing;
+  if (options_.reviews || timing == Timing::turn) return;
   const std::string name = one.command.key_name();
-  if (options_.reviews || timing == Timing::turn || (timing == Timing::stray && !log_.has_raced(name)))
-    return;
+  if (timing == Timing::stray && !log_.has_raced(name)) return;
   std::string problem = stray_problem("the code comes to " + describe(one));
   if (!options_.strict) return warn("the run may not replay rightly, because " + problem);
   if (!log_.has_raced(name)) log_.append({{.kind = EntryKind::stray, .key = name}});
+  // It may come from inside a step, which the pause waits for.
+  if (one.command.has_outcome() && commitments_.is_busy())
+    refusals_.push_back(Action::error(one.command.number, {Code::INVALID_ARGUMENT, problem}));
   diverge(std::move(problem));
 }
 
@@ -153,7 +161,8 @@ void Turns::claim(Issued& one) {
   const Entry* event = record.last_event ? &scope_.events[*record.last_event].entry : nullptr;
   const std::string& child = kind == CommandKind::join ? one.command.name : record.child;
   if (event != nullptr && event->kind == EntryKind::raised) failed_before_.push_back(&one);
-  if (event != nullptr && event->kind == EntryKind::outcome && !awaits_event(one) && !record.reopened) {
+  if (event != nullptr && event->kind == EntryKind::outcome && !record.reopened &&
+      (!awaits_event(one) || ASPEN_MUTANT("run-answers-at-once"))) {
     immediate_.emplace_back(&one, *event);  // it was passed over
   } else if (kind != CommandKind::start && log_.joined.contains(child)) {
     immediate_.emplace_back(&one, log_.joined.at(child));
@@ -175,17 +184,26 @@ void Turns::change(uint64_t number, Change change, const std::string& reason, Ti
   Issued* one = commitments_.find(number);
   if (ended_ || one == nullptr || one->record == nullptr) return;
   const CommandKind kind = one->command.kind;
+  if (change == Change::refuse && kind == CommandKind::wait && one->ended && one->record->outcome) {
+    // In the earlier format each refused signal has a key of its own.
+    commitments_.set_ended(*one, false);
+    bind(*one, next_key(one->command.key_name()));
+    by_key_[one->key] = one;
+    return claim(*one);
+  }
   if (change == Change::refuse && kind == CommandKind::wait && one->ended) {
     if (one->record->last_event >= stored_events_)
       warnings_.push_back(fmt::format("{} goes on, because it refuses a signal: {}", describe(*one), reason));
     commitments_.set_ended(*one, false);
-  } else if (one->ended || kind == CommandKind::call || kind == CommandKind::version ||
-             change == Change::refuse) {
+  } else if (one->ended || kind == CommandKind::version || change == Change::refuse) {
     return;
-  } else if (change == Change::withdraw) {
+  } else if (kind == CommandKind::call) {
+    one->cancelled = change != Change::resume;
+  } else if (change == Change::withdraw || change == Change::abandon) {
     if (kind == CommandKind::deadline) late_deadlines_.push_back(one);
     interrupted_ = interrupted_ || kind == CommandKind::step;
-    if (timed_out_) commitments_.stop_by(*one, now + kStepGrace);
+    if (timed_out_ || (change == Change::abandon && !one->command.compensable))
+      commitments_.stop_by(*one, now + kStepGrace);
     return commitments_.set_withdrawn(*one, true);
   } else if (change == Change::resume) {
     commitments_.set_withdrawn(*one, false);
@@ -213,6 +231,7 @@ void Turns::end(bool failed, uint64_t cause) {
   immediate_.clear();
   if (options_.reviews) return;
   if (failed && problem_.empty()) reopen_for_retry(commitments_.find(cause));
+  if (failed) commitments_.defer_calls();
   for (const auto& [number, issued] : commitments_.all()) {
     Issued& one = *commitments_.find(number);
     if (one.is_open() && (!one.is_work() || one.record == nullptr)) commitments_.set_withdrawn(one, true);
@@ -220,7 +239,7 @@ void Turns::end(bool failed, uint64_t cause) {
   }
 }
 
-// Otherwise a later attempt would get the same failure from the log, without having run the step.
+// Otherwise a retry would get the same failure from the log, without having run the step.
 void Turns::reopen_for_retry(Issued* cause) {
   const auto has_step_error = [this](const Issued& one) {
     if (one.command.kind != CommandKind::step || one.record == nullptr || !one.record->last_event)
@@ -228,17 +247,19 @@ void Turns::reopen_for_retry(Issued* cause) {
     const Entry& event = scope_.events[*one.record->last_event].entry;
     return event.kind == EntryKind::outcome && event.status == static_cast<uint32_t>(code::REMOTE_ERROR);
   };
-  const auto reopen = [this](const Issued& one) {
-    if (one.record->kind || one.record->inherited)
-      log_.require(commitments_.append(one, {.kind = EntryKind::reopen}));
+  const auto mark = [this](const Issued& one, EntryKind kind) {
+    if (one.record->kind || one.record->inherited) log_.require(commitments_.append(one, {.kind = kind}));
   };
-  failed_for_good_ = cause != nullptr && has_step_error(*cause);
+  const bool is_too_large = cause != nullptr && cause->failure &&
+                            cause->failure->status == static_cast<uint32_t>(Code::LIMIT_EXCEEDED);
+  failed_for_good_ = is_too_large || (cause != nullptr && has_step_error(*cause));
   for (const auto& [number, one] : commitments_.all()) {
     if (!failed_for_good_ || !has_step_error(one) || one.record->reopened) continue;
-    if (&one == cause || busy_turns_.upper_bound(*one.record->last_event) == busy_turns_.end()) reopen(one);
+    if (&one == cause || busy_turns_.upper_bound(*one.record->last_event) == busy_turns_.end())
+      mark(one, EntryKind::fatal);
   }
   for (const Issued* deadline : late_deadlines_) {
-    if (interrupted_ && deadline->record->armed) reopen(*deadline);
+    if (interrupted_ && deadline->record->armed) mark(*deadline, EntryKind::reopen);
   }
 }
 

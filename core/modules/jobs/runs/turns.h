@@ -84,6 +84,7 @@ class Turns {
   using Verdict = std::variant<std::monostate, Blocked, Action>;
 
   std::string next_key(const std::string& name);
+  void bind(Issued& one, std::string key);
   void claim(Issued& one);
   void check_stray(const Issued& one);
   void check_swap(const Issued& one);
@@ -134,7 +135,9 @@ class Turns {
   std::vector<Issued*> failed_before_;                              // steps that a replay runs again
   std::vector<Issued*> displaced_;
   std::vector<Issued*> late_deadlines_;  // that ended or were withdrawn since the last command
+  const Issued* healed_ = nullptr;       // whose value this turn has had instead of its failure
   std::vector<Action> stops_;
+  std::deque<Action> refusals_;  // of strays that have halted it
 
   bool live_ = false;
   bool halted_ = false;

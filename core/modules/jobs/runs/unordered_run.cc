@@ -37,7 +37,7 @@ class UnorderedRun final : public Run {
     if (change == Change::refuse && found->second.kind == CommandKind::wait) {
       worker_.warn(receipt_.token, fmt::format("a signal {} is refused: {}", found->second.name, reason));
       begin(found->second);
-    } else if (change == Change::withdraw) {
+    } else if (change == Change::withdraw || change == Change::abandon) {
       withdrawn_.insert(command);
       if (running_.erase(command) > 0) actions_.push_back({.kind = ActionKind::stop, .command = command});
     }
@@ -151,8 +151,7 @@ class UnorderedRun final : public Run {
                           .command = number,
                           .key = identity_->key_of("", step->key),
                           .number = 1,
-                          .attempt = 1,
-                          .alone = pending_ == 1 && running_.size() == 1 && actions_.empty()});
+                          .attempt = 1});
     }
   }
 
@@ -180,9 +179,8 @@ class UnorderedRun final : public Run {
       if (!ended_ || !actions_.front().is_outcome()) actions.push_back(std::move(actions_.front()));
       actions_.pop_front();
     }
-    if (!actions.empty() && actions.back().kind == ActionKind::compensate) {
-      stopping_ = ended_ = false;
-    }
+    if (!actions.empty() && actions.back().kind == ActionKind::compensate) stopping_ = ended_ = false;
+    if (actions.size() == 1) actions[0].alone = pending_ == 0 && running_.size() == 1 && actions_.empty();
     if (!actions.empty() || pending_ > 0 || !running_.empty() || !(stopping_ || ended_)) return actions;
     if (converting_) {
       follow([this](rt::Cx& cx) { return convert(cx); });

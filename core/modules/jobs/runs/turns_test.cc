@@ -1,0 +1,267 @@
+#include "core/modules/jobs/runs/turns.h"
+
+#include <fmt/ranges.h>
+#include <gmock/gmock.h>
+
+namespace aspen::jobs {
+namespace {
+
+using CommandKind::child, CommandKind::version;
+using testing::HasSubstr;
+
+// The attempts of one run, with a store that commits at once.
+class TurnsTest : public testing::Test {
+ protected:
+  void begin(Turns::Options options = {.strict = true}) {
+    turns_.reset();
+    log_.emplace(0);
+    waits_ = OpenWaits();
+    for (const board::EntriesRow& row : rows_) log_->load(row);
+    turns_.emplace(RunParts{*log_, waits_, identity_}, "", options);
+    last_ = 0;
+  }
+  uint64_t issue(Command command) {
+    command.number = ++last_;
+    turns_->issue(std::move(command), {});
+    return last_;
+  }
+  void finish(uint64_t command, const char* value, uint32_t number = 1) {
+    const TryEnd end = value != nullptr ? TryEnd::returned : TryEnd::failed;
+    turns_->commitments().complete({command, number, end, {value != nullptr ? value : ""}, "down"});
+  }
+  void write() {
+    board::Advance advance = log_->next_write();
+    board::Advanced reply{time_, time_};
+    board::EntriesRow& row = rows_.emplace_back(time_);
+    for (board::Change& change : advance.changes) {
+      if (change.has_answer()) change.entry.value = {"kind/" + std::to_string(++children_)};
+      if (change.has_answer()) reply.answers.push_back(change.entry);
+      row.entries.push_back(change.entry);
+    }
+    caveat_ = advance.caveat;
+    for (const std::string& key : log_->commit(std::move(reply), "").value()) turns_->on_written(key);
+  }
+  void flush() {
+    if (!log_->require(log_->end())) write();
+  }
+  // Such as "run 1, 2=value".
+  std::string turn() {
+    std::vector<std::string> said;
+    for (bool again = true; again;) {
+      for (const Action& action : turns_->next(time_, time_)) {
+        constexpr const char* kNames[] = {"", "", "error", "step_error", "skipped", "raise", "run", "stop"};
+        said.push_back(action.kind == ActionKind::value
+                           ? fmt::format("{}={}", action.command, action.data)
+                           : fmt::format("{} {}", kNames[std::to_underlying(action.kind)], action.command));
+      }
+      again = said.empty() && log_->wants_write();
+      if (again) write();
+    }
+    return fmt::format("{}", fmt::join(said, ", "));
+  }
+
+  const RunIdentity identity_{"kind/1"};
+  std::vector<board::EntriesRow> rows_;
+  std::optional<RunLog> log_;
+  OpenWaits waits_;
+  std::optional<Turns> turns_;
+  WallNs time_ = kSecond;
+  uint64_t last_ = 0;
+  int children_ = 0;
+  std::string caveat_;
+};
+
+TEST_F(TurnsTest, AReplayDeliversOutcomesInTheirStoredOrder) {
+  for (const bool replays : {false, true}) {
+    begin();
+    issue({.name = "s"});
+    issue({.name = "s"});
+    if (!replays) {
+      EXPECT_EQ(turn(), "run 1, run 2");
+      finish(2, "b");
+      finish(1, "a");
+    }
+    EXPECT_EQ(turn(), "2=b");
+    EXPECT_EQ(turn(), "1=a");
+  }
+}
+
+TEST_F(TurnsTest, TheEarliestWaitEndsHoweverLateTheWorkerIs) {
+  begin();
+  issue({.kind = CommandKind::wait, .name = "x"});
+  issue({.kind = CommandKind::sleep, .duration = kSecond});
+  EXPECT_EQ(turn(), "");
+  waits_.add_mail("x", 1, {.time = time_ + (2 * kSecond), .value = {"late"}});
+  time_ += 9 * kSecond;
+  EXPECT_EQ(turn(), "2=");
+  turns_->change(1, Change::withdraw, "", 0);
+  EXPECT_EQ(turn(), "");
+  issue({.kind = CommandKind::wait, .name = "x"});
+  EXPECT_EQ(turn(), "3=late");
+}
+
+TEST_F(TurnsTest, ChangedCodePausesBeforeAnyEffect) {
+  begin();
+  issue({.name = "charge"});
+  turn();
+  finish(1, "paid");
+  turn();
+
+  begin();
+  issue({.name = "pay", .place = "shop.py:7"});
+  EXPECT_EQ(turn(), "");
+  EXPECT_THAT(turns_->problem(), HasSubstr(R"(step "pay" at shop.py:7, which is new, before step "charge")"));
+  EXPECT_EQ(log_->end(), log_->written());
+
+  begin({.strict = false});
+  issue({.name = "insure"});
+  EXPECT_EQ(turn(), "run 1");
+  finish(1, "insured");
+  EXPECT_EQ(turn(), "1=insured");
+  issue({.name = "charge"});
+  EXPECT_EQ(turn(), "2=paid") << "an event that was passed over is kept for its key";
+}
+
+TEST_F(TurnsTest, ChildrenThatSwapTheirPayloadsPauseAlsoWithoutStrict) {
+  begin();
+  issue({.kind = child, .name = "pay", .value = {R"({"to": "ada", "sum": 1})", true}});
+  turn();
+
+  begin();
+  issue({.kind = child, .name = "pay", .value = {R"({"sum":1.0,"to":"\u0061da"})", true}});
+  EXPECT_EQ(turns_->problem(), "") << "another language may write the same value";
+  begin();
+  issue({.kind = child, .name = "pay", .value = {R"({"to": "bob", "sum": 1})", true}});
+  EXPECT_THAT(turns_->problem(), HasSubstr("another payload"));
+  begin({.strict = false});
+  issue({.kind = child, .name = "pay", .value = {R"({"to": "bob", "sum": 1})", true}});
+  issue({.kind = child, .name = "pay", .value = {R"({"to": "ada", "sum": 1})", true}});
+  turn();
+  EXPECT_THAT(turns_->problem(), HasSubstr("their order has changed"));
+  EXPECT_EQ(children_, 1);
+}
+
+TEST_F(TurnsTest, AFailureThatWasActedOnIsRepeatedInItsPlaceOrReplacedByAValue) {
+  for (const char* again : {"first", static_cast<const char*>(nullptr), "healed", "stored"}) {
+    const std::string how = again != nullptr ? again : "";
+    begin();
+    issue({.name = "mail"});
+    if (how != "stored") {
+      EXPECT_EQ(turn(), "run 1");
+      finish(1, how == "healed" ? "sent" : nullptr);
+    }
+    EXPECT_EQ(turn(), how == "healed" || how == "stored" ? "1=sent" : "raise 1");
+    issue({.name = "next"});
+    if (how == "first") {
+      EXPECT_EQ(turn(), "run 2");
+      finish(2, "done");
+    }
+    EXPECT_EQ(turn(), "2=done") << how;
+  }
+}
+
+TEST_F(TurnsTest, APolicyStoresItsTriesAndATimeoutCountsAsOne) {
+  const Command charge{.name = "charge", .options = {{.attempts_max = 2, .attempt_timeout = kSecond}}};
+  begin();
+  issue(charge);
+  EXPECT_EQ(turn(), "run 1");
+  time_ += kSecond;
+  EXPECT_EQ(turn(), "stop 1");
+  finish(1, "late");
+  EXPECT_EQ(turn(), "");
+  EXPECT_TRUE(turns_->is_waiting());
+
+  begin();
+  issue(charge);
+  EXPECT_EQ(turn(), "");
+  time_ += kSecond;
+  EXPECT_EQ(turn(), "run 1");
+  finish(1, nullptr);
+  EXPECT_EQ(turn(), "step_error 1");
+  turns_->end(true, 1);
+  EXPECT_TRUE(turns_->has_failed_for_good());
+  flush();
+
+  begin();
+  issue(charge);
+  EXPECT_EQ(turn(), "step_error 1") << "the worker has died before the job failed";
+
+  rows_.push_back({.entries = {{.kind = EntryKind::retried}}});
+  begin();
+  issue(charge);
+  EXPECT_EQ(turn(), "run 1") << "a retry of the job reopens the step";
+}
+
+TEST_F(TurnsTest, AReviewFinishesAStepThatHadBegunAndUndoesInReverseOrderOfEvents) {
+  const auto issue_all = [this] {
+    for (const char* name : {"a", "b", "c", "d"}) issue({.name = name, .compensable = true});
+  };
+  begin();
+  issue_all();
+  EXPECT_EQ(turn(), "run 1, run 2, run 3, run 4");
+  finish(2, "b");
+  finish(1, "a");
+  finish(4, nullptr);
+  turn();
+  flush();
+
+  begin({.strict = true, .reviews = true});
+  issue_all();
+  EXPECT_EQ(turn(), "2=b");
+  issue({.name = "new"});
+  EXPECT_EQ(turn(), "1=a");
+  EXPECT_EQ(turn(), "run 3");
+  finish(3, "c");
+  EXPECT_EQ(turn(), "");
+  ASSERT_TRUE(turns_->is_finished());
+  std::string values;
+  for (const Turns::Undo& undo : turns_->compensations()) values += undo.action.data;
+  EXPECT_EQ(values, "bac");
+  EXPECT_EQ(caveat_, R"(step "a", step "b", step "c", step "d")");
+}
+
+TEST_F(TurnsTest, AVersionIsFalseWhileCommandsAreAhead) {
+  begin();
+  issue({.kind = CommandKind::wait, .name = "go"});
+  turn();
+  flush();
+  begin();
+  issue({.kind = version, .name = "early"});
+  EXPECT_EQ(turn(), "1=false");
+  issue({.kind = CommandKind::wait, .name = "go"});
+  waits_.add_mail("go", 1, {.time = time_});
+  EXPECT_EQ(turn(), "2=");
+  issue({.kind = version, .name = "late"});
+  EXPECT_EQ(turn(), "3=true");
+}
+
+TEST_F(TurnsTest, ARaceFromInsideAStepGetsAnErrorSoThatTheRunCanPause) {
+  begin();
+  issue({.name = "outer"});
+  EXPECT_EQ(turn(), "run 1");
+  issue({.name = "inner", .timing = Timing::race});
+  EXPECT_EQ(turn(), "error 2");
+  finish(1, nullptr);
+  EXPECT_EQ(turn(), "");
+  EXPECT_FALSE(turns_->commitments().is_busy());
+  EXPECT_THAT(turns_->problem(), HasSubstr(R"(step "inner")"));
+}
+
+TEST_F(TurnsTest, InheritedStepsAreAnsweredAtOnceAndAnOpenWaitKeepsItsDeadline) {
+  log_.emplace(0);
+  ASSERT_TRUE(log_->inherit("1 a", {"old"}));
+  ASSERT_TRUE(log_->inherit("1 \tchild pay", {"pay/3"}));
+  ASSERT_TRUE(log_->inherit("1 \tjoin pay/3", {codec::encode(board::Mail{.value = {"paid"}})}));
+  ASSERT_TRUE(log_->inherit("\topen 1 \tsignal go", {coord::sortable(kSecond)}));
+  turns_.emplace(RunParts{*log_, waits_, identity_}, "", Turns::Options{.strict = true});
+  issue({.name = "a"});
+  EXPECT_EQ(turn(), "1=old");
+  issue({.kind = child, .name = "pay"});
+  EXPECT_EQ(turn(), "2=paid");
+  issue({.kind = CommandKind::wait, .name = "go", .duration = 99 * kSecond});
+  EXPECT_EQ(turn(), "error 3");
+  EXPECT_EQ(turns_->problem(), "");
+}
+
+}  // namespace
+}  // namespace aspen::jobs
