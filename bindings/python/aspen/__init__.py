@@ -26,14 +26,7 @@ from . import _library  # noqa: F401  (first: it chooses the engine that `_nativ
 from . import _native, aio
 from . import tuple as tuple
 from ._admin._admin import Admin
-from ._admin._admin_calls import (
-    AuditEntry,
-    ForcedAction,
-    ForceOptions,
-    ObjectInfo,
-    OperatorKey,
-    Operators,
-)
+from ._admin._admin_calls import AuditEntry, ForcedAction, ForceOptions, ObjectInfo, OperatorKey, Operators
 from ._app._app import App
 from ._app._running import RunningApp
 from ._kv._batch import NestedBatch
@@ -47,12 +40,7 @@ from ._base._calls import NodeOptions, inspect_ticket
 from ._kv._changes import Event, WatchBatch
 from ._bus._bus import Bus, BusSubscription
 from ._bus._bus_calls import BusEvent, BusPage, BusStatistics
-from ._channels._channels import (
-    ChannelPolicy,
-    Message,
-    PublishReport,
-    SubscriptionStatistics,
-)
+from ._channels._channels import ChannelPolicy, Message, PublishReport, SubscriptionStatistics
 from ._collections._collection_calls import CollectionChange, Endpoint, PriorityItem
 from ._collections._collections import (
     Cell,
@@ -65,17 +53,7 @@ from ._collections._collections import (
     ReplicatedMap,
     ReplicatedSet,
 )
-from ._coord._coord import (
-    Barrier,
-    Counter,
-    Election,
-    Held,
-    LeaderWatch,
-    Leadership,
-    RateLimiter,
-    Semaphore,
-    Sequence,
-)
+from ._coord._coord import Barrier, Counter, Election, Held, LeaderWatch, Leadership, RateLimiter, Semaphore, Sequence
 from ._coord._coord_calls import Leader
 from ._coord._lock_listing import LockClaim
 from ._actors._actor_calls import ActorInfo
@@ -84,32 +62,12 @@ from ._actors._actor_context import ActorContext, current_actor
 from ._actors._actors import ActorRegistration, Actors
 from ._daemons._daemon_event import DaemonEvent
 from ._daemons._daemon_host import Daemon
-from ._daemons._daemons import (
-    CausalLink,
-    DaemonInfo,
-    DaemonStatistics,
-    Migration,
-    QuarantinedEvent,
-    SpawnOptions,
-)
+from ._daemons._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, QuarantinedEvent, SpawnOptions
 from ._kv._directory import Directory
 from ._event_log._event_log import EventLog, LogReader
-from ._event_log._event_log_calls import (
-    Appended,
-    EventLogInfo,
-    EventLogSettings,
-    EventRecord,
-    LogRecovery,
-)
+from ._event_log._event_log_calls import Appended, EventLogInfo, EventLogSettings, EventRecord, LogRecovery
 from ._base._fence import Fence
-from ._daemons._fleet import (
-    Child,
-    DaemonExit,
-    DaemonGroupInfo,
-    DaemonMember,
-    HostInfo,
-    Supervisor,
-)
+from ._daemons._fleet import Child, DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo, Supervisor
 from ._event_log._fold import Fold, FoldWatch, Memories, ModelWatch, Tasks
 from ._event_log._fold_calls import FoldInfo, FoldOptions, FoldUpdate
 from ._groups._group import Group
@@ -138,13 +96,7 @@ from ._kv._lease import Lease
 from ._kv._leases import LeaseInfo
 from ._monitor._log import log_to_logging
 from ._groups._machine import Command, GroupLeader, StateMachine
-from ._mesh._mesh import (
-    ConnectionEvent,
-    FindOptions,
-    MeshPeer,
-    PeerVerdict,
-    verify_signature,
-)
+from ._mesh._mesh import ConnectionEvent, FindOptions, MeshPeer, PeerVerdict, verify_signature
 from ._daemons._daemon_node import DaemonHandle, Daemons, Registration
 from ._mesh._mesh_node import ConnectionWatch, Mesh, MeshWatch
 from ._base._network import NetworkOptions
@@ -170,12 +122,7 @@ from ._rpc._rpc_nested import detached
 from ._rpc._rpc_node import Duplex, Service, Stream
 from ._rpc._rpc_options import CallOptions
 from ._scope._scope import Scope
-from ._stores._partitions import (
-    PartitionedHost,
-    PartitionedQueue,
-    PartitionedWorker,
-    Partitions,
-)
+from ._stores._partitions import PartitionedHost, PartitionedQueue, PartitionedWorker, Partitions
 from ._stores._store_calls import StoreInfo, partition_of
 from ._stores._stores import Store
 from ._payload._codec import decode, encode
@@ -259,9 +206,7 @@ PRESENT = Expect.PRESENT
 _LEVELS = {"debug": 0, "info": 1, "warn": 2, "error": 3}
 
 
-def log_to_stderr(
-    level: Literal["debug", "info", "warn", "error", "off"] = "info",
-) -> None:
+def log_to_stderr(level: Literal["debug", "info", "warn", "error", "off"] = "info") -> None:
     """Writes the engine's log lines of at least `level` to standard error; it is silent until asked.
 
     Lines go straight to the descriptor: they do not pass through `logging` or `sys.stderr`.
@@ -271,9 +216,7 @@ def log_to_stderr(
     elif level in _LEVELS:
         _native.log_to_fd(2, _LEVELS[level])
     else:
-        raise InvalidArgument(
-            f"log level is {level!r}; it is one of {', '.join(_LEVELS)}, off"
-        )
+        raise InvalidArgument(f"log level is {level!r}; it is one of {', '.join(_LEVELS)}, off")
 
 
 def format_node_id(id: bytes) -> str:

@@ -56,12 +56,7 @@ from ._plugins._aio_sql import SqlRows
 from ._queue._aio_queue import Queue, QueueItem, Worker
 from ._rpc._aio_rpc_node import Duplex, Service, Stream
 from ._scope._aio_scope import Scope
-from ._stores._aio_partitions import (
-    PartitionedHost,
-    PartitionedQueue,
-    PartitionedWorker,
-    Partitions,
-)
+from ._stores._aio_partitions import PartitionedHost, PartitionedQueue, PartitionedWorker, Partitions
 from ._stores._aio_stores import Store
 from ._base._aio_run import Items, Range
 from ._daemons._aio_supervision import DaemonExits, DaemonGroup

@@ -100,3 +100,18 @@ def cluster(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Cluster]
         pytest.skip("no aspen command: build it, or name it in ASPEN_BIN")
     with ProcessCluster(tmp_path, binary) as running:
         yield running
+
+
+@pytest.fixture(params=["one member", "leaving after every turn", "three members"])
+def host(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[aspen.Node]:
+    """A node on which to run workflows."""
+    monkeypatch.setenv("ASPEN_REPLAY_ALWAYS", str(int(request.param.startswith("leaving"))))
+    if request.param == "three members":
+        with (
+            InProcessCluster(tmp_path) as members,
+            aspen.connect(members.ticket) as client,
+        ):
+            yield client
+    else:
+        with aspen.open(tmp_path) as opened:
+            yield opened

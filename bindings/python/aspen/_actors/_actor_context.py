@@ -32,81 +32,31 @@ class ActorContext:
     _work: int = field(repr=False)
     _effects: list[Effect] | None = field(repr=False)
 
-    def tell(
-        self, kind: type | str, id: str, method: str, arguments: Arguments = ()
-    ) -> None:
+    def tell(self, kind: type | str, id: str, method: str, arguments: Arguments = ()) -> None:
         """Calls a method of any actor later, without a reply. Calls to one actor arrive in order."""
         names = kind_of(kind), to_name(id, "actor id"), to_name(method, "method")
-        self._emit(
-            (_native.ACTOR_EFFECT_TELL, *names, encode_arguments(arguments), 0, 0)
-        )
+        self._emit((_native.ACTOR_EFFECT_TELL, *names, encode_arguments(arguments), 0, 0))
 
     def publish(self, channel: str, data: Bytes = b"") -> None:
         """Publishes a message on a channel."""
-        self._emit(
-            (
-                _native.ACTOR_EFFECT_PUBLISH,
-                to_name(channel, "channel"),
-                "",
-                "",
-                to_bytes(data, "data"),
-                0,
-                0,
-            )
-        )
+        self._emit((_native.ACTOR_EFFECT_PUBLISH, to_name(channel, "channel"), "", "", to_bytes(data, "data"), 0, 0))
 
     def send(self, daemon: str, data: Bytes = b"") -> None:
         """Sends an event to a daemon."""
-        self._emit(
-            (
-                _native.ACTOR_EFFECT_SEND,
-                to_name(daemon, "daemon name"),
-                "",
-                "",
-                to_bytes(data, "data"),
-                0,
-                0,
-            )
-        )
+        self._emit((_native.ACTOR_EFFECT_SEND, to_name(daemon, "daemon name"), "", "", to_bytes(data, "data"), 0, 0))
 
     def set_timer(
-        self,
-        method: str,
-        delay: float,
-        arguments: Arguments = (),
-        *,
-        every: float | None = None,
-        name: str = "",
+        self, method: str, delay: float, arguments: Arguments = (), *, every: float | None = None, name: str = ""
     ) -> None:
         """Calls `method` after `delay` seconds, and then `every` seconds. It replaces the timer of the same `name`,
         which is the method's by default. A time in the past is due now."""
         names = to_name(name or method, "timer name"), "", to_name(method, "method")
-        times = (
-            to_nanoseconds(None if delay <= 0 else delay, "delay"),
-            to_nanoseconds(every, "every"),
-        )
-        self._emit(
-            (
-                _native.ACTOR_EFFECT_SET_TIMER,
-                *names,
-                encode_arguments(arguments),
-                *times,
-            )
-        )
+        times = (to_nanoseconds(None if delay <= 0 else delay, "delay"), to_nanoseconds(every, "every"))
+        self._emit((_native.ACTOR_EFFECT_SET_TIMER, *names, encode_arguments(arguments), *times))
 
     def cancel_timer(self, name: str) -> None:
         """Cancels a timer, if it is set."""
-        self._emit(
-            (
-                _native.ACTOR_EFFECT_CANCEL_TIMER,
-                to_name(name, "timer name"),
-                "",
-                "",
-                b"",
-                0,
-                0,
-            )
-        )
+        self._emit((_native.ACTOR_EFFECT_CANCEL_TIMER, to_name(name, "timer name"), "", "", b"", 0, 0))
 
     def _emit(self, effect: Effect) -> None:
         if self._effects is None:
@@ -120,7 +70,5 @@ in_actor: ContextVar[ActorContext | None] = ContextVar("aspen.in_actor", default
 def current_actor() -> ActorContext:
     """The call that this code runs in. Errors: InvalidArgument outside an actor's method."""
     if (context := in_actor.get()) is None:
-        raise InvalidArgument(
-            "current_actor() works only in an actor's method; call that through node.actors"
-        )
+        raise InvalidArgument("current_actor() works only in an actor's method; call that through node.actors")
     return context

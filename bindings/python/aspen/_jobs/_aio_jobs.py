@@ -38,9 +38,7 @@ class Job(JobBase):
     async def result(self, timeout: float | None = None, *, returns: type[T]) -> T: ...
 
     @overload
-    async def result(
-        self, timeout: float | None = None, *, returns: Any = ...
-    ) -> Any: ...
+    async def result(self, timeout: float | None = None, *, returns: Any = ...) -> Any: ...
 
     async def result(self, timeout: float | None = None, *, returns: Any = Any) -> Any:
         """As `aspen.Job.result`."""
@@ -54,9 +52,7 @@ class Job(JobBase):
         """As `aspen.Job.retry`."""
         await run(self._retry(timeout))
 
-    async def signal(
-        self, name: str, value: object = None, *, timeout: float | None = None
-    ) -> None:
+    async def signal(self, name: str, value: object = None, *, timeout: float | None = None) -> None:
         """As `aspen.Job.signal`."""
         await run(self._signal(name, value, timeout))
 
@@ -87,9 +83,7 @@ class Job(JobBase):
         """As `aspen.Job.info`."""
         return await run(self._info(timeout))
 
-    async def logs(
-        self, after: int = 0, *, timeout: float | None = None
-    ) -> list[JobLogLine]:
+    async def logs(self, after: int = 0, *, timeout: float | None = None) -> list[JobLogLine]:
         """As `aspen.Job.logs`."""
         return await run(self._logs(after, timeout))
 
@@ -114,17 +108,7 @@ class Jobs:
     ) -> Job:
         """As `aspen.Jobs.submit`."""
         with Sending(self._node, "job_submit", kind, headers) as sent:
-            call = _job_calls.submit(
-                self._node,
-                kind,
-                [payload],
-                delay,
-                dedup_id,
-                after,
-                timeout,
-                options,
-                sent,
-            )
+            call = _job_calls.submit(self._node, kind, [payload], delay, dedup_id, after, timeout, options, sent)
             return self.get((await run(call))[0])
 
     async def submit_many(
@@ -140,18 +124,14 @@ class Jobs:
     ) -> builtins.list[Job]:
         """As `aspen.Jobs.submit_many`."""
         with Sending(self._node, "job_submit", kind, headers, payloads) as sent:
-            call = _job_calls.submit(
-                self._node, kind, payloads, delay, None, after, timeout, options, sent
-            )
+            call = _job_calls.submit(self._node, kind, payloads, delay, None, after, timeout, options, sent)
             return [self.get(id) for id in await run(call)]
 
     def get(self, id: str) -> Job:
         """As `aspen.Jobs.get`."""
         return Job(self._node, id)
 
-    async def find(
-        self, kind: str, dedup_id: str, *, timeout: float | None = None
-    ) -> Job | None:
+    async def find(self, kind: str, dedup_id: str, *, timeout: float | None = None) -> Job | None:
         """As `aspen.Jobs.find`."""
         found = await run(_job_calls.lookup(self._node, kind, dedup_id, timeout))
         return self.get(found[0]) if found else None
@@ -168,12 +148,7 @@ class Jobs:
         timeout: float | None = None,
     ) -> AsyncIterator[JobInfo]:
         """As `aspen.Jobs.list`."""
-        return Items(
-            self._node,
-            _job_calls.listing(
-                self._node, kind, state, limit, (since, before), order, timeout
-            ),
-        )
+        return Items(self._node, _job_calls.listing(self._node, kind, state, limit, (since, before), order, timeout))
 
     async def pause(self, kind: str, *, timeout: float | None = None) -> bool:
         """As `aspen.Jobs.pause`."""
@@ -194,14 +169,9 @@ class Jobs:
         """As `aspen.Jobs.purge`."""
         return await run(_job_calls.purge(self._node, kind, state, before, timeout))
 
-    async def kinds(
-        self, *, timeout: float | None = None
-    ) -> builtins.list[JobKindInfo]:
+    async def kinds(self, *, timeout: float | None = None) -> builtins.list[JobKindInfo]:
         """As `aspen.Jobs.kinds`."""
-        return [
-            item
-            async for item in Items(self._node, _job_calls.kinds(self._node, timeout))
-        ]
+        return [item async for item in Items(self._node, _job_calls.kinds(self._node, timeout))]
 
     @opening
     async def worker(
@@ -218,18 +188,7 @@ class Jobs:
         """As `aspen.Jobs.worker`. An `async def` function runs on this event loop, a plain one on threads."""
         limits = (concurrency, lease, tags)
         return Worker(
-            await run(
-                _job_worker.work(
-                    self._node,
-                    kind,
-                    function,
-                    False,
-                    limits,
-                    handler_loop(),
-                    timeout,
-                    typed,
-                )
-            )
+            await run(_job_worker.work(self._node, kind, function, False, limits, handler_loop(), timeout, typed))
         )
 
     @opening
@@ -247,17 +206,7 @@ class Jobs:
     ) -> Worker:
         """As `aspen.Jobs.workflow`."""
         limits = (concurrency, lease, tags)
-        call = _job_worker.work(
-            self._node,
-            kind,
-            function,
-            True,
-            limits,
-            handler_loop(),
-            timeout,
-            typed,
-            bool(strict),
-        )
+        call = _job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout, typed, bool(strict))
         return Worker(await run(call))
 
     async def schedule(
@@ -275,45 +224,21 @@ class Jobs:
     ) -> None:
         """As `aspen.Jobs.schedule`."""
         times = (every, cron, time_zone, missed)
-        await run(
-            _job_calls.schedule(
-                self._node, (kind, name), payload, times, timeout, options
-            )
-        )
+        await run(_job_calls.schedule(self._node, (kind, name), payload, times, timeout, options))
 
-    async def unschedule(
-        self, kind: str, name: str = "default", *, timeout: float | None = None
-    ) -> None:
+    async def unschedule(self, kind: str, name: str = "default", *, timeout: float | None = None) -> None:
         """As `aspen.Jobs.unschedule`."""
-        await run(
-            _job_calls.remove(
-                _native.jobs_schedule_remove, self._node, (kind, name), timeout
-            )
-        )
+        await run(_job_calls.remove(_native.jobs_schedule_remove, self._node, (kind, name), timeout))
 
-    async def schedules(
-        self, *, timeout: float | None = None
-    ) -> builtins.list[ScheduleInfo]:
+    async def schedules(self, *, timeout: float | None = None) -> builtins.list[ScheduleInfo]:
         """As `aspen.Jobs.schedules`."""
-        return [
-            item
-            async for item in Items(
-                self._node, _job_calls.schedules(self._node, timeout)
-            )
-        ]
+        return [item async for item in Items(self._node, _job_calls.schedules(self._node, timeout))]
 
     async def cron_ticks(
-        self,
-        cron: str,
-        count: int = 1,
-        *,
-        time_zone: str | None = None,
-        after: datetime | None = None,
+        self, cron: str, count: int = 1, *, time_zone: str | None = None, after: datetime | None = None
     ) -> builtins.list[datetime]:
         """As `aspen.Jobs.cron_ticks`."""
-        return await run(
-            _job_calls.cron_ticks(self._node, cron, count, time_zone, after)
-        )
+        return await run(_job_calls.cron_ticks(self._node, cron, count, time_zone, after))
 
     async def hook(
         self,
@@ -326,19 +251,11 @@ class Jobs:
         **options: Unpack[JobOptions],
     ) -> None:
         """As `aspen.Jobs.hook`."""
-        await run(
-            _job_calls.hook(self._node, (kind, name), prefix, members, timeout, options)
-        )
+        await run(_job_calls.hook(self._node, (kind, name), prefix, members, timeout, options))
 
-    async def unhook(
-        self, kind: str, name: str = "default", *, timeout: float | None = None
-    ) -> None:
+    async def unhook(self, kind: str, name: str = "default", *, timeout: float | None = None) -> None:
         """As `aspen.Jobs.unhook`."""
-        await run(
-            _job_calls.remove(
-                _native.jobs_hook_remove, self._node, (kind, name), timeout
-            )
-        )
+        await run(_job_calls.remove(_native.jobs_hook_remove, self._node, (kind, name), timeout))
 
     async def hooks(self, *, timeout: float | None = None) -> builtins.list[HookInfo]:
         """As `aspen.Jobs.hooks`."""

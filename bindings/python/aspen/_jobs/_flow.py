@@ -69,19 +69,14 @@ class Workflow(FlowBase):
         `returns`, which in a typed workflow defaults to the function's annotation. With a `policy` the step has its own
         retries, and raises StepError after the last.
         """
-        return self._perform(
-            self._step(name, (function, args), compensate, returns, policy)
-        )
+        return self._perform(self._step(name, (function, args), compensate, returns, policy))
 
     def sleep(self, seconds: Duration) -> None:
         """Frees the worker. After `seconds`, or a timedelta, any worker resumes the workflow."""
         self._perform(self._sleep(seconds))
 
     def parallel(
-        self,
-        steps: Mapping[str, Callable[[], Any]],
-        *,
-        compensate: Mapping[str, Compensation] | None = None,
+        self, steps: Mapping[str, Callable[[], Any]], *, compensate: Mapping[str, Compensation] | None = None
     ) -> dict[str, Any]:
         """Runs steps on up to 64 threads, and returns their values by name. An error is raised once all have ended."""
         commands = self._parallel(steps, compensate)
@@ -93,18 +88,14 @@ class Workflow(FlowBase):
             self._threads.wait(self._branch, command)
         return {name: command.result() for name, command in commands.items()}
 
-    def wait(
-        self, name: str, timeout: Duration | None = None, *, returns: Any = Any
-    ) -> Any:
+    def wait(self, name: str, timeout: Duration | None = None, *, returns: Any = Any) -> Any:
         """The value of the next signal `name`. Frees the worker until there is one. Errors: DeadlineExceeded.
 
         A signal that cannot be decoded as `returns` is noted in the job's log, and the wait goes on.
         """
         return self._perform(self._wait(name, timeout, returns))
 
-    def start(
-        self, kind: str, payload: object = None, **options: Unpack[JobOptions]
-    ) -> str:
+    def start(self, kind: str, payload: object = None, **options: Unpack[JobOptions]) -> str:
         """Submits a child job, once, and returns its id. It is cancelled if this workflow ends first."""
         return cast(str, self._perform(self._start(kind, payload, options)))
 
@@ -126,9 +117,7 @@ class Workflow(FlowBase):
 
     def actor(self, actor: type | str, id: str) -> Any:
         """A proxy as from `node.actors.get`, whose calls count exactly once and keep their order."""
-        return Proxy(
-            actor, id, lambda *call: self._perform(self._call((actor, id), *call))
-        )
+        return Proxy(actor, id, lambda *call: self._perform(self._call((actor, id), *call)))
 
     def signal(self, job: JobBase | str, name: str, value: object = None) -> None:
         """Sends another workflow a signal, exactly once. Errors: those of `Job.signal`."""
@@ -144,9 +133,7 @@ class Workflow(FlowBase):
         policy: StepPolicy | None = None,
     ) -> FlowHandle:
         """As `step`, without waiting."""
-        return self._begin(
-            self._step(name, (function, args), compensate, returns, policy)
-        )
+        return self._begin(self._step(name, (function, args), compensate, returns, policy))
 
     def timer(self, seconds: Duration) -> FlowHandle:
         """As `sleep`, without waiting."""
@@ -174,14 +161,10 @@ class Workflow(FlowBase):
         def run(branch: Branch) -> object:
             flow = copy.copy(self)
             flow._branch = branch
-            return require_plain(
-                function(flow, *args), "a branch of a blocking workflow"
-            )
+            return require_plain(function(flow, *args), "a branch of a blocking workflow")
 
         if not callable(function):
-            raise TypeError(
-                f"the branch is {type(function).__name__}; it must be a function"
-            )
+            raise TypeError(f"the branch is {type(function).__name__}; it must be a function")
         return FlowHandle(self, self._threads.spawn(run))
 
     def select(self, /, **handles: FlowHandle) -> Selected:
@@ -189,12 +172,8 @@ class Workflow(FlowBase):
 
         The other waits are withdrawn, so they take no signal. Using one of those handles again resumes its wait.
         """
-        if not handles or not all(
-            isinstance(handle, FlowHandle) for handle in handles.values()
-        ):
-            raise TypeError(
-                "select takes one or more handles, from signal_of, timer, step_of, child_of or spawn"
-            )
+        if not handles or not all(isinstance(handle, FlowHandle) for handle in handles.values()):
+            raise TypeError("select takes one or more handles, from signal_of, timer, step_of, child_of or spawn")
         outcomes = {name: handle._outcome for name, handle in handles.items()}
         self._threads.wait(self._branch, *outcomes.values())
         name = first_ended(outcomes) or ""

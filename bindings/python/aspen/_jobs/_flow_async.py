@@ -16,14 +16,7 @@ from .._base._callables import awaited, is_async, require_run
 from ._flow_base import Compensation, FlowBase, Selected, first_ended
 from ._flow_commands import Action, Command, Outcome
 from ._flow_loop import WrappedLoop, scope
-from ._flow_steps import (
-    Duration,
-    Step,
-    StepAttempt,
-    StepPolicy,
-    running_step,
-    start_timed_thread,
-)
+from ._flow_steps import Duration, Step, StepAttempt, StepPolicy, running_step, start_timed_thread
 from ._flow_tasks import Routine
 from ._job_attempt import Suspended
 from ._job_calls import JobBase, JobOptions
@@ -34,9 +27,7 @@ class FlowCall(Coroutine[Any, Any, Any]):
 
     __slots__ = ("_coroutine", "_number", "command")
 
-    def __init__(
-        self, coroutine: Coroutine[Any, Any, Any], number: int, command: Command | None
-    ) -> None:
+    def __init__(self, coroutine: Coroutine[Any, Any, Any], number: int, command: Command | None) -> None:
         self._coroutine = coroutine
         self._number = number
         self.command = command
@@ -108,6 +99,8 @@ class AsyncWorkflow(FlowBase):
     """
 
     _routine: Routine
+    _event_loop: asyncio.AbstractEventLoop
+    _in_own_turn = False
     _calls: itertools.count[int]
     _tries: dict[int, tuple[StepAttempt, asyncio.Task[None]]]  # by command
 
@@ -120,35 +113,24 @@ class AsyncWorkflow(FlowBase):
         returns: Any = ...,
         policy: StepPolicy | None = None,
     ) -> Coroutine[Any, Any, Any]:
-        """As `aspen.Workflow.step`. If its task is cancelled, a step that has begun still finishes and is recorded."""
-        return self._lazy(
-            self._step(name, (function, args), compensate, returns, policy)
-        )
+        """As `aspen.Workflow.step`. If its task is cancelled, a running step without a compensation has 5 s more."""
+        return self._lazy(self._step(name, (function, args), compensate, returns, policy))
 
     def sleep(self, seconds: Duration) -> Coroutine[Any, Any, None]:
         """As `aspen.Workflow.sleep`."""
         return self._lazy(self._sleep(seconds))
 
     def parallel(
-        self,
-        steps: Mapping[str, Callable[[], Any]],
-        *,
-        compensate: Mapping[str, Compensation] | None = None,
+        self, steps: Mapping[str, Callable[[], Any]], *, compensate: Mapping[str, Compensation] | None = None
     ) -> Coroutine[Any, Any, dict[str, Any]]:
         """As `aspen.Workflow.parallel`, on this event loop. `asyncio.gather` of steps works too."""
-        return FlowCall(
-            self._all(self._parallel(steps, compensate)), next(self._calls), None
-        )
+        return FlowCall(self._all(self._parallel(steps, compensate)), next(self._calls), None)
 
-    def wait(
-        self, name: str, timeout: Duration | None = None, *, returns: Any = Any
-    ) -> Coroutine[Any, Any, Any]:
+    def wait(self, name: str, timeout: Duration | None = None, *, returns: Any = Any) -> Coroutine[Any, Any, Any]:
         """As `aspen.Workflow.wait`."""
         return self._lazy(self._wait(name, timeout, returns))
 
-    def start(
-        self, kind: str, payload: object = None, **options: Unpack[JobOptions]
-    ) -> Coroutine[Any, Any, str]:
+    def start(self, kind: str, payload: object = None, **options: Unpack[JobOptions]) -> Coroutine[Any, Any, str]:
         """As `aspen.Workflow.start`."""
         return self._lazy(self._start(kind, payload, options))
 
@@ -170,13 +152,9 @@ class AsyncWorkflow(FlowBase):
 
     def actor(self, actor: type | str, id: str) -> Any:
         """As `aspen.Workflow.actor`. Await each call."""
-        return Proxy(
-            actor, id, lambda *call: self._lazy(self._call((actor, id), *call))
-        )
+        return Proxy(actor, id, lambda *call: self._lazy(self._call((actor, id), *call)))
 
-    def signal(
-        self, job: JobBase | str, name: str, value: object = None
-    ) -> Coroutine[Any, Any, None]:
+    def signal(self, job: JobBase | str, name: str, value: object = None) -> Coroutine[Any, Any, None]:
         """As `aspen.Workflow.signal`."""
         return self._lazy(self._send(job, name, value))
 
@@ -190,9 +168,7 @@ class AsyncWorkflow(FlowBase):
         policy: StepPolicy | None = None,
     ) -> AsyncFlowHandle:
         """As `aspen.Workflow.step_of`."""
-        return self._begin(
-            self._step(name, (function, args), compensate, returns, policy)
-        )
+        return self._begin(self._step(name, (function, args), compensate, returns, policy))
 
     def timer(self, seconds: Duration) -> AsyncFlowHandle:
         """As `aspen.Workflow.timer`."""
@@ -217,9 +193,7 @@ class AsyncWorkflow(FlowBase):
     async def select(self, /, **handles: Awaitable[Any]) -> Selected:
         """As `aspen.Workflow.select`. It also takes the flow's other calls, coroutines and tasks."""
         if not handles:
-            raise TypeError(
-                "select needs at least one handle, as in select(approval=flow.signal_of('approval'))"
-            )
+            raise TypeError("select needs at least one handle, as in select(approval=flow.signal_of('approval'))")
         outcomes = {name: self._outcome_of(handle) for name, handle in handles.items()}
         await self._routine.wait(*outcomes.values())
         name = first_ended(outcomes) or ""
@@ -229,9 +203,11 @@ class AsyncWorkflow(FlowBase):
         """As `aspen.Workflow.version`."""
         return self._perform(self._version(name))
 
-    async def continue_as_new(self, payload: object = None) -> NoReturn:
-        """As `aspen.Workflow.continue_as_new`."""
-        await self._perform(self._continue(payload))
+    def continue_as_new(self, payload: object = None) -> NoReturn:
+        """As `aspen.Workflow.continue_as_new`, with or without `await`."""
+        self._issue(self._continue(payload), False)
+        self._commands.fenced = True
+        self._routine.end_solo()
         raise Suspended
 
     def _issue(self, command: Command, concurrent: bool) -> Command:
@@ -244,14 +220,37 @@ class AsyncWorkflow(FlowBase):
         return FlowCall(self._perform(command), next(self._calls), command)
 
     async def _perform(self, command: Command) -> Any:
-        return await self._result_of(self._issue(command, False))
+        routine, turn = self._routine, self._commands.turn
+        routine.issue(command, False)
+        if routine.solo is None:
+            return await self._result_of(command)
+        token = scope.set(None)
+        try:
+            while not command.order and routine.solo is not None and not self._cancelled:
+                self._in_own_turn = True
+                actions = turn.finish(await _aio_run.completions_here().of(turn.submit))
+                self._in_own_turn = False
+                if len(actions) == 1 and actions[0][0] < _native.JOBS_ACTION_KIND_RUN:
+                    routine.deliver_solo(actions[0])
+                elif len(actions) == 1 and actions[0][8] and command.step is not None:
+                    await self._try(actions[0], command.step, StepAttempt(self, actions[0][5], actions[0][7]))
+                else:
+                    routine.end_solo(actions)
+        finally:
+            self._in_own_turn = False
+            scope.reset(token)
+        return command.result() if command.order else await self._result_of(command)
+
+    def _cancel(self) -> None:
+        super()._cancel()
+        if hasattr(self, "_routine"):  # a step may hang, and only a turn says when to stop it
+            with suppress(RuntimeError):  # the loop has closed
+                self._event_loop.call_soon_threadsafe(lambda: self._in_own_turn or self._routine.end_solo())
 
     async def _result_of(self, command: Command) -> Any:
         await self._routine.wait(command)
         if isinstance(command.error, SystemExit) and not self._routine.is_main_task():
-            raise RuntimeError(
-                f"step {command.name!r} raised SystemExit"
-            ) from command.error  # it would end the loop
+            raise RuntimeError(f"step {command.name!r} raised SystemExit") from command.error  # it would end the loop
         return command.result()
 
     async def _all(self, commands: dict[str, Command]) -> dict[str, Any]:
@@ -262,7 +261,7 @@ class AsyncWorkflow(FlowBase):
                 await self._routine.wait(command)
         finally:
             for command in commands.values():
-                self._commands.set_withdrawn(command, True)
+                self._commands.set_withdrawn(command, True, _native.JOBS_CHANGE_ABANDON)
         return {name: command.result() for name, command in commands.items()}
 
     def _outcome_of(self, handle: Awaitable[Any]) -> Outcome:
@@ -277,9 +276,7 @@ class AsyncWorkflow(FlowBase):
 
         def on_done(task: asyncio.Future[Any]) -> None:
             error = asyncio.CancelledError() if task.cancelled() else task.exception()
-            self._commands.settle(
-                outcome, None if error is not None else task.result(), error
-            )
+            self._commands.settle(outcome, None if error is not None else task.result(), error)
 
         asyncio.ensure_future(handle).add_done_callback(on_done)
         return outcome
@@ -288,19 +285,16 @@ class AsyncWorkflow(FlowBase):
         """Runs the attempt. Returns or raises what the function or a failed compensation did, or raises Suspended."""
         self._calls = itertools.count()
         self._tries = {}
-        real = WrappedLoop.acquire(asyncio.get_running_loop())
+        self._event_loop = asyncio.get_running_loop()
+        real = WrappedLoop.acquire(self._event_loop)
         is_cancelled = True
         try:
             self._routine = Routine(self, real, function, True)
-            while (action := await self._take_turns())[
-                0
-            ] == _native.JOBS_ACTION_KIND_COMPENSATE:
+            while (action := await self._take_turns())[0] == _native.JOBS_ACTION_KIND_COMPENSATE:
                 self._routine.stop(False)
                 await self._routine.until_unwound()
                 self._commands.begin_compensation()
-                self._routine = Routine(
-                    self, real, partial(self._compensate, action), False
-                )
+                self._routine = Routine(self, real, partial(self._compensate, action), False)
             is_cancelled = False
         finally:
             for number in list(self._tries):
@@ -313,9 +307,9 @@ class AsyncWorkflow(FlowBase):
         return self._routine.outcome.result()
 
     async def _take_turns(self) -> Action:
+        actions = [] if self._routine.solo is None else await self._routine.solo
         while True:
-            await self._routine.until_blocked()
-            for action in await _aio_run.run(self._commands.turn()):
+            for action in actions:
                 if action[0] < _native.JOBS_ACTION_KIND_RUN:
                     self._routine.deliver(action)
                 elif action[0] == _native.JOBS_ACTION_KIND_RUN:
@@ -324,6 +318,8 @@ class AsyncWorkflow(FlowBase):
                     self._stop_try(action[1])
                 else:
                     return action
+            await self._routine.until_blocked()
+            actions = await _aio_run.run(self._commands.turn)
 
     async def _compensate(self, action: Action) -> None:
         running_step.set(StepAttempt(self, action[5], 1))
@@ -336,26 +332,22 @@ class AsyncWorkflow(FlowBase):
         assert step is not None
         attempt, context = StepAttempt(self, action[5], action[7]), step.context.copy()
         context.run(scope.set, None)
-        self._tries[action[1]] = (
-            attempt,
-            asyncio.create_task(self._try(action, step, attempt), context=context),
-        )
+        self._tries[action[1]] = (attempt, asyncio.create_task(self._try(action, step, attempt), context=context))
 
     async def _try(self, action: Action, step: Step, attempt: StepAttempt) -> None:
-        running_step.set(attempt)
+        token = running_step.set(attempt)
         try:
             on_thread = step.has_timeout and not is_async(step.function)
-            value = await awaited(
-                await _call_on_thread(step) if on_thread else step.function(*step.args)
-            )
+            value = await awaited(await _call_on_thread(step) if on_thread else step.function(*step.args))
         except (KeyboardInterrupt, GeneratorExit):
             raise
         except BaseException as error:
             self._commands.fail(action, step, error)
         else:
             self._commands.complete(action, step, value)
+        running_step.reset(token)
         if not attempt._stopped:
-            del self._tries[action[1]]
+            self._tries.pop(action[1], None)
 
     def _stop_try(self, number: int) -> None:
         if (running := self._tries.pop(number, None)) is not None:

@@ -32,16 +32,12 @@ def _check_functions(function: object, compensate: object) -> None:
 
 
 def first_ended(outcomes: Mapping[str, Outcome]) -> str | None:
-    ended = [
-        (outcome.order, name) for name, outcome in outcomes.items() if outcome.order
-    ]
+    ended = [(outcome.order, name) for name, outcome in outcomes.items() if outcome.order]
     return min(ended)[1] if ended else None
 
 
 class FlowBase(JobAttempt):
-    def __init__(
-        self, handle: _native.JobsWorker, request: Request, loop: Loop, strict: bool
-    ) -> None:
+    def __init__(self, handle: _native.JobsWorker, request: Request, loop: Loop, strict: bool) -> None:
         super().__init__(handle, request, loop)
         self._loop = loop
         self._strict = strict
@@ -50,27 +46,18 @@ class FlowBase(JobAttempt):
 
     def renamed(self, former: str, name: str) -> None:
         """Lets the following steps `name` use what was recorded under the name `former`."""
-        _native.jobs_worker_renamed(
-            self._handle,
-            self._token,
-            to_name(former, "step name"),
-            to_name(name, "step name"),
-        )
+        _native.jobs_worker_renamed(self._handle, self._token, to_name(former, "step name"), to_name(name, "step name"))
 
     def set(self, name: str, value: object) -> None:
         """Publishes a value of up to 64 KiB, which `job.get(name)` reads without a worker. It does not wait."""
-        command = Command(
-            _native.JOBS_COMMAND_SET, to_name(name, "value name"), caller()
-        )
+        command = Command(_native.JOBS_COMMAND_SET, to_name(name, "value name"), caller())
         command.data, command.json = encode(value, "published value")
         self._issue(command, True)
 
     def defer(self, name: str, function: Callable[[], object]) -> None:
         """Registers a compensation for what follows, so it runs also if that has no outcome. It does not wait."""
         _check_functions(function, None)
-        command = Command(
-            _native.JOBS_COMMAND_DEFER, to_name(name, "step name"), caller()
-        )
+        command = Command(_native.JOBS_COMMAND_DEFER, to_name(name, "step name"), caller())
         command.compensate = lambda _data, _json: function()
         self._issue(command, True)
 
@@ -87,39 +74,26 @@ class FlowBase(JobAttempt):
     ) -> Command:
         _check_functions(call[0], compensate)
         if not (policy is None or isinstance(policy, StepPolicy)):
-            raise TypeError(
-                f"policy is {type(policy).__name__}; it must be an aspen.StepPolicy"
-            )
+            raise TypeError(f"policy is {type(policy).__name__}; it must be an aspen.StepPolicy")
         declared = StepType(name, call[0], returns, self._typed)
 
         def read(data: bytes, json: bool) -> Any:
             return declared.check(decode(data, json))
 
-        command = Command(
-            _native.JOBS_COMMAND_STEP, to_name(name, "step name"), caller(), read
-        )
-        command.step = Step(
-            *call, declared, policy is not None and policy.timeout is not None
-        )
+        command = Command(_native.JOBS_COMMAND_STEP, to_name(name, "step name"), caller(), read)
+        command.step = Step(*call, declared, policy is not None and policy.timeout is not None)
         command.options = None if policy is None else policy._options()
         if compensate is not None:
             command.compensate = lambda data, json: compensate(read(data, json))
         return command
 
     def _parallel(
-        self,
-        steps: Mapping[str, Callable[[], Any]],
-        compensate: Mapping[str, Compensation] | None,
+        self, steps: Mapping[str, Callable[[], Any]], compensate: Mapping[str, Compensation] | None
     ) -> dict[str, Command]:
         undo = compensate or {}
         for unknown in undo.keys() - steps.keys():
-            raise TypeError(
-                f"compensate has {unknown!r}, which is not one of the steps"
-            )
-        return {
-            name: self._step(name, (function, ()), undo.get(name), ..., None)
-            for name, function in steps.items()
-        }
+            raise TypeError(f"compensate has {unknown!r}, which is not one of the steps")
+        return {name: self._step(name, (function, ()), undo.get(name), ..., None) for name, function in steps.items()}
 
     def _sleep(self, seconds: Duration) -> Command:
         command = Command(_native.JOBS_COMMAND_SLEEP, "", caller())
@@ -127,43 +101,21 @@ class FlowBase(JobAttempt):
         return command
 
     def _wait(self, name: str, timeout: Duration | None, returns: Any) -> Command:
-        command = Command(
-            _native.JOBS_COMMAND_WAIT,
-            to_name(name, "signal name"),
-            caller(),
-            reply_reader(returns),
-        )
-        command.duration_ns = (
-            0 if timeout is None else to_delay_ns(timeout, "timeout") or 1
-        )
+        command = Command(_native.JOBS_COMMAND_WAIT, to_name(name, "signal name"), caller(), reply_reader(returns))
+        command.duration_ns = 0 if timeout is None else to_delay_ns(timeout, "timeout") or 1
         return command
 
     def _start(self, kind: str, payload: object, options: JobOptions) -> Command:
-        command = Command(
-            _native.JOBS_COMMAND_START,
-            to_name(kind, "job kind"),
-            caller(),
-            lambda id, _: id.decode(),
-        )
+        command = Command(_native.JOBS_COMMAND_START, to_name(kind, "job kind"), caller(), lambda id, _: id.decode())
         command.data, command.json = encode(payload, "payload")
         command.options = to_policy(options) if options else None
         return command
 
     def _join(self, child: str, returns: Any) -> Command:
-        return Command(
-            _native.JOBS_COMMAND_JOIN,
-            to_name(child, "job id"),
-            caller(),
-            reply_reader(returns),
-        )
+        return Command(_native.JOBS_COMMAND_JOIN, to_name(child, "job id"), caller(), reply_reader(returns))
 
     def _child(
-        self,
-        kind: str,
-        payload: object,
-        returns: Any,
-        compensate: Compensation | None,
-        options: JobOptions,
+        self, kind: str, payload: object, returns: Any, compensate: Compensation | None, options: JobOptions
     ) -> Command:
         command = self._start(kind, payload, options)
         command.kind = _native.JOBS_COMMAND_CHILD
@@ -173,39 +125,22 @@ class FlowBase(JobAttempt):
             command.compensate = lambda data, json: compensate(read(data, json))
         return command
 
-    def _call(
-        self, actor: tuple[type | str, str], method: str, data: bytes, returns: Any
-    ) -> Command:
+    def _call(self, actor: tuple[type | str, str], method: str, data: bytes, returns: Any) -> Command:
         read = reply_reader(returns)
         name = to_name(method, "method")
-        command = Command(
-            _native.JOBS_COMMAND_CALL,
-            name,
-            caller(),
-            lambda reply, _: read(reply or b"null", True),
-        )
+        command = Command(_native.JOBS_COMMAND_CALL, name, caller(), lambda reply, _: read(reply or b"null", True))
         command.names = kind_of(actor[0]), actor[1]
         command.data, command.json = data, True
         return command
 
     def _send(self, job: JobBase | str, name: str, value: object) -> Command:
-        command = Command(
-            _native.JOBS_COMMAND_SEND, to_name(name, "signal name"), caller()
-        )
-        command.names = (
-            job.id if isinstance(job, JobBase) else to_name(job, "job id"),
-            "",
-        )
+        command = Command(_native.JOBS_COMMAND_SEND, to_name(name, "signal name"), caller())
+        command.names = (job.id if isinstance(job, JobBase) else to_name(job, "job id"), "")
         command.data, command.json = encode(value, "signal's value")
         return command
 
     def _version(self, name: str) -> Command:
-        return Command(
-            _native.JOBS_COMMAND_VERSION,
-            to_name(name, "version name"),
-            caller(),
-            decode,
-        )
+        return Command(_native.JOBS_COMMAND_VERSION, to_name(name, "version name"), caller(), decode)
 
     def _continue(self, payload: object) -> Command:
         command = Command(_native.JOBS_COMMAND_CONTINUE_AS_NEW, "", caller())

@@ -30,9 +30,7 @@ _PACKAGE = __name__.partition(".")[0] + "."
 def caller() -> str:
     """The file and line of the program's call, for errors."""
     frame = sys._getframe(2)
-    while frame.f_back is not None and frame.f_globals.get("__name__", "").startswith(
-        _PACKAGE
-    ):
+    while frame.f_back is not None and frame.f_globals.get("__name__", "").startswith(_PACKAGE):
         frame = frame.f_back
     return f"{frame.f_code.co_filename}:{frame.f_lineno}"
 
@@ -53,9 +51,7 @@ class Outcome:
 
 
 class Command(Outcome):
-    def __init__(
-        self, kind: int, name: str, place: str, read: Reader | None = None
-    ) -> None:
+    def __init__(self, kind: int, name: str, place: str, read: Reader | None = None) -> None:
         super().__init__()
         self.kind = kind
         self.name = name
@@ -69,20 +65,14 @@ class Command(Outcome):
         self.compensate: Reader | None = None
         self.number = 0
         self.withdrawn = False
-        self.counts_as_open = (
-            kind != _native.JOBS_COMMAND_DEADLINE and kind < _native.JOBS_COMMAND_DEFER
-        )
+        self.counts_as_open = kind != _native.JOBS_COMMAND_DEADLINE and kind < _native.JOBS_COMMAND_DEFER
 
 
 def _causes(error: BaseException | None, seen: set[int]) -> Iterator[BaseException]:
     if error is not None and id(error) not in seen:
         seen.add(id(error))
         yield error
-        for inner in (
-            error.exceptions
-            if isinstance(error, BaseExceptionGroup)
-            else (error.__cause__,)
-        ):
+        for inner in error.exceptions if isinstance(error, BaseExceptionGroup) else (error.__cause__,):
             yield from _causes(inner, seen)
 
 
@@ -94,28 +84,20 @@ class Commands:
         self._all: list[Command] = []
         self._order = itertools.count(1)
         self._failed: dict[int, Command] = {}  # by the id of the error
+        self.turn = Call(partial(_native.jobs_worker_turn, *self._of, 0), _native.read_jobs_action_list)
         self.open = 0  # without deadlines
         self.fenced = False  # nothing that the function does counts
 
     def __getitem__(self, number: int) -> Command:
         return self._all[number - 1]
 
-    def issue(
-        self, command: Command, concurrent: bool, timing: int, branch: int = 0
-    ) -> Command:
+    def issue(self, command: Command, concurrent: bool, timing: int, branch: int = 0) -> Command:
         if self.fenced:
             raise Suspended
         number = len(self._all) + 1
         if command.options is not None:
             _native.jobs_worker_configure(*self._of, number, *command.options)
-        what = (
-            command.kind,
-            command.name,
-            *command.names,
-            command.data,
-            command.json,
-            command.duration_ns,
-        )
+        what = (command.kind, command.name, *command.names, command.data, command.json, command.duration_ns)
         how = command.compensate is not None, concurrent, timing, branch, command.place
         _native.jobs_worker_issue(*self._of, number, *what, *how)
         command.number, command.data = number, b""
@@ -126,37 +108,19 @@ class Commands:
     def report_stray(self, place: str) -> None:
         """For a branch that was waiting for something else when the function was suspended."""
         what = _native.JOBS_COMMAND_SLEEP, "", "", "", b"", False, 0
-        _native.jobs_worker_issue(
-            *self._of, 0, *what, False, False, _native.JOBS_TIMING_RACE, 0, place
-        )
+        _native.jobs_worker_issue(*self._of, 0, *what, False, False, _native.JOBS_TIMING_RACE, 0, place)
 
-    def set_withdrawn(self, outcome: Outcome, withdrawn: bool) -> None:
-        if isinstance(outcome, Command) and not (
-            outcome.order or self.fenced or outcome.withdrawn == withdrawn
-        ):
-            change = (
-                _native.JOBS_CHANGE_WITHDRAW
-                if withdrawn
-                else _native.JOBS_CHANGE_RESUME
-            )
+    def set_withdrawn(self, outcome: Outcome, withdrawn: bool, how: int = _native.JOBS_CHANGE_WITHDRAW) -> None:
+        if isinstance(outcome, Command) and not (outcome.order or self.fenced or outcome.withdrawn == withdrawn):
+            change = how if withdrawn else _native.JOBS_CHANGE_RESUME
             _native.jobs_worker_change(*self._of, outcome.number, change, "")
             outcome.withdrawn = withdrawn
-            self.open += (
-                -outcome.counts_as_open if withdrawn else outcome.counts_as_open
-            )
+            self.open += -outcome.counts_as_open if withdrawn else outcome.counts_as_open
 
     def cancel(self, command: Command) -> None:
         if not (command.order or self.fenced):
             self.set_withdrawn(command, False)
-            _native.jobs_worker_change(
-                *self._of, command.number, _native.JOBS_CHANGE_CANCEL, ""
-            )
-
-    def turn(self) -> Call[list[Action]]:
-        return Call(
-            partial(_native.jobs_worker_turn, *self._of, 0),
-            _native.read_jobs_action_list,
-        )
+            _native.jobs_worker_change(*self._of, command.number, _native.JOBS_CHANGE_CANCEL, "")
 
     def deliver(self, action: Action) -> None:
         kind, number, data, json, text = action[:5]
@@ -166,13 +130,8 @@ class Commands:
             try:
                 value = command.read(data, json)
             except Exception as failure:
-                if (
-                    isinstance(failure, DecodeError)
-                    and command.kind == _native.JOBS_COMMAND_WAIT
-                ):
-                    _native.jobs_worker_change(
-                        *self._of, number, _native.JOBS_CHANGE_REFUSE, str(failure)
-                    )
+                if isinstance(failure, DecodeError) and command.kind == _native.JOBS_COMMAND_WAIT:
+                    _native.jobs_worker_change(*self._of, number, _native.JOBS_CHANGE_REFUSE, str(failure))
                     return
                 error = failure
         elif kind == _native.JOBS_ACTION_KIND_ERROR:
@@ -187,9 +146,7 @@ class Commands:
         command.step = None
         self.settle(command, value, error)
 
-    def settle(
-        self, outcome: Outcome, value: object, error: BaseException | None
-    ) -> None:
+    def settle(self, outcome: Outcome, value: object, error: BaseException | None) -> None:
         outcome.value, outcome.error, outcome.order = value, error, next(self._order)
         for listener in outcome.listeners:
             listener()
@@ -201,33 +158,21 @@ class Commands:
         except Exception as error:
             self.fail(run, step, error)
         else:
-            _native.jobs_worker_complete(
-                *self._of, run[1], run[6], _native.JOBS_TRY_RETURNED, *body, ""
-            )
+            _native.jobs_worker_complete(*self._of, run[1], run[6], _native.JOBS_TRY_RETURNED, *body, "")
 
     def fail(self, run: Action, step: Step, error: BaseException) -> None:
         step.error = error
         permanent = isinstance(error, PermanentError) or is_permanent(error)
         end = _native.JOBS_TRY_REJECTED if permanent else _native.JOBS_TRY_FAILED
-        trace = (
-            stack_of(error).encode(errors="replace")
-            if self[run[1]].options is not None
-            else b""
-        )
-        _native.jobs_worker_complete(
-            *self._of, run[1], run[6], end, trace, False, describe(error)
-        )
+        trace = stack_of(error).encode(errors="replace") if self[run[1]].options is not None else b""
+        _native.jobs_worker_complete(*self._of, run[1], run[6], end, trace, False, describe(error))
 
     def end(self, error: BaseException | None) -> None:
         """The function or a compensation has returned, or raised `error`."""
         if self.fenced:
             return
         self.fenced = True
-        causes = (
-            self._failed[id(cause)].number
-            for cause in _causes(error, set())
-            if id(cause) in self._failed
-        )
+        causes = (self._failed[id(cause)].number for cause in _causes(error, set()) if id(cause) in self._failed)
         _native.jobs_worker_end(*self._of, error is not None, next(causes, 0))
 
     def begin_compensation(self) -> None:

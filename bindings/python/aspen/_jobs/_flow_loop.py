@@ -15,15 +15,9 @@ from typing import Any, Protocol
 
 class Follower(Protocol):
     def scheduled(self, callback: object, is_foreign: bool) -> None: ...
-    def create_task(
-        self, coroutine: Coroutine[Any, Any, Any], options: dict[str, Any]
-    ) -> asyncio.Task[Any]: ...
+    def create_task(self, coroutine: Coroutine[Any, Any, Any], options: dict[str, Any]) -> asyncio.Task[Any]: ...
     def add_timer(
-        self,
-        when: float,
-        callback: Callable[..., object],
-        args: tuple[Any, ...],
-        context: Context,
+        self, when: float, callback: Callable[..., object], args: tuple[Any, ...], context: Context
     ) -> Any: ...
     def time(self) -> float: ...
 
@@ -49,11 +43,7 @@ class WrappedLoop:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._users = 0
-        self.call_soon, self.call_later, self.time = (
-            loop.call_soon,
-            loop.call_later,
-            loop.time,
-        )
+        self.call_soon, self.call_later, self.time = (loop.call_soon, loop.call_later, loop.time)
         self._call_at, self._create_task = loop.call_at, loop.create_task
         wrappers: dict[str, object] = {
             "call_soon": self._soon,
@@ -63,9 +53,7 @@ class WrappedLoop:
             "time": self._time,
         }
         if not hasattr(loop, "__dict__"):
-            raise TypeError(
-                f"a workflow cannot run on a {type(loop).__name__}; use asyncio's event loop or uvloop"
-            )
+            raise TypeError(f"a workflow cannot run on a {type(loop).__name__}; use asyncio's event loop or uvloop")
         self._replaced = {name: vars(loop).get(name) for name in wrappers}
         for name, wrapper in wrappers.items():
             setattr(loop, name, wrapper)
@@ -92,49 +80,26 @@ class WrappedLoop:
         own = scope.get() if context is None else context.get(scope)
         return own.follower if own is not None and own.loop is self._loop else None
 
-    def _soon(
-        self,
-        callback: Callable[..., object],
-        *args: Any,
-        context: Context | None = None,
-    ) -> asyncio.Handle:
+    def _soon(self, callback: Callable[..., object], *args: Any, context: Context | None = None) -> asyncio.Handle:
         handle = self.call_soon(callback, *args, context=context)
         own = scope.get() if context is None else context.get(scope)
         if own is not None and own.follower is not None and own.loop is self._loop:
             own.follower.scheduled(callback, scope.get() is not own)
         return handle
 
-    def _at(
-        self,
-        when: float,
-        callback: Callable[..., object],
-        *args: Any,
-        context: Context | None = None,
-    ) -> Any:
+    def _at(self, when: float, callback: Callable[..., object], *args: Any, context: Context | None = None) -> Any:
         if (follower := self._follower(context)) is None:
             return self._call_at(when, callback, *args, context=context)
-        return follower.add_timer(
-            when, callback, args, copy_context() if context is None else context
-        )
+        return follower.add_timer(when, callback, args, copy_context() if context is None else context)
 
-    def _later(
-        self,
-        delay: float,
-        callback: Callable[..., object],
-        *args: Any,
-        context: Context | None = None,
-    ) -> Any:
+    def _later(self, delay: float, callback: Callable[..., object], *args: Any, context: Context | None = None) -> Any:
         if (follower := self._follower(context)) is None:
             return self.call_later(delay, callback, *args, context=context)
         return self._at(follower.time() + delay, callback, *args, context=context)
 
     def _task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:
         follower = self._follower(options.get("context"))
-        return (
-            self._create_task(coro, **options)
-            if follower is None
-            else follower.create_task(coro, options)
-        )
+        return self._create_task(coro, **options) if follower is None else follower.create_task(coro, options)
 
     def _time(self) -> float:
         follower = self._follower()

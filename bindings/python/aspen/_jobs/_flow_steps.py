@@ -46,19 +46,8 @@ class StepPolicy:
 
     def _options(self) -> tuple[int, list[str], int, int, int, int]:
         timeout = None if self.timeout is None else to_seconds(self.timeout)
-        backoff_ns = (
-            1
-            if to_seconds(self.backoff) == 0
-            else to_nanoseconds(to_seconds(self.backoff), "backoff")
-        )
-        return (
-            0,
-            [],
-            to_count(self.attempts_max, "attempts_max"),
-            backoff_ns,
-            to_nanoseconds(timeout),
-            0,
-        )
+        backoff_ns = 1 if to_seconds(self.backoff) == 0 else to_nanoseconds(to_seconds(self.backoff), "backoff")
+        return (0, [], to_count(self.attempts_max, "attempts_max"), backoff_ns, to_nanoseconds(timeout), 0)
 
 
 class StepError(Exception):
@@ -96,9 +85,7 @@ def current_step() -> StepAttempt:
     """The step or compensation that is running. Raises RuntimeError elsewhere."""
     step = running_step.get(None)
     if step is None:
-        raise RuntimeError(
-            "aspen.current_step() works only inside a workflow's step or compensation"
-        )
+        raise RuntimeError("aspen.current_step() works only inside a workflow's step or compensation")
     return step
 
 
@@ -120,13 +107,8 @@ _timed: set[StepAttempt] = set()  # that have a thread
 
 def start_timed_thread(attempt: StepAttempt, run: Callable[[], None]) -> None:
     """For a try that has a timeout. A thread cannot be stopped, so those that outlast it are bounded."""
-    if (
-        len(_timed) >= HUNG_THREADS_MAX
-        and sum(one._stopped for one in list(_timed)) >= HUNG_THREADS_MAX
-    ):
-        raise RuntimeError(
-            f"{HUNG_THREADS_MAX} steps still run after their timeout; give their calls a timeout too"
-        )
+    if len(_timed) >= HUNG_THREADS_MAX and sum(one._stopped for one in list(_timed)) >= HUNG_THREADS_MAX:
+        raise RuntimeError(f"{HUNG_THREADS_MAX} steps still run after their timeout; give their calls a timeout too")
 
     def work() -> None:
         try:
@@ -134,9 +116,7 @@ def start_timed_thread(attempt: StepAttempt, run: Callable[[], None]) -> None:
         finally:
             _timed.discard(attempt)
 
-    thread = threading.Thread(
-        target=copy_context().run, args=(work,), name="aspen step", daemon=True
-    )
+    thread = threading.Thread(target=copy_context().run, args=(work,), name="aspen step", daemon=True)
     _timed.add(attempt)
     try:
         thread.start()

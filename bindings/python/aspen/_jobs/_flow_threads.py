@@ -47,15 +47,11 @@ class Threads:
     def __init__(self, flow: FlowBase) -> None:
         self._flow = flow
         self._commands = flow._commands
-        self._changed = (
-            threading.Condition()
-        )  # for the program's own threads, if they share a flow
+        self._changed = threading.Condition()  # for the program's own threads, if they share a flow
         self._driving = False
         self._owner = threading.get_ident()
         self._owner_waits = False
-        self._last: Action | None = (
-            None  # `compensate` or `leave`, until it is performed
-        )
+        self._last: Action | None = None  # `compensate` or `leave`, until it is performed
         self._ready: deque[Branch] = deque()
         self._alive: dict[Branch, None] = {}
         self._failed: list[Branch] = []
@@ -76,38 +72,21 @@ class Threads:
         """A branch may use the flow object of the function that spawned it."""
         if self._is_own_thread(branch) or not self._alive:
             return branch if self._is_own_thread(branch) else None
-        return next(
-            (
-                other
-                for other in self._alive
-                if other.thread is threading.current_thread()
-            ),
-            None,
-        )
+        return next((other for other in self._alive if other.thread is threading.current_thread()), None)
 
-    def issue(
-        self, command: Command, concurrent: bool, branch: Branch | None
-    ) -> Command:
+    def issue(self, command: Command, concurrent: bool, branch: Branch | None) -> Command:
         with self._changed:
             branch = self._running_branch(branch)
             timing = _native.JOBS_TIMING_TURN
             if not self._is_own_thread(branch):
-                timing = (
-                    _native.JOBS_TIMING_RACE
-                    if self._commands.open
-                    else _native.JOBS_TIMING_STRAY
-                )
-            return self._commands.issue(
-                command, concurrent or branch is not None, timing
-            )
+                timing = _native.JOBS_TIMING_RACE if self._commands.open else _native.JOBS_TIMING_STRAY
+            return self._commands.issue(command, concurrent or branch is not None, timing)
 
     def spawn(self, body: Callable[[Branch], object]) -> Branch:
         if self._commands.fenced:
             raise Suspended
         if len(self._alive) >= BRANCHES_MAX:
-            raise LimitExceeded(
-                f"a workflow has at most {BRANCHES_MAX} branches at once; use step_of or child_of"
-            )
+            raise LimitExceeded(f"a workflow has at most {BRANCHES_MAX} branches at once; use step_of or child_of")
         self._spawned += 1
         branch = Branch(lambda: body(branch), self._spawned)
         self._alive[branch] = None
@@ -168,10 +147,7 @@ class Threads:
         else:
             name = f"aspen branch {branch.number}"
             branch.thread = threading.Thread(
-                target=branch.context.run,
-                args=(self._run, branch),
-                name=name,
-                daemon=True,
+                target=branch.context.run, args=(self._run, branch), name=name, daemon=True
             )
             try:
                 branch.thread.start()
@@ -240,7 +216,7 @@ class Threads:
             while self._ready:
                 self._resume(self._ready.popleft())
             return None
-        for action in _run.run(self._commands.turn()):
+        for action in _run.run(self._commands.turn):
             with self._changed:
                 if action[0] < _native.JOBS_ACTION_KIND_RUN:
                     self._commands.deliver(action)
@@ -276,20 +252,14 @@ class Threads:
                 if action is None or action[0] != _native.JOBS_ACTION_KIND_COMPENSATE:
                     break
                 self._commands.begin_compensation()
-                outcome = self.run(
-                    partial(copy_context().run, self._compensate, action)
-                )
+                outcome = self.run(partial(copy_context().run, self._compensate, action))
         finally:
             self._close()
         if not outcome.order:
             raise Suspended
         for branch in self._failed:
             if not branch.is_observed:
-                _log.error(
-                    "a branch of job %s failed, and nothing awaited it",
-                    self._flow.id,
-                    exc_info=branch.error,
-                )
+                _log.error("a branch of job %s failed, and nothing awaited it", self._flow.id, exc_info=branch.error)
         return outcome.result()
 
     def _close(self) -> None:
@@ -304,22 +274,14 @@ class Threads:
         running_step.set(StepAttempt(self._flow, action[5], 1))
         compensate = self._commands[action[1]].compensate
         assert compensate is not None
-        require_run(
-            Bridge(self._flow._loop).resolve(compensate(action[2], action[3])),
-            "the compensation",
-        )
+        require_run(Bridge(self._flow._loop).resolve(compensate(action[2], action[3])), "the compensation")
 
     # ---- steps ----
 
-    def _prepare_try(
-        self, action: Action
-    ) -> tuple[Step, StepAttempt, Callable[[], None]]:
+    def _prepare_try(self, action: Action) -> tuple[Step, StepAttempt, Callable[[], None]]:
         step = self._commands[action[1]].step
         assert step is not None
-        attempt, bridge = (
-            StepAttempt(self._flow, action[5], action[7]),
-            Bridge(self._flow._loop),
-        )
+        attempt, bridge = (StepAttempt(self._flow, action[5], action[7]), Bridge(self._flow._loop))
         self._tries[action[1]] = attempt, bridge
         return step, attempt, partial(self._try, action, step, attempt, bridge)
 
@@ -338,9 +300,7 @@ class Threads:
         except RuntimeError as error:
             self._commands.fail(action, step, error)
 
-    def _try(
-        self, action: Action, step: Step, attempt: StepAttempt, bridge: Bridge
-    ) -> None:
+    def _try(self, action: Action, step: Step, attempt: StepAttempt, bridge: Bridge) -> None:
         token = running_step.set(attempt)
         try:
             value = bridge.resolve(step.function(*step.args))

@@ -26,27 +26,14 @@ class JobAttempt:
     _typed = False  # whether annotations give the types of steps
     _owner: object = None  # the native node
 
-    def __init__(
-        self, handle: _native.JobsWorker, request: Request, loop: Loop
-    ) -> None:
+    def __init__(self, handle: _native.JobsWorker, request: Request, loop: Loop) -> None:
         self._handle = handle
         self._bridge = Bridge(loop)  # for awaitables that come up on a thread
-        (
-            self._token,
-            _,
-            self.id,
-            self._payload,
-            self._json,
-            self.attempt,
-            _,
-            self._tick_ms,
-        ) = request[:8]
+        (self._token, _, self.id, self._payload, self._json, self.attempt, _, self._tick_ms) = request[:8]
         #: Those that the job was submitted with.
         self.headers = request[8]
         self._cancelled = False
-        self._running = (
-            threading.Lock()
-        )  # held until a cancellation; cheaper than an Event
+        self._running = threading.Lock()  # held until a cancellation; cheaper than an Event
         self._running.acquire()
 
     @property
@@ -61,17 +48,13 @@ class JobAttempt:
 
     def wait_cancelled(self, timeout: float | None = None) -> bool:
         """Blocks the thread until `cancelled` (True) or `timeout` seconds pass (False)."""
-        if not self._cancelled and self._running.acquire(
-            timeout=-1 if timeout is None else max(0, timeout)
-        ):
+        if not self._cancelled and self._running.acquire(timeout=-1 if timeout is None else max(0, timeout)):
             self._running.release()
         return self._cancelled
 
     def progress(self, percent: float, note: str = "") -> None:
         """Reports progress from 0 to 100, without waiting."""
-        _native.jobs_worker_progress(
-            self._handle, self._token, int(min(max(percent, 0), 100)), str(note)
-        )
+        _native.jobs_worker_progress(self._handle, self._token, int(min(max(percent, 0), 100)), str(note))
 
     def log(self, text: object) -> None:
         """Appends lines to the job's log, without waiting."""

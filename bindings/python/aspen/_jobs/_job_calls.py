@@ -191,14 +191,10 @@ def _to_unix_ms(time: datetime | None, what: str) -> int:
 
 def to_policy(options: JobOptions) -> tuple[int, list[str], int, int, int, int]:
     for unknown in options.keys() - JobOptions.__optional_keys__:
-        raise TypeError(
-            f"unknown option {unknown!r}; the options are {', '.join(JobOptions.__annotations__)}"
-        )
+        raise TypeError(f"unknown option {unknown!r}; the options are {', '.join(JobOptions.__annotations__)}")
     priority, backoff = options.get("priority", 0), options.get("backoff")
     if not isinstance(priority, int) or abs(priority) >= 2**63:
-        raise InvalidArgument(
-            f"the priority is {priority!r}; it must be a whole number from -100 to 100"
-        )
+        raise InvalidArgument(f"the priority is {priority!r}; it must be a whole number from -100 to 100")
     return (
         priority,
         to_tags(options.get("tags")),
@@ -211,15 +207,7 @@ def to_policy(options: JobOptions) -> tuple[int, list[str], int, int, int, int]:
 
 def _info(row: tuple[Any, ...], with_payload: bool = False) -> JobInfo:
     payload = decode(*row[16:18]) if with_payload else None
-    info = JobInfo._make(
-        (
-            *row[:11],
-            row[11] or None,
-            *map(to_time, row[12:16]),
-            payload,
-            row[18] or None,
-        )
-    )
+    info = JobInfo._make((*row[:11], row[11] or None, *map(to_time, row[12:16]), payload, row[18] or None))
     info.headers = row[19]
     return info
 
@@ -230,9 +218,7 @@ def _kind_info(row: tuple[Any, ...]) -> JobKindInfo:
     return info
 
 
-def _event(
-    time_ms: int, attempt: int, kind: str, name: str, data: bytes, json: bool
-) -> JobEvent:
+def _event(time_ms: int, attempt: int, kind: str, name: str, data: bytes, json: bool) -> JobEvent:
     value = data.decode() if kind in ("failure", "retry", "error") else None
     if kind in ("step", "signal", "result") or (kind == "call" and data):
         value = decode(data, json)
@@ -242,11 +228,7 @@ def _event(
 class _Listing(Pages[T]):
     """`submit` gets the last item of the previous page, or None."""
 
-    def __init__(
-        self,
-        submit: Callable[[T | None], Callable[..., _native.Op]],
-        read: Callable[[_native.Op], list[T]],
-    ):
+    def __init__(self, submit: Callable[[T | None], Callable[..., _native.Op]], read: Callable[[_native.Op], list[T]]):
         self._start = submit
         self._read = read
         self._last: T | None = None
@@ -261,9 +243,7 @@ class _Listing(Pages[T]):
 
 
 class _JobListing(_Listing[JobInfo]):
-    def __init__(
-        self, find: Callable[[str, int], Callable[..., _native.Op]], limit: int
-    ) -> None:
+    def __init__(self, find: Callable[[str, int], Callable[..., _native.Op]], limit: int) -> None:
         super().__init__(
             lambda last: find(last.id if last else "", self._left),
             lambda op: [_info(row) for row in _native.read_jobs_info_list(op)],
@@ -286,78 +266,40 @@ class JobBase:
     def __repr__(self) -> str:
         return f"<job {self.id}>"
 
-    def _call(
-        self, operation: Callable[..., _native.Op], timeout: float | None
-    ) -> Callable[..., _native.Op]:
+    def _call(self, operation: Callable[..., _native.Op], timeout: float | None) -> Callable[..., _native.Op]:
         return partial(operation, self._node._native, self.id, to_nanoseconds(timeout))
 
     def _result(self, timeout: float | None, returns: Any) -> Call[Any]:
         read = reply_reader(returns)
         start = self._call(_native.jobs_result, timeout)
-        if (
-            attempt := current.get(None)
-        ) is not None and attempt._owner is self._node._native:
-            arguments = (
-                attempt._handle,
-                attempt._token,
-                self.id,
-                to_nanoseconds(timeout),
-            )
+        if (attempt := current.get(None)) is not None and attempt._owner is self._node._native:
+            arguments = attempt._handle, attempt._token, self.id, to_nanoseconds(timeout)
             start = partial(_native.jobs_worker_result, *arguments)
         return Call(start, lambda op: read(*_native.read_jobs_value(op)))
 
     def _signal(self, name: str, value: object, timeout: float | None) -> Call[None]:
-        arguments = (
-            self.id,
-            to_name(name, "signal name"),
-            *encode(value, "signal's value"),
-            to_nanoseconds(timeout),
-        )
-        return Call(
-            partial(_native.jobs_signal, self._node._native, *arguments), _nothing
-        )
+        arguments = self.id, to_name(name, "signal name"), *encode(value, "signal's value"), to_nanoseconds(timeout)
+        return Call(partial(_native.jobs_signal, self._node._native, *arguments), _nothing)
 
     def _history(self, timeout: float | None) -> Call[list[JobEvent]]:
         start = self._call(_native.jobs_history, timeout)
-        return Call(
-            start, lambda op: [_event(*row) for row in _native.read_jobs_event_list(op)]
-        )
+        return Call(start, lambda op: [_event(*row) for row in _native.read_jobs_event_list(op)])
 
-    def _get(
-        self, name: str, default: object, returns: Any, timeout: float | None
-    ) -> Call[Any]:
+    def _get(self, name: str, default: object, returns: Any, timeout: float | None) -> Call[Any]:
         read = reply_reader(returns)
         if not to_name(name, "value name"):
             raise InvalidArgument("the value name is empty")
-        start = partial(
-            _native.jobs_values,
-            self._node._native,
-            self.id,
-            name,
-            to_nanoseconds(timeout),
-        )
-        return Call(
-            start,
-            lambda op: next(
-                (read(*row[1:]) for row in _native.read_jobs_published_list(op)),
-                default,
-            ),
-        )
+        start = partial(_native.jobs_values, self._node._native, self.id, name, to_nanoseconds(timeout))
+        return Call(start, lambda op: next((read(*row[1:]) for row in _native.read_jobs_published_list(op)), default))
 
     def _waits(self, timeout: float | None) -> Call[list[JobWait]]:
         def read(op: _native.Op) -> list[JobWait]:
-            return [
-                JobWait(kind, name, to_time(ms))
-                for kind, name, ms in _native.read_jobs_wait_list(op)
-            ]
+            return [JobWait(kind, name, to_time(ms)) for kind, name, ms in _native.read_jobs_wait_list(op)]
 
         return Call(self._call(_native.jobs_waits, timeout), read)
 
     def _cancel(self, timeout: float | None) -> Call[bool]:
-        return Call(
-            self._call(_native.jobs_cancel, timeout),
-            lambda op: _native.read_jobs_cancelled(op)[0],
-        )
+        return Call(self._call(_native.jobs_cancel, timeout), lambda op: _native.read_jobs_cancelled(op)[0])
 
     def _retry(self, timeout: float | None) -> Call[None]:
         return Call(self._call(_native.jobs_retry, timeout), _nothing)
@@ -365,26 +307,17 @@ class JobBase:
     def _failures(self, timeout: float | None) -> Call[list[JobFailure]]:
         def read(op: _native.Op) -> list[JobFailure]:
             rows = _native.read_jobs_failure_list(op)
-            return [
-                JobFailure(n, to_time(ms), worker or None, error, trace)
-                for n, ms, worker, error, trace in rows
-            ]
+            return [JobFailure(n, to_time(ms), worker or None, error, trace) for n, ms, worker, error, trace in rows]
 
         return Call(self._call(_native.jobs_failures, timeout), read)
 
     def _info(self, timeout: float | None) -> Call[JobInfo]:
-        return Call(
-            self._call(_native.jobs_get, timeout),
-            lambda op: _info(_native.read_jobs_info(op), True),
-        )
+        return Call(self._call(_native.jobs_get, timeout), lambda op: _info(_native.read_jobs_info(op), True))
 
     def _logs(self, after: int, timeout: float | None) -> Call[list[JobLogLine]]:
         def read(op: _native.Op) -> list[JobLogLine]:
             rows = _native.read_jobs_log_line_list(op)
-            return [
-                JobLogLine(number, to_time(ms), attempt, text)
-                for number, ms, attempt, text in rows
-            ]
+            return [JobLogLine(number, to_time(ms), attempt, text) for number, ms, attempt, text in rows]
 
         arguments = self.id, to_number(after, "after"), to_nanoseconds(timeout)
         return Call(partial(_native.jobs_logs, self._node._native, *arguments), read)
@@ -412,10 +345,7 @@ def submit_arguments(
         *to_policy(options),
         to_nanoseconds(delay or None, "delay"),
         "" if dedup_id is None else to_name(dedup_id, "dedup_id"),
-        [
-            job.id if isinstance(job, JobBase) else to_name(job, "job id")
-            for job in after
-        ],
+        [job.id if isinstance(job, JobBase) else to_name(job, "job id") for job in after],
         *sent.options(),
         to_nanoseconds(timeout),
     )
@@ -432,23 +362,15 @@ def submit(
     options: JobOptions,
     sent: Sending,
 ) -> Call[list[str]]:
-    arguments = submit_arguments(
-        kind, payloads, delay, dedup_id, after, timeout, options, sent
-    )
+    arguments = submit_arguments(kind, payloads, delay, dedup_id, after, timeout, options, sent)
     return Call(
         partial(_native.jobs_submit, node._native, *arguments),
         lambda op: [id for (id,) in _native.read_jobs_submitted_list(op)],
     )
 
 
-def lookup(
-    node: NodeBase, kind: str, dedup_id: str, timeout: float | None
-) -> Call[list[str]]:
-    arguments = (
-        to_name(kind, "job kind"),
-        to_name(dedup_id, "dedup_id"),
-        to_nanoseconds(timeout),
-    )
+def lookup(node: NodeBase, kind: str, dedup_id: str, timeout: float | None) -> Call[list[str]]:
+    arguments = (to_name(kind, "job kind"), to_name(dedup_id, "dedup_id"), to_nanoseconds(timeout))
     return Call(
         partial(_native.jobs_lookup, node._native, *arguments),
         lambda op: [id for (id,) in _native.read_jobs_submitted_list(op)],
@@ -469,56 +391,27 @@ def listing(
     sorting = to_name(order or "", "order")
     return _JobListing(
         lambda after, left: partial(
-            _native.jobs_find,
-            node._native,
-            *wanted,
-            after,
-            left,
-            since_ms,
-            before_ms,
-            sorting,
-            to_nanoseconds(timeout),
+            _native.jobs_find, node._native, *wanted, after, left, since_ms, before_ms, sorting, to_nanoseconds(timeout)
         ),
         to_count(limit, "limit"),
     )
 
 
-def set_paused(
-    node: NodeBase, kind: str, paused: bool, timeout: float | None
-) -> Call[bool]:
+def set_paused(node: NodeBase, kind: str, paused: bool, timeout: float | None) -> Call[bool]:
     operation = _native.jobs_pause if paused else _native.jobs_resume
-    start = partial(
-        operation, node._native, to_name(kind, "job kind"), to_nanoseconds(timeout)
-    )
+    start = partial(operation, node._native, to_name(kind, "job kind"), to_nanoseconds(timeout))
     return Call(start, lambda op: _native.read_jobs_changed(op)[0])
 
 
-def purge(
-    node: NodeBase,
-    kind: str,
-    state: str | None,
-    before: datetime | None,
-    timeout: float | None,
-) -> Call[int]:
-    arguments = (
-        to_name(kind, "job kind"),
-        to_name(state or "", "state"),
-        _to_unix_ms(before, "before"),
-    )
-    start = partial(
-        _native.jobs_purge, node._native, *arguments, to_nanoseconds(timeout)
-    )
+def purge(node: NodeBase, kind: str, state: str | None, before: datetime | None, timeout: float | None) -> Call[int]:
+    arguments = to_name(kind, "job kind"), to_name(state or "", "state"), _to_unix_ms(before, "before")
+    start = partial(_native.jobs_purge, node._native, *arguments, to_nanoseconds(timeout))
     return Call(start, lambda op: _native.read_jobs_count(op)[0])
 
 
 def kinds(node: NodeBase, timeout: float | None) -> Pages[JobKindInfo]:
     return _Listing(
-        lambda last: partial(
-            _native.jobs_kinds,
-            node._native,
-            last.name if last else "",
-            to_nanoseconds(timeout),
-        ),
+        lambda last: partial(_native.jobs_kinds, node._native, last.name if last else "", to_nanoseconds(timeout)),
         lambda op: [_kind_info(row) for row in _native.read_jobs_kind_info_list(op)],
     )
 
@@ -550,42 +443,19 @@ def _names(names: tuple[str, str]) -> tuple[str, str]:
 
 
 def remove(
-    operation: Callable[..., _native.Op],
-    node: NodeBase,
-    names: tuple[str, str],
-    timeout: float | None,
+    operation: Callable[..., _native.Op], node: NodeBase, names: tuple[str, str], timeout: float | None
 ) -> Call[None]:
-    return Call(
-        partial(operation, node._native, *_names(names), to_nanoseconds(timeout)),
-        _nothing,
-    )
+    return Call(partial(operation, node._native, *_names(names), to_nanoseconds(timeout)), _nothing)
 
 
 def schedules(node: NodeBase, timeout: float | None) -> Pages[ScheduleInfo]:
     def start(last: ScheduleInfo | None) -> Callable[..., _native.Op]:
-        return partial(
-            _native.jobs_schedules,
-            node._native,
-            *(last[:2] if last else ("", "")),
-            to_nanoseconds(timeout),
-        )
+        return partial(_native.jobs_schedules, node._native, *(last[:2] if last else ("", "")), to_nanoseconds(timeout))
 
     def read(op: _native.Op) -> list[ScheduleInfo]:
         return [
-            ScheduleInfo(
-                kind,
-                name,
-                ns / 1e9 or None,
-                cron or None,
-                zone or None,
-                missed,
-                to_time(ms),
-                job or None,
-                n,
-            )
-            for kind, name, ns, cron, zone, missed, ms, job, n in _native.read_jobs_schedule_info_list(
-                op
-            )
+            ScheduleInfo(kind, name, ns / 1e9 or None, cron or None, zone or None, missed, to_time(ms), job or None, n)
+            for kind, name, ns, cron, zone, missed, ms, job, n in _native.read_jobs_schedule_info_list(op)
         ]
 
     return _Listing(start, read)
@@ -595,19 +465,10 @@ def cron_ticks(
     node: NodeBase, cron: str, count: int, time_zone: str | None, after: datetime | None
 ) -> Call[list[datetime]]:
     after_ms = 0 if after is None else int(after.timestamp() * 1000) or 1
-    arguments = (
-        to_name(cron, "cron"),
-        to_name(time_zone or "", "time_zone"),
-        after_ms,
-        to_count(count, "count"),
-        0,
-    )
+    arguments = to_name(cron, "cron"), to_name(time_zone or "", "time_zone"), after_ms, to_count(count, "count"), 0
     return Call(
         partial(_native.jobs_cron_ticks, node._native, *arguments),
-        lambda op: [
-            datetime.fromtimestamp(ms / 1000, UTC)
-            for (ms,) in _native.read_jobs_tick_list(op)
-        ],
+        lambda op: [datetime.fromtimestamp(ms / 1000, UTC) for (ms,) in _native.read_jobs_tick_list(op)],
     )
 
 

@@ -35,9 +35,7 @@ Handler = Callable[..., Any]
 
 class _AttemptInterception(Interception):
     def end(self, error: BaseException | None) -> None:
-        super().end(
-            None if isinstance(error, Suspended) else error
-        )  # a workflow's sleep is no failure
+        super().end(None if isinstance(error, Suspended) else error)  # a workflow's sleep is no failure
 
 
 class JobRunner(Dispatcher):
@@ -59,13 +57,9 @@ class JobRunner(Dispatcher):
         self._types = types
         self._async = loop is not None and is_async(handler)
         flow_type = AsyncWorkflow if self._async else Workflow
-        self._attempt_type = (
-            partial(flow_type, strict=strict) if workflow else JobAttempt
-        )
+        self._attempt_type = partial(flow_type, strict=strict) if workflow else JobAttempt
         # The engine frees the slot of a workflow that has timed out, whose thread may still be in a step.
-        self._pool = Pool(
-            f"aspen jobs {kind}", concurrency + (HUNG_THREADS_MAX if workflow else 0)
-        )
+        self._pool = Pool(f"aspen jobs {kind}", concurrency + (HUNG_THREADS_MAX if workflow else 0))
         self._attempts: dict[int, JobAttempt] = {}
         self._running: dict[int, asyncio.Task[None]] = {}
         self._failures = FailureLog()
@@ -92,38 +86,25 @@ class JobRunner(Dispatcher):
             elif attempt := self._attempts.get(request[0]):
                 attempt._cancel()
                 # A workflow finishes its step, which must be recorded to be compensated.
-                if self._attempt_type is JobAttempt and (
-                    task := self._running.get(attempt._token)
-                ):
+                if self._attempt_type is JobAttempt and (task := self._running.get(attempt._token)):
                     task.cancel()
         return bool(requests)
 
     def _start(self, request: Request) -> None:
-        attempt = self._attempts[request[0]] = self._attempt_type(
-            self._handle, request, self._loop
-        )
+        attempt = self._attempts[request[0]] = self._attempt_type(self._handle, request, self._loop)
         if self._async:  # an asyncio node dispatches on its event loop
-            job = self._contained(
-                partial(self._run_async, attempt), partial(self._fail, attempt)
-            )
+            job = self._contained(partial(self._run_async, attempt), partial(self._fail, attempt))
             task = self._running[attempt._token] = asyncio.create_task(job)
             task.add_done_callback(partial(self._on_task_done, attempt))
             return
         try:
-            self._pool.submit(
-                attempt._token,
-                partial(contextvars.copy_context().run, self._run, attempt),
-            )
+            self._pool.submit(attempt._token, partial(contextvars.copy_context().run, self._run, attempt))
         except RuntimeError as error:
             self._fail(attempt, error)
 
     def _on_task_done(self, attempt: JobAttempt, task: asyncio.Task[None]) -> None:
         del self._running[attempt._token]
-        if (
-            task.cancelled()
-            and self._fetcher is not None
-            and self._fetcher.cancelling()
-        ):  # the event loop is ending
+        if task.cancelled() and self._fetcher is not None and self._fetcher.cancelling():  # the event loop is ending
             self.close()
             _native.jobs_worker_release(self._handle, attempt._token)
         elif task.cancelled():
@@ -133,24 +114,14 @@ class JobRunner(Dispatcher):
         current.set(attempt)
         if not self.node._interceptors:
             return nullcontext()
-        operation = Operation(
-            "job_attempt",
-            self.name,
-            attempt.headers,
-            id=attempt.id,
-            attempt=attempt.attempt,
-        )
+        operation = Operation("job_attempt", self.name, attempt.headers, id=attempt.id, attempt=attempt.attempt)
         return _AttemptInterception(self.node, operation)
 
     def _invoke(self, attempt: JobAttempt) -> Any:
         attempt._typed = self._types.typed
         attempt._owner = self.node._native
         payload = self._types.check(decode(attempt._payload, attempt._json))
-        return (
-            self._handler(payload)
-            if type(attempt) is JobAttempt
-            else self._handler(payload, attempt)
-        )
+        return self._handler(payload) if type(attempt) is JobAttempt else self._handler(payload, attempt)
 
     def _run(self, attempt: JobAttempt) -> None:
         try:
@@ -179,22 +150,16 @@ class JobRunner(Dispatcher):
     def _fail(self, attempt: JobAttempt, error: BaseException) -> None:
         trace = ""
         if not (isinstance(error, Suspended) or attempt.cancelled or self.node.closed):
-            self._failures.report(
-                f"attempt {attempt.attempt} of job {attempt.id}", error
-            )
+            self._failures.report(f"attempt {attempt.attempt} of job {attempt.id}", error)
             trace = stack_of(error)
         permanent = isinstance(error, PermanentError) or is_permanent(error)
-        _native.jobs_worker_fail_traced(
-            self._handle, attempt._token, describe(error), trace, False, permanent
-        )
+        _native.jobs_worker_fail_traced(self._handle, attempt._token, describe(error), trace, False, permanent)
         self._attempts.pop(attempt._token, None)
 
     def _abandon(self) -> None:
         self._pool.close()
         for attempt in list(self._attempts.values()):
-            _native.jobs_worker_release(
-                self._handle, attempt._token
-            )  # before its handler returns half a result
+            _native.jobs_worker_release(self._handle, attempt._token)  # before its handler returns half a result
             attempt._cancel()
         for task in self._running.values():
             task.cancel()
@@ -214,37 +179,12 @@ def work(
 ) -> Call[JobRunner]:
     check_function(handler, "the handler")
     if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
-        raise TypeError(
-            "the handler is a generator, whose body would never run; use a plain function"
-        )
+        raise TypeError("the handler is a generator, whose body would never run; use a plain function")
     concurrency, lease, tags = limits
-    options = (
-        to_count(concurrency, "concurrency"),
-        to_nanoseconds(lease, "lease"),
-        to_tags(tags),
-        workflow,
-        strict,
-    )
+    options = (to_count(concurrency, "concurrency"), to_nanoseconds(lease, "lease"), to_tags(tags), workflow, strict)
     turns = workflow, os.environ.get("ASPEN_REPLAY_ALWAYS") == "1"
     types = JobTypes(kind, handler, typed)
     return Call(
-        partial(
-            _native.jobs_work,
-            node._native,
-            to_name(kind, "job kind"),
-            *options,
-            *turns,
-            to_nanoseconds(timeout),
-        ),
-        partial(
-            JobRunner,
-            node,
-            kind,
-            handler,
-            types,
-            workflow,
-            strict,
-            concurrency or 1,
-            loop,
-        ),
+        partial(_native.jobs_work, node._native, to_name(kind, "job kind"), *options, *turns, to_nanoseconds(timeout)),
+        partial(JobRunner, node, kind, handler, types, workflow, strict, concurrency or 1, loop),
     )

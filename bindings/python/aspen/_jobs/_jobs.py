@@ -58,23 +58,14 @@ class Job(JobBase):
         """Runs a failed, cancelled or paused job again. Errors: InvalidArgument for any other job."""
         run(self._retry(timeout))
 
-    def signal(
-        self, name: str, value: object = None, *, timeout: float | None = None
-    ) -> None:
+    def signal(self, name: str, value: object = None, *, timeout: float | None = None) -> None:
         """Sends a workflow a value of up to 64 KiB, which is kept until it calls `flow.wait(name)`.
 
         Errors: InvalidArgument if it has ended.
         """
         run(self._signal(name, value, timeout))
 
-    def get(
-        self,
-        name: str,
-        default: Any = None,
-        *,
-        returns: Any = Any,
-        timeout: float | None = None,
-    ) -> Any:
+    def get(self, name: str, default: Any = None, *, returns: Any = Any, timeout: float | None = None) -> Any:
         """The value that the workflow last published with `flow.set(name, ...)`, or `default`. It needs no worker."""
         return run(self._get(name, default, returns, timeout))
 
@@ -123,17 +114,7 @@ class Jobs:
         `aspen.current_job().headers`.
         """
         with Sending(self._node, "job_submit", kind, headers) as sent:
-            call = _job_calls.submit(
-                self._node,
-                kind,
-                [payload],
-                delay,
-                dedup_id,
-                after,
-                timeout,
-                options,
-                sent,
-            )
+            call = _job_calls.submit(self._node, kind, [payload], delay, dedup_id, after, timeout, options, sent)
             return self.get(run(call)[0])
 
     def submit_many(
@@ -149,18 +130,14 @@ class Jobs:
     ) -> builtins.list[Job]:
         """Submits up to 1,000 jobs of 1 MiB in total: all of them, or none."""
         with Sending(self._node, "job_submit", kind, headers, payloads) as sent:
-            call = _job_calls.submit(
-                self._node, kind, payloads, delay, None, after, timeout, options, sent
-            )
+            call = _job_calls.submit(self._node, kind, payloads, delay, None, after, timeout, options, sent)
             return [self.get(id) for id in run(call)]
 
     def get(self, id: str) -> Job:
         """A handle to the job with this id."""
         return Job(self._node, id)
 
-    def find(
-        self, kind: str, dedup_id: str, *, timeout: float | None = None
-    ) -> Job | None:
+    def find(self, kind: str, dedup_id: str, *, timeout: float | None = None) -> Job | None:
         """The retained job of this kind that was submitted with `dedup_id`, or None."""
         found = run(_job_calls.lookup(self._node, kind, dedup_id, timeout))
         return self.get(found[0]) if found else None
@@ -180,11 +157,7 @@ class Jobs:
 
         With an `order` they are sorted by that time across kinds, and `limit` is 1,000 by default and at most 10,000.
         """
-        return walk(
-            _job_calls.listing(
-                self._node, kind, state, limit, (since, before), order, timeout
-            )
-        )
+        return walk(_job_calls.listing(self._node, kind, state, limit, (since, before), order, timeout))
 
     def pause(self, kind: str, *, timeout: float | None = None) -> bool:
         """Stops handing the kind's jobs to workers. Running ones finish. False if it was paused already."""
@@ -230,20 +203,7 @@ class Jobs:
         With `typed`, the payload is decoded by the parameter's annotation, and one that does not fit fails the job.
         """
         limits = concurrency, lease, tags
-        return Worker(
-            run(
-                _job_worker.work(
-                    self._node,
-                    kind,
-                    function,
-                    False,
-                    limits,
-                    handler_loop(),
-                    timeout,
-                    typed,
-                )
-            )
-        )
+        return Worker(run(_job_worker.work(self._node, kind, function, False, limits, handler_loop(), timeout, typed)))
 
     def workflow(
         self,
@@ -263,17 +223,7 @@ class Jobs:
         With `strict`, a run whose recorded steps do not fit the function pauses. Otherwise it runs the new steps.
         """
         limits = concurrency, lease, tags
-        call = _job_worker.work(
-            self._node,
-            kind,
-            function,
-            True,
-            limits,
-            handler_loop(),
-            timeout,
-            typed,
-            bool(strict),
-        )
+        call = _job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout, typed, bool(strict))
         return Worker(run(call))
 
     def schedule(
@@ -291,33 +241,18 @@ class Jobs:
     ) -> None:
         """Creates or replaces a schedule, which submits a job at each tick. `cron` is in UTC without a `time_zone`."""
         times = every, cron, time_zone, missed
-        run(
-            _job_calls.schedule(
-                self._node, (kind, name), payload, times, timeout, options
-            )
-        )
+        run(_job_calls.schedule(self._node, (kind, name), payload, times, timeout, options))
 
-    def unschedule(
-        self, kind: str, name: str = "default", *, timeout: float | None = None
-    ) -> None:
+    def unschedule(self, kind: str, name: str = "default", *, timeout: float | None = None) -> None:
         """Removes a schedule. Errors: NotFound."""
-        run(
-            _job_calls.remove(
-                _native.jobs_schedule_remove, self._node, (kind, name), timeout
-            )
-        )
+        run(_job_calls.remove(_native.jobs_schedule_remove, self._node, (kind, name), timeout))
 
     def schedules(self, *, timeout: float | None = None) -> builtins.list[ScheduleInfo]:
         """All schedules, by kind and name."""
         return [*walk(_job_calls.schedules(self._node, timeout))]
 
     def cron_ticks(
-        self,
-        cron: str,
-        count: int = 1,
-        *,
-        time_zone: str | None = None,
-        after: datetime | None = None,
+        self, cron: str, count: int = 1, *, time_zone: str | None = None, after: datetime | None = None
     ) -> builtins.list[datetime]:
         """The first `count` times that `cron` matches after `after`, or after now."""
         return run(_job_calls.cron_ticks(self._node, cron, count, time_zone, after))
@@ -333,19 +268,11 @@ class Jobs:
         **options: Unpack[JobOptions],
     ) -> None:
         """Creates or replaces a hook, which submits a job for each change of a key with `prefix`, or of the members."""
-        run(
-            _job_calls.hook(self._node, (kind, name), prefix, members, timeout, options)
-        )
+        run(_job_calls.hook(self._node, (kind, name), prefix, members, timeout, options))
 
-    def unhook(
-        self, kind: str, name: str = "default", *, timeout: float | None = None
-    ) -> None:
+    def unhook(self, kind: str, name: str = "default", *, timeout: float | None = None) -> None:
         """Removes a hook. Errors: NotFound."""
-        run(
-            _job_calls.remove(
-                _native.jobs_hook_remove, self._node, (kind, name), timeout
-            )
-        )
+        run(_job_calls.remove(_native.jobs_hook_remove, self._node, (kind, name), timeout))
 
     def hooks(self, *, timeout: float | None = None) -> builtins.list[HookInfo]:
         """All hooks, by kind and name."""

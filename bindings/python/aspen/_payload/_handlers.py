@@ -82,6 +82,6 @@ class StepType:
         try:
             declared = returns if returns is not ... else return_type(function) if typed else Any
             self.check = unchanged if declared is Any else body_decoder(declared)
-            self.containers = declares_containers(declared)
+            self.containers = declared is not Any and declares_containers(declared)
         except (NameError, TypeError) as error:
             raise annotation_error(f"the type of step {name!r}, which `returns` can replace", error) from None
