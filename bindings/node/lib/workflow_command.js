@@ -46,6 +46,7 @@ class Handle extends Promise {
 
 class Command {
   done = false;
+  takesSignal = false;
   #withdrawn = false;
   #waiters = 0;
   #change;
@@ -126,4 +127,13 @@ async function select(choices, promises) {
   }
 }
 
-module.exports = { Command, Handle, select };
+/**
+ * Withdraws the waits for signals that lose a `Promise.race`, which would take the next ones unseen.
+ * @type {(racers: unknown[], raced: Promise<unknown>) => Promise<unknown>}
+ */
+function withdrawLosers(racers, raced) {
+  const waits = racers.flatMap((racer) => commands.get(Object(racer)) ?? []).filter((command) => command.takesSignal);
+  return waits.length === 0 ? raced : raced.finally(() => waits.forEach((command) => command.leave()));
+}
+
+module.exports = { Command, Handle, select, withdrawLosers };

@@ -1,4 +1,4 @@
-// Keeps a workflow's rejected promises from ending the process.
+// Keeps a workflow's rejected promises from ending the process, and its races from losing signals.
 //
 // A branch can fail long before the workflow awaits it, and Node.js takes that for an unhandled rejection. So a hook
 // gives a handler to each promise that the workflow's own code makes. Those of steps and of other code get none.
@@ -6,6 +6,7 @@
 
 const { promiseHooks } = require('node:v8');
 const { handlers } = require('./job_attempt.js');
+const { withdrawLosers } = require('./workflow_command.js');
 
 const { then } = Promise.prototype;
 
@@ -13,6 +14,16 @@ let watches = 0;
 /** @type {Function} */
 let removeHook;
 let adding = false;
+let plainRace = Promise.race;
+
+/** Stands in for `Promise.race` during attempts. It differs only for an array with a wait of a workflow. */
+const { race } = {
+  /** @type {(this: PromiseConstructor, racers: Iterable<unknown>) => Promise<any>} */
+  race(racers) {
+    const raced = plainRace.call(this, /** @type {unknown[]} */ (racers));
+    return Array.isArray(racers) ? withdrawLosers(racers, raced) : raced;
+  },
+};
 
 /** @type {(promise: Promise<unknown>, parent?: Promise<unknown>) => void} */
 function onInit(promise, parent) {
@@ -37,7 +48,10 @@ class PromiseWatch {
 
   open() {
     this.#open = true;
-    if (watches++ === 0) removeHook = promiseHooks.onInit(onInit);
+    if (watches++ > 0) return;
+    removeHook = promiseHooks.onInit(onInit);
+    if (Promise.race !== race) plainRace = Promise.race;
+    Reflect.set(Promise, 'race', race);  // which does nothing to frozen built-ins
   }
 
   /**
@@ -48,6 +62,7 @@ class PromiseWatch {
     this.#open = false;
     this.#report = report;
     if (--watches === 0) removeHook();
+    if (watches === 0 && Promise.race === race) Reflect.set(Promise, 'race', plainRace);
     for (const error of new Set(this.ignored)) report(error);
   }
 

@@ -123,6 +123,7 @@ class WorkflowRun {
     try {
       const request = build();
       const place = callerOf(method);
+      command.takesSignal = request.kind === api.JOBS_COMMAND_WAIT;
       number = this.#issue(routine, request, place);
       if (number === 0n) {
         routine.refuse(command);

@@ -31,6 +31,18 @@ inBothModes('a race keeps its winner in a replay', async (t) => {
   assert.deepEqual(await job.result(), ['fast', 'slow']);
 });
 
+inBothModes('a wait that loses Promise.race takes no signal until it is awaited again', async (t) => {
+  const { job } = await start(t, async (_, flow) => {
+    const kept = flow.wait('go');
+    for (const wait of [kept, flow.wait('go'), flow.wait('go')]) await Promise.race([wait, flow.sleep(1)]);
+    flow.set('lost', true);
+    return [await Promise.race([flow.wait('go'), flow.sleep(3_600_000)]), await kept];
+  });
+  await until(() => job.get('lost'), 'the races');
+  for (const number of [1, 2]) await job.signal('go', number);
+  assert.deepEqual(await job.result(), [1, 2]);
+});
+
 inBothModes('any and allSettled pass over recorded failures', async (t) => {
   const { job } = await start(t, async (_, flow) => {
     const fail = () => flow.step('fail', () => assert.fail('no'), { policy: { attemptsMax: 1 } });
