@@ -178,6 +178,7 @@ def daemon() -> Row:
         "migrate": request({"message": 4, "target": NODE, "timeout": 10**9}),
         "step": request(STEP),
         "actor call": request(ACTOR_CALL, "cart/ada"),
+        "actor call with a record": request(ACTOR_CALL | {"record": b"r"}, "cart/ada"),
         "actor cancel": request({"message": 26, "actor_kind": "cart", "session": 9, "sequence": 4}, "cart/ada"),
         "actor query": request({"message": 25, "actor_kind": "cart", "deleted": True}, "cart/ada"),
         "reply": response({"message": 1, "data": b"41", "error": None}),

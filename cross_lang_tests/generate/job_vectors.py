@@ -38,6 +38,26 @@ def jobs() -> Row:
     schedule: Row = {"message": 8, "name": "s", "every": 0, "cron": cron, "cron_text": "0 9 * * mon"}
     schedule |= {"zone_name": "Asia/Tokyo", "missed": 2, "payload": value, "policy": policy}
     headers: list[Row] = [{"name": "tenant", "value": "a"}]
+    entry: Row = {"entry_kind": 12, "key": "1 pay", "scope": "", "turn": 2, "branch": 0, "delay": 0, "time": 0}
+    entry |= {"status": 0, "value": value, "text": "", "debt": 1}
+    effects: list[Row] = [
+        {"message": 70, "child_kind": "k", "payload": value, "policy": policy},
+        {"message": 71, "job": {"kind": "k", "id": 2}, "name": "go", "value": value},
+        {"message": 72, "child": {"kind": "k", "id": 2}},
+        {"message": 73, "mailbox": "go", "number": 1},
+        {"message": 74, "actor": "cart/ada", "record": b"r"},
+        {"message": 75, "actor": "cart/ada", "record": b"r"},
+        {"message": 76},
+    ]
+    waits: list[Row] = [{"wait_kind": "signal", "name": "go", "until": second}]
+
+    def advance(first: Row) -> Row:
+        changes = [{"entry": first, "effect": None}, *({"entry": entry, "effect": Some(one)} for one in effects)]
+        return batch({"message": 61, "receipt": receipt, "number": 0, "changes": changes, "caveat": "", "waits": waits})
+
+    parked: Row = {"message": 63, "until": 0, "seen_mail": 1, "mailboxes": ["go"], "any_mailbox": False, "waits": waits}
+    terms: Row = {"token": 3, "ordered": True, "has_rows": False, "inline_result": False, "timed": False}
+    terms |= {"submitted": second, "started": 2 * second}
     requests: dict[str, Row] = {
         "submit": batch(submit),
         "take": batch({"message": 2, "worker": worker, "count": 2, "waiter": 9}),
@@ -62,6 +82,8 @@ def jobs() -> Row:
         ),
         "open": {"message": 11, "node": Fixed(bytes(range(32))), "tags": ["gpu"], "workflow": True},
         "own": {"message": 60},
+        "advance": advance(entry),
+        "accuse": batch({"message": 64, "id": 1, "attempt": 2, "reason": "a stray", "delay": second}),
     }
     delivery: Row = {"receipt": receipt, "payload": value, "attempt": 1, "has_steps": False, "compensating": False}
     delivery |= {"tick": 0, "retention": second}
@@ -78,11 +100,18 @@ def jobs() -> Row:
             valid("suspension", "continued", {"message": 45, "payload": value}),
             valid("reply", "one job with headers", {"message": 13, "outcomes": [outcome]} | delivered),
             valid("reply", "grant with headers", grant | delivered),
+            valid("reply", "grant with terms", grant | {"headers": [], "terms": [terms]}),
+            valid("suspension", "parked", parked),
+            valid("run", "advanced", {"message": 62, "written": 1, "now": 2, "last_mail": 3, "answers": [entry]}),
+            valid("run", "log", {"message": 51, "time": 2, "attempt": 1, "started": 1, "entries": [entry]}),
+            valid("run", "call record", {"message": 33, "reply": b"7", "error": None}),
         ],
         "invalid": [
             invalid("request", "ending 5", batch(finish | {"ending": 5}), "out of range"),
             invalid("request", "rank 201", batch(submit | {"policy": policy | {"rank": 201}}), "out of range"),
             invalid("request", "no attempts", batch(submit | {"policy": policy | {"attempts_max": 0}}), "out of range"),
+            invalid("request", "entry kind 26", advance(entry | {"entry_kind": 26}), "out of range"),
+            invalid("request", "debt 3", advance(entry | {"debt": 3}), "out of range"),
             invalid("request", "kind 14", {"message": 14}, "unknown kind"),
         ],
     }

@@ -371,7 +371,7 @@ KV_INVALID = [
     ("command", "kind 0", message(0, b""), "kind"),
     ("command", "kind 13", message(13, b""), "kind"),
     ("command", "system compact", numbered(68, revision=1), "kind"),
-    ("command", "an unknown cluster version", numbered(32, cluster_version=5), "limit"),
+    ("command", "an unknown cluster version", numbered(32, cluster_version=6), "limit"),
     ("command", "an index's name over the limit", CREATE | {"name": b"n" * 256}, "limit"),
     ("command", "an extractor over the limit", CREATE | {"extractor": b"e" * 1025}, "limit"),
     ("command", "a field too many in index_step", message(11, bytes(3) + b"\1\0"), "left_over"),

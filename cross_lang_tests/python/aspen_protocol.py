@@ -413,7 +413,7 @@ COMMANDS: Dict[int, Callable[[Decoder], Row]] = {
     10: numbered(lambda d: fields(d, name={"bytes": 255})),
     11: numbered(rows_max),
     12: numbered(rows_max),
-    32: numbered(lambda d: {"cluster_version": d.limited(4)}),
+    32: numbered(lambda d: {"cluster_version": d.limited(5)}),
 }
 COMMANDS.update({64 + kind: COMMANDS[kind] for kind in (2, 5, 6, 7)})
 
@@ -746,7 +746,7 @@ def snapshot_row(key: bytes, value: bytes, compacted: int) -> Row:
         require(row["progress"]["compacted"] <= row["progress"]["applied"])
         if decoder.position != decoder.end:
             row["cluster_version"] = decoder.u64()
-            require(row["cluster_version"] in (2, 3, 4))
+            require(row["cluster_version"] in (2, 3, 4, 5))
     elif key[:1] == b"\3":
         row = history_row(key[1:], decoder, compacted)
     elif key[:1] == b"\4":
