@@ -25,27 +25,16 @@ def generate(seed: int) -> Node:
     labels = (f"p{seed}.{number}" for number in itertools.count())
 
     def leaf() -> Node:
-        kind = chance.choices(
-            ["step", "flaky", "sleep", "child", "signal", "call", "select"],
-            [6, 1, 2, 2, 1, 1, 1],
-        )[0]
+        kind = chance.choices(["step", "flaky", "sleep", "child", "signal", "call", "select"], [6, 1, 2, 2, 1, 1, 1])[0]
         if kind == "sleep":
             return [kind, chance.randrange(30)]
-        arguments = {
-            "step": [chance.randrange(20)],
-            "flaky": [chance.randrange(3)],
-            "select": [chance.randrange(60)],
-        }
+        arguments = {"step": [chance.randrange(20)], "flaky": [chance.randrange(3)], "select": [chance.randrange(60)]}
         return [kind, next(labels), *arguments.get(kind, [])]
 
     def branch(depth: int) -> Node:
         if depth == DEPTH_MAX or (depth > 0 and chance.random() < 0.45):
             return leaf()
-        kind = chance.choice(
-            ["seq", "seq", "all", "all", "race"]
-            if depth
-            else ["seq", "all", "all", "race"]
-        )
+        kind = chance.choice(["seq", "seq", "all", "all", "race"] if depth else ["seq", "all", "all", "race"])
         head = [kind, next(labels)] if kind == "race" else [kind]
         return head + [branch(depth + 1) for _ in range(chance.randint(2, 3))]
 
@@ -63,12 +52,8 @@ def walk(node: Node) -> Iterator[Node]:
 class Effects:
     """What one run has done."""
 
-    steps: dict[str, list[tuple[str, int]]] = field(
-        default_factory=lambda: defaultdict(list)
-    )  # keys and tries
-    children: Counter[str] = field(
-        default_factory=Counter
-    )  # how many jobs had the label
+    steps: dict[str, list[tuple[str, int]]] = field(default_factory=lambda: defaultdict(list))  # keys and tries
+    children: Counter[str] = field(default_factory=Counter)  # how many jobs had the label
     calls: list[str] = field(default_factory=list)
 
 
@@ -80,43 +65,24 @@ def _check_value(node: Node, value: Any, effects: Effects) -> None:
         for part, own in zip(node[1:], value, strict=True):
             _check_value(part, own, effects)
     elif kind == "race":
-        assert f"{node[1]}={value[0]}" in effects.steps, (
-            f"{node[1]} announced another winner"
-        )
+        assert f"{node[1]}={value[0]}" in effects.steps, f"{node[1]} announced another winner"
         _check_value(node[2 + value[0]], value[1], effects)
     elif kind == "select":
-        assert f"{node[1]}={value}" in effects.steps, (
-            f"{node[1]} announced another winner"
-        )
+        assert f"{node[1]}={value}" in effects.steps, f"{node[1]} announced another winner"
     elif kind == "sleep":
         assert value == "slept", node
     else:
-        assert value == (
-            "failed" if kind == "flaky" and node[2] >= TRIES_MAX else node[1]
-        ), f"{node} got {value!r}"
-        done = {
-            "step": effects.steps,
-            "flaky": effects.steps,
-            "child": effects.children,
-            "call": effects.calls,
-        }
-        assert kind == "signal" or node[1] in done[kind], (
-            f"{node} has a value and no effect"
-        )
+        assert value == ("failed" if kind == "flaky" and node[2] >= TRIES_MAX else node[1]), f"{node} got {value!r}"
+        done = {"step": effects.steps, "flaky": effects.steps, "child": effects.children, "call": effects.calls}
+        assert kind == "signal" or node[1] in done[kind], f"{node} has a value and no effect"
         if kind == "flaky":
-            assert max(number for _, number in effects.steps[node[1]]) == min(
-                node[2] + 1, TRIES_MAX
-            ), node
+            assert max(number for _, number in effects.steps[node[1]]) == min(node[2] + 1, TRIES_MAX), node
 
 
 def check(program: Node, value: Any, effects: Effects, crashed: bool) -> None:
     _check_value(program, value, effects)
-    keys = [
-        key for tries in effects.steps.values() for key in {key for key, _ in tries}
-    ]
-    assert len(set(keys)) == len(keys) == len(effects.steps), (
-        "each step has one idempotency key of its own"
-    )
+    keys = [key for tries in effects.steps.values() for key in {key for key, _ in tries}]
+    assert len(set(keys)) == len(keys) == len(effects.steps), "each step has one idempotency key of its own"
     for label, tries in effects.steps.items():
         assert crashed or len(set(tries)) == len(tries), f"{label} ran again"
     races = Counter(label.partition("=")[0] for label in effects.steps if "=" in label)

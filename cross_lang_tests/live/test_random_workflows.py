@@ -15,13 +15,7 @@ import pytest
 import random_workflows
 
 FIRST_SEED = int(os.environ.get("ASPEN_WORKFLOW_SEED", "1"))
-LANGUAGES = {
-    "asyncio": 1000,
-    "node": 1000,
-    "go": 1000,
-    "python": 200,
-    "cpp": 200,
-}  # programs of a long test
+LANGUAGES = {"asyncio": 1000, "node": 1000, "go": 1000, "python": 200, "cpp": 200}  # programs of a long test
 MODES = "plain", "leaving", "crashing"
 QUICK_PROGRAMS = 20
 RUNS_AT_ONCE = 16
@@ -43,10 +37,7 @@ class Ledger:
 
 @pytest.fixture(scope="module")
 def node(cluster):
-    with (
-        aspen.connect(cluster.ticket) as connected,
-        connected.jobs.worker("echo", lambda label: label, 8),
-    ):
+    with aspen.connect(cluster.ticket) as connected, connected.jobs.worker("echo", lambda label: label, 8):
         connected.actors.register(Ledger)
         yield connected
 
@@ -56,15 +47,9 @@ class Interpreter:
 
     def __init__(self, programs, language, kind, leaving):
         environment = {**programs.environment, "ASPEN_REPLAY_ALWAYS": str(int(leaving))}
-        arguments = (
-            environment["ASPEN_TICKET"],
-            kind,
-            *(["asyncio"] if language == "asyncio" else []),
-        )
+        arguments = (environment["ASPEN_TICKET"], kind, *(["asyncio"] if language == "asyncio" else []))
         source = "python" if language == "asyncio" else language
-        self._launch = lambda: programs.start(
-            source, "workflow_interpreter", *arguments, env=environment
-        )
+        self._launch = lambda: programs.start(source, "workflow_interpreter", *arguments, env=environment)
         self.effects = defaultdict(random_workflows.Effects)
         self.start()
 
@@ -92,11 +77,7 @@ class Interpreter:
 def execute(node, kind, seed):
     program, chance = random_workflows.generate(seed), random.Random(seed)
     job = node.jobs.submit(kind, program, attempts_max=100, backoff=0.01, timeout=WAIT)
-    names = [
-        part[1]
-        for part in random_workflows.walk(program)
-        if part[0] in ("signal", "select")
-    ]
+    names = [part[1] for part in random_workflows.walk(program) if part[0] in ("signal", "select")]
     for name in chance.sample(names, len(names)):
         time.sleep(chance.random() * 0.05)
         try:
@@ -121,16 +102,12 @@ def run_programs(node, programs, language, mode, count):
         effects = interpreter.effects[job.id]
         effects.calls = node.actors.get(Ledger, job.id).read()
         children = [event.name for event in job.history() if event.kind == "child"]
-        effects.children.update(
-            node.jobs.get(child).info().payload for child in children
-        )
+        effects.children.update(node.jobs.get(child).info().payload for child in children)
         try:
             random_workflows.check(program, value, effects, mode == "crashing")
             assert mode == "crashing" or not job.failures()
         except AssertionError as error:
-            error.add_note(
-                f"seed {seed}: {program}\nvalue: {value}\nfailures: {job.failures()}"
-            )
+            error.add_note(f"seed {seed}: {program}\nvalue: {value}\nfailures: {job.failures()}")
             raise
 
 

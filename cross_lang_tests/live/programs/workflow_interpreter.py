@@ -14,10 +14,7 @@ TWICE = aspen.StepPolicy(attempts_max=2, backoff=0.001)
 
 def effect(label: str, failures: int = 0) -> str:
     step = aspen.current_step()
-    os.write(
-        1,
-        f"effect {aspen.current_job().id} {label} {step.key} {step.attempt}\n".encode(),
-    )
+    os.write(1, f"effect {aspen.current_job().id} {label} {step.key} {step.attempt}\n".encode())
     if step.attempt <= failures:
         raise ConnectionError(label)
     return label
@@ -56,22 +53,13 @@ def run(flow: aspen.Workflow, node: list[Any]) -> Any:
         case ["seq", *parts]:
             return [run(flow, part) for part in parts]
         case ["all", *parts]:
-            return [
-                branch.result() for branch in [flow.spawn(run, part) for part in parts]
-            ]
+            return [branch.result() for branch in [flow.spawn(run, part) for part in parts]]
         case ["race", label, *parts]:
-            first = flow.select(
-                **{
-                    str(index): flow.spawn(run, part)
-                    for index, part in enumerate(parts)
-                }
-            )
+            first = flow.select(**{str(index): flow.spawn(run, part) for index, part in enumerate(parts)})
             flow.step("s", work, f"{label}={first.name}", 0)
             return [int(first.name), first.value]
         case ["select", label, ms]:
-            first = flow.select(
-                signal=flow.signal_of(label), timer=flow.timer(ms / 1000)
-            )
+            first = flow.select(signal=flow.signal_of(label), timer=flow.timer(ms / 1000))
             flow.step("s", work, f"{label}={first.name}", 0)
             return first.name
     raise aspen.PermanentError(f"unknown node {node}")
@@ -122,9 +110,7 @@ async def run_async(flow: aio.Workflow, node: list[Any]) -> Any:
             await flow.step("s", work_async, f"{label}={name}", 0)
             return name
         case ["select", label, ms]:
-            first = await flow.select(
-                signal=flow.signal_of(label), timer=flow.timer(ms / 1000)
-            )
+            first = await flow.select(signal=flow.signal_of(label), timer=flow.timer(ms / 1000))
             await flow.step("s", work_async, f"{label}={first.name}", 0)
             return first.name
     raise aspen.PermanentError(f"unknown node {node}")
@@ -134,19 +120,14 @@ async def serve_async(ticket: str, kind: str) -> None:
     async def program(node: list[Any], flow: aio.Workflow) -> Any:
         return await run_async(flow, node)
 
-    async with (
-        await aio.connect(ticket) as node,
-        node.jobs.workflow(kind, program, 32, lease=2, strict=True),
-    ):
+    async with await aio.connect(ticket) as node, node.jobs.workflow(kind, program, 32, lease=2, strict=True):
         print("ready", flush=True)
         await asyncio.to_thread(sys.stdin.read)
 
 
 def serve(ticket: str, kind: str) -> None:
     with aspen.connect(ticket) as node:
-        with node.jobs.workflow(
-            kind, lambda program, flow: run(flow, program), 32, lease=2, strict=True
-        ):
+        with node.jobs.workflow(kind, lambda program, flow: run(flow, program), 32, lease=2, strict=True):
             print("ready", flush=True)
             sys.stdin.read()
 
