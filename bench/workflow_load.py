@@ -42,6 +42,23 @@ async def with_aspen(target: str, works: bool, children: bool) -> Execute:
     return execute
 
 
+async def with_fan_out(target: str, works: bool, children: int) -> Execute:
+    jobs = (await importlib.import_module("aspen.aio").connect(target)).jobs
+
+    async def spread(number: int, flow: Any) -> int:
+        results = await asyncio.gather(*(flow.child("increment", part) for part in range(children)))
+        return number + STEPS * (results == [part + 1 for part in range(children)])
+
+    async def execute(number: int) -> Any:
+        return await (await jobs.submit("spread", number)).result()
+
+    if works:
+        async with jobs.worker("increment", increment, SLOTS), jobs.workflow("spread", spread, SLOTS, strict=True):
+            report(ready=True)
+            await asyncio.Future()
+    return execute
+
+
 async def connect_to_temporal(target: str) -> Any:
     end = time.monotonic() + CONNECT_SECONDS
     while True:
@@ -103,14 +120,18 @@ async def run_for(seconds: float, execute: Execute, window: int) -> list[float]:
 
 async def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("system", choices=["steps", "children", "activities", "local"])
+    parser.add_argument("system", choices=["steps", "children", "fan-out-100", "fan-out-1000", "activities", "local"])
     parser.add_argument("role", choices=["work", "start"])
     parser.add_argument("--target", required=True)
     parser.add_argument("--seconds", type=float, default=5)
     parser.add_argument("--window", type=int, default=1)
     arguments = parser.parse_args()
-    connect = with_aspen if arguments.system in ("steps", "children") else with_temporal
-    execute = await connect(arguments.target, arguments.role == "work", arguments.system in ("children", "local"))
+    system, works = arguments.system, arguments.role == "work"
+    if system.startswith("fan-out-"):
+        execute = await with_fan_out(arguments.target, works, int(system.removeprefix("fan-out-")))
+    else:
+        connect = with_aspen if system in ("steps", "children") else with_temporal
+        execute = await connect(arguments.target, works, system in ("children", "local"))
     await run_for(WARM_UP_SECONDS, execute, arguments.window)
     report(measuring=True)
     start = time.monotonic()
