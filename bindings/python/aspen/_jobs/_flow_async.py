@@ -41,7 +41,7 @@ class FlowCall(Coroutine[Any, Any, Any]):
     def send(self, value: Any) -> Any:
         return self._coroutine.send(value)
 
-    def throw(self, *error: Any) -> Any:  # type: ignore[override]
+    def throw(self, *error: Any) -> Any:
         return self._coroutine.throw(*error)
 
     def close(self) -> None:
@@ -86,7 +86,7 @@ async def _call_on_thread(step: Step) -> Any:
         except BaseException as error:
             outcome.error = error
         with suppress(RuntimeError):  # the loop has closed
-            loop.call_soon_threadsafe(lambda: ended.done() or ended.set_result(outcome))
+            loop.call_soon_threadsafe(lambda: None if ended.done() else ended.set_result(outcome))
 
     start_timed_thread(running_step.get(), run)
     return (await ended).result()
@@ -245,7 +245,7 @@ class AsyncWorkflow(FlowBase):
         super()._cancel()
         if hasattr(self, "_routine"):  # a step may hang, and only a turn says when to stop it
             with suppress(RuntimeError):  # the loop has closed
-                self._event_loop.call_soon_threadsafe(lambda: self._in_own_turn or self._routine.end_solo())
+                self._event_loop.call_soon_threadsafe(lambda: None if self._in_own_turn else self._routine.end_solo())
 
     async def _result_of(self, command: Command) -> Any:
         await self._routine.wait(command)

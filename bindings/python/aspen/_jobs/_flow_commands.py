@@ -96,10 +96,11 @@ class Commands:
             raise Suspended
         number = len(self._all) + 1
         if command.options is not None:
-            _native.jobs_worker_configure(*self._of, number, *command.options)
+            options = (*self._of, number, *command.options)
+            _native.jobs_worker_configure(*options)
         what = (command.kind, command.name, *command.names, command.data, command.json, command.duration_ns)
-        how = command.compensate is not None, concurrent, timing, branch, command.place
-        _native.jobs_worker_issue(*self._of, number, *what, *how)
+        arguments = (*self._of, number, *what, command.compensate is not None, concurrent, timing, branch)
+        _native.jobs_worker_issue(*arguments, command.place)
         command.number, command.data = number, b""
         self._all.append(command)
         self.open += command.counts_as_open
@@ -107,8 +108,8 @@ class Commands:
 
     def report_stray(self, place: str) -> None:
         """For a branch that was waiting for something else when the function was suspended."""
-        what = _native.JOBS_COMMAND_SLEEP, "", "", "", b"", False, 0
-        _native.jobs_worker_issue(*self._of, 0, *what, False, False, _native.JOBS_TIMING_RACE, 0, place)
+        what = (*self._of, 0, _native.JOBS_COMMAND_SLEEP, "", "", "", b"", False, 0)
+        _native.jobs_worker_issue(*what, False, False, _native.JOBS_TIMING_RACE, 0, place)
 
     def set_withdrawn(self, outcome: Outcome, withdrawn: bool, how: int = _native.JOBS_CHANGE_WITHDRAW) -> None:
         if isinstance(outcome, Command) and not (outcome.order or self.fenced or outcome.withdrawn == withdrawn):
@@ -125,7 +126,8 @@ class Commands:
     def deliver(self, action: Action) -> None:
         kind, number, data, json, text = action[:5]
         command = self[number]
-        value, error = None, None
+        value = None
+        error: BaseException | None = None
         if kind == _native.JOBS_ACTION_KIND_VALUE and command.read is not None:
             try:
                 value = command.read(data, json)
