@@ -125,8 +125,10 @@ def test_a_waiting_take_a_put_and_an_ack_are_one_log_entry_each(embedded):
 def test_a_worker_is_bounded_and_finishes_after_close(embedded):
     queue, gate = embedded.queue("q"), threading.Event()
     queue.put_many(["a"] * 10)
-    worker = queue.work(lambda _: gate.wait(), concurrency=3)
-    until(lambda: queue.info().in_flight == 3)
+    begun = []
+    worker = queue.work(lambda item: (begun.append(item), gate.wait()), concurrency=3)
+    until(lambda: len(begun) == 3)
+    assert queue.info().in_flight == 3
     worker.close()
     assert not worker.wait(0.02)
     gate.set()
