@@ -12,12 +12,13 @@ REASONS = {
         daemon_link daemon_monitor daemon_replica_group daemon_resume daemon_statistics daemon_supervise
         daemon_supervisor_add daemon_supervisor_remove daemon_unlink event_log_configure event_log_cursor_delete
         event_log_cursor_save event_log_delete event_log_get event_log_producer event_log_trim fold_checkpoint_delete
-        fold_get group_wait held_info held_release held_wait_lost jobs_cancel jobs_cron_ticks jobs_pause jobs_purge
-        jobs_resume jobs_retry jobs_schedule_remove jobs_worker_drain jobs_worker_release jobs_worker_renamed
-        jobs_worker_version lock_acquire mesh_nat mesh_ping model_query_count plugin_unload queue_delete queue_discard
-        queue_get queue_redrive rate_limiter_acquire rate_limiter_try registry_deregister rpc_drain scope_finish
-        semaphore_acquire sequence_next sequence_reserve service_drain service_drain_within service_finish
-        subscription_ack subscription_drain subscription_statistics wait_revoked worker_drain
+        fold_get group_wait held_info held_release held_wait_lost jobs_cancel jobs_cron_ticks jobs_lookup jobs_pause
+        jobs_purge jobs_resume jobs_retry jobs_schedule_remove jobs_worker_change jobs_worker_configure
+        jobs_worker_drain jobs_worker_end jobs_worker_release jobs_worker_renamed jobs_worker_version lock_acquire
+        mesh_nat mesh_ping model_query_count plugin_unload queue_delete queue_discard queue_get queue_redrive
+        rate_limiter_acquire rate_limiter_try registry_deregister rpc_drain scope_finish semaphore_acquire sequence_next
+        sequence_reserve service_drain service_drain_within service_finish subscription_ack subscription_drain
+        subscription_statistics wait_revoked worker_drain
     """,
     "carries error messages or notes, which the engine truncates": """
         actor_host_fail daemon_exits_next daemon_host_fail daemon_kill fold_fail jobs_failures jobs_worker_fail
@@ -26,8 +27,8 @@ REASONS = {
     """,
     "lists or describes objects, without their data": """
         audit_list belongings blob_list channel_policies daemon_group_list daemon_group_members daemon_list
-        event_log_cursors event_log_list health_check health_diagnose health_ready host_list jobs_hooks jobs_list
-        jobs_kinds lock_list metrics_samples metrics_text object_list operator_list placement_list queue_list
+        event_log_cursors event_log_list health_check health_diagnose health_ready host_list jobs_hooks jobs_kinds
+        jobs_list jobs_waits lock_list metrics_samples metrics_text object_list operator_list placement_list queue_list
         revocations rpc_services store_list store_partitions subnet_get_rules subnet_nodes wasm_deployments
     """,
     "an operator's command, which carries no data of programs": """
@@ -46,6 +47,9 @@ REASONS = {
         daemon_fork_group daemon_hand_over daemon_standby_group host_drain host_drain_wait scope_spawn
     """,
     "returns recorded steps, which the row workflow_steps loads": "jobs_worker_compensate jobs_worker_unwind",
+    "one command of a workflow at a time, with the data that jobs_worker_issue carries": """
+        jobs_worker_join jobs_worker_record jobs_worker_sleep jobs_worker_start jobs_worker_step jobs_worker_wait
+    """,
     "jobs_result with a check for deadlock": "jobs_worker_result",
     "a service like that of the row blob_links": "blob_serve_files",
     "stores its module as a blob, and runs it as a job, service or daemon": "wasm_deploy wasm_run",

@@ -321,7 +321,7 @@ async def run_workflows(burst: Burst, function, meanwhile=None):
     return submitted
 
 
-@row("jobs_worker_step jobs_worker_record jobs_worker_sleep jobs_history", size_max=MIB, count_max=1000)
+@row("jobs_worker_issue jobs_worker_turn jobs_worker_complete jobs_history", size_max=MIB, count_max=1000)
 async def workflow_steps(burst: Burst) -> None:
     async def replayed(number, flow):
         value = await flow.step("make", echo, burst.value(number))
@@ -335,7 +335,7 @@ async def workflow_steps(burst: Burst) -> None:
     )
 
 
-@row("jobs_signal jobs_worker_wait", size_max=64 * KIB, count_max=1100)
+@row("jobs_signal", size_max=64 * KIB, count_max=1100)
 async def workflow_signals(burst: Burst) -> None:
     async def signalled(_, flow):
         return burst.number(await flow.wait("data"))
@@ -343,7 +343,17 @@ async def workflow_signals(burst: Burst) -> None:
     await run_workflows(burst, signalled, lambda job, n: job.signal("data", burst.value(n), timeout=WAIT))
 
 
-@row("jobs_worker_start jobs_worker_join jobs_worker_continue_as_new", size_max=1_000_000, count_max=600)
+@row("jobs_values", size_max=64 * KIB, count_max=1000)
+async def workflow_values(burst: Burst) -> None:
+    async def publishing(number, flow):
+        flow.set("data", burst.value(number))
+        return number
+
+    submitted = await run_workflows(burst, publishing)
+    await burst.read(lambda n: submitted[n].get("data", timeout=WAIT))
+
+
+@row("jobs_worker_continue_as_new", size_max=1_000_000, count_max=600)
 async def workflow_children(burst: Burst) -> None:
     async def parent(payload, flow):
         if isinstance(payload, int):
