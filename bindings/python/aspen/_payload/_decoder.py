@@ -8,7 +8,7 @@ import json
 import re
 import types
 import typing
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any, Literal, NamedTuple, NewType, TypeVar
 
@@ -18,6 +18,8 @@ from ._faults import Decoder, MismatchError, at, expected
 from ._scalars import JSON_SCALARS, TEXT_SCALARS, exactly, unchanged
 
 _INTEGER_KEY = re.compile(r"0|-?[1-9][0-9]{0,99}")
+_AS_PARSED = (str, int, float, bool)  # a parsed value of exactly the declared type needs no decoder
+_PARSED_TYPES = {JSON_SCALARS[kind]: frozenset([kind]) for kind in _AS_PARSED}
 
 
 class _Field(NamedTuple):
@@ -28,6 +30,7 @@ class _Field(NamedTuple):
     present: Decoder
     null: Decoder | None
     absent: Decoder | None
+    as_parsed: type | None = None
 
 
 def _missing(_value: object) -> None:
@@ -57,10 +60,10 @@ def _refuse_twin(decoded: object, other: Decoder, value: object) -> None:
         raise MismatchError(f"it fits both {names}; give each a Literal field that tells them apart")
 
 
-def _union(members: list[tuple[Decoder, frozenset[str] | None]], value: object) -> Any:
+def _union(members: list[tuple[Decoder, frozenset[str] | None]], unknown: Callable[..., int], value: object) -> Any:
     """Records that know more of an object's keys come first, because the others would drop them."""
     if type(value) is dict and len(members) > 1:
-        members = sorted(members, key=lambda member: 0 if member[1] is None else len(value.keys() - member[1]))
+        members = sorted(members, key=lambda member: 0 if member[1] is None else unknown(value, member[1]))
     errors = []
     for decode, keys in members:
         try:
@@ -78,11 +81,23 @@ def _union(members: list[tuple[Decoder, frozenset[str] | None]], value: object) 
 def _tuple(members: list[Decoder], value: Any) -> tuple[Any, ...]:
     if len(exactly(list, value)) != len(members):
         raise MismatchError(f"expected {len(members)} items, got {len(value)}")
-    return tuple(at(index, decode, value[index]) for index, decode in enumerate(members))
+    return tuple([at(index, decode, value[index]) for index, decode in enumerate(members)])
+
+
+def _are_decoded(item: Decoder, values: Iterable[object]) -> bool:
+    return item is unchanged or (item in _PARSED_TYPES and _PARSED_TYPES[item].issuperset(map(type, values)))
 
 
 def _list(item: Decoder, value: object) -> list[Any]:
+    if type(value) is list and _are_decoded(item, value):
+        return value.copy()
     return [at(index, item, one) for index, one in enumerate(_or_empty(list, value))]
+
+
+def _text_map(item: Decoder, value: object) -> dict[str, Any]:
+    if type(value) is dict and _are_decoded(item, value.values()):
+        return value.copy()
+    return {key: at(key, item, one) for key, one in _or_empty(dict, value).items()}
 
 
 def _set(kind: type, item: Decoder, value: object) -> Any:
@@ -116,10 +131,12 @@ def _build(make: Callable[..., Any], /, *positional: object, **named: object) ->
 def _arguments(fields: list[_Field], value: Any) -> dict[str, Any]:
     exactly(dict, value)
     arguments = {}
-    for key, argument, present, null, absent in fields:
-        if chosen := absent if key not in value else null if value[key] is None else present:
+    for key, argument, present, null, absent, as_parsed in fields:
+        if type(item := value.get(key)) is as_parsed:
+            arguments[argument] = item
+        elif chosen := absent if key not in value else null if value[key] is None else present:
             try:
-                arguments[argument] = chosen(value.get(key))
+                arguments[argument] = chosen(item)
             except MismatchError as error:
                 error.under(key)
                 raise
@@ -157,8 +174,7 @@ class Compiler:
             items = partial(_list, self.compile(arguments[0] if arguments else Any))
             return (lambda value: tuple(items(value))) if origin is tuple else items
         if origin in _annotations.MAPS and arguments[:1] in ((), (str,)):
-            item = self.compile(arguments[1] if arguments else Any)
-            return lambda value: {key: at(key, item, one) for key, one in _or_empty(dict, value).items()}
+            return partial(_text_map, self.compile(arguments[1] if arguments else Any))
         if _annotations.is_dataclass(declared):
             return self._once(declared, self._dataclass)
         self.extended = True
@@ -199,12 +215,16 @@ class Compiler:
         # A number keeps its kind if the union has it.
         exact = {kind for kind in (int, float, types.NoneType) if kind in arguments}
         members = [(self.compile(one), _record_keys(one)) for one in arguments if one is not types.NoneType]
-        return lambda value: value if type(value) in exact else _union(members, value)
+        return lambda value: value if type(value) in exact else _union(members, self._count_unknown, value)
+
+    def _count_unknown(self, value: dict[str, Any], keys: frozenset[str]) -> int:
+        return len(value.keys() - keys)
 
     def _field(self, key: str, argument: str, hint: Any, has_default: bool) -> _Field:
         present, optional = self.compile(hint), _annotations.takes_none(hint)
         null = None if has_default and not optional else present
-        return _Field(key, argument, present, null, None if has_default else present if optional else _missing)
+        absent = None if has_default else present if optional else _missing
+        return _Field(key, argument, present, null, absent, hint if hint in _AS_PARSED else None)
 
     def _dataclass(self, declared: Any) -> Decoder:
         record, hints = typing.get_origin(declared) or declared, _annotations.field_hints(declared)
@@ -249,13 +269,21 @@ class Compiler:
 
         # A strict model takes the JSON form of pydantic's own types only from JSON text.
         validate = partial(model.model_validate, strict=None if all(one.standard for one in described) else False)
+        make = self._model_maker(partial(_build, validate), described)
+        keys = frozenset(one.written for one in described)
 
         def decode(value: Any) -> Any:
-            known = {written[key]: item for key, item in exactly(dict, value).items() if key in written}
+            if keys.issuperset(exactly(dict, value)):
+                return make(_arguments(fields, value))
+            known = {written[key]: item for key, item in value.items() if key in written}
             extra = {key: item for key, item in value.items() if key not in written}
-            return _build(validate, extra | _arguments(fields, known))
+            return make(extra | _arguments(fields, known))
 
         return decode
+
+    def _model_maker(self, make: Decoder, fields: Iterable[_models.ModelField]) -> Decoder:
+        """Lets a subclass wrap the step from a model's decoded fields to the model."""
+        return make
 
 
 def _as_json(value: object) -> str:
