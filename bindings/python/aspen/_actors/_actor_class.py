@@ -8,19 +8,18 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from .._base._arguments import to_name
-from .._base._keys import to_bytes
 from .._coord._coord_calls import to_integer
-from .._payload._annotations import declares_containers, is_dataclass, is_model
+from .._payload._annotations import declares_containers
 from .._payload._codec import decoder, parse
-from .._payload._encoder import _is_plain, to_json
+from .._payload._encoder import to_json
 from .._payload._faults import DecodeError
 from .._payload._handlers import _resolve, annotation_error, return_type
+from ._names import Names
+from ._state import state_format
 
 C = TypeVar("C", bound=type)
 
 Arguments = Sequence[object] | Mapping[str, object]
-
-_DEPTH_MAX = 256
 
 
 def actor(kind: str, *, version: int = 0) -> Callable[[C], C]:
@@ -68,6 +67,7 @@ class Method:
         self.function = function
         parameters = list(inspect.signature(function).parameters.values())[1:]
         self._signature = inspect.Signature(parameters)
+        self._names = Names(self._signature.parameters)
         try:
             self._decoders = {one.name: decoder(_resolve(function, one.annotation)) for one in parameters}
             self.returns = return_type(function)
@@ -95,10 +95,18 @@ class Method:
             return self.function(instance, *map(self._decode, self._decoders, given))
         if not isinstance(given, (list, dict)):
             raise TypeError("the arguments must be a JSON array, or an object by name")
+        if isinstance(given, dict):
+            given = self._respell(given)
         bound = self._signature.bind(*given) if isinstance(given, list) else self._signature.bind(**given)
         for name, value in bound.arguments.items():
             bound.arguments[name] = self._decode(name, value)
         return self.function(instance, *bound.args, **bound.kwargs)
+
+    def _respell(self, given: dict[str, object]) -> dict[str, object]:
+        spelled = {self._names.find(name): value for name, value in given.items()}
+        if len(spelled) < len(given):
+            raise TypeError(f"an argument is given under two spellings: {', '.join(given)}")
+        return spelled
 
     def _decode(self, name: str, value: object) -> object:
         try:
@@ -111,15 +119,12 @@ class ActorClass:
     def __init__(self, cls: type) -> None:
         self.kind, self.version = _declaration(cls)
         self._cls: Any = cls
-        self._has_format = hasattr(cls, "snapshot") and hasattr(cls, "restore")
-        upgrade = inspect.getattr_static(cls, "upgrade", None)
-        self._upgrades = isinstance(upgrade, (staticmethod, classmethod))
+        has_format = hasattr(cls, "snapshot") and hasattr(cls, "restore")
         try:
-            self._decode = decoder(cls) if (is_dataclass(cls) or is_model(cls)) and not self._has_format else None
+            self.state = state_format(cls, self.version, has_format)
         except (NameError, TypeError) as error:
             raise annotation_error(f"the state of {cls.__name__}", error) from None
-        self._fields = frozenset(getattr(cls, "__dataclass_fields__", None) or getattr(cls, "model_fields", ()))
-        hooks = ("snapshot", "restore") if self._has_format else ()
+        hooks = ("snapshot", "restore") if has_format else ()
         members: dict[str, object] = {}
         for base in reversed(cls.__mro__):
             if base.__module__.partition(".")[0] != "pydantic":
@@ -129,8 +134,12 @@ class ActorClass:
             for name, member in members.items()
             if inspect.isfunction(member) and not name.startswith(("_", "model_")) and name not in hooks
         }
+        self._names = Names(self._methods)
+        self._members = frozenset(name for name, member in members.items() if inspect.isfunction(member))
 
     def method(self, name: str) -> Method:
+        if name not in self._members:  # `_add` is private, and no spelling of `add`
+            name = self._names.find(name)
         if name not in self._methods:
             raise AttributeError(f"{self.kind!r} has no method {name!r}; it has {', '.join(self._methods) or 'none'}")
         return self._methods[name]
@@ -140,44 +149,6 @@ class ActorClass:
             inspect.signature(self._cls).bind()
         except TypeError as error:
             raise TypeError(f"a new actor is {self._cls.__name__}(), so give each field a default: {error}") from None
-
-    def load(self, state: bytes | None, version: int) -> tuple[Any, dict[str, object]]:
-        """The object, and the fields that only other code of the same version knows."""
-        if state is None:
-            return self._cls(), {}
-        if self._has_format:
-            instance = self._cls()
-            instance.restore(state, version)
-            return instance, {}
-        value = parse(state)
-        if version < self.version and self._upgrades:
-            value = self._cls.upgrade(value, version)
-        if self._decode is None:
-            instance = self._cls()
-            vars(instance).update(value)
-            return instance, {}
-        try:
-            instance = self._decode(value)
-        except DecodeError as error:
-            remedy = "raise the kind's version and define upgrade()"
-            raise TypeError(f"the state that version {version} saved does not fit: {error}; {remedy}") from None
-        if version != self.version or not isinstance(value, dict) or value.keys() <= self._fields:
-            return instance, {}
-        known = parse(to_json(instance, "state"))
-        return instance, {name: item for name, item in value.items() if name not in known}
-
-    def save(self, instance: Any, unknown: dict[str, object]) -> bytes:
-        if self._has_format:
-            return to_bytes(instance.snapshot(), "the result of snapshot()")
-        if self._decode is not None:
-            state = to_json(instance, "state")
-            return to_json({**parse(state), **unknown}, "state") if unknown else state
-        for name, value in vars(instance).items():
-            if not _is_plain(value, _DEPTH_MAX):
-                raise TypeError(
-                    f"the attribute {name!r} is not plain JSON; make the class a dataclass that declares it"
-                )
-        return to_json(vars(instance), "state")
 
 
 @functools.lru_cache(1024)

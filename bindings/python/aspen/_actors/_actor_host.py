@@ -122,19 +122,19 @@ class Host(Dispatcher):
 
     def _run(self, work: _Work, state: bytes | None, version: int) -> tuple[bytes, bytes]:
         method = self._class.method(work.method)
-        instance, unknown = self._class.load(state, version)
+        loaded = self._class.state.load(state, version)
         if self.node._interceptors:
             operation = Operation("actor_method", f"{self.name}.{work.method}", work.headers, id=work.actor)
-            result = _deferred.handle(self.node, operation, partial(method.call, instance, work.params))
+            result = _deferred.handle(self.node, operation, partial(method.call, loaded.instance, work.params))
         else:
-            result = method.call(instance, work.params)
+            result = method.call(loaded.instance, work.params)
         if type(result) not in _NOT_AWAITABLE:
             self._bridges[bridge := Bridge(self._loop)] = None
             try:
                 result = bridge.resolve(result)
             finally:
                 del self._bridges[bridge]
-        return to_json(result, "result", method.returns_containers), self._class.save(instance, unknown)
+        return to_json(result, "result", method.returns_containers), self._class.state.save(loaded)
 
 
 def register(node: NodeBase, cls: type, loop: Loop, timeout: float | None) -> Call[Host]:
