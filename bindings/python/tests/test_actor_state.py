@@ -5,7 +5,9 @@ import json
 import threading
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import Any, ClassVar
+from uuid import uuid4
 
 import aspen
 import pytest
@@ -86,6 +88,20 @@ def test_what_post_init_builds_is_stored_only_once_a_call_changes_it(embedded: a
     assert shop.get("[self.visits, self.added]") == [1, "later"]
     refused(shop, "self.visits = {1}", '"visits"')
     refused(shop, "del self.size", '"size": it was deleted')
+
+
+def test_a_value_that_each_load_makes_anew_is_not_stored(embedded: aspen.Node) -> None:
+    @dataclass
+    class Timed(Runs):
+        count: int = 0
+
+        def __post_init__(self) -> None:
+            self.loaded_at, self.trace = datetime.now(), uuid4()
+
+    actor = host(embedded, Timed)
+    actor.run("self.count += 1")
+    assert stored(embedded) == {"count": 1}
+    refused(actor, "self.loaded_at = datetime(2020, 1, 1)", "loaded_at")
 
 
 def test_parts_may_refer_to_their_actor(embedded: aspen.Node) -> None:

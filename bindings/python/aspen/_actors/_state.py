@@ -36,6 +36,8 @@ class Loaded:
     """The mutable class-level values, as the object got them."""
     constructed: Set[str] = frozenset()
     """The attributes other than fields that the object had before the call."""
+    resources: dict[str, object] = field(default_factory=dict)
+    """Those of them that are neither JSON nor containers, such as a time or a UUID. Each load makes them anew."""
 
 
 class StateFormat:
@@ -155,6 +157,10 @@ class _Record(StateFormat):
         if not self._names.exact <= loaded.keys:
             self._unshare_fields(loaded)
         loaded.constructed = self._undeclared(loaded.instance)
+        for name in loaded.constructed:
+            value = attributes(loaded.instance, self._layout)[name]
+            if not (is_mutable(value) or _is_plain(value, 1)):
+                loaded.resources[name] = value
         self._own_defaults(loaded)
         return loaded
 
@@ -252,6 +258,9 @@ class _Record(StateFormat):
             return set()
         before = attributes(self.load(loaded.state, loaded.version).instance, self._layout)
         now = attributes(loaded.instance, self._layout)
+        for name, made in loaded.resources.items():
+            if type(made).__hash__ not in (None, object.__hash__):  # hashed by value, so no call has changed it
+                before = before | {name: made}
         return {(self._cls, one) for one in names if writer.is_same(now.get(one, ABSENT), before.get(one, ABSENT))}
 
 
