@@ -76,10 +76,15 @@ function compileObject(schema) {
   }
   return (value) => {
     expect('an object', value);
-    return Object.fromEntries(fields.flatMap(({ name, optional, decode }) => {
+    /** @type {Record<string, unknown>} */
+    let record = {};
+    for (const { name, optional, decode } of fields) {
       const item = Object.hasOwn(value, name) ? value[name] : undefined;
-      return optional && (item === undefined || item === null) ? [] : [[name, at(name, decode, item)]];
-    }));
+      if (optional && (item === undefined || item === null)) continue;
+      if (name === '__proto__') record = { ...record, [name]: at(name, decode, item) };  // assigning would set the prototype
+      else record[name] = at(name, decode, item);
+    }
+    return record;
   };
 }
 
@@ -108,7 +113,7 @@ function compile(schema) {
   if (Array.isArray(schema) && schema.length === 1) {
     const decode = compile(schema[0]);
     // Go encodes an empty slice as null.
-    return (value) => Array.from(value === null ? [] : expect('a list', value), (item, i) => at(i, decode, item));
+    return (value) => [...value === null ? [] : expect('a list', value)].map((item, i) => at(i, decode, item));
   }
   if (kindOf(schema) === 'an object') return compileObject(schema);
   // String, Number and Boolean would convert any value instead of checking it.
