@@ -1,13 +1,12 @@
 // Registering and calling actors. See types/actor.d.ts.
 'use strict';
 
-const { ActorHost, encodeArguments, inActor, refusePrivateFields } = require('./actor_host.js');
+const { ActorHost, declare, encodeArguments, inActor } = require('./actor_host.js');
 const api = require('./api_gen.js');
 const { text } = require('./call.js');
 const { sending } = require('./interceptors.js');
 const { headerList, invoke, kindVersion, knownOptions } = require('./operation.js');
 const { replyReader } = require('./payload.js');
-const { decoder } = require('./schema.js');
 
 /** @import * as aspen from './index.js' */
 
@@ -37,12 +36,11 @@ class Actors {
   async register(kind, Class, options) {
     const { version: given, ...call } = knownOptions(options, 'version');
     if (typeof Class !== 'function' || !Class.prototype) throw new TypeError('an actor kind needs a class');
-    refusePrivateFields(Class);
-    if (Class.schema !== undefined) decoder(Class.schema);
     const version = kindVersion(given);
+    const declared = declare(Class, version);
     const handle = await invoke(api.actorRegister, this.#owner.handle, call, text(kind, 'kind'), version, true);
     this.#owner.hostsDaemons = true;
-    return new ActorHost(this.#owner, handle, { kind, Class, version });
+    return new ActorHost(this.#owner, handle, kind, declared);
   }
 
   /** @type {aspen.Actors['get']} */

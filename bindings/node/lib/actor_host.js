@@ -4,6 +4,8 @@
 
 const { AsyncLocalStorage } = require('node:async_hooks');
 
+const { Names } = require('./actor_names.js');
+const { JsonState, ownFormat } = require('./actor_state.js');
 const api = require('./api_gen.js');
 const { bytes, nanoseconds, text } = require('./call.js');
 const { AspenError } = require('./error.js');
@@ -14,11 +16,11 @@ const { parse } = require('./json_reader.js');
 const { toJson } = require('./json_writer.js');
 const native = /** @type {{ limits(): Record<string, number | bigint> }} */ (require('./native.js'));
 const { invoke, knownOptions } = require('./operation.js');
-const { decoder } = require('./schema.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { Owner } from './operation.js' */
 /** @typedef {{ owner: Owner, host: api.ActorHostHandle | null, work: bigint, context?: ActorContext }} Running */
+/** @typedef {{ methods: Set<string>, version: number, format: import('./actor_state.js').StateFormat }} Declared */
 
 const EMPTY = new Uint8Array();
 const STATE_BYTES_MAX = Number(native.limits().ACTOR_STATE_BYTES);
@@ -98,17 +100,6 @@ class ActorContext {
   }
 }
 
-/**
- * Whether JSON brings the value back with its type. Requires: it is not circular.
- * @type {(value: any) => boolean}
- */
-function survives(value) {
-  if (typeof value === 'bigint') return !Number.isSafeInteger(Number(value));
-  if (typeof value !== 'object' || value === null) return true;
-  const plain = Array.isArray(value) || [Object.prototype, null].includes(Object.getPrototypeOf(value));
-  return plain && Object.values(value).every(survives);
-}
-
 /** @type {(Class: aspen.ActorClass) => Set<string>} */
 function methodsOf(Class) {
   const names = new Set();
@@ -120,42 +111,41 @@ function methodsOf(Class) {
   return names;
 }
 
-/** @type {(Class: aspen.ActorClass) => void} */
-function refusePrivateFields(Class) {
+/**
+ * What a host needs to know of a class. Throws if the class can never work.
+ * @type {(Class: aspen.ActorClass, version: number) => Declared}
+ */
+function declare(Class, version) {
   const methods = methodsOf(Class);
-  if (methods.has('snapshot') && methods.has('restore')) return;
-  for (let level = Class; typeof level === 'function'; level = Object.getPrototypeOf(level)) {
-    const [, field] = /\bthis\.(#[\w$]+)(?![\w$]|\s*\()/.exec(Function.prototype.toString.call(level)) ?? [];
-    if (field) throw new TypeError(`${field} would not be saved; make it public, or define snapshot() and restore()`);
-  }
+  if (!methods.has('snapshot') || !methods.has('restore')) return { methods, version, format: new JsonState(Class, version) };
+  for (const hook of ['snapshot', 'restore']) methods.delete(hook);
+  return { methods, version, format: ownFormat(Class) };
 }
 
 /** @implements {aspen.ActorHost} */
 class ActorHost {
   #owner;
   #handle;
-  #Class;
   #version;
   #methods;
-  #hasFormat;
-  #decode;
+  #names;
+  #format;
   #failures = new FailureLog();
 
   /**
    * @param {Owner} owner
    * @param {api.ActorHostHandle} handle
-   * @param {{ kind: string, Class: aspen.ActorClass, version: number }} declared
+   * @param {string} kind
+   * @param {Declared} declared
    */
-  constructor(owner, handle, { kind, Class, version }) {
+  constructor(owner, handle, kind, { methods, version, format }) {
     this.kind = kind;
     this.#owner = owner;
     this.#handle = handle;
-    this.#Class = Class;
     this.#version = version;
-    this.#methods = methodsOf(Class);
-    this.#hasFormat = this.#methods.has('snapshot') && this.#methods.has('restore');
-    if (this.#hasFormat) for (const hook of ['snapshot', 'restore']) this.#methods.delete(hook);
-    this.#decode = Class.schema === undefined ? undefined : decoder(Class.schema);
+    this.#methods = methods;
+    this.#names = new Names(methods);
+    this.#format = format;
     const fetch = async () => {
       /** @type {api.ActorWork[][]} */
       const batches = [];
@@ -186,7 +176,7 @@ class ActorHost {
       const running = { owner: this.#owner, host: this.#handle, work: work.id };
       const context = (running.context = new ActorContext(this.kind, work, running));
       try {
-        const [reply, after] = await inActor.run(running, () => this.#run(work, context, this.#load(state, version)));
+        const [reply, after] = await inActor.run(running, () => this.#run(work, context, this.#format.load(state, version)));
         api.actorHostAnswer(this.#handle, work.id, reply, after);
         if (after.length <= STATE_BYTES_MAX) [state, version] = [after, this.#version];
       } catch (error) {
@@ -198,42 +188,18 @@ class ActorHost {
     }
   }
 
-  /** @type {(work: api.ActorWork, context: ActorContext, actor: any) => Promise<[Buffer, Buffer]>} */
-  async #run({ method, params }, context, actor) {
-    if (!this.#methods.has(method)) {
+  /** @type {(work: api.ActorWork, context: ActorContext, loaded: { actor: any }) => Promise<[Buffer, Buffer]>} */
+  async #run({ method, params }, context, loaded) {
+    const name = this.#names.find(method);
+    if (name === undefined) {
       throw new TypeError(`${this.kind} has no method ${JSON.stringify(method)}; it has ${[...this.#methods].join(', ')}`);
     }
     const args = params.length > 0 ? parse(params) : [];
     if (!Array.isArray(args)) throw new TypeError('the arguments must be a JSON array');
-    const details = { kind: /** @type {const} */ ('actor_method'), name: `${this.kind}.${method}`, id: context.id };
-    const result = await handling(this.#owner, details, context, () => actor[method](...args));
-    return [Buffer.from(toJson(result ?? null)), this.#save(actor)];
-  }
-
-  /** @type {(state: Buffer | undefined, version: number) => object} */
-  #load(state, version) {
-    /** @type {any} */
-    const actor = new this.#Class();
-    if (state === undefined) return actor;
-    if (this.#hasFormat) {
-      actor.restore(state, version);
-      return actor;
-    }
-    let value = parse(state);
-    if (version < this.#version && this.#Class.upgrade) value = this.#Class.upgrade(value, version);
-    if (!this.#decode) return Object.assign(actor, value);
-    // Other code of the same version may have fields that the schema lacks.
-    return Object.assign(actor, version === this.#version ? value : {}, this.#decode(value));
-  }
-
-  /** @type {(actor: any) => Buffer} */
-  #save(actor) {
-    if (this.#hasFormat) return Buffer.from(bytes(actor.snapshot(), 'the result of snapshot()'));
-    const state = Buffer.from(toJson({ ...actor }));
-    const changed = this.#decode ? undefined : Object.keys(actor).find((name) => !survives(actor[name]));
-    if (changed === undefined) return state;
-    throw new TypeError(`the field ${changed} is not plain JSON; declare its type in the class's static schema`);
+    const details = { kind: /** @type {const} */ ('actor_method'), name: `${this.kind}.${name}`, id: context.id };
+    const result = await handling(this.#owner, details, context, () => loaded.actor[name](...args));
+    return [Buffer.from(toJson(result ?? null)), this.#format.save(loaded)];
   }
 }
 
-module.exports = { ActorHost, currentActor, encodeArguments, inActor, refusePrivateFields };
+module.exports = { ActorHost, currentActor, declare, encodeArguments, inActor };

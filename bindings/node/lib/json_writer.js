@@ -114,4 +114,4 @@ function toJson(value) {
   }
 }
 
-module.exports = { DEPTH_MAX, DIGITS_MAX, receivedInstants, requireRecord, toJson };
+module.exports = { DEPTH_MAX, DIGITS_MAX, receivedInstants, requireRecord, toJson, writeInstant };

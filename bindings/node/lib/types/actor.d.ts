@@ -7,7 +7,10 @@ import type { Schema } from './schema.js';
  */
 export interface ActorClass {
   new (): object;
-  /** The types of the fields. Without it, they must be plain JSON. */
+  /**
+   * The types of the fields. Without it, they must be plain JSON. A Set is stored as a list of its items and a Map of its
+   * entries, so declare `(list) => new Map(list)`. A call fails if the state that it leaves would not load as it is.
+   */
   schema?: Schema;
   /** Returns a state that an older version saved, in today's form. */
   upgrade?(state: any, version: number): unknown;
