@@ -3,12 +3,10 @@
 package aspen
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -32,9 +30,10 @@ type ActorFormat interface {
 type ActorHost struct {
 	kind     string
 	handle   *apiActorHost
-	create   func() any
+	class    *actorClass
 	options  ActorOptions
-	methods  map[string]reflect.Method // by foldedName
+	methods  []reflect.Method
+	names    memberNames // of methods
 	failures failureLog
 	done     chan struct{}
 
@@ -45,24 +44,30 @@ type ActorHost struct {
 //
 // The function create returns a pointer to a new struct, for each call. Callers reach those of its exported methods
 // that take a context.Context first and return (result, error) or error; AddItem also as "add_item" or "addItem". An
-// error or a panic leaves the state as it was.
+// error or a panic leaves the state as it was. So does a call that leaves a value which would not load again, such as
+// changed data in an unexported field; its error names the field. A field tagged json:"-" lasts for one call.
 func (a *Actors) Register(ctx context.Context, kind string, create func() any, options ...ActorOptions) (*ActorHost, error) {
 	host := &ActorHost{
-		kind: kind, create: create, options: lastOrZero(options),
-		methods: map[string]reflect.Method{}, done: make(chan struct{}), stateBytesMax: moduleLimits().ActorStateBytes,
+		kind: kind, options: lastOrZero(options),
+		names: newMemberNames(), done: make(chan struct{}), stateBytesMax: moduleLimits().ActorStateBytes,
 	}
 	if create == nil || reflect.ValueOf(create()).Kind() != reflect.Pointer {
 		return nil, localError(ErrInvalidArgument, "Register needs a function that returns a pointer to a new actor")
 	}
 	for class, i := reflect.TypeOf(create()), 0; i < class.NumMethod(); i++ {
 		if method := class.Method(i); isActorMethod(method.Type, 1) {
-			host.methods[foldedName(method.Name)] = method
+			host.names.add(method.Name, len(host.methods))
+			host.names.addSpelling(snakeCase(method.Name), len(host.methods)) // Bind also lowers letters beyond ASCII
+			host.methods = append(host.methods, method)
 		}
 	}
 	if len(host.methods) == 0 {
 		return nil, localError(ErrInvalidArgument, "an actor needs an exported method that is "+actorMethodShape)
 	}
 	var err error
+	if host.class, err = newActorClass(create); err != nil {
+		return nil, err
+	}
 	if host.handle, err = apiActorRegister(ctx, a.node, kind, host.options.Version, true); err != nil {
 		return nil, err
 	}
@@ -100,8 +105,6 @@ func isActorMethod(shape reflect.Type, first int) bool {
 		shape.NumIn() > first && shape.In(first) == reflect.TypeOf((*context.Context)(nil)).Elem() &&
 		(shape.NumOut() == 1 || shape.NumOut() == 2) && shape.Out(shape.NumOut()-1) == reflect.TypeOf((*error)(nil)).Elem()
 }
-
-func foldedName(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
 
 func (h *ActorHost) serve() {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -148,25 +151,25 @@ func (h *ActorHost) workOff(ctx context.Context, batch []apiActorWork, before ap
 }
 
 func (h *ActorHost) run(ctx context.Context, work, before apiActorWork) (reply, state []byte, err error) {
-	method, found := h.methods[foldedName(work.method)]
-	if !found {
+	found, _ := h.names.find(work.method)
+	if found == noMember {
 		return nil, nil, fmt.Errorf("%q has no method %q that is %s", h.kind, work.method, actorMethodShape)
 	}
+	method := h.methods[found]
 	args, err := decodeArguments(work.params, method.Type)
 	if err != nil {
 		return nil, nil, err
 	}
-	actor, err := h.load(before)
+	loaded, err := h.load(before)
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot load the state that version %d saved: %w", before.version, err)
 	}
-	unknown := h.unknownFields(actor, before)
 	call := &ActorContext{Kind: h.kind, ID: work.actor, Timer: work.timer, Headers: work.headers, host: h.handle, work: work.id}
 	defer call.ended.Store(true)
 	var result any
 	op := Operation{Kind: OperationActorMethod, Name: h.kind + "." + work.method, ID: work.actor}
 	err = h.handle.node.handle(context.WithValue(ctx, actorKey{}, call), op, &call.Headers, func(ctx context.Context) error {
-		out := method.Func.Call(append([]reflect.Value{reflect.ValueOf(actor), reflect.ValueOf(ctx)}, args...))
+		out := method.Func.Call(append([]reflect.Value{loaded.actor, reflect.ValueOf(ctx)}, args...))
 		if len(out) == 2 {
 			result = out[0].Interface()
 		}
@@ -179,58 +182,21 @@ func (h *ActorHost) run(ctx context.Context, work, before apiActorWork) (reply, 
 	if err != nil {
 		return nil, nil, err
 	}
-	if format, ok := actor.(ActorFormat); ok {
-		state, err = format.Snapshot()
-	} else if state, err = json.Marshal(actor); err == nil && len(unknown) > 0 {
-		if err = json.Unmarshal(state, &unknown); err == nil {
-			state, err = json.Marshal(unknown)
-		}
-	}
+	state, err = loaded.save()
 	return reply[1 : len(reply)-1], state, err
 }
 
-func (h *ActorHost) load(before apiActorWork) (actor any, err error) {
-	actor, state := h.create(), before.state
+func (h *ActorHost) load(before apiActorWork) (loaded *actorState, err error) {
+	loaded, state := h.class.newState(), before.state
 	if before.isNew {
-		return actor, nil
+		return loaded, nil
 	}
 	if before.version < h.options.Version && h.options.Upgrade != nil {
 		if state, err = h.options.Upgrade(state, before.version); err != nil {
 			return nil, err
 		}
 	}
-	if format, ok := actor.(ActorFormat); ok {
-		return actor, format.Restore(state)
-	}
-	// Unmarshal adds to a map, so an entry that create makes could never be deleted.
-	if fields := reflect.ValueOf(actor).Elem(); fields.Kind() == reflect.Struct {
-		for i := 0; i < fields.NumField(); i++ {
-			field := fields.Field(i)
-			if field.Kind() == reflect.Map && field.Len() > 0 && field.CanSet() && fields.Type().Field(i).Tag.Get("json") != "-" {
-				field.Set(reflect.MakeMap(field.Type()))
-			}
-		}
-	}
-	decoder := json.NewDecoder(bytes.NewReader(state))
-	decoder.UseNumber()
-	return actor, decoder.Decode(actor)
-}
-
-// unknownFields returns the stored fields that only other code of the same version knows.
-func (h *ActorHost) unknownFields(actor any, before apiActorWork) map[string]json.RawMessage {
-	if _, custom := actor.(ActorFormat); custom || before.isNew || before.version != h.options.Version {
-		return nil
-	}
-	var stored, known map[string]json.RawMessage
-	loaded, err := json.Marshal(actor)
-	if err != nil || bytes.Equal(loaded, before.state) ||
-		json.Unmarshal(before.state, &stored) != nil || json.Unmarshal(loaded, &known) != nil {
-		return nil
-	}
-	for name := range known {
-		delete(stored, name)
-	}
-	return stored
+	return loaded, loaded.load(state, before.version == h.options.Version)
 }
 
 func decodeArguments(params []byte, method reflect.Type) ([]reflect.Value, error) {

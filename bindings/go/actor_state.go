@@ -1,0 +1,207 @@
+//go:build cgo
+
+package aspen
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+)
+
+// An actorClass makes the objects of one kind, each with its own copy of the defaults.
+type actorClass struct {
+	create    func() any
+	shared    sharedFields
+	singleton bool // create always returns the same pointer
+}
+
+// An actorState is the object of one call, and what is needed to save it.
+type actorState struct {
+	actor    reflect.Value // a pointer
+	defaults reflect.Value // a copy from before the state was loaded
+	stored   storedFields
+	class    *actorClass
+	bytes    int // of the loaded state
+}
+
+// newActorClass refuses a type of which no call could be stored.
+func newActorClass(create func() any) (*actorClass, error) {
+	class := &actorClass{create: create, shared: sharedFields{}}
+	first, second := reflect.ValueOf(create()), reflect.ValueOf(create())
+	if _, custom := first.Interface().(ActorFormat); custom {
+		return class, nil
+	}
+	class.singleton = class.shared.find(first, second, sharingDepthMax)
+	if fault := checkClass(first, second, sharingDepthMax); fault != nil {
+		return nil, fault.asError(ErrInvalidArgument, fmt.Sprintf("cannot store %s: ", first.Type()))
+	}
+	return class, nil
+}
+
+// checkClass looks at the stored fields of two new objects.
+func checkClass(a, b reflect.Value, depthLeft int) *FieldError {
+	if !a.IsValid() || !b.IsValid() || a.Type() != b.Type() || depthLeft == 0 {
+		return nil
+	}
+	switch layout := stateLayoutOf(a.Type()); a.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		if isSameReference(a, b) && holdsLock(a.Type().Elem()) && len(stateLayoutOf(a.Type().Elem()).fields) > 0 {
+			fault := "all actors would share it, and its lock cannot be copied; make a new one for each, "
+			return &FieldError{Fault: fault + tagItRemedy}
+		}
+		return checkClass(a.Elem(), b.Elem(), depthLeft-1)
+	case reflect.Func, reflect.Chan, reflect.Complex64, reflect.Complex128:
+		if !layout.custom() {
+			return noJSONForm(a.Type())
+		}
+	case reflect.Struct:
+		for _, field := range layout.fields {
+			if layout.custom() || !a.CanAddr() || field.omittable && isZeroOrAbsent(field.in(a)) {
+				continue
+			}
+			if fault := checkClass(field.in(a), field.in(b), depthLeft-1); fault != nil {
+				return fault.under("." + field.name)
+			}
+		}
+	}
+	return nil
+}
+
+func holdsLock(declared reflect.Type) bool {
+	for i := 0; declared.Kind() == reflect.Struct && i < declared.NumField(); i++ {
+		if holdsLock(declared.Field(i).Type) {
+			return true
+		}
+	}
+	return declared.PkgPath() == "sync"
+}
+
+func (c *actorClass) newState() *actorState {
+	state := &actorState{actor: reflect.ValueOf(c.create()), class: c}
+	if _, custom := state.actor.Interface().(ActorFormat); custom {
+		return state
+	}
+	if c.singleton {
+		declared := state.actor.Type()
+		if stateLayoutOf(declared).dependency && stateLayoutOf(declared.Elem()).opaque() {
+			return state // a service, which has no state
+		}
+		state.actor = addressable(state.actor.Elem()).Addr()
+	}
+	(&defaultsCopier{shared: c.shared, root: state.actor}).detachRoot(state.actor.Elem(), c.singleton)
+	state.defaults = addressable(state.actor.Elem())
+	(&defaultsCopier{shared: c.shared, root: state.actor, unstored: true}).detachRoot(state.defaults, c.singleton)
+	return state
+}
+
+// load reads a stored state. With keepUnknown, save also writes the top-level fields that only other code knows.
+func (s *actorState) load(data []byte, keepUnknown bool) error {
+	if format, ok := s.actor.Interface().(ActorFormat); ok {
+		return format.Restore(data)
+	}
+	if !json.Valid(data) {
+		return &FieldError{Fault: notValidJSON}
+	}
+	var fault *FieldError
+	s.bytes = len(data)
+	reader, value := &stateReader{jsonCursor{data: data}}, s.actor.Elem()
+	layout := stateLayoutOf(value.Type())
+	if value.Kind() == reflect.Struct && !layout.readsItself && reader.peek() == '{' {
+		s.stored.present = make([]bool, len(layout.fields))
+		fault = reader.readStruct(value, layout, &s.stored)
+		for i, field := range layout.fields {
+			if !s.stored.present[i] && field.omittable && len(field.Index) == 1 {
+				emptyMap(field.in(value)) // earlier releases leave out a map whose defaults were all deleted
+			}
+		}
+	} else {
+		fault = reader.read(value)
+	}
+	if fault != nil {
+		return withPath(fault)
+	}
+	if !keepUnknown {
+		s.stored.unknown = nil
+	} else if layout.custom() {
+		s.stored.unknown = unknownToMarshaler(s.actor.Interface(), data)
+	}
+	return nil
+}
+
+// unknownToMarshaler returns the stored fields that an actor with its own marshaler does not write again.
+func unknownToMarshaler(actor any, data []byte) map[string]json.RawMessage {
+	var stored, known map[string]json.RawMessage
+	loaded, err := json.Marshal(actor)
+	if err != nil || string(loaded) == string(data) ||
+		json.Unmarshal(data, &stored) != nil || json.Unmarshal(loaded, &known) != nil {
+		return nil
+	}
+	for name := range known {
+		delete(stored, name)
+	}
+	return stored
+}
+
+func (s *actorState) save() ([]byte, error) {
+	if format, ok := s.actor.Interface().(ActorFormat); ok {
+		return format.Snapshot()
+	}
+	writer := stateWriter{out: make([]byte, 0, s.bytes+256), copier: defaultsCopier{shared: s.class.shared, root: s.actor}}
+	var fault *FieldError
+	switch value, layout := s.actor.Elem(), stateLayoutOf(s.actor.Type().Elem()); {
+	case !s.defaults.IsValid():
+		writer.out = append(writer.out, "{}"...)
+	case value.Kind() == reflect.Struct && !layout.custom():
+		writer.depth++
+		fault = writer.writeStruct(value, s.defaults, layout, s.wantedFields(layout))
+	case layout.custom():
+		if fault = writer.marshal(s.actor.Interface()); fault == nil {
+			fault = s.checkCustom(writer.out, layout)
+		}
+	default:
+		fault = writer.write(value, s.defaults)
+	}
+	if fault != nil {
+		return nil, fmt.Errorf("cannot store the state: %w", withPath(fault))
+	}
+	if len(s.stored.unknown) == 0 {
+		return writer.out, nil
+	}
+	if err := json.Unmarshal(writer.out, &s.stored.unknown); err != nil {
+		return nil, err
+	}
+	return json.Marshal(s.stored.unknown)
+}
+
+// checkCustom loads what an actor's own marshaler wrote. An unexported field is lost if it is back at its default.
+func (s *actorState) checkCustom(text []byte, layout *stateLayout) *FieldError {
+	value, loaded := s.actor.Elem(), s.class.newState().actor.Elem()
+	if fault := checkReload(value, text, loaded); fault != nil {
+		return fault
+	}
+	for _, field := range layout.unstored {
+		if field.differs(value, loaded) && !field.differs(loaded, s.defaults) && !isProtobuf(value.Type()) {
+			return &FieldError{"." + field.Name, "the marshaler leaves it out, so its value would be lost; write it, " + tagItRemedy}
+		}
+	}
+	return nil
+}
+
+// wantedFields are written even if they are zero, because another host may have another default. A field that the
+// stored state lacks is not, so that a call that changes nothing writes nothing.
+func (s *actorState) wantedFields(layout *stateLayout) []bool {
+	if s.stored.present != nil {
+		return s.stored.present
+	}
+	all := make([]bool, len(layout.fields))
+	for i := range all {
+		all[i] = true
+	}
+	return all
+}
+
+func withPath(fault *FieldError) error {
+	fault.Field = strings.TrimPrefix(fault.Field, ".")
+	return fault
+}
