@@ -56,8 +56,14 @@ function replaced(data, loss, step) {
   const print = (hint) => (loss.printable && hint !== 'number' ? data : refuse(step, loss, 'the conversion'));
   /** @type {Record<string | symbol, unknown>} */
   const kept = { then: undefined, toJSON: () => data, toString: print, [Symbol.toPrimitive]: print };
+  /** @type {(key: string | symbol) => unknown} a program may use the value as the text that it is recorded as */
+  function memberOfText(key) {
+    if (typeof data !== 'string' || !(key in Object(data))) refuse(step, loss, `the member ${String(key)}`);
+    const member = Reflect.get(Object(data), key);
+    return typeof member === 'function' ? member.bind(data) : member;
+  }
   return new Proxy({ json: data }, {
-    get: (_, key) => (Object.hasOwn(kept, key) ? kept[key] : refuse(step, loss, `the member ${String(key)}`)),
+    get: (_, key) => (Object.hasOwn(kept, key) ? kept[key] : memberOfText(key)),
     getPrototypeOf: () => refuse(step, loss, 'the class'),
     ownKeys: () => refuse(step, loss, 'the content'),
   });

@@ -52,6 +52,7 @@ inBothModes('an instance keeps its data, and refuses the rest', async (t) => {
     for (const key in row) keys.push(key);
     assert.deepEqual([keys, row.id, row.at, row.other], [Object.keys({ ...row }), 7, new Date(0), undefined]);
     assert.equal(`${row.link}`, 'https://example.org/');
+    assert.deepEqual([row.link.slice(0, 5), row.link.length], ['https', 20]);
     assert.match(inspect(row), /id: 7/);
     assert.throws(() => row.save(), lost('save of its Row'));
     assert.throws(() => row.label, lost('label'));
