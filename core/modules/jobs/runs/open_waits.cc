@@ -26,7 +26,7 @@ std::pair<board::TakeMail, board::Mail> OpenWaits::take(const std::string& mailb
   const auto first = letters.extract(letters.begin());
   if (letters.empty()) mail_.erase(mailbox);
   list(mailbox);
-  return {{mailbox, first.key()}, std::move(first.mapped())};
+  return {board::TakeMail{mailbox, first.key()}, std::move(first.mapped())};
 }
 
 std::vector<std::string> OpenWaits::surplus(BytesView payload) const {
