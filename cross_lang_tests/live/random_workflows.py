@@ -73,8 +73,8 @@ def _check_value(node: Node, value: Any, effects: Effects) -> None:
         assert value == "slept", node
     else:
         assert value == ("failed" if kind == "flaky" and node[2] >= TRIES_MAX else node[1]), f"{node} got {value!r}"
-        done = {"step": effects.steps, "flaky": effects.steps, "child": effects.children, "call": effects.calls}
-        assert kind == "signal" or node[1] in done[kind], f"{node} has a value and no effect"
+        done = effects.children if kind == "child" else effects.calls if kind == "call" else effects.steps
+        assert kind == "signal" or node[1] in done, f"{node} has a value and no effect"
         if kind == "flaky":
             assert max(number for _, number in effects.steps[node[1]]) == min(node[2] + 1, TRIES_MAX), node
 

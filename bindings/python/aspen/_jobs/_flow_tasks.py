@@ -1,4 +1,4 @@
-"""The tasks of an async workflow's function, or of one compensation: whether they are all blocked, and who woke them."""
+"""The tasks of an async workflow's function, or of one compensation: whether all are blocked, and who woke them."""
 
 from __future__ import annotations
 
