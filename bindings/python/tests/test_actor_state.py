@@ -173,11 +173,28 @@ def test_a_state_that_would_not_load_is_refused(embedded: aspen.Node) -> None:
     assert account.get("self.balance") == 5
 
 
-def test_a_tuple_loads_as_a_list_unless_it_is_declared(embedded: aspen.Node) -> None:
-    """Released programs store such tuples, so they are not refused."""
-    shop = host(embedded, type("Shop", (Runs,), {}))
-    shop.run("self.place = (1, 2)")
-    assert shop.get("self.place == [1, 2]")
+def test_a_plain_class_keeps_its_constructors_tuple_and_refuses_another(embedded: aspen.Node) -> None:
+    class Shop(Runs):
+        def __init__(self) -> None:
+            self.place, self.rows = (0, 0), []
+
+    shop = host(embedded, Shop)
+    shop.run("self.rows.append([1])")
+    refused(shop, "self.place = (1, 2)", "tuple.*'place'")
+    refused(shop, "self.rows.append((1, 2))", "tuple.*'rows'")
+    assert shop.get("(self.place, self.rows) == ((0, 0), [[1]])")
+
+
+@pytest.mark.parametrize(
+    "statement", ["self.value = (1,)", "self.value = {'k': [(1,)]}", "self.rows = (1,)", "self.rows.append((1,))"]
+)
+def test_a_tuple_that_would_load_as_a_list_is_refused(embedded: aspen.Node, statement: str) -> None:
+    @dataclass
+    class Shop(Runs):
+        value: Any = None
+        rows: list = field(default_factory=list)
+
+    refused(host(embedded, Shop), statement, "(value|rows).*tuple would load as list")
 
 
 def test_a_container_cannot_be_an_actor(embedded: aspen.Node) -> None:

@@ -92,6 +92,19 @@ def is_mutable(value: Any) -> bool:
     return isinstance(value, (*MUTABLE, tuple)) or layout_of(value.__class__).is_record
 
 
+def is_json(value: Any, depth_left: int) -> bool:
+    """Whether it has only the types that parsing JSON gives, which a tuple is not."""
+    kind = type(value)
+    if kind is dict and depth_left:
+        for key, item in value.items():
+            if type(key) is not str or not (type(item) in _LEAVES or is_json(item, depth_left - 1)):
+                return False
+        return True
+    if kind is list and depth_left:
+        return all(type(item) in _LEAVES or is_json(item, depth_left - 1) for item in value)
+    return kind in _LEAVES
+
+
 def parts(value: Any, found: set[int]) -> set[int]:
     """Adds the ids of the containers and records in `value`."""
     if is_mutable(value) and id(value) not in found:

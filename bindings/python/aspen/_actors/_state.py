@@ -12,7 +12,7 @@ from .._base._keys import to_bytes
 from .._payload._codec import _checked, parse
 from .._payload._encoder import DEPTH_MAX, _is_plain, _write, to_json
 from .._payload._faults import DecodeError, EncodeError, MismatchError
-from ._attributes import MUTABLE, attributes, class_defaults, is_mutable, layout_of, parts, put, unshared
+from ._attributes import MUTABLE, attributes, class_defaults, is_json, is_mutable, layout_of, parts, put, unshared
 from ._names import Names
 from ._state_proof import PROOF_DEPTH_MAX, Provers, UnprovenError
 from ._state_reader import StateReader, read_keys, written_keys
@@ -37,7 +37,7 @@ class Loaded:
     constructed: Set[str] = frozenset()
     """The attributes other than fields that the object had before the call."""
     resources: dict[str, object] = field(default_factory=dict)
-    """Those of them that are neither JSON nor containers, such as a time or a UUID. Each load makes them anew."""
+    """Those of them that JSON would change, such as a time or a tuple. Each load makes them anew."""
 
 
 class StateFormat:
@@ -103,6 +103,8 @@ class _Attributes(StateFormat):
         value = {} if state is None else self._respell(self._parse(state, version), loaded)
         for name in held.keys() - value.keys():
             put(instance, name, unshared(held[name]))
+            if not is_json(held[name], DEPTH_MAX - 1):
+                loaded.resources[name] = unshared(held[name])
         if self._layout.slots:
             for name, item in value.items():
                 if name in self._layout.slots or hasattr(instance, "__dict__"):
@@ -126,11 +128,14 @@ class _Attributes(StateFormat):
             raise deleted().under(name).as_error(EncodeError, _REFUSAL)
         for name in held.keys() - self._respell(held, loaded).keys():
             raise TypeError(f"{_REFUSAL}the attribute {name!r} is another's spelling; set both in __init__")
-        for name, value in held.items():
+        changing = {name: value for name, value in held.items() if not is_json(value, DEPTH_MAX - 1)}
+        for name, value in changing.items():
             if not _is_plain(value, DEPTH_MAX - 1):
                 remedy = "make the class a dataclass that declares it, or share it as a ClassVar"
                 raise TypeError(f"the attribute {name!r} is not plain JSON of under {DEPTH_MAX} levels; {remedy}")
-        return _encoded(held | loaded.unknown)
+            if value != loaded.resources.get(name, ABSENT):
+                raise TypeError(f"{_REFUSAL}a tuple in the attribute {name!r} would load as a list; use a list")
+        return _encoded({name: value for name, value in held.items() if name not in changing} | loaded.unknown)
 
 
 class _Record(StateFormat):

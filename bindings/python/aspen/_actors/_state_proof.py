@@ -10,9 +10,9 @@ from functools import partial
 from typing import Any, Literal
 
 from .._payload import _annotations, _models
-from .._payload._encoder import _LEAVES, _in_order, _is_plain, _scalar
+from .._payload._encoder import _LEAVES, _in_order, _scalar
 from .._payload._scalars import TEXT_SCALARS
-from ._attributes import attributes, has_hooks, layout_of
+from ._attributes import attributes, has_hooks, is_json, layout_of
 
 #: From a value, and the levels of records that may follow, to JSON's own types.
 Prover = Callable[[Any, int], Any]
@@ -31,7 +31,7 @@ def _never(_value: object, _depth: int) -> Any:
 
 
 def _any(value: object, _depth: int) -> Any:
-    if _is_plain(value, PROOF_DEPTH_MAX):
+    if is_json(value, PROOF_DEPTH_MAX):
         return value
     raise UnprovenError
 
@@ -70,7 +70,7 @@ def _tuple(leaves: list[Any], members: list[Prover], value: Any, depth: int) -> 
 
 
 def _map(key: type, leaves: frozenset[Any], item: Prover, value: Any, depth: int) -> Any:
-    if item is _any and key is str and type(value) is dict and _is_plain(value, PROOF_DEPTH_MAX):
+    if item is _any and key is str and type(value) is dict and is_json(value, PROOF_DEPTH_MAX):
         return value
     if not isinstance(value, dict) or not {key}.issuperset(map(type, value)):
         raise UnprovenError

@@ -94,7 +94,7 @@ class StateWriter:
         return not other.lost
 
     def compare(self, left: Any, loaded: Any) -> None:
-        """`left` is what the call left. Equal values are the same, and so are a tuple and a list of the same items."""
+        """`left` is what the call left. Equal values are the same."""
         kind: Any = type(left)
         if left is loaded or ((kind in _LEAVES or id(left) in self._proven) and left == loaded):
             return
@@ -150,8 +150,6 @@ class StateWriter:
             pair = ours.get(name, ABSENT), theirs.get(name, ABSENT)
             if (type(left), name) in self.stored:
                 self._compare_members([(name, *pair)])
-                if _is_plain(pair[0], DEPTH_MAX) and pair[0] != pair[1]:
-                    raise MismatchError("a tuple would load as a list; use a list, or declare a field").under(name)
             elif not self.is_same(*pair):
                 self.lost.add((type(left), name))
 
@@ -161,7 +159,7 @@ def deleted() -> MismatchError:
 
 
 def _are_sequences(left: Any, loaded: Any) -> bool:
-    return isinstance(loaded, (list, tuple)) and type(left) in (list, tuple, type(loaded))
+    return isinstance(loaded, (list, tuple)) and type(left) is type(loaded)
 
 
 def _are_one_instant(left: Any, loaded: Any) -> bool:
