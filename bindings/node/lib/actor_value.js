@@ -174,7 +174,7 @@ function changed(left, loaded) {
 
 /**
  * How `loaded` differs from what a call `left`. As in every payload, undefined is the same as an absent field.
- * `lenient` accepts what a schema does by the payload rule: null leaves an optional field unset, and toJSON() decides.
+ * `lenient` accepts what a schema does by the payload rule: toJSON() decides.
  * @type {(left: any, loaded: any, lenient?: boolean, outer?: object[]) => Mismatch | undefined}
  */
 function difference(left, loaded, lenient = false, outer = []) {
@@ -223,7 +223,7 @@ function jsonDifference(left, loaded) {
   for (const key in left) {
     const value = left[key];
     const other = loaded[key];
-    if (Object.is(value, other) || (value === null && other === undefined)) continue;
+    if (Object.is(value, other)) continue;
     const found = difference(value, other, true);
     if (found) return found.under(key);
   }

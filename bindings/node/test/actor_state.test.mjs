@@ -71,6 +71,20 @@ test('the state of actors', async (t) => {
     await assert.rejects(strict.redeem(), /field coupon .*use null/);
   });
 
+  await t.test('a nested null that would load as absent is refused', async () => {
+    const [cart] = await host(class {
+      static schema = { offer: { 'coupon?': 'string' } };
+      offer = { coupon: 'WELCOME' };
+      clear() { this.offer.coupon = null; }
+      unset() { this.offer.coupon = undefined; }
+      read() { return String(this.offer.coupon); }
+    });
+    await assert.rejects(cart.clear(), /coupon.*null would be loaded as undefined/);
+    assert.equal(await cart.read(), 'WELCOME');
+    await cart.unset();
+    assert.equal(await cart.read(), 'undefined');
+  });
+
   await t.test('names match across languages, but not the keys of maps', async () => {
     const schemas = [
       { itemCount: 'integer', lines: [{ unitPrice: 'integer' }], prices: { '*': 'integer' } },
