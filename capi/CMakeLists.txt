@@ -67,11 +67,12 @@ if(ASPEN_TESTS)
   add_test(NAME capi COMMAND capi_test --gtest_brief=1)
 
   # aspen.hpp as its users compile it: C++20, without the engine's precompiled headers.
-  add_executable(capi_hpp_test hpp_test.cpp hpp_workflow_test.cpp)
+  add_executable(capi_hpp_test hpp_test.cpp hpp_actor_test.cpp hpp_workflow_test.cpp)
   target_link_libraries(capi_hpp_test PRIVATE aspen aspen_options aspen_default_signals GTest::gtest_main Threads::Threads)
   target_compile_options(capi_hpp_test PRIVATE -pedantic -O0)
   set_target_properties(capi_hpp_test PROPERTIES CXX_STANDARD 20)
   add_test(NAME capi_hpp COMMAND capi_hpp_test --gtest_brief=1)
+  aspen_long_test(capi_hpp_actors capi_hpp_test --gtest_brief=1 --gtest_filter=HppActor.*)
   set_tests_properties(capi capi_c capi_hpp PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX}
     ENVIRONMENT ASPEN_PLUGIN_PATH=${ASPEN_TEST_PLUGINS})
   add_dependencies(capi_c_test aspen_test_plugins)

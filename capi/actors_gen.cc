@@ -28,6 +28,20 @@ void export_actor_work(capi::RecordStore& store, const aspen::daemon::ActorWork&
   store.set(from.follows, to.follows);
   store.set(from.timer, to.timer);
   store.set(from.headers, to.headers, to.headers_count);
+  store.set(from.timeout, to.timeout_ns);
+}
+
+void export_actor_dead_letter(capi::RecordStore& store, const aspen::daemon::ActorDeadLetter& from,
+                              aspen_actor_dead_letter_t& to) {
+  store.set(from.name, to.name);
+  store.set(from.kind, to.kind);
+  store.set(from.id, to.id);
+  store.set(from.method, to.method);
+  store.set(from.params, to.params, to.params_size);
+  store.set(from.timer, to.timer);
+  store.set(from.sender, to.sender);
+  store.set(from.reason, to.reason);
+  store.set(from.failed_at_ms, to.failed_at_ms);
 }
 
 void export_actor_info(capi::RecordStore& store, const aspen::daemon::ActorInfo& from,
@@ -73,6 +87,10 @@ const aspen_actor_info_t* const* aspen_op_actor_info_list(const aspen_op_t* op, 
   return capi::records_of<aspen_actor_info_t>(op, count);
 }
 
+const aspen_actor_dead_letter_t* const* aspen_op_actor_dead_letter_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_actor_dead_letter_t>(op, count);
+}
+
 void aspen_actor_options_init(aspen_actor_options_t* options, size_t struct_size) {
   capi::init_options(options, struct_size);
 }
@@ -85,6 +103,10 @@ void aspen_actor_call_options_init(aspen_actor_call_options_t* options, size_t s
   capi::init_options(options, struct_size);
 }
 
+void aspen_actor_set_state_options_init(aspen_actor_set_state_options_t* options, size_t struct_size) {
+  capi::init_options(options, struct_size);
+}
+
 void aspen_actor_list_options_init(aspen_actor_list_options_t* options, size_t struct_size) {
   capi::init_options(options, struct_size);
 }
@@ -94,11 +116,17 @@ int32_t aspen_actor_register(aspen_node_t* node, const char* kind,
                              aspen_op_t** op) {
   capi::ModuleCall in({.name = "actor_register"}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(
-      &aspen::daemon::Actors::register_kind,
-      std::tuple{in.text("kind", kind),
-                 aspen::daemon::ActorKindOptions{.version = given.version, .batches = given.batches != 0}},
-      &kActorHostKind);
+  return in.submit(&aspen::daemon::Actors::register_kind,
+                   std::tuple{in.text("kind", kind),
+                              aspen::daemon::ActorKindOptions{
+                                  .version = given.version,
+                                  .batches = given.batches != 0,
+                                  .methods = in.text_list("methods", given.methods, given.methods_count),
+                                  .method_timeout = in.duration("method_timeout_ns", given.method_timeout_ns),
+                                  .method_timeouts = in.text_list("method_timeouts", given.method_timeouts,
+                                                                  given.method_timeouts_count),
+                                  .idle_expiry = in.duration("idle_expiry_ns", given.idle_expiry_ns)}},
+                   &kActorHostKind);
 }
 
 int32_t aspen_actor_host_next(aspen_actor_host_t* actor_host, const aspen_actor_options_t* options,
@@ -141,13 +169,15 @@ int32_t aspen_actor_call(aspen_node_t* node, const char* kind, const char* id, c
                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "actor_call"}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(&aspen::daemon::Actors::call,
-                   std::tuple{in.text("kind", kind), in.text("id", id), in.text("method", method),
-                              in.bytes("params", params, params_size, aspen::daemon::kActorDataBytesMax),
-                              aspen::daemon::ActorCallOptions{
-                                  .caller = given.caller,
-                                  .headers = in.headers("headers", given.headers, given.headers_count)}},
-                   capi::Plain{});
+  return in.submit(
+      &aspen::daemon::Actors::call,
+      std::tuple{in.text("kind", kind), in.text("id", id), in.text("method", method),
+                 in.bytes("params", params, params_size, aspen::daemon::kActorDataBytesMax),
+                 aspen::daemon::ActorCallOptions{
+                     .caller = given.caller,
+                     .headers = in.headers("headers", given.headers, given.headers_count),
+                     .idempotency_key = in.optional_text("idempotency_key", given.idempotency_key)}},
+      capi::Plain{});
 }
 
 int32_t aspen_actor_get(aspen_node_t* node, const char* kind, const char* id,
@@ -175,4 +205,41 @@ int32_t aspen_actor_delete(aspen_node_t* node, const char* kind, const char* id,
   in.options(options);
   return in.submit(&aspen::daemon::Actors::remove, std::tuple{in.text("kind", kind), in.text("id", id)},
                    capi::Plain{});
+}
+
+int32_t aspen_actor_set_state(aspen_node_t* node, const char* kind, const char* id, const void* state,
+                              size_t state_size, const aspen_actor_set_state_options_t* options,
+                              aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "actor_set_state"}, node, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Actors::set_state,
+                   std::tuple{in.text("kind", kind), in.text("id", id),
+                              in.bytes("state", state, state_size, aspen::daemon::kActorStateBytesMax),
+                              aspen::daemon::ActorStateOptions{.sets_version = given.sets_version != 0,
+                                                               .version = given.version}},
+                   capi::Plain{});
+}
+
+int32_t aspen_actor_dead_letters(aspen_node_t* node, const char* after,
+                                 const aspen_actor_list_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op) {
+  capi::ModuleCall in({.name = "actor_dead_letters", .read_only = true}, node, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Actors::dead_letters,
+                   std::tuple{in.text("after", after), in.optional_text("kind", given.kind)},
+                   &export_actor_dead_letter);
+}
+
+int32_t aspen_actor_retry(aspen_node_t* node, const char* letter, const aspen_actor_options_t* options,
+                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "actor_retry"}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::daemon::Actors::retry, std::tuple{in.text("letter", letter)}, capi::Plain{});
+}
+
+int32_t aspen_actor_discard(aspen_node_t* node, const char* letter, const aspen_actor_options_t* options,
+                            aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "actor_discard"}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::daemon::Actors::discard, std::tuple{in.text("letter", letter)}, capi::Plain{});
 }

@@ -1,4 +1,4 @@
-#include "core/modules/daemon/actors/actor_row.h"
+#include "core/modules/daemon/actors/actor_storage.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::daemon {
@@ -6,7 +6,7 @@ namespace aspen::daemon {
 TEST(DaemonFixture, MessagesAndRows) {
   check_message_fixture<Frame>("daemon", "frame");
   check_message_fixture<Row>("daemon", "row");
-  check_message_fixture<std::variant<ActorRow, ActorWaits, ActorOffer>>("daemon", "actor");
+  check_message_fixture<ActorValue>("daemon", "actor");
 }
 
 }  // namespace aspen::daemon

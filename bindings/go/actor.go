@@ -11,10 +11,17 @@ import (
 )
 
 // Actors are objects with methods, whose state is stored after each call.
-type Actors struct{ node *Node }
+type Actors struct {
+	node *Node
+	key  *string
+}
 
 // Actors gives access to the network's actors.
 func (n *Node) Actors() *Actors { return &Actors{node: n} }
+
+// WithIdempotencyKey returns Actors whose calls carry the key. For a day after such a call has succeeded, the same call
+// gets its result and does not run.
+func (a *Actors) WithIdempotencyKey(key string) *Actors { return &Actors{node: a.node, key: &key} }
 
 // ActorInfo describes a stored actor.
 type ActorInfo struct {
@@ -43,13 +50,19 @@ func (a *Actors) Call(ctx context.Context, kind, id, method string, args ...any)
 	if err != nil {
 		return Body{}, err
 	}
+	var key string
+	if a.key != nil {
+		if key = *a.key; key == "" {
+			return Body{}, localError(ErrInvalidArgument, "the idempotency key is empty")
+		}
+	}
 	var caller uint64
 	if running := CurrentActor(ctx); running != nil && running.host.node.storeHandle == a.node.storeHandle {
 		caller = running.work
 	}
 	op := Operation{Kind: OperationActorCall, Name: kind + "." + method}
 	reply, err := sendFor(ctx, a.node, op, func(ctx context.Context, out outgoing) ([]byte, error) {
-		return apiActorCall(ctx, a.node, kind, id, method, params, caller, out.headers)
+		return apiActorCall(ctx, a.node, kind, id, method, params, caller, out.headers, key)
 	})
 	if err == nil && len(reply) == 0 {
 		reply = []byte("null")
@@ -123,7 +136,7 @@ func (a *Actors) Info(ctx context.Context, kind, id string) (ActorInfo, error) {
 	return toActorInfo(info), err
 }
 
-// Delete deletes an actor's state, timers and undelivered outputs. A later call creates it again. Errors: ErrNotFound.
+// Delete deletes an actor's state, timers, outputs and dead letters. A later call creates it again. Errors: ErrNotFound.
 func (a *Actors) Delete(ctx context.Context, kind, id string) error {
 	return apiActorDelete(ctx, a.node, kind, id)
 }

@@ -18,6 +18,12 @@ type ActorOptions struct {
 	Version uint32 // of the state's format; a host does not run an actor that a higher one saved
 	// Upgrade returns a state that an older version saved, in today's form.
 	Upgrade func(state []byte, version uint32) ([]byte, error)
+	// MethodTimeout fails a method that runs longer, and ends its context. The call changes nothing. 0: none.
+	MethodTimeout time.Duration
+	// MethodTimeouts replaces it for single methods.
+	MethodTimeouts map[string]time.Duration
+	// IdleExpiry deletes an actor that has had no calls for so long. 0: never.
+	IdleExpiry time.Duration
 }
 
 // An ActorFormat is an actor whose state is not the JSON of its exported fields.
@@ -32,8 +38,7 @@ type ActorHost struct {
 	handle   *apiActorHost
 	class    *actorClass
 	options  ActorOptions
-	methods  []reflect.Method
-	names    memberNames // of methods
+	methods  map[string]reflect.Method
 	failures failureLog
 	done     chan struct{}
 
@@ -49,17 +54,26 @@ type ActorHost struct {
 func (a *Actors) Register(ctx context.Context, kind string, create func() any, options ...ActorOptions) (*ActorHost, error) {
 	host := &ActorHost{
 		kind: kind, options: lastOrZero(options),
-		names: newMemberNames(), done: make(chan struct{}), stateBytesMax: moduleLimits().ActorStateBytes,
+		methods: map[string]reflect.Method{}, done: make(chan struct{}), stateBytesMax: moduleLimits().ActorStateBytes,
 	}
 	if create == nil || reflect.ValueOf(create()).Kind() != reflect.Pointer {
 		return nil, localError(ErrInvalidArgument, "Register needs a function that returns a pointer to a new actor")
 	}
+	var names, timeouts []string
 	for class, i := reflect.TypeOf(create()), 0; i < class.NumMethod(); i++ {
 		if method := class.Method(i); isActorMethod(method.Type, 1) {
-			host.names.add(method.Name, len(host.methods))
-			host.names.addSpelling(snakeCase(method.Name), len(host.methods)) // Bind also lowers letters beyond ASCII
-			host.methods = append(host.methods, method)
+			host.methods[method.Name] = method
+			// Bind also lowers letters beyond ASCII.
+			if bound := snakeCase(method.Name); foldedName(bound) != foldedName(method.Name) {
+				host.methods[bound] = method
+			}
 		}
+	}
+	for name := range host.methods {
+		names = append(names, name)
+	}
+	for name, timeout := range host.options.MethodTimeouts {
+		timeouts = append(timeouts, fmt.Sprintf("%s=%d", name, timeout))
 	}
 	if len(host.methods) == 0 {
 		return nil, localError(ErrInvalidArgument, "an actor needs an exported method that is "+actorMethodShape)
@@ -68,7 +82,9 @@ func (a *Actors) Register(ctx context.Context, kind string, create func() any, o
 	if host.class, err = newActorClass(create); err != nil {
 		return nil, err
 	}
-	if host.handle, err = apiActorRegister(ctx, a.node, kind, host.options.Version, true); err != nil {
+	host.handle, err = apiActorRegister(ctx, a.node, kind, host.options.Version, true,
+		names, host.options.MethodTimeout, timeouts, host.options.IdleExpiry)
+	if err != nil {
 		return nil, err
 	}
 	a.node.hostsDaemons.Store(true)
@@ -151,11 +167,12 @@ func (h *ActorHost) workOff(ctx context.Context, batch []apiActorWork, before ap
 }
 
 func (h *ActorHost) run(ctx context.Context, work, before apiActorWork) (reply, state []byte, err error) {
-	found, _ := h.names.find(work.method)
-	if found == noMember {
-		return nil, nil, fmt.Errorf("%q has no method %q that is %s", h.kind, work.method, actorMethodShape)
+	if work.timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, work.timeout)
+		defer cancel()
 	}
-	method := h.methods[found]
+	method := h.methods[work.method]
 	args, err := decodeArguments(work.params, method.Type)
 	if err != nil {
 		return nil, nil, err

@@ -3,6 +3,7 @@
 package aspen
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -22,7 +23,8 @@ type actorState struct {
 	defaults reflect.Value // a copy from before the state was loaded
 	stored   storedFields
 	class    *actorClass
-	bytes    int // of the loaded state
+	bytes    int    // of the loaded state
+	restored []byte // the loaded state of an ActorFormat
 }
 
 // newActorClass refuses a type of which no call could be stored.
@@ -98,6 +100,7 @@ func (c *actorClass) newState() *actorState {
 // load reads a stored state. With keepUnknown, save also writes the top-level fields that only other code knows.
 func (s *actorState) load(data []byte, keepUnknown bool) error {
 	if format, ok := s.actor.Interface().(ActorFormat); ok {
+		s.restored = data
 		return format.Restore(data)
 	}
 	if !json.Valid(data) {
@@ -143,9 +146,22 @@ func unknownToMarshaler(actor any, data []byte) map[string]json.RawMessage {
 	return stored
 }
 
+func (s *actorState) snapshot(format ActorFormat) ([]byte, error) {
+	state, err := format.Snapshot()
+	if err != nil || s.restored != nil && bytes.Equal(state, s.restored) {
+		return state, err
+	}
+	if other, ok := s.class.create().(ActorFormat); ok {
+		if err = other.Restore(bytes.Clone(state)); err != nil {
+			return nil, fmt.Errorf("its state would not load again; Restore failed: %w", err)
+		}
+	}
+	return state, nil
+}
+
 func (s *actorState) save() ([]byte, error) {
 	if format, ok := s.actor.Interface().(ActorFormat); ok {
-		return format.Snapshot()
+		return s.snapshot(format)
 	}
 	writer := stateWriter{out: make([]byte, 0, s.bytes+256), copier: defaultsCopier{shared: s.class.shared, root: s.actor}}
 	var fault *FieldError

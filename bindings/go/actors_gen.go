@@ -18,7 +18,7 @@ const apiActorEffectSend = 2 // send `data` to the daemon `target`
 
 const apiActorEffectTell = 3 // call `method` of the actor `id` of the kind `target`, with the arguments `data`
 
-const apiActorEffectSetTimer = 4 // set the timer `target`, which calls `method` with the arguments `data`
+const apiActorEffectSetTimer = 4 // set the timer `target`, by default named as `method`, which it calls with the arguments `data`
 
 const apiActorEffectCancelTimer = 5 // cancel the timer `target`
 
@@ -34,6 +34,7 @@ type apiActorWork struct {
 	follows bool
 	timer   string
 	headers map[string]string
+	timeout time.Duration
 }
 
 func apiCopyActorWork(from *C.aspen_actor_work_t, texts *apiTexts) apiActorWork {
@@ -48,6 +49,34 @@ func apiCopyActorWork(from *C.aspen_actor_work_t, texts *apiTexts) apiActorWork 
 		apiBool(from.follows),
 		texts.get(2, from.timer),
 		apiHeaders(from.headers, from.headers_count),
+		time.Duration(from.timeout_ns),
+	}
+}
+
+// A told call or a timer that has failed.
+type apiActorDeadLetter struct {
+	name       string
+	kind       string
+	id         string
+	method     string
+	params     []byte
+	timer      string
+	sender     string
+	reason     string
+	failedAtMs int64
+}
+
+func apiCopyActorDeadLetter(from *C.aspen_actor_dead_letter_t, texts *apiTexts) apiActorDeadLetter {
+	return apiActorDeadLetter{
+		texts.get(0, from.name),
+		texts.get(1, from.kind),
+		texts.get(2, from.id),
+		texts.get(3, from.method),
+		apiBytes(from.params, from.params_size),
+		texts.get(4, from.timer),
+		texts.get(5, from.sender),
+		texts.get(6, from.reason),
+		int64(from.failed_at_ms),
 	}
 }
 
@@ -94,15 +123,23 @@ func (h *apiActorHost) free() { C.aspen_actor_host_free(h.pointer) }
 
 // apiActorRegister makes this node a host of the actors of `kind`. It needs the permission `daemon` on
 // `KIND/`.
-func apiActorRegister(ctx context.Context, node *Node, kind string, version uint32, batches bool) (result *apiActorHost, err error) {
+func apiActorRegister(ctx context.Context, node *Node, kind string, version uint32, batches bool, methods []string, methodTimeout time.Duration, methodTimeouts []string, idleExpiry time.Duration) (result *apiActorHost, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
 	cVersion := C.uint32_t(version)
 	cBatches := apiFlag(batches)
+	cMethods := in.textList("methods", methods)
+	cMethodTimeoutNs := C.int64_t(methodTimeout)
+	cMethodTimeouts := in.textList("methodTimeouts", methodTimeouts)
+	cIdleExpiryNs := C.int64_t(idleExpiry)
 	options := C.aspen_actor_register_options_t{struct_size: C.sizeof_aspen_actor_register_options_t, timeout_ns: timeout(ctx)}
 	options.version = cVersion
 	options.batches = cBatches
+	options.methods, options.methods_count = cMethods, C.size_t(len(methods))
+	options.method_timeout_ns = cMethodTimeoutNs
+	options.method_timeouts, options.method_timeouts_count = cMethodTimeouts, C.size_t(len(methodTimeouts))
+	options.idle_expiry_ns = cIdleExpiryNs
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_actor_register(node.pointer, cKind, &options, queue, tag, op)
 	})
@@ -179,7 +216,7 @@ func apiActorHostEmit(handle *apiActorHost, work uint64, effect int32, target st
 
 // apiActorCall calls a method of the actor `id` of `kind`, which its first call creates. An acknowledged
 // call has changed the state exactly once.
-func apiActorCall(ctx context.Context, node *Node, kind string, id string, method string, params []byte, caller uint64, headers map[string]string) (result []byte, err error) {
+func apiActorCall(ctx context.Context, node *Node, kind string, id string, method string, params []byte, caller uint64, headers map[string]string, idempotencyKey string) (result []byte, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -188,9 +225,11 @@ func apiActorCall(ctx context.Context, node *Node, kind string, id string, metho
 	cParams := lend(params)
 	cCaller := C.uint64_t(caller)
 	cHeaders := in.headers("headers", headers)
+	cIdempotencyKey := in.optionalText("idempotencyKey", idempotencyKey)
 	options := C.aspen_actor_call_options_t{struct_size: C.sizeof_aspen_actor_call_options_t, timeout_ns: timeout(ctx)}
 	options.caller = cCaller
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
+	options.idempotency_key = cIdempotencyKey
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_actor_call(node.pointer, cKind, cId, cMethod, unsafe.Pointer(&cParams[0]), C.size_t(len(params)), &options, queue, tag, op)
 	})
@@ -241,7 +280,8 @@ func apiActorList(ctx context.Context, node *Node, after string, kind string) (r
 	return apiRecords(items, count, apiCopyActorInfo), nil
 }
 
-// apiActorDelete deletes an actor's state, timers and undelivered outputs. A later call creates it again.
+// apiActorDelete deletes an actor's state, timers, undelivered outputs and dead letters. A later call
+// creates it again.
 func apiActorDelete(ctx context.Context, node *Node, kind string, id string) error {
 	var in apiInputs
 	defer in.release(node)
@@ -250,6 +290,83 @@ func apiActorDelete(ctx context.Context, node *Node, kind string, id string) err
 	options := C.aspen_actor_options_t{struct_size: C.sizeof_aspen_actor_options_t, timeout_ns: timeout(ctx)}
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_actor_delete(node.pointer, cKind, cId, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiActorSetState replaces an actor's stored state, to repair it. It needs no host, and keeps the timers
+// and outputs.
+func apiActorSetState(ctx context.Context, node *Node, kind string, id string, state []byte, setsVersion bool, version uint32) error {
+	var in apiInputs
+	defer in.release(node)
+	cKind := in.text("kind", kind)
+	cId := in.text("id", id)
+	cState := lend(state)
+	cSetsVersion := apiFlag(setsVersion)
+	cVersion := C.uint32_t(version)
+	options := C.aspen_actor_set_state_options_t{struct_size: C.sizeof_aspen_actor_set_state_options_t, timeout_ns: timeout(ctx)}
+	options.sets_version = cSetsVersion
+	options.version = cVersion
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_actor_set_state(node.pointer, cKind, cId, unsafe.Pointer(&cState[0]), C.size_t(len(state)), &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiActorDeadLetters lists dead letters by actor, the oldest first. Pass an empty `after` for the first
+// page, then the last name received; an empty page is the end.
+func apiActorDeadLetters(ctx context.Context, node *Node, after string, kind string) (result []apiActorDeadLetter, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cAfter := in.text("after", after)
+	cKind := in.optionalText("kind", kind)
+	options := C.aspen_actor_list_options_t{struct_size: C.sizeof_aspen_actor_list_options_t, timeout_ns: timeout(ctx)}
+	options.kind = cKind
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_actor_dead_letters(node.pointer, cAfter, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_actor_dead_letter_list(op.result.op, &count)
+	return apiRecords(items, count, apiCopyActorDeadLetter), nil
+}
+
+// apiActorRetry runs a dead letter's call again. If that succeeds, it counts once and the letter is gone;
+// otherwise the letter stays.
+func apiActorRetry(ctx context.Context, node *Node, letter string) error {
+	var in apiInputs
+	defer in.release(node)
+	cLetter := in.text("letter", letter)
+	options := C.aspen_actor_options_t{struct_size: C.sizeof_aspen_actor_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_actor_retry(node.pointer, cLetter, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiActorDiscard deletes a dead letter.
+func apiActorDiscard(ctx context.Context, node *Node, letter string) error {
+	var in apiInputs
+	defer in.release(node)
+	cLetter := in.text("letter", letter)
+	options := C.aspen_actor_options_t{struct_size: C.sizeof_aspen_actor_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_actor_discard(node.pointer, cLetter, &options, queue, tag, op)
 	})
 	if err != nil {
 		return err

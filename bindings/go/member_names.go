@@ -14,10 +14,6 @@ func newMemberNames() memberNames { return memberNames{map[string]int{}, map[str
 
 func (n memberNames) add(name string, member int) {
 	n.exact[name] = member
-	n.addSpelling(name, member)
-}
-
-func (n memberNames) addSpelling(name string, member int) {
 	if other, taken := n.folded[foldedName(name)]; taken && other != member {
 		member = noMember
 	}

@@ -1374,7 +1374,7 @@ enum {
   ASPEN_ACTOR_EFFECT_TELL =
       3, /* call `method` of the actor `id` of the kind `target`, with the arguments `data` */
   ASPEN_ACTOR_EFFECT_SET_TIMER =
-      4, /* set the timer `target`, which calls `method` with the arguments `data` */
+      4, /* set the timer `target`, by default named as `method`, which it calls with the arguments `data` */
   ASPEN_ACTOR_EFFECT_CANCEL_TIMER = 5 /* cancel the timer `target` */
 };
 
@@ -1393,8 +1393,26 @@ typedef struct aspen_actor_work {
   const char* timer; /* the timer that makes the call, or empty */
   const aspen_header_t* headers;
   size_t headers_count;
+  int64_t timeout_ns; /* after this time in its method, the call has failed and the method may be cancelled;
+                         or 0 */
 } aspen_actor_work_t;
 ASPEN_API const aspen_actor_work_t* const* aspen_op_actor_work_list(const aspen_op_t* op, size_t* count);
+
+/* A told call or a timer that has failed. */
+typedef struct aspen_actor_dead_letter {
+  const char* name; /* KIND/ID#NUMBER */
+  const char* kind;
+  const char* id; /* of the actor that was to run it */
+  const char* method;
+  const void* params; /* empty for a ticket that has only `admin` */
+  size_t params_size;
+  const char* timer;  /* empty for a told call */
+  const char* sender; /* KIND/ID of the actor that told it, or empty */
+  const char* reason;
+  int64_t failed_at_ms; /* Unix time */
+} aspen_actor_dead_letter_t;
+ASPEN_API const aspen_actor_dead_letter_t* const* aspen_op_actor_dead_letter_list(const aspen_op_t* op,
+                                                                                  size_t* count);
 
 /* A stored actor. */
 typedef struct aspen_actor_info {
@@ -1424,6 +1442,15 @@ typedef struct aspen_actor_register_options {
   int64_t timeout_ns; /* 0: the default */
   uint32_t version;   /* of the state's format; a host does not run an actor of a higher one */
   uint8_t batches;    /* an item that `follows` runs after the one before, on the state that it left */
+  const char* const* methods; /* all that the host has; work has these spellings, and told calls and timers of
+                                 others wait for another host. Empty: it gets every call */
+  size_t methods_count;
+  int64_t method_timeout_ns; /* after which a running method fails with DEADLINE_EXCEEDED and changes nothing;
+                                0: none */
+  const char* const* method_timeouts; /* exceptions from it, each METHOD=NANOSECONDS */
+  size_t method_timeouts_count;
+  int64_t idle_expiry_ns; /* an actor without calls for this long is deleted, unless it has timers, outputs or
+                             dead letters; 0: never */
 } aspen_actor_register_options_t;
 ASPEN_API void aspen_actor_register_options_init(aspen_actor_register_options_t* options, size_t struct_size);
 
@@ -1468,6 +1495,8 @@ typedef struct aspen_actor_call_options {
   uint64_t caller;    /* the id of this node's work item that makes the call, to detect cycles; or 0 */
   const aspen_header_t* headers; /* passed to the method */
   size_t headers_count;
+  const char* idempotency_key; /* for a day after a call with this key has succeeded, the actor's others get
+                                  its reply and do not run */
 } aspen_actor_call_options_t;
 ASPEN_API void aspen_actor_call_options_init(aspen_actor_call_options_t* options, size_t struct_size);
 
@@ -1498,11 +1527,45 @@ ASPEN_API int32_t aspen_actor_list(aspen_node_t* node, const char* after,
                                    const aspen_actor_list_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                    aspen_op_t** op);
 
-/* Deletes an actor's state, timers and undelivered outputs. A later call creates it again. Errors:
- * NOT_FOUND, PERMISSION_DENIED. */
+/* Deletes an actor's state, timers, undelivered outputs and dead letters. A later call creates it again.
+ * Errors: NOT_FOUND, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_actor_delete(aspen_node_t* node, const char* kind, const char* id,
                                      const aspen_actor_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                      aspen_op_t** op);
+
+typedef struct aspen_actor_set_state_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;   /* 0: the default */
+  uint8_t sets_version; /* otherwise the state keeps its version */
+  uint32_t version;     /* of the new state's format */
+} aspen_actor_set_state_options_t;
+ASPEN_API void aspen_actor_set_state_options_init(aspen_actor_set_state_options_t* options,
+                                                  size_t struct_size);
+
+/* Replaces an actor's stored state, to repair it. It needs no host, and keeps the timers and outputs.
+ * `state`: at most ASPEN_LIMIT_ACTOR_STATE_BYTES. Errors: NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED,
+ * QUOTA_EXCEEDED. */
+ASPEN_API int32_t aspen_actor_set_state(aspen_node_t* node, const char* kind, const char* id,
+                                        const void* state, size_t state_size,
+                                        const aspen_actor_set_state_options_t* options, aspen_cq_t* queue,
+                                        uint64_t tag, aspen_op_t** op);
+
+/* Lists dead letters by actor, the oldest first. Pass an empty `after` for the first page, then the last
+ * name received; an empty page is the end. Result: aspen_op_actor_dead_letter_list. */
+ASPEN_API int32_t aspen_actor_dead_letters(aspen_node_t* node, const char* after,
+                                           const aspen_actor_list_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
+
+/* Runs a dead letter's call again. If that succeeds, it counts once and the letter is gone; otherwise the
+ * letter stays. Errors: NOT_FOUND, REMOTE_ERROR, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_actor_retry(aspen_node_t* node, const char* letter,
+                                    const aspen_actor_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op);
+
+/* Deletes a dead letter. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_actor_discard(aspen_node_t* node, const char* letter,
+                                      const aspen_actor_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op);
 
 /* ---- Administration --------------------------------------------------------------------------------- */
 

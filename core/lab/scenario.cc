@@ -352,7 +352,7 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 200 * kMillisecond,
        .load = load<DaemonLoad>},
-      {.info = {"actors", "actors whose methods are not deterministic move and crash; calls count once"},
+      {.info = {"actors", "actors move, crash and are redeployed; calls count once, and money is kept"},
        .clients = 1,
        .duration = 12 * kSecond,
        .cluster = {.client_machines = 2, .clients_fail = true},

@@ -129,6 +129,7 @@ ACTOR_CALL: Row = {
     "headers": HEADERS,
     "authors": [CALLER],
 }
+CLAIM: Row = {"claim_kind": 3, "id": bytes(7) + b"\x01", "origin": "expiry"}
 TIMER: Row = {
     "effect": 4,
     "target": "expiry",
@@ -178,7 +179,7 @@ def daemon() -> Row:
         "migrate": request({"message": 4, "target": NODE, "timeout": 10**9}),
         "step": request(STEP),
         "actor call": request(ACTOR_CALL, "cart/ada"),
-        "actor call with a record": request(ACTOR_CALL | {"record": b"r"}, "cart/ada"),
+        "actor call with a claim": request(ACTOR_CALL | {"claim": CLAIM}, "cart/ada"),
         "actor cancel": request({"message": 26, "actor_kind": "cart", "session": 9, "sequence": 4}, "cart/ada"),
         "actor query": request({"message": 25, "actor_kind": "cart", "deleted": True}, "cart/ada"),
         "reply": response({"message": 1, "data": b"41", "error": None}),
@@ -203,12 +204,17 @@ def daemon() -> Row:
         "actor": ACTOR,
         "actor waits": {"message": 31, "actors": [{"actor_kind": "stock", "name": "stock/tea"}]},
         "actor offer": {"message": 32, "version": 1, "cordoned": True},
+        "actor header": {"message": 34, "horizon": 5, "covered": 10**18, "time": 10**18, "expires": True},
+        "archived session": {"message": 35, "id": 9, "floor": 2, "stamp": 10**18, "time": 10**18, "receipts": RECEIPTS},
+        "dead letter": {"message": 36, "actor_kind": "cart", "sender": "shop/main", "call": TIMER, "writer": HOST},
+        "keyed reply": {"message": 37, "digest": bytes(32), "time": 10**18, "reply": b"2"},
     }
     forms = {"frame": frames, "row": rows, "actor": actors}
     return {
         "valid": [valid(form, *one) for form, examples in forms.items() for one in examples.items()],
         "invalid": [
             invalid("actor", "effect 5", ACTOR | {"timers": [TIMER | {"effect": 5}]}, "out of range"),
+            invalid("frame", "claim 6", request(ACTOR_CALL | {"claim": CLAIM | {"claim_kind": 6}}), "out of range"),
             invalid("frame", "command 99", request({"message": 99}), "unknown kind"),
             invalid("frame", "sequence 0", request(EVENT | {"sequence": 0}), "out of range"),
             invalid("frame", "a phase of the source", request(STEP | {"phase": 2}), "out of range"),

@@ -3,8 +3,9 @@
 
 const { ActorHost, declare, encodeArguments, inActor } = require('./actor_host.js');
 const api = require('./api_gen.js');
-const { text } = require('./call.js');
+const { bytes, nanoseconds, text } = require('./call.js');
 const { sending } = require('./interceptors.js');
+const { toJson } = require('./json_writer.js');
 const { headerList, invoke, kindVersion, knownOptions } = require('./operation.js');
 const { replyReader } = require('./payload.js');
 
@@ -14,6 +15,29 @@ const { replyReader } = require('./payload.js');
 const toInfo = (info) => ({
   ...info, host: info.host || null, stateBytes: Number(info.stateBytes), outputsPending: Number(info.outputsPending),
 });
+
+/** @type {(letter: api.ActorDeadLetter) => aspen.ActorDeadLetter} */
+const toLetter = ({ params, ...letter }) => ({
+  ...letter, args: params, timer: letter.timer || null, sender: letter.sender || null, failedAtMs: Number(letter.failedAtMs),
+});
+
+/** @type {(letter: aspen.ActorDeadLetter | string) => string} */
+const letterName = (letter) => text(typeof letter === 'string' ? letter : letter?.name, 'letter');
+
+/**
+ * The timeout of all methods, and those of single ones.
+ * @type {(given: aspen.ActorOptions['methodTimeoutMs']) => [number, string[]]}
+ */
+function methodTimeouts(given) {
+  if (typeof given !== 'object' || given === null) return [nanoseconds(given, 'methodTimeoutMs'), []];
+  return [0, Object.entries(given).map(([name, ms]) => `${name}=${BigInt(nanoseconds(ms, 'methodTimeoutMs'))}`)];
+}
+
+/** @type {(key: unknown) => string} */
+function idempotencyKeyOf(key) {
+  if (key === '') throw new TypeError('idempotencyKey is empty; give a key, or leave it out');
+  return key === undefined ? '' : text(key, 'idempotencyKey');
+}
 
 /**
  * An object that has every method but `then`, so that it can be the result of an async function.
@@ -34,11 +58,13 @@ class Actors {
 
   /** @type {aspen.Actors['register']} */
   async register(kind, Class, options) {
-    const { version: given, ...call } = knownOptions(options, 'version');
+    const { version: given, methodTimeoutMs, idleExpiryMs, ...call } = knownOptions(
+      options, 'version', 'methodTimeoutMs', 'idleExpiryMs');
     if (typeof Class !== 'function' || !Class.prototype) throw new TypeError('an actor kind needs a class');
     const version = kindVersion(given);
     const declared = declare(Class, version);
-    const handle = await invoke(api.actorRegister, this.#owner.handle, call, text(kind, 'kind'), version, true);
+    const handle = await invoke(api.actorRegister, this.#owner.handle, call, text(kind, 'kind'), version, true,
+      [...declared.methods], ...methodTimeouts(methodTimeoutMs), nanoseconds(idleExpiryMs, 'idleExpiryMs'));
     this.#owner.hostsDaemons = true;
     return new ActorHost(this.#owner, handle, kind, declared);
   }
@@ -57,10 +83,10 @@ class Actors {
     const running = inActor.getStore();
     const caller = running?.owner === this.#owner ? running.work : 0n;
     return sending(this.#owner, { kind: 'actor_call', name }, options, async (final) => {
-      const { headers, returns, ...call } = knownOptions(final, 'headers', 'returns');
+      const { headers, returns, idempotencyKey, ...call } = knownOptions(final, 'headers', 'returns', 'idempotencyKey');
       const read = replyReader(returns);
-      const reply = await invoke(
-        api.actorCall, this.#owner.handle, call, kind, text(id, 'id'), method, params, caller, headerList(headers));
+      const reply = await invoke(api.actorCall, this.#owner.handle, call, kind, text(id, 'id'), method, params, caller,
+        headerList(headers), idempotencyKeyOf(idempotencyKey));
       return /** @type {any} */ (read(reply.length > 0 ? reply : Buffer.from('null'), true));
     });
   }
@@ -87,6 +113,38 @@ class Actors {
       yield* page.map(toInfo);
       after = page[page.length - 1].name;
     }
+  }
+
+  /** @type {aspen.Actors['setState']} */
+  async setState(kind, id, state, options) {
+    const { version, ...call } = knownOptions(options, 'version');
+    const data = bytes(typeof state === 'string' || state instanceof Uint8Array ? state : toJson(state), 'state');
+    await invoke(api.actorSetState, this.#owner.handle, call, text(kind, 'kind'), text(id, 'id'), data,
+      version !== undefined, kindVersion(version));
+  }
+
+  /**
+   * @param {aspen.CallOptions & { kind?: string }} [options]
+   * @returns {AsyncGenerator<aspen.ActorDeadLetter, void>}
+   */
+  async *deadLetters(options) {
+    const { kind = '', ...call } = knownOptions(options, 'kind');
+    for (let after = ''; ;) {
+      const page = await invoke(api.actorDeadLetters, this.#owner.handle, call, after, text(kind, 'kind'));
+      if (page.length === 0) return;
+      yield* page.map(toLetter);
+      after = page[page.length - 1].name;
+    }
+  }
+
+  /** @type {aspen.Actors['retry']} */
+  async retry(letter, options) {
+    await invoke(api.actorRetry, this.#owner.handle, options, letterName(letter));
+  }
+
+  /** @type {aspen.Actors['discard']} */
+  async discard(letter, options) {
+    await invoke(api.actorDiscard, this.#owner.handle, options, letterName(letter));
   }
 }
 

@@ -4,7 +4,6 @@
 
 const { AsyncLocalStorage } = require('node:async_hooks');
 
-const { Names } = require('./actor_names.js');
 const { JsonState, ownFormat } = require('./actor_state.js');
 const api = require('./api_gen.js');
 const { bytes, nanoseconds, text } = require('./call.js');
@@ -23,6 +22,7 @@ const { invoke, knownOptions } = require('./operation.js');
 /** @typedef {{ methods: Set<string>, version: number, format: import('./actor_state.js').StateFormat }} Declared */
 
 const EMPTY = new Uint8Array();
+const DELAY_MS_MAX = 2 ** 31 - 1;  // of Node's timers
 const STATE_BYTES_MAX = Number(native.limits().ACTOR_STATE_BYTES);
 
 /** @type {AsyncLocalStorage<Running>} */
@@ -44,6 +44,8 @@ function currentActor() {
 /** @implements {aspen.ActorContext} */
 class ActorContext {
   #running;
+  /** @type {AbortSignal | undefined} */
+  #signal;
 
   /**
    * @param {string} kind
@@ -56,6 +58,11 @@ class ActorContext {
     this.timer = work.timer || null;
     this.headers = work.headers;
     this.#running = running;
+    if (work.timeoutNs > 0) this.#signal = AbortSignal.timeout(Math.min(Math.ceil(work.timeoutNs / 1e6), DELAY_MS_MAX));
+  }
+
+  get signal() {
+    return (this.#signal ??= new AbortController().signal);
   }
 
   /** @type {aspen.ActorContext['tell']} */
@@ -75,7 +82,7 @@ class ActorContext {
 
   /** @type {aspen.ActorContext['setTimer']} */
   setTimer(method, delayMs, options) {
-    const { args, everyMs, name = method } = knownOptions(
+    const { args, everyMs, name = '' } = knownOptions(
       /** @type {aspen.ActorTimerOptions & aspen.CallOptions} */ (options), 'args', 'everyMs', 'name');
     this.#emit(api.ACTOR_EFFECT_SET_TIMER, text(name, 'name'), '', text(method, 'method'), encodeArguments(args),
       typeof delayMs === 'number' && delayMs <= 0 ? 0 : nanoseconds(delayMs, 'delayMs'), nanoseconds(everyMs, 'everyMs'));
@@ -119,7 +126,7 @@ function declare(Class, version) {
   const methods = methodsOf(Class);
   if (!methods.has('snapshot') || !methods.has('restore')) return { methods, version, format: new JsonState(Class, version) };
   for (const hook of ['snapshot', 'restore']) methods.delete(hook);
-  return { methods, version, format: ownFormat(Class) };
+  return { methods, version, format: ownFormat(Class, version) };
 }
 
 /** @implements {aspen.ActorHost} */
@@ -128,7 +135,6 @@ class ActorHost {
   #handle;
   #version;
   #methods;
-  #names;
   #format;
   #failures = new FailureLog();
 
@@ -144,7 +150,6 @@ class ActorHost {
     this.#handle = handle;
     this.#version = version;
     this.#methods = methods;
-    this.#names = new Names(methods);
     this.#format = format;
     const fetch = async () => {
       /** @type {api.ActorWork[][]} */
@@ -189,11 +194,8 @@ class ActorHost {
   }
 
   /** @type {(work: api.ActorWork, context: ActorContext, loaded: { actor: any }) => Promise<[Buffer, Buffer]>} */
-  async #run({ method, params }, context, loaded) {
-    const name = this.#names.find(method);
-    if (name === undefined) {
-      throw new TypeError(`${this.kind} has no method ${JSON.stringify(method)}; it has ${[...this.#methods].join(', ')}`);
-    }
+  async #run({ method: name, params }, context, loaded) {
+    if (this.#methods.size === 0) throw new TypeError(`${this.kind} has no methods`);  // otherwise the engine has checked
     const args = params.length > 0 ? parse(params) : [];
     if (!Array.isArray(args)) throw new TypeError('the arguments must be a JSON array');
     const details = { kind: /** @type {const} */ ('actor_method'), name: `${this.kind}.${name}`, id: context.id };

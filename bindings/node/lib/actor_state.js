@@ -19,8 +19,8 @@ const { decoder } = require('./schema.js');
 /** @import * as aspen from './index.js' */
 /** @typedef {Record<string, any>} Fields */
 /**
- * @typedef {{ load(state: Buffer | undefined, version: number): { actor: any },
- *   save(loaded: { actor: any }): Buffer }} StateFormat
+ * @typedef {{ load(state: Buffer | undefined, version: number): { actor: any, state?: Buffer | undefined },
+ *   save(loaded: { actor: any, state?: Buffer | undefined }): Buffer }} StateFormat
  */
 /**
  * @typedef {object} Loaded
@@ -282,16 +282,25 @@ class JsonState {
 
 /**
  * The state of a class with snapshot() and restore(), which decides for itself what lasts.
- * @type {(Class: aspen.ActorClass) => StateFormat}
+ * @type {(Class: aspen.ActorClass, ownVersion: number) => StateFormat}
  */
-const ownFormat = (Class) => ({
+const ownFormat = (Class, ownVersion) => ({
   load(state, version) {
     /** @type {any} */
     const actor = new Class();
     if (state !== undefined) actor.restore(state, version);
-    return { actor };
+    return { actor, state };
   },
-  save: ({ actor }) => Buffer.from(bytes(actor.snapshot(), 'the result of snapshot()')),
+  save(loaded) {
+    const state = Buffer.from(bytes(loaded.actor.snapshot(), 'the result of snapshot()'));
+    if (loaded.state?.equals(state)) return state;
+    try {
+      this.load(state, ownVersion);
+    } catch (cause) {
+      throw new TypeError(`its state would not load again; restore() threw ${String(cause)}`, { cause });
+    }
+    return state;
+  },
 });
 
 module.exports = { JsonState, ownFormat };

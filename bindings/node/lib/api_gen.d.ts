@@ -11,7 +11,7 @@ export const ACTOR_EFFECT_SEND: 2;
 /** call `method` of the actor `id` of the kind `target`, with the arguments `data` */
 export const ACTOR_EFFECT_TELL: 3;
 
-/** set the timer `target`, which calls `method` with the arguments `data` */
+/** set the timer `target`, by default named as `method`, which it calls with the arguments `data` */
 export const ACTOR_EFFECT_SET_TIMER: 4;
 
 /** cancel the timer `target` */
@@ -40,6 +40,27 @@ export interface ActorWork {
   /** the timer that makes the call, or empty */
   timer: string;
   headers: Readonly<Record<string, string>>;
+  /** after this time in its method, the call has failed and the method may be cancelled; or 0 */
+  timeoutNs: number;
+}
+
+/** A told call or a timer that has failed. */
+export interface ActorDeadLetter {
+  /** KIND/ID#NUMBER */
+  name: string;
+  kind: string;
+  /** of the actor that was to run it */
+  id: string;
+  method: string;
+  /** empty for a ticket that has only `admin` */
+  params: Buffer;
+  /** empty for a told call */
+  timer: string;
+  /** KIND/ID of the actor that told it, or empty */
+  sender: string;
+  reason: string;
+  /** Unix time */
+  failedAtMs: bigint;
 }
 
 /** A stored actor. */
@@ -61,7 +82,7 @@ export interface ActorInfo {
 
 /** Makes this node a host of the actors of `kind`. It needs the permission `daemon` on `KIND/`. */
 export function actorRegister(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, version: number, batches: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, version: number, batches: boolean, methods: readonly string[], methodTimeoutNs: number, methodTimeouts: readonly string[], idleExpiryNs: number,
 ): Promise<ActorHostHandle>;
 
 /** Waits for calls. They can run at the same time, except for one that `follows`. An item that failed, or
@@ -92,7 +113,7 @@ export function actorHostEmit(
 /** Calls a method of the actor `id` of `kind`, which its first call creates. An acknowledged call has
  * changed the state exactly once. */
 export function actorCall(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, id: string, method: string, params: Uint8Array, caller: bigint, headers: readonly string[],
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, id: string, method: string, params: Uint8Array, caller: bigint, headers: readonly string[], idempotencyKey: string,
 ): Promise<Buffer>;
 
 /** Reads a stored actor, without running it. */
@@ -106,9 +127,31 @@ export function actorList(
   node: NodeHandle, tag: number, timeoutNs: number, after: string, kind: string,
 ): Promise<ActorInfo[]>;
 
-/** Deletes an actor's state, timers and undelivered outputs. A later call creates it again. */
+/** Deletes an actor's state, timers, undelivered outputs and dead letters. A later call creates it again. */
 export function actorDelete(
   node: NodeHandle, tag: number, timeoutNs: number, kind: string, id: string,
+): Promise<void>;
+
+/** Replaces an actor's stored state, to repair it. It needs no host, and keeps the timers and outputs. */
+export function actorSetState(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, id: string, state: Uint8Array, setsVersion: boolean, version: number,
+): Promise<void>;
+
+/** Lists dead letters by actor, the oldest first. Pass an empty `after` for the first page, then the last
+ * name received; an empty page is the end. */
+export function actorDeadLetters(
+  node: NodeHandle, tag: number, timeoutNs: number, after: string, kind: string,
+): Promise<ActorDeadLetter[]>;
+
+/** Runs a dead letter's call again. If that succeeds, it counts once and the letter is gone; otherwise the
+ * letter stays. */
+export function actorRetry(
+  node: NodeHandle, tag: number, timeoutNs: number, letter: string,
+): Promise<void>;
+
+/** Deletes a dead letter. */
+export function actorDiscard(
+  node: NodeHandle, tag: number, timeoutNs: number, letter: string,
 ): Promise<void>;
 
 /** A request for a forced action and, unless it was only inspected, the leader's answer. */

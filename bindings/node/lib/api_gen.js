@@ -6,7 +6,7 @@ const native = /** @type {Record<string, Function>} */ (require('./native.js'));
 /** @param {unknown[]} flat */
 function readActorWorkList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 10) {
+  for (let at = 0; at < flat.length; at += 11) {
     records.push({
       id: flat[at + 0],
       actor: flat[at + 1],
@@ -18,6 +18,7 @@ function readActorWorkList(flat) {
       follows: flat[at + 7],
       timer: flat[at + 8],
       headers: flat[at + 9] ?? {},
+      timeoutNs: flat[at + 10],
     });
   }
   return records;
@@ -61,6 +62,25 @@ function readActorInfoList(flat) {
   return records;
 }
 
+/** @param {unknown[]} flat */
+function readActorDeadLetterList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 9) {
+    records.push({
+      name: flat[at + 0],
+      kind: flat[at + 1],
+      id: flat[at + 2],
+      method: flat[at + 3],
+      params: flat[at + 4],
+      timer: flat[at + 5],
+      sender: flat[at + 6],
+      reason: flat[at + 7],
+      failedAtMs: flat[at + 8],
+    });
+  }
+  return records;
+}
+
 exports.ACTOR_EFFECT_PUBLISH = 1;
 exports.ACTOR_EFFECT_SEND = 2;
 exports.ACTOR_EFFECT_TELL = 3;
@@ -79,6 +99,11 @@ exports.actorGet = (...args) => native.actorGet(...args).then(readActorInfo);
 /** @param {unknown[]} args */
 exports.actorList = (...args) => native.actorList(...args).then(readActorInfoList);
 exports.actorDelete = native.actorDelete;
+exports.actorSetState = native.actorSetState;
+/** @param {unknown[]} args */
+exports.actorDeadLetters = (...args) => native.actorDeadLetters(...args).then(readActorDeadLetterList);
+exports.actorRetry = native.actorRetry;
+exports.actorDiscard = native.actorDiscard;
 
 /** @param {unknown[]} flat */
 function readForcedAction(flat) {

@@ -45,7 +45,7 @@ const workflow = (kind, handler, options) => async (_, store) => working(await s
 /** @type {(queue: string, handler: aspen.ConsumerHandler, options: aspen.ConsumerOptions) => Start} */
 const consumer = (queue, handler, options) => async (_, store) => working(await store.queue(queue).work(handler, options));
 
-/** @type {(kind: string, Class: aspen.ActorClass, options: { version?: number }) => Start} */
+/** @type {(kind: string, Class: aspen.ActorClass, options: aspen.ActorOptions) => Start} */
 const actor = (kind, Class, options) => async (_, store) => {
   const host = await store.actors.register(kind, Class, options);
   return {

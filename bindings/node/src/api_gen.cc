@@ -14,6 +14,19 @@ void flatten_actor_work(FlatArray& to, const aspen_actor_work_t& from) {
   to.add(from.follows);
   to.add(from.timer);
   to.add(from.headers, from.headers_count);
+  to.add(from.timeout_ns);
+}
+
+void flatten_actor_dead_letter(FlatArray& to, const aspen_actor_dead_letter_t& from) {
+  to.add(from.name);
+  to.add(from.kind);
+  to.add(from.id);
+  to.add(from.method);
+  to.add(from.params, from.params_size);
+  to.add(from.timer);
+  to.add(from.sender);
+  to.add(from.reason);
+  to.add_signed(from.failed_at_ms);
 }
 
 void flatten_actor_info(FlatArray& to, const aspen_actor_info_t& from) {
@@ -36,12 +49,22 @@ Napi::Value actor_register(Info info) {
   const auto c_kind = in.text("kind");
   const auto c_version = in.number<uint32_t>("version");
   const auto c_batches = in.flag("batches");
+  const auto c_methods = in.text_list("methods");
+  const auto c_method_timeout_ns = in.number<int64_t>("methodTimeoutNs");
+  const auto c_method_timeouts = in.text_list("methodTimeouts");
+  const auto c_idle_expiry_ns = in.number<int64_t>("idleExpiryNs");
   if (!in.valid()) return in.throw_error();
   aspen_actor_register_options_t options;
   aspen_actor_register_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.version = c_version;
   options.batches = c_batches;
+  options.methods = c_methods.data();
+  options.methods_count = c_methods.size();
+  options.method_timeout_ns = c_method_timeout_ns;
+  options.method_timeouts = c_method_timeouts.data();
+  options.method_timeouts_count = c_method_timeouts.size();
+  options.idle_expiry_ns = c_idle_expiry_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_actor_register(node, c_kind, &options, queue, tag, op);
   };
@@ -113,6 +136,7 @@ Napi::Value actor_call(Info info) {
   const auto c_params = in.bytes("params");
   const auto c_caller = in.bigint("caller");
   const auto c_headers = in.headers("headers");
+  const auto c_idempotency_key = in.text("idempotencyKey");
   if (!in.valid()) return in.throw_error();
   aspen_actor_call_options_t options;
   aspen_actor_call_options_init(&options, sizeof options);
@@ -120,6 +144,7 @@ Napi::Value actor_call(Info info) {
   options.caller = c_caller;
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
+  options.idempotency_key = c_idempotency_key;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_actor_call(node, c_kind, c_id, c_method, c_params.data(), c_params.size(), &options, queue,
                             tag, op);
@@ -177,6 +202,81 @@ Napi::Value actor_delete(Info info) {
   options.timeout_ns = c_timeout_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_actor_delete(node, c_kind, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value actor_set_state(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_id = in.text("id");
+  const auto c_state = in.bytes("state");
+  const auto c_sets_version = in.flag("setsVersion");
+  const auto c_version = in.number<uint32_t>("version");
+  if (!in.valid()) return in.throw_error();
+  aspen_actor_set_state_options_t options;
+  aspen_actor_set_state_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.sets_version = c_sets_version;
+  options.version = c_version;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_actor_set_state(node, c_kind, c_id, c_state.data(), c_state.size(), &options, queue, tag,
+                                 op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value actor_dead_letters(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_after = in.text("after");
+  const auto c_kind = in.text("kind");
+  if (!in.valid()) return in.throw_error();
+  aspen_actor_list_options_t options;
+  aspen_actor_list_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.kind = c_kind;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_actor_dead_letters(node, c_after, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_actor_dead_letter_list, flatten_actor_dead_letter>,
+                  start);
+}
+
+Napi::Value actor_retry(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_letter = in.text("letter");
+  if (!in.valid()) return in.throw_error();
+  aspen_actor_options_t options;
+  aspen_actor_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_actor_retry(node, c_letter, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value actor_discard(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_letter = in.text("letter");
+  if (!in.valid()) return in.throw_error();
+  aspen_actor_options_t options;
+  aspen_actor_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_actor_discard(node, c_letter, &options, queue, tag, op);
   };
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
@@ -7111,6 +7211,10 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "actorGet", actor_get);
   add_function(exports, "actorList", actor_list);
   add_function(exports, "actorDelete", actor_delete);
+  add_function(exports, "actorSetState", actor_set_state);
+  add_function(exports, "actorDeadLetters", actor_dead_letters);
+  add_function(exports, "actorRetry", actor_retry);
+  add_function(exports, "actorDiscard", actor_discard);
   add_function(exports, "actorHostClose", close_handle<aspen_actor_host_t, aspen_actor_host_close>);
   add_function(exports, "force", force);
   add_function(exports, "forceSubmit", force_submit);

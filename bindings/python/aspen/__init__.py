@@ -56,7 +56,7 @@ from ._collections._collections import (
 from ._coord._coord import Barrier, Counter, Election, Held, LeaderWatch, Leadership, RateLimiter, Semaphore, Sequence
 from ._coord._coord_calls import Leader
 from ._coord._lock_listing import LockClaim
-from ._actors._actor_calls import ActorInfo
+from ._actors._actor_calls import ActorDeadLetter, ActorInfo
 from ._actors._actor_class import actor
 from ._actors._actor_context import ActorContext, current_actor
 from ._actors._actors import ActorRegistration, Actors
@@ -285,6 +285,7 @@ __all__ = [
     "Corrupt",
     "Counter",
     "ActorContext",
+    "ActorDeadLetter",
     "ActorInfo",
     "ActorRegistration",
     "Actors",

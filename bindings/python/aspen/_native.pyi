@@ -460,8 +460,8 @@ class ActorHost:
 
 def take_actor_host(op: Op, /) -> ActorHost: ...
 
-def read_actor_work_list(op: Op, /) -> list[tuple[int, str, str, bytes, bytes, bool, int, bool, str, dict[str, str]]]:
-    """(id, actor, method, params, state, is_new, version, follows, timer, headers)"""
+def read_actor_work_list(op: Op, /) -> list[tuple[int, str, str, bytes, bytes, bool, int, bool, str, dict[str, str], int]]:
+    """(id, actor, method, params, state, is_new, version, follows, timer, headers, timeout_ns)"""
 
 def read_actor_info(op: Op, /) -> tuple[str, str, str, str, int, int, bytes, list[str], int]:
     """(name, kind, id, host, version, state_bytes, state, timers, outputs_pending)"""
@@ -469,8 +469,11 @@ def read_actor_info(op: Op, /) -> tuple[str, str, str, str, int, int, bytes, lis
 def read_actor_info_list(op: Op, /) -> list[tuple[str, str, str, str, int, int, bytes, list[str], int]]:
     """(name, kind, id, host, version, state_bytes, state, timers, outputs_pending)"""
 
+def read_actor_dead_letter_list(op: Op, /) -> list[tuple[str, str, str, str, bytes, str, str, str, int]]:
+    """(name, kind, id, method, params, timer, sender, reason, failed_at_ms)"""
+
 def actor_register(
-    node: Node, kind: str, version: int, batches: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, version: int, batches: bool, methods: list[str], method_timeout_ns: int, method_timeouts: list[str], idle_expiry_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Makes this node a host of the actors of `kind`. It needs the permission `daemon` on `KIND/`.
     Result: take_actor_host."""
@@ -501,7 +504,7 @@ def actor_host_emit(
     once. An invalid effect fails the call. Does not wait, and ignores a request that has ended."""
 
 def actor_call(
-    node: Node, kind: str, id: str, method: str, params: bytes, caller: int, headers: dict[str, str], timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, id: str, method: str, params: bytes, caller: int, headers: dict[str, str], idempotency_key: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Calls a method of the actor `id` of `kind`, which its first call creates. An acknowledged call has
     changed the state exactly once. Result: Op.reply."""
@@ -520,7 +523,31 @@ def actor_list(
 def actor_delete(
     node: Node, kind: str, id: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Deletes an actor's state, timers and undelivered outputs. A later call creates it again."""
+    """Deletes an actor's state, timers, undelivered outputs and dead letters. A later call creates it
+    again."""
+
+def actor_set_state(
+    node: Node, kind: str, id: str, state: bytes, sets_version: bool, version: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Replaces an actor's stored state, to repair it. It needs no host, and keeps the timers and
+    outputs."""
+
+def actor_dead_letters(
+    node: Node, after: str, kind: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists dead letters by actor, the oldest first. Pass an empty `after` for the first page, then the
+    last name received; an empty page is the end. Result: read_actor_dead_letter_list."""
+
+def actor_retry(
+    node: Node, letter: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Runs a dead letter's call again. If that succeeds, it counts once and the letter is gone; otherwise
+    the letter stays."""
+
+def actor_discard(
+    node: Node, letter: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes a dead letter."""
 
 def read_forced_action(op: Op, /) -> tuple[str, str, str, str, str, int, str, list[str], int, int, list[str], bool]:
     """(request, network, action, target, arguments, expires_unix_ms, effect, daemons, daemons_total,

@@ -10,7 +10,15 @@ py::tuple actor_work_tuple(const aspen_actor_work_t& from) {
   return py::make_tuple(to_python(from.id), to_python(from.actor), to_python(from.method),
                         to_python(from.params, from.params_size), to_python(from.state, from.state_size),
                         to_python(from.is_new), to_python(from.version), to_python(from.follows),
-                        to_python(from.timer), to_python(from.headers, from.headers_count));
+                        to_python(from.timer), to_python(from.headers, from.headers_count),
+                        to_python(from.timeout_ns));
+}
+
+py::tuple actor_dead_letter_tuple(const aspen_actor_dead_letter_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.kind), to_python(from.id),
+                        to_python(from.method), to_python(from.params, from.params_size),
+                        to_python(from.timer), to_python(from.sender), to_python(from.reason),
+                        to_python(from.failed_at_ms));
 }
 
 py::tuple actor_info_tuple(const aspen_actor_info_t& from) {
@@ -20,17 +28,29 @@ py::tuple actor_info_tuple(const aspen_actor_info_t& from) {
                         to_python(from.outputs_pending));
 }
 
-Op actor_register(Node& node, const py::str& kind, uint32_t version, bool batches, int64_t timeout_ns,
+Op actor_register(Node& node, const py::str& kind, uint32_t version, bool batches,
+                  const std::vector<py::str>& methods, int64_t method_timeout_ns,
+                  const std::vector<py::str>& method_timeouts, int64_t idle_expiry_ns, int64_t timeout_ns,
                   Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_version = version;
   const auto c_batches = static_cast<uint8_t>(batches);
+  const auto c_methods = c_text_list("methods", methods);
+  const auto c_method_timeout_ns = method_timeout_ns;
+  const auto c_method_timeouts = c_text_list("method_timeouts", method_timeouts);
+  const auto c_idle_expiry_ns = idle_expiry_ns;
   const auto c_timeout_ns = timeout_ns;
   aspen_actor_register_options_t options;
   aspen_actor_register_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.version = c_version;
   options.batches = c_batches;
+  options.methods = c_methods.data();
+  options.methods_count = c_methods.size();
+  options.method_timeout_ns = c_method_timeout_ns;
+  options.method_timeouts = c_method_timeouts.data();
+  options.method_timeouts_count = c_method_timeouts.size();
+  options.idle_expiry_ns = c_idle_expiry_ns;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_actor_register(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
@@ -78,14 +98,15 @@ int32_t actor_host_emit(ActorHost& actor_host, uint64_t work, int32_t effect, co
 }
 
 Op actor_call(Node& node, const py::str& kind, const py::str& id, const py::str& method,
-              const py::bytes& params, uint64_t caller, const py::dict& headers, int64_t timeout_ns,
-              Queue* queue, uint64_t tag) {
+              const py::bytes& params, uint64_t caller, const py::dict& headers,
+              const py::str& idempotency_key, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_id = c_text("id", id);
   const auto c_method = c_text("method", method);
   const auto c_params = std::string_view(params);
   const auto c_caller = caller;
   const auto c_headers = c_header_list("headers", headers);
+  const auto c_idempotency_key = c_text("idempotency_key", idempotency_key);
   const auto c_timeout_ns = timeout_ns;
   aspen_actor_call_options_t options;
   aspen_actor_call_options_init(&options, sizeof options);
@@ -93,6 +114,7 @@ Op actor_call(Node& node, const py::str& kind, const py::str& id, const py::str&
   options.caller = c_caller;
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
+  options.idempotency_key = c_idempotency_key;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_actor_call(node.handle(), c_kind, c_id, c_method, c_params.data(),
                                           c_params.size(), &options, queue_of({queue, tag}), tag, &op);
@@ -139,6 +161,64 @@ Op actor_delete(Node& node, const py::str& kind, const py::str& id, int64_t time
   const int32_t status =
       aspen_actor_delete(node.handle(), c_kind, c_id, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_actor_delete");
+}
+
+Op actor_set_state(Node& node, const py::str& kind, const py::str& id, const py::bytes& state,
+                   bool sets_version, uint32_t version, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_id = c_text("id", id);
+  const auto c_state = std::string_view(state);
+  const auto c_sets_version = static_cast<uint8_t>(sets_version);
+  const auto c_version = version;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_actor_set_state_options_t options;
+  aspen_actor_set_state_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.sets_version = c_sets_version;
+  options.version = c_version;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_actor_set_state(node.handle(), c_kind, c_id, c_state.data(), c_state.size(),
+                                               &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_actor_set_state");
+}
+
+Op actor_dead_letters(Node& node, const py::str& after, const py::str& kind, int64_t timeout_ns, Queue* queue,
+                      uint64_t tag) {
+  const auto c_after = c_text("after", after);
+  const auto c_kind = c_text("kind", kind);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_actor_list_options_t options;
+  aspen_actor_list_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.kind = c_kind;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_actor_dead_letters(node.handle(), c_after, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_actor_dead_letters");
+}
+
+Op actor_retry(Node& node, const py::str& letter, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_letter = c_text("letter", letter);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_actor_options_t options;
+  aspen_actor_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_actor_retry(node.handle(), c_letter, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_actor_retry");
+}
+
+Op actor_discard(Node& node, const py::str& letter, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_letter = c_text("letter", letter);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_actor_options_t options;
+  aspen_actor_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_actor_discard(node.handle(), c_letter, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_actor_discard");
 }
 
 py::tuple forced_action_tuple(const aspen_forced_action_t& from) {
@@ -5571,6 +5651,8 @@ void bind_api(py::module_& module) {
   module.def("read_actor_work_list", &read_records<aspen_op_actor_work_list, actor_work_tuple>);
   module.def("read_actor_info", &read_record<aspen_op_actor_info, actor_info_tuple>);
   module.def("read_actor_info_list", &read_records<aspen_op_actor_info_list, actor_info_tuple>);
+  module.def("read_actor_dead_letter_list",
+             &read_records<aspen_op_actor_dead_letter_list, actor_dead_letter_tuple>);
   module.def("actor_register", &unpacked<actor_register>);
   module.def("actor_host_next", &unpacked<actor_host_next>);
   module.def("actor_host_answer", &unpacked<actor_host_answer>);
@@ -5580,6 +5662,10 @@ void bind_api(py::module_& module) {
   module.def("actor_get", &unpacked<actor_get>);
   module.def("actor_list", &unpacked<actor_list>);
   module.def("actor_delete", &unpacked<actor_delete>);
+  module.def("actor_set_state", &unpacked<actor_set_state>);
+  module.def("actor_dead_letters", &unpacked<actor_dead_letters>);
+  module.def("actor_retry", &unpacked<actor_retry>);
+  module.def("actor_discard", &unpacked<actor_discard>);
   module.def("read_forced_action", &read_record<aspen_op_forced_action, forced_action_tuple>);
   module.def("read_operator_signature", &read_record<aspen_op_operator_signature, operator_signature_tuple>);
   module.def("read_operator_key", &read_record<aspen_op_operator_key, operator_key_tuple>);

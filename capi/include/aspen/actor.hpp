@@ -1,6 +1,8 @@
 // Objects as actors (Node::host_actors).
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <optional>
 
 #include "operations_gen.hpp"
@@ -52,7 +54,8 @@ class Actor {
   // Runs `call.method` with `call.params`. An exception reaches the caller as kRemoteError, and changes
   // nothing.
   virtual std::string call(const ActorCall& call) = 0;
-  // The whole state. Equal states should have equal bytes, because those are not written again.
+  // The whole state. Equal states should have equal bytes, because those are not written again. A call fails
+  // unless a new object that restores its state has the same bytes, in any order.
   virtual std::string snapshot() = 0;
   // `version` is that of the code that saved the state.
   virtual void restore(const std::string& state, uint32_t version) = 0;
@@ -65,7 +68,7 @@ namespace detail {
 
 class ActorDispatcher {
  public:
-  ActorDispatcher(ActorFactory create, uint32_t version) : create_(std::move(create)), version_(version) {}
+  ActorDispatcher(ActorFactory factory, uint32_t version) : create_(std::move(factory)), version_(version) {}
 
   void operator()(const ActorHost& host, Pool& pool, ActorWork work) {
     if (!work.follows) {
@@ -91,15 +94,46 @@ class ActorDispatcher {
   };
 
   void run(const ActorHost& host, Batch& batch, const ActorCall& call) const {
-    const std::unique_ptr<Actor> actor = create_();
-    if (!actor) throw std::runtime_error("the actor was not created; the factory must return one");
+    const std::unique_ptr<Actor> actor = create();
     if (batch.state) actor->restore(*batch.state, batch.version);
     const std::string reply = actor->call(call);
     std::string state = actor->snapshot();
+    const bool fits = state.size() <= aspen_limit_get(ASPEN_LIMIT_ACTOR_STATE_BYTES);
+    if (fits && state != batch.state) check_reload(state);
     host.answer(call.id, reply, state);
-    if (state.size() > aspen_limit_get(ASPEN_LIMIT_ACTOR_STATE_BYTES)) return;
+    if (!fits) return;
     batch.state = std::move(state);
     batch.version = version_;
+  }
+
+  std::unique_ptr<Actor> create() const {
+    std::unique_ptr<Actor> actor = create_();
+    if (!actor) throw std::runtime_error("the actor was not created; the factory must return one");
+    return actor;
+  }
+
+  void check_reload(const std::string& state) const {
+    const std::unique_ptr<Actor> copy = create();
+    try {
+      copy->restore(state, version_);
+    } catch (...) {
+      throw std::runtime_error("its state would not load again; restore() threw: " + exception_text());
+    }
+    const std::string again = copy->snapshot();
+    // The order of a hash table may differ.
+    if (again == state || count_bytes(again) == count_bytes(state)) return;
+    constexpr size_t kContext = 24;
+    const auto at = static_cast<size_t>(std::ranges::mismatch(state, again).in1 - state.begin());
+    const size_t first = at - std::min(at, kContext);
+    throw std::runtime_error("its state would not load as it is; snapshot() gave `" +
+                             state.substr(first, 2 * kContext) + "`, and after restore() `" +
+                             again.substr(first, 2 * kContext) + "`");
+  }
+
+  static std::array<size_t, 256> count_bytes(const std::string& bytes) {
+    std::array<size_t, 256> counts{};
+    for (const char byte : bytes) ++counts[static_cast<unsigned char>(byte)];
+    return counts;
   }
 
   ActorFactory create_;

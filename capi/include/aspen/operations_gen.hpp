@@ -36,12 +36,12 @@ class WasmHost;
 
 // What an actor's method can ask for.
 enum class ActorEffect : int32_t {
-  kPublish = ASPEN_ACTOR_EFFECT_PUBLISH,  // publish `data` on the channel `target`
-  kSend = ASPEN_ACTOR_EFFECT_SEND,        // send `data` to the daemon `target`
-  kTell = ASPEN_ACTOR_EFFECT_TELL,        // call `method` of the actor `id` of the kind `target`, with the
-                                          // arguments `data`
-  kSetTimer =
-      ASPEN_ACTOR_EFFECT_SET_TIMER,  // set the timer `target`, which calls `method` with the arguments `data`
+  kPublish = ASPEN_ACTOR_EFFECT_PUBLISH,     // publish `data` on the channel `target`
+  kSend = ASPEN_ACTOR_EFFECT_SEND,           // send `data` to the daemon `target`
+  kTell = ASPEN_ACTOR_EFFECT_TELL,           // call `method` of the actor `id` of the kind `target`, with the
+                                             // arguments `data`
+  kSetTimer = ASPEN_ACTOR_EFFECT_SET_TIMER,  // set the timer `target`, by default named as `method`, which it
+                                             // calls with the arguments `data`
   kCancelTimer = ASPEN_ACTOR_EFFECT_CANCEL_TIMER,  // cancel the timer `target`
 };
 
@@ -57,6 +57,8 @@ struct ActorWork {
   bool follows{};       // see `batches`; `state`, `is_new` and `version` do not apply
   std::string timer{};  // the timer that makes the call, or empty
   Headers headers{};
+  Duration
+      timeout{};  // after this time in its method, the call has failed and the method may be cancelled; or 0
 };
 
 template <>
@@ -71,9 +73,32 @@ struct detail::From<ActorWork> {
             c.version,
             static_cast<bool>(c.follows),
             c.timer,
-            to_header_list(c.headers, c.headers_count)};
+            to_header_list(c.headers, c.headers_count),
+            static_cast<Duration>(c.timeout_ns)};
   }
   static constexpr auto list = aspen_op_actor_work_list;
+};
+
+// A told call or a timer that has failed.
+struct ActorDeadLetter {
+  std::string name{};  // KIND/ID#NUMBER
+  std::string kind{};
+  std::string id{};  // of the actor that was to run it
+  std::string method{};
+  std::string params{};  // empty for a ticket that has only `admin`
+  std::string timer{};   // empty for a told call
+  std::string sender{};  // KIND/ID of the actor that told it, or empty
+  std::string reason{};
+  int64_t failed_at_ms{};  // Unix time
+};
+
+template <>
+struct detail::From<ActorDeadLetter> {
+  static ActorDeadLetter convert(const aspen_actor_dead_letter_t& c) {
+    return {c.name,  c.kind,   c.id,     c.method,      to_bytes(c.params, c.params_size),
+            c.timer, c.sender, c.reason, c.failed_at_ms};
+  }
+  static constexpr auto list = aspen_op_actor_dead_letter_list;
 };
 
 // A stored actor.
@@ -119,16 +144,29 @@ struct ActorRegisterOptions {
   Duration timeout{};  // 0: the default
   uint32_t version{};  // of the state's format; a host does not run an actor of a higher one
   bool batches{};      // an item that `follows` runs after the one before, on the state that it left
+  Strings methods{};   // all that the host has; work has these spellings, and told calls and timers of others
+                       // wait for another host. Empty: it gets every call
+  Duration method_timeout{};  // after which a running method fails with DEADLINE_EXCEEDED and changes
+                              // nothing; 0: none
+  Strings method_timeouts{};  // exceptions from it, each METHOD=NANOSECONDS
+  Duration idle_expiry{};  // an actor without calls for this long is deleted, unless it has timers, outputs
+                           // or dead letters; 0: never
 };
 
 namespace detail {
-inline aspen_actor_register_options_t actor_register_options(Arguments&,
+inline aspen_actor_register_options_t actor_register_options(Arguments& in,
                                                              const ActorRegisterOptions& options) {
   aspen_actor_register_options_t c;
   aspen_actor_register_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
   c.version = options.version;
   c.batches = options.batches;
+  c.methods = in.text_list(options.methods);
+  c.methods_count = options.methods.size();
+  c.method_timeout_ns = options.method_timeout.count();
+  c.method_timeouts = in.text_list(options.method_timeouts);
+  c.method_timeouts_count = options.method_timeouts.size();
+  c.idle_expiry_ns = options.idle_expiry.count();
   return c;
 }
 }  // namespace detail
@@ -137,6 +175,8 @@ struct ActorCallOptions {
   Duration timeout{};  // 0: the default
   uint64_t caller{};   // the id of this node's work item that makes the call, to detect cycles; or 0
   Headers headers{};   // passed to the method
+  std::string idempotency_key{};  // for a day after a call with this key has succeeded, the actor's others
+                                  // get its reply and do not run
 };
 
 namespace detail {
@@ -147,6 +187,25 @@ inline aspen_actor_call_options_t actor_call_options(Arguments& in, const ActorC
   c.caller = options.caller;
   c.headers = in.header_list(options.headers);
   c.headers_count = options.headers.size();
+  c.idempotency_key = in.optional_text(options.idempotency_key);
+  return c;
+}
+}  // namespace detail
+
+struct ActorSetStateOptions {
+  Duration timeout{};   // 0: the default
+  bool sets_version{};  // otherwise the state keeps its version
+  uint32_t version{};   // of the new state's format
+};
+
+namespace detail {
+inline aspen_actor_set_state_options_t actor_set_state_options(Arguments&,
+                                                               const ActorSetStateOptions& options) {
+  aspen_actor_set_state_options_t c;
+  aspen_actor_set_state_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.sets_version = options.sets_version;
+  c.version = options.version;
   return c;
 }
 }  // namespace detail
@@ -5554,12 +5613,50 @@ class ModuleOperations {
     });
   }
 
-  // Deletes an actor's state, timers and undelivered outputs. A later call creates it again. Errors:
-  // NOT_FOUND, PERMISSION_DENIED.
+  // Deletes an actor's state, timers, undelivered outputs and dead letters. A later call creates it again.
+  // Errors: NOT_FOUND, PERMISSION_DENIED.
   Op<> actor_delete(std::string_view kind, std::string_view id, const Options& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::actor_options(in, options);
       return aspen_actor_delete(handle(), in.text(kind), in.text(id), &c, nullptr, 0, op);
+    });
+  }
+
+  // Replaces an actor's stored state, to repair it. It needs no host, and keeps the timers and outputs.
+  // Errors: NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED, QUOTA_EXCEEDED.
+  Op<> actor_set_state(std::string_view kind, std::string_view id, std::string_view state,
+                       const ActorSetStateOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::actor_set_state_options(in, options);
+      return aspen_actor_set_state(handle(), in.text(kind), in.text(id), detail::data(state), state.size(),
+                                   &c, nullptr, 0, op);
+    });
+  }
+
+  // Lists dead letters by actor, the oldest first. Pass an empty `after` for the first page, then the last
+  // name received; an empty page is the end.
+  Op<std::vector<ActorDeadLetter>> actor_dead_letters(std::string_view after = {},
+                                                      const ActorListOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::actor_list_options(in, options);
+      return aspen_actor_dead_letters(handle(), in.text(after), &c, nullptr, 0, op);
+    });
+  }
+
+  // Runs a dead letter's call again. If that succeeds, it counts once and the letter is gone; otherwise the
+  // letter stays. Errors: NOT_FOUND, REMOTE_ERROR, PERMISSION_DENIED.
+  Op<> actor_retry(std::string_view letter, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::actor_options(in, options);
+      return aspen_actor_retry(handle(), in.text(letter), &c, nullptr, 0, op);
+    });
+  }
+
+  // Deletes a dead letter. Errors: NOT_FOUND, PERMISSION_DENIED.
+  Op<> actor_discard(std::string_view letter, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::actor_options(in, options);
+      return aspen_actor_discard(handle(), in.text(letter), &c, nullptr, 0, op);
     });
   }
 

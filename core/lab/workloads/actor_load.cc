@@ -36,6 +36,7 @@ std::vector<std::string> list_entries(const Bytes& list) {
 void ActorLoad::visit(Random& random) {
   start_programs();
   lab::visit(world_, cluster_, random, "actor user", [this](rt::Cx& cx, Visit at) { return act(cx, at); });
+  ledger_.visit(random);
 }
 
 void ActorLoad::start_programs() {
@@ -189,6 +190,7 @@ rt::Task<Result<>> ActorLoad::audit(rt::Cx& cx, Visit at) {
 
 void ActorLoad::finish() {
   start_programs();
+  ledger_.settle();
   world_.run_for(6 * kSecond);  // longer than any visit
   // A timer is due by the clock that set it, which may have been hours ahead.
   for (Machine* machine : cluster_.machines()) {
@@ -204,6 +206,7 @@ void ActorLoad::finish() {
   while (!audited_ && !world_.violation() && world_.now() < end) world_.run_for(100 * kMillisecond);
   const Result<> outcome = audited_.value_or(fail(Code::INTERNAL, "the audit did not end"));
   if (!outcome) world_.violate("actors recover", outcome.error().to_string());
+  if (!world_.violation()) ledger_.finish();
 }
 
 }  // namespace aspen::lab

@@ -8,11 +8,11 @@
 //   "one history"          every reply describes a prefix of the final list, with all that was acknowledged
 //                          before its call began
 //   "effects happen once"  the receiver has the sender's entries in order, and each timer fired once
+//
+// A LedgerLoad runs beside it.
 #pragma once
 
-#include "core/lab/workloads/load.h"
-#include "core/lab/workloads/visit.h"
-#include "core/modules/daemon/actors/actors.h"
+#include "core/lab/workloads/ledger_load.h"
 
 namespace aspen::lab {
 
@@ -20,7 +20,10 @@ class ActorLoad : public Load {
  public:
   ActorLoad(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {}
   void visit(Random& random) override;
-  void stop() override { stopped_ = true; }
+  void stop() override {
+    stopped_ = true;
+    ledger_.stop();
+  }
   void finish() override;
 
  private:
@@ -41,6 +44,7 @@ class ActorLoad : public Load {
 
   World& world_;
   Cluster& cluster_;
+  LedgerLoad ledger_{world_, cluster_};
   std::map<uint64_t, uint64_t> incarnations_;   // that run the program, by machine
   std::map<uint64_t, uint64_t> registrations_;  // by machine
   std::vector<Sent> sent_;

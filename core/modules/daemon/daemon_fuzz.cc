@@ -14,7 +14,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const BytesView bytes = as_bytes(data, size);
   if (!codec::refused_or_canonical<Frame>(bytes) || !codec::refused_or_canonical<Row>(bytes)) std::abort();
 
-  if (!codec::refused_or_canonical<std::variant<ActorRow, ActorWaits, ActorOffer>>(bytes)) std::abort();
+  if (!codec::refused_or_canonical<ActorValue>(bytes)) std::abort();
   std::ignore = parse_actor_alarm(bytes);
   if (auto actor = codec::decode<ActorRow>(bytes, "input")) {
     const ActorCall call{.session = 1, .sequence = 1, .stamp = 1};

@@ -76,9 +76,12 @@ Result<uint64_t> Links::send(const NodeId& node, const std::string& name, Comman
   // Daemons and kinds of actors take turns. A daemon's requests keep their order, and an actor's small calls
   // get past its large ones.
   uint64_t flow = crc32c(name) * rt::kSizeClasses;
-  if (const auto* call = std::get_if<ActorCall>(&command)) {
-    if (call->record && link->version() < kRecordedCallVersion)
-      return fail(Code::UNSUPPORTED, "its host {} runs an older release; upgrade it", node.short_string());
+  if (auto* call = std::get_if<ActorCall>(&command)) {
+    if (link->version() < kActorClaimVersion) {
+      if (call->is_fenced())
+        return fail(Code::UNSUPPORTED, "its host {} runs an older release; upgrade it", node.short_string());
+      call->claim.reset();
+    }
     flow = (crc32c(call->kind) * rt::kSizeClasses) + rt::size_class(call->arguments.size()) + 1;
   }
   return calls_.send(*link, encode, std::move(respond),

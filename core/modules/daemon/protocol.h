@@ -12,7 +12,7 @@ namespace aspen::daemon {
 inline constexpr uint32_t kHeadersVersion = 2;  // of the subprotocol
 inline constexpr uint32_t kActorCancelVersion = 3;
 inline constexpr uint32_t kCallTimeoutVersion = 3;
-inline constexpr uint32_t kRecordedCallVersion = 3;
+inline constexpr uint32_t kActorClaimVersion = 3;
 
 struct Event {
   static constexpr uint64_t kKind = 1;

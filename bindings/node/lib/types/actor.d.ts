@@ -22,7 +22,18 @@ export type ActorProxy<T> = {
     T[Name] extends (...args: infer Args) => infer Result ? (...args: Args) => Promise<Awaited<Result>> : never;
 };
 
+export interface ActorOptions {
+  /** Raise it when stored states need `upgrade`. */
+  version?: number;
+  /** For all methods, or by method. One that outlasts it fails with DEADLINE_EXCEEDED and changes nothing. */
+  methodTimeoutMs?: number | Readonly<Record<string, number>>;
+  /** An actor without calls for this long is deleted. */
+  idleExpiryMs?: number;
+}
+
 export interface ActorCallOptions extends CallOptions {
+  /** For a day after a call with this key has succeeded, the same call gets its result and does not run. */
+  idempotencyKey?: string | undefined;
   headers?: Readonly<Record<string, string>> | undefined;
   /** The type of the result. */
   returns?: Schema;
@@ -43,6 +54,8 @@ export interface ActorContext {
   /** The name of the timer that made the call. */
   readonly timer: string | null;
   readonly headers: Readonly<Record<string, string>>;
+  /** Aborts after the method's timeout. */
+  readonly signal: AbortSignal;
   /** Calls a method of any actor later, without a reply. Calls to one actor arrive in order. */
   tell(kind: string, id: string, method: string, args?: readonly unknown[]): void;
   publish(channel: string, data?: Bytes): void;
@@ -72,6 +85,23 @@ export interface ActorInfo {
   outputsPending: number;
 }
 
+/** A told call or a timer that has failed. */
+export interface ActorDeadLetter {
+  /** KIND/ID#NUMBER */
+  name: string;
+  kind: string;
+  /** Of the actor that was to run it. */
+  id: string;
+  method: string;
+  /** As they were sent, usually a JSON array. Empty for a ticket that has only `admin`. */
+  args: Buffer;
+  timer: string | null;
+  /** KIND/ID of the actor that told it. */
+  sender: string | null;
+  reason: string;
+  failedAtMs: number;
+}
+
 export interface ActorHost {
   readonly kind: string;
   /** Resolves when it runs no more calls. */
@@ -83,8 +113,8 @@ export interface ActorHost {
 
 /** Objects with methods, whose state is stored after each call. See docs/actors.md. */
 export interface Actors {
-  /** Makes this node a host of `kind`. Raise `version` when stored states need `upgrade`. */
-  register(kind: string, Class: ActorClass, options?: CallOptions & { version?: number }): Promise<ActorHost>;
+  /** Makes this node a host of `kind`. */
+  register(kind: string, Class: ActorClass, options?: CallOptions & ActorOptions): Promise<ActorHost>;
   /** A proxy whose methods work as `call` does, each with `options`. */
   get<T = Record<string, (...args: any[]) => any>>(kind: string, id: string, options?: ActorCallOptions): ActorProxy<T>;
   /**
@@ -96,8 +126,18 @@ export interface Actors {
   ): Promise<T>;
   /** Reads the stored actor, which needs no host. */
   info(kind: string, id: string, options?: CallOptions): Promise<ActorInfo>;
-  /** Deletes the state, timers and undelivered outputs. A later call creates the actor again. */
+  /** Deletes the state, timers, outputs and dead letters. A later call creates the actor again. */
   delete(kind: string, id: string, options?: CallOptions): Promise<void>;
   /** The actors of one kind or of all, by name. It reads them in pages. */
   list(options?: CallOptions & { kind?: string }): AsyncIterable<ActorInfo>;
+  /**
+   * Replaces the stored state, which needs no host. Bytes and text are stored as they are, other values as JSON.
+   * `version` is the kind's version that the state is for; by default it stays.
+   */
+  setState(kind: string, id: string, state: unknown, options?: CallOptions & { version?: number }): Promise<void>;
+  /** The told calls and timers that have failed, by actor and then the oldest first. It reads them in pages. */
+  deadLetters(options?: CallOptions & { kind?: string }): AsyncIterable<ActorDeadLetter>;
+  /** Runs a dead letter again. It counts once and is gone, or rejects as `call` does and stays. */
+  retry(letter: ActorDeadLetter | string, options?: CallOptions): Promise<void>;
+  discard(letter: ActorDeadLetter | string, options?: CallOptions): Promise<void>;
 }

@@ -1,5 +1,5 @@
 import type { Node } from '../index.js';
-import type { ActorClass } from './actor.js';
+import type { ActorClass, ActorOptions } from './actor.js';
 import type { Message, SubscribeOptions } from './channel.js';
 import type { Interceptor } from './interceptors.js';
 import type { JobHandler, JobWorkerOptions, WorkflowHandler, WorkflowOptions } from './jobs.js';
@@ -41,7 +41,7 @@ export class App {
   /** As `Queue.work`: a return acks the item and an exception nacks it. */
   consumer(queue: string, handler: ConsumerHandler, options?: ConsumerOptions): void;
   /** As `Actors.register`. */
-  actor(kind: string, Class: ActorClass, options?: { version?: number }): void;
+  actor(kind: string, Class: ActorClass, options?: ActorOptions): void;
   /** `hook` runs before any handler starts. If it fails, so does the start, and no stop hook runs. */
   onStart(hook: () => unknown): void;
   /** `hook` runs after the handlers have stopped. The last one declared runs first. */

@@ -5,17 +5,23 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar, cast
 
 from .. import _native
 from .._base._arguments import to_headers, to_name
 from .._base._calls import Call, Pages, _nothing, to_nanoseconds
+from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
+from .._coord._coord_calls import to_integer
 from .._payload._codec import decoder, parse
+from .._payload._encoder import to_json
 from .._payload._faults import DecodeError
 from .._tracing._interceptors import Sending
+from ..errors import InvalidArgument
 from ._actor_class import actor_class, encode_arguments, kind_of
 from ._actor_context import in_actor
+
+T = TypeVar("T", "ActorInfo", "ActorDeadLetter")
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +41,26 @@ class ActorInfo:
     """Empty in a list, and for a ticket that has only `admin`."""
     timers: list[str]
     outputs_pending: int
+
+
+@dataclass(frozen=True, slots=True)
+class ActorDeadLetter:
+    """A told call or a timer that has failed."""
+
+    name: str
+    """KIND/ID#NUMBER"""
+    kind: str
+    id: str
+    """Of the actor that was to run it."""
+    method: str
+    arguments: bytes
+    """As they were sent, usually a JSON array. Empty for a ticket that has only `admin`."""
+    timer: str
+    """Empty for a told call."""
+    sender: str
+    """KIND/ID of the actor that told it, or empty."""
+    reason: str
+    failed_at_ms: int
 
 
 class Proxy:
@@ -66,7 +92,13 @@ class Proxy:
 
 
 def call(
-    node: NodeBase, names: tuple[str, str, str], data: bytes, returns: Any, sent: Sending, timeout: float | None
+    node: NodeBase,
+    names: tuple[str, str, str],
+    data: bytes,
+    returns: Any,
+    sent: Sending,
+    key: str | None,
+    timeout: float | None,
 ) -> Call[Any]:
     """`names` are the kind, the id and the method."""
     check = None if returns is Any else decoder(returns)
@@ -82,9 +114,14 @@ def call(
     running = in_actor.get()
     caller = running._work if running is not None and running._node is node._native else 0
     arguments = names[0], to_name(names[1], "actor id"), to_name(names[2], "method"), data, caller
-    return Call(
-        partial(_native.actor_call, node._native, *arguments, to_headers(sent.headers), to_nanoseconds(timeout)), result
-    )
+    options = to_headers(sent.headers), "" if key is None else _to_key(key), to_nanoseconds(timeout)
+    return Call(partial(_native.actor_call, node._native, *arguments, *options), result)
+
+
+def _to_key(key: str) -> str:
+    if not to_name(key, "idempotency_key"):
+        raise InvalidArgument("idempotency_key is empty; give a key, or None")
+    return key
 
 
 def info(node: NodeBase, actor: type | str, id: str, timeout: float | None) -> Call[ActorInfo]:
@@ -99,19 +136,54 @@ def delete(node: NodeBase, actor: type | str, id: str, timeout: float | None) ->
     return Call(partial(_native.actor_delete, node._native, *arguments), _nothing)
 
 
-class Listing(Pages[ActorInfo]):
-    def __init__(self, node: NodeBase, actor: type | str | None, timeout: float | None) -> None:
-        self._node = node
-        self._kind = "" if actor is None else kind_of(actor)
-        self._timeout_ns = to_nanoseconds(timeout)
+def set_state(
+    node: NodeBase, actor: type | str, id: str, state: object, version: int | None, timeout: float | None
+) -> Call[None]:
+    is_encoded = isinstance(state, (str, bytes, bytearray, memoryview))
+    data = to_bytes(cast(bytes, state), "state") if is_encoded else to_json(state, "state")
+    options = version is not None, to_integer(version or 0, "version", low=0), to_nanoseconds(timeout)
+    return Call(
+        partial(_native.actor_set_state, node._native, kind_of(actor), to_name(id, "actor id"), data, *options),
+        _nothing,
+    )
+
+
+def settle(node: NodeBase, letter: ActorDeadLetter | str, retry: bool, timeout: float | None) -> Call[None]:
+    name = letter.name if isinstance(letter, ActorDeadLetter) else to_name(letter, "letter")
+    operation = _native.actor_retry if retry else _native.actor_discard
+    return Call(partial(operation, node._native, name, to_nanoseconds(timeout)), _nothing)
+
+
+class _Listing(Pages[T]):
+    def __init__(
+        self, start: Callable[..., _native.Op], read: Callable[[_native.Op], list[T]], *options: object
+    ) -> None:
+        self._start, self._options = start, options
+        self._read: Callable[[_native.Op], list[T]] = read
         self._after = ""
 
     def _submit(self, queue: _native.Queue | None, tag: int) -> _native.Op:
-        return _native.actor_list(self._node._native, self._after, self._kind, self._timeout_ns, queue, tag)
+        return self._start(self._after, *self._options, queue, tag)
 
-    def _take(self, op: _native.Op) -> list[ActorInfo]:
-        page = [ActorInfo(*row) for row in _native.read_actor_info_list(op)]
+    def _take(self, op: _native.Op) -> list[T]:
+        page = self._read(op)
         self._done = not page
         if page:
             self._after = page[-1].name
         return page
+
+
+def actors(node: NodeBase, actor: type | str | None, timeout: float | None) -> Pages[ActorInfo]:
+    def read(op: _native.Op) -> list[ActorInfo]:
+        return [ActorInfo(*row) for row in _native.read_actor_info_list(op)]
+
+    kind = "" if actor is None else kind_of(actor)
+    return _Listing(partial(_native.actor_list, node._native), read, kind, to_nanoseconds(timeout))
+
+
+def dead_letters(node: NodeBase, actor: type | str | None, timeout: float | None) -> Pages[ActorDeadLetter]:
+    def read(op: _native.Op) -> list[ActorDeadLetter]:
+        return [ActorDeadLetter(*row) for row in _native.read_actor_dead_letter_list(op)]
+
+    kind = "" if actor is None else kind_of(actor)
+    return _Listing(partial(_native.actor_dead_letters, node._native), read, kind, to_nanoseconds(timeout))

@@ -5,9 +5,11 @@ from __future__ import annotations
 import functools
 import inspect
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, TypeVar
+from datetime import timedelta
+from typing import Any, NamedTuple, TypeVar
 
 from .._base._arguments import to_name
+from .._base._calls import to_nanoseconds
 from .._coord._coord_calls import to_integer
 from .._payload._annotations import declares_containers
 from .._payload._codec import decoder, parse
@@ -20,18 +22,47 @@ from ._state import state_format
 C = TypeVar("C", bound=type)
 
 Arguments = Sequence[object] | Mapping[str, object]
+Seconds = float | timedelta
 
 
-def actor(kind: str, *, version: int = 0) -> Callable[[C], C]:
+class Declaration(NamedTuple):
+    kind: str
+    version: int
+    method_timeout_ns: int
+    method_timeouts: list[str]
+    idle_expiry_ns: int
+
+
+def _nanoseconds(time: Seconds | None, what: str) -> int:
+    return to_nanoseconds(time.total_seconds() if isinstance(time, timedelta) else time, what)
+
+
+def actor(
+    kind: str,
+    *,
+    version: int = 0,
+    method_timeout: Seconds | Mapping[str, Seconds] | None = None,
+    idle_expiry: Seconds | None = None,
+) -> Callable[[C], C]:
     """Declares a class as a kind of actor. Its public methods, plain or async, can be called from any node.
 
     A new actor is `Class()`. The state is the JSON of a dataclass or a pydantic model, or else of the attributes.
     After raising `version`, define a static `upgrade(state, version)`, which returns an older state in today's form.
     For another format than JSON, define `snapshot(self) -> bytes` and `restore(self, state, version)`.
+
+    A method that outlasts `method_timeout`, which can also be a dict by method, fails and changes nothing. An actor
+    without calls for `idle_expiry` is deleted. Both are in seconds.
     """
     if isinstance(kind, type):
         raise TypeError('aspen.actor takes a kind: write @aspen.actor("KIND")')
-    declared = to_name(kind, "kind"), to_integer(version, "version", low=0)
+    by_method = method_timeout if isinstance(method_timeout, Mapping) else {}
+    declared = Declaration(
+        to_name(kind, "kind"),
+        to_integer(version, "version", low=0),
+        0 if isinstance(method_timeout, Mapping) else _nanoseconds(method_timeout, "method_timeout"),
+        [f"{name}={_nanoseconds(time, 'method_timeout')}" for name, time in by_method.items()],
+        _nanoseconds(idle_expiry, "idle_expiry"),
+    )
 
     def declare(cls: C) -> C:
         if not isinstance(cls, type):
@@ -43,13 +74,13 @@ def actor(kind: str, *, version: int = 0) -> Callable[[C], C]:
 
 
 def kind_of(actor: type | str) -> str:
-    return to_name(actor, "kind") if isinstance(actor, str) else _declaration(actor)[0]
+    return to_name(actor, "kind") if isinstance(actor, str) else _declaration(actor).kind
 
 
-def _declaration(cls: object) -> tuple[str, int]:
+def _declaration(cls: object) -> Declaration:
     if not isinstance(cls, type) or "__aspen_actor__" not in vars(cls):
         raise TypeError(f'{cls!r} is not an actor class; decorate the class with @aspen.actor("KIND")')
-    declared: tuple[str, int] = vars(cls)["__aspen_actor__"]
+    declared: Declaration = vars(cls)["__aspen_actor__"]
     return declared
 
 
@@ -117,7 +148,8 @@ class Method:
 
 class ActorClass:
     def __init__(self, cls: type) -> None:
-        self.kind, self.version = _declaration(cls)
+        self.declared = _declaration(cls)
+        self.kind, self.version = self.declared.kind, self.declared.version
         self._cls: Any = cls
         has_format = hasattr(cls, "snapshot") and hasattr(cls, "restore")
         try:
@@ -129,20 +161,20 @@ class ActorClass:
         for base in reversed(cls.__mro__):
             if base.__module__.partition(".")[0] != "pydantic":
                 members.update(vars(base))
-        self._methods = {
+        self.methods = {
             name: Method(cls, name, member)
             for name, member in members.items()
             if inspect.isfunction(member) and not name.startswith(("_", "model_")) and name not in hooks
         }
-        self._names = Names(self._methods)
+        self._names = Names(self.methods)
         self._members = frozenset(name for name, member in members.items() if inspect.isfunction(member))
 
     def method(self, name: str) -> Method:
         if name not in self._members:  # `_add` is private, and no spelling of `add`
             name = self._names.find(name)
-        if name not in self._methods:
-            raise AttributeError(f"{self.kind!r} has no method {name!r}; it has {', '.join(self._methods) or 'none'}")
-        return self._methods[name]
+        if name not in self.methods:
+            raise AttributeError(f"{self.kind!r} has no method {name!r}; it has {', '.join(self.methods) or 'none'}")
+        return self.methods[name]
 
     def check_constructor(self) -> None:
         try:

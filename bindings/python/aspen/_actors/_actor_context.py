@@ -50,7 +50,7 @@ class ActorContext:
     ) -> None:
         """Calls `method` after `delay` seconds, and then `every` seconds. It replaces the timer of the same `name`,
         which is the method's by default. A time in the past is due now."""
-        names = to_name(name or method, "timer name"), "", to_name(method, "method")
+        names = to_name(name, "timer name") if name else "", "", to_name(method, "method")
         times = (to_nanoseconds(None if delay <= 0 else delay, "delay"), to_nanoseconds(every, "every"))
         self._emit((_native.ACTOR_EFFECT_SET_TIMER, *names, encode_arguments(arguments), *times))
 

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
+import inspect
 import os
 import threading
 from functools import partial
 from typing import NamedTuple
 
 from .. import _native
-from .._base._callables import Bridge
+from .._base._callables import Bridge, awaited
 from .._base._calls import Call, to_nanoseconds
 from .._base._dispatcher import Dispatcher, Loop, describe
 from .._base._failure import FailureLog
@@ -39,6 +41,7 @@ class _Work(NamedTuple):
     follows: bool
     timer: str
     headers: dict[str, str]
+    timeout_ns: int
 
 
 class Host(Dispatcher):
@@ -129,6 +132,8 @@ class Host(Dispatcher):
         else:
             result = method.call(loaded.instance, work.params)
         if type(result) not in _NOT_AWAITABLE:
+            if work.timeout_ns and inspect.isawaitable(result):
+                result = asyncio.wait_for(awaited(result), work.timeout_ns / 1e9)
             self._bridges[bridge := Bridge(self._loop)] = None
             try:
                 result = bridge.resolve(result)
@@ -140,7 +145,9 @@ class Host(Dispatcher):
 def register(node: NodeBase, cls: type, loop: Loop, timeout: float | None) -> Call[Host]:
     declared = actor_class(cls)
     declared.check_constructor()
+    kind, version, method_timeout_ns, method_timeouts, idle_expiry_ns = declared.declared
+    options = version, True, list(declared.methods), method_timeout_ns, method_timeouts, idle_expiry_ns
     return Call(
-        partial(_native.actor_register, node._native, declared.kind, declared.version, True, to_nanoseconds(timeout)),
+        partial(_native.actor_register, node._native, kind, *options, to_nanoseconds(timeout)),
         lambda op: Host(node, declared, _native.take_actor_host(op), loop),
     )

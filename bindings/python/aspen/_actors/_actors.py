@@ -15,7 +15,7 @@ from .._base._run import handler_loop, run, walk
 from .._channels._channels import Headers
 from .._tracing._interceptors import Sending
 from . import _actor_calls, _actor_host
-from ._actor_calls import ActorInfo, Proxy
+from ._actor_calls import ActorDeadLetter, ActorInfo, Proxy
 from ._actor_class import Arguments, encode_arguments, kind_of
 
 # asyncio module: return Items
@@ -45,13 +45,22 @@ class Actors:
         return ActorRegistration(run(_actor_host.register(self._node, cls, handler_loop(), timeout)))
 
     @overload
-    # asyncio: def get(self, kind: type[T], id: str, *, timeout: float | None = None) -> T | Any: ...
-    def get(self, kind: type[T], id: str, *, timeout: float | None = None) -> T: ...
+    def get(
+        self,
+        kind: type[T],
+        id: str,
+        *,
+        idempotency_key: str | None = None,
+        timeout: float | None = None,
+        # asyncio: ) -> T | Any: ...
+    ) -> T: ...
     @overload
-    def get(self, kind: str, id: str, *, timeout: float | None = None) -> Any: ...
-    def get(self, kind: type | str, id: str, *, timeout: float | None = None) -> Any:
-        """A proxy whose methods work as `call` does, each within `timeout`. With a class, they have its types."""
-        return Proxy(kind, id, partial(self._call, kind_of(kind), id, None, timeout))
+    def get(self, kind: str, id: str, *, idempotency_key: str | None = None, timeout: float | None = None) -> Any: ...
+    def get(
+        self, kind: type | str, id: str, *, idempotency_key: str | None = None, timeout: float | None = None
+    ) -> Any:
+        """A proxy whose methods work as `call` does, each with these options. With a class, they have its types."""
+        return Proxy(kind, id, partial(self._call, kind_of(kind), id, None, idempotency_key, timeout))
 
     def call(
         self,
@@ -62,29 +71,64 @@ class Actors:
         *,
         returns: Any = Any,
         headers: Headers = None,
+        idempotency_key: str | None = None,
         timeout: float | None = None,
     ) -> Any:
         """Calls a method and returns its result, as the type `returns`. The first call creates the actor.
 
         A call that returns has changed the state exactly once. Errors: RemoteError (the method raised, and changed
         nothing), NotFound (a new actor's kind has no host), LimitExceeded, InvalidArgument (a cycle of calls).
+
+        For a day after a call with an `idempotency_key` has succeeded, the same call gets its result and does not run.
         """
-        return self._call(kind_of(kind), id, headers, timeout, method, encode_arguments(arguments), returns)
+        data = encode_arguments(arguments)
+        return self._call(kind_of(kind), id, headers, idempotency_key, timeout, method, data, returns)
 
     def info(self, kind: type | str, id: str, *, timeout: float | None = None) -> ActorInfo:
         """Reads the stored actor, which needs no host. Errors: NotFound."""
         return run(_actor_calls.info(self._node, kind, id, timeout))
 
     def delete(self, kind: type | str, id: str, *, timeout: float | None = None) -> None:
-        """Deletes the state, timers and undelivered outputs. A later call creates the actor again. Errors: NotFound."""
+        """Deletes the state, timers, outputs and dead letters. A later call creates it again. Errors: NotFound."""
         run(_actor_calls.delete(self._node, kind, id, timeout))
 
     def list(self, kind: type | str | None = None, *, timeout: float | None = None) -> Iterator[ActorInfo]:
         """The actors of one kind or of all, by name. It reads them in pages."""
-        return walk(_actor_calls.Listing(self._node, kind, timeout))
+        return walk(_actor_calls.actors(self._node, kind, timeout))
+
+    def set_state(
+        self, kind: type | str, id: str, state: object, *, version: int | None = None, timeout: float | None = None
+    ) -> None:
+        """Replaces the stored state, which needs no host. Bytes and text are stored as they are, other values as JSON.
+
+        `version` is the kind's version that the state is for; by default it stays. Errors: NotFound.
+        """
+        run(_actor_calls.set_state(self._node, kind, id, state, version, timeout))
+
+    def dead_letters(
+        self, kind: type | str | None = None, *, timeout: float | None = None
+    ) -> Iterator[ActorDeadLetter]:
+        """The told calls and timers that have failed, by actor and then the oldest first. It reads them in pages."""
+        return walk(_actor_calls.dead_letters(self._node, kind, timeout))
+
+    def retry(self, letter: ActorDeadLetter | str, *, timeout: float | None = None) -> None:
+        """Runs a dead letter again. It counts once and is gone, or raises as `call` does and stays."""
+        run(_actor_calls.settle(self._node, letter, True, timeout))
+
+    def discard(self, letter: ActorDeadLetter | str, *, timeout: float | None = None) -> None:
+        """Deletes a dead letter. Errors: NotFound."""
+        run(_actor_calls.settle(self._node, letter, False, timeout))
 
     def _call(
-        self, kind: str, id: str, headers: Headers, timeout: float | None, method: str, data: bytes, returns: Any
+        self,
+        kind: str,
+        id: str,
+        headers: Headers,
+        key: str | None,
+        timeout: float | None,
+        method: str,
+        data: bytes,
+        returns: Any,
     ) -> Any:
         with Sending(self._node, "actor_call", f"{kind}.{method}", headers) as sent:
-            return run(_actor_calls.call(self._node, (kind, id, method), data, returns, sent, timeout))
+            return run(_actor_calls.call(self._node, (kind, id, method), data, returns, sent, key, timeout))

@@ -12,7 +12,7 @@ from .._base._lifetime import NodeBase
 from .._channels._channels import Headers
 from .._tracing._interceptors import Sending
 from . import _actor_calls, _actor_host
-from ._actor_calls import ActorInfo, Proxy
+from ._actor_calls import ActorDeadLetter, ActorInfo, Proxy
 from ._actor_class import Arguments, encode_arguments, kind_of
 
 T = TypeVar("T")
@@ -34,14 +34,18 @@ class Actors:
         return ActorRegistration(await run(_actor_host.register(self._node, cls, handler_loop(), timeout)))
 
     @overload
-    def get(self, kind: type[T], id: str, *, timeout: float | None = None) -> T | Any: ...
+    def get(
+        self, kind: type[T], id: str, *, idempotency_key: str | None = None, timeout: float | None = None
+    ) -> T | Any: ...
 
     @overload
-    def get(self, kind: str, id: str, *, timeout: float | None = None) -> Any: ...
+    def get(self, kind: str, id: str, *, idempotency_key: str | None = None, timeout: float | None = None) -> Any: ...
 
-    def get(self, kind: type | str, id: str, *, timeout: float | None = None) -> Any:
+    def get(
+        self, kind: type | str, id: str, *, idempotency_key: str | None = None, timeout: float | None = None
+    ) -> Any:
         """As `aspen.Actors.get`."""
-        return Proxy(kind, id, partial(self._call, kind_of(kind), id, None, timeout))
+        return Proxy(kind, id, partial(self._call, kind_of(kind), id, None, idempotency_key, timeout))
 
     async def call(
         self,
@@ -52,10 +56,12 @@ class Actors:
         *,
         returns: Any = Any,
         headers: Headers = None,
+        idempotency_key: str | None = None,
         timeout: float | None = None,
     ) -> Any:
         """As `aspen.Actors.call`."""
-        return await self._call(kind_of(kind), id, headers, timeout, method, encode_arguments(arguments), returns)
+        data = encode_arguments(arguments)
+        return await self._call(kind_of(kind), id, headers, idempotency_key, timeout, method, data, returns)
 
     async def info(self, kind: type | str, id: str, *, timeout: float | None = None) -> ActorInfo:
         """As `aspen.Actors.info`."""
@@ -67,10 +73,36 @@ class Actors:
 
     def list(self, kind: type | str | None = None, *, timeout: float | None = None) -> Items[ActorInfo]:
         """As `aspen.Actors.list`."""
-        return Items(self._node, _actor_calls.Listing(self._node, kind, timeout))
+        return Items(self._node, _actor_calls.actors(self._node, kind, timeout))
+
+    async def set_state(
+        self, kind: type | str, id: str, state: object, *, version: int | None = None, timeout: float | None = None
+    ) -> None:
+        """As `aspen.Actors.set_state`."""
+        await run(_actor_calls.set_state(self._node, kind, id, state, version, timeout))
+
+    def dead_letters(self, kind: type | str | None = None, *, timeout: float | None = None) -> Items[ActorDeadLetter]:
+        """As `aspen.Actors.dead_letters`."""
+        return Items(self._node, _actor_calls.dead_letters(self._node, kind, timeout))
+
+    async def retry(self, letter: ActorDeadLetter | str, *, timeout: float | None = None) -> None:
+        """As `aspen.Actors.retry`."""
+        await run(_actor_calls.settle(self._node, letter, True, timeout))
+
+    async def discard(self, letter: ActorDeadLetter | str, *, timeout: float | None = None) -> None:
+        """As `aspen.Actors.discard`."""
+        await run(_actor_calls.settle(self._node, letter, False, timeout))
 
     async def _call(
-        self, kind: str, id: str, headers: Headers, timeout: float | None, method: str, data: bytes, returns: Any
+        self,
+        kind: str,
+        id: str,
+        headers: Headers,
+        key: str | None,
+        timeout: float | None,
+        method: str,
+        data: bytes,
+        returns: Any,
     ) -> Any:
         with Sending(self._node, "actor_call", f"{kind}.{method}", headers) as sent:
-            return await run(_actor_calls.call(self._node, (kind, id, method), data, returns, sent, timeout))
+            return await run(_actor_calls.call(self._node, (kind, id, method), data, returns, sent, key, timeout))

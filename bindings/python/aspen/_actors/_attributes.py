@@ -133,3 +133,15 @@ def unshared(value: Any, copies: dict[int, Any] | None = None) -> Any:
         for name, item in attributes(value, layout_of(value.__class__)).items():
             put(own, name, unshared(item, copies))
     return own
+
+
+def used_names(cls: type) -> set[str]:
+    """The names of attributes and globals that occur in the class's methods and properties."""
+    members = [member for base in cls.__mro__ for member in vars(base).values()]
+    members += [part for one in members if isinstance(one, property) for part in (one.fget, one.fset)]
+    codes = [
+        one.__code__ for one in map(inspect.unwrap, filter(inspect.isfunction, members)) if inspect.isfunction(one)
+    ]
+    for code in codes:  # it grows by the nested functions
+        codes += [constant for constant in code.co_consts if inspect.iscode(constant)]
+    return {name for code in codes for name in code.co_names}

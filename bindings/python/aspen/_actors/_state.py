@@ -12,7 +12,18 @@ from .._base._keys import to_bytes
 from .._payload._codec import _checked, parse
 from .._payload._encoder import DEPTH_MAX, _is_plain, _write, to_json
 from .._payload._faults import DecodeError, EncodeError, MismatchError
-from ._attributes import MUTABLE, attributes, class_defaults, is_json, is_mutable, layout_of, parts, put, unshared
+from ._attributes import (
+    MUTABLE,
+    attributes,
+    class_defaults,
+    is_json,
+    is_mutable,
+    layout_of,
+    parts,
+    put,
+    unshared,
+    used_names,
+)
 from ._names import Names
 from ._state_proof import PROOF_DEPTH_MAX, Provers, UnprovenError
 from ._state_reader import StateReader, read_keys, written_keys
@@ -54,10 +65,17 @@ class StateFormat:
         loaded = self._new()
         if state is not None:
             loaded.instance.restore(state, version)
+            loaded.state = state
         return loaded
 
     def save(self, loaded: Loaded) -> bytes:
-        return to_bytes(loaded.instance.snapshot(), "the result of snapshot()")
+        state = to_bytes(loaded.instance.snapshot(), "the result of snapshot()")
+        if state != loaded.state:
+            try:
+                self.load(state, self._version)
+            except Exception as error:
+                raise ValueError(f"its state would not load again; restore() raised {error!r}") from error
+        return state
 
     def _parse(self, state: bytes, version: int) -> Any:
         value = parse(state)
@@ -151,6 +169,7 @@ class _Record(StateFormat):
         self._read_keys = read_keys(cls)
         self._is_root = getattr(cls, "__pydantic_root_model__", False)
         self._names = Names((*self._keys.values(), *getattr(cls, "__private_attributes__", ())))
+        self._used_names = set() if self._layout.is_model else used_names(cls)
 
     def load(self, state: bytes | None, version: int) -> Loaded:
         try:
@@ -193,7 +212,9 @@ class _Record(StateFormat):
             held = self._undeclared(instance)
             value = Names((*self._names.exact, *held)).respell(value)
             known = {*self._names.exact, *self._read_keys, *held, *(getattr(instance, "model_extra", None) or ())}
-            for key in [key for key in value if key not in known and version == self._version]:
+            for key in [key for key in value if key not in known]:
+                if version != self._version and key not in self._used_names:
+                    continue  # a field that this version has removed
                 # It may be an attribute that a method has added.
                 if hasattr(instance, "__dict__") and not self._layout.is_model and not hasattr(self._cls, key):
                     put(instance, key, value[key])

@@ -1,8 +1,6 @@
 #include "core/modules/daemon/actors/activation.h"
 
 #include "core/base/crc32c.h"
-#include "core/base/printable.h"
-#include "core/module/disk.h"
 #include "core/modules/daemon/event_headers.h"
 #include "core/net/limits.h"
 
@@ -10,10 +8,18 @@ namespace aspen::daemon {
 
 void Activation::offer(const NodeId& sender, ActorCall call, Respond respond) {
   if (waiting_.size() >= kBacklogEventsMax) return respond(Retry{"its mailbox is full"});
-  if (call.record && !records_.insert(*call.record).second) return respond(Retry{"it has that call", true});
-  if (call.record) {
-    respond = [this, record = *call.record, respond = std::move(respond)](Answer answer) mutable {
-      records_.erase(record);
+  if (call.is_fenced()) {
+    if (claims_.size() > 2 * kBacklogEventsMax)
+      std::erase_if(claims_, [](const auto& entry) { return entry.second != kNever; });
+    const std::pair claim(call.claim->kind, call.claim->id);
+    if (claims_[claim] > now()) return respond(Retry{"it has that call", true});
+    claims_[claim] = kNever;
+    respond = [this, claim, respond = std::move(respond)](Answer answer) mutable {
+      // Another caller with the key may have read its row just before the write.
+      const auto* reply = std::get_if<Reply>(&answer);
+      claims_.erase(claim);
+      if (claim.first == ActorClaim::Kind::key && reply != nullptr && !reply->error)
+        claims_[claim] = now() + kActorIdleTime;
       respond(std::move(answer));
     };
   }
@@ -46,7 +52,10 @@ TimeNs Activation::batch_deadline() const {
 
 bool Activation::drop_expired_batch() {
   working_since_ = now();
-  if (batch_deadline() > now()) return false;
+  if (batch_deadline() > now()) {
+    watch_timeout();
+    return false;
+  }
   for (const Call& call : running_) services_.running.erase(call.work);
   answer_all(std::exchange(running_, {}), Retry{"it is busy"});
   advance();
@@ -92,7 +101,7 @@ void Activation::advance() {
     drop_expired_batch();
     return;
   }
-  if (loaded_ && running_.empty() && !has_many_replies()) dispatch();
+  if (loaded_ && running_.empty() && !has_many_claims()) dispatch();
   if (!busy_ && !loaded_ && (!waiting_.empty() || woken_at_ != 0)) {
     busy_ = true;
     launch("actor load", [this](rt::Cx& cx) { return load(cx); });
@@ -131,26 +140,13 @@ rt::Task<Result<>> Activation::load(rt::Cx& cx) {
   }
   row_ = std::move(read->row);
   stored_ = read->at;
+  archive_ = std::move(read->archive);
   stored_output_ = row_.last_output;
   row_bytes_ = codec::encode(row_).size();
   kind_->row_bytes = ((3 * kind_->row_bytes) + row_bytes_) / 4;
   loaded_ = true;
-  if (row_.writer && row_.writer != rights_of(services_.daemons.node.identity.membership)) {
-    for (ActorMessage& timer : row_.timers) add_author(timer.authors, *row_.writer);
-    for (ActorMessage& output : row_.outputs) add_author(output.authors, *row_.writer);
-  }
+  row_.adopt(own_rights());
   co_return Result<>();
-}
-
-bool Activation::has_many_replies() const {
-  if (records_.empty()) return false;
-  size_t count = 0, bytes = 0;
-  for (const Call& call : finished_) {
-    if (!call.request.record) continue;
-    ++count;
-    bytes += std::get<Reply>(call.answer).data.size();
-  }
-  return count >= kActorRecordsMax || bytes >= kActorRecordsBytesMax;
 }
 
 void Activation::dispatch() {
@@ -172,16 +168,19 @@ void Activation::dispatch() {
     call.work = ++services_.last_work;
     services_.running.emplace(call.work, shared_from_this());
     const bool follows = !batch.empty();
-    batch.push_back({.id = call.work,
-                     .actor = actor_.name.substr(actor_.kind.size() + 1),
-                     .method = call.request.method,
-                     .params = call.request.arguments,
-                     .state = follows ? Bytes() : row_.state.value_or(Bytes()),
-                     .is_new = !follows && !row_.state,
-                     .version = row_.version,
-                     .follows = follows,
-                     .timer = call.timer,
-                     .headers = call.request.headers});
+    const DurationNs timeout = timeout_of(call);
+    batch.push_back(
+        {.id = call.work,
+         .actor = actor_.name.substr(actor_.kind.size() + 1),
+         .method = *kind_->methods.find(call.request.method),
+         .params = call.request.arguments,
+         .state = follows ? Bytes() : row_.state.value_or(Bytes()),
+         .is_new = !follows && !row_.state,
+         .version = row_.version,
+         .follows = follows,
+         .timer = call.request.claims(ActorClaim::Kind::letter) ? call.request.claim->origin : call.timer,
+         .headers = call.request.headers,
+         .timeout = timeout == 0 ? 0 : timeout + kActorCancelDelay});
   }
   spoiled_ = false;
   working_since_ = now();
@@ -194,6 +193,11 @@ bool Activation::take_timer() {
        timer = row_.next_timer()) {
     const std::string name = timer->target;
     if (!is_revoked(timer->authors)) {
+      if (kind_->methods.find(timer->method) == nullptr) {
+        if (has_many_claims()) return false;
+        await_method(*timer);
+        continue;
+      }
       running_.push_back(
           {.request = {.method = timer->method, .arguments = timer->data, .authors = timer->authors},
            .timer = name});
@@ -208,6 +212,20 @@ bool Activation::take_timer() {
   woken_at_ = 0;
   woken_for_ = kNever;
   return false;
+}
+
+void Activation::await_method(ActorMessage timer) {
+  const Error missing = no_such_method(timer.method);
+  const DurationNs waited = row_.postpone(timer.target, missing.message, std::max(wall(), woken_at_));
+  dirty_ = true;
+  if (timer.period != 0 || waited < kActorMethodWaitTime || !services_.has_claims) return;
+  std::erase_if(row_.timers, [&](const ActorMessage& one) { return one.target == timer.target; });
+  make_letter(finished_.emplace_back(), std::move(timer), missing);
+}
+
+Error Activation::no_such_method(const std::string& method) const {
+  return {code::REMOTE_ERROR, Applied::NO,
+          fmt::format("{} {}", actor_label(actor_.name), kind_->methods.explain(method))};
 }
 
 // Returns the first call from `call` on that is not late, and drops the expired ones before it.
@@ -244,10 +262,18 @@ void Activation::take_calls() {
     } else if (std::optional<Answer> known = row_.recall(call->request)) {
       call->answer = std::move(*known);
       finished_.splice(finished_.end(), waiting_, call);
+      finished_.back().request.claim.reset();  // the first run has settled it
+    } else if (kind_->methods.find(call->request.method) == nullptr) {
+      if (has_many_claims()) break;
+      call->result.emplace(std::unexpected(no_such_method(call->request.method)));
+      finish(*call);
+      finished_.splice(finished_.end(), waiting_, call);
     } else if (taken.emplace(call->request.session, call->request.sequence).second) {
       bytes += call->request.arguments.size() + cost.reply_bytes;
       time += cost.time;
       running_.splice(running_.end(), waiting_, call);
+      // After a timeout, the program would still run the calls that follow.
+      if (timeout_of(*call) != 0) break;
     } else {
       break;
     }
@@ -266,6 +292,31 @@ Activation::Call& Activation::running(uint64_t work) {
   const auto found = std::ranges::find(running_, work, &Call::work);
   ASPEN_ASSERT(found != running_.end());
   return *found;
+}
+
+DurationNs Activation::timeout_of(const Call& call) const {
+  return kind_->methods.timeout(*kind_->methods.find(call.request.method));
+}
+
+// Only the last call of a batch can have one.
+void Activation::watch_timeout() {
+  timeout_.disarm();
+  if (running_.size() != 1) return;
+  if (const DurationNs timeout = timeout_of(running_.front()); timeout != 0) timeout_.arm(now() + timeout);
+}
+
+void Activation::end_late_method() {
+  if (running_.empty()) return;
+  // In a task, because the answer can end this object and its timer.
+  launch("actor timeout", [this, work = running_.front().work](rt::Cx&) -> rt::Task<Result<>> {
+    if (services_.running.erase(work) == 0) co_return Result<>();
+    const Call& call = running(work);
+    const std::string message =
+        fmt::format("{} is unchanged by {}: it did not return within the method's timeout of {} ms",
+                    actor_label(actor_.name), call.request.method, timeout_of(call) / kMillisecond);
+    answer(work, std::unexpected(Error(Code::DEADLINE_EXCEEDED, Applied::NO, message)), {});
+    co_return Result<>();
+  });
 }
 
 std::vector<std::string> Activation::chain(uint64_t work) {
@@ -291,6 +342,12 @@ void Activation::emit(uint64_t work, ActorMessage effect) {
   if (call.effects_valid) call.effects.push_back(std::move(effect));
 }
 
+void Activation::raise(uint64_t work, std::string_view message) {
+  const std::string text =
+      fmt::format("{} raised in {}: {}", actor_label(actor_.name), running(work).request.method, message);
+  answer(work, std::unexpected(Error(code::REMOTE_ERROR, Applied::NO, text)), {});
+}
+
 void Activation::answer(uint64_t work, Result<Bytes> reply, Bytes state) {
   Call& answered = running(work);
   answered.result = std::move(reply);
@@ -307,156 +364,8 @@ void Activation::answer(uint64_t work, Result<Bytes> reply, Bytes state) {
     finish(first.front());
     finished_.splice(finished_.end(), first);
   }
+  watch_timeout();
   advance();
-}
-
-void Activation::finish(Call& call) {
-  ++services_.totals.calls[actor_.kind];
-  Reply reply;
-  if (!*call.result) {
-    reply.error = Error(code::REMOTE_ERROR, Applied::NO,
-                        fmt::format("{} raised in {}: {}", actor_label(actor_.name), call.request.method,
-                                    call.result->error().message));
-  } else if (const Result<> accepted = accept(call); accepted) {
-    reply.data = std::move(**call.result);
-  } else {
-    reply.error = Error(accepted.error().code, Applied::NO,
-                        fmt::format("{} is unchanged by {}: {}", actor_label(actor_.name),
-                                    call.request.method, accepted.error().message));
-    // The program passes any other state on to the calls that follow.
-    spoiled_ = call.state.size() <= kActorStateBytesMax;
-  }
-  if (reply.error) {
-    ++services_.totals.failures;
-    for (ActorMessage& timer : row_.timers) {
-      if (timer.target == call.timer) timer.problem = reply.error->message;
-    }
-    const bool given_up = !call.timer.empty() && row_.fire(call.timer, true, wall());
-    services_.totals.dropped += given_up ? 1 : 0;
-    if (!call.timer.empty() || call.request.is_output)
-      log(LogLevel::warn, "{}{}", given_up ? "giving up a timer: " : "",
-          printable_message(reply.error->message));
-  }
-  // Without a receipt, a delayed transmission could take effect after the caller has got this reply.
-  call.writes = call.writes || !call.timer.empty() || call.request.repeated || call.request.record;
-  if (call.writes && call.timer.empty() && !call.request.record) row_.remember(call.request, reply, wall());
-  dirty_ = dirty_ || call.writes;
-  call.answer = std::move(reply);
-}
-
-Result<> Activation::accept(Call& call) {
-  if (call.state.size() > kActorStateBytesMax) {
-    return fail(Code::LIMIT_EXCEEDED,
-                "its state would be {} bytes; at most {}. Keep large data in keys or blobs",
-                call.state.size(), kActorStateBytesMax);
-  }
-  if ((*call.result)->size() > kActorDataBytesMax)
-    return fail(Code::LIMIT_EXCEEDED, "the reply is {} bytes; at most {}", (*call.result)->size(),
-                kActorDataBytesMax);
-  ASPEN_CHECK(call.effects_valid);
-  call.writes = !call.effects.empty() || row_.state != call.state || row_.version != kind_->options.version;
-  if (call.timer.empty()) {
-    ASPEN_CHECK(row_.apply(std::move(call.effects), wall()));
-  } else {
-    std::vector<ActorMessage> before = row_.timers;
-    row_.fire(call.timer, false, wall());  // first, because the method may have set it again
-    if (const Result<> applied = row_.apply(std::move(call.effects), wall()); !applied) {
-      row_.timers = std::move(before);
-      return applied;
-    }
-  }
-  row_.state = std::exchange(call.state, {});
-  row_.version = kind_->options.version;
-  return {};
-}
-
-rt::Task<Result<>> Activation::commit(rt::Cx& cx) {
-  // Loads share the window, so actors are not loaded faster than they are stored. A cancel shows below.
-  Result<rt::Window::Permit> permit;
-  if (const size_t bytes = row_.state ? row_.state->size() : 0; dirty_ && bytes > limits::kSmallMessageBytes)
-    permit = co_await services_.rows.enter(cx, bytes);
-  Calls calls = std::exchange(finished_, {});
-  const bool writes = std::exchange(dirty_, false);
-  const uint64_t last_output = row_.last_output;
-  Result<std::optional<ActorRevision>> stored;
-  if (writes) {
-    ++services_.totals.writes;
-    row_.trim(wall());
-    row_.writer.reset();
-    if (!row_.timers.empty() || !row_.outputs.empty())
-      row_.writer = rights_of(services_.daemons.node.identity.membership);
-    Bytes encoded = codec::encode(row_);
-    row_bytes_ = encoded.size();
-    kv::Transaction replies;
-    for (const Call& call : calls) {
-      if (!call.request.record) continue;
-      const Reply& reply = std::get<Reply>(call.answer);
-      add_reply(replies, actor_, *call.request.record, {reply.data, reply.error});
-    }
-    stored = co_await write_actor(cx, store(), actor_, stored_, std::move(encoded), row_.alarm(),
-                                  std::move(replies));
-  } else {
-    stored = co_await verify_actor(cx, store(), actor_, stored_);
-  }
-  busy_ = false;
-  if (stored && *stored) {
-    stored_ = **stored;
-    stored_output_ = last_output;
-    for (Call& call : calls) {
-      if (call.respond) call.respond(std::move(call.answer));
-    }
-    co_return Result<>();
-  }
-  discard_changes();
-  // A record that is no longer open may be the cause, and only its caller reads it.
-  calls.remove_if([&](Call& call) {
-    if (call.request.record)
-      call.respond(Retry{stored ? "another write came first" : stored.error().message, true});
-    return call.request.record.has_value();
-  });
-  if (stored) {
-    ++services_.totals.conflicts;
-    requeue(std::move(calls));
-    co_return Result<>();
-  }
-  woken_at_ = 0;
-  const Error& error = stored.error();
-  const bool in_doubt = writes && error.applied != Applied::NO;
-  if (in_doubt || cx.cancelled() || (error.retryable() && !module::is_disk_full(error))) {
-    answer_all(std::move(calls), Retry{error.message, in_doubt});
-    co_return Result<>();
-  }
-  // A quota or a full disk does not keep the other calls from reading.
-  Calls readers;
-  for (auto call = calls.begin(); call != calls.end();) {
-    const auto one = call++;
-    if (writes && !one->writes) readers.splice(readers.end(), calls, one);
-  }
-  requeue(std::move(readers));
-  answer_all(
-      std::move(calls),
-      Reply{.error = Error(error.code, Applied::NO,
-                           fmt::format("{} is unchanged: {}", actor_label(actor_.name), error.message))});
-  co_return Result<>();
-}
-
-void Activation::discard_changes() {
-  loaded_ = dirty_ = false;
-  spoiled_ = true;
-  requeue(std::exchange(finished_, {}));
-}
-
-// A timer is still in the stored row.
-void Activation::requeue(Calls calls) {
-  const auto first = waiting_.begin();
-  for (Call& call : calls) {
-    if (!call.respond) continue;
-    waiting_.insert(first, {.request = std::move(call.request),
-                            .respond = std::move(call.respond),
-                            .sender = call.sender,
-                            .deadline = call.deadline,
-                            .late_at = call.late_at});
-  }
 }
 
 void Activation::answer_all(Calls calls, const Answer& answer) {

@@ -14,6 +14,7 @@
 
 #include "core/module/batch_pace.h"
 #include "core/modules/daemon/actors/actor_caller.h"
+#include "core/modules/daemon/actors/method_table.h"
 #include "core/modules/daemon/actors/output_backlog.h"
 
 namespace aspen::daemon {
@@ -28,6 +29,8 @@ struct ActorTotals {
   uint64_t conflicts = 0;
   uint64_t outputs = 0;
   uint64_t dropped = 0;  // outputs and timers
+  uint64_t dead_letters = 0;
+  uint64_t expired = 0;
 };
 
 // What the actors of one host share.
@@ -40,6 +43,15 @@ struct ActorServices {
   uint64_t last_work = 0;
   TimeNs warn_after = 0;  // of a blocked output
   std::function<void(Activation&)> on_idle = {};
+  bool has_claims = false;  // supports_claims() is known to hold
+
+  // Asks the store, unless it is known.
+  rt::Task<Result<bool>> learn_claims(rt::Cx& cx, std::string name) {
+    if (has_claims) co_return true;
+    ASPEN_CO_TRY(const bool supported, co_await supports_claims(cx, *daemons.node.store, std::move(name)));
+    has_claims = has_claims || supported;
+    co_return has_claims;
+  }
 };
 
 // Moving averages for one method.
@@ -52,6 +64,7 @@ struct MethodCost {
 struct ActorKind {
   std::string name;
   ActorKindOptions options;
+  MethodTable methods;
   TaskSet tasks;  // cancelled when it closes
   OutputBacklog backlog;
   rt::Notify backlogged = {};
@@ -91,9 +104,10 @@ class Activation : public std::enable_shared_from_this<Activation> {
   // Does whatever has become possible.
   void advance();
 
-  // These require unanswered work of this actor. An error is what the method raised.
+  // These require unanswered work of this actor.
   void emit(uint64_t work, ActorMessage effect);
   void answer(uint64_t work, Result<Bytes> reply, Bytes state);
+  void raise(uint64_t work, std::string_view message);
   // The chain of the calls that the work makes.
   std::vector<std::string> chain(uint64_t work);
 
@@ -124,36 +138,58 @@ class Activation : public std::enable_shared_from_this<Activation> {
     Bytes state = {};
     Answer answer = {};
     bool writes = false;
+    std::optional<DeadLetter> letter = {};
   };
   using Calls = std::list<Call>;
   using Queue = std::pair<ActorEffect, std::string>;  // of outputs
 
   void launch(const char* name, module::Ordered<> body);
   rt::Task<Result<>> load(rt::Cx& cx);
-  bool has_many_replies() const;
   void dispatch();
   bool take_timer();
+  void await_method(ActorMessage timer);
   void take_calls();
   Calls::iterator skip_late(Calls::iterator call);
   void measure(const Call& call);
   Call& running(uint64_t work);
+  DurationNs timeout_of(const Call& call) const;
+  void watch_timeout();
+  void end_late_method();
+  Error no_such_method(const std::string& method) const;
+  static void answer_all(Calls calls, const Answer& answer);
+
+  // activation_commit.cc
   void finish(Call& call);
   Result<> accept(Call& call);
+  void fail_timer(Call& call, const Error& error);
+  void make_letter(Call& call, ActorMessage failed, const Error& error);
+  bool has_many_claims() const;
+  ActorArchive::Terms archive_terms() const;
+  kv::Transaction changes_of(const Calls& calls);
   rt::Task<Result<>> commit(rt::Cx& cx);
+  void acknowledge(Calls calls);
+  void refuse(Calls calls, const Error& error, bool writes, bool cancelled);
   void discard_changes();
   void requeue(Calls calls);
-  static void answer_all(Calls calls, const Answer& answer);
 
   // activation_outputs.cc
   Result<> authorize(const ActorMessage& output) const;
+  Result<> authorize_host(const ActorMessage& output) const;
+  Result<> authorize_authors(const ActorMessage& output) const;
   bool is_revoked(const ActorAuthors& authors) const;
   bool is_stored(const ActorMessage& output) const;
   void start_deliveries();
   void warn_undelivered(std::string_view why);
   rt::Task<Result<>> deliver(rt::Cx& cx, ActorMessage receiver);
+  rt::Task<Result<>> deliver_one(rt::Cx& cx, const ActorMessage& output, uint64_t life);
+  void note_problem(const ActorMessage& output, uint64_t life, const Error& problem);
   rt::Task<Result<>> send_output(rt::Cx& cx, ActorMessage output, uint64_t life);
+  rt::Task<Result<>> tell(rt::Cx& cx, ActorMessage output, uint64_t life);
+  rt::Task<Result<std::optional<Bytes>>> find_told(rt::Cx& cx, const ActorMessage& output, uint64_t life);
+  rt::Task<Result<>> leave_letter(rt::Cx& cx, ActorMessage output, uint64_t life, Error error);
 
   module::SystemStore& store() const { return *services_.daemons.node.store; }
+  Principal own_rights() const { return rights_of(services_.daemons.node.identity.membership); }
   TimeNs now() const { return services_.daemons.node.executor.now(); }
   WallNs wall() const { return std::max<WallNs>(services_.daemons.node.executor.env().wall_now(), 0); }
 
@@ -162,13 +198,17 @@ class Activation : public std::enable_shared_from_this<Activation> {
   ActorName actor_;
   ActorRow row_;  // after the finished calls
   ActorRevision stored_;
+  ActorArchive archive_;
+  TimeNs short_until_ = 0;  // a write was refused, so the archive does not grow until then
+  uint64_t last_letter_ = 0;
   size_t row_bytes_ = 0;
   uint64_t stored_output_ = 0;  // ActorRow::last_output of that revision
 
   Calls waiting_;
   Calls running_;
   Calls finished_;
-  std::set<std::string> records_;  // of workflows' calls that have no answer yet
+  // Until when another call with a fenced claim is sent back to read its row; kNever: one has no answer yet.
+  std::map<std::pair<ActorClaim::Kind, Bytes>, TimeNs> claims_;
   bool loaded_ = false;
   bool dirty_ = false;    // the row differs from the last one that was written
   bool busy_ = false;     // with a load or a commit
@@ -178,6 +218,8 @@ class Activation : public std::enable_shared_from_this<Activation> {
   rt::Triage triage_;
   size_t batch_max_ = kActorBatchGrowth;
   TimeNs working_since_ = 0;
+  rt::Timer timeout_{services_.daemons.node.executor, [this] { end_late_method(); }};
+  std::set<std::string> told_;  // the receivers that may have a mark of delivered outputs
   std::set<Queue> delivering_;
   std::set<Queue> blocked_;  // until the next wake()
   WallNs woken_at_ = 0;      // timers up to then are due; 0: not woken

@@ -1,8 +1,21 @@
 // Delivers an Activation's stored outputs, in order for each destination, and within their authors' rights.
-#include "core/base/hash.h"
 #include "core/modules/daemon/actors/activation.h"
 
 namespace aspen::daemon {
+namespace {
+
+module::Action action_of(const ActorMessage& output) {
+  return output.effect == ActorEffect::publish ? module::Action::publish : module::Action::daemon;
+}
+
+// Whether another attempt would fail too.
+bool is_final(const Error& error) {
+  constexpr std::array kFinal{Code::NOT_FOUND,      Code::PERMISSION_DENIED, Code::INVALID_ARGUMENT,
+                              Code::LIMIT_EXCEEDED, code::WRONG_KIND,        code::REMOTE_ERROR};
+  return std::ranges::count(kFinal, error.code) > 0;
+}
+
+}  // namespace
 
 bool Activation::is_revoked(const ActorAuthors& authors) const {
   return std::ranges::any_of(
@@ -10,12 +23,22 @@ bool Activation::is_revoked(const ActorAuthors& authors) const {
 }
 
 Result<> Activation::authorize(const ActorMessage& output) const {
+  if (!is_revoked(output.authors)) ASPEN_CHECK(authorize_host(output));
+  return authorize_authors(output);
+}
+
+Result<> Activation::authorize_host(const ActorMessage& output) const {
+  const Result<> own =
+      module::authorize(services_.daemons.node.identity.membership, action_of(output), output.destination());
+  if (!own) return fail(own.error().code, "its host was refused: {}", own.error().message);
+  return {};
+}
+
+Result<> Activation::authorize_authors(const ActorMessage& output) const {
   if (is_revoked(output.authors)) return fail(Code::PERMISSION_DENIED, "its caller's ticket was revoked");
   const bool publishes = output.effect == ActorEffect::publish;
-  const module::Action action = publishes ? module::Action::publish : module::Action::daemon;
+  const module::Action action = action_of(output);
   const std::string name = output.destination();
-  if (const Result<> own = module::authorize(services_.daemons.node.identity.membership, action, name); !own)
-    return fail(own.error().code, "its host was refused: {}", own.error().message);
   for (const Principal& author : output.authors) {
     const Result<> allowed =
         publishes && author.tags
@@ -38,7 +61,7 @@ void Activation::start_deliveries() {
     // An output that is only to be dropped need not wait for its receiver.
     if (kind_->backlog.begin(actor_.name, output, now(), is_revoked(output.authors))) {
       delivering_.insert(queue);
-      const ActorMessage receiver{output.effect, output.target, output.id};
+      const ActorMessage receiver{output.effect, output.target, output.id, output.method};
       launch("actor outputs", [this, receiver](rt::Cx& cx) { return deliver(cx, receiver); });
       continue;
     }
@@ -68,20 +91,9 @@ rt::Task<Result<>> Activation::deliver(rt::Cx& cx, ActorMessage receiver) {
   }
   uint64_t done = 0;
   for (const ActorMessage& output : outputs) {
-    Result<> sent = authorize(output);
-    const auto send = [&](rt::Cx& task) { return send_output(task, output, life); };
-    if (sent) sent = co_await within(cx, kActorDeliveryTime, send);
-    constexpr std::array kFinal{Code::NOT_FOUND, Code::PERMISSION_DENIED, Code::INVALID_ARGUMENT,
-                                Code::LIMIT_EXCEEDED, code::WRONG_KIND};
-    if (sent) {
-      ++services_.totals.outputs;
-    } else if (std::ranges::count(kFinal, sent.error().code) > 0) {
-      ++services_.totals.dropped;
-      log(LogLevel::warn, "{} dropped an output to {:?}: {:?}", actor_label(actor_.name),
-          output.destination(), sent.error().message);
-    } else {
+    if (const Result<> ended = co_await deliver_one(cx, output, life); !ended) {
       blocked_.insert(queue);
-      if (!cx.cancelled()) warn_undelivered(sent.error().message);
+      if (!cx.cancelled()) note_problem(output, life, ended.error());
       break;
     }
     done = output.number;
@@ -90,8 +102,50 @@ rt::Task<Result<>> Activation::deliver(rt::Cx& cx, ActorMessage receiver) {
   kind_->backlog.end(actor_.name, receiver, !blocked_.contains(queue), now());
   if (kind_->backlog.has_waiting()) kind_->backlogged.notify_all();
   const auto is_done = [&](const ActorMessage& one) { return one.number <= done && one.queue() == queue; };
-  if (loaded_ && stored_.life == life && std::erase_if(row_.outputs, is_done) > 0) dirty_ = true;
+  if (!loaded_ || stored_.life != life || std::erase_if(row_.outputs, is_done) == 0) co_return Result<>();
+  dirty_ = true;
+  if (receiver.effect == ActorEffect::tell && services_.has_claims && authorize_host(receiver))
+    told_.insert(receiver.destination());
   co_return Result<>();
+}
+
+// Fails if the output has to wait.
+rt::Task<Result<>> Activation::deliver_one(rt::Cx& cx, const ActorMessage& output, uint64_t life) {
+  const bool tells = output.effect == ActorEffect::tell;
+  Result<> sent = authorize_authors(output);
+  if (sent) {
+    sent = authorize_host(output);
+    if (!sent && tells) co_return sent;  // the next host may have the right
+  }
+  if (sent) {
+    const auto send = [&](rt::Cx& task) -> rt::Task<Result<>> {
+      if (!tells) co_return co_await send_output(task, output, life);
+      Result<> told = co_await tell(task, output, life);
+      if (told || !is_final(told.error()) || !services_.has_claims) co_return told;
+      co_return co_await leave_letter(task, output, life, told.error());
+    };
+    sent = co_await within(cx, kActorDeliveryTime, send);
+  }
+  if (sent) {
+    ++services_.totals.outputs;
+  } else if (is_final(sent.error())) {
+    ++services_.totals.dropped;
+    log(LogLevel::warn, "{} dropped an output to {:?}: {:?}", actor_label(actor_.name), output.destination(),
+        sent.error().message);
+    co_return Result<>();
+  }
+  co_return sent;
+}
+
+// What only a deploy can solve is stored, for `aspen doctor`.
+void Activation::note_problem(const ActorMessage& output, uint64_t life, const Error& problem) {
+  warn_undelivered(problem.message);
+  if (!loaded_ || stored_.life != life) return;
+  if (problem.code != Code::UNSUPPORTED && problem.code != Code::PERMISSION_DENIED) return;
+  const auto found = std::ranges::find(row_.outputs, output.number, &ActorMessage::number);
+  if (found == row_.outputs.end() || !found->problem.empty()) return;
+  found->problem = problem.message;
+  dirty_ = true;
 }
 
 rt::Task<Result<>> Activation::send_output(rt::Cx& cx, ActorMessage output, uint64_t life) {
@@ -103,16 +157,18 @@ rt::Task<Result<>> Activation::send_output(rt::Cx& cx, ActorMessage output, uint
     auto flush = daemons.channels.flush();
     co_return co_await flush(cx);
   }
-  if (output.effect == ActorEffect::send) {
-    auto send =
-        daemons.senders.submit(output.target, std::move(output.data), false,
-                               {.source = Source{actor_.name, life, output.number}, .headers = output.trace});
-    ASPEN_CO_CHECK(co_await send(cx));
-    co_return Result<>();
-  }
+  auto send =
+      daemons.senders.submit(output.target, std::move(output.data), false,
+                             {.source = Source{actor_.name, life, output.number}, .headers = output.trace});
+  ASPEN_CO_CHECK(co_await send(cx));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Activation::tell(rt::Cx& cx, ActorMessage output, uint64_t life) {
   ActorCall call{.kind = output.target,
                  .method = output.method,
                  .arguments = std::move(output.data),
+                 .session = output_session(actor_.name, life),
                  .sequence = output.number,
                  .floor = output.number,
                  .stamp = output.time,
@@ -120,12 +176,49 @@ rt::Task<Result<>> Activation::send_output(rt::Cx& cx, ActorMessage output, uint
                  .is_output = true,
                  .headers = output.trace,
                  .authors = output.authors};
-  const Hash session = hash("aspen actor session", {actor_.name, std::to_string(life)});
-  for (size_t i = 0; i < sizeof call.session; ++i) call.session = (call.session << 8U) | session.at(i);
-  const Result<Bytes> reply =
-      co_await services_.caller.transmit(cx, ActorName::of(output.target, output.id), std::move(call));
-  // The receiver's host logs what its method raises.
-  if (!reply && reply.error().code != code::REMOTE_ERROR) co_return std::unexpected(reply.error());
+  const ActorCaller::Lookup lookup = [&](rt::Cx& task) { return find_told(task, output, life); };
+  const bool marks = services_.has_claims;
+  if (marks) {
+    const DurationNs age = wall() - output.time;
+    call.claim.emplace(age < kActorMethodWaitTime ? ActorClaim::Kind::mark : ActorClaim::Kind::overdue, "",
+                       actor_.name);
+    if (std::abs(age) > kActorSessionTime) {  // the tombstone of a deleted receiver may be gone
+      ASPEN_CO_TRY(const std::optional<Bytes> told, co_await lookup(cx));
+      if (told) co_return Result<>();
+    }
+  }
+  ASPEN_CO_CHECK(co_await services_.caller.transmit(cx, ActorName::of(output.target, output.id),
+                                                    std::move(call), marks ? &lookup : nullptr));
+  co_return Result<>();
+}
+
+// A mark is erased only with its output. So the mark is read first, and then this actor's stored row.
+rt::Task<Result<std::optional<Bytes>>> Activation::find_told(rt::Cx& cx, const ActorMessage& output,
+                                                             uint64_t life) {
+  const Bytes key = claim_key(module::Area::actor_mark, output.destination(),
+                              actor_key_number(output_session(actor_.name, life)));
+  ASPEN_CO_TRY(const kv::GetReply mark, co_await store().get(cx, {key}));
+  if (mark.record && parse_actor_key_number(mark.record->value) >= output.number) co_return Bytes();
+  ASPEN_CO_TRY(const StoredActor own, co_await read_actor_row(cx, store(), actor_));
+  if (own.at.life == life && std::ranges::count(own.row.outputs, output.number, &ActorMessage::number) > 0)
+    co_return std::nullopt;
+  co_return Bytes();
+}
+
+// For a receiver that could not: its host runs an earlier release, or its name belongs to another kind.
+rt::Task<Result<>> Activation::leave_letter(rt::Cx& cx, ActorMessage output, uint64_t life, Error error) {
+  constexpr uint64_t kSpread = 1'000'000;  // every attempt finds the same number, and other senders do not
+  const uint64_t number =
+      (output.time / kMicrosecond) + (output_session(actor_.name, life) % kSpread) + output.number;
+  const ActorName receiver = ActorName::of(output.target, output.id);
+  output.time = wall();
+  output.problem = error.message;
+  kv::Transaction transaction;
+  add_letter(transaction, receiver.name, number,
+             {receiver.kind, actor_.name, std::move(output), own_rights()});
+  ASPEN_CO_CHECK(co_await store().write(cx, std::move(transaction)));
+  ++services_.totals.dead_letters;
+  log(LogLevel::warn, "a dead letter: {:?}", error.message);
   co_return Result<>();
 }
 

@@ -42,15 +42,35 @@ Error actor_cycle_error(const std::vector<std::string>& path, Applied applied) {
                   fmt::join(path, " -> "))};
 }
 
-rt::Task<Result<Bytes>> ActorCaller::call(rt::Cx& cx, ActorName actor, ActorCall call) {
+rt::Task<Result<Bytes>> ActorCaller::call(rt::Cx& cx, ActorName actor, ActorCall call, const Lookup* lookup) {
+  if (lookup == nullptr && call.claims(ActorClaim::Kind::key))
+    co_return co_await call_with_key(cx, std::move(actor), std::move(call));
   call.session = session_;
   call.sequence = ++last_sequence_;
   call.stamp = std::max<WallNs>(cx.env().wall_now(), 0);
   const auto entry = open_.emplace(actor.name, call.sequence).first;
   call.floor = open_.lower_bound({actor.name, 0})->second;
-  Result<Bytes> reply = co_await transmit(cx, std::move(actor), std::move(call));
+  Result<Bytes> reply = co_await transmit(cx, std::move(actor), std::move(call), lookup);
   open_.erase(entry);
   co_return reply;
+}
+
+rt::Task<Result<Bytes>> ActorCaller::call_with_key(rt::Cx& cx, ActorName actor, ActorCall call) {
+  const std::string key = call.claim->id;
+  const Bytes digest = call_digest(call);
+  const Lookup find_reply = [&](rt::Cx& task) -> rt::Task<Result<std::optional<Bytes>>> {
+    const Bytes row = claim_key(module::Area::actor_key, actor.name, key);
+    ASPEN_CO_TRY(const kv::GetReply got, co_await services_.node.store->get(task, {row}));
+    if (!got.record) co_return std::nullopt;
+    ASPEN_CO_TRY(KeyedReply kept, codec::decode<KeyedReply>(got.record->value, "stored reply"));
+    if (kept.digest == digest) co_return std::move(kept.reply);
+    co_return fail(Code::INVALID_ARGUMENT,
+                   "{} has run another call with the idempotency key {:?}; use a new key for each operation",
+                   actor_label(actor.name), key);
+  };
+  ASPEN_CO_TRY(std::optional<Bytes> known, co_await find_reply(cx));
+  if (known) co_return std::move(*known);
+  co_return co_await this->call(cx, actor, std::move(call), &find_reply);
 }
 
 // A host does not read the record. So after any doubt the caller does, instead of having the method run
@@ -66,7 +86,7 @@ rt::Task<Result<module::CallRecord>> ActorCaller::call_once(rt::Cx& cx, module::
       if (!got.record->value.empty()) co_return codec::decode<module::CallRecord>(got.record->value, "reply");
     }
     ActorCall request{.kind = call.kind, .method = call.method, .arguments = call.arguments};
-    request.record.emplace(call.record);
+    request.claim.emplace(ActorClaim::Kind::record, call.record);
     Result<Bytes> reply = std::unexpected(
         Error(Code::CANCELLED, Applied::NO,
               fmt::format("the call to {} was cancelled, and has no effect", actor_label(actor.name))));
@@ -87,7 +107,12 @@ rt::Task<Result<module::CallRecord>> ActorCaller::call_once(rt::Cx& cx, module::
   }
 }
 
-rt::Task<Result<Bytes>> ActorCaller::transmit(rt::Cx& cx, ActorName actor, ActorCall call) {
+rt::Task<Result<Bytes>> ActorCaller::transmit(rt::Cx& cx, ActorName actor, ActorCall call,
+                                              const Lookup* lookup) {
+  const bool is_recorded = call.claims(ActorClaim::Kind::record);
+  const bool rests_on_receipt = !call.is_output && !call.is_fenced();
+  const TimeNs resend_until = cx.after(kActorTombstoneTime);
+  bool in_doubt = false;
   const auto failure = [&call](Code code, std::string message) {
     return std::unexpected(Error(code, call.repeated ? Applied::MAYBE : Applied::NO, std::move(message)));
   };
@@ -98,6 +123,16 @@ rt::Task<Result<Bytes>> ActorCaller::transmit(rt::Cx& cx, ActorName actor, Actor
       co_return failure(ready.error().code, fmt::format("{}, waiting for {}: {}", ready.error().message,
                                                         actor_label(actor.name), obstacle));
     }
+    if (call.repeated && rests_on_receipt && cx.now() > resend_until) {
+      co_return failure(Code::SESSION_EXPIRED,
+                        fmt::format("{} has not answered for an hour, and may have forgotten the call: {}",
+                                    actor_label(actor.name), obstacle));
+    }
+    if (lookup != nullptr && std::exchange(in_doubt, false)) {
+      Result<std::optional<Bytes>> known = co_await (*lookup)(cx);
+      if (!known) co_return failure(known.error().code, known.error().message);
+      if (*known) co_return std::move(**known);
+    }
     if (cx.deadline() != kNever)
       call.timeout = std::clamp<DurationNs>(cx.deadline() - cx.now(), 1, kTimerDelayMax);
     Result<Answer> answer = Retry{};
@@ -106,7 +141,7 @@ rt::Task<Result<Bytes>> ActorCaller::transmit(rt::Cx& cx, ActorName actor, Actor
     } else {
       answer = co_await explain_unhosted(cx, actor, call.repeated);
       // A workflow waits without a worker.
-      if (answer && call.record && !place_actor(services_.mesh, actor))
+      if (answer && is_recorded && !place_actor(services_.mesh, actor))
         co_return failure(Code::NOT_FOUND, std::get<Retry>(*answer).reason);
     }
     if (!answer) co_return failure(answer.error().code, answer.error().message);
@@ -117,15 +152,19 @@ rt::Task<Result<Bytes>> ActorCaller::transmit(rt::Cx& cx, ActorName actor, Actor
       co_return std::unexpected(*reply->error);
     }
     if (const auto* expired = std::get_if<Expired>(&*answer)) {
-      if (call.repeated && !call.is_output) {
-        co_return failure(Code::SESSION_EXPIRED,
-                          fmt::format("{} cannot tell whether it has run the call; it remembers {} callers",
-                                      actor_label(actor.name), kActorSessionsMax));
+      if (call.repeated && rests_on_receipt) {
+        co_return failure(
+            Code::SESSION_EXPIRED,
+            fmt::format(
+                "{} cannot tell whether it has run the call: it was deleted, or has had {} other callers",
+                actor_label(actor.name), kActorSessionsMax));
       }
+      in_doubt = true;
       call.stamp = static_cast<WallNs>(std::min(expired->position, kTimeField.max - 1)) + 1;
     } else if (const auto* retry = std::get_if<Retry>(&*answer)) {
       call.repeated = call.repeated || retry->maybe_applied;
-      if (call.repeated && call.record) co_return failure(Code::UNAVAILABLE, retry->reason);
+      in_doubt = retry->maybe_applied;
+      if (call.repeated && is_recorded) co_return failure(Code::UNAVAILABLE, retry->reason);
       // An attempt that the deadline cut short says less than a refusal for load.
       if (!cx.cancelled() || !is_about_load(obstacle)) obstacle = retry->reason;
       // Gossip may not have brought the record that its host went by.
@@ -181,7 +220,7 @@ rt::Task<Result<Answer>> ActorCaller::explain_unhosted(rt::Cx& cx, const ActorNa
   if (in_doubt) co_return unhosted;
   const Result<> synced = co_await services_.mesh.sync(cx);
   if (!synced || place_actor(services_.mesh, actor)) co_return unhosted;
-  const Result<StoredActor> stored = co_await read_actor(cx, *services_.node.store, actor);
+  const Result<StoredActor> stored = co_await read_actor_row(cx, *services_.node.store, actor);
   if (cx.cancelled() || (stored ? stored->at.revision != 0 : stored.error().retryable())) co_return unhosted;
   co_return fail(Code::NOT_FOUND, "{}", unhosted.reason);
 }

@@ -20,10 +20,14 @@ class ActorCaller {
   explicit ActorCaller(Services& services)
       : services_(services), session_(services.node.executor.env().random_u64()) {}
 
-  // Numbers the call and sends it.
-  rt::Task<Result<Bytes>> call(rt::Cx& cx, ActorName actor, ActorCall call);
-  // Sends a call that has its numbers.
-  rt::Task<Result<Bytes>> transmit(rt::Cx& cx, ActorName actor, ActorCall call);
+  // Reads the row that a call claims. Returns the reply if the call has counted. Hosts do not read these
+  // rows.
+  using Lookup = std::function<rt::Task<Result<std::optional<Bytes>>>(rt::Cx&)>;
+
+  // Numbers the call and sends it. One with an idempotency key needs no `lookup`.
+  rt::Task<Result<Bytes>> call(rt::Cx& cx, ActorName actor, ActorCall call, const Lookup* lookup = nullptr);
+  // Sends a call that has its numbers. After any doubt it runs `lookup` first.
+  rt::Task<Result<Bytes>> transmit(rt::Cx& cx, ActorName actor, ActorCall call, const Lookup* lookup);
   // As module::RecordedCalls::call_once.
   rt::Task<Result<module::CallRecord>> call_once(rt::Cx& cx, module::RecordedCall call);
   // While a method of `waiter` calls `callee`. Fails once that one waits for `waiter`, on whoever's behalf.
@@ -40,6 +44,7 @@ class ActorCaller {
     rt::Oneshot<Answer>* answered;
   };
 
+  rt::Task<Result<Bytes>> call_with_key(rt::Cx& cx, ActorName actor, ActorCall call);
   rt::Task<Answer> attempt(rt::Cx& cx, NodeId host, const ActorName& actor, const ActorCall& call);
   // Errors: NOT_FOUND unless the actor exists, and so is worth waiting for.
   rt::Task<Result<Answer>> explain_unhosted(rt::Cx& cx, const ActorName& actor, bool in_doubt);

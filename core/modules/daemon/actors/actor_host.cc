@@ -1,8 +1,10 @@
 #include "core/modules/daemon/actors/actor_host.h"
 
+#include "core/base/mutant.h"
 #include "core/crypto/tag_rules.h"
 #include "core/module/mirror.h"
 #include "core/modules/daemon/actors/actor_alarms.h"
+#include "core/modules/daemon/actors/actor_sweeper.h"
 #include "core/net/limits.h"
 
 namespace aspen::daemon {
@@ -17,19 +19,31 @@ Result<uint64_t> ActorHost::add_kind(const std::string& name, ActorKindOptions o
     return fail(Code::ALREADY_EXISTS, "actor kind {:?} is already registered on this node", name);
   if (kinds_.size() >= kKindsMax)
     return fail(Code::LIMIT_EXCEEDED, "a node can register at most {} actor kinds", kKindsMax);
+  ASPEN_TRY(MethodTable methods, MethodTable::make(options));
   OutputBacklog backlog(
       [this](const std::string& told) { return place_actor(daemons_.mesh, {told}).has_value(); });
   // NOLINTNEXTLINE(modernize-make-shared): an aggregate that cannot move
-  const std::shared_ptr<ActorKind> added(
-      new ActorKind{name, options, TaskSet(daemons_.node.background), std::move(backlog)});
+  const std::shared_ptr<ActorKind> added(new ActorKind{
+      name, std::move(options), std::move(methods), TaskSet(daemons_.node.background), std::move(backlog)});
   added->offer = offer_for(*added);
   ASPEN_CHECK(daemons_.mesh.offer(added->offer));
   kinds_[++last_registration_] = added;
   watch_actor_alarms(daemons_, added,
                      [this, added](const ActorAlarm& alarm) { activate(added, alarm.name).wake(alarm.due); });
+  sweep_actors(services_, added);
+  if (!services_.has_claims)
+    added->tasks.spawn("actor version", [this, name](rt::Cx& cx) { return await_claims(cx, name); });
   if (last_registration_ == 1)
     daemons_.tasks.spawn("actor cordon", [this](rt::Cx& cx) { return follow_cordon(cx); });
   return last_registration_;
+}
+
+rt::Task<Result<>> ActorHost::await_claims(rt::Cx& cx, std::string kind) {
+  while (!services_.has_claims) {
+    ASPEN_CO_CHECK(co_await cx.sleep(kTimerRecheckPeriod));
+    std::ignore = co_await services_.learn_claims(cx, kind + '/');
+  }
+  co_return Result<>();
 }
 
 mesh::Offer ActorHost::offer_for(const ActorKind& kind) const {
@@ -136,6 +150,13 @@ void ActorHost::take(const net::Connection& from, const std::string& name, Actor
   const std::shared_ptr<ActorKind> hosted = serving(call.kind);
   if (!hosted || place_actor(daemons_.mesh, {call.kind, name}) != daemons_.id())
     return respond(Retry{fmt::format("node {} is not its host", daemons_.id().short_string())});
+  // The sender keeps the call, and its later ones to this actor.
+  if (call.is_output && !call.claims(ActorClaim::Kind::overdue) &&
+      hosted->methods.find(call.method) == nullptr && !ASPEN_MUTANT("actor-tells-fail-on-old-hosts")) {
+    return respond(Reply{.error = Error(Code::UNSUPPORTED, Applied::NO,
+                                        fmt::format("the host of {} {}", actor_label(name),
+                                                    hosted->methods.explain(call.method)))});
+  }
 
   const crypto::Membership& ticket = from.membership();
   const Share share = daemons_.share_of(ticket.share);
@@ -213,7 +234,9 @@ module::Counters ActorHost::status() const {
                             {"loads_total", totals.loads},
                             {"conflicts_total", totals.conflicts},
                             {"outputs_total", totals.outputs},
-                            {"dropped_total", totals.dropped}};
+                            {"dropped_total", totals.dropped},
+                            {"dead_letters_total", totals.dead_letters},
+                            {"expired_total", totals.expired}};
   totals.calls.report(counters, "calls_total", "kind");
   for (const auto& [registration, one] : kinds_) {
     for (const auto& [name, actor] : one->actors) {

@@ -12,7 +12,7 @@ class ActorHost {
  public:
   explicit ActorHost(ActorServices& services);
 
-  // Returns the registration. Errors: ALREADY_EXISTS, LIMIT_EXCEEDED.
+  // Returns the registration. Errors: ALREADY_EXISTS, INVALID_ARGUMENT, LIMIT_EXCEEDED.
   Result<uint64_t> add_kind(const std::string& name, ActorKindOptions options);
   // Sends further calls elsewhere, and closes the registration once the running ones are stored.
   void retire(uint64_t registration);
@@ -35,6 +35,7 @@ class ActorHost {
   void on_idle(Activation& actor);
   void unload(Activation& actor);
   void sweep();
+  rt::Task<Result<>> await_claims(rt::Cx& cx, std::string kind);
   rt::Task<Result<>> follow_cordon(rt::Cx& cx);
 
   ActorServices& services_;

@@ -1,6 +1,6 @@
 #include "core/modules/daemon/actors/actor_problems.h"
 
-#include "core/modules/daemon/actors/actor_caller.h"
+#include "core/modules/daemon/actors/dead_letters.h"
 
 namespace aspen::daemon {
 namespace {
@@ -22,9 +22,18 @@ std::optional<module::Diagnosis::Problem> actor_problem(const Services& services
     if (output.effect == ActorEffect::tell &&
         !place_actor(services.mesh, ActorName::of(output.target, output.id)))
       return unhosted("a told call", output.target);
+    if (output.problem.empty()) continue;
+    return module::Diagnosis::Problem{
+        false, fmt::format("a told call of {} waits: {:?}", actor_label(alarm.name), output.problem),
+        "deploy hosts that have the method and the permission"};
   }
   for (const ActorMessage& timer : row.timers) {
     if (timer.problem.empty()) continue;
+    if (!timer.id.empty()) {
+      return module::Diagnosis::Problem{
+          false, fmt::format("the timer {:?} waits: {:?}", timer.target, timer.problem),
+          "deploy hosts that have the method, or cancel the timer"};
+    }
     return module::Diagnosis::Problem{
         false, fmt::format("the timer {:?} fails: {:?}", timer.target, timer.problem),
         "its host's log has the stack trace; fix the method, or cancel the timer"};
@@ -32,10 +41,31 @@ std::optional<module::Diagnosis::Problem> actor_problem(const Services& services
   return {};
 }
 
+rt::Task<Result<>> find_dead_letters(rt::Cx& cx, Services& services,
+                                     std::vector<module::Diagnosis::Problem>& problems) {
+  for (std::string after; problems.size() < kActorProblemsMax / 2;) {
+    ASPEN_CO_TRY(const std::vector<ActorDeadLetter> page,
+                 co_await list_dead_letters(cx, services, after, ""));
+    if (page.empty()) break;
+    const ActorDeadLetter& first = page.front();
+    const auto count = std::ranges::count(page, first.kind, &ActorDeadLetter::kind);
+    problems.push_back(
+        {false,
+         fmt::format("the actor kind {:?} has {}{} dead letter{}, such as {:?}", first.kind,
+                     std::cmp_less(count, kPageRows) ? "" : "at least ", count, count == 1 ? "" : "s",
+                     first.reason),
+         fmt::format("`aspen actor dead {}` lists them; fix the cause, then retry or discard them",
+                     first.kind)});
+    after = first.kind + "0#0";  // the first name after KIND/
+  }
+  co_return Result<>();
+}
+
 }  // namespace
 
 rt::Task<Result<>> find_actor_problems(rt::Cx& cx, Services& services,
                                        std::vector<module::Diagnosis::Problem>& problems) {
+  ASPEN_CO_CHECK(co_await find_dead_letters(cx, services, problems));
   ASPEN_CO_TRY(const std::vector<Bytes> prefixes, listable_prefixes(services.node.identity.membership));
   for (const Bytes& prefix : prefixes) {
     const Bytes start = module::system_key(module::Area::actor_alarm, prefix);

@@ -1,4 +1,4 @@
-// What `aspen doctor` says about actors: timers that raise, and work that waits for a kind without a host.
+// What `aspen doctor` says about actors: dead letters, timers that raise, and work that waits for a host.
 #pragma once
 
 #include "core/modules/daemon/services.h"

@@ -1,5 +1,7 @@
 #include "core/modules/daemon/actors/actor_row.h"
 
+#include <charconv>
+
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"
 #include "core/modules/channel/pattern.h"
@@ -13,7 +15,25 @@ size_t encoded_bytes(const std::vector<ActorMessage>& messages) {
   return encoder.out.take().size();
 }
 
+WallNs first_due(const ActorMessage& timer) {
+  WallNs due = timer.time;
+  std::from_chars(timer.id.data(), timer.id.data() + timer.id.size(), due);
+  return std::clamp<WallNs>(due, 0, timer.time);
+}
+
 }  // namespace
+
+std::string fold_name(std::string name) {
+  std::erase(name, '_');
+  for (char& letter : name) {
+    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
+  }
+  return name;
+}
+
+size_t reply_bytes(const Reply& reply) {
+  return reply.data.size() + (reply.error ? reply.error->message.size() : 0);
+}
 
 std::string actor_label(std::string_view name) {
   return "actor " + aspen::quoted(name, module::kNameBytesMax);
@@ -57,7 +77,7 @@ Result<> check_actor_effect(const ActorMessage& effect) {
 }
 
 std::optional<Answer> ActorRow::recall(const ActorCall& call) const {
-  if (call.record) return {};
+  if (call.claims(ActorClaim::Kind::record)) return {};
   const auto session = std::ranges::find(sessions, call.session, &ActorSession::id);
   if (session != sessions.end() && !ASPEN_MUTANT("actor-repeats-calls")) {
     if (call.sequence < session->floor) return Reply{};  // only an output's sender still listens
@@ -105,7 +125,7 @@ void ActorRow::trim(WallNs now) {
     for (auto receipt = session->receipts.rbegin(); receipt != session->receipts.rend(); ++receipt) {
       std::optional<Reply>& reply = receipt->reply;
       if (std::exchange(is_latest, false) || !reply) continue;
-      const size_t size = reply->data.size() + (reply->error ? reply->error->message.size() : 0);
+      const size_t size = reply_bytes(*reply);
       if (bytes + size > kActorRepliesBytesMax || (size > kActorOldReplyBytesMax && is_old(*session)))
         reply.reset();
       if (reply) bytes += size;
@@ -149,6 +169,8 @@ bool ActorRow::fire(const std::string& timer, bool failed, WallNs now) {
   const auto found = std::ranges::find(timers, timer, &ActorMessage::target);
   if (found == timers.end()) return false;
   if (!failed) found->problem.clear();
+  found->time = first_due(*found);
+  found->id.clear();
   if (found->period != 0) {
     found->time += (std::max<DurationNs>(now - found->time, 0) / found->period + 1) * found->period;
   } else if (failed && found->number < kActorTimerAttempts - 1) {
@@ -158,6 +180,26 @@ bool ActorRow::fire(const std::string& timer, bool failed, WallNs now) {
     return failed;
   }
   return false;
+}
+
+DurationNs ActorRow::postpone(const std::string& timer, std::string problem, WallNs now) {
+  ActorMessage& found = *std::ranges::find(timers, timer, &ActorMessage::target);
+  const WallNs due = first_due(found);
+  found.id = std::to_string(due);
+  found.time = now + std::clamp((now - due) / 4, kActorTimerRetryDelay, kActorMethodRecheckMax);
+  found.problem = std::move(problem);
+  return now - due;
+}
+
+void ActorRow::adopt(const Principal& rights) {
+  if (!writer || writer == rights) return;
+  for (ActorMessage& timer : timers) add_author(timer.authors, *writer);
+  for (ActorMessage& output : outputs) add_author(output.authors, *writer);
+}
+
+void ActorRow::sign(const Principal& rights) {
+  writer.reset();
+  if (!timers.empty() || !outputs.empty()) writer = rights;
 }
 
 WallNs ActorRow::alarm() const {

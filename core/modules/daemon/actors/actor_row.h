@@ -16,6 +16,10 @@ std::string actor_label(std::string_view name);
 // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
 Result<> check_actor(const std::string& kind, const std::string& id);
 
+// Without underscores and in lower case, so that `item_count` and `ItemCount` are one name.
+std::string fold_name(std::string name);
+size_t reply_bytes(const Reply& reply);
+
 // What `ticket` allows, without its author or tags.
 Principal rights_of(const crypto::Membership& ticket);
 // Unless it is there. At the limit, it replaces the oldest after the first.
@@ -25,7 +29,7 @@ void add_author(ActorAuthors& authors, Principal principal);
 struct ActorMessage {
   ActorEffect effect = ActorEffect::publish;
   std::string target = {};  // a channel, a daemon, a kind of actors, or the timer's name
-  std::string id = {};      // of the actor to tell
+  std::string id = {};      // of the actor to tell; of a postponed timer, the time when it was due
   std::string method = {};
   Bytes data = {};
   WallNs time = 0;  // when a timer is due, or an output was made; in an effect, the delay
@@ -33,7 +37,7 @@ struct ActorMessage {
   uint64_t number = 0;  // of an output, its sequence number; of a timer, its failed attempts
   module::Headers trace = {};
   ActorAuthors authors = {};
-  std::string problem = {};  // why a timer's last run failed
+  std::string problem = {};  // why a timer's last run failed, or why an output waits
 
   // Outputs of one queue keep their order. All channels share one, because a subscription can match several.
   std::pair<ActorEffect, std::string> queue() const {
@@ -111,8 +115,14 @@ struct ActorRow {
   const ActorMessage* next_timer() const;
   // Removes a timer or moves it to its next time. True if a single timer has failed for the last time.
   bool fire(const std::string& timer, bool failed, WallNs now);
+  // Moves a due timer whose method the host lacks, which costs no attempt. Returns how long it has waited.
+  DurationNs postpone(const std::string& timer, std::string problem, WallNs now);
   // When a host has to load the actor without a call; kNever if it need not.
   WallNs alarm() const;
+
+  // A node with these rights has read the row, or is about to write it; see `writer`.
+  void adopt(const Principal& rights);
+  void sign(const Principal& rights);
 
   static void fields(auto& self, auto& field) {
     field("actor_kind", self.kind, kNameField);

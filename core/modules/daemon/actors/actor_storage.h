@@ -1,8 +1,10 @@
 // Actors in the system keyspace.
 //
 //   Area::actor        KIND/ID                          ActorRow
+//   Area::actor        KIND/ID, 0, ...                  see actor_archive.h
 //   Area::actor_alarm  KIND/, 0, ActorRow::alarm(), ID  empty
-//   Area::actor_call   KIND/ID, 0, the call's id        empty, or module::CallRecord
+//
+// call_claims.h has the other areas.
 //
 // There is no owner: a write compares the revision of the row that it replaces, which fences every other
 // host. So an idle actor costs nothing but its row.
@@ -11,10 +13,14 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/module/system_store.h"
-#include "core/modules/daemon/actors/actor_row.h"
+#include "core/module/mirror.h"
+#include "core/modules/daemon/actors/call_claims.h"
 
 namespace aspen::daemon {
+
+// All that is stored or sent of actors outside a frame.
+using ActorValue =
+    std::variant<ActorRow, ActorWaits, ActorOffer, ActorHeader, ArchivedSession, DeadLetter, KeyedReply>;
 
 // Which row a host has read or written. The default is no row.
 struct ActorRevision {
@@ -26,6 +32,7 @@ struct ActorRevision {
 struct StoredActor {
   ActorRow row = {};
   ActorRevision at = {};
+  ActorArchive archive = {};
 };
 
 struct ActorAlarm {
@@ -33,24 +40,31 @@ struct ActorAlarm {
   WallNs due = 0;
 };
 
+Bytes actor_key(const ActorName& actor);
 Bytes actor_alarm_prefix(const std::string& kind);
 Bytes actor_alarm_prefix(const std::string& kind, WallNs due);
 std::optional<ActorAlarm> parse_actor_alarm(BytesView key);
 Result<StoredActor> parse_actor(const std::string& name, const kv::Record& record);
 
-// Errors: WRONG_KIND if another kind and id make the same name.
+void move_alarm(kv::Transaction& transaction, const ActorName& actor, WallNs from, WallNs to);
+// A transaction that fails if the row or the header has changed since it was read.
+kv::Transaction unless_changed(const ActorName& actor, const StoredActor& stored);
+// The parts of an area that `who` may list, of one kind or of all, from the key `first` on.
+Result<std::vector<module::Span>> listed_spans(const crypto::Membership& who, module::Area area,
+                                               const std::string& kind, const Bytes& first);
+
+// Whether the cluster version allows archives and claims. The caller has `admin`, or `daemon` on `name`.
+rt::Task<Result<bool>> supports_claims(rt::Cx& cx, module::SystemStore& store, std::string name);
+
+// With its archive, and without. Errors: WRONG_KIND if another kind and id make the same name.
 rt::Task<Result<StoredActor>> read_actor(rt::Cx& cx, module::SystemStore& store, ActorName actor);
+rt::Task<Result<StoredActor>> read_actor_row(rt::Cx& cx, module::SystemStore& store, ActorName actor);
 // These two return the row's revision afterwards, or nothing if it was not `from`.
 rt::Task<Result<std::optional<ActorRevision>>> verify_actor(rt::Cx& cx, module::SystemStore& store,
                                                             ActorName actor, ActorRevision from);
 rt::Task<Result<std::optional<ActorRevision>>> write_actor(rt::Cx& cx, module::SystemStore& store,
                                                            ActorName actor, ActorRevision from, Bytes row,
-                                                           WallNs alarm, kv::Transaction replies);
-// Makes the transaction answer the record of a workflow's call, and fail unless that is open.
-void add_reply(kv::Transaction& transaction, const ActorName& actor, const std::string& record,
-               const module::CallRecord& reply);
-// Errors: NOT_FOUND.
-rt::Task<Result<>> erase_actor(rt::Cx& cx, module::SystemStore& store, ActorName actor);
+                                                           WallNs alarm, kv::Transaction others);
 // Requires: the row `at` has another alarm than `due`.
 rt::Task<Result<>> erase_stray_alarm(rt::Cx& cx, module::SystemStore& store, ActorName actor,
                                      ActorRevision at, WallNs due);

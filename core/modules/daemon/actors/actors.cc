@@ -1,8 +1,10 @@
 #include "core/modules/daemon/actors/actors.h"
 
 #include "core/module/disk.h"
+#include "core/modules/daemon/actors/actor_edits.h"
 #include "core/modules/daemon/actors/actor_host.h"
 #include "core/modules/daemon/actors/actor_problems.h"
+#include "core/modules/daemon/actors/dead_letters.h"
 
 namespace aspen::daemon {
 namespace {
@@ -34,14 +36,20 @@ class ActorModule final : public Actors {
   rt::Task<Result<uint64_t>> register_kind(rt::Cx& cx, std::string kind, ActorKindOptions options) override {
     ASPEN_CO_CHECK(check_actor(kind, "x"));
     ASPEN_CO_CHECK(check_daemon(membership(), kind + '/'));
-    if (!daemons_.stores_headers) {
+    if (options.idle_expiry != 0) {
+      if (options.idle_expiry < kActorExpiryMin || options.idle_expiry > kTimerDelayMax)
+        co_return aspen::fail(Code::INVALID_ARGUMENT, "the idle expiry must be between 1 s and 10 years");
+      ASPEN_CO_CHECK(co_await require_claims(cx, kind + '/', "an idle expiry"));
+    }
+    ASPEN_CO_TRY(const bool has_claims, co_await services_.learn_claims(cx, kind + '/'));
+    if (!has_claims && !daemons_.stores_headers) {
       // Actors came with the same cluster version as headers, and older members do not know their areas.
       Storage probe = daemons_.storage(kind + '/');
       const Result<> stores = co_await probe.check_stores_headers(cx);
       if (!stores && !module::is_disk_full(stores.error())) co_return std::unexpected(stores.error());
       daemons_.stores_headers = daemons_.stores_headers || stores.has_value();
     }
-    ASPEN_CO_TRY(const uint64_t registration, host_.add_kind(kind, options));
+    ASPEN_CO_TRY(const uint64_t registration, host_.add_kind(kind, std::move(options)));
     Result<> announced = co_await daemons_.mesh.sync(cx);
     if (announced) co_return registration;
     host_.retire(registration);
@@ -85,7 +93,7 @@ class ActorModule final : public Actors {
     while (size > 0 && size < message.size() && (static_cast<uint8_t>(message[size]) & 0xc0U) == 0x80U)
       --size;
     if (const auto entry = services_.running.extract(work))
-      entry.mapped()->answer(work, std::unexpected(Error(code::REMOTE_ERROR, message.substr(0, size))), {});
+      entry.mapped()->raise(work, message.substr(0, size));
   }
 
   void emit(uint64_t /*registration*/, uint64_t work, ActorEffect effect, std::string target, std::string id,
@@ -94,6 +102,7 @@ class ActorModule final : public Actors {
     if (found == services_.running.end()) return;
     const bool tells = effect == ActorEffect::tell;
     const bool sets = effect == ActorEffect::set_timer;
+    if (sets && target.empty()) target = method;
     found->second->emit(work, {effect, std::move(target), tells ? std::move(id) : std::string(),
                                tells || sets ? std::move(method) : std::string(), std::move(data),
                                sets ? delay : 0, sets ? period : 0});
@@ -110,6 +119,13 @@ class ActorModule final : public Actors {
                       .method = std::move(method),
                       .arguments = std::move(arguments),
                       .headers = std::move(options.headers)};
+    if (const size_t size = options.idempotency_key.size(); size > kActorKeyBytesMax) {
+      co_return aspen::fail(Code::LIMIT_EXCEEDED, "the idempotency key is {} bytes; at most {}", size,
+                            kActorKeyBytesMax);
+    } else if (size > 0) {
+      ASPEN_CO_CHECK(co_await require_claims(cx, actor.name, "an idempotency key"));
+      request.claim.emplace(ActorClaim::Kind::key, std::move(options.idempotency_key));
+    }
     const auto found = services_.running.find(options.caller);
     if (found == services_.running.end())
       co_return co_await services_.caller.call(cx, actor, std::move(request));
@@ -130,7 +146,7 @@ class ActorModule final : public Actors {
     ASPEN_CO_CHECK(check_actor(kind, id));
     ASPEN_CO_CHECK(check_daemon_or_admin(membership(), actor.name));
     ASPEN_CO_CHECK(co_await daemons_.mesh.sync(cx));
-    ASPEN_CO_TRY(StoredActor stored, co_await read_actor(cx, *daemons_.node.store, actor));
+    ASPEN_CO_TRY(StoredActor stored, co_await read_actor_row(cx, *daemons_.node.store, actor));
     if (!stored.row.state)
       co_return aspen::fail(Code::NOT_FOUND, "{} does not exist; its first call creates it",
                             actor_label(actor.name));
@@ -143,21 +159,48 @@ class ActorModule final : public Actors {
     const ActorName actor = ActorName::of(kind, id);
     ASPEN_CO_CHECK(check_actor(kind, id));
     ASPEN_CO_CHECK(check_daemon_or_admin(membership(), actor.name));
-    ASPEN_CO_CHECK(co_await erase_actor(cx, *daemons_.node.store, actor));
+    ASPEN_CO_TRY(const bool has_claims, co_await services_.learn_claims(cx, actor.name));
+    ASPEN_CO_CHECK(co_await daemons_.mesh.enter(cx));
+    ASPEN_CO_CHECK(co_await erase_actor(cx, daemons_, actor, has_claims));
     // Otherwise the next method would run on the old state, be fenced, and run again.
     std::ignore = co_await services_.caller.query(cx, actor, true);
     co_return Result<>();
   }
 
+  rt::Task<Result<>> set_state(rt::Cx& cx, std::string kind, std::string id, Bytes state,
+                               ActorStateOptions options) override {
+    const ActorName actor = ActorName::of(kind, id);
+    ASPEN_CO_CHECK(check_actor(kind, id));
+    ASPEN_CO_CHECK(check_daemon(membership(), actor.name));
+    if (state.size() > kActorStateBytesMax) {
+      co_return aspen::fail(Code::LIMIT_EXCEEDED, "the state for {} is {} bytes; at most {}",
+                            actor_label(actor.name), state.size(), kActorStateBytesMax);
+    }
+    ASPEN_CO_CHECK(co_await replace_actor_state(cx, daemons_, actor, std::move(state), options));
+    std::ignore = co_await services_.caller.query(cx, actor, true);
+    co_return Result<>();
+  }
+
+  rt::Task<Result<std::vector<ActorDeadLetter>>> dead_letters(rt::Cx& cx, std::string after,
+                                                              std::string kind) override {
+    return list_dead_letters(cx, daemons_, std::move(after), std::move(kind));
+  }
+
+  rt::Task<Result<>> retry(rt::Cx& cx, std::string letter) override {
+    return retry_dead_letter(cx, daemons_, services_.caller, std::move(letter));
+  }
+
+  rt::Task<Result<>> discard(rt::Cx& cx, std::string letter) override {
+    return discard_dead_letter(cx, daemons_, std::move(letter));
+  }
+
   rt::Task<Result<std::vector<ActorInfo>>> list(rt::Cx& cx, std::string after, std::string kind) override {
-    ASPEN_CO_TRY(const std::vector<Bytes> prefixes, listable_prefixes(membership()));
+    const Bytes first = module::system_key(module::Area::actor, after + '\1');
+    ASPEN_CO_TRY(const auto spans, listed_spans(membership(), module::Area::actor, kind, first));
     ASPEN_CO_CHECK(co_await daemons_.mesh.enter(cx));
     std::vector<ActorInfo> infos;
-    const auto key = [](const Bytes& rest) { return module::system_key(module::Area::actor, rest); };
-    const Bytes wanted = key(kind.empty() ? Bytes() : kind + '/');
-    for (const Bytes& prefix : prefixes) {
-      kv::RangeRequest range{std::max({key(prefix), wanted, key(after + '\0')}),
-                             std::min(prefix_end(key(prefix)), prefix_end(wanted)), kPageRows};
+    for (const module::Span& span : spans) {
+      kv::RangeRequest range{span.start, span.end, kPageRows};
       while (infos.empty() && range.start < range.end) {
         ASPEN_CO_TRY(const kv::RangeReply page, co_await daemons_.node.store->range(cx, range));
         range.start = page.more ? page.continuation : range.end;
@@ -201,6 +244,13 @@ class ActorModule final : public Actors {
   }
 
  private:
+  rt::Task<Result<>> require_claims(rt::Cx& cx, std::string name, const char* what) {
+    ASPEN_CO_TRY(const bool has_claims, co_await services_.learn_claims(cx, std::move(name)));
+    if (has_claims) co_return Result<>();
+    co_return aspen::fail(Code::UNSUPPORTED, "{} needs cluster version {}; upgrade all members", what,
+                          kv::kClusterVersionOrderedRuns);
+  }
+
   Result<> check_call(const ActorName& actor, const std::string& id, const std::string& method,
                       BytesView arguments) const {
     ASPEN_CHECK(check_actor(actor.kind, id));

@@ -32,11 +32,19 @@ class Actors : public module::Module, public module::Belongings, public module::
   // Errors: NOT_FOUND (a new actor's kind has no host), REMOTE_ERROR, INVALID_ARGUMENT (a cycle).
   virtual rt::Task<Result<Bytes>> call(rt::Cx& cx, std::string kind, std::string id, std::string method,
                                        Bytes arguments, ActorCallOptions options) = 0;
-  // These three need no host. Errors: NOT_FOUND.
+  // These four need no host. Errors: NOT_FOUND.
   virtual rt::Task<Result<ActorInfo>> info(rt::Cx& cx, std::string kind, std::string id) = 0;
   virtual rt::Task<Result<>> remove(rt::Cx& cx, std::string kind, std::string id) = 0;
+  virtual rt::Task<Result<>> set_state(rt::Cx& cx, std::string kind, std::string id, Bytes state,
+                                       ActorStateOptions options) = 0;
   // One page of actors whose names sort after `after`, without their states; empty at the end.
   virtual rt::Task<Result<std::vector<ActorInfo>>> list(rt::Cx& cx, std::string after, std::string kind) = 0;
+
+  // See dead_letters.h.
+  virtual rt::Task<Result<std::vector<ActorDeadLetter>>> dead_letters(rt::Cx& cx, std::string after,
+                                                                      std::string kind) = 0;
+  virtual rt::Task<Result<>> retry(rt::Cx& cx, std::string letter) = 0;
+  virtual rt::Task<Result<>> discard(rt::Cx& cx, std::string letter) = 0;
 };
 
 }  // namespace aspen::daemon

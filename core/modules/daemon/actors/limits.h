@@ -20,8 +20,22 @@ inline constexpr size_t kActorSessionsMin = 32;              // kept at any age,
 inline constexpr size_t kActorOldReplyBytesMax = 256;        // in a session that is kept beyond its time
 inline constexpr size_t kActorRepliesBytesMax = 256U << 10;  // besides the latest; older ones lose their data
 
-// Of workflows' calls that share a write. Beyond these, the next call waits for it.
-inline constexpr size_t kActorRecordsMax = 512;
+inline constexpr size_t kActorIdleSessionsBytesMax = 512;  // in its own row; the others are archived
+
+// A caller resends a call for no longer than a deleted actor remembers it.
+inline constexpr DurationNs kActorTombstoneTime = 3600 * kSecond;
+inline constexpr DurationNs kActorKeyTime = 24 * 3600 * kSecond;  // for which an idempotency key is kept
+inline constexpr size_t kActorKeyBytesMax = 255;
+
+// A told call or a single timer that has waited this long for a host with its method becomes a dead letter.
+inline constexpr DurationNs kActorMethodWaitTime = 3600 * kSecond;
+inline constexpr DurationNs kActorMethodRecheckMax = 30 * kSecond;  // of a timer
+
+inline constexpr DurationNs kActorExpiryMin = kSecond;
+inline constexpr DurationNs kActorExpirySteps = 8;  // a read is recorded once in this part of the idle time
+
+// Of the calls with claims or dead letters that share a write. Beyond these, the next call waits for it.
+inline constexpr size_t kActorRecordsMax = 256;
 inline constexpr size_t kActorRecordsBytesMax = 2U << 20;
 
 inline constexpr size_t kActorAuthorsMax = 8;  // of one timer or output
@@ -50,11 +64,12 @@ inline constexpr DurationNs kActorIdleTime = kSecond;
 inline constexpr size_t kActorsKeptMax = 4096;
 inline constexpr size_t kActorsKeptBytesMax = 64U << 20;
 
-inline constexpr DurationNs kActorScanPeriod = 20 * kMillisecond;  // between reads of the alarms, at least
-inline constexpr uint32_t kActorTimerAttempts = 8;                 // of a single timer whose method raises
-inline constexpr DurationNs kActorTimerRetryDelay = kSecond;       // doubles
-inline constexpr DurationNs kActorDeliveryTime = 5 * kSecond;      // for one attempt
-inline constexpr DurationNs kActorProbeDelay = 50 * kMillisecond;  // until a nested call looks for a cycle
-inline constexpr DurationNs kActorRetireTime = 25 * kSecond;       // that a closing host waits for methods
+inline constexpr DurationNs kActorScanPeriod = 20 * kMillisecond;   // between reads of the alarms, at least
+inline constexpr uint32_t kActorTimerAttempts = 8;                  // of a single timer whose method raises
+inline constexpr DurationNs kActorTimerRetryDelay = kSecond;        // doubles
+inline constexpr DurationNs kActorDeliveryTime = 5 * kSecond;       // for one attempt
+inline constexpr DurationNs kActorProbeDelay = 50 * kMillisecond;   // until a nested call looks for a cycle
+inline constexpr DurationNs kActorCancelDelay = 50 * kMillisecond;  // so that the timeout is reported first
+inline constexpr DurationNs kActorRetireTime = 25 * kSecond;        // that a closing host waits for methods
 
 }  // namespace aspen::daemon

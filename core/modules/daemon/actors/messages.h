@@ -10,6 +10,28 @@ namespace aspen::daemon {
 // Every one of them has to allow an effect.
 using ActorAuthors = std::vector<Principal>;
 
+// A row that the call's write changes too; see call_claims.h.
+struct ActorClaim {
+  enum class Kind : uint8_t {
+    record = 1,   // a workflow's call
+    key = 2,      // a call with an idempotency key
+    letter = 3,   // the retry of a dead letter
+    mark = 4,     // a told call
+    overdue = 5,  // a told call that waits no longer for a host with its method
+  };
+  Kind kind = Kind::record;
+  Bytes id = {};            // the last part of the row's key; a mark's is the session
+  std::string origin = {};  // the actor that tells, or the timer of a dead letter
+
+  // Whether the write requires the row to be as the caller has last seen it.
+  bool is_fenced() const { return kind < Kind::mark; }
+  static void fields(auto& self, auto& field) {
+    field("claim_kind", self.kind, {.min = 1, .max = std::to_underlying(Kind::overdue)});
+    field("id", self.id, {.max = kActorKeyBytesMax});
+    field("origin", self.origin, kNameField);
+  }
+};
+
 struct ActorCall {
   static constexpr uint64_t kKind = 24;
   std::string kind = {};
@@ -24,10 +46,11 @@ struct ActorCall {
   DurationNs timeout = 0;               // 0: none
   std::vector<std::string> chain = {};  // the actors whose methods wait for it, the outermost first
   module::Headers headers = {};
-  ActorAuthors authors = {};  // besides the sender
-  // Of a workflow's call, from kRecordedCallVersion on: the row that takes the place of a receipt.
-  codec::Added<std::string> record = {};
+  ActorAuthors authors = {};            // besides the sender
+  codec::Added<ActorClaim> claim = {};  // from kActorClaimVersion on
 
+  bool claims(ActorClaim::Kind wanted) const { return claim && claim->kind == wanted; }
+  bool is_fenced() const { return claim && claim->is_fenced(); }
   static void fields(auto& self, auto& field) {
     field("actor_kind", self.kind, kNameField);
     field("method", self.method, kNameField);
@@ -42,7 +65,7 @@ struct ActorCall {
     field("chain", self.chain, {.max = module::kNameBytesMax, .count = kActorChainMax, .text = true});
     field("headers", self.headers, {.count = module::kHeadersMax});
     field("authors", self.authors, {.count = kActorAuthorsMax});
-    field("record", self.record, {.max = module::kCallIdBytesMax});
+    field("claim", self.claim);
   }
 };
 

@@ -11,6 +11,11 @@ OutputBacklog::TargetName OutputBacklog::target_of(const ActorMessage& output) {
   return {output.effect, output.effect == ActorEffect::publish ? "" : output.target};
 }
 
+// Calls that wait for a host with their method must not delay those of other methods.
+std::string OutputBacklog::line_of(const ActorMessage& output) {
+  return output.id + ' ' + output.method;
+}
+
 bool OutputBacklog::is_reachable(const TargetName& target) const {
   return target.first != ActorEffect::tell || is_hosted_(target.second);
 }
@@ -26,7 +31,7 @@ bool OutputBacklog::begin(const std::string& actor, const ActorMessage& output, 
     park(target.line, actor);
     return false;
   }
-  Line& line = target.receivers.try_emplace(output.id, Line{limit_for(output)}).first->second;
+  Line& line = target.receivers.try_emplace(line_of(output), Line{limit_for(output)}).first->second;
   if (!at_once && (line.in_flight >= line.limit || now < line.retry_at)) {
     park(line, actor);
     return false;
@@ -39,13 +44,13 @@ bool OutputBacklog::begin(const std::string& actor, const ActorMessage& output, 
 void OutputBacklog::end(const std::string& actor, const ActorMessage& output, bool delivered, TimeNs now) {
   const TargetName name = target_of(output);
   Target& target = targets_.at(name);
-  Line& line = target.receivers.at(output.id);
+  Line& line = target.receivers.at(line_of(output));
   --target.line.in_flight;
   --line.in_flight;
   line.limit = delivered ? std::min(line.limit + 1, limit_for(output)) : 1;
   line.retry_at = delivered ? 0 : now + kRecheckPeriod;
   if (!delivered) park(line, actor);
-  if (line.is_unused()) target.receivers.erase(output.id);
+  if (line.is_unused()) target.receivers.erase(line_of(output));
   if (target.is_unused()) targets_.erase(name);
 }
 

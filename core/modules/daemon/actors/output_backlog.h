@@ -50,13 +50,14 @@ class OutputBacklog {
   // A kind of actors, a daemon, or all channels.
   struct Target {
     Line line{kActorTargetOutputsMax};
-    std::map<std::string, Line> receivers;  // by the actor's id
+    std::map<std::string, Line> receivers;  // by line_of()
 
     bool is_unused() const { return line.is_unused() && receivers.empty(); }
   };
 
   static size_t limit_for(const ActorMessage& output);
   static TargetName target_of(const ActorMessage& output);
+  static std::string line_of(const ActorMessage& output);
   bool is_reachable(const TargetName& target) const;
   void park(Line& line, const std::string& actor);
   void take(Line& line, TimeNs now, size_t count_max, std::vector<std::string>& actors);

@@ -11,11 +11,21 @@ enum class ActorEffect : uint8_t { publish = 1, send = 2, tell = 3, set_timer = 
 struct ActorKindOptions {
   uint32_t version = 0;
   bool batches = false;
+  std::vector<std::string> methods = {};
+  DurationNs method_timeout = 0;
+  std::vector<std::string> method_timeouts = {};
+  DurationNs idle_expiry = 0;
 };
 
 struct ActorCallOptions {
   uint64_t caller = 0;
   module::Headers headers = {};
+  std::string idempotency_key = {};
+};
+
+struct ActorStateOptions {
+  bool sets_version = false;
+  uint32_t version = 0;
 };
 
 struct ActorWork {
@@ -29,6 +39,19 @@ struct ActorWork {
   bool follows = false;
   std::string timer = {};
   module::Headers headers = {};
+  DurationNs timeout = 0;
+};
+
+struct ActorDeadLetter {
+  std::string name;
+  std::string kind;
+  std::string id;
+  std::string method = {};
+  Bytes params = {};
+  std::string timer = {};
+  std::string sender = {};
+  std::string reason = {};
+  int64_t failed_at_ms = 0;
 };
 
 struct ActorInfo {

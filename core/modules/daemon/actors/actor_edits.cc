@@ -1,0 +1,124 @@
+#include "core/modules/daemon/actors/actor_edits.h"
+
+#include "core/base/mutant.h"
+#include "core/modules/daemon/actors/dead_letters.h"
+#include "core/modules/daemon/tasks.h"
+
+namespace aspen::daemon {
+namespace {
+
+// Then a deletion no longer compares, so that a busy actor cannot outrun it.
+constexpr int kFencedErasures = 2;
+// Covers the stamps of the calls that count between the read and such a deletion.
+constexpr DurationNs kErasureMargin = 60 * kSecond;
+
+void add_erase(kv::Transaction& transaction, Bytes key) {
+  transaction.then.push_back({.kind = kv::Op::Kind::erase, .key = std::move(key), .nested = {}});
+}
+
+rt::Task<Result<>> erase_dead_letters(rt::Cx& cx, module::SystemStore& store, std::string actor) {
+  for (;;) {
+    ASPEN_CO_TRY(std::vector<Bytes> keys, co_await dead_letter_keys(cx, store, actor));
+    if (keys.empty()) co_return Result<>();
+    const bool is_last = keys.size() < kPageRows;
+    kv::Transaction transaction;
+    for (Bytes& key : keys) add_erase(transaction, std::move(key));
+    ASPEN_CO_CHECK(co_await store.write(cx, std::move(transaction)));
+    if (is_last) co_return Result<>();
+  }
+}
+
+// No later write of the sender will.
+void erase_marks(kv::Transaction& transaction, const crypto::Membership& who, const ActorName& actor,
+                 const StoredActor& stored) {
+  std::set<std::string> receivers;
+  for (const ActorMessage& output : stored.row.outputs) {
+    if (output.effect == ActorEffect::tell && check_daemon_or_admin(who, output.destination()))
+      receivers.insert(output.destination());
+  }
+  const Bytes session = actor_key_number(output_session(actor.name, stored.at.life));
+  for (const std::string& receiver : receivers)
+    add_erase(transaction, claim_key(module::Area::actor_mark, receiver, session));
+}
+
+}  // namespace
+
+WallNs final_horizon(const ActorRow& row) {
+  WallNs horizon = std::max<WallNs>(row.horizon, 1);
+  for (const ActorSession& session : row.sessions) horizon = std::max(horizon, session.stamp);
+  return horizon;
+}
+
+WallNs last_receipt_time(const ActorRow& row) {
+  return row.sessions.empty() ? 0 : std::ranges::max(row.sessions, {}, &ActorSession::time).time;
+}
+
+kv::Transaction actor_erasure(const ActorName& actor, const StoredActor& stored,
+                              std::optional<WallNs> horizon, WallNs now) {
+  const Bytes key = actor_key(actor);
+  kv::Transaction transaction = unless_changed(actor, stored);
+  add_erase(transaction, key);
+  transaction.then.push_back(
+      {.kind = kv::Op::Kind::erase_range, .range = {.start = key + '\0', .end = key + '\1'}, .nested = {}});
+  move_alarm(transaction, actor, stored.at.alarm, kNever);
+  if (horizon && !ASPEN_MUTANT("actor-leaves-no-tombstone")) {
+    transaction.then.push_back({.key = key + Bytes(kActorHeaderSuffix),
+                                .value = codec::encode(ActorHeader{.horizon = *horizon, .time = now}),
+                                .nested = {}});
+  }
+  return transaction;
+}
+
+rt::Task<Result<>> erase_actor(rt::Cx& cx, Services& services, ActorName actor, bool has_claims) {
+  module::SystemStore& store = *services.node.store;
+  for (int attempt = 0;; ++attempt) {
+    Result<StoredActor> read = co_await read_actor(cx, store, actor);
+    if (!read && read.error().code != Code::CORRUPT) co_return std::unexpected(read.error());
+    if (read && read->at.revision == 0)
+      co_return fail(Code::NOT_FOUND, "{} does not exist", actor_label(actor.name));
+    const bool fenced = read && attempt < kFencedErasures;
+    const StoredActor stored = std::move(read).value_or(StoredActor{});
+    const WallNs now = std::max<WallNs>(cx.env().wall_now(), 0);
+    std::optional<WallNs> horizon;
+    // Only a host removes tombstones, so the idle actors of an abandoned kind leave none.
+    if (has_claims &&
+        (place_actor(services.mesh, actor) || last_receipt_time(stored.row) > now - kActorTombstoneTime))
+      horizon = std::max(final_horizon(stored.row), fenced ? 0 : now + kErasureMargin);
+    kv::Transaction transaction = actor_erasure(actor, stored, horizon, now);
+    if (!fenced) transaction.compares.clear();  // a host removes the alarm if that has moved
+    if (has_claims) erase_marks(transaction, services.node.identity.membership, actor, stored);
+    ASPEN_CO_TRY(const kv::WriteReply reply, co_await store.write(cx, std::move(transaction)));
+    if (reply.succeeded) break;
+  }
+  if (!has_claims) co_return Result<>();
+  Result<> erased = co_await erase_dead_letters(cx, store, actor.name);
+  if (!erased) erased.error().applied = Applied::MAYBE;
+  co_return erased;
+}
+
+// It changes only the stored row, whose sessions and horizon go together with the archive.
+rt::Task<Result<>> replace_actor_state(rt::Cx& cx, Services& services, ActorName actor, Bytes state,
+                                       ActorStateOptions options) {
+  module::SystemStore& store = *services.node.store;
+  for (rt::Backoff backoff = kRetries;;) {
+    ASPEN_CO_TRY(StoredActor stored, co_await read_actor_row(cx, store, actor));
+    ActorRow& row = stored.row;
+    if (!row.state)
+      co_return fail(Code::NOT_FOUND, "{} does not exist; its first call creates it",
+                     actor_label(actor.name));
+    row.state = state;
+    if (options.sets_version) row.version = options.version;
+    const Principal self = rights_of(services.node.identity.membership);
+    row.adopt(self);
+    row.sign(self);
+    ASPEN_CO_TRY(const std::optional<ActorRevision> written,
+                 co_await write_actor(cx, store, actor, stored.at, codec::encode(row), row.alarm(), {}));
+    if (written) co_return Result<>();
+    if (const Result<> waited = co_await cx.sleep(backoff.next()); !waited) {
+      co_return fail(waited.error().code, "{} is unchanged, because calls keep writing it; stop them first",
+                     actor_label(actor.name));
+    }
+  }
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,82 @@
+#include "core/modules/daemon/actors/actors.h"
+
+#include "core/modules/daemon/actors/method_table.h"
+#include "core/modules/daemon/test_node.h"
+
+namespace aspen::daemon {
+namespace {
+
+TEST(MethodTable, AnExactNameWinsAndAnAmbiguousOneIsNotFound) {
+  const MethodTable table = MethodTable::make({.methods = {"AddItem", "get_all", "getAll"},
+                                               .method_timeout = 5,
+                                               .method_timeouts = {"add_item=7"}})
+                                .value();
+  EXPECT_EQ(*table.find("add_item"), "AddItem");
+  EXPECT_NE(table.find("getAll"), nullptr);
+  for (const char* name : {"GetAll", "_add_item", "other"}) EXPECT_EQ(table.find(name), nullptr) << name;
+  EXPECT_EQ(table.timeout("AddItem"), 7);
+  EXPECT_EQ(table.timeout("getAll"), 5);
+  for (const char* entry : {"AddItem", "AddItem=", "AddItem=-1", "AddItem=1s", "other=1"})
+    EXPECT_FALSE(MethodTable::make({.methods = {"AddItem"}, .method_timeouts = {entry}})) << entry;
+}
+
+// The state is the methods that have run. "start" asks for methods that only the second release has.
+rt::Task<Result<>> run_release(rt::Cx& cx, Actors& actors, uint64_t registration) {
+  for (;;) {
+    ASPEN_CO_TRY(const std::vector<ActorWork> batch, co_await actors.next_work(cx, registration));
+    if (batch.empty()) co_return Result<>();
+    for (const ActorWork& work : batch) {
+      if (work.method == "start") {
+        actors.emit(registration, work.id, ActorEffect::tell, "k", "told", "new", "", 0, 0);
+        actors.emit(registration, work.id, ActorEffect::tell, "k", "told", "old", "", 0, 0);
+        actors.emit(registration, work.id, ActorEffect::set_timer, "", "", "new", "", 0, 0);
+      }
+      actors.answer(registration, work.id, "", work.state + work.method + ' ');
+    }
+  }
+}
+
+class ActorsOnANode : public node::ClusterTest {
+ protected:
+  uint64_t host(std::vector<std::string> methods) {
+    const auto add = [&](Actors& actors, rt::Cx& cx) {
+      return actors.register_kind(cx, "k", {.methods = methods});
+    };
+    const uint64_t registration = node_.with<Actors, uint64_t>(add).value();
+    node_.begin<void>(
+        [registration](module::ModuleSet& modules) -> module::Ordered<> {
+          return [registration, &modules](rt::Cx& cx) {
+            return run_release(cx, modules.get<Actors>(), registration);
+          };
+        },
+        0);
+    return registration;
+  }
+  std::string state(const std::string& id) {
+    const auto read = [&](Actors& actors, rt::Cx& cx) { return actors.info(cx, "k", id); };
+    return node_.with<Actors, ActorInfo>(read).value_or(ActorInfo{}).state;
+  }
+  size_t problems() {
+    const auto count = [](Actors& actors, rt::Cx& cx) -> rt::Task<Result<size_t>> {
+      const std::vector<module::Diagnosis> found = co_await actors.find_problems(cx, kSecond);
+      co_return found.empty() ? 0 : found.front().problems.size();
+    };
+    return node_.with<Actors, size_t>(count).value();
+  }
+
+  DaemonNode node_{open(options(node::Mode::found, "0"))};
+};
+
+TEST_F(ActorsOnANode, AToldCallAndATimerWaitForAHostWithTheirMethod) {
+  const uint64_t first = host({"start", "old"});
+  const auto start = [](Actors& actors, rt::Cx& cx) { return actors.call(cx, "k", "a", "start", "", {}); };
+  ASSERT_TRUE((node_.with<Actors, Bytes>(start)));
+  ASSERT_TRUE(eventually([&] { return problems() == 1; }));
+  node_.node->post([first](module::ModuleSet& modules) { modules.get<Actors>().retire(first); });
+  host({"start", "old", "new"});
+  EXPECT_TRUE(eventually([&] { return state("told") == "new old " && state("a") == "start new "; }));
+  EXPECT_TRUE(eventually([&] { return problems() == 0; }));
+}
+
+}  // namespace
+}  // namespace aspen::daemon
