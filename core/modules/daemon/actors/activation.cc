@@ -1,6 +1,7 @@
 #include "core/modules/daemon/actors/activation.h"
 
 #include "core/base/crc32c.h"
+#include "core/modules/daemon/actors/actor_edits.h"
 #include "core/modules/daemon/event_headers.h"
 #include "core/net/limits.h"
 
@@ -123,7 +124,8 @@ rt::Task<Result<>> Activation::load(rt::Cx& cx) {
     co_return Result<>();
   }
   ++services_.totals.loads;
-  Result<StoredActor> read = co_await read_actor(cx, store(), actor_);
+  Result<StoredActor> read =
+      co_await (kind_->options.idle_expiry == 0 ? read_actor(cx, store(), actor_) : read_unexpired(cx));
   if (const Result<> known = co_await services_.daemons.channels.await_policies(cx); !known)
     read = std::unexpected(known.error());
   const WallNs alarm = std::exchange(woken_for_, kNever);
@@ -147,6 +149,17 @@ rt::Task<Result<>> Activation::load(rt::Cx& cx) {
   loaded_ = true;
   row_.adopt(own_rights());
   co_return Result<>();
+}
+
+// A call must not find an expired actor just because no sweep has come by.
+rt::Task<Result<StoredActor>> Activation::read_unexpired(rt::Cx& cx) {
+  for (;;) {
+    ASPEN_CO_TRY(StoredActor stored, co_await read_actor(cx, store(), actor_));
+    ASPEN_CO_TRY(const Expiry expiry,
+                 co_await expire_actor(cx, store(), actor_, stored, kind_->options.idle_expiry));
+    if (expiry == Expiry::kept) co_return stored;
+    if (expiry == Expiry::erased) ++services_.totals.expired;
+  }
 }
 
 void Activation::dispatch() {

@@ -28,6 +28,17 @@ rt::Task<Result<>> erase_dead_letters(rt::Cx& cx, module::SystemStore& store, st
   }
 }
 
+// It refuses every call that the actor has run.
+WallNs final_horizon(const ActorRow& row) {
+  WallNs horizon = std::max<WallNs>(row.horizon, 1);
+  for (const ActorSession& session : row.sessions) horizon = std::max(horizon, session.stamp);
+  return horizon;
+}
+
+WallNs last_receipt_time(const ActorRow& row) {
+  return row.sessions.empty() ? 0 : std::ranges::max(row.sessions, {}, &ActorSession::time).time;
+}
+
 // No later write of the sender will.
 void erase_marks(kv::Transaction& transaction, const crypto::Membership& who, const ActorName& actor,
                  const StoredActor& stored) {
@@ -43,16 +54,6 @@ void erase_marks(kv::Transaction& transaction, const crypto::Membership& who, co
 
 }  // namespace
 
-WallNs final_horizon(const ActorRow& row) {
-  WallNs horizon = std::max<WallNs>(row.horizon, 1);
-  for (const ActorSession& session : row.sessions) horizon = std::max(horizon, session.stamp);
-  return horizon;
-}
-
-WallNs last_receipt_time(const ActorRow& row) {
-  return row.sessions.empty() ? 0 : std::ranges::max(row.sessions, {}, &ActorSession::time).time;
-}
-
 kv::Transaction actor_erasure(const ActorName& actor, const StoredActor& stored,
                               std::optional<WallNs> horizon, WallNs now) {
   const Bytes key = actor_key(actor);
@@ -67,6 +68,21 @@ kv::Transaction actor_erasure(const ActorName& actor, const StoredActor& stored,
                                 .nested = {}});
   }
   return transaction;
+}
+
+rt::Task<Result<Expiry>> expire_actor(rt::Cx& cx, module::SystemStore& store, const ActorName& actor,
+                                      const StoredActor& stored, DurationNs idle_expiry) {
+  const std::optional<ActorHeader>& header = stored.archive.header();
+  const WallNs now = std::max<WallNs>(cx.env().wall_now(), 0);
+  const WallNs used = last_receipt_time(stored.row);
+  if (stored.at.revision == 0 || stored.at.alarm != kNever || !header || !header->expires ||
+      !has_idled(std::max(header->time, used), idle_expiry, now))
+    co_return Expiry::kept;
+  ASPEN_CO_TRY(const std::vector<Bytes> letters, co_await dead_letter_keys(cx, store, actor.name));
+  if (!letters.empty()) co_return Expiry::kept;
+  ASPEN_CO_TRY(const kv::WriteReply reply,
+               co_await store.write(cx, actor_erasure(actor, stored, final_horizon(stored.row), now)));
+  co_return reply.succeeded ? Expiry::erased : Expiry::changed;
 }
 
 rt::Task<Result<>> erase_actor(rt::Cx& cx, Services& services, ActorName actor, bool has_claims) {

@@ -1,4 +1,4 @@
-// Changes of an actor that need no host: deleting it, and replacing its state.
+// Changes of an actor that need no host: deleting it, also at its expiry, and replacing its state.
 //
 // Errors: those of SystemStore.
 // Thread safety: none; the engine thread.
@@ -11,10 +11,15 @@ namespace aspen::daemon {
 // Erases the actor unless it has changed since it was read. With a `horizon`, it leaves a tombstone.
 kv::Transaction actor_erasure(const ActorName& actor, const StoredActor& stored,
                               std::optional<WallNs> horizon, WallNs now);
-// The horizon that refuses every call that the actor has run.
-WallNs final_horizon(const ActorRow& row);
-// When a call last left a receipt; 0: never.
-WallNs last_receipt_time(const ActorRow& row);
+
+// Whether a use that was recorded at `used` is too long ago. A later one may not have been recorded.
+inline bool has_idled(WallNs used, DurationNs idle_expiry, WallNs now) {
+  return used <= now - idle_expiry - (idle_expiry / kActorExpirySteps);
+}
+enum class Expiry : uint8_t { kept, erased, changed };
+// Erases the actor if it has been idle for long enough, and has no timers, outputs or dead letters.
+rt::Task<Result<Expiry>> expire_actor(rt::Cx& cx, module::SystemStore& store, const ActorName& actor,
+                                      const StoredActor& stored, DurationNs idle_expiry);
 
 // Erases its dead letters too. `has_claims`: see supports_claims(). Errors: NOT_FOUND.
 rt::Task<Result<>> erase_actor(rt::Cx& cx, Services& services, ActorName actor, bool has_claims);

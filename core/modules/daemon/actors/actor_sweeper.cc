@@ -1,7 +1,6 @@
 #include "core/modules/daemon/actors/actor_sweeper.h"
 
 #include "core/modules/daemon/actors/actor_edits.h"
-#include "core/modules/daemon/actors/dead_letters.h"
 
 namespace aspen::daemon {
 namespace {
@@ -122,17 +121,10 @@ class Sweep {
       ASPEN_CO_CHECK(co_await store_.write(cx, std::move(transaction)));
       co_return Result<>();
     }
-    const WallNs used = last_receipt_time(stored.row);
-    const WallNs limit = wall() - idle - (idle / kActorExpirySteps);
-    if (header.time > limit) young_actor_ = std::min(young_actor_, stored.archive.header_revision());
-    if (std::max(header.time, used) > limit || stored.at.alarm != kNever) co_return Result<>();
-    ASPEN_CO_TRY(const std::vector<Bytes> letters, co_await dead_letter_keys(cx, store_, actor.name));
-    if (!letters.empty()) co_return Result<>();
-    std::optional<WallNs> horizon;
-    if (used > wall() - kActorTombstoneTime) horizon = final_horizon(stored.row);
-    ASPEN_CO_TRY(const kv::WriteReply reply,
-                 co_await store_.write(cx, actor_erasure(actor, stored, horizon, wall())));
-    if (!reply.succeeded) co_return Result<>();
+    if (!has_idled(header.time, idle, wall()))
+      young_actor_ = std::min(young_actor_, stored.archive.header_revision());
+    ASPEN_CO_TRY(const Expiry expiry, co_await expire_actor(cx, store_, actor, stored, idle));
+    if (expiry != Expiry::erased) co_return Result<>();
     ++services_.totals.expired;
     // A host may still have it loaded.
     if (idle < 2 * kActorIdleTime) std::ignore = co_await services_.caller.query(cx, actor, true);
@@ -146,20 +138,30 @@ class Sweep {
   uint64_t young_tombstone_ = UINT64_MAX;
 };
 
+// Ends when either clock has passed the time, because rows age by the wall clock.
+rt::Task<Result<>> rest_for(rt::Cx& cx, DurationNs time) {
+  const TimeNs end = cx.after(time);
+  const WallNs wall_end = cx.env().wall_now() + time;
+  while (cx.now() < end && cx.env().wall_now() < wall_end)
+    ASPEN_CO_CHECK(co_await cx.sleep(std::min(end - cx.now(), kTimerRecheckPeriod)));
+  co_return Result<>();
+}
+
 rt::Task<Result<>> keep_sweeping(rt::Cx& cx, ActorServices& services, ActorKind& kind) {
   const DurationNs idle = kind.options.idle_expiry;
   const DurationNs period = idle == 0 ? kSweepPeriod : std::min(kSweepPeriod, idle / kActorExpirySteps);
-  TimeNs keys_at = cx.after(kFirstSweepDelay);
-  for (DurationNs rest = std::min(period, kFirstSweepDelay);;) {
-    ASPEN_CO_CHECK(co_await cx.sleep(rest));
+  Services& daemons = services.daemons;
+  ASPEN_CO_CHECK(co_await cx.sleep(idle == 0 ? kFirstSweepDelay : std::min(period, kTimerRecheckPeriod)));
+  for (WallNs keys_swept = 0;;) {
     const TimeNs began = cx.now();
-    Services& daemons = services.daemons;
+    const WallNs wall = cx.env().wall_now();
     if (services.has_claims && place_actor(daemons.mesh, {kind.name, kind.name}) == daemons.id()) {
       Sweep sweep(services, kind);
       std::ignore = co_await sweep.actors(cx);
-      if (began >= keys_at && co_await sweep.keys(cx)) keys_at = began + kSweepPeriod;
+      if (std::abs(wall - keys_swept) >= kSweepPeriod / 2 && co_await sweep.keys(cx)) keys_swept = wall;
     }
-    rest = std::max(period, std::min(kSweepPeriod, kRestPerSweepTime * (cx.now() - began)));
+    ASPEN_CO_CHECK(co_await rest_for(
+        cx, std::max(period, std::min(kSweepPeriod, kRestPerSweepTime * (cx.now() - began)))));
   }
 }
 

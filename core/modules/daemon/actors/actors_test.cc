@@ -1,5 +1,6 @@
 #include "core/modules/daemon/actors/actors.h"
 
+#include "core/modules/daemon/actors/actor_storage.h"
 #include "core/modules/daemon/actors/method_table.h"
 #include "core/modules/daemon/test_node.h"
 
@@ -76,6 +77,34 @@ TEST_F(ActorsOnANode, AToldCallAndATimerWaitForAHostWithTheirMethod) {
   host({"start", "old", "new"});
   EXPECT_TRUE(eventually([&] { return state("told") == "new old " && state("a") == "start new "; }));
   EXPECT_TRUE(eventually([&] { return problems() == 0; }));
+}
+
+TEST_F(ActorsOnANode, AfterAnHourOfWaitingTheyBecomeDeadLetters) {
+  const WallNs long_ago = std::chrono::system_clock::now().time_since_epoch() / std::chrono::nanoseconds(1) -
+                          kActorMethodWaitTime;
+  const auto told = [&](const char* method, uint64_t number) {
+    return ActorMessage{ActorEffect::tell, "k", "told", method, "", long_ago, 0, number};
+  };
+  ActorRow row{.kind = "k",
+               .state = "",
+               .timers = {{ActorEffect::set_timer, "t", "", "new", "", long_ago}},
+               .outputs = {told("new", 1), told("old", 2)},
+               .last_output = 2,
+               .writer = Principal{}};
+  kv::Transaction transaction{.then = {{.key = actor_key({"k", "k/a"}), .value = codec::encode(row)}}};
+  move_alarm(transaction, {"k", "k/a"}, kNever, row.alarm());
+  ASSERT_EQ(outcome(node_.write({.transaction = transaction, .keyspace = kv::Keyspace::system})), "ok");
+  host({"old"});
+  EXPECT_TRUE(eventually([&] { return state("told") == "old "; }));
+  const auto list = [](Actors& actors, rt::Cx& cx) { return actors.dead_letters(cx, "", "k"); };
+  std::vector<ActorDeadLetter> letters;
+  ASSERT_TRUE(eventually([&] {
+    letters = node_.with<Actors, std::vector<ActorDeadLetter>>(list).value();
+    return letters.size() == 2;
+  }));
+  EXPECT_EQ(letters[0].timer, "t");
+  EXPECT_EQ(letters[1].sender, "k/a");
+  EXPECT_EQ(letters[1].reason, R"(actor "k/told" has no method "new"; it has old)");
 }
 
 }  // namespace
