@@ -69,6 +69,28 @@ Json actor(const Request& r) {
   return made;
 }
 
+Json actor_dead_letters(const Request& r) {
+  const auto letter_json = [](const aspen::ActorDeadLetter& letter) {
+    Json made = CONSOLE_FIELDS(letter, name, kind, id, method, timer, sender, reason, failed_at_ms);
+    made["arguments"] = value_json(letter.params, true, kPreviewBytes);
+    return made;
+  };
+  return page_by_name(r, "name", [&](const std::string& after) {
+    return json_list(r.wait(r.node.actor_dead_letters(after, {.timeout = r.timeout, .kind = r.text("kind")})),
+                     letter_json);
+  });
+}
+
+Json retry_dead_letter(const Request& r) {
+  r.wait(r.node.actor_retry(r.text("name"), {r.timeout}));
+  return Json::object();
+}
+
+Json discard_dead_letter(const Request& r) {
+  r.wait(r.node.actor_discard(r.text("name"), {r.timeout}));
+  return Json::object();
+}
+
 Json groups(const Request& r) {
   return page_by_name(r, "name", [&r](const std::string& after) {
     return json_list(r.wait(r.node.daemon_group_list(after, {r.timeout})), group_json);
@@ -110,6 +132,9 @@ void add_daemon_routes(Routes& routes) {
                                   {"daemons/resume", kWrites, "name", resume_daemon},
                                   {"actors/list", kReads, "host? prefix? after? limit:number?", actors},
                                   {"actors/get", kReads, "kind id", actor},
+{"actors/dead", kReads, "kind? after? limit:number?", actor_dead_letters},
+{"actors/retry", kWrites, "name", retry_dead_letter},
+{"actors/discard", kWrites, "name", discard_dead_letter},
                                   {"groups/list", kReads, "prefix? after? limit:number?", groups},
                                   {"groups/members", kReads, "name", group_members},
                                   {"groups/resume", kWrites, "name", resume_group},

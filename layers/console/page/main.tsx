@@ -9,7 +9,7 @@ import { Card, Empty, Form, View } from './parts';
 import { ONCE, useQuery } from './query';
 import { hrefWith, navigate, place, type Search, searchOf } from './router';
 import './style.css';
-import { Actor, Actors, Supervisors } from './views/actors';
+import { Actor, ActorDeadLetters, Actors, Supervisors } from './views/actors';
 import { Audit, Locks, Quotas } from './views/admin';
 import { Daemon, Daemons } from './views/daemons';
 import { Blob, Blobs, Key, Keys, Log, Logs } from './views/data';
@@ -35,7 +35,7 @@ const SECTIONS: Record<string, Section[]> = {
     ['Jobs', { '/jobs': Jobs, '/job': Job }],
     ['Schedules', { '/schedules': Schedules }],
     ['Daemons', { '/daemons': Daemons, '/daemon': Daemon }],
-    ['Actors', { '/actors': Actors, '/actor': Actor }],
+    ['Actors', { '/actors': Actors, '/actor': Actor, '/actors/dead': ActorDeadLetters }],
     ['Supervisors', { '/supervisors': Supervisors }],
   ],
   Messaging: [

@@ -105,6 +105,7 @@ export interface Replies {
   'daemons/statistics': Numbers<'processed' | 'failed' | 'mailbox' | 'state_bytes' | 'timers' | 'quarantined'>;
   'actors/list': Page<Actor>;
   'actors/get': Actor & { state: Value };
+  'actors/dead': Page<Texts<'name' | 'kind' | 'id' | 'method' | 'reason'> & { arguments: Value; failed_at_ms: number }>;
   'groups/list': Page<Group>;
   'groups/members': Page<GroupMember>;
   'hosts/list': Page<Host>;

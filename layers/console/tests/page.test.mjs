@@ -83,7 +83,7 @@ test('quick: a mirror without a runner shows its lag and that it had no contact'
 
 test('they do so in every other view', async () => {
   const name = scene.hostile;
-  for (const path of ['/jobs', '/daemons', '/actors', '/queues', '/logs', '/locks', '/repos']) await staysText(path);
+  for (const path of ['/jobs', '/daemons', '/actors', '/actors/dead', '/queues', '/logs', '/locks', '/repos']) await staysText(path);
   await staysText('/actor', { kind: 'cart', id: name }, '"items"');
   await staysText('/log', { name }, 'Offset');
   await staysText('/sql', { query: `select value as "<img src=x>" from kv where key glob '<*'` });
@@ -111,6 +111,18 @@ test('calls a service, and tails a channel', async () => {
   await page.locator('.badge', { hasText: 'live' }).waitFor();
   execFileSync('aspen', ['pub', 'news/today', scene.hostile]);
   await staysText('/channels', { pattern: 'news/>' });
+});
+
+test("retries and discards an actor's dead letter", async () => {
+  await visit('/actors');
+  await link('Dead letters').click();
+  await button('Retry').click();
+  await confirm('Retry');
+  await sees(/argument 'count'/, page.getByRole('dialog'));
+  await page.keyboard.press('Escape');
+  await button('Discard').click();
+  await confirm('Discard');
+  await sees('No dead letters');
 });
 
 test('redrives a dead letter', async () => {

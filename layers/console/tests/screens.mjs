@@ -40,6 +40,7 @@ await shoot('daemons', '/daemons', {}, async () => (release = await migrate()));
 await release?.();
 await shoot('daemon', '/daemon', { name: 'visits' });
 await shoot('actors', '/actors');
+await shoot('actor-dead', '/actors/dead');
 await shoot('actor', '/actor', { kind: 'cart', id: 'ada' });
 await shoot('supervisors', '/supervisors');
 await shoot('services', '/services', { target: 'prices.quote' }, () => click('Call').then(() => click('Call')));

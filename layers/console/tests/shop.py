@@ -48,6 +48,9 @@ class Cart:
     def add(self, name: str, count: int) -> None:
         self.items[name] = self.items.get(name, 0) + count
 
+    def share(self, name: str, count: str) -> None:
+        aspen.current_actor().tell("cart", aspen.current_actor().id, "add", [name, count])
+
 
 def authorize(card):
     if not (FOLDER / "issuer-up").exists():
@@ -101,6 +104,7 @@ def add_hostile():
     web.jobs.submit("ask", HOSTILE)
     web.daemons.spawn("counter", HOSTILE)
     web.actors.call("cart", HOSTILE, "add", [HOSTILE, 1])
+    web.actors.call("cart", HOSTILE, "share", [HOSTILE, HOSTILE])
     web.kv.put(HOSTILE + "\u202e", HOSTILE)
     web.kv.put("ticket", web.ticket(allow=["kv-read:public/"]))
     web.event_log(HOSTILE).append(HOSTILE)

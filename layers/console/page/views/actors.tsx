@@ -2,7 +2,7 @@
 import { Action } from '../action';
 import { post } from '../api';
 import { bytes, plural, short, visible } from '../format';
-import { Badge, Card, Empty, Facts, Filter, Id, Line, List, Loaded, Name, Pager, View, Whole } from '../parts';
+import { Badge, Card, Empty, Facts, Filter, Id, Line, List, Loaded, Name, Pager, Preview, Time, View, Whole } from '../parts';
 import { useQuery } from '../query';
 import type { Group, GroupMember } from '../replies';
 import { href, hrefWith, type Search } from '../router';
@@ -10,9 +10,43 @@ import { HostFilter, Hosts, Phase } from './daemons';
 
 const TREES_SHOWN = 10;
 
+function LetterActions({ name }: { name: string }) {
+  const run = (route: string, done: string) => () => post(route, { name }).then(() => `${done} ${name}`);
+  return (
+    <>
+      <Action label="Retry" question={`Retry ${name}?`} effect="The call runs again. If it fails, the letter stays." run={run('actors/retry', 'Retried')} />
+      <Action label="Discard" danger question={`Discard ${name}?`} effect="This cannot be undone." run={run('actors/discard', 'Discarded')} />
+    </>
+  );
+}
+
+export function ActorDeadLetters({ search: { after } }: { search: Search }) {
+  return (
+    <View title="Dead letters" above={[['Actors', '/actors']]}>
+      <Card>
+        <List
+          query={useQuery('actors/dead', { after })}
+          id={({ name }) => name}
+          empty={<Empty title="No dead letters" hint="A told call or a timer ends here when it fails." />}
+          columns={[
+            ['Actor', ({ kind, id }) => <Name text={`${kind}/${id}`} to={href('/actor', { kind, id })} />],
+            ['Method', ({ method }) => <Name text={method} />],
+            ['Arguments', (letter) => <Preview value={letter.arguments} />, 'half extra'],
+            ['Reason', ({ reason }) => <Line text={reason} />, 'half'],
+            ['Failed', (letter) => <Time ms={letter.failed_at_ms} />, 'number extra'],
+            ['', ({ name }) => <LetterActions name={name} />, 'tools'],
+          ]}
+        />
+      </Card>
+    </View>
+  );
+}
+
 export function Actors({ search: { prefix, after, host } }: { search: Search }) {
+  const hasLetters = Boolean(useQuery('actors/dead', { limit: 1 }).data?.items.length);
   return (
     <View title="Actors">
+      {hasLetters && <div class="notice bad"><span class="message">Told calls or timers have failed. <Name text="Dead letters" to="/actors/dead" /></span></div>}
       <Hosts hosts={useQuery('hosts/list').data?.items} chosen={host} />
       <Card title={host ? `On ${short(host)}` : 'On all hosts'} tools={<HostFilter host={host} />}>
         <List
