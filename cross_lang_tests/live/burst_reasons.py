@@ -6,7 +6,8 @@ REASONS = {
         plugin_load registry_watch_open registry_watch_prefix rpc_serve scope_open wasm_start_host
     """,
     "carries only names, numbers and settings": """
-        actor_delete barrier_join barrier_wait blob_configure blob_pin blob_reader_info blob_stat blob_unpin
+        actor_delete actor_discard barrier_join barrier_wait blob_configure blob_pin blob_reader_info blob_stat
+        blob_unpin
         bus_statistics counter_add counter_delete counter_get counter_set daemon_demonitor daemon_discard
         daemon_exits_open daemon_get daemon_group_get daemon_group_resize daemon_group_resume daemon_group_stop
         daemon_link daemon_monitor daemon_replica_group daemon_resume daemon_statistics daemon_supervise

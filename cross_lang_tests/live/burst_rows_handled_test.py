@@ -118,6 +118,14 @@ async def host_actors(burst: Burst):
         def forward(self, data):
             aspen.current_actor().tell(NAME, "one", "note", [data])
 
+        def forward_early(self, data):
+            aspen.current_actor().tell(NAME, "one", "note_when_open", [data])
+
+        def note_when_open(self, data):
+            if self.data != "open":
+                raise ValueError("closed")
+            self.note(data)
+
         def put(self, data):
             self.data = data
 
@@ -135,22 +143,35 @@ async def one_actor(burst: Burst) -> None:
     assert await call("one", "numbers") == burst.numbers
 
 
-@row("actor_call actor_get actor_list", size_max=JSON_MAX)
+@row("actor_call actor_get actor_list actor_set_state", size_max=JSON_MAX)
 async def many_actors(burst: Burst) -> None:
     call, actors = await host_actors(burst), burst.node.actors
     await burst.run(lambda n: call(n, "put", burst.text(n)))
+    await burst.run(lambda n: actors.set_state(NAME, str(n), {"data": burst.text(n)}, timeout=WAIT))
     await burst.read(lambda n: call(n, "get"))
     await burst.read(lambda n: actors.info(NAME, str(n), timeout=WAIT), lambda info: json.loads(info.state)["data"])
     assert len(await collect(actors.list(NAME, timeout=WAIT))) == len(burst.numbers)
 
 
-@row("actor_host_emit", size_max=JSON_MAX, count_max=500)  # an actor remembers 512 senders
+@row("actor_host_emit", size_max=JSON_MAX)
 async def actor_tells(burst: Burst) -> None:
     call = await host_actors(burst)
     await burst.run(lambda n: call(n, "forward", burst.text(n)))
     while len(noted := await call("one", "numbers")) < len(burst.numbers):
         await asyncio.sleep(0.05)
     assert noted == burst.numbers
+
+
+@row("actor_dead_letters actor_retry", size_max=JSON_MAX)
+async def actor_dead_letters(burst: Burst) -> None:
+    call, actors = await host_actors(burst), burst.node.actors
+    await burst.run(lambda n: call(n, "forward_early", burst.text(n)))
+    while len(letters := await collect(actors.dead_letters(NAME, timeout=WAIT))) < len(burst.numbers):
+        await asyncio.sleep(0.5)
+    await call("one", "put", "open")
+    names = {burst.number(json.loads(letter.arguments)[0]): letter.name for letter in letters}
+    await burst.run(lambda n: actors.retry(names[n], timeout=WAIT))
+    assert await call("one", "numbers") == burst.numbers
 
 
 async def host_echoes(burst: Burst) -> None:

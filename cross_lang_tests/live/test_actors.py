@@ -51,3 +51,38 @@ def test_every_reply_is_stored_once_through_a_cordon_and_a_kill(cluster: Any, pr
     assert sorted(json.loads(command("actor", "info", "dice", "d")["state"])["rolls"]) == sorted(rolls)
     command("actor", "delete", "dice", "d")
     assert command("actor", "list") == {"actors": []}
+
+
+def test_the_command_settles_dead_letters_and_repairs_a_state(cluster: Any) -> None:
+    def command(*words: str, status: int = 0) -> Any:
+        done = subprocess.run([ASPEN, "actor", *words, "--ticket", cluster.ticket, "-o", "json"], capture_output=True)
+        assert (done.returncode == 0) == (status == 0), done
+        return json.loads(done.stdout) if done.stdout else done.stderr.decode()
+
+    @aspen.actor("till")
+    class Till:
+        def __init__(self):
+            self.cents = None
+
+        def forward(self, to, cents):
+            aspen.current_actor().tell("till", to, "add", [cents])
+
+        def add(self, cents):
+            self.cents += cents
+            return self.cents
+
+    with aspen.connect(cluster.ticket) as node:
+        node.actors.register(Till)
+        for to, cents in ("a", 1), ("a", 2), ("b", 4), ("b", 8):
+            node.actors.get(Till, to).forward(to, cents)
+        deadline = time.monotonic() + WAIT
+        while len(letters := command("dead", "till")["dead_letters"]) < 4:
+            assert time.monotonic() < deadline
+        assert [one["arguments"] for one in letters] == ["[1]", "[2]", "[4]", "[8]"]
+        assert "not" in command("set-state", "till", "a", "{cents: 0}", status=1)
+        command("set-state", "till", "a", '{"cents": 0}')
+        assert command("retry", "till", status=1) == {"retried": 2, "left": 2}
+        assert command("discard", "till", letters[2]["name"]) == {"discarded": 1, "left": 0}
+        assert command("discard", "till", "b") == {"discarded": 1, "left": 0}
+        assert "no dead letter" in command("retry", "till", "b", status=1)
+        assert [command("call", "till", "a", "add", "[1]", "--idempotency-key", "k") for _ in range(2)] == [4, 4]

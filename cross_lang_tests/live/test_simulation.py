@@ -46,6 +46,10 @@ def test_features(run, language):
     assert traces_in(run(*everything[language])) == traces_in(run(*ONE_TRACE[language]))
 
 
+def test_actors_over_days(run):
+    run(*PYTEST, "test_actor_time.py", "--aspen-seeds", "1..2")
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("language", ONE_TRACE)
 def test_a_seed_gives_one_trace_in_100_processes(run, language):
