@@ -124,8 +124,7 @@ rt::Task<Result<>> Activation::load(rt::Cx& cx) {
     co_return Result<>();
   }
   ++services_.totals.loads;
-  Result<StoredActor> read =
-      co_await (kind_->options.idle_expiry == 0 ? read_actor(cx, store(), actor_) : read_unexpired(cx));
+  Result<StoredActor> read = co_await read_living(cx);
   if (const Result<> known = co_await services_.daemons.channels.await_policies(cx); !known)
     read = std::unexpected(known.error());
   const WallNs alarm = std::exchange(woken_for_, kNever);
@@ -151,14 +150,15 @@ rt::Task<Result<>> Activation::load(rt::Cx& cx) {
   co_return Result<>();
 }
 
-// A call must not find an expired actor just because no sweep has come by.
-rt::Task<Result<StoredActor>> Activation::read_unexpired(rt::Cx& cx) {
+// A call must not find an expired actor just because no sweep has come by, nor a doomed one.
+rt::Task<Result<StoredActor>> Activation::read_living(rt::Cx& cx) {
   for (;;) {
     ASPEN_CO_TRY(StoredActor stored, co_await read_actor(cx, store(), actor_));
+    if (!stored.archive.header()) co_return stored;
     ASPEN_CO_TRY(const Expiry expiry,
-                 co_await expire_actor(cx, store(), actor_, stored, kind_->options.idle_expiry));
+                 co_await expire_actor(cx, services_.daemons, actor_, stored, kind_->options.idle_expiry));
     if (expiry == Expiry::kept) co_return stored;
-    if (expiry == Expiry::erased) ++services_.totals.expired;
+    if (expiry == Expiry::erased && !stored.archive.header()->doomed) ++services_.totals.expired;
   }
 }
 

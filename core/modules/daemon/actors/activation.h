@@ -145,7 +145,7 @@ class Activation : public std::enable_shared_from_this<Activation> {
 
   void launch(const char* name, module::Ordered<> body);
   rt::Task<Result<>> load(rt::Cx& cx);
-  rt::Task<Result<StoredActor>> read_unexpired(rt::Cx& cx);
+  rt::Task<Result<StoredActor>> read_living(rt::Cx& cx);
   void dispatch();
   bool take_timer();
   void await_method(ActorMessage timer);

@@ -111,11 +111,9 @@ ActorArchive::Terms Activation::archive_terms() const {
 
 // What is written together with the row, besides its archive.
 kv::Transaction Activation::changes_of(const Calls& calls) {
-  kv::Transaction changes;
-  if (stored_.revision == 0) {  // it may have been made and deleted since it was read
-    changes.compares.push_back(
-        kv::mod_revision_is(actor_key(actor_) + Bytes(kActorHeaderSuffix), archive_.header_revision()));
-  }
+  // The actor may be doomed, or may have been made and deleted since it was read.
+  const Bytes header = actor_key(actor_) + Bytes(kActorHeaderSuffix);
+  kv::Transaction changes{.compares = {kv::mod_revision_is(header, archive_.header_revision())}};
   for (const Call& call : calls) {
     if (call.request.claim) add_claim(changes, actor_, call.request, std::get<Reply>(call.answer), wall());
     if (!call.letter) continue;
@@ -163,6 +161,7 @@ rt::Task<Result<>> Activation::commit(rt::Cx& cx) {
   busy_ = false;
   if (stored && *stored) {
     stored_ = **stored;
+    archive_.confirm(stored_.revision);
     stored_output_ = last_output;
     acknowledge(std::move(calls));
     co_return Result<>();

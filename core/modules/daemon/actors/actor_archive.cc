@@ -136,14 +136,15 @@ Bytes ActorArchive::pack(ActorRow& row, const Bytes& key, const Terms& terms, kv
 void ActorArchive::pack_header(const ActorHeader& header, const Bytes& key, const Terms& terms,
                                kv::Transaction& transaction) {
   if (sizes_.empty() && !header.expires) {
-    if (std::exchange(header_, {}))
-      transaction.then.push_back({.kind = kv::Op::Kind::erase, .key = key, .nested = {}});
+    header_changed_ = std::exchange(header_, {}).has_value();
+    if (header_changed_) transaction.then.push_back({.kind = kv::Op::Kind::erase, .key = key, .nested = {}});
     return;
   }
   const bool same =
       header_ ? header_->horizon == header.horizon && header_->covered == header.covered : sizes_.empty();
   if (same && !records_use(terms)) return;
   header_ = header;
+  header_changed_ = true;
   transaction.then.push_back({.key = key, .value = codec::encode(header), .nested = {}});
 }
 

@@ -24,6 +24,7 @@ struct ActorHeader {
   WallNs covered = 0;
   WallNs time = 0;       // of this write
   bool expires = false;  // `time` follows the actor's use, also by calls that only read
+  bool doomed = false;   // it is being deleted; whoever reads this completes that
 
   bool operator==(const ActorHeader&) const = default;
   static void fields(auto& self, auto& field) {
@@ -31,6 +32,7 @@ struct ActorHeader {
     field("covered", self.covered, kTimeField);
     field("time", self.time, kTimeField);
     field("expires", self.expires);
+    field("doomed", self.doomed);
   }
 };
 
@@ -58,9 +60,13 @@ class ActorArchive {
   // Returns the row to store under `key`, and adds the archive's changes to the transaction.
   // Requires: row.trim() has run. If the write fails, the actor has to be read again.
   Bytes pack(ActorRow& row, const Bytes& key, const Terms& terms, kv::Transaction& transaction);
+  // That write has succeeded.
+  void confirm(uint64_t revision) {
+    if (std::exchange(header_changed_, false)) header_revision_ = header_ ? revision : 0;
+  }
 
   const std::optional<ActorHeader>& header() const { return header_; }
-  // When it was read; 0: there was none.
+  // 0: there is none.
   uint64_t header_revision() const { return header_revision_; }
   size_t bytes() const;
 
@@ -71,6 +77,7 @@ class ActorArchive {
 
   std::optional<ActorHeader> header_;
   uint64_t header_revision_ = 0;
+  bool header_changed_ = false;
   std::vector<ActorSession> added_;
   std::map<uint64_t, size_t> sizes_;  // of the archived sessions; one only shrinks until it is touched
   std::set<uint64_t> touched_;        // since the last write

@@ -7,9 +7,9 @@
 namespace aspen::daemon {
 namespace {
 
-// Then a deletion no longer compares, so that a busy actor cannot outrun it.
-constexpr int kFencedErasures = 2;
-// Covers the stamps of the calls that count between the read and such a deletion.
+// Hosts of earlier releases go on writing a doomed actor. After so many attempts its deletion compares
+// nothing, and the margin covers the stamps of the calls that count meanwhile.
+constexpr int kFencedErasures = 6;
 constexpr DurationNs kErasureMargin = 60 * kSecond;
 
 void add_erase(kv::Transaction& transaction, Bytes key) {
@@ -35,10 +35,6 @@ WallNs final_horizon(const ActorRow& row) {
   return horizon;
 }
 
-WallNs last_receipt_time(const ActorRow& row) {
-  return row.sessions.empty() ? 0 : std::ranges::max(row.sessions, {}, &ActorSession::time).time;
-}
-
 // No later write of the sender will.
 void erase_marks(kv::Transaction& transaction, const crypto::Membership& who, const ActorName& actor,
                  const StoredActor& stored) {
@@ -50,6 +46,38 @@ void erase_marks(kv::Transaction& transaction, const crypto::Membership& who, co
   const Bytes session = actor_key_number(output_session(actor.name, stored.at.life));
   for (const std::string& receiver : receivers)
     add_erase(transaction, claim_key(module::Area::actor_mark, receiver, session));
+}
+
+// Fails the host's writes, so that a busy actor cannot outrun its deletion.
+kv::Transaction doom(const ActorName& actor, const StoredActor& stored, WallNs now) {
+  const ActorHeader header{.horizon = final_horizon(stored.row), .time = now, .doomed = true};
+  kv::Transaction transaction{.compares = {{.target = kv::Compare::Target::create_revision,
+                                            .key = actor_key(actor),
+                                            .number = stored.at.life}}};
+  transaction.then.push_back(
+      {.key = actor_key(actor) + Bytes(kActorHeaderSuffix), .value = codec::encode(header), .nested = {}});
+  return transaction;
+}
+
+// `stored` is empty for a row that cannot be read.
+rt::Task<Result<>> erase_life(rt::Cx& cx, Services& services, ActorName actor, StoredActor stored,
+                              bool has_claims) {
+  module::SystemStore& store = *services.node.store;
+  const uint64_t life = stored.at.life;
+  for (int attempt = 0; stored.at.life == life; ++attempt) {
+    const bool fenced = has_claims && life != 0 && attempt < kFencedErasures;
+    const WallNs now = std::max<WallNs>(cx.env().wall_now(), 0);
+    std::optional<WallNs> horizon;
+    if (has_claims) horizon = std::max(final_horizon(stored.row), fenced ? 0 : now + kErasureMargin);
+    kv::Transaction transaction = actor_erasure(actor, stored, horizon, now);
+    if (!fenced) transaction.compares.clear();  // a host removes the alarm if that has moved
+    if (has_claims) erase_marks(transaction, services.node.identity.membership, actor, stored);
+    ASPEN_CO_TRY(const kv::WriteReply reply, co_await store.write(cx, std::move(transaction)));
+    if (reply.succeeded) break;
+    if (attempt == 0) ASPEN_CO_CHECK(co_await store.write(cx, doom(actor, stored, now)));
+    ASPEN_CO_TRY(stored, co_await read_actor(cx, store, actor));
+  }
+  co_return Result<>();
 }
 
 }  // namespace
@@ -70,45 +98,37 @@ kv::Transaction actor_erasure(const ActorName& actor, const StoredActor& stored,
   return transaction;
 }
 
-rt::Task<Result<Expiry>> expire_actor(rt::Cx& cx, module::SystemStore& store, const ActorName& actor,
+rt::Task<Result<Expiry>> expire_actor(rt::Cx& cx, Services& services, const ActorName& actor,
                                       const StoredActor& stored, DurationNs idle_expiry) {
+  module::SystemStore& store = *services.node.store;
   const std::optional<ActorHeader>& header = stored.archive.header();
   const WallNs now = std::max<WallNs>(cx.env().wall_now(), 0);
-  const WallNs used = last_receipt_time(stored.row);
-  if (stored.at.revision == 0 || stored.at.alarm != kNever || !header || !header->expires ||
-      !has_idled(std::max(header->time, used), idle_expiry, now))
-    co_return Expiry::kept;
-  ASPEN_CO_TRY(const std::vector<Bytes> letters, co_await dead_letter_keys(cx, store, actor.name));
-  if (!letters.empty()) co_return Expiry::kept;
-  ASPEN_CO_TRY(const kv::WriteReply reply,
-               co_await store.write(cx, actor_erasure(actor, stored, final_horizon(stored.row), now)));
+  if (stored.at.revision == 0 || !header) co_return Expiry::kept;
+  if (!header->doomed) {
+    WallNs used = header->time;
+    for (const ActorSession& session : stored.row.sessions) used = std::max(used, session.time);
+    if (idle_expiry == 0 || !header->expires || stored.at.alarm != kNever ||
+        !has_idled(used, idle_expiry, now))
+      co_return Expiry::kept;
+    ASPEN_CO_TRY(const std::vector<Bytes> letters, co_await dead_letter_keys(cx, store, actor.name));
+    if (!letters.empty()) co_return Expiry::kept;
+  }
+  kv::Transaction transaction = actor_erasure(actor, stored, final_horizon(stored.row), now);
+  erase_marks(transaction, services.node.identity.membership, actor, stored);
+  ASPEN_CO_TRY(const kv::WriteReply reply, co_await store.write(cx, std::move(transaction)));
   co_return reply.succeeded ? Expiry::erased : Expiry::changed;
 }
 
 rt::Task<Result<>> erase_actor(rt::Cx& cx, Services& services, ActorName actor, bool has_claims) {
-  module::SystemStore& store = *services.node.store;
-  for (int attempt = 0;; ++attempt) {
-    Result<StoredActor> read = co_await read_actor(cx, store, actor);
-    if (!read && read.error().code != Code::CORRUPT) co_return std::unexpected(read.error());
-    if (read && read->at.revision == 0)
-      co_return fail(Code::NOT_FOUND, "{} does not exist", actor_label(actor.name));
-    const bool fenced = read && attempt < kFencedErasures;
-    const StoredActor stored = std::move(read).value_or(StoredActor{});
-    const WallNs now = std::max<WallNs>(cx.env().wall_now(), 0);
-    std::optional<WallNs> horizon;
-    // Only a host removes tombstones, so the idle actors of an abandoned kind leave none.
-    if (has_claims &&
-        (place_actor(services.mesh, actor) || last_receipt_time(stored.row) > now - kActorTombstoneTime))
-      horizon = std::max(final_horizon(stored.row), fenced ? 0 : now + kErasureMargin);
-    kv::Transaction transaction = actor_erasure(actor, stored, horizon, now);
-    if (!fenced) transaction.compares.clear();  // a host removes the alarm if that has moved
-    if (has_claims) erase_marks(transaction, services.node.identity.membership, actor, stored);
-    ASPEN_CO_TRY(const kv::WriteReply reply, co_await store.write(cx, std::move(transaction)));
-    if (reply.succeeded) break;
-  }
-  if (!has_claims) co_return Result<>();
-  Result<> erased = co_await erase_dead_letters(cx, store, actor.name);
-  if (!erased) erased.error().applied = Applied::MAYBE;
+  Result<StoredActor> read = co_await read_actor(cx, *services.node.store, actor);
+  if (!read && read.error().code != Code::CORRUPT) co_return std::unexpected(read.error());
+  if (read && read->at.revision == 0)
+    co_return fail(Code::NOT_FOUND, "{} does not exist", actor_label(actor.name));
+  // The letters go first, because later ones may be those of its successor.
+  if (has_claims) ASPEN_CO_CHECK(co_await erase_dead_letters(cx, *services.node.store, actor.name));
+  Result<> erased =
+      co_await erase_life(cx, services, actor, std::move(read).value_or(StoredActor{}), has_claims);
+  if (!erased && has_claims) erased.error().applied = Applied::MAYBE;
   co_return erased;
 }
 

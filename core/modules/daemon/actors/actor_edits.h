@@ -17,8 +17,8 @@ inline bool has_idled(WallNs used, DurationNs idle_expiry, WallNs now) {
   return used <= now - idle_expiry - (idle_expiry / kActorExpirySteps);
 }
 enum class Expiry : uint8_t { kept, erased, changed };
-// Erases the actor if it has been idle for long enough, and has no timers, outputs or dead letters.
-rt::Task<Result<Expiry>> expire_actor(rt::Cx& cx, module::SystemStore& store, const ActorName& actor,
+// Erases the actor if it is doomed, or has been idle for long enough without timers, outputs or dead letters.
+rt::Task<Result<Expiry>> expire_actor(rt::Cx& cx, Services& services, const ActorName& actor,
                                       const StoredActor& stored, DurationNs idle_expiry);
 
 // Erases its dead letters too. `has_claims`: see supports_claims(). Errors: NOT_FOUND.

@@ -111,7 +111,7 @@ class Sweep {
     if (idle == 0) co_return Result<>();
     ActorHeader header =
         stored.archive.header().value_or(ActorHeader{stored.row.horizon, stored.row.horizon});
-    if (!header.expires) {  // nobody has recorded its reads, so its time begins now
+    if (!header.expires && !header.doomed) {  // nobody has recorded its reads, so its time begins now
       header.expires = true;
       header.time = wall();
       kv::Transaction transaction = unless_changed(actor, stored);
@@ -123,7 +123,7 @@ class Sweep {
     }
     if (!has_idled(header.time, idle, wall()))
       young_actor_ = std::min(young_actor_, stored.archive.header_revision());
-    ASPEN_CO_TRY(const Expiry expiry, co_await expire_actor(cx, store_, actor, stored, idle));
+    ASPEN_CO_TRY(const Expiry expiry, co_await expire_actor(cx, services_.daemons, actor, stored, idle));
     if (expiry != Expiry::erased) co_return Result<>();
     ++services_.totals.expired;
     // A host may still have it loaded.

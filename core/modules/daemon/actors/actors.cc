@@ -160,7 +160,6 @@ class ActorModule final : public Actors {
     ASPEN_CO_CHECK(check_actor(kind, id));
     ASPEN_CO_CHECK(check_daemon_or_admin(membership(), actor.name));
     ASPEN_CO_TRY(const bool has_claims, co_await services_.learn_claims(cx, actor.name));
-    ASPEN_CO_CHECK(co_await daemons_.mesh.enter(cx));
     ASPEN_CO_CHECK(co_await erase_actor(cx, daemons_, actor, has_claims));
     // Otherwise the next method would run on the old state, be fenced, and run again.
     std::ignore = co_await services_.caller.query(cx, actor, true);
