@@ -46,4 +46,18 @@ std::string json_field_at(BytesView json, size_t offset) {
   return path.empty() ? "the value" : "field " + aspen::quoted(path, kPathBytesMax);
 }
 
+Result<> check_json_depth(std::string_view what, BytesView json) {
+  size_t depth = 0;
+  // A shorter text cannot open that many levels.
+  for (size_t at = 0; json.size() > kReadableJsonDepthMax && at < json.size();) {
+    const char next = json[at];
+    if ((next == '[' || next == '{') && ++depth > kReadableJsonDepthMax)
+      return fail(Code::LIMIT_EXCEEDED, "{} is nested too deeply; at most {} levels", what,
+                  kReadableJsonDepthMax);
+    if (next == ']' || next == '}') depth -= std::min(depth, size_t{1});
+    at = next == '"' ? json_string_end(json, at) : at + 1;
+  }
+  return {};
+}
+
 }  // namespace aspen

@@ -140,6 +140,16 @@ TEST_F(BusProducer, FailRefusesAtOnce) {
   });
 }
 
+TEST_F(BusProducer, RefusesWhatItsReadersCannotParse) {
+  play(Overflow::block, 1, [&](rt::Cx& cx) -> rt::Task<void> {
+    const Bytes deepest = Bytes(256, '[') + R"("[[\"[")" + Bytes(256, ']');
+    const Result<> refused = co_await finish(cx, producer->emit({"1", '[' + deepest + ']'}, {}));
+    EXPECT_EQ(refused.error().code, Code::LIMIT_EXCEEDED);
+    EXPECT_TRUE(co_await finish(cx, producer->emit({deepest}, {})));
+    EXPECT_THAT(co_await stored(cx), ElementsAre(deepest));
+  });
+}
+
 TEST_F(BusProducer, DropNewestKeepsTheBuffer) {
   play(Overflow::drop_newest, 1, [&](rt::Cx& cx) -> rt::Task<void> {
     EXPECT_EQ(co_await overflow(cx), 0);

@@ -2,6 +2,7 @@
 
 #include "core/base/codes.h"
 #include "core/base/crc32c.h"
+#include "core/base/json_field.h"
 #include "core/base/utf8.h"
 #include "core/modules/bus/filter.h"
 #include "core/modules/bus/limits.h"
@@ -65,6 +66,8 @@ Result<> Producer::check(Emit& emit) const {
       return fail(Code::LIMIT_EXCEEDED, "the batch is over {} bytes at {}; split it", kEmitBytesMax, which());
     if (!is_json(event))
       return fail(Code::INVALID_ARGUMENT, "{} is not JSON: {}", which(), quoted(event, 64));
+    if (const Result<> shallow = check_json_depth("it", event); !shallow)
+      return fail(shallow.error().code, "{} cannot be read: {}", which(), shallow.error().message);
   }
   return {};
 }

@@ -1,6 +1,7 @@
 // The part of Jobs that talks to workflows, and that their handlers call.
 #include "core/module/access.h"
 #include "core/modules/jobs/jobs.h"
+#include "core/modules/jobs/policy.h"
 #include "core/modules/jobs/runs/run.h"
 #include "core/modules/jobs/worker.h"
 
@@ -18,6 +19,7 @@ module::Ordered<> Jobs::signal(const std::string& id, const std::string& name, B
     ASPEN_TRY(const board::JobRef job, check_id(id));
     ASPEN_CHECK(context_.identity.membership.require(crypto::Permission::job, job.kind));
     ASPEN_CHECK(module::check_name("signal name", name));
+    ASPEN_CHECK(check_readable("the signal's value", value, json));
     if (value.size() > board::kInlineResultBytesMax)
       return std::unexpected(board::signal_too_large(value.size()));
     ASPEN_TRY(const auto line, courier(job.kind));
@@ -50,6 +52,8 @@ module::Ordered<StepState> Jobs::join_child(uint64_t worker, uint64_t token, con
 }
 
 module::Ordered<StepState> Jobs::continue_as_new(uint64_t worker, uint64_t token, Bytes payload, bool json) {
+  if (Result<> readable = check_readable("the new run's payload", payload, json); !readable)
+    return module::ready<StepState>(forward_error(std::move(readable)));
   Worker* found = find_worker(worker);
   return found != nullptr ? found->continue_as_new(token, {std::move(payload), json}) : worker_has_ended();
 }

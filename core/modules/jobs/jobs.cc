@@ -157,6 +157,7 @@ module::Ordered<std::vector<Submitted>> Jobs::submit(const std::string& kind, st
                                                      bool json, const SubmitOptions& options) {
   const size_t count = payloads.size();
   const auto send = [&]() -> Result<module::Ordered<board::Outcome>> {
+    for (const Bytes& payload : payloads) ASPEN_CHECK(check_readable("the payload", payload, json));
     board::Submit submit{std::move(payloads), json, {}, options.delay, options.dedup_id};
     ASPEN_TRY(submit.policy, policy_of(options));
     ASPEN_CHECK(check_duration("delay", options.delay));
@@ -299,6 +300,8 @@ rt::Task<Result<std::vector<Request>>> Jobs::next_requests(rt::Cx& cx, uint64_t 
 }
 
 void Jobs::succeed(uint64_t worker, uint64_t token, Bytes result, bool json) {
+  if (const Result<> readable = check_readable("the result", result, json); !readable)
+    return fail(worker, token, readable.error().message, true);
   if (Worker* found = find_worker(worker)) found->succeed(token, {std::move(result), json});
 }
 
@@ -340,6 +343,8 @@ module::Ordered<> Jobs::record_step(uint64_t worker, uint64_t token, const std::
                                     bool json) {
   Worker* found = find_worker(worker);
   if (found == nullptr) return module::ready<void>(aspen::fail(code::FENCED, "the worker has ended"));
+  if (Result<> readable = check_readable("the step's result", value, json); !readable)
+    return module::ready(std::move(readable));
   return found->record_step(token, key, {std::move(value), json});
 }
 

@@ -1,5 +1,6 @@
 #include "core/modules/jobs/policy.h"
 
+#include "core/base/json_field.h"
 #include "core/module/access.h"
 
 namespace aspen::jobs {
@@ -21,6 +22,10 @@ Result<> check_payload(size_t bytes) {
   return fail(Code::LIMIT_EXCEEDED,
               "the payload is {} bytes; at most {} in one call; submit a blob's digest instead", bytes,
               board::kPayloadBytesMax);
+}
+
+Result<> check_readable(const char* what, BytesView data, bool json) {
+  return json ? check_json_depth(what, data) : Result<>();
 }
 
 Result<board::Policy> check_policy(const HookOptions& options) {

@@ -10,6 +10,8 @@ Result<board::Policy> check_policy(const HookOptions& options);
 Result<> check_duration(const char* what, DurationNs duration);
 Result<> check_tags(const std::vector<std::string>& tags, size_t count_max);
 Result<> check_payload(size_t bytes);
+// Refuses JSON that is too deep for its readers. Raw bytes pass.
+Result<> check_readable(const char* what, BytesView data, bool json);
 
 Result<board::Policy> policy_of(const auto& options) {
   return check_policy({options.priority, options.tags, options.attempts_max, options.backoff,

@@ -40,6 +40,7 @@ rt::Task<Result<>> Jobs::set_schedule(rt::Cx& cx, std::string kind, std::string 
                                       bool json, ScheduleOptions options) {
   ASPEN_CO_CHECK(module::check_name("schedule name", name));
   ASPEN_CO_CHECK(check_payload(payload.size()));
+  ASPEN_CO_CHECK(check_readable("the payload", payload, json));
   ASPEN_CO_CHECK(check_duration("interval", options.every));
   if ((options.every != 0) == !options.cron.empty())
     co_return aspen::fail(Code::INVALID_ARGUMENT, "a schedule needs either an interval or a cron expression");

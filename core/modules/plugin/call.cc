@@ -1,6 +1,7 @@
 #include "core/modules/plugin/call.h"
 
 #include "core/base/codes.h"
+#include "core/base/json_field.h"
 
 namespace aspen::plugin {
 
@@ -10,6 +11,8 @@ Result<> Call::send(BytesView data, bool json) {
     refusal_.emplace(Code::LIMIT_EXCEEDED, Applied::MAYBE,
                      fmt::format("its reply is {} bytes; at most {}, so stream it in smaller parts",
                                  data.size(), kBodyBytesMax));
+  } else if (const Result<> readable = json ? check_json_depth("its reply", data) : Result<>(); !readable) {
+    refusal_.emplace(readable.error().code, Applied::MAYBE, readable.error().message);
   } else if (std::exchange(sent_, true) && !streams_) {
     refusal_.emplace(code::REMOTE_ERROR, "it replied twice; its manifest must declare it as a stream");
   }

@@ -2,6 +2,7 @@
 
 #include <fmt/ranges.h>
 
+#include "core/base/json_field.h"
 #include "core/base/log.h"
 
 namespace aspen::plugin {
@@ -175,6 +176,7 @@ void Plugins::stop_all(std::move_only_function<void(Result<>)> done) {
 
 rt::Task<Result<std::shared_ptr<Call>>> Plugins::begin_call(rt::Cx& cx, std::string target, Body request,
                                                             CallOptions options, bool as_stream) {
+  if (request.json) ASPEN_CO_CHECK(check_json_depth("the request", request.data));
   const size_t dot = target.find('.');
   if (dot == std::string::npos)
     co_return fail(Code::INVALID_ARGUMENT, "the target `{}` must have the form plugin.method", target);

@@ -1,6 +1,7 @@
 #include "core/modules/wasm/host.h"
 
 #include "core/base/codes.h"
+#include "core/base/json_field.h"
 #include "core/base/log.h"
 #include "core/module/tasks.h"
 #include "core/modules/blob/blobs.h"
@@ -80,6 +81,7 @@ rt::Task<Result<RunResult>> Host::run_here(rt::Cx& cx, RunRequest request) {
   uint64_t fuel = 0;
   Result<Output> output =
       co_await run_guest(cx, facilities_, pool_, std::move(request), GuestLog(pool_), fuel);
+  if (output && output->json) ASPEN_CO_CHECK(check_json_depth("the guest's output", output->data));
   if (output) co_return RunResult{std::move(output->data), output->json, fuel};
   ASPEN_CO_CHECK(cx.checkpoint());
   co_return fail(code::REMOTE_ERROR, "{}", output.error().message);
@@ -207,6 +209,10 @@ rt::Task<Result<jobs::Value>> Host::run_job(rt::Cx& cx, jobs::Assignment job, co
   Result<Output> output =
       co_await run_guest(cx, facilities_, kind, *std::move(request), GuestLog(kind, note), fuel);
   if (deployment || !output) note(fmt::format("used {} units of fuel", fuel));
+  if (output && output->json) {
+    if (const Result<> readable = check_json_depth("the guest's output", output->data); !readable)
+      co_return fail(code::BAD_REQUEST, "{}", readable.error().message);
+  }
   if (output && deployment) co_return jobs::Value{std::move(output->data), output->json};
   if (output) co_return jobs::Value{codec::encode(RunResult{std::move(output->data), output->json, fuel})};
   // A deployed job's trap or `fail` is retried like any handler's exception.

@@ -112,6 +112,7 @@ std::string Command::key_name() const {
 
 Result<> Command::check(const crypto::Membership& ticket) const {
   if (options) ASPEN_CHECK(check_policy(*options));
+  ASPEN_CHECK(check_readable("the value", value.data, value.json));
   switch (kind) {
     case CommandKind::sleep:
     case CommandKind::deadline:
