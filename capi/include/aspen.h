@@ -5148,7 +5148,7 @@ enum {
 
 /* An item that was delivered or peeked at, or a dead letter. */
 typedef struct aspen_queue_item {
-  uint64_t id; /* counts the queue's items, from 1 */
+  uint64_t id; /* counts the queue's items, from 1 or above the ids of a deleted queue */
   const void* data;
   size_t data_size;
   const char* key;

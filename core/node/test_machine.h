@@ -11,8 +11,8 @@ namespace aspen::coord {
 
 class TestMachine {
  public:
-  TestMachine() {
-    apply({.kind = kv::Command::Kind::raise_version, .cluster_version = kv::kClusterVersionMax});
+  explicit TestMachine(uint32_t cluster_version = kv::kClusterVersionMax) {
+    apply({.kind = kv::Command::Kind::raise_version, .cluster_version = cluster_version});
   }
 
   Bytes apply(const kv::Command& command) {

@@ -2888,7 +2888,7 @@ export function workerClose(handle: WorkerHandle): void;
 
 /** An item that was delivered or peeked at, or a dead letter. */
 export interface QueueItem {
-  /** counts the queue's items, from 1 */
+  /** counts the queue's items, from 1 or above the ids of a deleted queue */
   id: bigint;
   data: Buffer;
   key: string;

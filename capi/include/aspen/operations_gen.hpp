@@ -3414,7 +3414,7 @@ enum class NackAction : int32_t {
 
 // An item that was delivered or peeked at, or a dead letter.
 struct QueueItem {
-  uint64_t id{};  // counts the queue's items, from 1
+  uint64_t id{};  // counts the queue's items, from 1 or above the ids of a deleted queue
   std::string data{};
   std::string key{};
   uint32_t attempt{};     // counts the item's deliveries, from 1

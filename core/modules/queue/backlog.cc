@@ -1,6 +1,7 @@
 #include "core/modules/queue/backlog.h"
 
 #include "core/base/mutant.h"
+#include "core/modules/queue/deleted_ids.h"
 #include "core/rt/backoff.h"
 
 namespace aspen::coord::queue {
@@ -15,7 +16,9 @@ constexpr DurationNs kNoDelay = 1;          // as the delay of a retry, where 0 
 
 void Backlog::configure(const Settings& settings) {
   if (!std::exchange(state_.exists, true)) {
-    state_.generation = std::max(state_.generation, object_.index());
+    const uint64_t used = rows_.check(last_deleted_id(object_));
+    state_.generation = std::max(state_.generation, used != 0 ? kContinuesIds + used : object_.index());
+    state_.last_id = state_.id_base();
     rows_.put(Table::end, {}, {});
   }
   if (settings.attempts_max != 0) state_.settings.attempts_max = settings.attempts_max;
@@ -188,6 +191,7 @@ bool Backlog::redrive(uint64_t id, bool discard) {
 }
 
 void Backlog::erase() {
+  rows_.check(record_deleted_id(object_, state_.last_id));
   Bytes first = state_.sweep.empty() ? generation_prefix(object_.name(), state_.generation) : state_.sweep;
   state_ = {.generation = state_.generation + 1, .sweep = std::move(first)};
 }

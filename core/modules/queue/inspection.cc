@@ -22,7 +22,7 @@ queue::Info describe_queue(std::string name, const Header& header, const queue::
           .dead = state.dead,
           .bytes = state.bytes,
           .takers = header.waiters,
-          .put = state.last_id,
+          .put = state.last_id - state.id_base(),
           .acked = state.acked,
           .attempts_max = state.settings.attempts_max,
           .items_max = state.settings.items_max};
@@ -212,6 +212,7 @@ rt::Task<Result<Queues::Items>> Queues::dead_letters(rt::Cx& cx, std::string nam
 rt::Task<Result<queue::Change>> Queues::move_dead(rt::Cx& cx, std::string name, uint64_t id, bool discard) {
   ASPEN_CO_TRY(const Header header, co_await client_.read(cx, Kind::queue, name));
   ASPEN_CO_TRY(const queue::State state, queue::decode_state(header.state));
+  if (state.is_deleted_id(id)) co_return aspen::fail(Code::NOT_FOUND, "{}", queue::deleted_id_text(name, id));
   const Bytes prefix = queue::row_key(name, state.generation, queue::Table::dead);
   kv::RangeRequest rest{.start = prefix + sortable(id),
                         .end = prefix + sortable(id != 0 ? id : state.last_id) + '\0',

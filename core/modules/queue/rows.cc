@@ -18,6 +18,10 @@ Result<State> decode_state(BytesView bytes) {
   return bytes.empty() ? State{} : codec::decode<State>(bytes, "queue state");
 }
 
+std::string deleted_id_text(std::string_view name, uint64_t id) {
+  return fmt::format("queue {} was deleted and made again, and the new one has no item {}", name, id);
+}
+
 Rows::Cached& Rows::load(uint64_t id) {
   const auto [cached, added] = items_.try_emplace(id);
   if (added) cached->second.item = read<ItemRow>(Table::item, sortable(id));

@@ -102,6 +102,10 @@ struct TakerRow {
   }
 };
 
+// In the generation of a queue whose ids start above those of a deleted one. The other bits are the id before
+// its first. State can have no field for that, because clients of older releases decode it.
+inline constexpr uint64_t kContinuesIds = uint64_t{1} << 63;
+
 // The object's state.
 struct State {
   static constexpr uint64_t kKind = 15;
@@ -122,6 +126,9 @@ struct State {
   uint64_t acked = 0;
   Bytes first_timer = {};  // its key within Table::timer; empty: none
 
+  // The ids up to this one are those of deleted queues.
+  uint64_t id_base() const { return exists && generation >= kContinuesIds ? generation - kContinuesIds : 0; }
+  bool is_deleted_id(uint64_t id) const { return id != 0 && id <= id_base(); }
   static void fields(auto& self, auto& field) {
     field("exists", self.exists);
     field("generation", self.generation);
@@ -143,6 +150,8 @@ struct State {
 };
 
 Result<State> decode_state(BytesView bytes);
+// The message for an id of which State::is_deleted_id() holds.
+std::string deleted_id_text(std::string_view name, uint64_t id);
 
 // The rows of one queue during one step. Items are cached, so relinking writes each once.
 //

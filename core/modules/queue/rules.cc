@@ -92,6 +92,8 @@ class Update {
   Outcome run(const Settle& settle) {
     std::map<uint64_t, TakerRow*> holders;
     for (const Receipt& receipt : settle.receipts) {
+      if (state_.is_deleted_id(receipt.id))
+        return {.refusal = fail(code::FENCED, "{}", deleted_id_text(object_.name(), receipt.id)).error()};
       const ItemRow* item = rows_.find(receipt.id);
       const bool current = item != nullptr && item->token != 0 && item->token == receipt.token;
       TakerRow* taker = current ? find_taker(item->taker) : nullptr;

@@ -1,8 +1,10 @@
 #include <gtest/gtest.h>
 
 #include "core/base/codes.h"
+#include "core/base/crc32c.h"
 #include "core/kv/extension.h"
 #include "core/modules/list.h"
+#include "core/modules/queue/deleted_ids.h"
 #include "core/modules/queue/rows.h"
 #include "core/node/test_machine.h"
 
@@ -212,7 +214,7 @@ TEST_F(QueueRules, TicksServeTheWaitersThatOneEntryCannot) {
   for (const ClaimId waiter : line) ASSERT_EQ(handed(waiter), "a1");
 }
 
-TEST_F(QueueRules, LargeBatchesSurviveTheirTakerAndDeleteLeavesNoRow) {
+TEST_F(QueueRules, LargeBatchesSurviveTheirTakerAndDeleteLeavesNoItem) {
   const Put put{std::vector<Bytes>(kBatchItemsMax, Bytes(600, 'x'))};
   one(put);
   take(kBatchItemsMax);
@@ -227,7 +229,54 @@ TEST_F(QueueRules, LargeBatchesSurviveTheirTakerAndDeleteLeavesNoRow) {
   ASSERT_TRUE(send(Delete{}));
   one(Close{taker});
   advance();
-  EXPECT_EQ(rows().size(), 0);
+  EXPECT_EQ(rows().size(), 1);  // its last id
+}
+
+TEST_F(QueueRules, IdsContinueAfterADelete) {
+  uint64_t last = 0;
+  for (const bool swept : {false, true, false, true}) {
+    const uint64_t first = one(Put{{"a", "b"}}).first_id;
+    EXPECT_EQ(first, std::exchange(last, first + 1) + 1);
+    EXPECT_EQ(state().last_id - state().id_base(), 2);
+    ASSERT_TRUE(send(Delete{}));
+    if (!swept) continue;
+    one(Close{taker});
+    advance();
+    taker = enter(Open{});
+  }
+}
+
+TEST_F(QueueRules, TheIdsOfDeletedQueuesTakeBoundedSpace) {
+  const auto put_and_delete = [this](const std::string& name) {
+    const Bytes reply = run(make_step(name, Batch{{Put{{"a"}}}})).value().data;
+    EXPECT_TRUE(run(make_step(name, Delete{})));
+    return codec::decode<Reply>(reply, "reply").value().outcomes.at(0).first_id;
+  };
+  std::vector<std::string> sharing_a_row;
+  for (size_t i = 0; sharing_a_row.size() < 3 * kDeletedIdsPerRow; ++i) {
+    if (crc32c(std::to_string(i)) % kDeletedIdsRows == 0) sharing_a_row.push_back(std::to_string(i));
+  }
+  const size_t rows_before = rows().size();
+  std::map<std::string, uint64_t> last;
+  for (int round = 0; round < 3; ++round) {
+    for (const std::string& name : sharing_a_row) {
+      const uint64_t id = put_and_delete(name);
+      EXPECT_GT(id, std::exchange(last[name], id));
+    }
+  }
+  advance();
+  EXPECT_EQ(rows().size(), rows_before + 1);
+}
+
+TEST(QueueRulesOfVersion4, IdsStartAgainAsOnMembersOfEarlierReleases) {
+  TestMachine old(kv::kClusterVersionTeams);
+  for (int round = 0; round < 2; ++round) {
+    const Bytes reply = old.run(make_step("q", Batch{{Put{{"a"}}}})).value().data;
+    EXPECT_EQ(codec::decode<Reply>(reply, "reply").value().outcomes.at(0).first_id, 1);
+    ASSERT_TRUE(old.run(make_step("q", Delete{})));
+    old.advance();
+    EXPECT_EQ(old.rows().size(), 0);
+  }
 }
 
 }  // namespace
