@@ -66,6 +66,7 @@ void export_daemon_info(capi::RecordStore& store, const aspen::daemon::Info& fro
   store.set(from.parent_position, to.parent_position);
   store.set(from.version, to.version);
   store.set(from.problem, to.problem);
+  store.set(from.life, to.life);
 }
 
 void export_migration(capi::RecordStore& store, const aspen::daemon::Migrated& from, aspen_migration_t& to) {
@@ -216,13 +217,14 @@ int32_t aspen_daemon_register(aspen_node_t* node, const char* kind,
                               aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_register"}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(
-      &aspen::daemon::Daemons::register_host,
-      std::tuple{in.text("kind", kind),
-                 aspen::daemon::KindOptions{.stream_restore = given.stream_restore != 0,
-                                            .version = given.version,
-                                            .names = in.text_list("names", given.names, given.names_count)}},
-      &kDaemonHostKind);
+  return in.submit(&aspen::daemon::Daemons::register_host,
+                   std::tuple{in.text("kind", kind),
+                              aspen::daemon::KindOptions{
+                                  .stream_restore = given.stream_restore != 0,
+                                  .version = given.version,
+                                  .names = in.text_list("names", given.names, given.names_count),
+                                  .event_timeout = in.duration("event_timeout_ns", given.event_timeout_ns)}},
+                   &kDaemonHostKind);
 }
 
 int32_t aspen_daemon_host_next(aspen_daemon_host_t* daemon_host, const aspen_daemon_options_t* options,
@@ -297,8 +299,9 @@ int32_t aspen_daemon_spawn(aspen_node_t* node, const char* kind, const char* nam
 int32_t aspen_daemon_get(aspen_node_t* node, const char* name, const aspen_daemon_options_t* options,
                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_get", .read_only = true}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Daemons::info, std::tuple{in.text("name", name)}, &export_daemon_info);
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Daemons::info, std::tuple{in.text("name", name), given.life},
+                   &export_daemon_info);
 }
 
 int32_t aspen_daemon_list(aspen_node_t* node, const char* after, const aspen_daemon_options_t* options,
@@ -319,7 +322,8 @@ int32_t aspen_daemon_call(aspen_node_t* node, const char* name, const void* even
           in.text("name", name), in.bytes("event", event, event_size, aspen::daemon::kEventBytesMax),
           aspen::daemon::EventOptions{.replayer = in.optional_text("replayer", given.replayer),
                                       .headers = in.headers("headers", given.headers, given.headers_count),
-                                      .headers_optional = given.headers_optional != 0}},
+                                      .headers_optional = given.headers_optional != 0,
+                                      .life = given.life}},
       capi::Plain{});
 }
 
@@ -334,7 +338,8 @@ int32_t aspen_daemon_send(aspen_node_t* node, const char* name, const void* even
           in.text("name", name), in.bytes("event", event, event_size, aspen::daemon::kEventBytesMax),
           aspen::daemon::EventOptions{.replayer = in.optional_text("replayer", given.replayer),
                                       .headers = in.headers("headers", given.headers, given.headers_count),
-                                      .headers_optional = given.headers_optional != 0}},
+                                      .headers_optional = given.headers_optional != 0,
+                                      .life = given.life}},
       capi::Plain{});
 }
 
@@ -342,9 +347,9 @@ int32_t aspen_daemon_subscribe(aspen_node_t* node, const char* name, const char*
                                const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_subscribe"}, node, queue, tag, op);
-  in.options(options);
+  const auto given = in.options(options);
   return in.submit(&aspen::daemon::Daemons::subscribe,
-                   std::tuple{in.text("name", name), in.text("pattern", pattern)}, capi::Plain{});
+                   std::tuple{in.text("name", name), in.text("pattern", pattern), given.life}, capi::Plain{});
 }
 
 int32_t aspen_daemon_migrate(aspen_node_t* node, const char* name, const aspen_migrate_options_t* options,
@@ -352,29 +357,30 @@ int32_t aspen_daemon_migrate(aspen_node_t* node, const char* name, const aspen_m
   capi::ModuleCall in({.name = "daemon_migrate"}, node, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(&aspen::daemon::Daemons::migrate,
-                   std::tuple{in.text("name", name), in.node("to", given.to)}, &export_migration);
+                   std::tuple{in.text("name", name), in.node("to", given.to), given.life}, &export_migration);
 }
 
 int32_t aspen_daemon_stop(aspen_node_t* node, const char* name, const aspen_daemon_options_t* options,
                           aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_stop", .essential = true}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Daemons::stop_daemon, std::tuple{in.text("name", name)}, capi::Plain{});
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Daemons::stop_daemon, std::tuple{in.text("name", name), given.life},
+                   capi::Plain{});
 }
 
 int32_t aspen_daemon_statistics(aspen_node_t* node, const char* name, const aspen_daemon_options_t* options,
                                 aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_statistics", .read_only = true}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Daemons::statistics, std::tuple{in.text("name", name)},
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Daemons::statistics, std::tuple{in.text("name", name), given.life},
                    &export_daemon_stats);
 }
 
 int32_t aspen_daemon_snapshot(aspen_node_t* node, const char* name, const aspen_daemon_options_t* options,
                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_snapshot", .read_only = true}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Daemons::snapshot, std::tuple{in.text("name", name)},
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Daemons::snapshot, std::tuple{in.text("name", name), given.life},
                    &export_saved_snapshot);
 }
 
@@ -392,21 +398,19 @@ int32_t aspen_daemon_snapshot_to_blob(aspen_node_t* node, const char* name,
                                       aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_snapshot_to_blob"}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(&aspen::daemon::Daemons::snapshot_to_blob,
-                   std::tuple{in.text("name", name),
-                              aspen::blob::PutOptions{.replicas = given.replicas,
-                                                      .pin = in.optional_text("pin", given.pin),
-                                                      .ttl = in.duration("ttl_ns", given.ttl_ns),
-                                                      .code = in.optional_text("code", given.code)}},
-                   &export_snapshot_blob);
+  return in.submit(
+      &aspen::daemon::Daemons::snapshot_to_blob,
+      std::tuple{in.text("name", name), given.replicas, in.optional_text("pin", given.pin),
+                 in.duration("ttl_ns", given.ttl_ns), in.optional_text("code", given.code), given.life},
+      &export_snapshot_blob);
 }
 
 int32_t aspen_daemon_quarantined(aspen_node_t* node, const char* name, uint64_t after,
                                  const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                  aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_quarantined", .read_only = true}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Daemons::quarantined, std::tuple{in.text("name", name), after},
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Daemons::quarantined, std::tuple{in.text("name", name), after, given.life},
                    &export_quarantined_event);
 }
 
@@ -414,8 +418,9 @@ int32_t aspen_daemon_discard(aspen_node_t* node, const char* name, uint64_t id,
                              const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
                              aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_discard"}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Daemons::discard, std::tuple{in.text("name", name), id}, capi::Plain{});
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Daemons::discard, std::tuple{in.text("name", name), id, given.life},
+                   capi::Plain{});
 }
 
 int32_t aspen_daemon_verify(aspen_node_t* node, const aspen_bytes_t* causes, size_t causes_count,

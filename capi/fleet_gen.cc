@@ -16,6 +16,7 @@ void export_daemon_group(capi::RecordStore& store, const aspen::daemon::GroupInf
   store.set(from.kind, to.kind);
   store.set(from.size, to.size);
   store.set(from.failure, to.failure);
+  store.set(from.life, to.life);
 }
 
 void export_daemon_member(capi::RecordStore& store, const aspen::daemon::MemberInfo& from,
@@ -140,25 +141,25 @@ int32_t aspen_daemon_supervisor_add(aspen_node_t* node, const char* name, const 
                                     uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_supervisor_add"}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(
-      &aspen::daemon::Fleet::add_children,
-      std::tuple{in.text("name", name), in.text_list("children", children, children_count),
-                 in.text_list("kinds", kinds, kinds_count),
-                 aspen::daemon::ChildOptions{
-                     .restarts = in.text_list("restarts", given.restarts, given.restarts_count),
-                     .tags = in.text_list("tags", given.tags, given.tags_count),
-                     .where = in.text_list("where", given.where, given.where_count),
-                     .settings = in.text_list("settings", given.settings, given.settings_count)}},
-      &export_daemon_group);
+  return in.submit(&aspen::daemon::Fleet::add_children,
+                   std::tuple{in.text("name", name), in.text_list("children", children, children_count),
+                              in.text_list("kinds", kinds, kinds_count),
+                              aspen::daemon::ChildOptions{
+                                  .restarts = in.text_list("restarts", given.restarts, given.restarts_count),
+                                  .tags = in.text_list("tags", given.tags, given.tags_count),
+                                  .where = in.text_list("where", given.where, given.where_count),
+                                  .settings = in.text_list("settings", given.settings, given.settings_count),
+                                  .life = given.life}},
+                   &export_daemon_group);
 }
 
 int32_t aspen_daemon_supervisor_remove(aspen_node_t* node, const char* name, const char* child,
                                        const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                        aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_supervisor_remove"}, node, queue, tag, op);
-  in.options(options);
+  const auto given = in.options(options);
   return in.submit(&aspen::daemon::Fleet::remove_child,
-                   std::tuple{in.text("name", name), in.text("child", child)}, capi::Plain{});
+                   std::tuple{in.text("name", name), in.text("child", child), given.life}, capi::Plain{});
 }
 
 int32_t aspen_daemon_replica_group(aspen_node_t* node, const char* kind, const char* name, uint32_t size,
@@ -187,7 +188,8 @@ int32_t aspen_daemon_fork_group(aspen_node_t* node, const char* parent, const ch
                  aspen::daemon::GroupOptions{.tags = in.text_list("tags", given.tags, given.tags_count),
                                              .spread = in.optional_text("spread", given.spread),
                                              .is_volatile = given.is_volatile != 0,
-                                             .where = in.optional_text("where", given.where)}},
+                                             .where = in.optional_text("where", given.where),
+                                             .parent_life = given.parent_life}},
       &export_daemon_group);
 }
 
@@ -209,8 +211,9 @@ int32_t aspen_daemon_standby_group(aspen_node_t* node, const char* kind, const c
 int32_t aspen_daemon_group_get(aspen_node_t* node, const char* name, const aspen_fleet_options_t* options,
                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_group_get", .read_only = true}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Fleet::group, std::tuple{in.text("name", name)}, &export_daemon_group);
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Fleet::group, std::tuple{in.text("name", name), given.life},
+                   &export_daemon_group);
 }
 
 int32_t aspen_daemon_group_list(aspen_node_t* node, const char* after, const aspen_fleet_options_t* options,
@@ -223,8 +226,9 @@ int32_t aspen_daemon_group_list(aspen_node_t* node, const char* after, const asp
 int32_t aspen_daemon_group_members(aspen_node_t* node, const char* name, const aspen_fleet_options_t* options,
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_group_members", .read_only = true}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Fleet::members, std::tuple{in.text("name", name)}, &export_daemon_member);
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Fleet::members, std::tuple{in.text("name", name), given.life},
+                   &export_daemon_member);
 }
 
 int32_t aspen_daemon_group_call(aspen_node_t* node, const char* name, const void* event, size_t event_size,
@@ -232,12 +236,12 @@ int32_t aspen_daemon_group_call(aspen_node_t* node, const char* name, const void
                                 uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_group_call"}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(
-      &aspen::daemon::Fleet::call,
-      std::tuple{in.text("name", name), in.bytes("event", event, event_size),
-                 in.bytes("key", given.key, given.key_size),
-                 in.headers("headers", given.headers, given.headers_count), given.headers_optional != 0},
-      capi::Plain{});
+  return in.submit(&aspen::daemon::Fleet::call,
+                   std::tuple{in.text("name", name), in.bytes("event", event, event_size),
+                              in.bytes("key", given.key, given.key_size),
+                              in.headers("headers", given.headers, given.headers_count),
+                              given.headers_optional != 0, given.life},
+                   capi::Plain{});
 }
 
 int32_t aspen_daemon_group_send(aspen_node_t* node, const char* name, const void* event, size_t event_size,
@@ -245,35 +249,37 @@ int32_t aspen_daemon_group_send(aspen_node_t* node, const char* name, const void
                                 uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_group_send"}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(
-      &aspen::daemon::Fleet::send,
-      std::tuple{in.text("name", name), in.bytes("event", event, event_size),
-                 in.bytes("key", given.key, given.key_size),
-                 in.headers("headers", given.headers, given.headers_count), given.headers_optional != 0},
-      capi::Plain{});
+  return in.submit(&aspen::daemon::Fleet::send,
+                   std::tuple{in.text("name", name), in.bytes("event", event, event_size),
+                              in.bytes("key", given.key, given.key_size),
+                              in.headers("headers", given.headers, given.headers_count),
+                              given.headers_optional != 0, given.life},
+                   capi::Plain{});
 }
 
 int32_t aspen_daemon_group_resize(aspen_node_t* node, const char* name, uint32_t size,
                                   const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                   aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_group_resize"}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Fleet::resize, std::tuple{in.text("name", name), size},
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Fleet::resize, std::tuple{in.text("name", name), size, given.life},
                    &export_daemon_group);
 }
 
 int32_t aspen_daemon_group_resume(aspen_node_t* node, const char* name, const aspen_fleet_options_t* options,
                                   aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_group_resume"}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Fleet::resume_group, std::tuple{in.text("name", name)}, capi::Plain{});
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Fleet::resume_group, std::tuple{in.text("name", name), given.life},
+                   capi::Plain{});
 }
 
 int32_t aspen_daemon_group_stop(aspen_node_t* node, const char* name, const aspen_fleet_options_t* options,
                                 aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_group_stop", .essential = true}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Fleet::stop_group, std::tuple{in.text("name", name)}, capi::Plain{});
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Fleet::stop_group, std::tuple{in.text("name", name), given.life},
+                   capi::Plain{});
 }
 
 int32_t aspen_daemon_link(aspen_node_t* node, const char* name, const char* other,
@@ -282,7 +288,8 @@ int32_t aspen_daemon_link(aspen_node_t* node, const char* name, const char* othe
   capi::ModuleCall in({.name = "daemon_link"}, node, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(&aspen::daemon::Fleet::link,
-                   std::tuple{in.text("name", name), in.text("other", other), given.trap != 0},
+                   std::tuple{in.text("name", name), in.text("other", other), given.trap != 0, given.life,
+                              given.other_life},
                    capi::Plain{});
 }
 
@@ -290,8 +297,9 @@ int32_t aspen_daemon_unlink(aspen_node_t* node, const char* name, const char* ot
                             const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
                             aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_unlink"}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Fleet::unlink, std::tuple{in.text("name", name), in.text("other", other)},
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Fleet::unlink,
+                   std::tuple{in.text("name", name), in.text("other", other), given.life, given.other_life},
                    capi::Plain{});
 }
 
@@ -299,8 +307,9 @@ int32_t aspen_daemon_monitor(aspen_node_t* node, const char* name, const char* o
                              const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
                              aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_monitor"}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Fleet::monitor, std::tuple{in.text("name", name), in.text("other", other)},
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Fleet::monitor,
+                   std::tuple{in.text("name", name), in.text("other", other), given.life, given.other_life},
                    capi::Plain{});
 }
 
@@ -308,32 +317,36 @@ int32_t aspen_daemon_demonitor(aspen_node_t* node, const char* name, const char*
                                const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_demonitor"}, node, queue, tag, op);
-  in.options(options);
+  const auto given = in.options(options);
   return in.submit(&aspen::daemon::Fleet::demonitor,
-                   std::tuple{in.text("name", name), in.text("other", other)}, capi::Plain{});
+                   std::tuple{in.text("name", name), in.text("other", other), given.life, given.other_life},
+                   capi::Plain{});
 }
 
 int32_t aspen_daemon_kill(aspen_node_t* node, const char* name, const char* message,
                           const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
                           aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_kill", .essential = true}, node, queue, tag, op);
-  in.options(options);
+  const auto given = in.options(options);
   return in.submit(&aspen::daemon::Fleet::kill,
-                   std::tuple{in.text("name", name), in.error_text("message", message)}, capi::Plain{});
+                   std::tuple{in.text("name", name), in.error_text("message", message), given.life},
+                   capi::Plain{});
 }
 
 int32_t aspen_daemon_resume(aspen_node_t* node, const char* name, const aspen_fleet_options_t* options,
                             aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_resume"}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Fleet::resume, std::tuple{in.text("name", name)}, capi::Plain{});
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Fleet::resume, std::tuple{in.text("name", name), given.life},
+                   capi::Plain{});
 }
 
 int32_t aspen_daemon_exits_open(aspen_node_t* node, const char* name, const aspen_fleet_options_t* options,
                                 aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_exits_open", .read_only = true}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Fleet::open_exits, std::tuple{in.text("name", name)}, &kDaemonExitsKind);
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Fleet::open_exits, std::tuple{in.text("name", name), given.life},
+                   &kDaemonExitsKind);
 }
 
 int32_t aspen_daemon_exits_next(aspen_daemon_exits_t* daemon_exits, const aspen_fleet_options_t* options,

@@ -288,6 +288,28 @@ TEST_F(Hpp, ANamedStoreHasItsOwnKeysJobsAndDaemons) {
   EXPECT_EQ(node.daemon_get("r").result().error().code, Code::kNotFound);
 }
 
+TEST_F(Hpp, ALifeRefusesALaterDaemonOfItsName) {
+  const aspen::Server host = node.host<Tape>("again", {.event_timeout = 60s});
+  const uint64_t life = node.daemon_spawn("again", "a").get().life;
+  const aspen::Options plain{.timeout = 60s};
+  node.daemon_stop("a", plain).get();
+  const uint64_t later = node.daemon_spawn("again", "a").get().life;
+  EXPECT_EQ(node.daemon_call("a", "x", {.life = life}).result().error().code, Code::kNotFound);
+  EXPECT_EQ(node.daemon_kill("a", "", {.life = life}).result().error().code, Code::kNotFound);
+  EXPECT_EQ(node.daemon_stop("a", {.life = life}).result().error().code, Code::kNotFound);
+  node.daemon_stop("a", {.life = later}).get();
+}
+
+TEST_F(Hpp, JobsRefuseJsonThatIsTooDeepForItsReaders) {
+  const std::string deepest = std::string(256, '[') + std::string(256, ']'), too_deep = '[' + deepest + ']';
+  EXPECT_EQ(node.jobs_submit("deep", {too_deep}, true).result().error().code, Code::kLimitExceeded);
+  node.jobs_submit("deep", {too_deep}, false).get();
+  const std::string id = node.jobs_submit("deep", {deepest}, true).get().at(0).id;
+  EXPECT_EQ(node.jobs_signal(id, "s", too_deep, true).result().error().code, Code::kLimitExceeded);
+  EXPECT_EQ(node.jobs_schedule_set("deep", "s", too_deep, true, {.every = 60s}).result().error().code,
+            Code::kLimitExceeded);
+}
+
 TEST_F(Hpp, PartitionsSpreadKeysAQueueAndActors) {
   EXPECT_EQ(aspen::partition_of("order/7", 12), 10U);
   const aspen::Partitions parts(node, "p", 3, {.create = true});

@@ -16,7 +16,7 @@ func (n *Node) Admin() *Admin { return &Admin{node: n} }
 
 // ForceOptions are the arguments of a forced action. Zero means the default.
 type ForceOptions struct {
-	Target   string        // evict, restart, cutover, abort and accept: the daemon's name
+	Target   string        // evict, restart, cutover, abort, accept and quarantine: the daemon's name
 	To       string        // evict: the new host; by default the best one
 	Duration time.Duration // freeze: from 1 s to a day; by default 10 minutes
 	Required uint32        // operators: how many must sign; 0 removes the requirement
@@ -67,8 +67,8 @@ func toAuditEntry(e apiAuditEntry) AuditEntry {
 	return AuditEntry{e.revision, time.UnixMilli(int64(e.timeUnixMs)), e.by, e.ticket, e.action, e.target, e.detail, e.signers}
 }
 
-// Force forces "evict", "restart", "cutover", "abort", "accept", "freeze", "thaw" or "operators". If signatures are
-// required, make a dry run, have its Request signed, and pass that to Submit.
+// Force forces "evict", "restart", "cutover", "abort", "accept", "quarantine", "freeze", "thaw" or "operators". If
+// signatures are required, make a dry run, have its Request signed, and pass that to Submit.
 func (a *Admin) Force(ctx context.Context, action string, o ForceOptions) (ForcedAction, error) {
 	if err := refuseInDaemon(ctx); err != nil {
 		return ForcedAction{}, err

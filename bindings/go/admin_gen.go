@@ -124,9 +124,9 @@ func apiCopyObjectInfo(from *C.aspen_object_info_t, texts *apiTexts) apiObjectIn
 	}
 }
 
-// apiForce forces `evict`, `restart`, `cutover`, `abort` or `accept` on the daemon `target`; or, with an
-// empty target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its
-// request signed, and submit that.
+// apiForce forces `evict`, `restart`, `cutover`, `abort`, `accept` or `quarantine` on the daemon
+// `target`; or, with an empty target, `freeze`, `thaw` or `operators`. If signatures are required, make a
+// dry run, have its request signed, and submit that.
 func apiForce(ctx context.Context, node *Node, action string, target string, to string, duration time.Duration, required uint32, keys []string, lifetime time.Duration, dryRun bool) (result apiForcedAction, err error) {
 	var in apiInputs
 	defer in.release(node)

@@ -8,7 +8,10 @@ import (
 )
 
 // Daemons are the named, stateful event processors of a network. They survive their host and migrate while they run.
-type Daemons struct{ node *Node }
+type Daemons struct {
+	node         *Node
+	eventTimeout time.Duration
+}
 
 // Daemons gives access to the network's daemons.
 func (n *Node) Daemons() *Daemons { return &Daemons{node: n} }
@@ -102,18 +105,18 @@ func (d *Daemons) Spawn(ctx context.Context, kind, name string, options ...Spawn
 	for _, option := range options {
 		option(&given)
 	}
-	_, err := apiDaemonSpawn(ctx, d.node, kind, name, given.on, given.volatile, given.mailbox, given.rejectWhenFull,
+	info, err := apiDaemonSpawn(ctx, d.node, kind, name, given.on, given.volatile, given.mailbox, given.rejectWhenFull,
 		given.restartOnError, given.attemptsMax, given.checkpointInterval, given.snapshot, given.parent, given.tags,
 		given.spread, given.where, given.wait)
 	if err != nil {
 		return nil, err
 	}
-	return &DaemonHandle{node: d.node, name: name}, nil
+	return &DaemonHandle{node: d.node, name: name, life: info.life}, nil
 }
 
 // Get looks up a daemon. Error: ErrNotFound.
 func (d *Daemons) Get(ctx context.Context, name string) (*DaemonHandle, error) {
-	if _, err := apiDaemonGet(ctx, d.node, name); err != nil {
+	if _, err := apiDaemonGet(ctx, d.node, name, 0); err != nil {
 		return nil, err
 	}
 	return &DaemonHandle{node: d.node, name: name}, nil
@@ -135,9 +138,13 @@ func (d *Daemons) List(ctx context.Context) ([]DaemonInfo, error) {
 }
 
 // A DaemonHandle reaches a daemon wherever it runs. It holds no resources and needs no closing.
+//
+// If the daemon is stopped and its name is spawned again, a handle from Get reaches the new daemon, and a handle from
+// Spawn fails with ErrNotFound.
 type DaemonHandle struct {
 	node    *Node
 	name    string
+	life    uint64 // 0: whichever daemon has the name
 	headers map[string]string
 }
 
@@ -147,18 +154,18 @@ func (h *DaemonHandle) Name() string { return h.name }
 // WithHeaders returns a handle whose events have these headers. They fail with ErrUnsupported while a member, or the
 // daemon's host, runs an older release.
 func (h *DaemonHandle) WithHeaders(headers map[string]string) *DaemonHandle {
-	return &DaemonHandle{node: h.node, name: h.name, headers: headers}
+	return &DaemonHandle{node: h.node, name: h.name, life: h.life, headers: headers}
 }
 
 // Call sends an event and returns the reply. A node's events apply in order, acknowledged ones exactly once. Errors:
 // ErrRemote, ErrNotFound, ErrLimitExceeded.
 func (h *DaemonHandle) Call(ctx context.Context, data []byte) ([]byte, error) {
 	if !h.node.intercepts() {
-		return apiDaemonCall(ctx, h.node, h.name, data, replayer(ctx), h.headers, false)
+		return apiDaemonCall(ctx, h.node, h.name, data, replayer(ctx), h.headers, false, h.life)
 	}
 	op := Operation{Kind: OperationDaemonCall, Name: h.name, Headers: h.headers}
 	return sendFor(ctx, h.node, op, func(ctx context.Context, out outgoing) ([]byte, error) {
-		return apiDaemonCall(ctx, h.node, h.name, data, replayer(ctx), out.headers, out.optional)
+		return apiDaemonCall(ctx, h.node, h.name, data, replayer(ctx), out.headers, out.optional, h.life)
 	})
 }
 
@@ -166,13 +173,13 @@ func (h *DaemonHandle) Call(ctx context.Context, data []byte) ([]byte, error) {
 func (h *DaemonHandle) Send(ctx context.Context, data []byte) error {
 	op := Operation{Kind: OperationDaemonSend, Name: h.name, Headers: h.headers}
 	return h.node.send(ctx, op, func(ctx context.Context, out outgoing) error {
-		return apiDaemonSend(ctx, h.node, h.name, data, replayer(ctx), out.headers, out.optional)
+		return apiDaemonSend(ctx, h.node, h.name, data, replayer(ctx), out.headers, out.optional, h.life)
 	})
 }
 
 // Subscribe delivers the messages of the matching channels to the daemon as events.
 func (h *DaemonHandle) Subscribe(ctx context.Context, pattern string) error {
-	return apiDaemonSubscribe(ctx, h.node, h.name, pattern)
+	return apiDaemonSubscribe(ctx, h.node, h.name, pattern, h.life)
 }
 
 // A Migration is the result of Migrate.
@@ -185,15 +192,17 @@ type Migration struct {
 // Migrate moves the daemon to the node with the given id, or with "" to any other host. After a failed migration the
 // daemon keeps running where it was.
 func (h *DaemonHandle) Migrate(ctx context.Context, to string) (Migration, error) {
-	done, err := apiDaemonMigrate(ctx, h.node, h.name, to)
+	done, err := apiDaemonMigrate(ctx, h.node, h.name, to, h.life)
 	return Migration{Host: done.host, Epoch: done.epoch, Pause: done.pause}, err
 }
 
 // Info reports where the daemon runs.
 func (h *DaemonHandle) Info(ctx context.Context) (DaemonInfo, error) {
-	info, err := apiDaemonGet(ctx, h.node, h.name)
+	info, err := apiDaemonGet(ctx, h.node, h.name, h.life)
 	return toDaemonInfo(info), err
 }
 
 // Stop ends the daemon and deletes its state.
-func (h *DaemonHandle) Stop(ctx context.Context) error { return apiDaemonStop(ctx, h.node, h.name) }
+func (h *DaemonHandle) Stop(ctx context.Context) error {
+	return apiDaemonStop(ctx, h.node, h.name, h.life)
+}

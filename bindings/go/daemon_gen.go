@@ -107,6 +107,7 @@ type apiDaemonInfo struct {
 	parentPosition uint64
 	version        uint32
 	problem        string
+	life           uint64
 }
 
 func apiCopyDaemonInfo(from *C.aspen_daemon_info_t, texts *apiTexts) apiDaemonInfo {
@@ -125,6 +126,7 @@ func apiCopyDaemonInfo(from *C.aspen_daemon_info_t, texts *apiTexts) apiDaemonIn
 		uint64(from.parent_position),
 		uint32(from.version),
 		texts.get(8, from.problem),
+		uint64(from.life),
 	}
 }
 
@@ -214,7 +216,7 @@ func apiCopySavedSnapshot(from *C.aspen_saved_snapshot_t, texts *apiTexts) apiSa
 	}
 }
 
-// An event that was set aside because it crashed its daemon.
+// An event that was set aside because it crashed its daemon or took too long.
 type apiQuarantinedEvent struct {
 	id       uint64
 	position uint64
@@ -279,17 +281,19 @@ func (h *apiDaemonHost) close() {
 func (h *apiDaemonHost) free() { C.aspen_daemon_host_free(h.pointer) }
 
 // apiDaemonRegister makes this node a host of the daemon kind `kind`.
-func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamRestore bool, version uint32, names []string) (result *apiDaemonHost, err error) {
+func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamRestore bool, version uint32, names []string, eventTimeout time.Duration) (result *apiDaemonHost, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
 	cStreamRestore := apiFlag(streamRestore)
 	cVersion := C.uint32_t(version)
 	cNames := in.textList("names", names)
+	cEventTimeoutNs := C.int64_t(eventTimeout)
 	options := C.aspen_daemon_register_options_t{struct_size: C.sizeof_aspen_daemon_register_options_t, timeout_ns: timeout(ctx)}
 	options.stream_restore = cStreamRestore
 	options.version = cVersion
 	options.names, options.names_count = cNames, C.size_t(len(names))
+	options.event_timeout_ns = cEventTimeoutNs
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_register(node.pointer, cKind, &options, queue, tag, op)
 	})
@@ -441,11 +445,13 @@ func apiDaemonSpawn(ctx context.Context, node *Node, kind string, name string, o
 }
 
 // apiDaemonGet looks up a daemon.
-func apiDaemonGet(ctx context.Context, node *Node, name string) (result apiDaemonInfo, err error) {
+func apiDaemonGet(ctx context.Context, node *Node, name string, life uint64) (result apiDaemonInfo, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
+	cLife := C.uint64_t(life)
 	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_get(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -477,7 +483,7 @@ func apiDaemonList(ctx context.Context, node *Node, after string) (result []apiD
 
 // apiDaemonCall sends an event and waits for the reply. A node's events reach a daemon in order, and each
 // acknowledged event is applied exactly once.
-func apiDaemonCall(ctx context.Context, node *Node, name string, event []byte, replayer string, headers map[string]string, headersOptional bool) (result []byte, err error) {
+func apiDaemonCall(ctx context.Context, node *Node, name string, event []byte, replayer string, headers map[string]string, headersOptional bool, life uint64) (result []byte, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -485,10 +491,12 @@ func apiDaemonCall(ctx context.Context, node *Node, name string, event []byte, r
 	cReplayer := in.optionalText("replayer", replayer)
 	cHeaders := in.headers("headers", headers)
 	cHeadersOptional := apiFlag(headersOptional)
+	cLife := C.uint64_t(life)
 	options := C.aspen_daemon_event_options_t{struct_size: C.sizeof_aspen_daemon_event_options_t, timeout_ns: timeout(ctx)}
 	options.replayer = cReplayer
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
 	options.headers_optional = cHeadersOptional
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_call(node.pointer, cName, unsafe.Pointer(&cEvent[0]), C.size_t(len(event)), &options, queue, tag, op)
 	})
@@ -502,7 +510,7 @@ func apiDaemonCall(ctx context.Context, node *Node, name string, event []byte, r
 }
 
 // apiDaemonSend sends an event. Completes when it is durable, without waiting for the reply.
-func apiDaemonSend(ctx context.Context, node *Node, name string, event []byte, replayer string, headers map[string]string, headersOptional bool) error {
+func apiDaemonSend(ctx context.Context, node *Node, name string, event []byte, replayer string, headers map[string]string, headersOptional bool, life uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -510,10 +518,12 @@ func apiDaemonSend(ctx context.Context, node *Node, name string, event []byte, r
 	cReplayer := in.optionalText("replayer", replayer)
 	cHeaders := in.headers("headers", headers)
 	cHeadersOptional := apiFlag(headersOptional)
+	cLife := C.uint64_t(life)
 	options := C.aspen_daemon_event_options_t{struct_size: C.sizeof_aspen_daemon_event_options_t, timeout_ns: timeout(ctx)}
 	options.replayer = cReplayer
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
 	options.headers_optional = cHeadersOptional
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_send(node.pointer, cName, unsafe.Pointer(&cEvent[0]), C.size_t(len(event)), &options, queue, tag, op)
 	})
@@ -525,12 +535,14 @@ func apiDaemonSend(ctx context.Context, node *Node, name string, event []byte, r
 }
 
 // apiDaemonSubscribe delivers the messages of the channels that match `pattern` to a daemon, as events.
-func apiDaemonSubscribe(ctx context.Context, node *Node, name string, pattern string) error {
+func apiDaemonSubscribe(ctx context.Context, node *Node, name string, pattern string, life uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cPattern := in.text("pattern", pattern)
+	cLife := C.uint64_t(life)
 	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_subscribe(node.pointer, cName, cPattern, &options, queue, tag, op)
 	})
@@ -543,13 +555,15 @@ func apiDaemonSubscribe(ctx context.Context, node *Node, name string, pattern st
 
 // apiDaemonMigrate moves a running daemon to another host. After a failed migration it keeps running
 // where it was.
-func apiDaemonMigrate(ctx context.Context, node *Node, name string, to string) (result apiMigration, err error) {
+func apiDaemonMigrate(ctx context.Context, node *Node, name string, to string, life uint64) (result apiMigration, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cTo := in.optionalText("to", to)
+	cLife := C.uint64_t(life)
 	options := C.aspen_migrate_options_t{struct_size: C.sizeof_aspen_migrate_options_t, timeout_ns: timeout(ctx)}
 	options.to = cTo
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_migrate(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -561,11 +575,13 @@ func apiDaemonMigrate(ctx context.Context, node *Node, name string, to string) (
 }
 
 // apiDaemonStop stops a daemon and deletes its state.
-func apiDaemonStop(ctx context.Context, node *Node, name string) error {
+func apiDaemonStop(ctx context.Context, node *Node, name string, life uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
+	cLife := C.uint64_t(life)
 	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_stop(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -577,11 +593,13 @@ func apiDaemonStop(ctx context.Context, node *Node, name string) error {
 }
 
 // apiDaemonStatistics asks a daemon's host for its statistics. Works while the daemon is busy.
-func apiDaemonStatistics(ctx context.Context, node *Node, name string) (result apiDaemonStats, err error) {
+func apiDaemonStatistics(ctx context.Context, node *Node, name string, life uint64) (result apiDaemonStats, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
+	cLife := C.uint64_t(life)
 	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_statistics(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -593,11 +611,13 @@ func apiDaemonStatistics(ctx context.Context, node *Node, name string) (result a
 }
 
 // apiDaemonSnapshot stores a snapshot that includes every acknowledged event.
-func apiDaemonSnapshot(ctx context.Context, node *Node, name string) (result apiSavedSnapshot, err error) {
+func apiDaemonSnapshot(ctx context.Context, node *Node, name string, life uint64) (result apiSavedSnapshot, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
+	cLife := C.uint64_t(life)
 	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_snapshot(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -629,7 +649,7 @@ func apiDaemonSnapshotRead(ctx context.Context, node *Node, id []byte, offset ui
 
 // apiDaemonSnapshotToBlob takes a snapshot that includes every acknowledged event, and puts the state as
 // a blob.
-func apiDaemonSnapshotToBlob(ctx context.Context, node *Node, name string, replicas uint32, pin string, ttl time.Duration, code string) (result apiSnapshotBlob, err error) {
+func apiDaemonSnapshotToBlob(ctx context.Context, node *Node, name string, replicas uint32, pin string, ttl time.Duration, code string, life uint64) (result apiSnapshotBlob, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -637,11 +657,13 @@ func apiDaemonSnapshotToBlob(ctx context.Context, node *Node, name string, repli
 	cPin := in.optionalText("pin", pin)
 	cTtlNs := C.int64_t(ttl)
 	cCode := in.optionalText("code", code)
+	cLife := C.uint64_t(life)
 	options := C.aspen_daemon_snapshot_to_blob_options_t{struct_size: C.sizeof_aspen_daemon_snapshot_to_blob_options_t, timeout_ns: timeout(ctx)}
 	options.replicas = cReplicas
 	options.pin = cPin
 	options.ttl_ns = cTtlNs
 	options.code = cCode
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_snapshot_to_blob(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -654,12 +676,14 @@ func apiDaemonSnapshotToBlob(ctx context.Context, node *Node, name string, repli
 
 // apiDaemonQuarantined lists a page of a daemon's quarantined events with ids above `after`; empty at the
 // end.
-func apiDaemonQuarantined(ctx context.Context, node *Node, name string, after uint64) (result []apiQuarantinedEvent, err error) {
+func apiDaemonQuarantined(ctx context.Context, node *Node, name string, after uint64, life uint64) (result []apiQuarantinedEvent, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cAfter := C.uint64_t(after)
+	cLife := C.uint64_t(life)
 	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_quarantined(node.pointer, cName, cAfter, &options, queue, tag, op)
 	})
@@ -673,12 +697,14 @@ func apiDaemonQuarantined(ctx context.Context, node *Node, name string, after ui
 }
 
 // apiDaemonDiscard deletes a quarantined event.
-func apiDaemonDiscard(ctx context.Context, node *Node, name string, id uint64) error {
+func apiDaemonDiscard(ctx context.Context, node *Node, name string, id uint64, life uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cId := C.uint64_t(id)
+	cLife := C.uint64_t(life)
 	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_discard(node.pointer, cName, cId, &options, queue, tag, op)
 	})

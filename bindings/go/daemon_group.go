@@ -38,9 +38,12 @@ type DaemonMember struct {
 }
 
 // A DaemonGroup is a supervisor, or a replica, fork or standby group. It holds no resources and needs no closing.
+//
+// Only a handle from Daemons.Group reaches a later group of the same name. The others fail with ErrNotFound.
 type DaemonGroup struct {
 	node    *Node
 	name    string
+	life    uint64 // 0: whichever group has the name
 	key     string
 	headers map[string]string
 
@@ -52,7 +55,7 @@ func (d *Daemons) groupHandle(group apiDaemonGroup, err error) (*DaemonGroup, er
 	if err != nil {
 		return nil, err
 	}
-	return &DaemonGroup{node: d.node, name: group.name, supervisor: group.kind == "supervisor"}, nil
+	return &DaemonGroup{node: d.node, name: group.name, life: group.life, supervisor: group.kind == "supervisor"}, nil
 }
 
 // checkCurrent keeps a handle from changing a later supervisor of the same name.
@@ -74,7 +77,7 @@ func (d *Daemons) ReplicaGroup(
 func (d *Daemons) ForkGroup(
 	ctx context.Context, parent, name string, size uint32, o DaemonGroupOptions,
 ) (*DaemonGroup, error) {
-	return d.groupHandle(apiDaemonForkGroup(ctx, d.node, parent, name, size, o.Tags, o.Spread, o.Volatile, o.Where))
+	return d.groupHandle(apiDaemonForkGroup(ctx, d.node, parent, name, size, o.Tags, o.Spread, o.Volatile, o.Where, 0))
 }
 
 // StandbyGroup starts the daemon name with size-1 warm copies. If its host fails, the most current one takes over.
@@ -86,7 +89,9 @@ func (d *Daemons) StandbyGroup(
 
 // Group looks up a supervisor or a group. Error: ErrNotFound.
 func (d *Daemons) Group(ctx context.Context, name string) (*DaemonGroup, error) {
-	return d.groupHandle(apiDaemonGroupGet(ctx, d.node, name))
+	group, err := apiDaemonGroupGet(ctx, d.node, name, 0)
+	group.life = 0
+	return d.groupHandle(group, err)
 }
 
 // Groups returns all supervisors and groups, by name.
@@ -106,19 +111,19 @@ func (g *DaemonGroup) Name() string { return g.name }
 
 // WithKey returns a handle whose events always reach the same member.
 func (g *DaemonGroup) WithKey(key string) *DaemonGroup {
-	return &DaemonGroup{node: g.node, name: g.name, key: key, headers: g.headers}
+	return &DaemonGroup{node: g.node, name: g.name, life: g.life, key: key, headers: g.headers}
 }
 
 // WithHeaders is like DaemonHandle.WithHeaders.
 func (g *DaemonGroup) WithHeaders(headers map[string]string) *DaemonGroup {
-	return &DaemonGroup{node: g.node, name: g.name, key: g.key, headers: headers}
+	return &DaemonGroup{node: g.node, name: g.name, life: g.life, key: g.key, headers: headers}
 }
 
 // Call sends an event to one member and returns the reply. The running members take turns. Not for supervisors.
 func (g *DaemonGroup) Call(ctx context.Context, data []byte) ([]byte, error) {
 	op := Operation{Kind: OperationDaemonCall, Name: g.name, Headers: g.headers}
 	return sendFor(ctx, g.node, op, func(ctx context.Context, out outgoing) ([]byte, error) {
-		return apiDaemonGroupCall(ctx, g.node, g.name, data, []byte(g.key), out.headers, out.optional)
+		return apiDaemonGroupCall(ctx, g.node, g.name, data, []byte(g.key), out.headers, out.optional, g.life)
 	})
 }
 
@@ -126,19 +131,19 @@ func (g *DaemonGroup) Call(ctx context.Context, data []byte) ([]byte, error) {
 func (g *DaemonGroup) Send(ctx context.Context, data []byte) error {
 	op := Operation{Kind: OperationDaemonSend, Name: g.name, Headers: g.headers}
 	return g.node.send(ctx, op, func(ctx context.Context, out outgoing) error {
-		return apiDaemonGroupSend(ctx, g.node, g.name, data, []byte(g.key), out.headers, out.optional)
+		return apiDaemonGroupSend(ctx, g.node, g.name, data, []byte(g.key), out.headers, out.optional, g.life)
 	})
 }
 
 // Info reports its current size, and whether a supervisor has given up.
 func (g *DaemonGroup) Info(ctx context.Context) (DaemonGroupInfo, error) {
-	group, err := apiDaemonGroupGet(ctx, g.node, g.name)
+	group, err := apiDaemonGroupGet(ctx, g.node, g.name, g.life)
 	return toDaemonGroupInfo(group), err
 }
 
 // Members returns the members in order. Reach one with Daemons.Get.
 func (g *DaemonGroup) Members(ctx context.Context) ([]DaemonMember, error) {
-	members, err := apiDaemonGroupMembers(ctx, g.node, g.name)
+	members, err := apiDaemonGroupMembers(ctx, g.node, g.name, g.life)
 	return convertAll(members, func(m apiDaemonMember) DaemonMember {
 		return DaemonMember{
 			Name: m.name, Host: m.host, Phase: m.phase, Position: m.position, Exits: m.exits, LastExit: m.lastExit,
@@ -148,7 +153,7 @@ func (g *DaemonGroup) Members(ctx context.Context) ([]DaemonMember, error) {
 
 // Resize resizes a replica or standby group. Shrinking deletes the last replicas and their state.
 func (g *DaemonGroup) Resize(ctx context.Context, size uint32) error {
-	_, err := apiDaemonGroupResize(ctx, g.node, g.name, size)
+	_, err := apiDaemonGroupResize(ctx, g.node, g.name, size, g.life)
 	return err
 }
 
@@ -157,7 +162,7 @@ func (g *DaemonGroup) Resume(ctx context.Context) error {
 	if err := g.checkCurrent(); err != nil {
 		return err
 	}
-	return apiDaemonGroupResume(ctx, g.node, g.name)
+	return apiDaemonGroupResume(ctx, g.node, g.name, g.life)
 }
 
 // Stop deletes it, with its members and their state.
@@ -165,7 +170,7 @@ func (g *DaemonGroup) Stop(ctx context.Context) error {
 	if err := g.checkCurrent(); err != nil {
 		return err
 	}
-	err := apiDaemonGroupStop(ctx, g.node, g.name)
+	err := apiDaemonGroupStop(ctx, g.node, g.name, g.life)
 	g.stopped.Store(err == nil)
 	return err
 }

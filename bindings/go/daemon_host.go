@@ -7,6 +7,7 @@ import (
 	"errors"
 	"strconv"
 	"sync"
+	"time"
 )
 
 // A Daemon is a stateful event processor. The methods of one instance run one at a time, so they need no locks.
@@ -65,12 +66,18 @@ type RegisterOptions struct {
 	Names   []string // hosts only the daemons whose names start with one of these prefixes; empty means any
 }
 
+// WithEventTimeout returns Daemons whose registrations limit the time of one event. An event that takes longer is
+// quarantined, its context is cancelled, and its daemon restarts without it.
+func (d *Daemons) WithEventTimeout(limit time.Duration) *Daemons {
+	return &Daemons{node: d.node, eventTimeout: limit}
+}
+
 // RegisterWith is Register with options.
 func (d *Daemons) RegisterWith(ctx context.Context, kind string, o RegisterOptions, create func() Daemon) (*DaemonHost, error) {
 	if create == nil {
 		return nil, localError(ErrInvalidArgument, "Register needs a function that creates the daemon")
 	}
-	handle, err := apiDaemonRegister(ctx, d.node, kind, true, o.Version, o.Names)
+	handle, err := apiDaemonRegister(ctx, d.node, kind, true, o.Version, o.Names, d.eventTimeout)
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ type DaemonStatistics struct {
 
 // Statistics asks the daemon's host. It works while the daemon is busy.
 func (h *DaemonHandle) Statistics(ctx context.Context) (DaemonStatistics, error) {
-	s, err := apiDaemonStatistics(ctx, h.node, h.name)
+	s, err := apiDaemonStatistics(ctx, h.node, h.name, h.life)
 	return DaemonStatistics{
 		Position: s.position, Mailbox: s.mailbox, MailboxBytes: s.mailboxBytes,
 		Processed: s.processed, Failed: s.failed, Refused: s.refused,
@@ -68,7 +68,7 @@ func (d *Daemons) Verify(ctx context.Context, outputs ...DaemonOutput) ([]Causal
 	}), err
 }
 
-// A QuarantinedEvent was set aside because it crashed its daemon.
+// A QuarantinedEvent was set aside because it crashed its daemon or took too long.
 type QuarantinedEvent struct {
 	ID       uint64
 	Position uint64
@@ -85,7 +85,7 @@ type QuarantinedEvent struct {
 func (h *DaemonHandle) Quarantined(ctx context.Context) ([]QuarantinedEvent, error) {
 	var all []QuarantinedEvent
 	for after := uint64(0); ; after = all[len(all)-1].ID {
-		page, err := apiDaemonQuarantined(ctx, h.node, h.name, after)
+		page, err := apiDaemonQuarantined(ctx, h.node, h.name, after, h.life)
 		if err != nil || len(page) == 0 {
 			return all, err
 		}
@@ -100,5 +100,5 @@ func (h *DaemonHandle) Quarantined(ctx context.Context) ([]QuarantinedEvent, err
 
 // Discard deletes a quarantined event.
 func (h *DaemonHandle) Discard(ctx context.Context, id uint64) error {
-	return apiDaemonDiscard(ctx, h.node, h.name, id)
+	return apiDaemonDiscard(ctx, h.node, h.name, id, h.life)
 }

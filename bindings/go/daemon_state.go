@@ -93,13 +93,14 @@ func (h *DaemonHandle) SnapshotToBlob(ctx context.Context, options BlobOptions) 
 	if options.Channel != "" {
 		return "", localError(ErrInvalidArgument, "a snapshot is not published; leave Channel empty")
 	}
-	blob, err := apiDaemonSnapshotToBlob(ctx, h.node, h.name, options.replicas(), options.Pin, options.TTL, options.Code)
+	blob, err := apiDaemonSnapshotToBlob(ctx, h.node, h.name, options.replicas(), options.Pin, options.TTL, options.Code,
+		h.life)
 	return blob.digest, err
 }
 
 // SnapshotTo is like Snapshot, but streams the state to w.
 func (h *DaemonHandle) SnapshotTo(ctx context.Context, w io.Writer) error {
-	saved, err := apiDaemonSnapshot(ctx, h.node, h.name)
+	saved, err := apiDaemonSnapshot(ctx, h.node, h.name, h.life)
 	var part []byte
 	for offset := uint64(0); err == nil && offset < saved.size; offset += uint64(len(part)) {
 		if part, err = apiDaemonSnapshotRead(ctx, h.node, saved.id, offset); err == nil {

@@ -18,6 +18,7 @@ type apiDaemonGroup struct {
 	kind    string
 	size    uint32
 	failure string
+	life    uint64
 }
 
 func apiCopyDaemonGroup(from *C.aspen_daemon_group_t, texts *apiTexts) apiDaemonGroup {
@@ -26,6 +27,7 @@ func apiCopyDaemonGroup(from *C.aspen_daemon_group_t, texts *apiTexts) apiDaemon
 		texts.get(1, from.kind),
 		uint32(from.size),
 		texts.get(2, from.failure),
+		uint64(from.life),
 	}
 }
 
@@ -142,7 +144,7 @@ func apiDaemonSupervise(ctx context.Context, node *Node, name string, children [
 
 // apiDaemonSupervisorAdd adds children to a running supervisor, and waits until they run. CHILD/OTHER
 // goes to the nested supervisor CHILD.
-func apiDaemonSupervisorAdd(ctx context.Context, node *Node, name string, children []string, kinds []string, restarts []string, tags []string, where []string, settings []string) (result apiDaemonGroup, err error) {
+func apiDaemonSupervisorAdd(ctx context.Context, node *Node, name string, children []string, kinds []string, restarts []string, tags []string, where []string, settings []string, life uint64) (result apiDaemonGroup, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -152,11 +154,13 @@ func apiDaemonSupervisorAdd(ctx context.Context, node *Node, name string, childr
 	cTags := in.textList("tags", tags)
 	cWhere := in.textList("where", where)
 	cSettings := in.textList("settings", settings)
+	cLife := C.uint64_t(life)
 	options := C.aspen_supervisor_add_options_t{struct_size: C.sizeof_aspen_supervisor_add_options_t, timeout_ns: timeout(ctx)}
 	options.restarts, options.restarts_count = cRestarts, C.size_t(len(restarts))
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
 	options.where, options.where_count = cWhere, C.size_t(len(where))
 	options.settings, options.settings_count = cSettings, C.size_t(len(settings))
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_supervisor_add(node.pointer, cName, cChildren, C.size_t(len(children)), cKinds, C.size_t(len(kinds)), &options, queue, tag, op)
 	})
@@ -169,12 +173,14 @@ func apiDaemonSupervisorAdd(ctx context.Context, node *Node, name string, childr
 
 // apiDaemonSupervisorRemove shuts a supervisor's child down and deletes it, with its state and its own
 // children.
-func apiDaemonSupervisorRemove(ctx context.Context, node *Node, name string, child string) error {
+func apiDaemonSupervisorRemove(ctx context.Context, node *Node, name string, child string, life uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cChild := in.text("child", child)
+	cLife := C.uint64_t(life)
 	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_supervisor_remove(node.pointer, cName, cChild, &options, queue, tag, op)
 	})
@@ -214,7 +220,7 @@ func apiDaemonReplicaGroup(ctx context.Context, node *Node, kind string, name st
 
 // apiDaemonForkGroup starts `size` daemons, named NAME/0, NAME/1 and so on, from one snapshot of the
 // daemon `parent`.
-func apiDaemonForkGroup(ctx context.Context, node *Node, parent string, name string, size uint32, tags []string, spread string, isVolatile bool, where string) (result apiDaemonGroup, err error) {
+func apiDaemonForkGroup(ctx context.Context, node *Node, parent string, name string, size uint32, tags []string, spread string, isVolatile bool, where string, parentLife uint64) (result apiDaemonGroup, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cParent := in.text("parent", parent)
@@ -224,11 +230,13 @@ func apiDaemonForkGroup(ctx context.Context, node *Node, parent string, name str
 	cSpread := in.optionalText("spread", spread)
 	cIsVolatile := apiFlag(isVolatile)
 	cWhere := in.optionalText("where", where)
+	cParentLife := C.uint64_t(parentLife)
 	options := C.aspen_daemon_group_options_t{struct_size: C.sizeof_aspen_daemon_group_options_t, timeout_ns: timeout(ctx)}
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
 	options.spread = cSpread
 	options.is_volatile = cIsVolatile
 	options.where = cWhere
+	options.parent_life = cParentLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_fork_group(node.pointer, cParent, cName, cSize, &options, queue, tag, op)
 	})
@@ -267,11 +275,13 @@ func apiDaemonStandbyGroup(ctx context.Context, node *Node, kind string, name st
 }
 
 // apiDaemonGroupGet looks up a supervisor or a group.
-func apiDaemonGroupGet(ctx context.Context, node *Node, name string) (result apiDaemonGroup, err error) {
+func apiDaemonGroupGet(ctx context.Context, node *Node, name string, life uint64) (result apiDaemonGroup, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
+	cLife := C.uint64_t(life)
 	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_group_get(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -302,11 +312,13 @@ func apiDaemonGroupList(ctx context.Context, node *Node, after string) (result [
 }
 
 // apiDaemonGroupMembers lists the members of a supervisor or a group, in order.
-func apiDaemonGroupMembers(ctx context.Context, node *Node, name string) (result []apiDaemonMember, err error) {
+func apiDaemonGroupMembers(ctx context.Context, node *Node, name string, life uint64) (result []apiDaemonMember, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
+	cLife := C.uint64_t(life)
 	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_group_members(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -320,7 +332,7 @@ func apiDaemonGroupMembers(ctx context.Context, node *Node, name string) (result
 }
 
 // apiDaemonGroupCall sends an event to one member and waits for the reply.
-func apiDaemonGroupCall(ctx context.Context, node *Node, name string, event []byte, key []byte, headers map[string]string, headersOptional bool) (result []byte, err error) {
+func apiDaemonGroupCall(ctx context.Context, node *Node, name string, event []byte, key []byte, headers map[string]string, headersOptional bool, life uint64) (result []byte, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -328,10 +340,12 @@ func apiDaemonGroupCall(ctx context.Context, node *Node, name string, event []by
 	cKey := in.copiedBytes(key)
 	cHeaders := in.headers("headers", headers)
 	cHeadersOptional := apiFlag(headersOptional)
+	cLife := C.uint64_t(life)
 	options := C.aspen_daemon_group_event_options_t{struct_size: C.sizeof_aspen_daemon_group_event_options_t, timeout_ns: timeout(ctx)}
 	options.key, options.key_size = unsafe.Pointer(&cKey[0]), C.size_t(len(key))
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
 	options.headers_optional = cHeadersOptional
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_group_call(node.pointer, cName, unsafe.Pointer(&cEvent[0]), C.size_t(len(event)), &options, queue, tag, op)
 	})
@@ -345,7 +359,7 @@ func apiDaemonGroupCall(ctx context.Context, node *Node, name string, event []by
 }
 
 // apiDaemonGroupSend sends an event to one member, without waiting for the reply.
-func apiDaemonGroupSend(ctx context.Context, node *Node, name string, event []byte, key []byte, headers map[string]string, headersOptional bool) error {
+func apiDaemonGroupSend(ctx context.Context, node *Node, name string, event []byte, key []byte, headers map[string]string, headersOptional bool, life uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -353,10 +367,12 @@ func apiDaemonGroupSend(ctx context.Context, node *Node, name string, event []by
 	cKey := in.copiedBytes(key)
 	cHeaders := in.headers("headers", headers)
 	cHeadersOptional := apiFlag(headersOptional)
+	cLife := C.uint64_t(life)
 	options := C.aspen_daemon_group_event_options_t{struct_size: C.sizeof_aspen_daemon_group_event_options_t, timeout_ns: timeout(ctx)}
 	options.key, options.key_size = unsafe.Pointer(&cKey[0]), C.size_t(len(key))
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
 	options.headers_optional = cHeadersOptional
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_group_send(node.pointer, cName, unsafe.Pointer(&cEvent[0]), C.size_t(len(event)), &options, queue, tag, op)
 	})
@@ -369,12 +385,14 @@ func apiDaemonGroupSend(ctx context.Context, node *Node, name string, event []by
 
 // apiDaemonGroupResize resizes a replica or standby group. Shrinking deletes the last replicas and their
 // state.
-func apiDaemonGroupResize(ctx context.Context, node *Node, name string, size uint32) (result apiDaemonGroup, err error) {
+func apiDaemonGroupResize(ctx context.Context, node *Node, name string, size uint32, life uint64) (result apiDaemonGroup, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cSize := C.uint32_t(size)
+	cLife := C.uint64_t(life)
 	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_group_resize(node.pointer, cName, cSize, &options, queue, tag, op)
 	})
@@ -387,11 +405,13 @@ func apiDaemonGroupResize(ctx context.Context, node *Node, name string, size uin
 
 // apiDaemonGroupResume makes a supervisor that gave up start its children again. The caller replaces a
 // revoked author.
-func apiDaemonGroupResume(ctx context.Context, node *Node, name string) error {
+func apiDaemonGroupResume(ctx context.Context, node *Node, name string, life uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
+	cLife := C.uint64_t(life)
 	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_group_resume(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -403,11 +423,13 @@ func apiDaemonGroupResume(ctx context.Context, node *Node, name string) error {
 }
 
 // apiDaemonGroupStop deletes a supervisor or a group, with its members and their state.
-func apiDaemonGroupStop(ctx context.Context, node *Node, name string) error {
+func apiDaemonGroupStop(ctx context.Context, node *Node, name string, life uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
+	cLife := C.uint64_t(life)
 	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_group_stop(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -419,14 +441,18 @@ func apiDaemonGroupStop(ctx context.Context, node *Node, name string) error {
 }
 
 // apiDaemonLink links two daemons: when one exits for any reason but `normal`, so does the other.
-func apiDaemonLink(ctx context.Context, node *Node, name string, other string, trap bool) error {
+func apiDaemonLink(ctx context.Context, node *Node, name string, other string, trap bool, life uint64, otherLife uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cOther := in.text("other", other)
 	cTrap := apiFlag(trap)
+	cLife := C.uint64_t(life)
+	cOtherLife := C.uint64_t(otherLife)
 	options := C.aspen_daemon_link_options_t{struct_size: C.sizeof_aspen_daemon_link_options_t, timeout_ns: timeout(ctx)}
 	options.trap = cTrap
+	options.life = cLife
+	options.other_life = cOtherLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_link(node.pointer, cName, cOther, &options, queue, tag, op)
 	})
@@ -438,12 +464,16 @@ func apiDaemonLink(ctx context.Context, node *Node, name string, other string, t
 }
 
 // apiDaemonUnlink removes a link.
-func apiDaemonUnlink(ctx context.Context, node *Node, name string, other string) error {
+func apiDaemonUnlink(ctx context.Context, node *Node, name string, other string, life uint64, otherLife uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cOther := in.text("other", other)
+	cLife := C.uint64_t(life)
+	cOtherLife := C.uint64_t(otherLife)
 	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
+	options.other_life = cOtherLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_unlink(node.pointer, cName, cOther, &options, queue, tag, op)
 	})
@@ -455,12 +485,16 @@ func apiDaemonUnlink(ctx context.Context, node *Node, name string, other string)
 }
 
 // apiDaemonMonitor gives the daemon `name` an event when the daemon `other` exits.
-func apiDaemonMonitor(ctx context.Context, node *Node, name string, other string) error {
+func apiDaemonMonitor(ctx context.Context, node *Node, name string, other string, life uint64, otherLife uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cOther := in.text("other", other)
+	cLife := C.uint64_t(life)
+	cOtherLife := C.uint64_t(otherLife)
 	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
+	options.other_life = cOtherLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_monitor(node.pointer, cName, cOther, &options, queue, tag, op)
 	})
@@ -472,12 +506,16 @@ func apiDaemonMonitor(ctx context.Context, node *Node, name string, other string
 }
 
 // apiDaemonDemonitor removes a monitor.
-func apiDaemonDemonitor(ctx context.Context, node *Node, name string, other string) error {
+func apiDaemonDemonitor(ctx context.Context, node *Node, name string, other string, life uint64, otherLife uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cOther := in.text("other", other)
+	cLife := C.uint64_t(life)
+	cOtherLife := C.uint64_t(otherLife)
 	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
+	options.other_life = cOtherLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_demonitor(node.pointer, cName, cOther, &options, queue, tag, op)
 	})
@@ -489,12 +527,14 @@ func apiDaemonDemonitor(ctx context.Context, node *Node, name string, other stri
 }
 
 // apiDaemonKill makes a daemon exit with the reason `killed`. Its state is kept.
-func apiDaemonKill(ctx context.Context, node *Node, name string, message string) error {
+func apiDaemonKill(ctx context.Context, node *Node, name string, message string, life uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cMessage := apiErrorText(message)
+	cLife := C.uint64_t(life)
 	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_kill(node.pointer, cName, cMessage, &options, queue, tag, op)
 	})
@@ -506,11 +546,13 @@ func apiDaemonKill(ctx context.Context, node *Node, name string, message string)
 }
 
 // apiDaemonResume starts a daemon that has exited, with its state. The caller replaces a revoked author.
-func apiDaemonResume(ctx context.Context, node *Node, name string) error {
+func apiDaemonResume(ctx context.Context, node *Node, name string, life uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
+	cLife := C.uint64_t(life)
 	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_resume(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -522,11 +564,13 @@ func apiDaemonResume(ctx context.Context, node *Node, name string) error {
 }
 
 // apiDaemonExitsOpen monitors a daemon from this program. If it has exited, that exit comes first.
-func apiDaemonExitsOpen(ctx context.Context, node *Node, name string) (result *apiDaemonExits, err error) {
+func apiDaemonExitsOpen(ctx context.Context, node *Node, name string, life uint64) (result *apiDaemonExits, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
+	cLife := C.uint64_t(life)
 	options := C.aspen_fleet_options_t{struct_size: C.sizeof_aspen_fleet_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_exits_open(node.pointer, cName, &options, queue, tag, op)
 	})

@@ -62,7 +62,11 @@ func (s *Scope) Spawn(ctx context.Context, kind, name string, options ...SpawnOp
 	if err != nil {
 		return nil, err
 	}
-	return &DaemonHandle{node: s.node, name: name}, nil
+	info, err := apiDaemonGet(ctx, s.node, name, 0)
+	if err != nil {
+		return nil, err
+	}
+	return &DaemonHandle{node: s.node, name: name, life: info.life}, nil
 }
 
 // Close cancels the jobs and waits for their handlers, and then shuts down and deletes the daemons. If the context

@@ -100,7 +100,8 @@ func (g *DaemonGroup) Add(ctx context.Context, child Child) error {
 	}
 	var l childLists
 	l.add("", child)
-	_, err := apiDaemonSupervisorAdd(ctx, g.node, g.name, l.names, l.kinds, l.restarts, l.tags, l.where, l.settings)
+	_, err := apiDaemonSupervisorAdd(ctx, g.node, g.name, l.names, l.kinds, l.restarts, l.tags, l.where, l.settings,
+		g.life)
 	return err
 }
 
@@ -109,41 +110,43 @@ func (g *DaemonGroup) Remove(ctx context.Context, child string) error {
 	if err := g.checkCurrent(); err != nil {
 		return err
 	}
-	return apiDaemonSupervisorRemove(ctx, g.node, g.name, child)
+	return apiDaemonSupervisorRemove(ctx, g.node, g.name, child, g.life)
 }
 
 // Link links two daemons: when one exits for any reason but "normal", so does the other.
 func (h *DaemonHandle) Link(ctx context.Context, other string) error {
-	return apiDaemonLink(ctx, h.node, h.name, other, false)
+	return apiDaemonLink(ctx, h.node, h.name, other, false, h.life, 0)
 }
 
 // LinkTrapping is like Link, but this daemon gets OnExit instead of exiting.
 func (h *DaemonHandle) LinkTrapping(ctx context.Context, other string) error {
-	return apiDaemonLink(ctx, h.node, h.name, other, true)
+	return apiDaemonLink(ctx, h.node, h.name, other, true, h.life, 0)
 }
 
 // Unlink removes a link in both directions.
 func (h *DaemonHandle) Unlink(ctx context.Context, other string) error {
-	return apiDaemonUnlink(ctx, h.node, h.name, other)
+	return apiDaemonUnlink(ctx, h.node, h.name, other, h.life, 0)
 }
 
 // Monitor calls this daemon's OnExit when the other exits.
 func (h *DaemonHandle) Monitor(ctx context.Context, other string) error {
-	return apiDaemonMonitor(ctx, h.node, h.name, other)
+	return apiDaemonMonitor(ctx, h.node, h.name, other, h.life, 0)
 }
 
 // Demonitor removes a monitor.
 func (h *DaemonHandle) Demonitor(ctx context.Context, other string) error {
-	return apiDaemonDemonitor(ctx, h.node, h.name, other)
+	return apiDaemonDemonitor(ctx, h.node, h.name, other, h.life, 0)
 }
 
 // Kill makes the daemon exit with the reason "killed". Its state is kept.
 func (h *DaemonHandle) Kill(ctx context.Context, message string) error {
-	return apiDaemonKill(ctx, h.node, h.name, message)
+	return apiDaemonKill(ctx, h.node, h.name, message, h.life)
 }
 
 // Resume starts a daemon that has exited, with its state.
-func (h *DaemonHandle) Resume(ctx context.Context) error { return apiDaemonResume(ctx, h.node, h.name) }
+func (h *DaemonHandle) Resume(ctx context.Context) error {
+	return apiDaemonResume(ctx, h.node, h.name, h.life)
+}
 
 // A DaemonExitInfo is one exit of a daemon.
 type DaemonExitInfo struct {
@@ -156,7 +159,7 @@ type DaemonExitInfo struct {
 // Exits monitors the daemon from this program. If it has exited, that exit comes first; the last is "stopped". The
 // context applies only to opening the stream.
 func (h *DaemonHandle) Exits(ctx context.Context) (*Stream[DaemonExitInfo], error) {
-	handle, err := apiDaemonExitsOpen(ctx, h.node, h.name)
+	handle, err := apiDaemonExitsOpen(ctx, h.node, h.name, h.life)
 	if err != nil {
 		return nil, err
 	}

@@ -1649,10 +1649,10 @@ typedef struct aspen_force_options {
 } aspen_force_options_t;
 ASPEN_API void aspen_force_options_init(aspen_force_options_t* options, size_t struct_size);
 
-/* Forces `evict`, `restart`, `cutover`, `abort` or `accept` on the daemon `target`; or, with an empty
- * target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its request
- * signed, and submit that. Result: aspen_op_forced_action. Errors: PERMISSION_DENIED, NOT_FOUND,
- * LIMIT_EXCEEDED. */
+/* Forces `evict`, `restart`, `cutover`, `abort`, `accept` or `quarantine` on the daemon `target`; or,
+ * with an empty target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have
+ * its request signed, and submit that. Result: aspen_op_forced_action. Errors: PERMISSION_DENIED,
+ * NOT_FOUND, LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_force(aspen_node_t* node, const char* action, const char* target,
                               const aspen_force_options_t* options, aspen_cq_t* queue, uint64_t tag,
                               aspen_op_t** op);
@@ -2677,6 +2677,7 @@ typedef struct aspen_daemon_info {
   uint64_t parent_position; /* the parent's last event in that state */
   uint32_t version;         /* of the code that ran it last */
   const char* problem;      /* what is wrong with it and what to do, or empty */
+  uint64_t life;            /* tells it from earlier and later daemons of its name; restarts keep it */
 } aspen_daemon_info_t;
 ASPEN_API const aspen_daemon_info_t* aspen_op_daemon_info(const aspen_op_t* op);
 ASPEN_API const aspen_daemon_info_t* const* aspen_op_daemon_info_list(const aspen_op_t* op, size_t* count);
@@ -2727,7 +2728,7 @@ typedef struct aspen_saved_snapshot {
 } aspen_saved_snapshot_t;
 ASPEN_API const aspen_saved_snapshot_t* aspen_op_saved_snapshot(const aspen_op_t* op);
 
-/* An event that was set aside because it crashed its daemon. */
+/* An event that was set aside because it crashed its daemon or took too long. */
 typedef struct aspen_quarantined_event {
   uint64_t id;
   uint64_t position;
@@ -2769,6 +2770,7 @@ typedef struct aspen_daemon_register_options {
   uint32_t version;         /* of the kind's code; with 0, a replay is checked only for raising */
   const char* const* names; /* hosts only daemons whose names have one of these prefixes; empty: any */
   size_t names_count;
+  int64_t event_timeout_ns; /* an event that takes longer is quarantined; 0: no limit */
 } aspen_daemon_register_options_t;
 ASPEN_API void aspen_daemon_register_options_init(aspen_daemon_register_options_t* options,
                                                   size_t struct_size);
@@ -2782,6 +2784,7 @@ ASPEN_API int32_t aspen_daemon_register(aspen_node_t* node, const char* kind,
 typedef struct aspen_daemon_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
+  uint64_t life;      /* if not 0, NOT_FOUND unless the daemon has this life */
 } aspen_daemon_options_t;
 ASPEN_API void aspen_daemon_options_init(aspen_daemon_options_t* options, size_t struct_size);
 
@@ -2864,6 +2867,7 @@ typedef struct aspen_daemon_event_options {
   const aspen_header_t* headers; /* passed to the daemon; they need cluster version 4 */
   size_t headers_count;
   uint8_t headers_optional; /* leave them out if the cluster or the host is too old */
+  uint64_t life;            /* if not 0, NOT_FOUND unless the daemon has this life */
 } aspen_daemon_event_options_t;
 ASPEN_API void aspen_daemon_event_options_init(aspen_daemon_event_options_t* options, size_t struct_size);
 
@@ -2890,6 +2894,7 @@ typedef struct aspen_migrate_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
   const char* to;     /* a node id; the new host; empty: any other host of the kind */
+  uint64_t life;      /* if not 0, NOT_FOUND unless the daemon has this life */
 } aspen_migrate_options_t;
 ASPEN_API void aspen_migrate_options_init(aspen_migrate_options_t* options, size_t struct_size);
 
@@ -2929,6 +2934,7 @@ typedef struct aspen_daemon_snapshot_to_blob_options {
   const char* pin;    /* the name of the pin that keeps the blob; empty: `default` */
   int64_t ttl_ns;     /* of the pin; 0: until it is removed */
   const char* code;   /* an erasure code such as 4+2, instead of replicas */
+  uint64_t life;      /* if not 0, NOT_FOUND unless the daemon has this life */
 } aspen_daemon_snapshot_to_blob_options_t;
 ASPEN_API void aspen_daemon_snapshot_to_blob_options_init(aspen_daemon_snapshot_to_blob_options_t* options,
                                                           size_t struct_size);
@@ -3182,6 +3188,7 @@ typedef struct aspen_daemon_group {
   const char* kind; /* `supervisor`, `replica`, `fork` or `standby` */
   uint32_t size;
   const char* failure; /* why a supervisor gave up; otherwise empty */
+  uint64_t life;       /* tells it from earlier and later groups of its name */
 } aspen_daemon_group_t;
 ASPEN_API const aspen_daemon_group_t* aspen_op_daemon_group(const aspen_op_t* op);
 ASPEN_API const aspen_daemon_group_t* const* aspen_op_daemon_group_list(const aspen_op_t* op, size_t* count);
@@ -3265,6 +3272,7 @@ typedef struct aspen_supervisor_add_options {
   size_t where_count;
   const char* const* settings; /* likewise */
   size_t settings_count;
+  uint64_t life; /* if not 0, NOT_FOUND unless the supervisor has this life */
 } aspen_supervisor_add_options_t;
 ASPEN_API void aspen_supervisor_add_options_init(aspen_supervisor_add_options_t* options, size_t struct_size);
 
@@ -3279,7 +3287,9 @@ ASPEN_API int32_t aspen_daemon_supervisor_add(aspen_node_t* node, const char* na
 
 typedef struct aspen_fleet_options {
   uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
+  int64_t timeout_ns;  /* 0: the default */
+  uint64_t life;       /* if not 0, NOT_FOUND unless the daemon or group `name` has this life */
+  uint64_t other_life; /* the same for `other` */
 } aspen_fleet_options_t;
 ASPEN_API void aspen_fleet_options_init(aspen_fleet_options_t* options, size_t struct_size);
 
@@ -3294,9 +3304,10 @@ typedef struct aspen_daemon_group_options {
   int64_t timeout_ns;      /* 0: the default */
   const char* const* tags; /* a member's host needs all of them */
   size_t tags_count;
-  const char* spread;  /* KEY: spread over the values of the hosts' tags KEY=VALUE */
-  uint8_t is_volatile; /* the members' events are not logged */
-  const char* where;   /* a predicate that a member's host must match */
+  const char* spread;   /* KEY: spread over the values of the hosts' tags KEY=VALUE */
+  uint8_t is_volatile;  /* the members' events are not logged */
+  const char* where;    /* a predicate that a member's host must match */
+  uint64_t parent_life; /* of forks: if not 0, NOT_FOUND unless the parent has this life */
 } aspen_daemon_group_options_t;
 ASPEN_API void aspen_daemon_group_options_init(aspen_daemon_group_options_t* options, size_t struct_size);
 
@@ -3346,6 +3357,7 @@ typedef struct aspen_daemon_group_event_options {
   const aspen_header_t* headers; /* passed to the member; they need cluster version 4 */
   size_t headers_count;
   uint8_t headers_optional; /* leave them out if the cluster or the host is too old */
+  uint64_t life;            /* if not 0, NOT_FOUND unless the group has this life */
 } aspen_daemon_group_event_options_t;
 ASPEN_API void aspen_daemon_group_event_options_init(aspen_daemon_group_event_options_t* options,
                                                      size_t struct_size);
@@ -3384,8 +3396,10 @@ ASPEN_API int32_t aspen_daemon_group_stop(aspen_node_t* node, const char* name,
 
 typedef struct aspen_daemon_link_options {
   uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
-  uint8_t trap;       /* `name` gets an event instead of exiting */
+  int64_t timeout_ns;  /* 0: the default */
+  uint8_t trap;        /* `name` gets an event instead of exiting */
+  uint64_t life;       /* if not 0, NOT_FOUND unless the daemon `name` has this life */
+  uint64_t other_life; /* the same for `other` */
 } aspen_daemon_link_options_t;
 ASPEN_API void aspen_daemon_link_options_init(aspen_daemon_link_options_t* options, size_t struct_size);
 

@@ -51,7 +51,7 @@ class DaemonRoutes : public node::ClusterTest {
         {"replaced-member", "/0",
          [](DaemonNode& team, const std::string& name) {
            EXPECT_EQ(replicas(team, name), "ok");
-           EXPECT_TRUE(team.invoke(&Daemons::stop_daemon, node::kCallTimeout, name + "/0"));
+           EXPECT_TRUE(team.invoke(&Daemons::stop_daemon, node::kCallTimeout, name + "/0", kAnyLife));
            return eventually([&] { return team.call("?", name + "/0").empty(); }) ? "ok" : "not replaced";
          }},
         {"own-record", "",
@@ -70,7 +70,8 @@ class DaemonRoutes : public node::ClusterTest {
       EXPECT_EQ(route.make(team, prefix + route.name), "ok") << route.name;
       const std::string& name = names.emplace_back(prefix + route.name + route.suffix);
       EXPECT_EQ(team.subscribe("a/in", name), "ok") << name;
-      EXPECT_EQ(outcome(team.invoke(&Daemons::migrate, node::kCallTimeout, name, std::nullopt)), "ok")
+      EXPECT_EQ(outcome(team.invoke(&Daemons::migrate, node::kCallTimeout, name, std::nullopt, kAnyLife)),
+                "ok")
           << name;
     }
     return names;
@@ -87,7 +88,8 @@ class DaemonRoutes : public node::ClusterTest {
       std::string seen;
       eventually([&] {
         const std::string state = admin_.call("?", name);
-        const Statistics all = admin_.invoke(&Daemons::statistics, node::kCallTimeout, name).value();
+        const Statistics all =
+            admin_.invoke(&Daemons::statistics, node::kCallTimeout, name, kAnyLife).value();
         seen = fmt::format("{}: {} refused, {} delivered, {} dropped, {} held", state, all.refused,
                            all.outputs, all.outputs_dropped, all.outputs_pending);
         return seen == wanted;
@@ -134,7 +136,7 @@ TEST_F(DaemonRoutes, GiveNoMoreThanTheTicketBehindThem) {
             "ok");
   for (DaemonNode* one : {&admin_, &host}) {
     ASSERT_TRUE(eventually([&] {
-      return one->invoke(&Daemons::info, node::kCallTimeout, allowed[0])
+      return one->invoke(&Daemons::info, node::kCallTimeout, allowed[0], kAnyLife)
           .value()
           .problem.contains("was revoked");
     }));
@@ -148,7 +150,7 @@ TEST_F(DaemonRoutes, GiveNoMoreThanTheTicketBehindThem) {
     EXPECT_EQ(std::ranges::count(left.value(), kind, &module::Belonging::kind), count) << kind;
 
   for (const std::string& name : allowed)
-    ASSERT_TRUE(admin_.with<Fleet>([&](Fleet& fleet, rt::Cx& cx) { return fleet.resume(cx, name); }));
+    ASSERT_TRUE(admin_.with<Fleet>([&](Fleet& fleet, rt::Cx& cx) { return fleet.resume(cx, name, 0); }));
   expect(allowed, "mdo+timerdo+timer: 1 refused, 4 delivered, 0 dropped, 0 held");
 }
 

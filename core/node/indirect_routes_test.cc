@@ -159,7 +159,9 @@ class IndirectRoutes : public ClusterTest {
     if (!admin_.program) admin_.host();
   }
   uint64_t events_of(const std::string& name) {
-    return admin_.invoke(&daemon::Daemons::statistics, kCallTimeout, name).value().processed;
+    return admin_.invoke(&daemon::Daemons::statistics, kCallTimeout, name, daemon::kAnyLife)
+        .value()
+        .processed;
   }
   static bool is_denial(const std::string& said) { return said.contains("PERMISSION_DENIED"); }
 

@@ -178,7 +178,10 @@ class PermissionsTest : public ClusterTest {
          }},
         {"spawn", use, [](Holder& h) { return h.spawn(); }},
         {"daemon info", use,
-         [](Holder& h) { return outcome(h.invoke(&daemon::Daemons::info, kCallTimeout, "d")); }, true},
+         [](Holder& h) {
+           return outcome(h.invoke(&daemon::Daemons::info, kCallTimeout, "d", daemon::kAnyLife));
+         },
+         true},
         {"daemon call", use, [](Holder& h) { return outcome(h.begin_call("x").get()); }},
         {"daemon send", use, [](Holder& h) { return h.send("x"); }},
         {"daemon subscribe", {use[0], "subscribe:app/"}, [](Holder& h) { return h.subscribe("app/c"); }},

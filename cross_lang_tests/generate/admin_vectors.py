@@ -3,7 +3,7 @@
 from membership_vectors import NOW, key
 from messages import Fixed, Row, Some, invalid, valid
 
-ACTIONS = ["evict", "restart", "cutover", "abort", "freeze", "thaw", "operators", "accept"]
+ACTIONS = ["evict", "restart", "cutover", "abort", "freeze", "thaw", "operators", "accept", "quarantine"]
 
 
 def request(action: str, **arguments: object) -> Row:
@@ -20,6 +20,7 @@ def admin() -> Row:
             valid("request", "freeze", request("freeze", duration=600 * 10**9)),
             valid("request", "operators", request("operators", policy=policy)),
             valid("request", "accept", request("accept", target="visits")),
+            valid("request", "quarantine", request("quarantine", target="visits")),
         ],
-        "invalid": [invalid("request", "action 8", request("accept") | {"action": 8}, "out of range")],
+        "invalid": [invalid("request", "action 9", request("accept") | {"action": 9}, "out of range")],
     }

@@ -174,6 +174,7 @@ def daemon() -> Row:
         "call with a timeout": request(EVENT | {"headers": [], "timeout": 10**9}),
         "inspect": request({"message": 6, "epoch": 2}),
         "save": request({"message": 7, "timeout": 10**9}),
+        "save of one life": request({"message": 7, "timeout": 10**9}) | {"life": 41},
         "spawn": request(RECORD | {"message": 2, "timeout": 10**9}),
         "subscribe": request({"message": 3, "pattern": "pages/>"}),
         "migrate": request({"message": 4, "target": NODE, "timeout": 10**9}),

@@ -23,8 +23,8 @@ def copy_input(field: Field, prefix: str) -> str:
     return f'in.{"enumerator" if field.enum else field.type}("{field.name}", {commas(*values)})'
 
 
-def copy_options(options: Options) -> list[str]:
-    copies = {field.name.removesuffix("_ns"): copy_input(field, "given.") for field in options.fields}
+def copy_options(options: Options, fields: list[Field]) -> list[str]:
+    copies = {field.name.removesuffix("_ns"): copy_input(field, "given.") for field in fields}
     if not options.engine:
         return list(copies.values())
     return [f"{options.engine}{{{commas(*(f'.{name} = {copy}' for name, copy in copies.items()))}}}"]
@@ -38,7 +38,7 @@ def operation(module: Module, op: Operation) -> Iterator[str]:
         yield f"capi::ModuleAnswer in({op.on});"
         yield f"return in.post({method}, std::tuple{{{commas('in.handle_id()', *inputs)}}});\n}}"
         return
-    inputs += copy_options(op.options) if op.option_fields else []
+    inputs += copy_options(op.options, op.option_fields) if op.option_fields else []
     traits = [f'.name = "{op.name}"'] + [".waits = true"] * op.waits + [".read_only = true"] * op.read_only
     traits += [".blocks = true"] * op.blocks + [".uncounted = true"] * op.uncounted
     traits += [".essential = true"] * op.essential

@@ -60,6 +60,7 @@ class Field:
     doc: str = ""
     enum: Enum | None = None
     limit: Constant | None = None
+    only: tuple[str, ...] = ()  # of an option: the operations that use it; empty: as its table says
 
     @property
     def form(self) -> str:
@@ -153,7 +154,9 @@ class Operation:
     @property
     def option_fields(self) -> list[Field]:
         """The fields of its options that it uses."""
-        return self.options.fields if self.options and self.name in (self.options.only or [self.name]) else []
+        if not self.options:
+            return []
+        return [each for each in self.options.fields if self.name in (each.only or self.options.only or [self.name])]
 
     @property
     def inputs(self) -> list[Field]:

@@ -237,14 +237,18 @@ Result<int> export_daemon(const Common& common, const DaemonArguments& arguments
 
 Result<int> leave_quarantine(const Common& common, const DaemonArguments& arguments, uint64_t id) {
   MeshClient client(common);
-  const aspen_daemon_options_t options = client.options(aspen_daemon_options_init);
+  aspen_daemon_options_t options = client.options(aspen_daemon_options_init);
   const char* name = arguments.name.c_str();
   if (arguments.retry) {
+    // The event must not reach a later daemon of that name.
+    TOOLS_TRY(const Op found, client.run(Kind::READ, aspen_daemon_get, options, name));
+    aspen_daemon_event_options_t sending = client.options(aspen_daemon_event_options_init);
+    sending.life = options.life = aspen_op_daemon_info(found.get())->life;
     TOOLS_TRY(const Op op, client.run(Kind::READ, aspen_daemon_quarantined, options, name, id - 1));
     const auto page = records(aspen_op_quarantined_event_list, op);
     if (!page.empty() && page[0]->id == id) {
-      TOOLS_CHECK(client.run(Kind::WRITE, aspen_daemon_send, client.options(aspen_daemon_event_options_init),
-                             name, page[0]->data, page[0]->data_size));
+      TOOLS_CHECK(
+          client.run(Kind::WRITE, aspen_daemon_send, sending, name, page[0]->data, page[0]->data_size));
     }
   }
   TOOLS_CHECK(client.run(Kind::WRITE, aspen_daemon_discard, options, name, id));
@@ -366,8 +370,8 @@ void add_daemon(Program& program) {
   add_snapshot_options(
       named(add("snapshot", "take a checkpoint and print the state", "visits > visits.state", export_daemon)),
       *arguments);
-  CLI::App* quarantine =
-      named(add("quarantine", "list the events that crashed a daemon", "visits", daemon_quarantine));
+  CLI::App* quarantine = named(
+      add("quarantine", "list the events that crashed a daemon or timed out", "visits", daemon_quarantine));
   quarantine->add_option("--retry", arguments->retry, "send this event's data again, and delete it here")
       ->transform(Program::whole_number())
       ->option_text("ID");

@@ -297,6 +297,7 @@ void add_force_group(Program& program, const std::shared_ptr<ForceArguments>& gi
       ->add_option("--to", given->to, "the new host's id or a unique prefix; default: the best host")
       ->option_text("NODE");
   add("restart", "restart a daemon from its checkpoint and log", true);
+  add("quarantine", "restart a stuck daemon without the event that hangs", true);
   add("cutover", "make the target of a migration take over now", true);
   add("abort", "abort a daemon's migration", true);
   for (CLI::App* parent : {group, program.root()->get_subcommand("daemon")}) {

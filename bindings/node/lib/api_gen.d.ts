@@ -228,9 +228,9 @@ export interface ObjectInfo {
   claims: bigint;
 }
 
-/** Forces `evict`, `restart`, `cutover`, `abort` or `accept` on the daemon `target`; or, with an empty
- * target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its request
- * signed, and submit that. */
+/** Forces `evict`, `restart`, `cutover`, `abort`, `accept` or `quarantine` on the daemon `target`; or,
+ * with an empty target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have
+ * its request signed, and submit that. */
 export function force(
   node: NodeHandle, tag: number, timeoutNs: number, action: string, target: string, to: string, durationNs: number, required: number, keys: readonly string[], lifetimeNs: number, dryRun: boolean,
 ): Promise<ForcedAction>;
@@ -1023,6 +1023,8 @@ export interface DaemonInfo {
   version: number;
   /** what is wrong with it and what to do, or empty */
   problem: string;
+  /** tells it from earlier and later daemons of its name; restarts keep it */
+  life: bigint;
 }
 
 /** A completed migration. */
@@ -1082,7 +1084,7 @@ export interface SavedSnapshot {
   size: bigint;
 }
 
-/** An event that was set aside because it crashed its daemon. */
+/** An event that was set aside because it crashed its daemon or took too long. */
 export interface QuarantinedEvent {
   id: bigint;
   position: bigint;
@@ -1115,7 +1117,7 @@ export interface CausalLink {
 
 /** Makes this node a host of the daemon kind `kind`. */
 export function daemonRegister(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, streamRestore: boolean, version: number, names: readonly string[],
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, streamRestore: boolean, version: number, names: readonly string[], eventTimeoutNs: number,
 ): Promise<DaemonHostHandle>;
 
 /** Waits for work. Run the items of one instance one at a time, in order; instances are independent. An
@@ -1159,7 +1161,7 @@ export function daemonSpawn(
 
 /** Looks up a daemon. */
 export function daemonGet(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, life: bigint,
 ): Promise<DaemonInfo>;
 
 /** Lists daemons by name. Pass an empty `after` for the first page, then the last name received; an empty
@@ -1171,37 +1173,37 @@ export function daemonList(
 /** Sends an event and waits for the reply. A node's events reach a daemon in order, and each acknowledged
  * event is applied exactly once. */
 export function daemonCall(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array, replayer: string, headers: readonly string[], headersOptional: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array, replayer: string, headers: readonly string[], headersOptional: boolean, life: bigint,
 ): Promise<Buffer>;
 
 /** Sends an event. Completes when it is durable, without waiting for the reply. */
 export function daemonSend(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array, replayer: string, headers: readonly string[], headersOptional: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array, replayer: string, headers: readonly string[], headersOptional: boolean, life: bigint,
 ): Promise<void>;
 
 /** Delivers the messages of the channels that match `pattern` to a daemon, as events. */
 export function daemonSubscribe(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, pattern: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, pattern: string, life: bigint,
 ): Promise<void>;
 
 /** Moves a running daemon to another host. After a failed migration it keeps running where it was. */
 export function daemonMigrate(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, to: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, to: string, life: bigint,
 ): Promise<Migration>;
 
 /** Stops a daemon and deletes its state. */
 export function daemonStop(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, life: bigint,
 ): Promise<void>;
 
 /** Asks a daemon's host for its statistics. Works while the daemon is busy. */
 export function daemonStatistics(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, life: bigint,
 ): Promise<DaemonStats>;
 
 /** Stores a snapshot that includes every acknowledged event. */
 export function daemonSnapshot(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, life: bigint,
 ): Promise<SavedSnapshot>;
 
 /** Returns the part of a stored snapshot that begins at `offset`; empty at the end. */
@@ -1211,17 +1213,17 @@ export function daemonSnapshotRead(
 
 /** Takes a snapshot that includes every acknowledged event, and puts the state as a blob. */
 export function daemonSnapshotToBlob(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, replicas: number, pin: string, ttlNs: number, code: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, replicas: number, pin: string, ttlNs: number, code: string, life: bigint,
 ): Promise<SnapshotBlob>;
 
 /** Lists a page of a daemon's quarantined events with ids above `after`; empty at the end. */
 export function daemonQuarantined(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, after: bigint,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, after: bigint, life: bigint,
 ): Promise<QuarantinedEvent[]>;
 
 /** Deletes a quarantined event. */
 export function daemonDiscard(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, id: bigint,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, id: bigint, life: bigint,
 ): Promise<void>;
 
 /** Checks that daemons' outputs, in order of arrival, are unchanged and have no gaps or repetitions. */
@@ -1397,6 +1399,8 @@ export interface DaemonGroup {
   size: number;
   /** why a supervisor gave up; otherwise empty */
   failure: string;
+  /** tells it from earlier and later groups of its name */
+  life: bigint;
 }
 
 /** A member of a supervisor or a group. */
@@ -1445,12 +1449,12 @@ export function daemonSupervise(
 /** Adds children to a running supervisor, and waits until they run. CHILD/OTHER goes to the nested
  * supervisor CHILD. */
 export function daemonSupervisorAdd(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], restarts: readonly string[], tags: readonly string[], where: readonly string[], settings: readonly string[],
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], restarts: readonly string[], tags: readonly string[], where: readonly string[], settings: readonly string[], life: bigint,
 ): Promise<DaemonGroup>;
 
 /** Shuts a supervisor's child down and deletes it, with its state and its own children. */
 export function daemonSupervisorRemove(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, child: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, child: string, life: bigint,
 ): Promise<void>;
 
 /** Starts `size` daemons of `kind`, named NAME/0, NAME/1 and so on, and keeps them running and spread. */
@@ -1460,7 +1464,7 @@ export function daemonReplicaGroup(
 
 /** Starts `size` daemons, named NAME/0, NAME/1 and so on, from one snapshot of the daemon `parent`. */
 export function daemonForkGroup(
-  node: NodeHandle, tag: number, timeoutNs: number, parent: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean, where: string,
+  node: NodeHandle, tag: number, timeoutNs: number, parent: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean, where: string, parentLife: bigint,
 ): Promise<DaemonGroup>;
 
 /** Starts the daemon `name` with `size` - 1 warm copies. If its host fails, the most current one takes
@@ -1471,7 +1475,7 @@ export function daemonStandbyGroup(
 
 /** Looks up a supervisor or a group. */
 export function daemonGroupGet(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, life: bigint,
 ): Promise<DaemonGroup>;
 
 /** Lists supervisors and groups by name. Pass an empty `after` for the first page, then the last name
@@ -1482,67 +1486,67 @@ export function daemonGroupList(
 
 /** Lists the members of a supervisor or a group, in order. */
 export function daemonGroupMembers(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, life: bigint,
 ): Promise<DaemonMember[]>;
 
 /** Sends an event to one member and waits for the reply. */
 export function daemonGroupCall(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array, key: Uint8Array, headers: readonly string[], headersOptional: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array, key: Uint8Array, headers: readonly string[], headersOptional: boolean, life: bigint,
 ): Promise<Buffer>;
 
 /** Sends an event to one member, without waiting for the reply. */
 export function daemonGroupSend(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array, key: Uint8Array, headers: readonly string[], headersOptional: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array, key: Uint8Array, headers: readonly string[], headersOptional: boolean, life: bigint,
 ): Promise<void>;
 
 /** Resizes a replica or standby group. Shrinking deletes the last replicas and their state. */
 export function daemonGroupResize(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, size: number,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, size: number, life: bigint,
 ): Promise<DaemonGroup>;
 
 /** Makes a supervisor that gave up start its children again. The caller replaces a revoked author. */
 export function daemonGroupResume(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, life: bigint,
 ): Promise<void>;
 
 /** Deletes a supervisor or a group, with its members and their state. */
 export function daemonGroupStop(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, life: bigint,
 ): Promise<void>;
 
 /** Links two daemons: when one exits for any reason but `normal`, so does the other. */
 export function daemonLink(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string, trap: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string, trap: boolean, life: bigint, otherLife: bigint,
 ): Promise<void>;
 
 /** Removes a link. */
 export function daemonUnlink(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string, life: bigint, otherLife: bigint,
 ): Promise<void>;
 
 /** Gives the daemon `name` an event when the daemon `other` exits. */
 export function daemonMonitor(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string, life: bigint, otherLife: bigint,
 ): Promise<void>;
 
 /** Removes a monitor. */
 export function daemonDemonitor(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string, life: bigint, otherLife: bigint,
 ): Promise<void>;
 
 /** Makes a daemon exit with the reason `killed`. Its state is kept. */
 export function daemonKill(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, message: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, message: string, life: bigint,
 ): Promise<void>;
 
 /** Starts a daemon that has exited, with its state. The caller replaces a revoked author. */
 export function daemonResume(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, life: bigint,
 ): Promise<void>;
 
 /** Monitors a daemon from this program. If it has exited, that exit comes first. */
 export function daemonExitsOpen(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, life: bigint,
 ): Promise<DaemonExitsHandle>;
 
 /** Waits for exits. The last one has the reason `stopped`. An empty batch is the end of the stream. */

@@ -630,7 +630,7 @@ function readDaemonWorkList(flat) {
 /** @param {unknown[]} flat */
 function readDaemonInfo(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 14) {
+  for (let at = 0; at < flat.length; at += 15) {
     records.push({
       name: flat[at + 0],
       kind: flat[at + 1],
@@ -646,6 +646,7 @@ function readDaemonInfo(flat) {
       parentPosition: flat[at + 11],
       version: flat[at + 12],
       problem: flat[at + 13],
+      life: flat[at + 14],
     });
   }
   return records[0];
@@ -654,7 +655,7 @@ function readDaemonInfo(flat) {
 /** @param {unknown[]} flat */
 function readDaemonInfoList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 14) {
+  for (let at = 0; at < flat.length; at += 15) {
     records.push({
       name: flat[at + 0],
       kind: flat[at + 1],
@@ -670,6 +671,7 @@ function readDaemonInfoList(flat) {
       parentPosition: flat[at + 11],
       version: flat[at + 12],
       problem: flat[at + 13],
+      life: flat[at + 14],
     });
   }
   return records;
@@ -961,12 +963,13 @@ exports.eventLogCursorDelete = native.eventLogCursorDelete;
 /** @param {unknown[]} flat */
 function readDaemonGroup(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 4) {
+  for (let at = 0; at < flat.length; at += 5) {
     records.push({
       name: flat[at + 0],
       kind: flat[at + 1],
       size: flat[at + 2],
       failure: flat[at + 3],
+      life: flat[at + 4],
     });
   }
   return records[0];
@@ -975,12 +978,13 @@ function readDaemonGroup(flat) {
 /** @param {unknown[]} flat */
 function readDaemonGroupList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 4) {
+  for (let at = 0; at < flat.length; at += 5) {
     records.push({
       name: flat[at + 0],
       kind: flat[at + 1],
       size: flat[at + 2],
       failure: flat[at + 3],
+      life: flat[at + 4],
     });
   }
   return records;

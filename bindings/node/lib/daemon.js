@@ -9,7 +9,7 @@ const { DaemonHost } = require('./daemon_host.js');
 const { AspenError } = require('./error.js');
 const { sending } = require('./interceptors.js');
 const { headerList, invoke, kindVersion, knownOptions, prefixList, tagList } = require('./operation.js');
-const { Supervised, Supervising } = require('./supervision.js');
+const { Supervised, Supervising, lifeOf } = require('./supervision.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { Owner } from './operation.js' */
@@ -18,7 +18,7 @@ const { Supervised, Supervising } = require('./supervision.js');
 class Daemon {}
 
 /** @type {(info: api.DaemonInfo) => aspen.DaemonInfo} */
-const toInfo = ({ isVolatile, ...info }) => ({
+const toInfo = ({ isVolatile, life: _life, ...info }) => ({
   ...info,
   host: info.host || null,
   target: info.target || null,
@@ -75,9 +75,10 @@ class DaemonHandle extends Supervised {
   /**
    * @param {Owner} owner
    * @param {string} name
+   * @param {bigint} life 0 follows the name
    */
-  constructor(owner, name) {
-    super(owner, name, () => this.#node);
+  constructor(owner, name, life) {
+    super(owner, name, () => this.#node, life);
     this.#owner = owner;
   }
 
@@ -107,30 +108,32 @@ class DaemonHandle extends Supervised {
     const node = this.#node;
     return sending(/** @type {Owner} */ (this.#owner), { kind, name: this.name }, options, (final, optional) => {
       const { headers, ...call } = knownOptions(final, 'headers');
-      return invoke(submit, node, call, this.name, bytes(data, 'an event'), replayer(), headerList(headers), optional);
+      return invoke(
+        submit, node, call, this.name, bytes(data, 'an event'), replayer(), headerList(headers), optional, lifeOf(this));
     });
   }
 
   /** @type {aspen.DaemonHandle['subscribe']} */
   async subscribe(pattern, options) {
-    await invoke(api.daemonSubscribe, this.#node, options, this.name, text(pattern, 'pattern'));
+    await invoke(api.daemonSubscribe, this.#node, options, this.name, text(pattern, 'pattern'), lifeOf(this));
   }
 
   /** @type {aspen.DaemonHandle['migrate']} */
   async migrate(options) {
     const { to, ...call } = knownOptions(options, 'to');
-    const { host, epoch, pauseNs } = await invoke(api.daemonMigrate, this.#node, call, this.name, text(to ?? '', 'to'));
+    const { host, epoch, pauseNs } =
+      await invoke(api.daemonMigrate, this.#node, call, this.name, text(to ?? '', 'to'), lifeOf(this));
     return { host, epoch, pauseMs: pauseNs / 1e6 };
   }
 
   /** @type {aspen.DaemonHandle['info']} */
   async info(options) {
-    return toInfo(await invoke(api.daemonGet, this.#node, options, this.name));
+    return toInfo(await invoke(api.daemonGet, this.#node, options, this.name, lifeOf(this)));
   }
 
   /** @type {aspen.DaemonHandle['statistics']} */
   async statistics(options) {
-    return toStatistics(await invoke(api.daemonStatistics, this.#node, options, this.name));
+    return toStatistics(await invoke(api.daemonStatistics, this.#node, options, this.name, lifeOf(this)));
   }
 
   /** @type {aspen.DaemonHandle['snapshot']} */
@@ -143,12 +146,14 @@ class DaemonHandle extends Supervised {
   /** @type {aspen.DaemonHandle['snapshotToBlob']} */
   async snapshotToBlob(options) {
     const [call, replicas, pin, ttlNs, , code] = putOptions(knownOptions(options, 'replicas', 'pin', 'ttlMs', 'code'));
-    return (await invoke(api.daemonSnapshotToBlob, this.#node, call, this.name, replicas, pin, ttlNs, code)).digest;
+    const blob =
+      await invoke(api.daemonSnapshotToBlob, this.#node, call, this.name, replicas, pin, ttlNs, code, lifeOf(this));
+    return blob.digest;
   }
 
   /** @param {aspen.CallOptions} [options] */
   async *snapshotParts(options) {
-    const { id, size } = await invoke(api.daemonSnapshot, this.#node, options, this.name);
+    const { id, size } = await invoke(api.daemonSnapshot, this.#node, options, this.name, lifeOf(this));
     for (let offset = 0n; offset < size; ) {
       const part = await invoke(api.daemonSnapshotRead, this.#node, options, id, offset);
       offset += BigInt(part.length);
@@ -161,7 +166,8 @@ class DaemonHandle extends Supervised {
     /** @type {aspen.QuarantinedEvent[]} */
     const all = [];
     for (;;) {
-      const page = await invoke(api.daemonQuarantined, this.#node, options, this.name, all.at(-1)?.id ?? 0n);
+      const after = all.at(-1)?.id ?? 0n;
+      const page = await invoke(api.daemonQuarantined, this.#node, options, this.name, after, lifeOf(this));
       if (page.length === 0) return all;
       all.push(...page.map(toQuarantined));
     }
@@ -169,12 +175,12 @@ class DaemonHandle extends Supervised {
 
   /** @type {aspen.DaemonHandle['discard']} */
   async discard(id, options) {
-    await invoke(api.daemonDiscard, this.#node, options, this.name, uint64(id, 'id') ?? 0n);
+    await invoke(api.daemonDiscard, this.#node, options, this.name, uint64(id, 'id') ?? 0n, lifeOf(this));
   }
 
   /** @type {aspen.DaemonHandle['stop']} */
   async stop(options) {
-    await invoke(api.daemonStop, this.#node, options, this.name);
+    await invoke(api.daemonStop, this.#node, options, this.name, lifeOf(this));
   }
 
   close() {
@@ -231,9 +237,10 @@ class Daemons extends Supervising {
     if (missing.length > 0) {
       throw new TypeError(`the daemon class ${Class.name || kind} needs these methods: ${missing.join(', ')}`);
     }
-    const { version, names, ...call } = knownOptions(options, 'version', 'names');
+    const { version, names, eventTimeoutMs, ...call } = knownOptions(options, 'version', 'names', 'eventTimeoutMs');
     const handle = await invoke(
       api.daemonRegister, this.#owner.handle, call, text(kind, 'kind'), true, kindVersion(version), prefixList(names),
+      nanoseconds(eventTimeoutMs, 'eventTimeoutMs'),
     );
     this.#owner.hostsDaemons = true;
     return new DaemonHost(this.#owner, handle, kind, Class);
@@ -241,14 +248,14 @@ class Daemons extends Supervising {
 
   /** @type {aspen.Daemons['spawn']} */
   async spawn(kind, name, options) {
-    await invoke(api.daemonSpawn, this.#owner.handle, ...spawnArguments(kind, name, options));
-    return new DaemonHandle(this.#owner, name);
+    const { life } = await invoke(api.daemonSpawn, this.#owner.handle, ...spawnArguments(kind, name, options));
+    return new DaemonHandle(this.#owner, name, life);
   }
 
   /** @type {aspen.Daemons['get']} */
   async get(name, options) {
-    await invoke(api.daemonGet, this.#owner.handle, options, text(name, 'name'));
-    return new DaemonHandle(this.#owner, name);
+    await invoke(api.daemonGet, this.#owner.handle, options, text(name, 'name'), 0n);
+    return new DaemonHandle(this.#owner, name, 0n);
   }
 
   /** @type {aspen.Daemons['verify']} */

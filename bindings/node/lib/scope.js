@@ -38,8 +38,10 @@ class Scope {
 
   /** @type {aspen.Scope['spawn']} */
   async spawn(kind, name, options) {
-    await invoke(api.scopeSpawn, this.#handle, ...spawnArguments(kind, name, options));
-    return new DaemonHandle(this.#owner, name);
+    const given = spawnArguments(kind, name, options);
+    await invoke(api.scopeSpawn, this.#handle, ...given);
+    const { life } = await invoke(api.daemonGet, this.#owner.handle, given[0], name, 0n);
+    return new DaemonHandle(this.#owner, name, life);
   }
 
   /** @type {aspen.Scope['close']} */

@@ -15,6 +15,18 @@ const { Reader } = require('./reader.js');
 /** @type {(daemon: aspen.DaemonHandle | string) => string} */
 const nameOf = (daemon) => (daemon instanceof Supervised ? daemon.name : text(daemon, 'a daemon name'));
 
+/**
+ * The lives of the daemon handles that refuse a later daemon of their name.
+ * @type {WeakMap<object, bigint>}
+ */
+const lives = new WeakMap();
+
+/** @type {(daemon: object | string) => bigint} */
+const lifeOf = (daemon) => (typeof daemon === 'string' ? 0n : lives.get(daemon) ?? 0n);
+
+/** @type {(group: api.DaemonGroup) => aspen.DaemonGroupInfo} */
+const toGroupInfo = ({ name, kind, size, failure }) => ({ name, kind, size, failure });
+
 /** @type {(host: api.HostInfo) => aspen.HostInfo} */
 const toHost = (host) => ({ ...host, daemons: Number(host.daemons) });
 
@@ -76,16 +88,18 @@ function childLists(children) {
 /** @implements {aspen.DaemonGroup} */
 class DaemonGroup {
   #owner;
+  #life;
   #closed = false;
   #stopped = false;
 
   /**
    * @param {Owner} owner
-   * @param {api.DaemonGroup} group
+   * @param {api.DaemonGroup} group a life of 0 follows the name
    */
-  constructor(owner, { name, kind }) {
+  constructor(owner, { name, kind, life }) {
     this.name = name;
     this.kind = kind;
+    this.#life = life;
     this.#owner = owner;
   }
 
@@ -118,46 +132,47 @@ class DaemonGroup {
     return sending(this.#owner, { kind, name: this.name }, options, (final, optional) => {
       const { key = '', headers, ...call } = knownOptions(final, 'key', 'headers');
       const event = /** @type {const} */ ([bytes(data, 'an event'), bytes(key, 'key')]);
-      return invoke(submit, this.#node, call, this.name, ...event, headerList(headers), optional);
+      return invoke(submit, this.#node, call, this.name, ...event, headerList(headers), optional, this.#life);
     });
   }
 
   /** @type {aspen.DaemonGroup['info']} */
   async info(options) {
-    return invoke(api.daemonGroupGet, this.#node, options, this.name);
+    return toGroupInfo(await invoke(api.daemonGroupGet, this.#node, options, this.name, this.#life));
   }
 
   /** @type {aspen.DaemonGroup['members']} */
   async members(options) {
-    const members = await invoke(api.daemonGroupMembers, this.#node, options, this.name);
+    const members = await invoke(api.daemonGroupMembers, this.#node, options, this.name, this.#life);
     return members.map((member) => ({ ...member, host: member.host || null, exits: Number(member.exits) }));
   }
 
   /** @type {aspen.DaemonGroup['resize']} */
   async resize(size, options) {
-    await invoke(api.daemonGroupResize, this.#node, options, this.name, positive(size, 'size'));
+    await invoke(api.daemonGroupResize, this.#node, options, this.name, positive(size, 'size'), this.#life);
   }
 
   /** @type {aspen.DaemonGroup['add']} */
   async add(child, options) {
     const [names, kinds, restarts, tags, where, settings] = childLists([child]);
     await invoke(
-      api.daemonSupervisorAdd, this.#node, options, this.name, names, kinds, restarts, tags, where, settings);
+      api.daemonSupervisorAdd, this.#node, options, this.name, names, kinds, restarts, tags, where, settings,
+      this.#life);
   }
 
   /** @type {aspen.DaemonGroup['remove']} */
   async remove(child, options) {
-    await invoke(api.daemonSupervisorRemove, this.#node, options, this.name, text(child, "a child's name"));
+    await invoke(api.daemonSupervisorRemove, this.#node, options, this.name, text(child, "a child's name"), this.#life);
   }
 
   /** @type {aspen.DaemonGroup['resume']} */
   async resume(options) {
-    await invoke(api.daemonGroupResume, this.#node, options, this.name);
+    await invoke(api.daemonGroupResume, this.#node, options, this.name, this.#life);
   }
 
   /** @type {aspen.DaemonGroup['stop']} */
   async stop(options) {
-    await invoke(api.daemonGroupStop, this.#node, options, this.name);
+    await invoke(api.daemonGroupStop, this.#node, options, this.name, this.#life);
     this.#stopped = true;
   }
 
@@ -179,8 +194,10 @@ class Supervised {
    * @param {Owner} owner
    * @param {string} name
    * @param {() => api.NodeHandle} node throws once the handle is closed
+   * @param {bigint} life 0 follows the name
    */
-  constructor(owner, name, node) {
+  constructor(owner, name, node, life) {
+    lives.set(this, life);
     this.name = name;
     this.#owner = owner;
     this.#node = node;
@@ -189,27 +206,27 @@ class Supervised {
   /** @type {aspen.Supervised['link']} */
   async link(other, options) {
     const { trap = false, ...call } = knownOptions(options, 'trap');
-    await invoke(api.daemonLink, this.#node(), call, this.name, nameOf(other), trap);
+    await invoke(api.daemonLink, this.#node(), call, this.name, nameOf(other), trap, lifeOf(this), lifeOf(other));
   }
 
   /** @type {aspen.Supervised['unlink']} */
   async unlink(other, options) {
-    await invoke(api.daemonUnlink, this.#node(), options, this.name, nameOf(other));
+    await invoke(api.daemonUnlink, this.#node(), options, this.name, nameOf(other), lifeOf(this), lifeOf(other));
   }
 
   /** @type {aspen.Supervised['monitor']} */
   async monitor(other, options) {
-    await invoke(api.daemonMonitor, this.#node(), options, this.name, nameOf(other));
+    await invoke(api.daemonMonitor, this.#node(), options, this.name, nameOf(other), lifeOf(this), lifeOf(other));
   }
 
   /** @type {aspen.Supervised['demonitor']} */
   async demonitor(other, options) {
-    await invoke(api.daemonDemonitor, this.#node(), options, this.name, nameOf(other));
+    await invoke(api.daemonDemonitor, this.#node(), options, this.name, nameOf(other), lifeOf(this), lifeOf(other));
   }
 
   /** @type {aspen.Supervised['exits']} */
   async exits(options) {
-    const exits = await invoke(api.daemonExitsOpen, this.#node(), options, this.name);
+    const exits = await invoke(api.daemonExitsOpen, this.#node(), options, this.name, lifeOf(this));
     return new Reader(
       this.#owner,
       async (read) => (await invoke(api.daemonExitsNext, exits, read)).map((e) => ({ ...e, count: Number(e.count) })),
@@ -219,12 +236,12 @@ class Supervised {
 
   /** @type {aspen.Supervised['kill']} */
   async kill(message, options) {
-    await invoke(api.daemonKill, this.#node(), options, this.name, text(message ?? '', 'message'));
+    await invoke(api.daemonKill, this.#node(), options, this.name, text(message ?? '', 'message'), lifeOf(this));
   }
 
   /** @type {aspen.Supervised['resume']} */
   async resume(options) {
-    await invoke(api.daemonResume, this.#node(), options, this.name);
+    await invoke(api.daemonResume, this.#node(), options, this.name, lifeOf(this));
   }
 }
 
@@ -251,18 +268,19 @@ class Supervising {
   }
 
   /**
-   * @param {typeof api.daemonReplicaGroup} create
+   * @param {typeof api.daemonForkGroup} create
    * @param {string} source a kind, or the parent
    * @param {string} name
    * @param {number} size
    * @param {aspen.DaemonGroupOptions | undefined} options
+   * @param {bigint} parentLife only forks use it
    */
-  async #create(create, source, name, size, options) {
+  async #create(create, source, name, size, options, parentLife = 0n) {
     const { tags, where = '', spread = '', volatile = false, ...call } =
       knownOptions(options, 'tags', 'where', 'spread', 'volatile');
     const group = await invoke(
       create, this.#owner.handle, call, source, text(name, 'name'), positive(size, 'size'), tagList(tags),
-      text(spread, 'spread'), volatile, text(where, 'where'));
+      text(spread, 'spread'), volatile, text(where, 'where'), parentLife);
     return new DaemonGroup(this.#owner, group);
   }
 
@@ -273,7 +291,7 @@ class Supervising {
 
   /** @type {aspen.Supervising['forkGroup']} */
   async forkGroup(parent, name, size, options) {
-    return this.#create(api.daemonForkGroup, nameOf(parent), name, size, options);
+    return this.#create(api.daemonForkGroup, nameOf(parent), name, size, options, lifeOf(parent));
   }
 
   /** @type {aspen.Supervising['standbyGroup']} */
@@ -283,8 +301,8 @@ class Supervising {
 
   /** @type {aspen.Supervising['group']} */
   async group(name, options) {
-    const group = await invoke(api.daemonGroupGet, this.#owner.handle, options, text(name, 'name'));
-    return new DaemonGroup(this.#owner, group);
+    const group = await invoke(api.daemonGroupGet, this.#owner.handle, options, text(name, 'name'), 0n);
+    return new DaemonGroup(this.#owner, { ...group, life: 0n });
   }
 
   /** @type {aspen.Supervising['groups']} */
@@ -294,7 +312,7 @@ class Supervising {
     for (;;) {
       const page = await invoke(api.daemonGroupList, this.#owner.handle, options, all.at(-1)?.name ?? '');
       if (page.length === 0) return all;
-      all.push(...page);
+      all.push(...page.map(toGroupInfo));
     }
   }
 
@@ -335,4 +353,4 @@ class Supervising {
  */
 const handOver = (owner) => invoke(api.daemonHandOver, owner.handle, {}).catch(() => {});
 
-module.exports = { Supervised, Supervising, handOver };
+module.exports = { Supervised, Supervising, handOver, lifeOf };

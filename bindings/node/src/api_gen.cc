@@ -1717,6 +1717,7 @@ void flatten_daemon_info(FlatArray& to, const aspen_daemon_info_t& from) {
   to.add(from.parent_position);
   to.add(from.version);
   to.add(from.problem);
+  to.add(from.life);
 }
 
 void flatten_migration(FlatArray& to, const aspen_migration_t& from) {
@@ -1787,6 +1788,7 @@ Napi::Value daemon_register(Info info) {
   const auto c_stream_restore = in.flag("streamRestore");
   const auto c_version = in.number<uint32_t>("version");
   const auto c_names = in.text_list("names");
+  const auto c_event_timeout_ns = in.number<int64_t>("eventTimeoutNs");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_register_options_t options;
   aspen_daemon_register_options_init(&options, sizeof options);
@@ -1795,6 +1797,7 @@ Napi::Value daemon_register(Info info) {
   options.version = c_version;
   options.names = c_names.data();
   options.names_count = c_names.size();
+  options.event_timeout_ns = c_event_timeout_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_register(node, c_kind, &options, queue, tag, op);
   };
@@ -1936,10 +1939,12 @@ Napi::Value daemon_get(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_get(node, c_name, &options, queue, tag, op);
   };
@@ -1974,6 +1979,7 @@ Napi::Value daemon_call(Info info) {
   const auto c_replayer = in.text("replayer");
   const auto c_headers = in.headers("headers");
   const auto c_headers_optional = in.flag("headersOptional");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_event_options_t options;
   aspen_daemon_event_options_init(&options, sizeof options);
@@ -1982,6 +1988,7 @@ Napi::Value daemon_call(Info info) {
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
   options.headers_optional = c_headers_optional;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_call(node, c_name, c_event.data(), c_event.size(), &options, queue, tag, op);
   };
@@ -1998,6 +2005,7 @@ Napi::Value daemon_send(Info info) {
   const auto c_replayer = in.text("replayer");
   const auto c_headers = in.headers("headers");
   const auto c_headers_optional = in.flag("headersOptional");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_event_options_t options;
   aspen_daemon_event_options_init(&options, sizeof options);
@@ -2006,6 +2014,7 @@ Napi::Value daemon_send(Info info) {
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
   options.headers_optional = c_headers_optional;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_send(node, c_name, c_event.data(), c_event.size(), &options, queue, tag, op);
   };
@@ -2019,10 +2028,12 @@ Napi::Value daemon_subscribe(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_pattern = in.text("pattern");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_subscribe(node, c_name, c_pattern, &options, queue, tag, op);
   };
@@ -2036,11 +2047,13 @@ Napi::Value daemon_migrate(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_to = in.text("to");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_migrate_options_t options;
   aspen_migrate_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.to = c_to;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_migrate(node, c_name, &options, queue, tag, op);
   };
@@ -2054,10 +2067,12 @@ Napi::Value daemon_stop(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_stop(node, c_name, &options, queue, tag, op);
   };
@@ -2070,10 +2085,12 @@ Napi::Value daemon_statistics(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_statistics(node, c_name, &options, queue, tag, op);
   };
@@ -2087,10 +2104,12 @@ Napi::Value daemon_snapshot(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_snapshot(node, c_name, &options, queue, tag, op);
   };
@@ -2125,6 +2144,7 @@ Napi::Value daemon_snapshot_to_blob(Info info) {
   const auto c_pin = in.text("pin");
   const auto c_ttl_ns = in.number<int64_t>("ttlNs");
   const auto c_code = in.text("code");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_snapshot_to_blob_options_t options;
   aspen_daemon_snapshot_to_blob_options_init(&options, sizeof options);
@@ -2133,6 +2153,7 @@ Napi::Value daemon_snapshot_to_blob(Info info) {
   options.pin = c_pin;
   options.ttl_ns = c_ttl_ns;
   options.code = c_code;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_snapshot_to_blob(node, c_name, &options, queue, tag, op);
   };
@@ -2147,10 +2168,12 @@ Napi::Value daemon_quarantined(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_after = in.bigint("after");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_quarantined(node, c_name, c_after, &options, queue, tag, op);
   };
@@ -2166,10 +2189,12 @@ Napi::Value daemon_discard(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_id = in.bigint("id");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_discard(node, c_name, c_id, &options, queue, tag, op);
   };
@@ -2486,6 +2511,7 @@ void flatten_daemon_group(FlatArray& to, const aspen_daemon_group_t& from) {
   to.add(from.kind);
   to.add(from.size);
   to.add(from.failure);
+  to.add(from.life);
 }
 
 void flatten_daemon_member(FlatArray& to, const aspen_daemon_member_t& from) {
@@ -2569,6 +2595,7 @@ Napi::Value daemon_supervisor_add(Info info) {
   const auto c_tags = in.text_list("tags");
   const auto c_where = in.text_list("where");
   const auto c_settings = in.text_list("settings");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_supervisor_add_options_t options;
   aspen_supervisor_add_options_init(&options, sizeof options);
@@ -2581,6 +2608,7 @@ Napi::Value daemon_supervisor_add(Info info) {
   options.where_count = c_where.size();
   options.settings = c_settings.data();
   options.settings_count = c_settings.size();
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_supervisor_add(node, c_name, c_children.data(), c_children.size(), c_kinds.data(),
                                        c_kinds.size(), &options, queue, tag, op);
@@ -2596,10 +2624,12 @@ Napi::Value daemon_supervisor_remove(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_child = in.text("child");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_supervisor_remove(node, c_name, c_child, &options, queue, tag, op);
   };
@@ -2646,6 +2676,7 @@ Napi::Value daemon_fork_group(Info info) {
   const auto c_spread = in.text("spread");
   const auto c_is_volatile = in.flag("isVolatile");
   const auto c_where = in.text("where");
+  const auto c_parent_life = in.bigint("parentLife");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_group_options_t options;
   aspen_daemon_group_options_init(&options, sizeof options);
@@ -2655,6 +2686,7 @@ Napi::Value daemon_fork_group(Info info) {
   options.spread = c_spread;
   options.is_volatile = c_is_volatile;
   options.where = c_where;
+  options.parent_life = c_parent_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_fork_group(node, c_parent, c_name, c_size, &options, queue, tag, op);
   };
@@ -2696,10 +2728,12 @@ Napi::Value daemon_group_get(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_group_get(node, c_name, &options, queue, tag, op);
   };
@@ -2730,10 +2764,12 @@ Napi::Value daemon_group_members(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_group_members(node, c_name, &options, queue, tag, op);
   };
@@ -2751,6 +2787,7 @@ Napi::Value daemon_group_call(Info info) {
   const auto c_key = in.bytes("key");
   const auto c_headers = in.headers("headers");
   const auto c_headers_optional = in.flag("headersOptional");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_group_event_options_t options;
   aspen_daemon_group_event_options_init(&options, sizeof options);
@@ -2760,6 +2797,7 @@ Napi::Value daemon_group_call(Info info) {
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
   options.headers_optional = c_headers_optional;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_group_call(node, c_name, c_event.data(), c_event.size(), &options, queue, tag, op);
   };
@@ -2776,6 +2814,7 @@ Napi::Value daemon_group_send(Info info) {
   const auto c_key = in.bytes("key");
   const auto c_headers = in.headers("headers");
   const auto c_headers_optional = in.flag("headersOptional");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_group_event_options_t options;
   aspen_daemon_group_event_options_init(&options, sizeof options);
@@ -2785,6 +2824,7 @@ Napi::Value daemon_group_send(Info info) {
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
   options.headers_optional = c_headers_optional;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_group_send(node, c_name, c_event.data(), c_event.size(), &options, queue, tag, op);
   };
@@ -2798,10 +2838,12 @@ Napi::Value daemon_group_resize(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_size = in.number<uint32_t>("size");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_group_resize(node, c_name, c_size, &options, queue, tag, op);
   };
@@ -2815,10 +2857,12 @@ Napi::Value daemon_group_resume(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_group_resume(node, c_name, &options, queue, tag, op);
   };
@@ -2831,10 +2875,12 @@ Napi::Value daemon_group_stop(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_group_stop(node, c_name, &options, queue, tag, op);
   };
@@ -2849,11 +2895,15 @@ Napi::Value daemon_link(Info info) {
   const auto c_name = in.text("name");
   const auto c_other = in.text("other");
   const auto c_trap = in.flag("trap");
+  const auto c_life = in.bigint("life");
+  const auto c_other_life = in.bigint("otherLife");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_link_options_t options;
   aspen_daemon_link_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.trap = c_trap;
+  options.life = c_life;
+  options.other_life = c_other_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_link(node, c_name, c_other, &options, queue, tag, op);
   };
@@ -2867,10 +2917,14 @@ Napi::Value daemon_unlink(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_other = in.text("other");
+  const auto c_life = in.bigint("life");
+  const auto c_other_life = in.bigint("otherLife");
   if (!in.valid()) return in.throw_error();
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
+  options.other_life = c_other_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_unlink(node, c_name, c_other, &options, queue, tag, op);
   };
@@ -2884,10 +2938,14 @@ Napi::Value daemon_monitor(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_other = in.text("other");
+  const auto c_life = in.bigint("life");
+  const auto c_other_life = in.bigint("otherLife");
   if (!in.valid()) return in.throw_error();
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
+  options.other_life = c_other_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_monitor(node, c_name, c_other, &options, queue, tag, op);
   };
@@ -2901,10 +2959,14 @@ Napi::Value daemon_demonitor(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_other = in.text("other");
+  const auto c_life = in.bigint("life");
+  const auto c_other_life = in.bigint("otherLife");
   if (!in.valid()) return in.throw_error();
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
+  options.other_life = c_other_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_demonitor(node, c_name, c_other, &options, queue, tag, op);
   };
@@ -2918,10 +2980,12 @@ Napi::Value daemon_kill(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_message = in.error_text("message");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_kill(node, c_name, c_message, &options, queue, tag, op);
   };
@@ -2934,10 +2998,12 @@ Napi::Value daemon_resume(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_resume(node, c_name, &options, queue, tag, op);
   };
@@ -2950,10 +3016,12 @@ Napi::Value daemon_exits_open(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
+  const auto c_life = in.bigint("life");
   if (!in.valid()) return in.throw_error();
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_exits_open(node, c_name, &options, queue, tag, op);
   };

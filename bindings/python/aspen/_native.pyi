@@ -571,9 +571,9 @@ def read_object_info_list(op: Op, /) -> list[tuple[str, str, int, int]]:
 def force(
     node: Node, action: str, target: str, to: str, duration_ns: int, required: int, keys: list[str], lifetime_ns: int, dry_run: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Forces `evict`, `restart`, `cutover`, `abort` or `accept` on the daemon `target`; or, with an empty
-    target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its request
-    signed, and submit that. Result: read_forced_action."""
+    """Forces `evict`, `restart`, `cutover`, `abort`, `accept` or `quarantine` on the daemon `target`; or,
+    with an empty target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run,
+    have its request signed, and submit that. Result: read_forced_action."""
 
 def force_submit(
     node: Node, request: str, signatures: list[str], dry_run: bool, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1093,13 +1093,13 @@ def read_daemon_work_list(op: Op, /) -> list[tuple[int, int, int, str, bytes, st
     """(id, kind, instance, name, data, channel, position, missed, event, source, cause, time_ns, size,
     replaying, version, headers)"""
 
-def read_daemon_info(op: Op, /) -> tuple[str, str, str, int, str, list[str], str, bool, str, str, str, int, int, str]:
+def read_daemon_info(op: Op, /) -> tuple[str, str, str, int, str, list[str], str, bool, str, str, str, int, int, str, int]:
     """(name, kind, host, epoch, phase, subscriptions, target, is_volatile, group, exit_reason, parent,
-    parent_position, version, problem)"""
+    parent_position, version, problem, life)"""
 
-def read_daemon_info_list(op: Op, /) -> list[tuple[str, str, str, int, str, list[str], str, bool, str, str, str, int, int, str]]:
+def read_daemon_info_list(op: Op, /) -> list[tuple[str, str, str, int, str, list[str], str, bool, str, str, str, int, int, str, int]]:
     """(name, kind, host, epoch, phase, subscriptions, target, is_volatile, group, exit_reason, parent,
-    parent_position, version, problem)"""
+    parent_position, version, problem, life)"""
 
 def read_migration(op: Op, /) -> tuple[str, int, int]:
     """(host, epoch, pause_ns)"""
@@ -1121,7 +1121,7 @@ def read_causal_link_list(op: Op, /) -> list[tuple[str, int, int, str, str, str,
     """(daemon, position, index, target, hash, previous, parent)"""
 
 def daemon_register(
-    node: Node, kind: str, stream_restore: bool, version: int, names: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, stream_restore: bool, version: int, names: list[str], event_timeout_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Makes this node a host of the daemon kind `kind`. Result: take_daemon_host."""
 
@@ -1166,7 +1166,7 @@ def daemon_spawn(
     """Starts the daemon `name` on a host of `kind`. Result: read_daemon_info."""
 
 def daemon_get(
-    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Looks up a daemon. Result: read_daemon_info."""
 
@@ -1177,40 +1177,40 @@ def daemon_list(
     empty page is the end. Result: read_daemon_info_list."""
 
 def daemon_call(
-    node: Node, name: str, event: bytes, replayer: str, headers: dict[str, str], headers_optional: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, event: bytes, replayer: str, headers: dict[str, str], headers_optional: bool, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Sends an event and waits for the reply. A node's events reach a daemon in order, and each
     acknowledged event is applied exactly once. Result: Op.reply."""
 
 def daemon_send(
-    node: Node, name: str, event: bytes, replayer: str, headers: dict[str, str], headers_optional: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, event: bytes, replayer: str, headers: dict[str, str], headers_optional: bool, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Sends an event. Completes when it is durable, without waiting for the reply."""
 
 def daemon_subscribe(
-    node: Node, name: str, pattern: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, pattern: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Delivers the messages of the channels that match `pattern` to a daemon, as events."""
 
 def daemon_migrate(
-    node: Node, name: str, to: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, to: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Moves a running daemon to another host. After a failed migration it keeps running where it was.
     Result: read_migration."""
 
 def daemon_stop(
-    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Stops a daemon and deletes its state."""
 
 def daemon_statistics(
-    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Asks a daemon's host for its statistics. Works while the daemon is busy. Result:
     read_daemon_stats."""
 
 def daemon_snapshot(
-    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Stores a snapshot that includes every acknowledged event. Result: read_saved_snapshot."""
 
@@ -1221,19 +1221,19 @@ def daemon_snapshot_read(
     Op.reply."""
 
 def daemon_snapshot_to_blob(
-    node: Node, name: str, replicas: int, pin: str, ttl_ns: int, code: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, replicas: int, pin: str, ttl_ns: int, code: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Takes a snapshot that includes every acknowledged event, and puts the state as a blob. Result:
     read_snapshot_blob."""
 
 def daemon_quarantined(
-    node: Node, name: str, after: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, after: int, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Lists a page of a daemon's quarantined events with ids above `after`; empty at the end. Result:
     read_quarantined_event_list."""
 
 def daemon_discard(
-    node: Node, name: str, id: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, id: int, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Deletes a quarantined event."""
 
@@ -1352,11 +1352,11 @@ class DaemonExits:
 
 def take_daemon_exits(op: Op, /) -> DaemonExits: ...
 
-def read_daemon_group(op: Op, /) -> tuple[str, str, int, str]:
-    """(name, kind, size, failure)"""
+def read_daemon_group(op: Op, /) -> tuple[str, str, int, str, int]:
+    """(name, kind, size, failure, life)"""
 
-def read_daemon_group_list(op: Op, /) -> list[tuple[str, str, int, str]]:
-    """(name, kind, size, failure)"""
+def read_daemon_group_list(op: Op, /) -> list[tuple[str, str, int, str, int]]:
+    """(name, kind, size, failure, life)"""
 
 def read_daemon_member_list(op: Op, /) -> list[tuple[str, str, str, int, int, str]]:
     """(name, host, phase, position, exits, last_exit)"""
@@ -1379,13 +1379,13 @@ def daemon_supervise(
     children follow it, named CHILD/OTHER. Result: read_daemon_group."""
 
 def daemon_supervisor_add(
-    node: Node, name: str, children: list[str], kinds: list[str], restarts: list[str], tags: list[str], where: list[str], settings: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, children: list[str], kinds: list[str], restarts: list[str], tags: list[str], where: list[str], settings: list[str], life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Adds children to a running supervisor, and waits until they run. CHILD/OTHER goes to the nested
     supervisor CHILD. Result: read_daemon_group."""
 
 def daemon_supervisor_remove(
-    node: Node, name: str, child: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, child: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Shuts a supervisor's child down and deletes it, with its state and its own children."""
 
@@ -1396,7 +1396,7 @@ def daemon_replica_group(
     Result: read_daemon_group."""
 
 def daemon_fork_group(
-    node: Node, parent: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, parent: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, where: str, parent_life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts `size` daemons, named NAME/0, NAME/1 and so on, from one snapshot of the daemon `parent`.
     Result: read_daemon_group."""
@@ -1408,7 +1408,7 @@ def daemon_standby_group(
     over. Result: read_daemon_group."""
 
 def daemon_group_get(
-    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Looks up a supervisor or a group. Result: read_daemon_group."""
 
@@ -1419,68 +1419,68 @@ def daemon_group_list(
     received; an empty page is the end. Result: read_daemon_group_list."""
 
 def daemon_group_members(
-    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Lists the members of a supervisor or a group, in order. Result: read_daemon_member_list."""
 
 def daemon_group_call(
-    node: Node, name: str, event: bytes, key: bytes, headers: dict[str, str], headers_optional: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, event: bytes, key: bytes, headers: dict[str, str], headers_optional: bool, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Sends an event to one member and waits for the reply. Result: Op.reply."""
 
 def daemon_group_send(
-    node: Node, name: str, event: bytes, key: bytes, headers: dict[str, str], headers_optional: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, event: bytes, key: bytes, headers: dict[str, str], headers_optional: bool, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Sends an event to one member, without waiting for the reply."""
 
 def daemon_group_resize(
-    node: Node, name: str, size: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, size: int, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Resizes a replica or standby group. Shrinking deletes the last replicas and their state. Result:
     read_daemon_group."""
 
 def daemon_group_resume(
-    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Makes a supervisor that gave up start its children again. The caller replaces a revoked author."""
 
 def daemon_group_stop(
-    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Deletes a supervisor or a group, with its members and their state."""
 
 def daemon_link(
-    node: Node, name: str, other: str, trap: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, other: str, trap: bool, life: int, other_life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Links two daemons: when one exits for any reason but `normal`, so does the other."""
 
 def daemon_unlink(
-    node: Node, name: str, other: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, other: str, life: int, other_life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Removes a link."""
 
 def daemon_monitor(
-    node: Node, name: str, other: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, other: str, life: int, other_life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Gives the daemon `name` an event when the daemon `other` exits."""
 
 def daemon_demonitor(
-    node: Node, name: str, other: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, other: str, life: int, other_life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Removes a monitor."""
 
 def daemon_kill(
-    node: Node, name: str, message: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, message: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Makes a daemon exit with the reason `killed`. Its state is kept."""
 
 def daemon_resume(
-    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a daemon that has exited, with its state. The caller replaces a revoked author."""
 
 def daemon_exits_open(
-    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Monitors a daemon from this program. If it has exited, that exit comes first. Result:
     take_daemon_exits."""

@@ -1324,11 +1324,12 @@ py::tuple daemon_work_tuple(const aspen_daemon_work_t& from) {
 }
 
 py::tuple daemon_info_tuple(const aspen_daemon_info_t& from) {
-  return py::make_tuple(
-      to_python(from.name), to_python(from.kind), to_python(from.host), to_python(from.epoch),
-      to_python(from.phase), to_python(from.subscriptions, from.subscriptions_count), to_python(from.target),
-      to_python(from.is_volatile), to_python(from.group), to_python(from.exit_reason), to_python(from.parent),
-      to_python(from.parent_position), to_python(from.version), to_python(from.problem));
+  return py::make_tuple(to_python(from.name), to_python(from.kind), to_python(from.host),
+                        to_python(from.epoch), to_python(from.phase),
+                        to_python(from.subscriptions, from.subscriptions_count), to_python(from.target),
+                        to_python(from.is_volatile), to_python(from.group), to_python(from.exit_reason),
+                        to_python(from.parent), to_python(from.parent_position), to_python(from.version),
+                        to_python(from.problem), to_python(from.life));
 }
 
 py::tuple migration_tuple(const aspen_migration_t& from) {
@@ -1365,11 +1366,13 @@ py::tuple causal_link_tuple(const aspen_causal_link_t& from) {
 }
 
 Op daemon_register(Node& node, const py::str& kind, bool stream_restore, uint32_t version,
-                   const std::vector<py::str>& names, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                   const std::vector<py::str>& names, int64_t event_timeout_ns, int64_t timeout_ns,
+                   Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_stream_restore = static_cast<uint8_t>(stream_restore);
   const auto c_version = version;
   const auto c_names = c_text_list("names", names);
+  const auto c_event_timeout_ns = event_timeout_ns;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_register_options_t options;
   aspen_daemon_register_options_init(&options, sizeof options);
@@ -1378,6 +1381,7 @@ Op daemon_register(Node& node, const py::str& kind, bool stream_restore, uint32_
   options.version = c_version;
   options.names = c_names.data();
   options.names_count = c_names.size();
+  options.event_timeout_ns = c_event_timeout_ns;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_register(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
@@ -1490,12 +1494,15 @@ Op daemon_spawn(Node& node, const py::str& kind, const py::str& name, const py::
   return made(status, op, "aspen_daemon_spawn");
 }
 
-Op daemon_get(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op daemon_get(Node& node, const py::str& name, uint64_t life, int64_t timeout_ns, Queue* queue,
+              uint64_t tag) {
   const auto c_name = c_text("name", name);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_get(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_get");
@@ -1514,13 +1521,14 @@ Op daemon_list(Node& node, const py::str& after, int64_t timeout_ns, Queue* queu
 }
 
 Op daemon_call(Node& node, const py::str& name, const py::bytes& event, const py::str& replayer,
-               const py::dict& headers, bool headers_optional, int64_t timeout_ns, Queue* queue,
-               uint64_t tag) {
+               const py::dict& headers, bool headers_optional, uint64_t life, int64_t timeout_ns,
+               Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_event = std::string_view(event);
   const auto c_replayer = c_text("replayer", replayer);
   const auto c_headers = c_header_list("headers", headers);
   const auto c_headers_optional = static_cast<uint8_t>(headers_optional);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_event_options_t options;
   aspen_daemon_event_options_init(&options, sizeof options);
@@ -1529,6 +1537,7 @@ Op daemon_call(Node& node, const py::str& name, const py::bytes& event, const py
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
   options.headers_optional = c_headers_optional;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_call(node.handle(), c_name, c_event.data(), c_event.size(), &options,
                                            queue_of({queue, tag}), tag, &op);
@@ -1536,13 +1545,14 @@ Op daemon_call(Node& node, const py::str& name, const py::bytes& event, const py
 }
 
 Op daemon_send(Node& node, const py::str& name, const py::bytes& event, const py::str& replayer,
-               const py::dict& headers, bool headers_optional, int64_t timeout_ns, Queue* queue,
-               uint64_t tag) {
+               const py::dict& headers, bool headers_optional, uint64_t life, int64_t timeout_ns,
+               Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_event = std::string_view(event);
   const auto c_replayer = c_text("replayer", replayer);
   const auto c_headers = c_header_list("headers", headers);
   const auto c_headers_optional = static_cast<uint8_t>(headers_optional);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_event_options_t options;
   aspen_daemon_event_options_init(&options, sizeof options);
@@ -1551,70 +1561,84 @@ Op daemon_send(Node& node, const py::str& name, const py::bytes& event, const py
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
   options.headers_optional = c_headers_optional;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_send(node.handle(), c_name, c_event.data(), c_event.size(), &options,
                                            queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_send");
 }
 
-Op daemon_subscribe(Node& node, const py::str& name, const py::str& pattern, int64_t timeout_ns, Queue* queue,
-                    uint64_t tag) {
+Op daemon_subscribe(Node& node, const py::str& name, const py::str& pattern, uint64_t life,
+                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_pattern = c_text("pattern", pattern);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_subscribe(node.handle(), c_name, c_pattern, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_subscribe");
 }
 
-Op daemon_migrate(Node& node, const py::str& name, const py::str& to, int64_t timeout_ns, Queue* queue,
-                  uint64_t tag) {
+Op daemon_migrate(Node& node, const py::str& name, const py::str& to, uint64_t life, int64_t timeout_ns,
+                  Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_to = c_text("to", to);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_migrate_options_t options;
   aspen_migrate_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.to = c_to;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_migrate(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_migrate");
 }
 
-Op daemon_stop(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op daemon_stop(Node& node, const py::str& name, uint64_t life, int64_t timeout_ns, Queue* queue,
+               uint64_t tag) {
   const auto c_name = c_text("name", name);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_stop(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_stop");
 }
 
-Op daemon_statistics(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op daemon_statistics(Node& node, const py::str& name, uint64_t life, int64_t timeout_ns, Queue* queue,
+                     uint64_t tag) {
   const auto c_name = c_text("name", name);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_statistics(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_statistics");
 }
 
-Op daemon_snapshot(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op daemon_snapshot(Node& node, const py::str& name, uint64_t life, int64_t timeout_ns, Queue* queue,
+                   uint64_t tag) {
   const auto c_name = c_text("name", name);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_snapshot(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
@@ -1636,13 +1660,14 @@ Op daemon_snapshot_read(Node& node, const py::bytes& id, uint64_t offset, int64_
 }
 
 Op daemon_snapshot_to_blob(Node& node, const py::str& name, uint32_t replicas, const py::str& pin,
-                           int64_t ttl_ns, const py::str& code, int64_t timeout_ns, Queue* queue,
-                           uint64_t tag) {
+                           int64_t ttl_ns, const py::str& code, uint64_t life, int64_t timeout_ns,
+                           Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_replicas = replicas;
   const auto c_pin = c_text("pin", pin);
   const auto c_ttl_ns = ttl_ns;
   const auto c_code = c_text("code", code);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_snapshot_to_blob_options_t options;
   aspen_daemon_snapshot_to_blob_options_init(&options, sizeof options);
@@ -1651,34 +1676,39 @@ Op daemon_snapshot_to_blob(Node& node, const py::str& name, uint32_t replicas, c
   options.pin = c_pin;
   options.ttl_ns = c_ttl_ns;
   options.code = c_code;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_snapshot_to_blob(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_snapshot_to_blob");
 }
 
-Op daemon_quarantined(Node& node, const py::str& name, uint64_t after, int64_t timeout_ns, Queue* queue,
-                      uint64_t tag) {
+Op daemon_quarantined(Node& node, const py::str& name, uint64_t after, uint64_t life, int64_t timeout_ns,
+                      Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_after = after;
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_quarantined(node.handle(), c_name, c_after, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_quarantined");
 }
 
-Op daemon_discard(Node& node, const py::str& name, uint64_t id, int64_t timeout_ns, Queue* queue,
-                  uint64_t tag) {
+Op daemon_discard(Node& node, const py::str& name, uint64_t id, uint64_t life, int64_t timeout_ns,
+                  Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_id = id;
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_options_t options;
   aspen_daemon_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_discard(node.handle(), c_name, c_id, &options, queue_of({queue, tag}), tag, &op);
@@ -1929,7 +1959,7 @@ using DaemonExits = Handle<aspen_daemon_exits_t, aspen_daemon_exits_free>;
 
 py::tuple daemon_group_tuple(const aspen_daemon_group_t& from) {
   return py::make_tuple(to_python(from.name), to_python(from.kind), to_python(from.size),
-                        to_python(from.failure));
+                        to_python(from.failure), to_python(from.life));
 }
 
 py::tuple daemon_member_tuple(const aspen_daemon_member_t& from) {
@@ -1996,8 +2026,8 @@ Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>&
 Op daemon_supervisor_add(Node& node, const py::str& name, const std::vector<py::str>& children,
                          const std::vector<py::str>& kinds, const std::vector<py::str>& restarts,
                          const std::vector<py::str>& tags, const std::vector<py::str>& where,
-                         const std::vector<py::str>& settings, int64_t timeout_ns, Queue* queue,
-                         uint64_t tag) {
+                         const std::vector<py::str>& settings, uint64_t life, int64_t timeout_ns,
+                         Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_children = c_text_list("children", children);
   const auto c_kinds = c_text_list("kinds", kinds);
@@ -2005,6 +2035,7 @@ Op daemon_supervisor_add(Node& node, const py::str& name, const std::vector<py::
   const auto c_tags = c_text_list("tags", tags);
   const auto c_where = c_text_list("where", where);
   const auto c_settings = c_text_list("settings", settings);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_supervisor_add_options_t options;
   aspen_supervisor_add_options_init(&options, sizeof options);
@@ -2017,6 +2048,7 @@ Op daemon_supervisor_add(Node& node, const py::str& name, const std::vector<py::
   options.where_count = c_where.size();
   options.settings = c_settings.data();
   options.settings_count = c_settings.size();
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_supervisor_add(node.handle(), c_name, c_children.data(), c_children.size(), c_kinds.data(),
@@ -2024,14 +2056,16 @@ Op daemon_supervisor_add(Node& node, const py::str& name, const std::vector<py::
   return made(status, op, "aspen_daemon_supervisor_add");
 }
 
-Op daemon_supervisor_remove(Node& node, const py::str& name, const py::str& child, int64_t timeout_ns,
-                            Queue* queue, uint64_t tag) {
+Op daemon_supervisor_remove(Node& node, const py::str& name, const py::str& child, uint64_t life,
+                            int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_child = c_text("child", child);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_supervisor_remove(node.handle(), c_name, c_child, &options,
                                                         queue_of({queue, tag}), tag, &op);
@@ -2065,7 +2099,8 @@ Op daemon_replica_group(Node& node, const py::str& kind, const py::str& name, ui
 
 Op daemon_fork_group(Node& node, const py::str& parent, const py::str& name, uint32_t size,
                      const std::vector<py::str>& tags, const py::str& spread, bool is_volatile,
-                     const py::str& where, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                     const py::str& where, uint64_t parent_life, int64_t timeout_ns, Queue* queue,
+                     uint64_t tag) {
   const auto c_parent = c_text("parent", parent);
   const auto c_name = c_text("name", name);
   const auto c_size = size;
@@ -2073,6 +2108,7 @@ Op daemon_fork_group(Node& node, const py::str& parent, const py::str& name, uin
   const auto c_spread = c_text("spread", spread);
   const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
   const auto c_where = c_text("where", where);
+  const auto c_parent_life = parent_life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_group_options_t options;
   aspen_daemon_group_options_init(&options, sizeof options);
@@ -2082,6 +2118,7 @@ Op daemon_fork_group(Node& node, const py::str& parent, const py::str& name, uin
   options.spread = c_spread;
   options.is_volatile = c_is_volatile;
   options.where = c_where;
+  options.parent_life = c_parent_life;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_fork_group(node.handle(), c_parent, c_name, c_size, &options,
                                                  queue_of({queue, tag}), tag, &op);
@@ -2113,12 +2150,15 @@ Op daemon_standby_group(Node& node, const py::str& kind, const py::str& name, ui
   return made(status, op, "aspen_daemon_standby_group");
 }
 
-Op daemon_group_get(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op daemon_group_get(Node& node, const py::str& name, uint64_t life, int64_t timeout_ns, Queue* queue,
+                    uint64_t tag) {
   const auto c_name = c_text("name", name);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_group_get(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
@@ -2137,12 +2177,15 @@ Op daemon_group_list(Node& node, const py::str& after, int64_t timeout_ns, Queue
   return made(status, op, "aspen_daemon_group_list");
 }
 
-Op daemon_group_members(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op daemon_group_members(Node& node, const py::str& name, uint64_t life, int64_t timeout_ns, Queue* queue,
+                        uint64_t tag) {
   const auto c_name = c_text("name", name);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_group_members(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
@@ -2150,13 +2193,14 @@ Op daemon_group_members(Node& node, const py::str& name, int64_t timeout_ns, Que
 }
 
 Op daemon_group_call(Node& node, const py::str& name, const py::bytes& event, const py::bytes& key,
-                     const py::dict& headers, bool headers_optional, int64_t timeout_ns, Queue* queue,
-                     uint64_t tag) {
+                     const py::dict& headers, bool headers_optional, uint64_t life, int64_t timeout_ns,
+                     Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_event = std::string_view(event);
   const auto c_key = std::string_view(key);
   const auto c_headers = c_header_list("headers", headers);
   const auto c_headers_optional = static_cast<uint8_t>(headers_optional);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_group_event_options_t options;
   aspen_daemon_group_event_options_init(&options, sizeof options);
@@ -2166,6 +2210,7 @@ Op daemon_group_call(Node& node, const py::str& name, const py::bytes& event, co
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
   options.headers_optional = c_headers_optional;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_group_call(node.handle(), c_name, c_event.data(), c_event.size(),
                                                  &options, queue_of({queue, tag}), tag, &op);
@@ -2173,13 +2218,14 @@ Op daemon_group_call(Node& node, const py::str& name, const py::bytes& event, co
 }
 
 Op daemon_group_send(Node& node, const py::str& name, const py::bytes& event, const py::bytes& key,
-                     const py::dict& headers, bool headers_optional, int64_t timeout_ns, Queue* queue,
-                     uint64_t tag) {
+                     const py::dict& headers, bool headers_optional, uint64_t life, int64_t timeout_ns,
+                     Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_event = std::string_view(event);
   const auto c_key = std::string_view(key);
   const auto c_headers = c_header_list("headers", headers);
   const auto c_headers_optional = static_cast<uint8_t>(headers_optional);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_group_event_options_t options;
   aspen_daemon_group_event_options_init(&options, sizeof options);
@@ -2189,140 +2235,173 @@ Op daemon_group_send(Node& node, const py::str& name, const py::bytes& event, co
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
   options.headers_optional = c_headers_optional;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_group_send(node.handle(), c_name, c_event.data(), c_event.size(),
                                                  &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_group_send");
 }
 
-Op daemon_group_resize(Node& node, const py::str& name, uint32_t size, int64_t timeout_ns, Queue* queue,
-                       uint64_t tag) {
+Op daemon_group_resize(Node& node, const py::str& name, uint32_t size, uint64_t life, int64_t timeout_ns,
+                       Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_size = size;
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_group_resize(node.handle(), c_name, c_size, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_group_resize");
 }
 
-Op daemon_group_resume(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op daemon_group_resume(Node& node, const py::str& name, uint64_t life, int64_t timeout_ns, Queue* queue,
+                       uint64_t tag) {
   const auto c_name = c_text("name", name);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_group_resume(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_group_resume");
 }
 
-Op daemon_group_stop(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op daemon_group_stop(Node& node, const py::str& name, uint64_t life, int64_t timeout_ns, Queue* queue,
+                     uint64_t tag) {
   const auto c_name = c_text("name", name);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_group_stop(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_group_stop");
 }
 
-Op daemon_link(Node& node, const py::str& name, const py::str& other, bool trap, int64_t timeout_ns,
-               Queue* queue, uint64_t tag) {
+Op daemon_link(Node& node, const py::str& name, const py::str& other, bool trap, uint64_t life,
+               uint64_t other_life, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_other = c_text("other", other);
   const auto c_trap = static_cast<uint8_t>(trap);
+  const auto c_life = life;
+  const auto c_other_life = other_life;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_link_options_t options;
   aspen_daemon_link_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.trap = c_trap;
+  options.life = c_life;
+  options.other_life = c_other_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_link(node.handle(), c_name, c_other, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_link");
 }
 
-Op daemon_unlink(Node& node, const py::str& name, const py::str& other, int64_t timeout_ns, Queue* queue,
-                 uint64_t tag) {
+Op daemon_unlink(Node& node, const py::str& name, const py::str& other, uint64_t life, uint64_t other_life,
+                 int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_other = c_text("other", other);
+  const auto c_life = life;
+  const auto c_other_life = other_life;
   const auto c_timeout_ns = timeout_ns;
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
+  options.other_life = c_other_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_unlink(node.handle(), c_name, c_other, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_unlink");
 }
 
-Op daemon_monitor(Node& node, const py::str& name, const py::str& other, int64_t timeout_ns, Queue* queue,
-                  uint64_t tag) {
+Op daemon_monitor(Node& node, const py::str& name, const py::str& other, uint64_t life, uint64_t other_life,
+                  int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_other = c_text("other", other);
+  const auto c_life = life;
+  const auto c_other_life = other_life;
   const auto c_timeout_ns = timeout_ns;
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
+  options.other_life = c_other_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_monitor(node.handle(), c_name, c_other, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_monitor");
 }
 
-Op daemon_demonitor(Node& node, const py::str& name, const py::str& other, int64_t timeout_ns, Queue* queue,
-                    uint64_t tag) {
+Op daemon_demonitor(Node& node, const py::str& name, const py::str& other, uint64_t life, uint64_t other_life,
+                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_other = c_text("other", other);
+  const auto c_life = life;
+  const auto c_other_life = other_life;
   const auto c_timeout_ns = timeout_ns;
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
+  options.other_life = c_other_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_demonitor(node.handle(), c_name, c_other, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_demonitor");
 }
 
-Op daemon_kill(Node& node, const py::str& name, const py::str& message, int64_t timeout_ns, Queue* queue,
-               uint64_t tag) {
+Op daemon_kill(Node& node, const py::str& name, const py::str& message, uint64_t life, int64_t timeout_ns,
+               Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_message = ErrorText(message);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_kill(node.handle(), c_name, c_message, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_kill");
 }
 
-Op daemon_resume(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op daemon_resume(Node& node, const py::str& name, uint64_t life, int64_t timeout_ns, Queue* queue,
+                 uint64_t tag) {
   const auto c_name = c_text("name", name);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_resume(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_resume");
 }
 
-Op daemon_exits_open(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op daemon_exits_open(Node& node, const py::str& name, uint64_t life, int64_t timeout_ns, Queue* queue,
+                     uint64_t tag) {
   const auto c_name = c_text("name", name);
+  const auto c_life = life;
   const auto c_timeout_ns = timeout_ns;
   aspen_fleet_options_t options;
   aspen_fleet_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_exits_open(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);

@@ -1249,6 +1249,7 @@ struct DaemonInfo {
   uint64_t parent_position{};  // the parent's last event in that state
   uint32_t version{};          // of the code that ran it last
   std::string problem{};       // what is wrong with it and what to do, or empty
+  uint64_t life{};             // tells it from earlier and later daemons of its name; restarts keep it
 };
 
 template <>
@@ -1260,7 +1261,8 @@ struct detail::From<DaemonInfo> {
             c.target,  static_cast<bool>(c.is_volatile),
             c.group,   c.exit_reason,
             c.parent,  c.parent_position,
-            c.version, c.problem};
+            c.version, c.problem,
+            c.life};
   }
   static DaemonInfo read(aspen_op_t* op) { return convert(*aspen_op_daemon_info(op)); }
   static constexpr auto list = aspen_op_daemon_info_list;
@@ -1352,7 +1354,7 @@ struct detail::From<SavedSnapshot> {
   static SavedSnapshot read(aspen_op_t* op) { return convert(*aspen_op_saved_snapshot(op)); }
 };
 
-// An event that was set aside because it crashed its daemon.
+// An event that was set aside because it crashed its daemon or took too long.
 struct QuarantinedEvent {
   uint64_t id{};
   uint64_t position{};
@@ -1400,11 +1402,17 @@ struct detail::From<CausalLink> {
   static constexpr auto list = aspen_op_causal_link_list;
 };
 
+struct DaemonOptions {
+  Duration timeout{};  // 0: the default
+  uint64_t life{};     // if not 0, NOT_FOUND unless the daemon has this life
+};
+
 namespace detail {
-inline aspen_daemon_options_t daemon_options(Arguments&, const Options& options) {
+inline aspen_daemon_options_t daemon_options(Arguments&, const DaemonOptions& options) {
   aspen_daemon_options_t c;
   aspen_daemon_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
+  c.life = options.life;
   return c;
 }
 }  // namespace detail
@@ -1415,6 +1423,7 @@ struct DaemonSnapshotToBlobOptions {
   std::string pin{};    // the name of the pin that keeps the blob; empty: `default`
   Duration ttl{};       // of the pin; 0: until it is removed
   std::string code{};   // an erasure code such as 4+2, instead of replicas
+  uint64_t life{};      // if not 0, NOT_FOUND unless the daemon has this life
 };
 
 namespace detail {
@@ -1427,15 +1436,17 @@ inline aspen_daemon_snapshot_to_blob_options_t daemon_snapshot_to_blob_options(
   c.pin = in.optional_text(options.pin);
   c.ttl_ns = options.ttl.count();
   c.code = in.optional_text(options.code);
+  c.life = options.life;
   return c;
 }
 }  // namespace detail
 
 struct DaemonRegisterOptions {
-  Duration timeout{};     // 0: the default
-  bool stream_restore{};  // a restore item has only the first part; read the others
-  uint32_t version{};     // of the kind's code; with 0, a replay is checked only for raising
-  Strings names{};        // hosts only daemons whose names have one of these prefixes; empty: any
+  Duration timeout{};        // 0: the default
+  bool stream_restore{};     // a restore item has only the first part; read the others
+  uint32_t version{};        // of the kind's code; with 0, a replay is checked only for raising
+  Strings names{};           // hosts only daemons whose names have one of these prefixes; empty: any
+  Duration event_timeout{};  // an event that takes longer is quarantined; 0: no limit
 };
 
 namespace detail {
@@ -1448,6 +1459,7 @@ inline aspen_daemon_register_options_t daemon_register_options(Arguments& in,
   c.version = options.version;
   c.names = in.text_list(options.names);
   c.names_count = options.names.size();
+  c.event_timeout_ns = options.event_timeout.count();
   return c;
 }
 }  // namespace detail
@@ -1457,6 +1469,7 @@ struct DaemonEventOptions {
   std::string replayer{};   // the daemon of this node whose replayed event makes the call, or empty
   Headers headers{};        // passed to the daemon; they need cluster version 4
   bool headers_optional{};  // leave them out if the cluster or the host is too old
+  uint64_t life{};          // if not 0, NOT_FOUND unless the daemon has this life
 };
 
 namespace detail {
@@ -1468,6 +1481,7 @@ inline aspen_daemon_event_options_t daemon_event_options(Arguments& in, const Da
   c.headers = in.header_list(options.headers);
   c.headers_count = options.headers.size();
   c.headers_optional = options.headers_optional;
+  c.life = options.life;
   return c;
 }
 }  // namespace detail
@@ -1516,6 +1530,7 @@ inline aspen_spawn_options_t spawn_options(Arguments& in, const SpawnOptions& op
 struct MigrateOptions {
   Duration timeout{};  // 0: the default
   std::string to{};    // the new host; empty: any other host of the kind
+  uint64_t life{};     // if not 0, NOT_FOUND unless the daemon has this life
 };
 
 namespace detail {
@@ -1524,6 +1539,7 @@ inline aspen_migrate_options_t migrate_options(Arguments& in, const MigrateOptio
   aspen_migrate_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
   c.to = in.optional_text(options.to);
+  c.life = options.life;
   return c;
 }
 }  // namespace detail
@@ -1739,11 +1755,14 @@ struct DaemonGroup {
   std::string kind{};  // `supervisor`, `replica`, `fork` or `standby`
   uint32_t size{};
   std::string failure{};  // why a supervisor gave up; otherwise empty
+  uint64_t life{};        // tells it from earlier and later groups of its name
 };
 
 template <>
 struct detail::From<DaemonGroup> {
-  static DaemonGroup convert(const aspen_daemon_group_t& c) { return {c.name, c.kind, c.size, c.failure}; }
+  static DaemonGroup convert(const aspen_daemon_group_t& c) {
+    return {c.name, c.kind, c.size, c.failure, c.life};
+  }
   static DaemonGroup read(aspen_op_t* op) { return convert(*aspen_op_daemon_group(op)); }
   static constexpr auto list = aspen_op_daemon_group_list;
 };
@@ -1795,11 +1814,19 @@ struct detail::From<HostInfo> {
   static HostInfo read(aspen_op_t* op) { return convert(*aspen_op_host_info(op)); }
 };
 
+struct FleetOptions {
+  Duration timeout{};     // 0: the default
+  uint64_t life{};        // if not 0, NOT_FOUND unless the daemon or group `name` has this life
+  uint64_t other_life{};  // the same for `other`
+};
+
 namespace detail {
-inline aspen_fleet_options_t fleet_options(Arguments&, const Options& options) {
+inline aspen_fleet_options_t fleet_options(Arguments&, const FleetOptions& options) {
   aspen_fleet_options_t c;
   aspen_fleet_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
+  c.life = options.life;
+  c.other_life = options.other_life;
   return c;
 }
 }  // namespace detail
@@ -1849,6 +1876,7 @@ struct SupervisorAddOptions {
   Strings tags{};      // likewise
   Strings where{};     // likewise
   Strings settings{};  // likewise
+  uint64_t life{};     // if not 0, NOT_FOUND unless the supervisor has this life
 };
 
 namespace detail {
@@ -1865,16 +1893,18 @@ inline aspen_supervisor_add_options_t supervisor_add_options(Arguments& in,
   c.where_count = options.where.size();
   c.settings = in.text_list(options.settings);
   c.settings_count = options.settings.size();
+  c.life = options.life;
   return c;
 }
 }  // namespace detail
 
 struct DaemonGroupOptions {
-  Duration timeout{};    // 0: the default
-  Strings tags{};        // a member's host needs all of them
-  std::string spread{};  // KEY: spread over the values of the hosts' tags KEY=VALUE
-  bool is_volatile{};    // the members' events are not logged
-  std::string where{};   // a predicate that a member's host must match
+  Duration timeout{};      // 0: the default
+  Strings tags{};          // a member's host needs all of them
+  std::string spread{};    // KEY: spread over the values of the hosts' tags KEY=VALUE
+  bool is_volatile{};      // the members' events are not logged
+  std::string where{};     // a predicate that a member's host must match
+  uint64_t parent_life{};  // of forks: if not 0, NOT_FOUND unless the parent has this life
 };
 
 namespace detail {
@@ -1887,6 +1917,7 @@ inline aspen_daemon_group_options_t daemon_group_options(Arguments& in, const Da
   c.spread = in.optional_text(options.spread);
   c.is_volatile = options.is_volatile;
   c.where = in.optional_text(options.where);
+  c.parent_life = options.parent_life;
   return c;
 }
 }  // namespace detail
@@ -1896,6 +1927,7 @@ struct DaemonGroupEventOptions {
   std::string key{};        // equal keys reach the same member; empty: members take turns
   Headers headers{};        // passed to the member; they need cluster version 4
   bool headers_optional{};  // leave them out if the cluster or the host is too old
+  uint64_t life{};          // if not 0, NOT_FOUND unless the group has this life
 };
 
 namespace detail {
@@ -1909,13 +1941,16 @@ inline aspen_daemon_group_event_options_t daemon_group_event_options(Arguments& 
   c.headers = in.header_list(options.headers);
   c.headers_count = options.headers.size();
   c.headers_optional = options.headers_optional;
+  c.life = options.life;
   return c;
 }
 }  // namespace detail
 
 struct DaemonLinkOptions {
-  Duration timeout{};  // 0: the default
-  bool trap{};         // `name` gets an event instead of exiting
+  Duration timeout{};     // 0: the default
+  bool trap{};            // `name` gets an event instead of exiting
+  uint64_t life{};        // if not 0, NOT_FOUND unless the daemon `name` has this life
+  uint64_t other_life{};  // the same for `other`
 };
 
 namespace detail {
@@ -1924,6 +1959,8 @@ inline aspen_daemon_link_options_t daemon_link_options(Arguments&, const DaemonL
   aspen_daemon_link_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
   c.trap = options.trap;
+  c.life = options.life;
+  c.other_life = options.other_life;
   return c;
 }
 }  // namespace detail
@@ -4596,7 +4633,7 @@ class DaemonHost : public detail::Handle<aspen_daemon_host_t, aspen_daemon_host_
 
   // Waits for work. Run the items of one instance one at a time, in order; instances are independent. An
   // empty batch means that the handle is closed.
-  Op<std::vector<DaemonWork>> next(const Options& options = {}) const {
+  Op<std::vector<DaemonWork>> next(const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_host_next(handle(), &c, nullptr, 0, op);
@@ -4627,7 +4664,7 @@ class DaemonHost : public detail::Handle<aspen_daemon_host_t, aspen_daemon_host_
 
   // Adds a part to a snapshot, whose answer is the last part. Wait for each part before the next. Errors:
   // LIMIT_EXCEEDED, NOT_FOUND.
-  Op<> write(uint64_t work, std::string_view part, const Options& options = {}) const {
+  Op<> write(uint64_t work, std::string_view part, const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_host_write(handle(), work, detail::data(part), part.size(), &c, nullptr, 0, op);
@@ -4636,7 +4673,7 @@ class DaemonHost : public detail::Handle<aspen_daemon_host_t, aspen_daemon_host_
 
   // Returns the next part of a streamed restore; empty at the end. Wait for each part before the next.
   // Errors: NOT_FOUND.
-  Op<std::string> read(uint64_t work, const Options& options = {}) const {
+  Op<std::string> read(uint64_t work, const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_host_read(handle(), work, &c, nullptr, 0, op);
@@ -4683,7 +4720,7 @@ class DaemonExits : public detail::Handle<aspen_daemon_exits_t, aspen_daemon_exi
   void close() const { aspen_daemon_exits_close(handle()); }
 
   // Waits for exits. The last one has the reason `stopped`. An empty batch is the end of the stream.
-  Op<std::vector<DaemonExit>> next(const Options& options = {}) const {
+  Op<std::vector<DaemonExit>> next(const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_exits_next(handle(), &c, nullptr, 0, op);
@@ -5660,9 +5697,9 @@ class ModuleOperations {
     });
   }
 
-  // Forces `evict`, `restart`, `cutover`, `abort` or `accept` on the daemon `target`; or, with an empty
-  // target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its request
-  // signed, and submit that. Errors: PERMISSION_DENIED, NOT_FOUND, LIMIT_EXCEEDED.
+  // Forces `evict`, `restart`, `cutover`, `abort`, `accept` or `quarantine` on the daemon `target`; or,
+  // with an empty target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have
+  // its request signed, and submit that. Errors: PERMISSION_DENIED, NOT_FOUND, LIMIT_EXCEEDED.
   Op<ForcedAction> force(std::string_view action, std::string_view target,
                          const ForceOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
@@ -6086,7 +6123,7 @@ class ModuleOperations {
   }
 
   // Looks up a daemon. Errors: NOT_FOUND, PERMISSION_DENIED.
-  Op<DaemonInfo> daemon_get(std::string_view name, const Options& options = {}) const {
+  Op<DaemonInfo> daemon_get(std::string_view name, const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_get(handle(), in.text(name), &c, nullptr, 0, op);
@@ -6095,7 +6132,8 @@ class ModuleOperations {
 
   // Lists daemons by name. Pass an empty `after` for the first page, then the last name received; an empty
   // page is the end.
-  Op<std::vector<DaemonInfo>> daemon_list(std::string_view after = {}, const Options& options = {}) const {
+  Op<std::vector<DaemonInfo>> daemon_list(std::string_view after = {},
+                                          const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_list(handle(), in.text(after), &c, nullptr, 0, op);
@@ -6127,7 +6165,8 @@ class ModuleOperations {
 
   // Delivers the messages of the channels that match `pattern` to a daemon, as events. Errors: NOT_FOUND,
   // LIMIT_EXCEEDED, PERMISSION_DENIED.
-  Op<> daemon_subscribe(std::string_view name, std::string_view pattern, const Options& options = {}) const {
+  Op<> daemon_subscribe(std::string_view name, std::string_view pattern,
+                        const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_subscribe(handle(), in.text(name), in.text(pattern), &c, nullptr, 0, op);
@@ -6144,7 +6183,7 @@ class ModuleOperations {
   }
 
   // Stops a daemon and deletes its state. Errors: NOT_FOUND, PERMISSION_DENIED.
-  Op<> daemon_stop(std::string_view name, const Options& options = {}) const {
+  Op<> daemon_stop(std::string_view name, const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_stop(handle(), in.text(name), &c, nullptr, 0, op);
@@ -6153,7 +6192,7 @@ class ModuleOperations {
 
   // Asks a daemon's host for its statistics. Works while the daemon is busy. Errors: NOT_FOUND,
   // PERMISSION_DENIED.
-  Op<DaemonStats> daemon_statistics(std::string_view name, const Options& options = {}) const {
+  Op<DaemonStats> daemon_statistics(std::string_view name, const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_statistics(handle(), in.text(name), &c, nullptr, 0, op);
@@ -6162,7 +6201,7 @@ class ModuleOperations {
 
   // Stores a snapshot that includes every acknowledged event. Errors: NOT_FOUND, PERMISSION_DENIED,
   // REMOTE_ERROR.
-  Op<SavedSnapshot> daemon_snapshot(std::string_view name, const Options& options = {}) const {
+  Op<SavedSnapshot> daemon_snapshot(std::string_view name, const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_snapshot(handle(), in.text(name), &c, nullptr, 0, op);
@@ -6172,7 +6211,7 @@ class ModuleOperations {
   // Returns the part of a stored snapshot that begins at `offset`; empty at the end. Errors: COMPACTED,
   // PERMISSION_DENIED.
   Op<std::string> daemon_snapshot_read(std::string_view id, uint64_t offset,
-                                       const Options& options = {}) const {
+                                       const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_snapshot_read(handle(), detail::data(id), id.size(), offset, &c, nullptr, 0, op);
@@ -6192,7 +6231,7 @@ class ModuleOperations {
   // Lists a page of a daemon's quarantined events with ids above `after`; empty at the end. Errors:
   // NOT_FOUND, PERMISSION_DENIED.
   Op<std::vector<QuarantinedEvent>> daemon_quarantined(std::string_view name, uint64_t after = {},
-                                                       const Options& options = {}) const {
+                                                       const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_quarantined(handle(), in.text(name), after, &c, nullptr, 0, op);
@@ -6200,7 +6239,7 @@ class ModuleOperations {
   }
 
   // Deletes a quarantined event. Errors: NOT_FOUND, PERMISSION_DENIED.
-  Op<> daemon_discard(std::string_view name, uint64_t id, const Options& options = {}) const {
+  Op<> daemon_discard(std::string_view name, uint64_t id, const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_discard(handle(), in.text(name), id, &c, nullptr, 0, op);
@@ -6210,7 +6249,7 @@ class ModuleOperations {
   // Checks that daemons' outputs, in order of arrival, are unchanged and have no gaps or repetitions.
   // Errors: CORRUPT.
   Op<std::vector<CausalLink>> daemon_verify(const Strings& causes, const Strings& data,
-                                            const Options& options = {}) const {
+                                            const DaemonOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_verify(handle(), in.bytes_list(causes), causes.size(), in.bytes_list(data),
@@ -6350,7 +6389,7 @@ class ModuleOperations {
   // Shuts a supervisor's child down and deletes it, with its state and its own children. Errors: NOT_FOUND,
   // PERMISSION_DENIED, WRONG_KIND.
   Op<> daemon_supervisor_remove(std::string_view name, std::string_view child,
-                                const Options& options = {}) const {
+                                const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_supervisor_remove(handle(), in.text(name), in.text(child), &c, nullptr, 0, op);
@@ -6388,7 +6427,7 @@ class ModuleOperations {
   }
 
   // Looks up a supervisor or a group. Errors: NOT_FOUND, PERMISSION_DENIED.
-  Op<DaemonGroup> daemon_group_get(std::string_view name, const Options& options = {}) const {
+  Op<DaemonGroup> daemon_group_get(std::string_view name, const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_group_get(handle(), in.text(name), &c, nullptr, 0, op);
@@ -6398,7 +6437,7 @@ class ModuleOperations {
   // Lists supervisors and groups by name. Pass an empty `after` for the first page, then the last name
   // received; an empty page is the end.
   Op<std::vector<DaemonGroup>> daemon_group_list(std::string_view after = {},
-                                                 const Options& options = {}) const {
+                                                 const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_group_list(handle(), in.text(after), &c, nullptr, 0, op);
@@ -6407,7 +6446,7 @@ class ModuleOperations {
 
   // Lists the members of a supervisor or a group, in order. Errors: NOT_FOUND, PERMISSION_DENIED.
   Op<std::vector<DaemonMember>> daemon_group_members(std::string_view name,
-                                                     const Options& options = {}) const {
+                                                     const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_group_members(handle(), in.text(name), &c, nullptr, 0, op);
@@ -6439,7 +6478,7 @@ class ModuleOperations {
   // Resizes a replica or standby group. Shrinking deletes the last replicas and their state. Errors:
   // NOT_FOUND, PERMISSION_DENIED, LIMIT_EXCEEDED, WRONG_KIND.
   Op<DaemonGroup> daemon_group_resize(std::string_view name, uint32_t size,
-                                      const Options& options = {}) const {
+                                      const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_group_resize(handle(), in.text(name), size, &c, nullptr, 0, op);
@@ -6448,7 +6487,7 @@ class ModuleOperations {
 
   // Makes a supervisor that gave up start its children again. The caller replaces a revoked author. Errors:
   // NOT_FOUND, PERMISSION_DENIED.
-  Op<> daemon_group_resume(std::string_view name, const Options& options = {}) const {
+  Op<> daemon_group_resume(std::string_view name, const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_group_resume(handle(), in.text(name), &c, nullptr, 0, op);
@@ -6457,7 +6496,7 @@ class ModuleOperations {
 
   // Deletes a supervisor or a group, with its members and their state. Errors: NOT_FOUND,
   // PERMISSION_DENIED.
-  Op<> daemon_group_stop(std::string_view name, const Options& options = {}) const {
+  Op<> daemon_group_stop(std::string_view name, const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_group_stop(handle(), in.text(name), &c, nullptr, 0, op);
@@ -6475,7 +6514,7 @@ class ModuleOperations {
   }
 
   // Removes a link. Errors: NOT_FOUND, PERMISSION_DENIED.
-  Op<> daemon_unlink(std::string_view name, std::string_view other, const Options& options = {}) const {
+  Op<> daemon_unlink(std::string_view name, std::string_view other, const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_unlink(handle(), in.text(name), in.text(other), &c, nullptr, 0, op);
@@ -6484,7 +6523,7 @@ class ModuleOperations {
 
   // Gives the daemon `name` an event when the daemon `other` exits. Errors: NOT_FOUND, PERMISSION_DENIED,
   // LIMIT_EXCEEDED.
-  Op<> daemon_monitor(std::string_view name, std::string_view other, const Options& options = {}) const {
+  Op<> daemon_monitor(std::string_view name, std::string_view other, const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_monitor(handle(), in.text(name), in.text(other), &c, nullptr, 0, op);
@@ -6492,7 +6531,8 @@ class ModuleOperations {
   }
 
   // Removes a monitor. Errors: NOT_FOUND, PERMISSION_DENIED.
-  Op<> daemon_demonitor(std::string_view name, std::string_view other, const Options& options = {}) const {
+  Op<> daemon_demonitor(std::string_view name, std::string_view other,
+                        const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_demonitor(handle(), in.text(name), in.text(other), &c, nullptr, 0, op);
@@ -6500,7 +6540,7 @@ class ModuleOperations {
   }
 
   // Makes a daemon exit with the reason `killed`. Its state is kept. Errors: NOT_FOUND, PERMISSION_DENIED.
-  Op<> daemon_kill(std::string_view name, std::string_view message, const Options& options = {}) const {
+  Op<> daemon_kill(std::string_view name, std::string_view message, const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_kill(handle(), in.text(name), in.message(message), &c, nullptr, 0, op);
@@ -6509,7 +6549,7 @@ class ModuleOperations {
 
   // Starts a daemon that has exited, with its state. The caller replaces a revoked author. Errors:
   // NOT_FOUND, PERMISSION_DENIED.
-  Op<> daemon_resume(std::string_view name, const Options& options = {}) const {
+  Op<> daemon_resume(std::string_view name, const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_resume(handle(), in.text(name), &c, nullptr, 0, op);
@@ -6518,7 +6558,7 @@ class ModuleOperations {
 
   // Monitors a daemon from this program. If it has exited, that exit comes first. Errors: NOT_FOUND,
   // PERMISSION_DENIED, LIMIT_EXCEEDED.
-  Op<DaemonExits> daemon_exits_open(std::string_view name, const Options& options = {}) const {
+  Op<DaemonExits> daemon_exits_open(std::string_view name, const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_exits_open(handle(), in.text(name), &c, nullptr, 0, op);
@@ -6527,7 +6567,7 @@ class ModuleOperations {
 
   // Closes this node's registrations and waits until their daemons have moved. Keep answering work
   // meanwhile.
-  Op<> daemon_hand_over(const Options& options = {}) const {
+  Op<> daemon_hand_over(const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_daemon_hand_over(handle(), &c, nullptr, 0, op);
@@ -6536,7 +6576,7 @@ class ModuleOperations {
 
   // Lists the live hosts of daemons and the cordoned nodes. Needs the permission `admin`. Errors:
   // PERMISSION_DENIED.
-  Op<std::vector<HostInfo>> host_list(const Options& options = {}) const {
+  Op<std::vector<HostInfo>> host_list(const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_host_list(handle(), &c, nullptr, 0, op);
@@ -6545,7 +6585,7 @@ class ModuleOperations {
 
   // Keeps further daemons off a node, and pauses its drain. Needs the permission `admin`. Errors:
   // NOT_FOUND, PERMISSION_DENIED.
-  Op<> host_cordon(std::string_view id, const Options& options = {}) const {
+  Op<> host_cordon(std::string_view id, const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_host_cordon(handle(), in.text(id), &c, nullptr, 0, op);
@@ -6553,7 +6593,7 @@ class ModuleOperations {
   }
 
   // Ends a cordon or a drain. Needs the permission `admin`. Errors: NOT_FOUND, PERMISSION_DENIED.
-  Op<> host_uncordon(std::string_view id, const Options& options = {}) const {
+  Op<> host_uncordon(std::string_view id, const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_host_uncordon(handle(), in.text(id), &c, nullptr, 0, op);
@@ -6562,7 +6602,7 @@ class ModuleOperations {
 
   // Cordons a node and makes it migrate its daemons, without waiting. Needs the permission `admin`. Errors:
   // NOT_FOUND, PERMISSION_DENIED.
-  Op<HostInfo> host_drain(std::string_view id, const Options& options = {}) const {
+  Op<HostInfo> host_drain(std::string_view id, const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_host_drain(handle(), in.text(id), &c, nullptr, 0, op);
@@ -6571,7 +6611,8 @@ class ModuleOperations {
 
   // Waits until a draining node is drained or no longer has `daemons` daemons. Fails if none of them can
   // move. Errors: NOT_FOUND, PERMISSION_DENIED, REMOTE_ERROR.
-  Op<HostInfo> host_drain_wait(std::string_view id, uint64_t daemons, const Options& options = {}) const {
+  Op<HostInfo> host_drain_wait(std::string_view id, uint64_t daemons,
+                               const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
       return aspen_host_drain_wait(handle(), in.text(id), daemons, &c, nullptr, 0, op);

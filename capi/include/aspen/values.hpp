@@ -23,6 +23,18 @@ inline constexpr Duration kForever = Duration::max();
 // The options of an operation that has no others.
 struct Options {
   Duration timeout{};  // 0: the default
+
+  // The operations of daemons and groups take these options too.
+  template <typename Wider>
+    requires requires(Wider wider) {
+      wider.life;
+      wider.timeout;
+    }
+  operator Wider() const {  // NOLINT(google-explicit-constructor)
+    Wider wider;
+    wider.timeout = timeout;
+    return wider;
+  }
 };
 
 namespace detail {

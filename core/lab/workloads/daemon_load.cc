@@ -134,13 +134,38 @@ rt::Task<Result<>> DaemonLoad::force(rt::Cx& cx, Visit at, std::string name) {
   co_return Result<>();
 }
 
+rt::Task<Result<>> DaemonLoad::stop_respawned(rt::Cx& cx, Visit at) {
+  auto& daemons = at.engine->modules().get<Daemons>();
+  ASPEN_CO_TRY(const daemon::Info info, co_await daemons.info(cx, kRespawned, 0));
+  if (at.dead()) co_return Result<>();
+  ASPEN_CO_CHECK(co_await daemons.stop_daemon(cx, kRespawned, info.life));
+  if (!at.dead()) stopped_life_ = info.life;
+  co_return Result<>();
+}
+
+rt::Task<Result<>> DaemonLoad::use_old_handle(rt::Cx& cx, Visit at) {
+  if (at.dead()) co_return Result<>();
+  auto& daemons = at.engine->modules().get<Daemons>();
+  const uint64_t life = stopped_life_;
+  // The first event makes this node look the successor up.
+  ASPEN_CO_CHECK(co_await daemons.send(kRespawned, "")(cx));
+  if (at.dead()) co_return Result<>();
+  const Result<> sent = co_await daemons.send_with(kRespawned, "", {.life = life})(cx);
+  if (at.dead()) co_return Result<>();
+  const Result<daemon::Info> found = co_await daemons.info(cx, kRespawned, life);
+  if (!at.dead() && (sent || (found && found->life != life)))
+    world_.violate("handles stay", fmt::format("a handle of the life {} reached a successor", life));
+  co_return Result<>();
+}
+
 rt::Task<Result<>> DaemonLoad::act(rt::Cx& cx, Visit at) {
   auto& daemons = at.engine->modules().get<Daemons>();
   const std::string name = kDaemonNames.at(at.random.below(kDaemonNames.size()));
-  if (name == kRespawned && at.random.chance(0.15)) co_return co_await daemons.stop_daemon(cx, name);
+  if (name == kRespawned && at.random.chance(0.15)) co_return co_await stop_respawned(cx, at);
   ASPEN_CO_CHECK(co_await spawn(cx, at, name));
+  if (name == kRespawned && stopped_life_ != 0) ASPEN_CO_CHECK(co_await use_old_handle(cx, at));
   if (at.dead()) co_return Result<>();
-  if (at.random.chance(0.1)) co_return co_await daemons.subscribe(cx, name, name);
+  if (at.random.chance(0.1)) co_return co_await daemons.subscribe(cx, name, name, 0);
   if (at.random.chance(0.75)) co_return co_await send_events(cx, at, name);
 
   rt::Region traffic(cx);
@@ -153,7 +178,7 @@ rt::Task<Result<>> DaemonLoad::act(rt::Cx& cx, Visit at) {
   });
   if (at.random.chance(0.3))
     traffic.spawn("daemon operator", [&](rt::Cx& task) { return force(task, at, name); });
-  const auto migrated = co_await daemons.migrate(cx, name, std::nullopt);
+  const auto migrated = co_await daemons.migrate(cx, name, std::nullopt, 0);
   co_await traffic.close();
   co_return migrated ? Result<>() : std::unexpected(migrated.error());
 }
@@ -286,7 +311,7 @@ rt::Task<Result<>> DaemonLoad::audit(rt::Cx& cx, Visit at) {
             ? ""
             : check_events(name, state, std::span(before).first(may_lose ? 0 : before.size()));
     if (!wrong.empty()) world_.violate("events apply once", fmt::format("daemon {}: {}", name, wrong));
-    ASPEN_CO_CHECK(co_await daemons.stop_daemon(cx, name));
+    ASPEN_CO_CHECK(co_await daemons.stop_daemon(cx, name, 0));
   }
   for (const char* name : kDaemonNames) ASPEN_CO_CHECK(co_await settle(name, 0));
   co_return Result<>();

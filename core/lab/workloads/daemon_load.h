@@ -10,6 +10,7 @@
 //   "one history"          all instances of a durable daemon get the same event and headers at each position
 //   "outputs arrive once"  the receiver's list equals the forwarding daemon's
 //   "timers resume"        without any message, the timer fires
+//   "handles stay"         at all times: no operation for the life of a stopped daemon succeeds
 //   "no orphan rows"       only the current checkpoint is stored, and nothing once the daemons are stopped
 #pragma once
 
@@ -52,6 +53,8 @@ class DaemonLoad : public Load {
   rt::Task<Result<>> act(rt::Cx& cx, Visit at);
   void add_effects(daemon::Daemons& daemons, uint64_t registration, const daemon::Work& work);
   rt::Task<Result<>> force(rt::Cx& cx, Visit at, std::string name);
+  rt::Task<Result<>> stop_respawned(rt::Cx& cx, Visit at);
+  rt::Task<Result<>> use_old_handle(rt::Cx& cx, Visit at);
   rt::Task<Result<>> audit_effects(rt::Cx& cx, Visit at);
   // Records a new event and returns its data.
   Bytes new_event(const Visit& at, const std::string& name, const char* route);
@@ -62,6 +65,7 @@ class DaemonLoad : public Load {
 
   std::map<std::pair<std::string, uint64_t>, Bytes> history_;  // by daemon and position
   uint64_t ticks_ = 0;
+  uint64_t stopped_life_ = 0;             // of a daemon whose name is spawned again
   std::map<uint64_t, Program> programs_;  // by machine
   std::vector<Sent> sent_;
   std::set<std::string> spawned_;

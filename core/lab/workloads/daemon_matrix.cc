@@ -33,7 +33,7 @@ void DaemonMatrix::start() {
   lab::visit(
       world_, cluster_, caller, random, kMatrixTrafficTime, "daemon migrate",
       [to = target.engine()->id()](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
-        ASPEN_CO_CHECK(co_await at.engine->modules().get<daemon::Daemons>().migrate(cx, kForwarder, to));
+        ASPEN_CO_CHECK(co_await at.engine->modules().get<daemon::Daemons>().migrate(cx, kForwarder, to, 0));
         co_return Result<>();
       });
   world_.run_until([&] { return phase() == wanted; }, kMatrixTrafficTime);

@@ -158,13 +158,13 @@ rt::Task<Result<>> DeployLoad::change(rt::Cx& cx, Visit at, std::string name) {
     if (at.random.chance(0.6)) release_ = static_cast<uint32_t>(1 + at.random.below(kReleases));
     redeploy(at, choice < 3);
   } else if (choice < 8) {
-    ASPEN_CO_CHECK(co_await modules.get<Daemons>().migrate(cx, name, std::nullopt));
+    ASPEN_CO_CHECK(co_await modules.get<Daemons>().migrate(cx, name, std::nullopt, 0));
   } else if (choice < 9) {
     ASPEN_CO_CHECK(co_await modules.get<daemon::Fleet>().drain(cx, at.engine->id()));
     ASPEN_CO_CHECK(co_await cx.sleep(at.random.exponential(200 * kMillisecond)));
     if (!at.dead()) ASPEN_CO_CHECK(co_await modules.get<daemon::Fleet>().uncordon(cx, at.engine->id()));
   } else {
-    ASPEN_CO_TRY(const daemon::Info info, co_await modules.get<Daemons>().info(cx, kKiosk));
+    ASPEN_CO_TRY(const daemon::Info info, co_await modules.get<Daemons>().info(cx, kKiosk, 0));
     if (at.dead() || info.phase != "diverged") co_return Result<>();
     accepted_ = true;
     ASPEN_CO_CHECK(co_await modules.get<admin::Admin>().force(cx, "accept", kKiosk, {}));
@@ -216,7 +216,7 @@ rt::Task<Result<Bytes>> DeployLoad::restore(rt::Cx& cx, Visit at, std::string na
     for (const TimeNs give_up = cx.after(kReleaseTrialTime); cx.now() < give_up;) {
       Result<Bytes> state = co_await daemons.call(name, "")(cx);
       if (state) co_return state;
-      ASPEN_CO_TRY(const daemon::Info info, co_await daemons.info(cx, name));
+      ASPEN_CO_TRY(const daemon::Info info, co_await daemons.info(cx, name, 0));
       if (info.phase == "diverged" && info.problem.contains(": event ")) break;
       ASPEN_CO_CHECK(co_await cx.sleep(kSecond));
     }

@@ -87,7 +87,7 @@ rt::Task<Result<>> FleetLoad::use_supervisor(rt::Cx& cx, Visit at) {
   ASPEN_CO_CHECK(co_await check_strategy(cx, at, name));
   ASPEN_CO_CHECK(co_await send_event(cx, at, child));
   if (at.random.chance(0.4)) {
-    ASPEN_CO_CHECK(co_await fleet.kill(cx, child, ""));
+    ASPEN_CO_CHECK(co_await fleet.kill(cx, child, "", 0));
   } else if (at.random.chance(0.5)) {
     std::ignore = co_await at.engine->modules().get<Daemons>().call(child, "!")(cx);
   }
@@ -108,9 +108,9 @@ rt::Task<Result<>> FleetLoad::use_tree(rt::Cx& cx, Visit at) {
       kinds{kFleetKind, "", kFleetKind, kFleetKind};
   ASPEN_CO_CHECK(exists_now(at, co_await fleet.supervise(cx, "tree", names, kinds, options)));
   ASPEN_CO_CHECK(co_await send_event(cx, at, at.random.chance(0.5) ? "tree/a" : "tree/in/1"));
-  if (at.random.chance(0.5)) co_return co_await fleet.kill(cx, "tree/in/0", "");
+  if (at.random.chance(0.5)) co_return co_await fleet.kill(cx, "tree/in/0", "", 0);
   const std::string child = at.random.chance(0.5) ? "extra" : "in/extra";
-  if (at.random.chance(0.4)) co_return co_await fleet.remove_child(cx, "tree", child);
+  if (at.random.chance(0.4)) co_return co_await fleet.remove_child(cx, "tree", child, 0);
   const std::vector<std::string> added(1, child), kind(1, kFleetKind);
   co_return exists_now(at, co_await fleet.add_children(cx, "tree", added, kind, {.settings = {shutdown}}));
 }
@@ -150,10 +150,11 @@ rt::Task<Result<>> FleetLoad::use_group(rt::Cx& cx, Visit at) {
   const auto create = replicas ? &Fleet::replica_group : &Fleet::standby_group;
   ASPEN_CO_CHECK(exists_now(at, co_await (fleet.*create)(cx, kFleetKind, name, 3, {})));
   if (at.random.chance(0.2))
-    co_return exists_now(at, co_await fleet.resize(cx, name, 2 + static_cast<uint32_t>(at.random.below(3))));
+    co_return exists_now(at,
+                         co_await fleet.resize(cx, name, 2 + static_cast<uint32_t>(at.random.below(3)), 0));
   ASPEN_CO_CHECK(co_await send_event(cx, at, replicas ? "pool/0" : name));
-  if (at.random.chance(0.7)) co_return co_await fleet.send(cx, name, "", "", module::Headers(), false);
-  if (replicas) co_return co_await at.engine->modules().get<Daemons>().stop_daemon(cx, "pool/1");
+  if (at.random.chance(0.7)) co_return co_await fleet.send(cx, name, "", "", module::Headers(), false, 0);
+  if (replicas) co_return co_await at.engine->modules().get<Daemons>().stop_daemon(cx, "pool/1", 0);
   const std::vector<Bytes> inherited = acknowledged_[name];
   ASPEN_CO_CHECK(co_await fleet.fork_group(cx, name, "fork", 2, {}));
   if (!at.dead()) acknowledged_["fork/0"] = acknowledged_["fork/1"] = inherited;
@@ -166,14 +167,14 @@ rt::Task<Result<>> FleetLoad::use_relations(rt::Cx& cx, Visit at) {
     for (const char* name : kRelated)
       ASPEN_CO_CHECK(
           exists_now(at, co_await at.engine->modules().get<Daemons>().spawn(cx, kFleetKind, name, {})));
-    ASPEN_CO_CHECK(exists_now(at, co_await fleet.monitor(cx, "monitor", "target")));
-    ASPEN_CO_CHECK(exists_now(at, co_await fleet.link(cx, "trapper", "target", true)));
+    ASPEN_CO_CHECK(exists_now(at, co_await fleet.monitor(cx, "monitor", "target", 0, 0)));
+    ASPEN_CO_CHECK(exists_now(at, co_await fleet.link(cx, "trapper", "target", true, 0, 0)));
     related_ = true;
   }
-  if (at.random.chance(0.3)) ASPEN_CO_CHECK(exists_now(at, co_await fleet.kill(cx, "monitor", "")));
-  ASPEN_CO_CHECK(exists_now(at, co_await fleet.resume(cx, "target")));
-  ASPEN_CO_CHECK(exists_now(at, co_await fleet.kill(cx, "target", fmt::format("<{}>", ++last_event_))));
-  co_return co_await fleet.resume(cx, "monitor");
+  if (at.random.chance(0.3)) ASPEN_CO_CHECK(exists_now(at, co_await fleet.kill(cx, "monitor", "", 0)));
+  ASPEN_CO_CHECK(exists_now(at, co_await fleet.resume(cx, "target", 0)));
+  ASPEN_CO_CHECK(exists_now(at, co_await fleet.kill(cx, "target", fmt::format("<{}>", ++last_event_), 0)));
+  co_return co_await fleet.resume(cx, "monitor", 0);
 }
 
 rt::Task<Result<>> FleetLoad::operate(rt::Cx& cx, Visit at) {
@@ -196,7 +197,7 @@ rt::Task<Result<std::string>> FleetLoad::divergence(rt::Cx& cx, Visit at) {
   std::multiset<std::string> expected;
   ASPEN_CO_TRY(const auto groups, co_await fleet.groups(cx, ""));
   for (const daemon::GroupInfo& group : groups) {
-    ASPEN_CO_TRY(const auto members, co_await fleet.members(cx, group.name));
+    ASPEN_CO_TRY(const auto members, co_await fleet.members(cx, group.name, 0));
     std::set<std::optional<NodeId>> hosts;
     for (const daemon::MemberInfo& member : members) {
       if (group.kind == "fork" && member.phase == "stopped") continue;  // its creator failed
@@ -230,8 +231,8 @@ rt::Task<Result<>> FleetLoad::converge(rt::Cx& cx, Visit at) {
 
 rt::Task<Result<>> FleetLoad::check_exits(rt::Cx& cx, Visit at) {
   auto& daemons = at.engine->modules().get<Daemons>();
-  ASPEN_CO_CHECK(co_await at.engine->modules().get<Fleet>().resume(cx, "monitor"));
-  ASPEN_CO_TRY(const daemon::Info target, co_await daemons.info(cx, "target"));
+  ASPEN_CO_CHECK(co_await at.engine->modules().get<Fleet>().resume(cx, "monitor", 0));
+  ASPEN_CO_TRY(const daemon::Info target, co_await daemons.info(cx, "target", 0));
   for (const std::string name : {"monitor", "trapper"}) {
     Bytes state;
     for (int attempt = 0; attempt < 40 && !state.ends_with(target.exit_reason); ++attempt) {
@@ -267,7 +268,7 @@ rt::Task<Result<>> FleetLoad::audit(rt::Cx& cx, Visit at) {
   for (const daemon::GroupInfo& group : groups) {
     if (group.kind == "supervisor" && group.name != "tree")
       ASPEN_CO_CHECK(co_await check_strategy(cx, at, group.name));
-    ASPEN_CO_CHECK(co_await fleet.stop_group(cx, group.name));
+    ASPEN_CO_CHECK(co_await fleet.stop_group(cx, group.name, 0));
   }
   co_return co_await converge(cx, at);
 }

@@ -70,7 +70,7 @@ rt::Task<Result<>> ScopeLoad::use(rt::Cx& cx, Visit at, uint64_t scope) {
   if (at.dead()) co_return Result<>();
   ASPEN_CO_TRY(const jobs::Info info, co_await modules.get<jobs::Jobs>().info(cx, job.id));
   if (at.dead()) co_return Result<>();
-  const bool exists = (co_await modules.get<daemon::Daemons>().info(cx, name)).has_value();
+  const bool exists = (co_await modules.get<daemon::Daemons>().info(cx, name, 0)).has_value();
   if (!at.dead() && (exists || info.state != "cancelled")) {
     world_.violate("a finished scope leaves nothing",
                    fmt::format("job {} is {}, and daemon {} {}", job.id, info.state, name,

@@ -99,8 +99,9 @@ struct Admin::Parts {
     force.call = cx.env().random_u64();
     Result<Outcome> outcome = co_await ask_leader(cx, context.peers, *host, force);
     // An older leader cannot decode the action.
-    if (!outcome && outcome.error().code == Code::PROTOCOL && force.request.action == Action::accept)
-      co_return fail(Code::UNSUPPORTED, "the leader runs a release without `accept`; upgrade the members");
+    if (!outcome && outcome.error().code == Code::PROTOCOL && force.request.action >= Action::accept)
+      co_return fail(Code::UNSUPPORTED, "the leader runs a release without `{}`; upgrade the members",
+                     to_string(force.request.action));
     if (!outcome && force.dry_run) outcome.error().applied = Applied::NO;
     ASPEN_CO_CHECK(outcome);
     std::set<NodeId> signers;
@@ -173,6 +174,12 @@ rt::Task<Result<ForcedAction>> Admin::force(rt::Cx& cx, std::string action, std:
                                             ForceOptions options) {
   ASPEN_CO_TRY(Request request,
                make_request(cx.env(), parts_->context.identity.network, action, std::move(target), options));
+  if (options.dry_run && !request.target.empty()) {  // its request may be submitted days later
+    ASPEN_CO_CHECK(parts_->context.identity.membership.require(crypto::Permission::admin, {}));
+    daemon::Storage storage(*parts_->context.store, request.target);
+    ASPEN_CO_TRY(const daemon::Stored stored, co_await storage.find(cx));
+    bind_to_life(request, stored.life);
+  }
   co_return co_await parts_->send(cx, {.request = std::move(request), .dry_run = options.dry_run});
 }
 

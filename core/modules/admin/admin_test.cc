@@ -146,6 +146,43 @@ TEST_F(Administration, AHungMigrationIsAborted) {
   EXPECT_GT(a_.info().epoch, epoch);
 }
 
+TEST_F(Administration, AStuckEventIsQuarantined) {
+  a_.host();
+  ASSERT_EQ(a_.spawn(), "ok");
+  EXPECT_EQ(a_.call("a"), "1");
+  EXPECT_THAT(outcome(force(b_, "quarantine", "d")), HasSubstr("is not stuck"));
+  auto hanging = a_.begin_call("hang");
+  EXPECT_EQ(a_.send("b"), "ok");
+  ASSERT_TRUE(eventually([&] { return a_.info().phase == "stuck"; }));
+  EXPECT_THAT(force(b_, "quarantine", "d").value().effect, HasSubstr("without its event 2"));
+  EXPECT_THAT(outcome(hanging.get()), HasSubstr("an operator set it aside"));
+  EXPECT_EQ(a_.call("?"), "ab");
+  EXPECT_EQ(a_.quarantined().at(0).data, "hang");
+}
+
+TEST_F(Administration, AnEventThatHadFinishedIsNotQuarantined) {
+  a_.version = 1;
+  a_.host();
+  ASSERT_EQ(a_.spawn(), "ok");
+  EXPECT_EQ(a_.call("a"), "1");
+  a_.program->hangs = daemon::WorkKind::process;
+  EXPECT_EQ(outcome(force(b_, "restart", "d")), "ok");
+  ASSERT_TRUE(eventually([&] { return a_.info().phase == "stuck"; }));
+  EXPECT_THAT(outcome(force(b_, "quarantine", "d")), HasSubstr("in the replay of event 1"));
+}
+
+TEST_F(Administration, APreparedRequestIsForOneDaemon) {
+  a_.host();
+  ASSERT_EQ(a_.spawn(), "ok");
+  Request prepared = parse_request(force(b_, "restart", "d", {.dry_run = true}).value().request).value();
+  EXPECT_EQ(life_of(prepared), a_.info().life);
+  ASSERT_EQ(a_.stop(), "ok");
+  ASSERT_EQ(a_.spawn(), "ok");
+  EXPECT_THAT(submit(prepared, {}), HasSubstr("deleted and made again"));
+  prepared.nonce = Bytes(kNonceBytes, 'r');  // as an earlier release makes it
+  EXPECT_EQ(submit(prepared, {}), "ok");
+}
+
 TEST_F(Administration, AcceptNeedsADifferenceAndSignatures) {
   a_.host();
   ASSERT_EQ(a_.spawn(), "ok");

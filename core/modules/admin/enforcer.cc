@@ -20,9 +20,13 @@ Bytes receipts_prefix() {
 // Requires: the action is not `operators`.
 daemon::Order order_of(const Request& request) {
   using enum daemon::Order::Kind;
-  if (request.action == Action::accept) return {.kind = accept, .daemon = request.target};
+  if (request.action >= Action::accept)
+    return {.kind = request.action == Action::accept ? accept : quarantine,
+            .daemon = request.target,
+            .life = life_of(request)};
   constexpr std::array kKinds{evict, restart, cutover, abort_migration, freeze, thaw};
-  return {kKinds.at(std::to_underlying(request.action)), request.to, request.target, request.duration};
+  return {kKinds.at(std::to_underlying(request.action)), request.to, request.target, request.duration,
+          life_of(request)};
 }
 
 Result<> check_expiry(const Request& request, WallNs now) {

@@ -10,8 +10,8 @@
 namespace aspen::admin {
 namespace {
 
-constexpr std::array kActionNames{"evict",  "restart", "cutover",   "abort",
-                                  "freeze", "thaw",    "operators", "accept"};
+constexpr std::array kActionNames{"evict", "restart",   "cutover", "abort",     "freeze",
+                                  "thaw",  "operators", "accept",  "quarantine"};
 
 struct TextForm {
   std::string_view prefix;
@@ -22,6 +22,7 @@ constexpr TextForm kSecretForm{"aspensecret1", "secret key"};
 constexpr TextForm kRequestForm{"aspenrequest1", "request"};
 constexpr TextForm kApprovalForm{"aspensignature1", "signature"};
 constexpr size_t kChecksumBytes = 4;
+constexpr BytesView kLifeMark = "life";  // begins a nonce whose next 8 bytes are a life
 
 // Without a checksum, a mistyped key in the policy could lock the operators out for good.
 std::string to_text(const TextForm& form, BytesView payload) {
@@ -88,7 +89,7 @@ Result<> check_request(const Request& request) {
   const auto unused = [&](const char* what) {
     return fail(Code::INVALID_ARGUMENT, "the action {} takes no {}", to_string(request.action), what);
   };
-  if (request.action < Action::freeze || request.action == Action::accept) {
+  if (request.action < Action::freeze || request.action >= Action::accept) {
     ASPEN_CHECK(module::check_name("daemon name", request.target));
   } else if (!request.target.empty()) {
     return unused("target");
@@ -105,6 +106,20 @@ Result<> check_request(const Request& request) {
       Code::INVALID_ARGUMENT,
       "cannot require {} signatures of {} distinct keys; require from 1 to all of them, or 0 without keys",
       required, keys.size());
+}
+
+void bind_to_life(Request& request, uint64_t life) {
+  Bytes bound(kLifeMark);
+  for (int shift = 56; shift >= 0; shift -= 8) bound += static_cast<char>(life >> shift);
+  request.nonce.replace(0, bound.size(), bound);
+}
+
+uint64_t life_of(const Request& request) {
+  if (!request.nonce.starts_with(kLifeMark)) return 0;
+  uint64_t life = 0;
+  for (const char byte : request.nonce.substr(kLifeMark.size(), sizeof life))
+    life = (life << 8U) | static_cast<uint8_t>(byte);
+  return life;
 }
 
 ForcedAction describe(const Request& request) {

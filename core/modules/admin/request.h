@@ -17,7 +17,8 @@ enum class Action : uint8_t {
   freeze = 4,
   thaw = 5,
   operators = 6,
-  accept = 7
+  accept = 7,
+  quarantine = 8
 };
 
 // `required` of `keys` must sign each forced action. Also a value in the system keyspace.
@@ -45,7 +46,7 @@ struct Request {
 
   static void fields(auto& self, auto& field) {
     field("network", self.network);
-    field("action", self.action, {.max = std::to_underlying(Action::accept)});
+    field("action", self.action, {.max = std::to_underlying(Action::quarantine)});
     field("target", self.target, kTargetField);
     field("to", self.to);
     field("duration", self.duration);
@@ -70,6 +71,11 @@ const char* to_string(Action action);
 Result<Action> parse_action(std::string_view name);
 // Also refuses an argument that the action does not use, so that describe() shows all that is signed.
 Result<> check_request(const Request& request);
+// Makes the request valid only for the daemon with this life. The life is a part of the nonce, so it is
+// signed, and earlier releases can still show and sign the request. Requires: the nonce has kNonceBytes.
+void bind_to_life(Request& request, uint64_t life);
+// 0 if the request is for any daemon of that name.
+uint64_t life_of(const Request& request);
 // The fields that need no cluster.
 ForcedAction describe(const Request& request);
 Result<Request> parse_request(std::string_view text);

@@ -18,6 +18,9 @@ Suspect& suspect_of(Record& record, Callback callback);
 // The deaths at which a callback is the culprit.
 uint32_t deaths_max(const Settings& settings);
 
+// As Suspect::attempts: an operator has named the culprit. It is above every deaths_max().
+inline constexpr uint32_t kNamedByOperator = kAttemptsMax + 1;
+
 // Counts a restart, and returns the culprit of the deaths so far, if there is one.
 std::optional<Callback> count_restart(Record& record);
 // The daemon left its host in good order.

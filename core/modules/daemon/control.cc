@@ -38,7 +38,8 @@ Info describe(const std::string& name, const Stored& stored) {
           .parent = parent.name,
           .parent_position = parent.position,
           .version = record.notes.version,
-          .problem = problem_of(name, stored)};
+          .problem = problem_of(name, stored),
+          .life = stored.life};
 }
 
 Result<> check_spawn(const Record& record) {
@@ -109,7 +110,10 @@ rt::Task<Result<Info>> Control::spawn_once(rt::Cx& cx, const Record& record, std
       ++deaths_;
     if (const auto* started = std::get_if<Moved>(&answer)) {
       services_.senders.stall(name_);  // it knows the host of a former life
-      Stored spawned{.record = record, .owner = Owner{}};
+      maybe_applied_ = true;
+      ASPEN_CO_TRY(const Stored current, overall(co_await storage_.read(cx)));
+      const uint64_t life = current.record.nonce == record.nonce ? current.life : kEndedLife;
+      Stored spawned{.record = record, .life = life, .owner = Owner{}};
       spawned.record.host = host;
       spawned.record.epoch = started->epoch;
       if (const mesh::Peer* peer = services_.mesh.peer(host))
@@ -213,7 +217,8 @@ rt::Task<Result<>> Control::stop(rt::Cx& cx) {
     ASPEN_CO_CHECK(overall(ignore_fenced(co_await std::move(step))));
     maybe_applied_ = true;
     services_.senders.stall(name_);
-    ASPEN_CO_TRY(stored, overall(co_await storage_.read(cx)));
+    // A successor means that this one is gone.
+    ASPEN_CO_TRY(stored, overall(co_await services_.storage(name_).read(cx)));
   }
   co_return Result<>();
 }
@@ -231,7 +236,8 @@ rt::Task<Result<Stored>> Control::locate(rt::Cx& cx) {
 }
 
 rt::Task<Result<Answer>> Control::ask(rt::Cx& cx, NodeId host, Command command) {
-  ASPEN_CO_TRY(Answer answer, overall(co_await services_.links.ask(cx, host, name_, std::move(command))));
+  ASPEN_CO_TRY(Answer answer,
+               overall(co_await services_.links.ask(cx, host, name_, std::move(command), storage_.life())));
   if (const auto* retry = std::get_if<Retry>(&answer)) {
     maybe_applied_ = maybe_applied_ || retry->maybe_applied;
     ASPEN_CO_CHECK(co_await back_off(cx, retry->reason));

@@ -17,8 +17,9 @@ Result<> check_spawn(const Record& record);
 
 class Control {
  public:
-  Control(Services& services, const std::string& name)
-      : services_(services), name_(name), storage_(services.storage(name)) {}
+  // Unless `life` is 0, it refuses a daemon that has another one.
+  Control(Services& services, const std::string& name, uint64_t life = 0)
+      : services_(services), name_(name), storage_(services.storage(name, life)) {}
 
   // Takes the kind, settings, policy and subscriptions from `record`, and its nonce unless that is 0.
   // With `wait`, it waits for a host that fits.

@@ -137,13 +137,13 @@ class DaemonModule final : public Daemons {
     }
     if (options.parent.empty())
       co_return co_await Control(services_, name).spawn(cx, record, options.on, options.wait);
-    ASPEN_CO_TRY(Snapshot parent, co_await save_snapshot(cx, services_, options.parent));
+    ASPEN_CO_TRY(Snapshot parent, co_await save_snapshot(cx, services_, options.parent, 0));
     co_return co_await spawn_from(cx, services_, name, record, options.on, std::move(parent), options.wait);
   }
 
-  rt::Task<Result<Info>> info(rt::Cx& cx, std::string name) override {
+  rt::Task<Result<Info>> info(rt::Cx& cx, std::string name, uint64_t life) override {
     ASPEN_CO_CHECK(check_daemon_or_admin(membership(), name));
-    ASPEN_CO_TRY(const Stored stored, co_await services_.storage(name).find(cx));
+    ASPEN_CO_TRY(const Stored stored, co_await services_.storage(name, life).find(cx));
     co_return co_await describe_fully(cx, name, stored);
   }
 
@@ -174,28 +174,29 @@ class DaemonModule final : public Daemons {
     };
   }
 
-  rt::Task<Result<>> subscribe(rt::Cx& cx, std::string name, std::string pattern) override {
+  rt::Task<Result<>> subscribe(rt::Cx& cx, std::string name, std::string pattern, uint64_t life) override {
     ASPEN_CO_CHECK(check_daemon(membership(), name));
-    co_return co_await Control(services_, name).subscribe(cx, std::move(pattern));
+    co_return co_await Control(services_, name, life).subscribe(cx, std::move(pattern));
   }
 
-  rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::string name, std::optional<NodeId> to) override {
+  rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::string name, std::optional<NodeId> to,
+                                     uint64_t life) override {
     ASPEN_CO_CHECK(check_daemon(membership(), name));
-    co_return co_await Control(services_, name).migrate(cx, to);
+    co_return co_await Control(services_, name, life).migrate(cx, to);
   }
 
-  rt::Task<Result<>> stop_daemon(rt::Cx& cx, std::string name) override {
+  rt::Task<Result<>> stop_daemon(rt::Cx& cx, std::string name, uint64_t life) override {
     ASPEN_CO_CHECK(check_daemon_or_admin(membership(), name));
-    co_return co_await Control(services_, name).stop(cx);
+    co_return co_await Control(services_, name, life).stop(cx);
   }
 
-  rt::Task<Result<Statistics>> statistics(rt::Cx& cx, std::string name) override {
+  rt::Task<Result<Statistics>> statistics(rt::Cx& cx, std::string name, uint64_t life) override {
     ASPEN_CO_CHECK(check_daemon(membership(), name));
-    co_return co_await Control(services_, name).inspect(cx);
+    co_return co_await Control(services_, name, life).inspect(cx);
   }
 
-  rt::Task<Result<SavedSnapshot>> snapshot(rt::Cx& cx, std::string name) override {
-    ASPEN_CO_TRY(const Snapshot saved, co_await save_snapshot(cx, services_, std::move(name)));
+  rt::Task<Result<SavedSnapshot>> snapshot(rt::Cx& cx, std::string name, uint64_t life) override {
+    ASPEN_CO_TRY(const Snapshot saved, co_await save_snapshot(cx, services_, std::move(name), life));
     co_return SavedSnapshot{codec::encode(saved), saved.checkpoint.position, saved.checkpoint.state_bytes};
   }
 
@@ -207,12 +208,15 @@ class DaemonModule final : public Daemons {
         .read_state(cx, saved->checkpoint, saved->revision, offset);
   }
 
-  rt::Task<Result<SnapshotBlob>> snapshot_to_blob(rt::Cx& cx, std::string name,
-                                                  blob::PutOptions options) override {
+  rt::Task<Result<SnapshotBlob>> snapshot_to_blob(rt::Cx& cx, std::string name, uint32_t replicas,
+                                                  std::string pin, DurationNs ttl, std::string code,
+                                                  uint64_t life) override {
+    blob::PutOptions options{
+        .replicas = replicas, .pin = std::move(pin), .ttl = ttl, .code = std::move(code)};
     ASPEN_CO_TRY(const uint64_t writer, co_await blobs_.create(cx, std::move(options)));
     const auto close = [writer](blob::Blobs* blobs) { blobs->close_writer(writer); };
     const std::unique_ptr<blob::Blobs, decltype(close)> closing(&blobs_, close);
-    ASPEN_CO_TRY(const Snapshot saved, co_await save_snapshot(cx, services_, name));
+    ASPEN_CO_TRY(const Snapshot saved, co_await save_snapshot(cx, services_, name, life));
     Storage storage = services_.storage(name);
     for (uint64_t offset = 0; offset < saved.checkpoint.state_bytes;) {
       ASPEN_CO_TRY(Bytes part, co_await storage.read_state(cx, saved.checkpoint, saved.revision, offset));
@@ -225,17 +229,15 @@ class DaemonModule final : public Daemons {
     co_return SnapshotBlob{stored.digest, saved.checkpoint.position, stored.size};
   }
 
-  rt::Task<Result<std::vector<QuarantinedEvent>>> quarantined(rt::Cx& cx, std::string name,
-                                                              uint64_t after) override {
+  rt::Task<Result<std::vector<QuarantinedEvent>>> quarantined(rt::Cx& cx, std::string name, uint64_t after,
+                                                              uint64_t life) override {
     ASPEN_CO_CHECK(check_daemon(membership(), name));
-    ASPEN_CO_CHECK(co_await info(cx, name));
-    co_return co_await services_.storage(name).read_quarantine(cx, after);
+    co_return co_await services_.storage(name, life).read_quarantine(cx, after);
   }
 
-  rt::Task<Result<>> discard(rt::Cx& cx, std::string name, uint64_t id) override {
+  rt::Task<Result<>> discard(rt::Cx& cx, std::string name, uint64_t id, uint64_t life) override {
     ASPEN_CO_CHECK(check_daemon(membership(), name));
-    ASPEN_CO_CHECK(co_await info(cx, name));
-    co_return co_await services_.storage(name).discard(cx, id);
+    co_return co_await services_.storage(name, life).discard(cx, id);
   }
 
   module::Ordered<std::vector<CausalLink>> verify(std::vector<Bytes> causes,
@@ -294,9 +296,9 @@ class DaemonModule final : public Daemons {
 
   module::Ordered<Bytes> submit(const std::string& name, Bytes data, bool wants_reply, EventOptions options) {
     const bool needs_headers = !options.headers.empty() && !options.headers_optional;
-    module::Ordered<Bytes> sent =
-        services_.senders.submit(name, std::move(data), wants_reply,
-                                 {.headers = std::move(options.headers), .needs_headers = needs_headers});
+    module::Ordered<Bytes> sent = services_.senders.submit(
+        name, std::move(data), wants_reply,
+        {.headers = std::move(options.headers), .needs_headers = needs_headers, .life = options.life});
     const std::string& replayer = options.replayer;
     const std::shared_ptr<Instance> caller = replayer.empty() ? nullptr : host_.find(replayer);
     if (!caller || caller->stage() != Instance::Stage::acquired) return sent;

@@ -3,11 +3,12 @@
 // A program hosts a kind by taking work from next_work() and answering each item. It runs the items of one
 // instance one at a time, in order; different instances are independent.
 //
+// An operation with a `life` other than 0 fails with NOT_FOUND unless the daemon has it (Info::life).
+//
 // Thread safety: none; the engine thread.
 #pragma once
 
 #include "core/module/belongings.h"
-#include "core/modules/blob/types.h"
 #include "core/modules/channel/channels.h"
 #include "core/modules/daemon/placement/policy.h"
 #include "core/modules/daemon/types.h"
@@ -92,7 +93,7 @@ class Daemons : public module::Module, public module::Belongings {
          std::move(parent),
          wait});
   }
-  virtual rt::Task<Result<Info>> info(rt::Cx& cx, std::string name) = 0;
+  virtual rt::Task<Result<Info>> info(rt::Cx& cx, std::string name, uint64_t life) = 0;
   // One page of daemons whose names sort after `after`; empty at the end.
   virtual rt::Task<Result<std::vector<Info>>> list(rt::Cx& cx, std::string after) = 0;
   // A node's events reach a daemon in order, each exactly once if it was acknowledged.
@@ -106,23 +107,25 @@ class Daemons : public module::Module, public module::Belongings {
   // The same with options. Errors: UNSUPPORTED if the cluster or the host is too old for the headers.
   virtual module::Ordered<Bytes> call_with(std::string name, Bytes data, EventOptions options) = 0;
   virtual module::Ordered<> send_with(std::string name, Bytes data, EventOptions options) = 0;
-  virtual rt::Task<Result<>> subscribe(rt::Cx& cx, std::string name, std::string pattern) = 0;
+  virtual rt::Task<Result<>> subscribe(rt::Cx& cx, std::string name, std::string pattern, uint64_t life) = 0;
   // Without `to`, any other host of the kind. After a failure the daemon keeps running where it was.
-  virtual rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::string name, std::optional<NodeId> to) = 0;
+  virtual rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::string name, std::optional<NodeId> to,
+                                             uint64_t life) = 0;
   // Ends the daemon and deletes its state.
-  virtual rt::Task<Result<>> stop_daemon(rt::Cx& cx, std::string name) = 0;
+  virtual rt::Task<Result<>> stop_daemon(rt::Cx& cx, std::string name, uint64_t life) = 0;
 
-  virtual rt::Task<Result<Statistics>> statistics(rt::Cx& cx, std::string name) = 0;
+  virtual rt::Task<Result<Statistics>> statistics(rt::Cx& cx, std::string name, uint64_t life) = 0;
   // Takes a checkpoint. read_snapshot() returns the part at `offset`; empty at the end.
-  virtual rt::Task<Result<SavedSnapshot>> snapshot(rt::Cx& cx, std::string name) = 0;
+  virtual rt::Task<Result<SavedSnapshot>> snapshot(rt::Cx& cx, std::string name, uint64_t life) = 0;
   virtual rt::Task<Result<Bytes>> read_snapshot(rt::Cx& cx, Bytes id, uint64_t offset) = 0;
   // Takes a checkpoint and puts the state as a blob. Errors: also those of Blobs::put.
-  virtual rt::Task<Result<SnapshotBlob>> snapshot_to_blob(rt::Cx& cx, std::string name,
-                                                          blob::PutOptions options) = 0;
+  virtual rt::Task<Result<SnapshotBlob>> snapshot_to_blob(rt::Cx& cx, std::string name, uint32_t replicas,
+                                                          std::string pin, DurationNs ttl, std::string code,
+                                                          uint64_t life) = 0;
   // One page of the events that were set aside, with ids above `after`; empty at the end.
   virtual rt::Task<Result<std::vector<QuarantinedEvent>>> quarantined(rt::Cx& cx, std::string name,
-                                                                      uint64_t after) = 0;
-  virtual rt::Task<Result<>> discard(rt::Cx& cx, std::string name, uint64_t id) = 0;
+                                                                      uint64_t after, uint64_t life) = 0;
+  virtual rt::Task<Result<>> discard(rt::Cx& cx, std::string name, uint64_t id, uint64_t life) = 0;
   // See verify_chain() in cause.h.
   virtual module::Ordered<std::vector<CausalLink>> verify(std::vector<Bytes> causes,
                                                           std::vector<Bytes> data) = 0;

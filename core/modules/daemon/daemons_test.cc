@@ -39,7 +39,7 @@ TEST_F(EmbeddedDaemons, BadInputIsNamed) {
   EXPECT_THAT(only_.spawn(), ContainsRegex("^ALREADY_EXISTS"));
   EXPECT_THAT(only_.subscribe("a/>/b"), ContainsRegex("^INVALID_ARGUMENT"));
   EXPECT_THAT(only_.call(Bytes(kEventBytesMax + 1, 'x')), ContainsRegex("^LIMIT_EXCEEDED.*4194305"));
-  EXPECT_THAT(outcome(only_.invoke(&Daemons::migrate, node::kCallTimeout, "d", std::nullopt)),
+  EXPECT_THAT(outcome(only_.invoke(&Daemons::migrate, node::kCallTimeout, "d", std::nullopt, kAnyLife)),
               ContainsRegex("^NOT_FOUND: no other"));
   only_.program->raises = WorkKind::create;
   EXPECT_THAT(only_.spawn("e"), ContainsRegex("^REMOTE_ERROR.*constructor.*boom"));

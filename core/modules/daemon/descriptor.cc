@@ -34,7 +34,8 @@ void charge_record(BytesView key, BytesView value, std::vector<kv::Charge>& char
     charges.push_back({charges.back().names, kv::UseKind::daemons, 1, 1, kv::Refusal::at_limit});
 }
 
-uint32_t headers_version(const kv::Op& put) {
+uint32_t quarantine_version(const kv::Op& put) {
+  if (!put.key.contains('\0')) return kv::kClusterVersionOrderedRuns;  // see storage_quarantine.cc
   return is_headers_key(put.key) ? kv::kClusterVersionTeams : 0;
 }
 
@@ -82,7 +83,7 @@ constexpr module::AreaRule kAreas[] = {
      .write = kByName,
      .on_full_disk = outcomes_put,
      .use = kStateUse,
-     .version_of = headers_version,
+     .version_of = quarantine_version,
      .removal = no_entry},
     {.area = module::Area::daemon_checkpoint,
      .read = kByName,

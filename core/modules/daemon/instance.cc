@@ -19,6 +19,7 @@ Instance::Instance(Services& services, module::Lease& lease, std::shared_ptr<Wor
       share_(share),
       alarm_(services.node.executor, [this] { arm_timers(); }),
       outcome_timer_(services.node.executor, [this] { commit_inputs(); }),
+      event_timer_(services.node.executor, [this] { check_event_time(); }),
       checkpoint_timer_(services.node.executor, [this] { consider_checkpoint(); }),
       watchdog_(services.node.executor, [this] { report(); }),
       tasks_(services.node.background) {}
@@ -46,7 +47,8 @@ void Instance::end(const Error& why) {
   }
   ended_ = why;
   tasks_.cancel();
-  for (rt::Timer* timer : {&alarm_, &outcome_timer_, &checkpoint_timer_, &watchdog_}) timer->disarm();
+  for (rt::Timer* timer : {&alarm_, &outcome_timer_, &event_timer_, &checkpoint_timer_, &watchdog_})
+    timer->disarm();
   shared_turn_.reset();
   if (last_reply_) core_.inbox.finish(std::move(*last_reply_));
   core_.inbox.abandon(why.message);

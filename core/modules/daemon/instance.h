@@ -84,6 +84,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   const std::string& kind() const { return queue_->kind(); }
   uint32_t version() const { return queue_->version(); }
   const Owner& owner() const { return owner_; }
+  uint64_t life() const { return from_.life; }
   Share share() const { return share_; }
   Stage stage() const { return stage_; }
   uint64_t processed() const { return core_.inbox.processed(); }
@@ -185,6 +186,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   rt::Task<Result<>> recover(rt::Cx& cx, Stored from);
   rt::Task<Result<>> convict(rt::Cx& cx, Callback culprit);
   rt::Task<Result<Error>> quarantine(rt::Cx& cx, Suspect suspect, std::string reason);
+  void check_event_time();
   rt::Task<Result<>> leave(rt::Cx& cx, Verdict verdict);
   rt::Task<Result<>> crash(rt::Cx& cx, Verdict verdict);
   rt::Task<Result<>> exit(rt::Cx& cx, Verdict verdict);
@@ -240,6 +242,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   TimeNs active_at_ = 0;  // when the program or the store last answered
   rt::Timer alarm_;
   rt::Timer outcome_timer_;
+  rt::Timer event_timer_;
 
   std::set<std::string> delivering_;
   bool recording_ = false;

@@ -50,7 +50,15 @@ rt::Task<Result<>> Instance::convict(rt::Cx& cx, Callback culprit) {
   std::string reason = fmt::format("its {} kept killing its host", to_string(culprit));
   if (culprit == Callback::process) {
     ASPEN_CO_TRY(const std::vector<Outcomes> rows, co_await storage_.read_outcomes(cx, suspect.position));
-    if (rows.empty() || rows.front().first > suspect.position || notes().accepted) {
+    const bool has_finished = !rows.empty() && rows.front().first <= suspect.position;
+    if (suspect.attempts == kNamedByOperator) {
+      // It may have finished just before the order fenced its host.
+      if (!has_finished)
+        ASPEN_CO_CHECK(
+            co_await quarantine(cx, {suspect.position, 1}, "it hung, and an operator set it aside"));
+      co_return co_await update(cx, [](Record& record) { record.suspect = {}; });
+    }
+    if (!has_finished || notes().accepted) {
       ASPEN_CO_CHECK(co_await quarantine(cx, suspect, "the host died while processing it"));
       co_return Result<>();
     }
@@ -79,6 +87,21 @@ rt::Task<Result<Error>> Instance::quarantine(rt::Cx& cx, Suspect suspect, std::s
         suspect.attempts, reason);
   }
   co_return Result<Error>(std::in_place, code::REMOTE_ERROR, error);
+}
+
+// Only the owner decides, and a quarantine replaces the input in the log. So no replay depends on a clock.
+void Instance::check_event_time() {
+  const DurationNs limit = std::min(queue_->options().event_timeout, kTimerDelayMax);
+  if (limit == 0 || !owns() || leaving_ || busy_since() == kNever) return;
+  const TimeNs began = std::max(busy_since(), queue_->taken_at(owner_.instance));
+  if (began == kNever) return event_timer_.arm(now() + std::min(limit, kRecheckPeriod));
+  if (now() < began + limit) return event_timer_.arm(began + limit);
+  const std::optional<Verdict> verdict = core_.time_out(limit);
+  if (!verdict) return;
+  queue_->note_timeout();
+  ++services_.totals.event_failures;
+  leaving_ = true;
+  launch("daemon exit", [this, verdict = *verdict](rt::Cx& cx) { return leave(cx, verdict); });
 }
 
 rt::Task<Result<>> Instance::leave(rt::Cx& cx, Verdict verdict) {

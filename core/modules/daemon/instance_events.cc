@@ -152,6 +152,7 @@ void Instance::advance() {
   }
   commit_inputs();
   arm_timers();
+  if (!event_timer_.armed()) check_event_time();
   consider_checkpoint();
   report();
   changed_.notify_all();

@@ -1,6 +1,7 @@
 // Timers, outputs, volatile daemons, mailboxes, snapshots and crashes, on whole nodes.
 #include <gmock/gmock.h>
 
+#include "core/modules/blob/types.h"
 #include "core/modules/daemon/test_node.h"
 
 namespace aspen::daemon {
@@ -20,7 +21,9 @@ class OneHost : public node::ClusterTest {
     only_.unregister();
     only_.host();
   }
-  SavedSnapshot snapshot() { return only_.invoke(&Daemons::snapshot, DaemonNode::kPatience, "d").value(); }
+  SavedSnapshot snapshot() {
+    return only_.invoke(&Daemons::snapshot, DaemonNode::kPatience, "d", kAnyLife).value();
+  }
 
   DaemonNode only_{open(options(node::Mode::embedded, "only"))};
 };
@@ -124,7 +127,7 @@ TEST_F(OneHost, ASmallMailboxMakesSendersWaitInOrder) {
 TEST_F(OneHost, TheLogIsBoundedWhileSnapshotsFail) {
   start({});
   only_.program->raises = WorkKind::snapshot;
-  EXPECT_FALSE(only_.invoke(&Daemons::snapshot, DaemonNode::kPatience, "d"));
+  EXPECT_FALSE(only_.invoke(&Daemons::snapshot, DaemonNode::kPatience, "d", kAnyLife));
   for (size_t bytes = 0; bytes < kFailingLogBytesMax; bytes += kEventBytesMax)
     ASSERT_EQ(only_.send(Bytes(kEventBytesMax, 'x')), "ok");
   EXPECT_THAT(only_.send("a"), ContainsRegex("^BACKPRESSURE.*snapshot.*boom"));
@@ -143,7 +146,7 @@ TEST_F(OneHost, AnEventThatKeepsRaisingIsQuarantinedAndLeavesNoTrace) {
   EXPECT_EQ(only_.info().epoch, 4U);
   const QuarantinedEvent event = only_.quarantined().at(0);
   EXPECT_EQ(std::tie(event.position, event.data, event.attempts), std::make_tuple(2U, "!", 3U));
-  EXPECT_TRUE(only_.invoke(&Daemons::discard, DaemonNode::kPatience, "d", event.id));
+  EXPECT_TRUE(only_.invoke(&Daemons::discard, DaemonNode::kPatience, "d", event.id, kAnyLife));
   EXPECT_TRUE(only_.quarantined().empty());
 }
 
@@ -180,7 +183,8 @@ TEST_F(OneHost, SnapshotsAreExportedSpawnedFromAndForked) {
   const SavedSnapshot replaced = snapshot();
   EXPECT_EQ(only_.call("b"), "1");
   const auto to_blob = [&](const blob::PutOptions& options) {
-    return only_.invoke(&Daemons::snapshot_to_blob, DaemonNode::kPatience, "d", options);
+    return only_.invoke(&Daemons::snapshot_to_blob, DaemonNode::kPatience, "d", options.replicas, options.pin,
+                        options.ttl, options.code, kAnyLife);
   };
   EXPECT_EQ(to_blob({}).value().size, large.size() + 2);
   EXPECT_THAT(outcome(to_blob({.code = "2+1"})), ContainsRegex("^INVALID_ARGUMENT.*needs 3 members"));
@@ -190,7 +194,7 @@ TEST_F(OneHost, SnapshotsAreExportedSpawnedFromAndForked) {
   EXPECT_EQ(only_.stop(), "ok");
   replace_program();
   EXPECT_EQ(only_.call("?", "child"), "a" + large + "b");
-  EXPECT_EQ(only_.invoke(&Daemons::info, DaemonNode::kPatience, "child")->parent_position, 1U);
+  EXPECT_EQ(only_.invoke(&Daemons::info, DaemonNode::kPatience, "child", kAnyLife)->parent_position, 1U);
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 // Keeps an Instance's troubles in its notes, where callers and operators read them.
 #include "core/modules/daemon/instance.h"
+#include "core/modules/daemon/trouble.h"
 
 namespace aspen::daemon {
 
@@ -10,11 +11,7 @@ TimeNs Instance::patience() const {
 
 std::string Instance::why_stuck() const {
   if (leaving_ || busy_since() == kNever || now() - busy_since() < kStuckTime) return {};
-  const uint64_t position = core_.busy_with();
-  return fmt::format("{} is stuck: node {} has been {} for over {} s; wait, or use `aspen force restart`",
-                     label(name_), owner_.host.short_string(),
-                     position == 0 ? "taking its snapshot" : fmt::format("processing its event {}", position),
-                     kStuckTime / kSecond);
+  return stuck_text(name_, owner_.host, core_.busy_with());
 }
 
 std::pair<Trouble, std::string> Instance::trouble() const {

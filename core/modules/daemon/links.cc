@@ -70,9 +70,14 @@ rt::Task<Result<>> Links::connect(rt::Cx& cx, NodeId node) {
                  silent ? "" : ": " + connected.error().message);
 }
 
-Result<uint64_t> Links::send(const NodeId& node, const std::string& name, Command command, Respond respond) {
+Result<uint64_t> Links::send(const NodeId& node, const std::string& name, Command command, Respond respond,
+                             uint64_t life) {
   ASPEN_TRY(module::Link * link, calls_.open(node));
-  const auto encode = [&](uint64_t id) { return codec::encode(Request{id, name, std::move(command)}); };
+  const auto encode = [&](uint64_t id) {
+    Request request{id, name, std::move(command)};
+    if (life != 0 && link->version() >= kLifeVersion) request.life.emplace(life);
+    return codec::encode(request);
+  };
   // Daemons and kinds of actors take turns. A daemon's requests keep their order, and an actor's small calls
   // get past its large ones.
   uint64_t flow = crc32c(name) * rt::kSizeClasses;
@@ -111,11 +116,12 @@ bool Links::takes_headers(const NodeId& node) {
   return !link || (*link)->version() >= kHeadersVersion;
 }
 
-rt::Task<Result<Answer>> Links::ask(rt::Cx& cx, NodeId node, std::string name, Command command) {
+rt::Task<Result<Answer>> Links::ask(rt::Cx& cx, NodeId node, std::string name, Command command,
+                                    uint64_t life) {
   if (auto connected = co_await connect(cx, node); !connected) co_return Retry{connected.error().message};
   rt::Oneshot<Answer> answered;
   const auto id =
-      send(node, name, std::move(command), [&](Answer answer) { answered.set(std::move(answer)); });
+      send(node, name, std::move(command), [&](Answer answer) { answered.set(std::move(answer)); }, life);
   if (!id) co_return Retry{id.error().message};
   Result<Answer> answer = co_await answered.recv(cx);
   forget(*id);

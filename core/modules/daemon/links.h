@@ -27,7 +27,9 @@ class Links {
   rt::Task<Result<>> connect(rt::Cx& cx, NodeId node);
   // Returns the request's id. `respond` runs once, never inside this call; if the stream closes, with a
   // Retry. Errors: there is no connection or the queue is full, and nothing was sent.
-  Result<uint64_t> send(const NodeId& node, const std::string& name, Command command, Respond respond);
+  // Unless `life` is 0, a host refuses the command for a daemon with another life.
+  Result<uint64_t> send(const NodeId& node, const std::string& name, Command command, Respond respond,
+                        uint64_t life = 0);
   // Whether the node is connected and reads Event::timeout.
   bool takes_timeouts(const NodeId& node) const;
   // Whether the node has answered any request since then.
@@ -40,7 +42,7 @@ class Links {
   // Forgets an actor's call, and asks its host not to start it. True if it had not left this node.
   bool cancel(const NodeId& node, uint64_t request, const std::string& name, ActorCancel call);
   // Connects, sends and waits. Errors: the one in a Reply, or the cancel reason.
-  rt::Task<Result<Answer>> ask(rt::Cx& cx, NodeId node, std::string name, Command command);
+  rt::Task<Result<Answer>> ask(rt::Cx& cx, NodeId node, std::string name, Command command, uint64_t life = 0);
   // Ends the requests to a node that has failed, before the connection times out.
   void drop(const NodeId& node);
 

@@ -24,6 +24,15 @@ std::vector<uint64_t> Outbox::needing_headers() const {
   return sequences;
 }
 
+std::vector<uint64_t> Outbox::not_for(uint64_t life, uint64_t last) const {
+  std::vector<uint64_t> sequences;
+  for (const auto& [sequence, event] : events_) {
+    if (sequence <= last && event.envelope.life != 0 && event.envelope.life != life)
+      sequences.push_back(sequence);
+  }
+  return sequences;
+}
+
 void Outbox::reject(uint64_t first, uint64_t last, const Error& why) {
   for (auto it = events_.lower_bound(first); it != events_.end() && it->first <= last;) {
     land(it->second, true);

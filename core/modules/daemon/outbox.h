@@ -52,6 +52,10 @@ class Outbox {
   bool needs_headers(uint64_t sequence) const { return events_.at(sequence).envelope.needs_headers; }
   // The unfinished events for which that holds.
   std::vector<uint64_t> needing_headers() const;
+  // The life that the daemon must have, or 0. Requires: the event is unfinished.
+  uint64_t life_wanted(uint64_t sequence) const { return events_.at(sequence).envelope.life; }
+  // The unfinished events up to `last` that are for another life.
+  std::vector<uint64_t> not_for(uint64_t life, uint64_t last) const;
 
  private:
   struct Pending {

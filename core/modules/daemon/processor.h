@@ -68,6 +68,9 @@ class Processor {
   Verdict finish(Result<Bytes> result, std::vector<Effect> effects, TimeNs now);
   // The sealed outcomes are stored.
   void commit_outcomes();
+  // The running event has taken too long. None if there is none, or if it has finished on an earlier host:
+  // others may have seen its effects, so the state has to include it.
+  std::optional<Verdict> time_out(DurationNs limit) const;
   // The engine made the running event fail.
   void excuse();
 

@@ -57,11 +57,24 @@ std::optional<Work> Processor::next(TimeNs now) {
               .time = item.time,
               .replaying = is_replay(item),
               .headers = input.headers};
+    if (standing_by_) survived(item.position);
     if (running_.empty()) working_since_ = now;
     running_.push_back(std::move(item));
     return work;
   }
   return {};
+}
+
+std::optional<Verdict> Processor::time_out(DurationNs limit) const {
+  if (running_.empty() || busy_with() == 0) return {};
+  const Queued& item = running_.front();
+  const bool has_finished = is_copy(item) || history.has(item.position) || item.position <= survived_;
+  if (has_finished && !ASPEN_MUTANT("daemon-replay-times-out")) return {};
+  return Verdict{.kind = Verdict::Kind::crash,
+                 .position = item.position,
+                 .logged = item.logged,
+                 .reason = fmt::format("it did not finish within the event timeout of {} s",
+                                       static_cast<double>(limit) / kSecond)};
 }
 
 void Processor::excuse() {

@@ -13,6 +13,7 @@ inline constexpr uint32_t kHeadersVersion = 2;  // of the subprotocol
 inline constexpr uint32_t kActorCancelVersion = 3;
 inline constexpr uint32_t kCallTimeoutVersion = 3;
 inline constexpr uint32_t kActorClaimVersion = 3;
+inline constexpr uint32_t kLifeVersion = 3;
 
 struct Event {
   static constexpr uint64_t kKind = 1;
@@ -50,6 +51,7 @@ struct Envelope {
   std::optional<Source> source = {};
   module::Headers headers = {};
   bool needs_headers = false;  // it fails rather than arrive without them
+  uint64_t life = 0;           // that the daemon must have; 0: any
 };
 
 struct Spawn {
@@ -120,11 +122,13 @@ struct Request {
   uint64_t id = 0;
   std::string name;
   Command command;
+  codec::Added<uint64_t> life = {};  // that the instance must have, from kLifeVersion on
 
   static void fields(auto& self, auto& field) {
     field("id", self.id);
     field("name", self.name, kNameField);
     field("command", self.command);
+    field("life", self.life, {.min = 1});
   }
 };
 

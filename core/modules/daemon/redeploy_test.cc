@@ -132,10 +132,10 @@ TEST_F(Redeploy, AHostThatCannotStartAKindIsPassedOver) {
 TEST_F(Redeploy, ASnapshotThatFailsIsAProblemUntilOneSucceeds) {
   host(a_, 1, WorkKind::snapshot);
   ASSERT_EQ(a_.spawn(), "ok");
-  EXPECT_FALSE(a_.invoke(&Daemons::snapshot, DaemonNode::kPatience, "d"));
+  EXPECT_FALSE(a_.invoke(&Daemons::snapshot, DaemonNode::kPatience, "d", kAnyLife));
   EXPECT_TRUE(eventually([&] { return member_.info().problem.ends_with("boom"); }));
   a_.program->raises = TestProgram::kNothing;
-  EXPECT_TRUE(a_.invoke(&Daemons::snapshot, DaemonNode::kPatience, "d"));
+  EXPECT_TRUE(a_.invoke(&Daemons::snapshot, DaemonNode::kPatience, "d", kAnyLife));
   EXPECT_TRUE(eventually([&] { return member_.info().problem.empty(); }));
 }
 

@@ -107,6 +107,8 @@ rt::Task<Result<>> Sender::locate(rt::Cx& cx) {
   auto stored = co_await storage_.find(cx);
   if (!stored && !stored.error().retryable()) outbox_.reject(0, last, stored.error());
   ASPEN_CO_CHECK(stored);
+  for (const uint64_t sequence : outbox_.not_for(stored->life, last))
+    outbox_.reject(sequence, sequence, made_again(label(name_)));
   if (!stored->hosted()) {
     if (const Result<> alive = check_not_exited(name_, stored->record); !alive)
       outbox_.reject(0, last, alive.error());
@@ -163,6 +165,13 @@ rt::Task<Result<>> Sender::check_cluster_version(rt::Cx& cx) {
   co_return Result<>();
 }
 
+std::optional<Answer> Sender::check_life(const Event& event) const {
+  const uint64_t wanted = outbox_.life_wanted(event.sequence);
+  if (wanted == 0 || wanted == event.life || ASPEN_MUTANT("daemon-event-hits-successor")) return {};
+  if (wanted > event.life) return Retry{"it has been spawned again"};
+  return Reply{.error = made_again(label(name_))};
+}
+
 std::optional<Answer> Sender::fit_headers(Event& event) {
   if (!event.headers) return {};
   const bool needed = outbox_.needs_headers(event.sequence);
@@ -189,7 +198,9 @@ void Sender::transmit() {
   while (std::optional<Event> event = outbox_.next(!calls_.has_space() || pause_.armed())) {
     const bool is_call = event->wants_reply;
     const uint64_t sequence = event->sequence;
-    if (std::optional<Answer> refusal = fit_headers(*event)) {
+    std::optional<Answer> refusal = check_life(*event);
+    if (!refusal) refusal = fit_headers(*event);
+    if (refusal) {
       answered(sequence, std::move(*refusal));
       continue;
     }

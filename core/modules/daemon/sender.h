@@ -39,6 +39,8 @@ class Sender : public std::enable_shared_from_this<Sender> {
   rt::Task<Result<>> check_cluster_version(rt::Cx& cx);
   void transmit();
   void resume_calls();
+  // Returns the answer if the event is for another life than the one that was looked up last.
+  std::optional<Answer> check_life(const Event& event) const;
   // Drops the headers that the host cannot take. Returns the answer if the event must not leave without them.
   std::optional<Answer> fit_headers(Event& event);
   void add_timeout(Event& call) const;

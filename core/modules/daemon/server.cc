@@ -34,6 +34,11 @@ Retry Server::not_here() const {
   return {fmt::format("node {} no longer hosts it", services_.id().short_string())};
 }
 
+std::shared_ptr<Instance> Server::addressee(const Request& request) const {
+  std::shared_ptr<Instance> instance = host_.find(request.name);
+  return instance && request.life && *request.life != instance->life() ? nullptr : instance;
+}
+
 void Server::handle(const net::Connection& from, Request request, Respond respond) {
   const Result<> allowed = authorize_request(from.membership(), request);
   if (!allowed) return respond(Reply{.error = allowed.error()});
@@ -58,7 +63,7 @@ void Server::handle(const net::Connection& from, Request request, Respond respon
     return instance->offer(from.peer(), std::move(*event), std::move(respond), from.membership().share);
   }
   if (const auto* inspect = std::get_if<Inspect>(&request.command)) {
-    const std::shared_ptr<Instance> instance = host_.find(request.name);
+    const std::shared_ptr<Instance> instance = addressee(request);
     if (!instance || (inspect->epoch != 0 && inspect->epoch != instance->owner().epoch))
       return respond(not_here());
     return respond(instance->statistics());
@@ -118,7 +123,7 @@ rt::Task<Result<Answer>> Server::control(rt::Cx& cx, module::Caller from, Reques
   if (subscribe != nullptr) {
     ASPEN_CO_TRY(authority, co_await authority_for(cx, from, std::vector(1, subscribe->pattern)));
   }
-  const std::shared_ptr<Instance> instance = host_.find(request.name);
+  const std::shared_ptr<Instance> instance = addressee(request);
   if (!instance) co_return not_here();
   if (!instance->reserve()) co_return Retry{"it is restarting, migrating, saving or subscribing"};
   Result<Answer> answer = Reply{};

@@ -22,6 +22,8 @@ class Server {
                                             std::vector<std::string> patterns);
   rt::Task<Result<Answer>> follow(rt::Cx& cx, NodeId source, std::string name, Step step);
   Retry not_here() const;
+  // Null also if the name has been spawned again since the request was sent.
+  std::shared_ptr<Instance> addressee(const Request& request) const;
 
   Services& services_;
   Host& host_;

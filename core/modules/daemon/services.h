@@ -64,7 +64,7 @@ struct Services {
   std::function<rt::Task<Result<>>(rt::Cx&)> hand_over_actors = {};
 
   const NodeId& id() const { return node.identity.id(); }
-  Storage storage(std::string name) const { return {*node.store, std::move(name)}; }
+  Storage storage(std::string name, uint64_t life = 0) const { return {*node.store, std::move(name), life}; }
 
   // Of this node alone.
   Authority authority() const {

@@ -76,9 +76,9 @@ struct Upload {
 
 }  // namespace
 
-rt::Task<Result<Snapshot>> save_snapshot(rt::Cx& cx, Services& services, std::string name) {
+rt::Task<Result<Snapshot>> save_snapshot(rt::Cx& cx, Services& services, std::string name, uint64_t life) {
   ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, name));
-  ASPEN_CO_TRY(const Stored stored, co_await Control(services, name).save(cx));
+  ASPEN_CO_TRY(const Stored stored, co_await Control(services, name, life).save(cx));
   co_return Snapshot{name,
                      stored.life,
                      stored.read_revision,

@@ -31,7 +31,7 @@ struct Snapshot {
 };
 
 // Includes every event that was acknowledged before the call.
-rt::Task<Result<Snapshot>> save_snapshot(rt::Cx& cx, Services& services, std::string name);
+rt::Task<Result<Snapshot>> save_snapshot(rt::Cx& cx, Services& services, std::string name, uint64_t life);
 
 // Like Control::spawn, with the program's state only: no timers, outputs or subscriptions. The first records
 // the ancestry.

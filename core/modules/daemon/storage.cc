@@ -126,6 +126,11 @@ std::string label(std::string_view name) {
   return "daemon " + aspen::quoted(name, module::kNameBytesMax);
 }
 
+Error made_again(std::string_view what) {
+  return {Code::NOT_FOUND, Applied::NO,
+          fmt::format("{} was deleted and made again; look it up by name to use the new one", what)};
+}
+
 void attach_notes(Stored& stored, const kv::Record* row) {
   Record& record = stored.record;
   std::optional<Notes> read;
@@ -199,6 +204,8 @@ rt::Task<Result<Stored>> Storage::read_record(rt::Cx& cx) {
 rt::Task<Result<Stored>> Storage::read(rt::Cx& cx) {
   ASPEN_CO_TRY(Stored stored, co_await read_record(cx));
   if (stored.life == 0) co_return stored;
+  if (life_ != 0 && stored.life != life_ && !ASPEN_MUTANT("daemon-handle-hits-successor"))
+    co_return std::unexpected(made_again(label(name_)));
   ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {key(Area::daemon_owner)}));
   if (got.record) ASPEN_CO_CHECK(add_owner(stored, *got.record, name_));
   co_return stored;

@@ -22,6 +22,12 @@ inline constexpr Code kDiverged = code::WRONG_KIND;
 // `daemon "name"`, for messages.
 std::string label(std::string_view name);
 
+// The life of a daemon that was deleted before anybody read it. No record has it, and later lives are higher.
+inline constexpr uint64_t kEndedLife = 1;
+
+// NOT_FOUND, for a handle of a deleted daemon or group whose name is in use again. `what` is its label.
+Error made_again(std::string_view what);
+
 struct Stored {
   Record record;
   uint64_t life = 0;      // the record's create revision; 0: there is no such daemon
@@ -55,8 +61,11 @@ rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, st
 
 class Storage {
  public:
-  Storage(module::SystemStore& store, std::string name) : store_(store), name_(std::move(name)) {}
+  // Unless `life` is 0, reads refuse a daemon that has another one.
+  Storage(module::SystemStore& store, std::string name, uint64_t life = 0)
+      : store_(store), name_(std::move(name)), life_(life) {}
   const std::string& name() const { return name_; }
+  uint64_t life() const { return life_; }
   // Called before a write is retried that a full disk or a quota has refused. A spawn, or a write with a
   // deadline, fails. At a quota, so does a write of inputs, outcomes, a chunk or an authority.
   std::function<void(const Error& refusal)> on_disk_full;
@@ -77,8 +86,8 @@ class Storage {
   rt::Task<Result<std::optional<Batch>>> appended(rt::Cx& cx, const kv::ChangeSet& changes);
   // Changes nothing. Errors: UNSUPPORTED while the cluster version is too low for inputs with headers.
   rt::Task<Result<>> check_stores_headers(rt::Cx& cx);
+  // These two fail with NOT_FOUND unless the daemon exists. No two daemons of one name share an id.
   rt::Task<Result<std::vector<QuarantinedEvent>>> read_quarantine(rt::Cx& cx, uint64_t after);
-  // Errors: NOT_FOUND.
   rt::Task<Result<>> discard(rt::Cx& cx, uint64_t id);
 
   // Writes `from.record` and makes `owner` the owner, unless the record or its owner changed since `from`
@@ -124,6 +133,8 @@ class Storage {
   // Completes the batches that begin at `firsts`, which ascend and are not empty.
   rt::Task<Result<>> read_headers(rt::Cx& cx, std::vector<Batch>& batches, std::vector<uint64_t> firsts,
                                   uint64_t revision);
+  // What is added to the numbers of the daemon's quarantined inputs to make their ids.
+  rt::Task<Result<uint64_t>> quarantine_base(rt::Cx& cx, uint64_t life);
   rt::Task<Result<std::optional<Batch>>> find_batch(rt::Cx& cx, uint64_t position);
   rt::Task<Result<Bytes>> read_chunks(rt::Cx& cx, CheckpointId id, uint64_t revision, uint64_t offset);
   rt::Task<Result<Stored>> read_record(rt::Cx& cx);
@@ -134,6 +145,7 @@ class Storage {
 
   module::SystemStore& store_;
   std::string name_;
+  uint64_t life_;
 };
 
 }  // namespace aspen::daemon

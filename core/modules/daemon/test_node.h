@@ -67,6 +67,8 @@ struct TestProgram {
   }
 };
 
+inline constexpr uint64_t kAnyLife = 0;
+
 // "ok", or the error.
 template <typename T>
 std::string outcome(const Result<T>& result) {
@@ -99,7 +101,8 @@ struct DaemonNode : node::TestNode {
     program->effects = effects;
     program->hangs = hangs;
     program->registration =
-        invoke(&Daemons::register_host, kPatience, "log", KindOptions{.version = version, .names = names})
+        invoke(&Daemons::register_host, kPatience, "log",
+               KindOptions{.version = version, .names = names, .event_timeout = event_timeout})
             .value();
     begin<void>(
         [hosted = program](module::ModuleSet& modules) -> module::Ordered<> {
@@ -118,18 +121,18 @@ struct DaemonNode : node::TestNode {
   std::string spawn_with(const SpawnOptions& options, const std::string& name = "d") {
     return outcome(invoke(&Daemons::spawn_with, kPatience, "log", name, options));
   }
-  Statistics statistics() { return invoke(&Daemons::statistics, kPatience, "d").value(); }
+  Statistics statistics() { return invoke(&Daemons::statistics, kPatience, "d", kAnyLife).value(); }
   std::vector<QuarantinedEvent> quarantined(const std::string& name = "d") {
-    return invoke(&Daemons::quarantined, kPatience, name, uint64_t{0}).value();
+    return invoke(&Daemons::quarantined, kPatience, name, uint64_t{0}, kAnyLife).value();
   }
   std::string migrate(const DaemonNode& to, DurationNs timeout = kPatience) {
-    return outcome(invoke(&Daemons::migrate, timeout, "d", to.id()));
+    return outcome(invoke(&Daemons::migrate, timeout, "d", to.id(), kAnyLife));
   }
   std::string subscribe(const std::string& pattern, const std::string& name = "d") {
-    return outcome(invoke(&Daemons::subscribe, kPatience, name, pattern));
+    return outcome(invoke(&Daemons::subscribe, kPatience, name, pattern, kAnyLife));
   }
-  std::string stop() { return outcome(invoke(&Daemons::stop_daemon, kPatience, "d")); }
-  Info info() { return invoke(&Daemons::info, kPatience, "d").value(); }
+  std::string stop() { return outcome(invoke(&Daemons::stop_daemon, kPatience, "d", kAnyLife)); }
+  Info info() { return invoke(&Daemons::info, kPatience, "d", kAnyLife).value(); }
   std::future<Result<Bytes>> begin_call(const Bytes& data, const std::string& name = "d",
                                         DurationNs timeout = kPatience) {
     return begin<Bytes>([=](module::ModuleSet& modules) { return modules.get<Daemons>().call(name, data); },
@@ -163,6 +166,7 @@ struct DaemonNode : node::TestNode {
   WorkKind hangs = TestProgram::kNothing;
   uint32_t version = 0;
   std::vector<std::string> names;
+  DurationNs event_timeout = 0;
 };
 
 }  // namespace aspen::daemon

@@ -1,9 +1,13 @@
 #include "core/modules/daemon/trouble.h"
 
+#include <charconv>
+
 #include "core/modules/daemon/blame.h"
 
 namespace aspen::daemon {
 namespace {
+
+constexpr std::string_view kStuckInEvent = " has been processing its event ";
 
 bool is_stuck(const Stored& stored) {
   return stored.owner && stored.record.notes.trouble == Trouble::stuck;
@@ -23,6 +27,25 @@ std::string phase_of(const Stored& stored) {
   if (is_stuck(stored)) return "stuck";
   if (record.failure) return "failing";
   return to_string(stored.owner ? record.phase : Phase::recovering);
+}
+
+std::string stuck_text(const std::string& name, const NodeId& host, uint64_t position) {
+  const bool in_event = position != 0;
+  return fmt::format(
+      "{} is stuck: node {}{} for over {} s; wait, or use `aspen force restart`{}", label(name),
+      host.short_string(),
+      in_event ? fmt::format("{}{}", kStuckInEvent, position) : " has been taking its snapshot",
+      kStuckTime / kSecond, in_event ? " or `aspen force quarantine`" : "");
+}
+
+uint64_t stuck_position(const Stored& stored) {
+  const std::string_view text = stored.record.notes.problem;
+  const size_t at = text.rfind(kStuckInEvent);
+  // What comes before the last quotation mark is the daemon's name.
+  if (!is_stuck(stored) || at == text.npos || at < text.rfind('"')) return 0;
+  uint64_t position = 0;
+  std::from_chars(text.data() + at + kStuckInEvent.size(), text.data() + text.size(), position);
+  return position;
 }
 
 std::string why_uncopyable(const std::string& name, const Notes& notes) {

@@ -70,6 +70,7 @@ struct KindOptions {
   // For WebAssembly: daemons whose authors have `job` on the pool also get the grant.
   std::string pool = {};
   crypto::AllowList grant = {};
+  DurationNs event_timeout = 0;  // an event that takes longer crashes its daemon; 0: no limit
 };
 
 struct Work {
@@ -98,6 +99,7 @@ struct EventOptions {
   std::string replayer = {};
   module::Headers headers = {};
   bool headers_optional = false;  // leave them out, instead of failing, if the cluster or the host is too old
+  uint64_t life = 0;              // that the daemon must have; 0: any
 };
 
 struct Info {
@@ -116,6 +118,7 @@ struct Info {
   uint32_t version = 0;
   std::string problem = {};
   bool revoked = false;  // the problem is a revoked ticket
+  uint64_t life = 0;
 };
 
 struct Migrated {

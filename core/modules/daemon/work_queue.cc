@@ -37,6 +37,12 @@ DurationNs WorkQueue::delay(TimeNs now) const {
   return pace_.time_for(ready_.size() + taken_.size());
 }
 
+TimeNs WorkQueue::taken_at(uint64_t instance) const {
+  const auto first = open_.lower_bound({instance, 0});
+  if (may_be_blocked_ || first == open_.end() || first->first.first != instance) return kNever;
+  return first->second.taken_at;
+}
+
 void WorkQueue::submit(Work work, Done done, Transfer transfer) {
   work.id = ++last_id_;
   if (done)
@@ -63,6 +69,7 @@ void WorkQueue::close() {
 
 rt::Task<Result<std::vector<Work>>> WorkQueue::next(rt::Cx& cx) {
   pace_.note_request(cx.now());
+  may_be_blocked_ = false;
   if (ready_.empty()) behind_since_ = kNever;
   while (!closed_ && ready_.empty()) ASPEN_CO_CHECK(co_await changed_.wait(cx));
   behind_since_ = std::min(behind_since_, cx.now());
@@ -74,6 +81,8 @@ rt::Task<Result<std::vector<Work>>> WorkQueue::next(rt::Cx& cx) {
     bytes += work.data.size();
     if (work.kind == WorkKind::create) created_.insert(work.instance);
     if (work.kind != WorkKind::destroy) taken_[work.id] = work.instance;
+    if (work.kind == WorkKind::process && options_.event_timeout != 0)
+      open_.at({work.instance, work.id}).taken_at = cx.now();
     // An event loop may answer nothing until it has run the whole batch.
     if (!pace_.give(cx.now(), cx.now() + (8 * kCallQueueTime))) break;
   }

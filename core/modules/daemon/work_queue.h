@@ -29,6 +29,12 @@ class WorkQueue {
   // for a while, and a program that runs its daemons in parallel never is.
   DurationNs delay(TimeNs now) const;
 
+  // When the program took the event whose answer the instance awaits. kNever if it has not, or if it has not
+  // been heard from since note_timeout().
+  TimeNs taken_at(uint64_t instance) const;
+  // An event has timed out. It may block the whole program, and the events behind it are not to blame.
+  void note_timeout() { may_be_blocked_ = true; }
+
   // Assigns the work's id.
   void submit(Work work, Done done, Transfer transfer = nullptr);
   // Drops the instance's work and callbacks. If the program knows the instance, tells it to destroy it.
@@ -52,6 +58,7 @@ class WorkQueue {
     size_t effect_bytes = 0;
     Result<> effects_valid = {};
     std::optional<Result<Bytes>> result = {};
+    TimeNs taken_at = kNever;  // only of an event, and only with an event timeout
   };
 
   Open* unanswered(uint64_t work, WorkKind kind);
@@ -64,6 +71,7 @@ class WorkQueue {
   std::set<uint64_t> created_;
   uint64_t last_id_ = 0;
   bool closed_ = false;
+  bool may_be_blocked_ = false;
   module::BatchPace pace_;
   TimeNs behind_since_ = kNever;  // since when the program has not had to wait for work
   rt::Notify changed_;

@@ -7,8 +7,8 @@
 
 namespace aspen::daemon {
 
-rt::Task<Result<Group>> GroupClient::read_tree(rt::Cx& cx, std::string name, Edit& edit) {
-  ASPEN_CO_TRY(Group group, co_await read(cx, name));
+rt::Task<Result<Group>> GroupClient::read_tree(rt::Cx& cx, std::string name, uint64_t life, Edit& edit) {
+  ASPEN_CO_TRY(Group group, co_await read(cx, name, life));
   if (group.spec.type != GroupKind::supervisor)
     co_return fail(code::WRONG_KIND, "{} has the type {}; only a supervisor has children", group_label(name),
                    group.info().kind);
@@ -25,7 +25,7 @@ rt::Task<Result<GroupInfo>> GroupClient::add(rt::Cx& cx, std::string name, std::
                                              std::vector<std::string> kinds, ChildOptions options) {
   for (;;) {
     Edit edit;
-    ASPEN_CO_TRY(Group group, co_await read_tree(cx, name, edit));
+    ASPEN_CO_TRY(Group group, co_await read_tree(cx, name, options.life, edit));
     if (!group.spec.failure.empty())
       co_return fail(code::REMOTE_ERROR, "{} has given up; resume it first: {}", group_label(name),
                      group.spec.failure);
@@ -41,10 +41,10 @@ rt::Task<Result<GroupInfo>> GroupClient::add(rt::Cx& cx, std::string name, std::
     ASPEN_CO_TRY(const uint64_t written, co_await edit.commit(cx, store_));
     if (written == 0) continue;
     const uint64_t last = group.spec.tree->last_key;
-    Result<> started = co_await wait_started(cx, name, after, last);
+    Result<> started = co_await wait_started(cx, name, group.life, after, last);
     if (started) co_return group.info();
     const auto added = [after, last](const TreeNode& node) { return node.key > after && node.key <= last; };
-    if (started.error().code != code::REMOTE_ERROR || !co_await remove_where(cx, name, added)) {
+    if (started.error().code != code::REMOTE_ERROR || !co_await remove_where(cx, name, group.life, added)) {
       started.error().applied = Applied::MAYBE;
       started.error().message.insert(0, "the children are added, but not all have started: ");
     }
@@ -52,13 +52,12 @@ rt::Task<Result<GroupInfo>> GroupClient::add(rt::Cx& cx, std::string name, std::
   }
 }
 
-rt::Task<Result<bool>> GroupClient::remove_where(rt::Cx& cx, std::string name,
+rt::Task<Result<bool>> GroupClient::remove_where(rt::Cx& cx, std::string name, uint64_t life,
                                                  std::function<bool(const TreeNode&)> chosen) {
   std::set<uint64_t> keys;
-  uint64_t life = 0;
   for (uint64_t written = 0; written == 0;) {
     Edit edit;
-    ASPEN_CO_TRY(Group group, co_await read_tree(cx, name, edit));
+    ASPEN_CO_TRY(Group group, co_await read_tree(cx, name, life, edit));
     life = group.life;
     keys.clear();
     for (TreeNode& node : group.spec.tree->nodes) {
@@ -72,9 +71,8 @@ rt::Task<Result<bool>> GroupClient::remove_where(rt::Cx& cx, std::string name,
   }
   const auto remains = [&keys](const TreeNode& node) { return keys.contains(node.key); };
   for (rt::Backoff backoff = kRetries;;) {
-    const Result<Group> group = co_await read(cx, name);
-    if (group ? group->life != life || !group->spec.tree ||
-                    std::ranges::none_of(group->spec.tree->nodes, remains)
+    const Result<Group> group = co_await read(cx, name, life);
+    if (group ? !group->spec.tree || std::ranges::none_of(group->spec.tree->nodes, remains)
               : group.error().code == Code::NOT_FOUND)
       co_return true;
     Result<> waited = co_await cx.sleep(backoff.next());
@@ -87,16 +85,16 @@ rt::Task<Result<bool>> GroupClient::remove_where(rt::Cx& cx, std::string name,
   }
 }
 
-rt::Task<Result<>> GroupClient::remove(rt::Cx& cx, std::string name, std::string child) {
+rt::Task<Result<>> GroupClient::remove(rt::Cx& cx, std::string name, std::string child, uint64_t life) {
   const auto named = [&child](const TreeNode& node) { return node.id == child; };
-  ASPEN_CO_TRY(const bool found, co_await remove_where(cx, name, named));
+  ASPEN_CO_TRY(const bool found, co_await remove_where(cx, name, life, named));
   if (found) co_return Result<>();
   co_return fail(Code::NOT_FOUND, "{} has no child {}; give its name without that of the supervisor",
                  group_label(name), aspen::quoted(child, module::kNameBytesMax));
 }
 
-rt::Task<void> GroupClient::wind_down(rt::Cx& cx, std::string name) {
-  const Result<Group> group = co_await read(cx, name);
+rt::Task<void> GroupClient::wind_down(rt::Cx& cx, std::string name, uint64_t life) {
+  const Result<Group> group = co_await read(cx, name, life);
   DurationNs time = 0;
   for (size_t i = 0; group && i < group->members.size(); ++i)
     time += group->has(i) && group->members[i].hosted() ? shutdown_time(*group, i) : 0;
@@ -105,7 +103,7 @@ rt::Task<void> GroupClient::wind_down(rt::Cx& cx, std::string name) {
   const auto on_top = [](const TreeNode& node) { return node.parent == 0; };
   std::ignore = co_await within(cx, std::min(time + kLeaseTtl, left - (left / 4)),
                                 [&](rt::Cx& task) -> rt::Task<Result<>> {
-                                  ASPEN_CO_CHECK(co_await remove_where(task, name, on_top));
+                                  ASPEN_CO_CHECK(co_await remove_where(task, name, group->life, on_top));
                                   co_return Result<>();
                                 });
 }

@@ -26,13 +26,15 @@ struct Fleet::Parts {
 
   // A member that was removed, or is being replaced, has not taken the event; so another attempt is safe.
   rt::Task<Result<Bytes>> deliver(rt::Cx& cx, std::string name, Bytes data, Bytes key, EventOptions options,
-                                  bool wants_reply) {
+                                  bool wants_reply, uint64_t life) {
     for (rt::Backoff backoff = kRetries;;) {
-      ASPEN_CO_TRY(const std::string member, co_await groups.route(cx, name, key));
+      ASPEN_CO_TRY(const GroupClient::Member member, co_await groups.route(cx, name, key, life));
+      // The route may be out of date, and a later group's members have the same names.
+      options.life = life != 0 ? member.life : 0;
       Result<Bytes> reply;
       if (wants_reply) {
-        reply = co_await daemons.call_with(member, data, options)(cx);
-      } else if (const Result<> sent = co_await daemons.send_with(member, data, options)(cx); !sent) {
+        reply = co_await daemons.call_with(member.name, data, options)(cx);
+      } else if (const Result<> sent = co_await daemons.send_with(member.name, data, options)(cx); !sent) {
         reply = std::unexpected(sent.error());
       }
       if (reply || reply.error().code != Code::NOT_FOUND || reply.error().applied != Applied::NO)
@@ -142,11 +144,11 @@ rt::Task<Result<GroupInfo>> Fleet::standby_group(rt::Cx& cx, std::string kind, s
 rt::Task<Result<GroupInfo>> Fleet::fork_group(rt::Cx& cx, std::string parent, std::string name, uint32_t size,
                                               GroupOptions options) {
   ASPEN_CO_TRY(Group group, sized_group(GroupKind::fork, "", name, size, options));
-  co_return co_await parts_->groups.fork(cx, std::move(group), parent);
+  co_return co_await parts_->groups.fork(cx, std::move(group), parent, options.parent_life);
 }
 
-rt::Task<Result<GroupInfo>> Fleet::resize(rt::Cx& cx, std::string name, uint32_t size) {
-  return parts_->groups.resize(cx, std::move(name), size);
+rt::Task<Result<GroupInfo>> Fleet::resize(rt::Cx& cx, std::string name, uint32_t size, uint64_t life) {
+  return parts_->groups.resize(cx, std::move(name), size, life);
 }
 
 rt::Task<Result<GroupInfo>> Fleet::add_children(rt::Cx& cx, std::string name,
@@ -155,12 +157,12 @@ rt::Task<Result<GroupInfo>> Fleet::add_children(rt::Cx& cx, std::string name,
   return parts_->groups.add(cx, std::move(name), std::move(children), std::move(kinds), std::move(options));
 }
 
-rt::Task<Result<>> Fleet::remove_child(rt::Cx& cx, std::string name, std::string child) {
-  return parts_->groups.remove(cx, std::move(name), std::move(child));
+rt::Task<Result<>> Fleet::remove_child(rt::Cx& cx, std::string name, std::string child, uint64_t life) {
+  return parts_->groups.remove(cx, std::move(name), std::move(child), life);
 }
 
-rt::Task<Result<GroupInfo>> Fleet::group(rt::Cx& cx, std::string name) {
-  ASPEN_CO_TRY(const Group found, co_await parts_->groups.inspect(cx, name));
+rt::Task<Result<GroupInfo>> Fleet::group(rt::Cx& cx, std::string name, uint64_t life) {
+  ASPEN_CO_TRY(const Group found, co_await parts_->groups.inspect(cx, name, life));
   co_return parts_->groups.describe(found);
 }
 
@@ -171,59 +173,67 @@ rt::Task<Result<std::vector<GroupInfo>>> Fleet::groups(rt::Cx& cx, std::string a
   co_return infos;
 }
 
-rt::Task<Result<std::vector<MemberInfo>>> Fleet::members(rt::Cx& cx, std::string name) {
-  return parts_->groups.members(cx, std::move(name));
+rt::Task<Result<std::vector<MemberInfo>>> Fleet::members(rt::Cx& cx, std::string name, uint64_t life) {
+  return parts_->groups.members(cx, std::move(name), life);
 }
 
 rt::Task<Result<Bytes>> Fleet::call(rt::Cx& cx, std::string name, Bytes data, Bytes key,
-                                    module::Headers headers, bool headers_optional) {
+                                    module::Headers headers, bool headers_optional, uint64_t life) {
   EventOptions options{.headers = std::move(headers), .headers_optional = headers_optional};
-  return parts_->deliver(cx, std::move(name), std::move(data), std::move(key), std::move(options), true);
+  return parts_->deliver(cx, std::move(name), std::move(data), std::move(key), std::move(options), true,
+                         life);
 }
 
 rt::Task<Result<>> Fleet::send(rt::Cx& cx, std::string name, Bytes data, Bytes key, module::Headers headers,
-                               bool headers_optional) {
+                               bool headers_optional, uint64_t life) {
   EventOptions options{.headers = std::move(headers), .headers_optional = headers_optional};
-  ASPEN_CO_CHECK(co_await parts_->deliver(cx, name, std::move(data), key, std::move(options), false));
+  ASPEN_CO_CHECK(co_await parts_->deliver(cx, name, std::move(data), key, std::move(options), false, life));
   co_return Result<>();
 }
 
-rt::Task<Result<>> Fleet::resume_group(rt::Cx& cx, std::string name) {
-  return parts_->groups.resume(cx, std::move(name));
+rt::Task<Result<>> Fleet::resume_group(rt::Cx& cx, std::string name, uint64_t life) {
+  return parts_->groups.resume(cx, std::move(name), life);
 }
 
-rt::Task<Result<>> Fleet::stop_group(rt::Cx& cx, std::string name) {
-  co_await parts_->groups.wind_down(cx, name);
-  co_return co_await parts_->groups.stop(cx, std::move(name));
+rt::Task<Result<>> Fleet::stop_group(rt::Cx& cx, std::string name, uint64_t life) {
+  co_await parts_->groups.wind_down(cx, name, life);
+  co_return co_await parts_->groups.stop(cx, std::move(name), life);
 }
 
-rt::Task<Result<>> Fleet::link(rt::Cx& cx, std::string name, std::string other, bool trap) {
-  return relate(cx, parts_->services, std::move(name), std::move(other),
+rt::Task<Result<>> Fleet::link(rt::Cx& cx, std::string name, std::string other, bool trap, uint64_t life,
+                               uint64_t other_life) {
+  return relate(cx, parts_->services, {std::move(name), life}, {std::move(other), other_life},
                 trap ? Relation::Kind::trap : Relation::Kind::link, false);
 }
 
-rt::Task<Result<>> Fleet::unlink(rt::Cx& cx, std::string name, std::string other) {
-  return relate(cx, parts_->services, std::move(name), std::move(other), Relation::Kind::link, true);
+rt::Task<Result<>> Fleet::unlink(rt::Cx& cx, std::string name, std::string other, uint64_t life,
+                                 uint64_t other_life) {
+  return relate(cx, parts_->services, {std::move(name), life}, {std::move(other), other_life},
+                Relation::Kind::link, true);
 }
 
-rt::Task<Result<>> Fleet::monitor(rt::Cx& cx, std::string name, std::string other) {
-  return relate(cx, parts_->services, std::move(name), std::move(other), Relation::Kind::monitor, false);
+rt::Task<Result<>> Fleet::monitor(rt::Cx& cx, std::string name, std::string other, uint64_t life,
+                                  uint64_t other_life) {
+  return relate(cx, parts_->services, {std::move(name), life}, {std::move(other), other_life},
+                Relation::Kind::monitor, false);
 }
 
-rt::Task<Result<>> Fleet::demonitor(rt::Cx& cx, std::string name, std::string other) {
-  return relate(cx, parts_->services, std::move(name), std::move(other), Relation::Kind::monitor, true);
+rt::Task<Result<>> Fleet::demonitor(rt::Cx& cx, std::string name, std::string other, uint64_t life,
+                                    uint64_t other_life) {
+  return relate(cx, parts_->services, {std::move(name), life}, {std::move(other), other_life},
+                Relation::Kind::monitor, true);
 }
 
-rt::Task<Result<>> Fleet::kill(rt::Cx& cx, std::string name, std::string message) {
-  return kill_daemon(cx, parts_->services, std::move(name), std::move(message));
+rt::Task<Result<>> Fleet::kill(rt::Cx& cx, std::string name, std::string message, uint64_t life) {
+  return kill_daemon(cx, parts_->services, std::move(name), std::move(message), life);
 }
 
-rt::Task<Result<>> Fleet::resume(rt::Cx& cx, std::string name) {
-  return resume_daemon(cx, parts_->services, std::move(name));
+rt::Task<Result<>> Fleet::resume(rt::Cx& cx, std::string name, uint64_t life) {
+  return resume_daemon(cx, parts_->services, std::move(name), life);
 }
 
-rt::Task<Result<uint64_t>> Fleet::open_exits(rt::Cx& cx, std::string name) {
-  return parts_->monitors.open(cx, std::move(name));
+rt::Task<Result<uint64_t>> Fleet::open_exits(rt::Cx& cx, std::string name, uint64_t life) {
+  return parts_->monitors.open(cx, std::move(name), life);
 }
 
 rt::Task<Result<std::vector<ExitInfo>>> Fleet::next_exits(rt::Cx& cx, uint64_t id) {

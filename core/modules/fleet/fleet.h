@@ -1,5 +1,7 @@
 // Supervision, groups and placement of daemons. capi/api/fleet.toml documents the operations.
 //
+// An operation with a `life` other than 0 fails with NOT_FOUND unless the daemon or group has it.
+//
 // Thread safety: none; the engine thread.
 #pragma once
 
@@ -34,6 +36,7 @@ struct ChildOptions {
   std::vector<std::string> tags = {};
   std::vector<std::string> where = {};
   std::vector<std::string> settings = {};
+  uint64_t life = 0;  // of the supervisor
 };
 
 struct GroupOptions {
@@ -41,6 +44,7 @@ struct GroupOptions {
   std::string spread = {};
   bool is_volatile = false;
   std::string where = {};
+  uint64_t parent_life = 0;  // of forks
 };
 
 class Fleet final : public module::Module, public module::Attributor, public module::Belongings {
@@ -65,30 +69,34 @@ class Fleet final : public module::Module, public module::Attributor, public mod
                                             GroupOptions options);
   rt::Task<Result<GroupInfo>> fork_group(rt::Cx& cx, std::string parent, std::string name, uint32_t size,
                                          GroupOptions options);
-  rt::Task<Result<GroupInfo>> resize(rt::Cx& cx, std::string name, uint32_t size);
+  rt::Task<Result<GroupInfo>> resize(rt::Cx& cx, std::string name, uint32_t size, uint64_t life);
   rt::Task<Result<GroupInfo>> add_children(rt::Cx& cx, std::string name, std::vector<std::string> children,
                                            std::vector<std::string> kinds, ChildOptions options);
-  rt::Task<Result<>> remove_child(rt::Cx& cx, std::string name, std::string child);
+  rt::Task<Result<>> remove_child(rt::Cx& cx, std::string name, std::string child, uint64_t life);
 
   // Supervisors are groups too.
-  rt::Task<Result<GroupInfo>> group(rt::Cx& cx, std::string name);
+  rt::Task<Result<GroupInfo>> group(rt::Cx& cx, std::string name, uint64_t life);
   rt::Task<Result<std::vector<GroupInfo>>> groups(rt::Cx& cx, std::string after);
-  rt::Task<Result<std::vector<MemberInfo>>> members(rt::Cx& cx, std::string name);
+  rt::Task<Result<std::vector<MemberInfo>>> members(rt::Cx& cx, std::string name, uint64_t life);
   rt::Task<Result<Bytes>> call(rt::Cx& cx, std::string name, Bytes data, Bytes key, module::Headers headers,
-                               bool headers_optional);
+                               bool headers_optional, uint64_t life);
   rt::Task<Result<>> send(rt::Cx& cx, std::string name, Bytes data, Bytes key, module::Headers headers,
-                          bool headers_optional);
-  rt::Task<Result<>> resume_group(rt::Cx& cx, std::string name);
-  rt::Task<Result<>> stop_group(rt::Cx& cx, std::string name);
+                          bool headers_optional, uint64_t life);
+  rt::Task<Result<>> resume_group(rt::Cx& cx, std::string name, uint64_t life);
+  rt::Task<Result<>> stop_group(rt::Cx& cx, std::string name, uint64_t life);
 
   // See relations.h and monitors.h.
-  rt::Task<Result<>> link(rt::Cx& cx, std::string name, std::string other, bool trap);
-  rt::Task<Result<>> unlink(rt::Cx& cx, std::string name, std::string other);
-  rt::Task<Result<>> monitor(rt::Cx& cx, std::string name, std::string other);
-  rt::Task<Result<>> demonitor(rt::Cx& cx, std::string name, std::string other);
-  rt::Task<Result<>> kill(rt::Cx& cx, std::string name, std::string message);
-  rt::Task<Result<>> resume(rt::Cx& cx, std::string name);
-  rt::Task<Result<uint64_t>> open_exits(rt::Cx& cx, std::string name);
+  rt::Task<Result<>> link(rt::Cx& cx, std::string name, std::string other, bool trap, uint64_t life,
+                          uint64_t other_life);
+  rt::Task<Result<>> unlink(rt::Cx& cx, std::string name, std::string other, uint64_t life,
+                            uint64_t other_life);
+  rt::Task<Result<>> monitor(rt::Cx& cx, std::string name, std::string other, uint64_t life,
+                             uint64_t other_life);
+  rt::Task<Result<>> demonitor(rt::Cx& cx, std::string name, std::string other, uint64_t life,
+                               uint64_t other_life);
+  rt::Task<Result<>> kill(rt::Cx& cx, std::string name, std::string message, uint64_t life);
+  rt::Task<Result<>> resume(rt::Cx& cx, std::string name, uint64_t life);
+  rt::Task<Result<uint64_t>> open_exits(rt::Cx& cx, std::string name, uint64_t life);
   rt::Task<Result<std::vector<ExitInfo>>> next_exits(rt::Cx& cx, uint64_t id);
   void close_exits(uint64_t id);
 

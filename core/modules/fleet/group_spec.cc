@@ -23,7 +23,7 @@ Record Group::new_record(size_t index) const {
 GroupInfo Group::info() const {
   constexpr std::array kTypes{"supervisor", "replica", "fork", "standby"};
   return {name, kTypes.at(std::to_underlying(spec.type)),
-          static_cast<uint32_t>(spec.members.size()) + spec.standbys, spec.failure};
+          static_cast<uint32_t>(spec.members.size()) + spec.standbys, spec.failure, life};
 }
 
 Result<> Group::check() const {

@@ -23,6 +23,11 @@ std::unexpected<Error> left_unfinished(const std::string& name, const Error& why
                                            group_label(name), why.message)));
 }
 
+Result<Group> with_life(Result<Group> group, uint64_t life) {
+  if (!group || life == 0 || group->life == life) return group;
+  return std::unexpected(made_again(group_label(group->name)));
+}
+
 MemberInfo describe_member(const Group& group, size_t index) {
   MemberInfo info{.name = group.member_name(index), .phase = "stopped"};
   if (!group.has(index)) return info;
@@ -52,16 +57,16 @@ Result<> set_size(Group& group, uint32_t size) {
   return {};
 }
 
-rt::Task<Result<Group>> GroupClient::read(rt::Cx& cx, std::string name) {
+rt::Task<Result<Group>> GroupClient::read(rt::Cx& cx, std::string name, uint64_t life) {
   ASPEN_CO_CHECK(module::check_name("group name", name));
   ASPEN_CO_CHECK(check_daemon(services_.node.identity.membership, name));
-  co_return co_await read_group(cx, store_, name);
+  co_return with_life(co_await read_group(cx, store_, name), life);
 }
 
-rt::Task<Result<Group>> GroupClient::inspect(rt::Cx& cx, std::string name) {
+rt::Task<Result<Group>> GroupClient::inspect(rt::Cx& cx, std::string name, uint64_t life) {
   ASPEN_CO_CHECK(module::check_name("group name", name));
   ASPEN_CO_CHECK(check_daemon_or_admin(services_.node.identity.membership, name));
-  co_return co_await read_group(cx, store_, name);
+  co_return with_life(co_await read_group(cx, store_, name), life);
 }
 
 GroupInfo GroupClient::describe(const Group& group) const {
@@ -97,8 +102,8 @@ rt::Task<Result<>> GroupClient::add_members(rt::Cx& cx, Group& group, size_t fir
 }
 
 rt::Task<Result<>> GroupClient::store_new(rt::Cx& cx, Group& group) {
-  for (uint64_t written = 0; written == 0;) {
-    const Result<Group> found = co_await read(cx, group.name);
+  while (group.life == 0) {
+    const Result<Group> found = co_await read(cx, group.name, 0);
     if (found)
       co_return fail(Code::ALREADY_EXISTS, "{} already exists; use it, or stop it first",
                      group_label(group.name));
@@ -106,16 +111,17 @@ rt::Task<Result<>> GroupClient::store_new(rt::Cx& cx, Group& group) {
     Edit edit;
     ASPEN_CO_CHECK(co_await add_members(cx, group, 0, edit));
     edit.put(authority_key(group.key()), codec::encode(services_.authority()));
-    ASPEN_CO_TRY(written, co_await edit.commit(cx, store_));
+    ASPEN_CO_TRY(group.life, co_await edit.commit(cx, store_));
   }
   forget_route(group.name);
   co_return Result<>();
 }
 
-rt::Task<Result<>> GroupClient::wait_started(rt::Cx& cx, std::string name, uint64_t after, uint64_t last) {
+rt::Task<Result<>> GroupClient::wait_started(rt::Cx& cx, std::string name, uint64_t life, uint64_t after,
+                                             uint64_t last) {
   for (rt::Backoff backoff = kRetries;;) {
     ASPEN_CO_CHECK(co_await cx.sleep(backoff.next() / 4));
-    ASPEN_CO_TRY(const Group group, co_await read(cx, name));
+    ASPEN_CO_TRY(const Group group, co_await read(cx, name, life));
     if (!group.spec.failure.empty()) co_return fail(code::REMOTE_ERROR, "{}", group.spec.failure);
     bool started = true;
     for (const auto& [key, slot] : layout_of(group)) {
@@ -130,36 +136,37 @@ rt::Task<Result<>> GroupClient::wait_started(rt::Cx& cx, std::string name, uint6
 
 rt::Task<Result<GroupInfo>> GroupClient::create(rt::Cx& cx, Group group) {
   ASPEN_CO_CHECK(co_await store_new(cx, group));
-  const Result<> started = co_await wait_started(cx, group.name, 0);
+  const Result<> started = co_await wait_started(cx, group.name, group.life, 0);
   if (started) co_return group.info();
-  if (started.error().code == code::REMOTE_ERROR && co_await stop(cx, group.name))
+  if (started.error().code == code::REMOTE_ERROR && co_await stop(cx, group.name, group.life))
     co_return std::unexpected(started.error());
   co_return left_unfinished(group.name, started.error());
 }
 
-rt::Task<Result<GroupInfo>> GroupClient::fork(rt::Cx& cx, Group group, std::string parent) {
+rt::Task<Result<GroupInfo>> GroupClient::fork(rt::Cx& cx, Group group, std::string parent,
+                                              uint64_t parent_life) {
   ASPEN_CO_CHECK(check_daemon(services_.node.identity.membership, parent));
-  ASPEN_CO_TRY(const Stored origin, co_await services_.storage(parent).find(cx));
+  ASPEN_CO_TRY(const Stored origin, co_await services_.storage(parent, parent_life).find(cx));
   for (MemberSpec& member : group.spec.members) {
     member.kind = origin.record.kind;
     member.restart = actor::Restart::transient;  // the state of one that was stopped is gone
   }
-  ASPEN_CO_TRY(const Snapshot snapshot, co_await save_snapshot(cx, services_, parent));
+  ASPEN_CO_TRY(const Snapshot snapshot, co_await save_snapshot(cx, services_, parent, origin.life));
   ASPEN_CO_CHECK(co_await store_new(cx, group));
   for (size_t i = 0; i < group.members.size(); ++i) {
     const auto spawned = co_await spawn_from(cx, services_, group.member_name(i), group.new_record(i),
                                              group.members[i].record.host, snapshot);
     if (spawned) continue;
-    const Result<> undone = co_await stop(cx, group.name);
+    const Result<> undone = co_await stop(cx, group.name, group.life);
     co_return undone ? std::unexpected(spawned.error()) : left_unfinished(group.name, spawned.error());
   }
   forget_route(group.name);
   co_return group.info();
 }
 
-rt::Task<Result<GroupInfo>> GroupClient::resize(rt::Cx& cx, std::string name, uint32_t size) {
+rt::Task<Result<GroupInfo>> GroupClient::resize(rt::Cx& cx, std::string name, uint32_t size, uint64_t life) {
   for (;;) {
-    ASPEN_CO_TRY(const Group before, co_await read(cx, name));
+    ASPEN_CO_TRY(const Group before, co_await read(cx, name, life));
     if (before.spec.type != GroupKind::replica && before.spec.type != GroupKind::standby)
       co_return fail(code::WRONG_KIND, "{} has the type {}; only replica and standby groups can be resized",
                      group_label(name), before.info().kind);
@@ -174,16 +181,16 @@ rt::Task<Result<GroupInfo>> GroupClient::resize(rt::Cx& cx, std::string name, ui
     ASPEN_CO_TRY(const uint64_t written, co_await edit.commit(cx, store_));
     if (written == 0) continue;
     co_await erase_members(cx, before, after.members.size(), written);
-    const Result<> started = co_await wait_started(cx, name, before.members.size());
+    const Result<> started = co_await wait_started(cx, name, before.life, before.members.size());
     forget_route(name);
     if (!started) co_return left_unfinished(name, started.error());
     co_return after.info();
   }
 }
 
-rt::Task<Result<>> GroupClient::stop(rt::Cx& cx, std::string name) {
+rt::Task<Result<>> GroupClient::stop(rt::Cx& cx, std::string name, uint64_t life) {
   for (;;) {
-    ASPEN_CO_TRY(const Group group, co_await inspect(cx, name));
+    ASPEN_CO_TRY(const Group group, co_await inspect(cx, name, life));
     Edit edit;
     edit.expect(group.key(), group.revision).erase(group.key()).erase(group.key() + '\0');
     remove_members(group, 0, edit);
@@ -202,9 +209,9 @@ rt::Task<void> GroupClient::erase_members(rt::Cx& cx, const Group& group, size_t
   }
 }
 
-rt::Task<Result<>> GroupClient::resume(rt::Cx& cx, std::string name) {
+rt::Task<Result<>> GroupClient::resume(rt::Cx& cx, std::string name, uint64_t life) {
   for (uint64_t written = 0; written == 0;) {
-    ASPEN_CO_TRY(Group group, co_await read(cx, name));
+    ASPEN_CO_TRY(Group group, co_await read(cx, name, life));
     const bool gave_up = !std::exchange(group.spec.failure, {}).empty();
     const bool revoked = group.is_revoked(services_.authors);
     if (!gave_up && !revoked) break;
@@ -212,7 +219,9 @@ rt::Task<Result<>> GroupClient::resume(rt::Cx& cx, std::string name) {
     edit.expect(group.key(), group.revision).put(group.key(), codec::encode(group.spec));
     if (revoked) edit.put(authority_key(group.key()), codec::encode(services_.authority()));
     for (size_t i = 0; revoked && i < group.members.size(); ++i) {
-      if (group.has(i)) ASPEN_CO_CHECK(co_await replace_revoked_authors(cx, services_, group.member_name(i)));
+      if (group.has(i))
+        ASPEN_CO_CHECK(
+            co_await replace_revoked_authors(cx, services_, group.member_name(i), group.members[i].life));
     }
     for (size_t i = 0; gave_up && i < group.members.size(); ++i) {
       if (!group.has(i) || is_alive(group.members[i])) continue;
@@ -243,8 +252,8 @@ rt::Task<Result<std::vector<Group>>> GroupClient::list(rt::Cx& cx, std::string a
   co_return groups;
 }
 
-rt::Task<Result<std::vector<MemberInfo>>> GroupClient::members(rt::Cx& cx, std::string name) {
-  ASPEN_CO_TRY(const Group group, co_await inspect(cx, name));
+rt::Task<Result<std::vector<MemberInfo>>> GroupClient::members(rt::Cx& cx, std::string name, uint64_t life) {
+  ASPEN_CO_TRY(const Group group, co_await inspect(cx, name, life));
   std::vector<MemberInfo> infos;
   for (const auto& [key, slot] : layout_of(group)) {
     infos.push_back(slot.node.nested ? MemberInfo{.name = slot.name, .phase = "supervisor"}
@@ -265,9 +274,11 @@ void GroupClient::forget_route(const std::string& name) {
   if (routes_.contains(name)) routes_.at(name).expires_at = 0;
 }
 
-rt::Task<Result<std::string>> GroupClient::route(rt::Cx& cx, std::string name, Bytes key) {
-  if (!routes_.contains(name) || routes_.at(name).expires_at <= cx.now()) {
-    ASPEN_CO_TRY(const Group group, co_await read(cx, name));
+rt::Task<Result<GroupClient::Member>> GroupClient::route(rt::Cx& cx, std::string name, Bytes key,
+                                                         uint64_t life) {
+  if (!routes_.contains(name) || routes_.at(name).expires_at <= cx.now() ||
+      (life != 0 && life != routes_.at(name).life)) {
+    ASPEN_CO_TRY(const Group group, co_await read(cx, name, life));
     if (group.spec.type == GroupKind::supervisor)
       co_return fail(code::WRONG_KIND, "{} is a supervisor; call one of its children", group_label(name));
     // A host that a sync does not bring has failed or left.
@@ -275,17 +286,19 @@ rt::Task<Result<std::string>> GroupClient::route(rt::Cx& cx, std::string name, B
       return member.hosted() && services_.mesh.peer(member.record.host) == nullptr;
     };
     if (std::ranges::any_of(group.members, unknown)) ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
+    // The members were read after the group, so they may be those of a successor.
+    ASPEN_CO_TRY(const kv::GetReply again, co_await store_.get(cx, {group.key()}));
+    const bool lives = again.record && again.record->create_revision == group.life;
     if (routes_.size() >= kRoutesMax) routes_.clear();
-    Route fresh{{},
-                {},
-                cx.after(kRouteTime),
-                routes_.contains(name) ? routes_.at(name).turn : cx.env().random_u64() / 2};
+    Route fresh{.life = group.life,
+                .expires_at = cx.after(kRouteTime),
+                .turn = routes_.contains(name) ? routes_.at(name).turn : cx.env().random_u64() / 2};
     for (size_t i = 0; i < group.members.size(); ++i) {
       if (!group.has(i) && (group.spec.type == GroupKind::fork || group.members[i].exists())) continue;
       const MemberInfo member = describe_member(group, i);
       const mesh::Peer* host = member.host ? services_.mesh.peer(*member.host) : nullptr;
-      fresh.all.push_back(member.name);
-      if (host != nullptr && host->state == mesh::State::alive) fresh.healthy.push_back(member.name);
+      fresh.all.push_back({member.name, lives && group.has(i) ? group.members[i].life : kEndedLife});
+      if (host != nullptr && host->state == mesh::State::alive) fresh.healthy.push_back(fresh.all.back());
     }
     if (fresh.all.empty())
       co_return fail(Code::NOT_FOUND, "all members of {} were stopped", group_label(name));
@@ -295,8 +308,8 @@ rt::Task<Result<std::string>> GroupClient::route(rt::Cx& cx, std::string name, B
   // Rendezvous hashing: a resize moves only the keys of the added or removed members.
   if (!key.empty())
     co_return std::ranges::max(
-        route.all, {}, [&](const std::string& member) { return hash("aspen group key", {member, key}); });
-  const std::vector<std::string>& choices = route.healthy.empty() ? route.all : route.healthy;
+        route.all, {}, [&](const Member& member) { return hash("aspen group key", {member.name, key}); });
+  const std::vector<Member>& choices = route.healthy.empty() ? route.all : route.healthy;
   co_return choices[route.turn++ % choices.size()];
 }
 

@@ -36,12 +36,13 @@ struct Monitors::Monitor {
   rt::Notify changed;
 };
 
-rt::Task<Result<uint64_t>> Monitors::open(rt::Cx& cx, std::string name) {
+rt::Task<Result<uint64_t>> Monitors::open(rt::Cx& cx, std::string name, uint64_t life) {
   ASPEN_CO_CHECK(check_daemon(services_.node.identity.membership, name));
   const auto monitor = std::make_shared<Monitor>(services_, name);
   ASPEN_CO_CHECK(co_await monitor->mirror.refresh(cx));
   if (monitor->life == 0)
     co_return fail(Code::NOT_FOUND, "{} does not exist; check the name or spawn it", label(name));
+  if (life != 0 && monitor->life != life) co_return std::unexpected(made_again(label(name)));
   if (open_.size() >= kMonitorsMax)
     co_return fail(Code::LIMIT_EXCEEDED, "this node has the maximum of {} monitors; close some",
                    kMonitorsMax);

@@ -13,7 +13,7 @@ class Monitors {
   explicit Monitors(Services& services) : services_(services) {}
 
   // A daemon that has exited reports that exit first. Errors: NOT_FOUND, LIMIT_EXCEEDED.
-  rt::Task<Result<uint64_t>> open(rt::Cx& cx, std::string name);
+  rt::Task<Result<uint64_t>> open(rt::Cx& cx, std::string name, uint64_t life);
   // Empty after the exit "stopped", or once the monitor is closed.
   rt::Task<Result<std::vector<ExitInfo>>> next(rt::Cx& cx, uint64_t id);
   void close(uint64_t id);

@@ -1,5 +1,8 @@
 #include "core/modules/fleet/operator.h"
 
+#include "core/modules/daemon/blame.h"
+#include "core/modules/daemon/trouble.h"
+
 namespace aspen::daemon {
 namespace {
 
@@ -94,8 +97,10 @@ rt::Task<Result<std::string>> Operator::plan(rt::Cx& cx, Order order, bool dry_r
 }
 
 rt::Task<Result<std::string>> Operator::plan_daemon(rt::Cx& cx, const Order& order, Edit& edit) {
-  ASPEN_CO_TRY(Stored stored, co_await services_.storage(order.daemon).find(cx));
+  ASPEN_CO_TRY(Stored stored, co_await services_.storage(order.daemon, order.life).find(cx));
   if (order.kind == Order::Kind::accept) co_return plan_accept(order.daemon, std::move(stored), edit);
+  if (order.kind == Order::Kind::quarantine)
+    co_return co_await plan_quarantine(cx, order.daemon, std::move(stored), edit);
   if (order.kind != Order::Kind::evict && order.kind != Order::Kind::restart)
     co_return plan_migration(order, std::move(stored), edit);
   Record& record = stored.record;
@@ -114,6 +119,30 @@ rt::Task<Result<std::string>> Operator::plan_daemon(rt::Cx& cx, const Order& ord
   record.failure.reset();
   edit.release(order.daemon, stored);
   co_return effect + (record.settings.is_volatile ? "; it loses the events since its last checkpoint" : "");
+}
+
+// The next host moves the event, as it does one that has killed its hosts.
+rt::Task<Result<std::string>> Operator::plan_quarantine(rt::Cx& cx, std::string name, Stored stored,
+                                                        Edit& edit) {
+  const uint64_t position = stuck_position(stored);
+  if (position == 0)
+    co_return fail(Code::INVALID_ARGUMENT, "{} is not stuck in an event, so there is nothing to quarantine",
+                   label(name));
+  ASPEN_CO_TRY(const std::vector<Outcomes> rows,
+               co_await services_.storage(name).read_outcomes(cx, position));
+  if (!rows.empty() && rows.front().first <= position) {
+    co_return fail(Code::INVALID_ARGUMENT,
+                   "{} is stuck in the replay of event {}, whose effects others may have seen; deploy code "
+                   "that finishes it",
+                   label(name), position);
+  }
+  Record& record = stored.record;
+  record.phase = Phase::recovering;
+  record.failure.reset();
+  record.suspect = {position, kNamedByOperator, true};
+  edit.release(name, stored);
+  co_return fmt::format("restart {} without its event {}{}", label(name), position,
+                        record.settings.is_volatile ? "; it loses the events since its last checkpoint" : "");
 }
 
 rt::Task<Result<std::vector<std::string>>> Operator::affected(rt::Cx& cx, Order order) {

@@ -23,12 +23,14 @@ struct Order {
     cutover,          // the target takes over once it has restored the state, without catching up first
     abort_migration,  // the daemon stays on the source, and the migration fails with UNAVAILABLE
     accept,           // a diverged daemon goes on with the state that its next replay makes
+    quarantine,       // restarts a stuck daemon without the event that it is processing
   };
 
   Kind kind = Kind::cordon;
   std::optional<NodeId> node = {};  // of an eviction: the new host; none: the best one
   std::string daemon = {};          // from evict on
   DurationNs duration = 0;          // of a freeze
+  uint64_t life = 0;                // that the daemon must have; 0: any
 };
 
 class Operator {
@@ -52,6 +54,7 @@ class Operator {
 
  private:
   rt::Task<Result<std::string>> plan_daemon(rt::Cx& cx, const Order& order, Edit& edit);
+  rt::Task<Result<std::string>> plan_quarantine(rt::Cx& cx, std::string name, Stored stored, Edit& edit);
   rt::Task<Result<Report>> probe(rt::Cx& cx, NodeId node);
 
   Services& services_;

@@ -52,15 +52,17 @@ Result<> add_relation(const Services& services, const std::string& name, Record&
 
 }  // namespace
 
-rt::Task<Result<>> relate(rt::Cx& cx, Services& services, std::string name, std::string other,
-                          Relation::Kind kind, bool remove) {
+rt::Task<Result<>> relate(rt::Cx& cx, Services& services, Party watcher, Party target, Relation::Kind kind,
+                          bool remove) {
+  const std::string& name = watcher.name;
+  const std::string& other = target.name;
   ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, name));
   ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, other));
   if (name == other)
     co_return fail(Code::INVALID_ARGUMENT, "{} cannot link to or monitor itself", label(name));
   ASPEN_CO_CHECK(co_await services.mesh.enter(cx));
-  for (Storage others = services.storage(other);;) {
-    ASPEN_CO_TRY(Stored first, co_await services.storage(name).find(cx));
+  for (Storage others = services.storage(other, target.life);;) {
+    ASPEN_CO_TRY(Stored first, co_await services.storage(name, watcher.life).find(cx));
     ASPEN_CO_TRY(Stored second, co_await (remove ? others.read(cx) : others.find(cx)));
     const bool mutual = kind != Relation::Kind::monitor && second.exists();
     if (remove) {
@@ -79,13 +81,14 @@ rt::Task<Result<>> relate(rt::Cx& cx, Services& services, std::string name, std:
   }
 }
 
-rt::Task<Result<>> kill_daemon(rt::Cx& cx, Services& services, std::string name, std::string message) {
+rt::Task<Result<>> kill_daemon(rt::Cx& cx, Services& services, std::string name, std::string message,
+                               uint64_t life) {
   ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, name));
   if (message.size() > kReasonBytesMax)
     co_return fail(Code::LIMIT_EXCEEDED, "the exit message is {} bytes; at most {}", message.size(),
                    kReasonBytesMax);
   for (uint64_t written = 0; written == 0;) {
-    ASPEN_CO_TRY(Stored stored, co_await services.storage(name).find(cx));
+    ASPEN_CO_TRY(Stored stored, co_await services.storage(name, life).find(cx));
     if (!is_alive(stored)) break;
     mark_exited(stored.record, ExitKind::killed, message);
     ASPEN_CO_TRY(written, co_await Edit().release(name, stored).commit(cx, *services.node.store));
@@ -93,19 +96,19 @@ rt::Task<Result<>> kill_daemon(rt::Cx& cx, Services& services, std::string name,
   co_return Result<>();
 }
 
-rt::Task<Result<>> replace_revoked_authors(rt::Cx& cx, Services& services, std::string name) {
-  Control control(services, name);
+rt::Task<Result<>> replace_revoked_authors(rt::Cx& cx, Services& services, std::string name, uint64_t life) {
+  Control control(services, name, life);
   co_return co_await control.become_author(cx, [&](const Stored& stored, const std::string& pattern) {
     const auto found = stored.authorities.find(pattern);
     return found != stored.authorities.end() && found->second.is_revoked(services.authors);
   });
 }
 
-rt::Task<Result<>> resume_daemon(rt::Cx& cx, Services& services, std::string name) {
+rt::Task<Result<>> resume_daemon(rt::Cx& cx, Services& services, std::string name, uint64_t life) {
   ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, name));
-  ASPEN_CO_CHECK(co_await replace_revoked_authors(cx, services, name));
+  ASPEN_CO_CHECK(co_await replace_revoked_authors(cx, services, name, life));
   for (uint64_t written = 0; written == 0;) {
-    ASPEN_CO_TRY(Stored stored, co_await services.storage(name).find(cx));
+    ASPEN_CO_TRY(Stored stored, co_await services.storage(name, life).find(cx));
     if (is_alive(stored)) break;
     ASPEN_CO_CHECK(co_await revive(cx, services, stored.record));
     ASPEN_CO_TRY(written, co_await Edit().release(name, stored).commit(cx, *services.node.store));

@@ -11,15 +11,22 @@
 
 namespace aspen::daemon {
 
-// Makes `name` watch `other`; a link also works in the other direction. With `remove`, undoes that.
-rt::Task<Result<>> relate(rt::Cx& cx, Services& services, std::string name, std::string other,
-                          Relation::Kind kind, bool remove);
+// One side of a link or a monitor.
+struct Party {
+  std::string name;
+  uint64_t life = 0;  // that it must have; 0: any
+};
+
+// Makes `watcher` watch `target`; a link also works in the other direction. With `remove`, undoes that.
+rt::Task<Result<>> relate(rt::Cx& cx, Services& services, Party watcher, Party target, Relation::Kind kind,
+                          bool remove);
 // Ends the daemon with the reason `killed` and keeps its state. Does nothing if it has exited.
-rt::Task<Result<>> kill_daemon(rt::Cx& cx, Services& services, std::string name, std::string message);
+rt::Task<Result<>> kill_daemon(rt::Cx& cx, Services& services, std::string name, std::string message,
+                               uint64_t life);
 // Makes this node's ticket the author of the daemon and its subscriptions, where the present one was revoked.
-rt::Task<Result<>> replace_revoked_authors(rt::Cx& cx, Services& services, std::string name);
+rt::Task<Result<>> replace_revoked_authors(rt::Cx& cx, Services& services, std::string name, uint64_t life);
 // Does that, and starts the daemon if it has exited.
-rt::Task<Result<>> resume_daemon(rt::Cx& cx, Services& services, std::string name);
+rt::Task<Result<>> resume_daemon(rt::Cx& cx, Services& services, std::string name, uint64_t life);
 // Prepares the record of an exited daemon for a restart. Exits since its own no longer cascade to it.
 rt::Task<Result<>> revive(rt::Cx& cx, Services& services, Record& record);
 

@@ -71,7 +71,7 @@ TEST_F(Teams, TheAuthorsTagsAndSubnetCount) {
     const bool passes = name == "near";
     author->call("do", name);
     EXPECT_TRUE(eventually([&] {
-      const Statistics all = host.invoke(&Daemons::statistics, node::kCallTimeout, name).value();
+      const Statistics all = host.invoke(&Daemons::statistics, node::kCallTimeout, name, kAnyLife).value();
       return passes ? all.outputs == 1 && all.processed == 2 : all.outputs_dropped == 1 && all.refused == 1;
     })) << name;
   }
@@ -97,10 +97,10 @@ TEST_F(Teams, AGroupOfARevokedTicketReplacesNoMemberUntilItIsResumed) {
   revoke(team);
   EXPECT_THAT(groups(member_).at(0).failure, ContainsRegex("was revoked"));
   for (const char* name : {"a/g/0", "b/g/0"})
-    ASSERT_TRUE(member_.invoke(&Daemons::stop_daemon, node::kCallTimeout, name));
+    ASSERT_TRUE(member_.invoke(&Daemons::stop_daemon, node::kCallTimeout, name, kAnyLife));
   ASSERT_TRUE(eventually([&] { return member_.call("?", "b/g/0").empty(); }));
   EXPECT_THAT(member_.call("?", "a/g/0"), ContainsRegex("^NOT_FOUND"));
-  ASSERT_TRUE(member_.with<Fleet>([](Fleet& fleet, rt::Cx& cx) { return fleet.resume_group(cx, "a/g"); }));
+  ASSERT_TRUE(member_.with<Fleet>([](Fleet& fleet, rt::Cx& cx) { return fleet.resume_group(cx, "a/g", 0); }));
   EXPECT_TRUE(eventually([&] { return member_.call("?", "a/g/0").empty(); }));
 }
 
@@ -147,7 +147,7 @@ TEST_F(Teams, AdminListsAndStopsAnyDaemonButCallsNone) {
   EXPECT_THAT(commit(overseer, Edit().update("e", {.record = {.kind = "log"}})),
               ContainsRegex("^PERMISSION_DENIED"));
   EXPECT_EQ(overseer.stop(), "ok");
-  EXPECT_TRUE(overseer.with<Fleet>([](Fleet& fleet, rt::Cx& cx) { return fleet.stop_group(cx, "g"); }));
+  EXPECT_TRUE(overseer.with<Fleet>([](Fleet& fleet, rt::Cx& cx) { return fleet.stop_group(cx, "g", 0); }));
   EXPECT_TRUE(member_.invoke(&Daemons::list, node::kCallTimeout, "").value().empty());
   const auto log = overseer.with<admin::Admin, std::vector<admin::Entry>>(
       [](auto& all, rt::Cx& cx) { return all.audit(cx); });

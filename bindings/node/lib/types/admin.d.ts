@@ -6,7 +6,7 @@ export interface DryRunOptions extends CallOptions {
 }
 
 export interface ForceOptions extends DryRunOptions {
-  /** evict, restart, cutover, abort and accept: the daemon's name. */
+  /** evict, restart, cutover, abort, accept and quarantine: the daemon's name. */
   target?: string | undefined;
   /** evict: the new host; by default the best one. */
   to?: string | undefined;
@@ -68,7 +68,7 @@ export interface AuditEntry {
 export interface Admin {
   /** If signatures are required, pass `dryRun`, have the result's `request` signed, and `submit` it. */
   force(
-    action: 'evict' | 'restart' | 'cutover' | 'abort' | 'accept' | 'freeze' | 'thaw' | 'operators',
+    action: 'evict' | 'restart' | 'cutover' | 'abort' | 'accept' | 'quarantine' | 'freeze' | 'thaw' | 'operators',
     options?: ForceOptions,
   ): Promise<ForcedAction>;
   /** Carries out a signed request. Fails with ALREADY_EXISTS if it has been carried out before. */

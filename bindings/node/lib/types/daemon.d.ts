@@ -85,6 +85,8 @@ export interface RegisterOptions extends CallOptions {
   version?: number | undefined;
   /** Hosts only the daemons whose names start with one of these prefixes; by default any. */
   names?: readonly string[] | undefined;
+  /** An event that takes longer is quarantined, and its daemon restarts without it. By default there is no limit. */
+  eventTimeoutMs?: number | undefined;
 }
 
 export interface SpawnOptions extends CallOptions {
@@ -207,7 +209,10 @@ export interface Migration {
   readonly pauseMs: number;
 }
 
-/** Reaches a daemon wherever it runs. Closing the handle does not stop the daemon. */
+/**
+ * Reaches a daemon wherever it runs. Closing the handle does not stop the daemon. If the daemon is stopped and its name
+ * is spawned again, a handle from `get` reaches the new daemon, and a handle from `spawn` fails with NOT_FOUND.
+ */
 export interface DaemonHandle extends Handle, Supervised {
   readonly name: string;
   /** Sends an event and resolves with the reply. A node's events apply in order, acknowledged ones exactly once. */
@@ -227,7 +232,7 @@ export interface DaemonHandle extends Handle, Supervised {
   snapshotParts(options?: CallOptions): AsyncIterable<Buffer>;
   /** Like `snapshot`, but stores the state as a blob, and resolves with its digest. */
   snapshotToBlob(options?: Omit<BlobPutOptions, 'channel'>): Promise<string>;
-  /** The events that were set aside because they crashed the daemon, oldest first. */
+  /** The events that were set aside because they crashed the daemon or took too long, oldest first. */
   quarantined(options?: CallOptions): Promise<QuarantinedEvent[]>;
   /** Deletes a quarantined event. */
   discard(id: bigint, options?: CallOptions): Promise<void>;

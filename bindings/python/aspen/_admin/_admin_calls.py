@@ -15,7 +15,7 @@ from .._coord._coord_calls import to_integer
 from .._daemons._daemon_event import refuse_in_daemon
 from .._jobs._job_calls import _Listing
 
-Action = Literal["evict", "restart", "cutover", "abort", "accept", "freeze", "thaw", "operators"]
+Action = Literal["evict", "restart", "cutover", "abort", "accept", "quarantine", "freeze", "thaw", "operators"]
 
 
 class ForceOptions(TypedDict, total=False):

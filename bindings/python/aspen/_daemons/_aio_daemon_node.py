@@ -28,38 +28,41 @@ class DaemonHandle(Supervised, AsyncHandle):
     async def call(self, data: Bytes = b"", *, headers: Headers = None, timeout: float | None = None) -> bytes:
         """As `aspen.DaemonHandle.call`."""
         with Sending(self._node, "daemon_call", self.name, headers) as sent:
-            return await run(_daemons.call(self._node, self.name, data, sent, timeout))
+            return await run(_daemons.call(self._node, self.name, self._life, data, sent, timeout))
 
     async def send(self, data: Bytes = b"", *, headers: Headers = None, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.send`."""
         with Sending(self._node, "daemon_send", self.name, headers) as sent:
-            await run(_daemons.send(self._node, self.name, data, sent, timeout))
+            await run(_daemons.send(self._node, self.name, self._life, data, sent, timeout))
 
     async def subscribe(self, pattern: str, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.subscribe`."""
-        await run(_daemons.subscribe(self._node, self.name, pattern, timeout))
+        await run(_daemons.subscribe(self._node, self.name, self._life, pattern, timeout))
 
     async def migrate(self, to: str | None = None, *, timeout: float | None = None) -> Migration:
         """As `aspen.DaemonHandle.migrate`."""
-        return await run(_daemons.migrate(self._node, self.name, to, timeout))
+        return await run(_daemons.migrate(self._node, self.name, self._life, to, timeout))
 
     async def info(self, *, timeout: float | None = None) -> DaemonInfo:
         """As `aspen.DaemonHandle.info`."""
-        return await run(_daemons.info(self._node, self.name, timeout))
+        return await run(_daemons.info(self._node, self.name, self._life, timeout))
 
     async def statistics(self, *, timeout: float | None = None) -> DaemonStatistics:
         """As `aspen.DaemonHandle.statistics`."""
-        return await run(_daemons.statistics(self._node, self.name, timeout))
+        return await run(_daemons.statistics(self._node, self.name, self._life, timeout))
 
     async def snapshot(self, *, timeout: float | None = None) -> bytes:
         """As `aspen.DaemonHandle.snapshot`."""
         return b"".join(
-            [item async for item in Items(self._node, _daemons.SnapshotParts(self._node, self.name, timeout))]
+            [
+                item
+                async for item in Items(self._node, _daemons.SnapshotParts(self._node, self.name, self._life, timeout))
+            ]
         )
 
     async def snapshot_to(self, file: BinaryIO, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.snapshot_to`."""
-        async for part in Items(self._node, _daemons.SnapshotParts(self._node, self.name, timeout)):
+        async for part in Items(self._node, _daemons.SnapshotParts(self._node, self.name, self._life, timeout)):
             file.write(part)
 
     async def snapshot_to_blob(
@@ -72,19 +75,23 @@ class DaemonHandle(Supervised, AsyncHandle):
         timeout: float | None = None,
     ) -> str:
         """As `aspen.DaemonHandle.snapshot_to_blob`."""
-        return await run(_daemons.snapshot_to_blob(self._node, self.name, replicas, code, pin, ttl, timeout))
+        return await run(
+            _daemons.snapshot_to_blob(self._node, self.name, self._life, replicas, code, pin, ttl, timeout)
+        )
 
     async def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
         """As `aspen.DaemonHandle.quarantined`."""
-        return [item async for item in Items(self._node, _daemons.Quarantine(self._node, self.name, timeout))]
+        return [
+            item async for item in Items(self._node, _daemons.Quarantine(self._node, self.name, self._life, timeout))
+        ]
 
     async def discard(self, id: int, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.discard`."""
-        await run(_daemons.discard(self._node, self.name, id, timeout))
+        await run(_daemons.discard(self._node, self.name, self._life, id, timeout))
 
     async def stop(self, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.stop`."""
-        await run(_daemons.stop(self._node, self.name, timeout))
+        await run(_daemons.stop(self._node, self.name, self._life, timeout))
 
 
 class Daemons(Supervising):
@@ -95,10 +102,17 @@ class Daemons(Supervising):
 
     @opening
     async def register(
-        self, kind: str, factory: Factory, *, version: int = 0, names: Iterable[str] = (), timeout: float | None = None
+        self,
+        kind: str,
+        factory: Factory,
+        *,
+        version: int = 0,
+        names: Iterable[str] = (),
+        event_timeout: float | None = None,
+        timeout: float | None = None,
     ) -> Registration:
         """As `aspen.Daemons.register`. `async def` methods run on this event loop, plain ones on threads."""
-        call = _daemon_host.register(self._node, kind, factory, version, names, handler_loop(), timeout)
+        call = _daemon_host.register(self._node, kind, factory, version, names, event_timeout, handler_loop(), timeout)
         return Registration(await run(call))
 
     @opening
@@ -112,12 +126,12 @@ class Daemons(Supervising):
         **options: Unpack[SpawnOptions],
     ) -> DaemonHandle:
         """As `aspen.Daemons.spawn`."""
-        return DaemonHandle(self._node, await run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
+        return DaemonHandle(self._node, *await run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
 
     @opening
     async def get(self, name: str, *, timeout: float | None = None) -> DaemonHandle:
         """As `aspen.Daemons.get`."""
-        return DaemonHandle(self._node, await run(_daemons.info(self._node, name, timeout)))
+        return DaemonHandle(self._node, await run(_daemons.info(self._node, name, 0, timeout)))
 
     async def verify(self, outputs: Iterable[Output], *, timeout: float | None = None) -> list[CausalLink]:
         """As `aspen.Daemons.verify`."""

@@ -18,7 +18,19 @@ from ..errors import AspenError
 from . import _fleet
 from ._daemon_event import refuse_in_daemon
 from ._daemons import Reference
-from ._fleet import Child, DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo, Strategy, Supervisor, ask, do, name_of
+from ._fleet import (
+    Child,
+    DaemonExit,
+    DaemonGroupInfo,
+    DaemonMember,
+    HostInfo,
+    Strategy,
+    Supervisor,
+    ask,
+    do,
+    life_of,
+    name_of,
+)
 
 
 class DaemonExits(AsyncReader[DaemonExit]):
@@ -33,7 +45,7 @@ class DaemonGroup(_fleet.GroupReference, AsyncHandle):
     ) -> bytes:
         """As `aspen.DaemonGroup.call`."""
         with Sending(self._node, "daemon_call", self.name, headers) as sent:
-            event = (*_fleet.event(data, key), *sent.options())
+            event = (*_fleet.event(data, key), *sent.options(), self._life)
             return await run(ask(self._node, _native.daemon_group_call, _native.Op.reply, timeout, self.name, *event))
 
     async def send(
@@ -41,36 +53,43 @@ class DaemonGroup(_fleet.GroupReference, AsyncHandle):
     ) -> None:
         """As `aspen.DaemonGroup.send`."""
         with Sending(self._node, "daemon_send", self.name, headers) as sent:
-            event = (*_fleet.event(data, key), *sent.options())
+            event = (*_fleet.event(data, key), *sent.options(), self._life)
             await run(do(self._node, _native.daemon_group_send, timeout, self.name, *event))
 
     async def info(self, *, timeout: float | None = None) -> DaemonGroupInfo:
         """As `aspen.DaemonGroup.info`."""
-        return await run(ask(self._node, _native.daemon_group_get, _fleet.read_group, timeout, self.name))
+        return await run(ask(self._node, _native.daemon_group_get, _fleet.read_group, timeout, self.name, self._life))
 
     async def members(self, *, timeout: float | None = None) -> list[DaemonMember]:
         """As `aspen.DaemonGroup.members`."""
-        return await run(ask(self._node, _native.daemon_group_members, _fleet.read_members, timeout, self.name))
+        return await run(
+            ask(self._node, _native.daemon_group_members, _fleet.read_members, timeout, self.name, self._life)
+        )
 
     async def resize(self, size: int, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonGroup.resize`."""
-        await run(do(self._node, _native.daemon_group_resize, timeout, self.name, _fleet.to_count(size, "size")))
+        await run(
+            do(self._node, _native.daemon_group_resize, timeout, self.name, _fleet.to_count(size, "size"), self._life)
+        )
 
     async def add(self, child: Child | Supervisor, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonGroup.add`."""
-        await run(do(self._node, _native.daemon_supervisor_add, timeout, self.name, *_fleet.child_lists([child])))
+        await run(
+            do(self._node, _native.daemon_supervisor_add, timeout, self.name, *_fleet.child_lists([child]), self._life)
+        )
 
     async def remove(self, child: str, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonGroup.remove`."""
-        await run(do(self._node, _native.daemon_supervisor_remove, timeout, self.name, to_name(child, "child name")))
+        arguments = (self.name, to_name(child, "child name"), self._life)
+        await run(do(self._node, _native.daemon_supervisor_remove, timeout, *arguments))
 
     async def resume(self, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonGroup.resume`."""
-        await run(do(self._node, _native.daemon_group_resume, timeout, self.name))
+        await run(do(self._node, _native.daemon_group_resume, timeout, self.name, self._life))
 
     async def stop(self, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonGroup.stop`."""
-        await run(do(self._node, _native.daemon_group_stop, timeout, self.name))
+        await run(do(self._node, _native.daemon_group_stop, timeout, self.name, self._life))
         self._stopped = True
 
 
@@ -79,32 +98,38 @@ class Supervised(Reference):
 
     async def link(self, other: Reference | str, *, trap: bool = False, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.link`."""
-        await run(do(self._node, _native.daemon_link, timeout, self.name, name_of(other), trap))
+        await run(
+            do(self._node, _native.daemon_link, timeout, self.name, name_of(other), trap, self._life, life_of(other))
+        )
 
     async def unlink(self, other: Reference | str, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.unlink`."""
-        await run(do(self._node, _native.daemon_unlink, timeout, self.name, name_of(other)))
+        await run(do(self._node, _native.daemon_unlink, timeout, self.name, name_of(other), self._life, life_of(other)))
 
     async def monitor(self, other: Reference | str, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.monitor`."""
-        await run(do(self._node, _native.daemon_monitor, timeout, self.name, name_of(other)))
+        await run(
+            do(self._node, _native.daemon_monitor, timeout, self.name, name_of(other), self._life, life_of(other))
+        )
 
     async def demonitor(self, other: Reference | str, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.demonitor`."""
-        await run(do(self._node, _native.daemon_demonitor, timeout, self.name, name_of(other)))
+        await run(
+            do(self._node, _native.daemon_demonitor, timeout, self.name, name_of(other), self._life, life_of(other))
+        )
 
     @opening
     async def exits(self, *, timeout: float | None = None) -> DaemonExits:
         """As `aspen.DaemonHandle.exits`."""
-        return DaemonExits(await run(_fleet.exits(self._node, self.name, timeout)))
+        return DaemonExits(await run(_fleet.exits(self._node, self.name, self._life, timeout)))
 
     async def kill(self, message: str = "", *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.kill`."""
-        await run(do(self._node, _native.daemon_kill, timeout, self.name, to_name(message, "message")))
+        await run(do(self._node, _native.daemon_kill, timeout, self.name, to_name(message, "message"), self._life))
 
     async def resume(self, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.resume`."""
-        await run(do(self._node, _native.daemon_resume, timeout, self.name))
+        await run(do(self._node, _native.daemon_resume, timeout, self.name, self._life))
 
 
 class Supervising:
@@ -113,7 +138,9 @@ class Supervising:
     _node: NodeBase
 
     async def _group(self, submit: _fleet.Submit, timeout: float | None, *arguments: object) -> DaemonGroup:
-        return DaemonGroup(self._node, await run(ask(self._node, submit, _fleet.read_group, timeout, *arguments)))
+        return DaemonGroup(
+            self._node, *await run(ask(self._node, submit, _fleet.read_group_and_life, timeout, *arguments))
+        )
 
     @opening
     async def supervise(
@@ -167,7 +194,7 @@ class Supervising:
     ) -> DaemonGroup:
         """As `aspen.Daemons.fork_group`."""
         arguments = _fleet.group_arguments(name_of(parent), name, size, tags, spread, volatile, where)
-        return await self._group(_native.daemon_fork_group, timeout, *arguments)
+        return await self._group(_native.daemon_fork_group, timeout, *arguments, life_of(parent))
 
     @opening
     async def standby_group(
@@ -188,7 +215,8 @@ class Supervising:
     @opening
     async def group(self, name: str, *, timeout: float | None = None) -> DaemonGroup:
         """As `aspen.Daemons.group`."""
-        return await self._group(_native.daemon_group_get, timeout, to_name(name, "group name"))
+        call = ask(self._node, _native.daemon_group_get, _fleet.read_group, timeout, to_name(name, "group name"), 0)
+        return DaemonGroup(self._node, await run(call))
 
     async def groups(self, *, timeout: float | None = None) -> list[DaemonGroupInfo]:
         """As `aspen.Daemons.groups`."""

@@ -326,7 +326,14 @@ class Host(Dispatcher):
 
 
 def register(
-    node: NodeBase, kind: str, factory: Factory, version: int, names: Iterable[str], loop: Loop, timeout: float | None
+    node: NodeBase,
+    kind: str,
+    factory: Factory,
+    version: int,
+    names: Iterable[str],
+    event_timeout: float | None,
+    loop: Loop,
+    timeout: float | None,
 ) -> Call[Host]:
     if isinstance(factory, Daemon):
         raise TypeError(f"register the class {type(factory).__name__}, not an instance of it")
@@ -334,7 +341,8 @@ def register(
     if isinstance(factory, type):
         _check_methods(factory, factory.__name__)
     arguments = to_name(kind, "kind"), True, to_integer(version, "version", low=0), to_prefixes(names)
+    times = to_nanoseconds(event_timeout, "event_timeout"), to_nanoseconds(timeout)
     return Call(
-        partial(_native.daemon_register, node._native, *arguments, to_nanoseconds(timeout)),
+        partial(_native.daemon_register, node._native, *arguments, *times),
         lambda op: Host(node, kind, _native.take_daemon_host(op), factory, loop),
     )

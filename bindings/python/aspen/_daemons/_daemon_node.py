@@ -28,7 +28,8 @@ class Registration(Serving):
 class DaemonHandle(Supervised, Handle):
     """Reaches a daemon wherever it runs. Closing the handle does not stop the daemon.
 
-    Every method raises NotFound once the daemon is stopped.
+    Every method raises NotFound once the daemon is stopped. If the name is then spawned again, a handle from `get`
+    reaches the new daemon, and a handle from `spawn` keeps raising NotFound.
     """
 
     def call(self, data: Bytes = b"", *, headers: Headers = None, timeout: float | None = None) -> bytes:
@@ -38,39 +39,39 @@ class DaemonHandle(Supervised, Handle):
         event's; they raise Unsupported while a member, or the daemon's host, runs an older release.
         """
         with Sending(self._node, "daemon_call", self.name, headers) as sent:
-            return run(_daemons.call(self._node, self.name, data, sent, timeout))
+            return run(_daemons.call(self._node, self.name, self._life, data, sent, timeout))
 
     def send(self, data: Bytes = b"", *, headers: Headers = None, timeout: float | None = None) -> None:
         """Sends an event and returns when it is durable, without waiting for the reply."""
         with Sending(self._node, "daemon_send", self.name, headers) as sent:
-            run(_daemons.send(self._node, self.name, data, sent, timeout))
+            run(_daemons.send(self._node, self.name, self._life, data, sent, timeout))
 
     def subscribe(self, pattern: str, *, timeout: float | None = None) -> None:
         """Delivers the messages of the channels that match `pattern` to the daemon, as events."""
-        run(_daemons.subscribe(self._node, self.name, pattern, timeout))
+        run(_daemons.subscribe(self._node, self.name, self._life, pattern, timeout))
 
     def migrate(self, to: str | None = None, *, timeout: float | None = None) -> Migration:
         """Moves the running daemon to the node with id `to`, or to any other host of its kind.
 
         Errors: NotFound (no such host), RemoteError (`snapshot` or `restore` raised). The daemon then stays put.
         """
-        return run(_daemons.migrate(self._node, self.name, to, timeout))
+        return run(_daemons.migrate(self._node, self.name, self._life, to, timeout))
 
     def info(self, *, timeout: float | None = None) -> DaemonInfo:
         """The daemon's current host, epoch, phase and subscriptions."""
-        return run(_daemons.info(self._node, self.name, timeout))
+        return run(_daemons.info(self._node, self.name, self._life, timeout))
 
     def statistics(self, *, timeout: float | None = None) -> DaemonStatistics:
         """Asks the daemon's host for its statistics. Works while the daemon is busy."""
-        return run(_daemons.statistics(self._node, self.name, timeout))
+        return run(_daemons.statistics(self._node, self.name, self._life, timeout))
 
     def snapshot(self, *, timeout: float | None = None) -> bytes:
         """Takes a checkpoint and returns the state, for `spawn(..., snapshot=)`. Errors: RemoteError."""
-        return b"".join(list(walk(_daemons.SnapshotParts(self._node, self.name, timeout))))
+        return b"".join(list(walk(_daemons.SnapshotParts(self._node, self.name, self._life, timeout))))
 
     def snapshot_to(self, file: BinaryIO, *, timeout: float | None = None) -> None:
         """Like `snapshot`, but streams the state to a buffered binary file."""
-        for part in walk(_daemons.SnapshotParts(self._node, self.name, timeout)):  # asyncio: await
+        for part in walk(_daemons.SnapshotParts(self._node, self.name, self._life, timeout)):  # asyncio: await
             file.write(part)
 
     def snapshot_to_blob(
@@ -83,19 +84,19 @@ class DaemonHandle(Supervised, Handle):
         timeout: float | None = None,
     ) -> str:
         """Like `snapshot`, but stores the state as a blob, with the options of `blobs.put`. Returns its digest."""
-        return run(_daemons.snapshot_to_blob(self._node, self.name, replicas, code, pin, ttl, timeout))
+        return run(_daemons.snapshot_to_blob(self._node, self.name, self._life, replicas, code, pin, ttl, timeout))
 
     def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
-        """The events that were set aside because they crashed the daemon, oldest first."""
-        return list(walk(_daemons.Quarantine(self._node, self.name, timeout)))
+        """The events that were set aside because they crashed the daemon or took too long, oldest first."""
+        return list(walk(_daemons.Quarantine(self._node, self.name, self._life, timeout)))
 
     def discard(self, id: int, *, timeout: float | None = None) -> None:
         """Deletes a quarantined event."""
-        run(_daemons.discard(self._node, self.name, id, timeout))
+        run(_daemons.discard(self._node, self.name, self._life, id, timeout))
 
     def stop(self, *, timeout: float | None = None) -> None:
         """Stops the daemon and deletes its state."""
-        run(_daemons.stop(self._node, self.name, timeout))
+        run(_daemons.stop(self._node, self.name, self._life, timeout))
 
 
 class Daemons(Supervising):
@@ -105,7 +106,14 @@ class Daemons(Supervising):
         self._node = node
 
     def register(
-        self, kind: str, factory: Factory, *, version: int = 0, names: Iterable[str] = (), timeout: float | None = None
+        self,
+        kind: str,
+        factory: Factory,
+        *,
+        version: int = 0,
+        names: Iterable[str] = (),
+        event_timeout: float | None = None,
+        timeout: float | None = None,
     ) -> Registration:
         # asyncio doc: {} `async def` methods run on this event loop, plain ones on threads.
         """Makes this node a host of `kind`. `factory` is a Daemon subclass, or a function that returns a new instance.
@@ -115,9 +123,11 @@ class Daemons(Supervising):
 
         With `names`, it hosts only the daemons whose names start with one of those prefixes.
 
+        An event that takes longer than `event_timeout` seconds is quarantined, and its daemon restarts without it.
+
         Up to 1,024 daemons of a kind run at once, on threads. Errors: AlreadyExists, TypeError (a missing method).
         """
-        call = _daemon_host.register(self._node, kind, factory, version, names, handler_loop(), timeout)
+        call = _daemon_host.register(self._node, kind, factory, version, names, event_timeout, handler_loop(), timeout)
         return Registration(run(call))
 
     def spawn(
@@ -133,11 +143,11 @@ class Daemons(Supervising):
 
         Errors: NotFound (no such host), AlreadyExists (the name), RemoteError (the constructor raised).
         """
-        return DaemonHandle(self._node, run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
+        return DaemonHandle(self._node, *run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
 
     def get(self, name: str, *, timeout: float | None = None) -> DaemonHandle:
         """A handle to an existing daemon. Errors: NotFound."""
-        return DaemonHandle(self._node, run(_daemons.info(self._node, name, timeout)))
+        return DaemonHandle(self._node, run(_daemons.info(self._node, name, 0, timeout)))
 
     def verify(self, outputs: Iterable[Output], *, timeout: float | None = None) -> list[CausalLink]:
         """Checks daemons' outputs, in order of arrival. Raises Corrupt if one is changed, missing or repeated."""

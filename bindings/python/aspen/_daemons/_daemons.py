@@ -113,7 +113,7 @@ class DaemonStatistics:
 
 @dataclass(frozen=True, slots=True)
 class QuarantinedEvent:
-    """An event that was set aside because it crashed its daemon."""
+    """An event that was set aside because it crashed its daemon or took too long."""
 
     id: int
     position: int
@@ -165,7 +165,11 @@ class Migration:
 
 
 def _info(op: _native.Op) -> DaemonInfo:
-    return DaemonInfo(*_native.read_daemon_info(op))
+    return DaemonInfo(*_native.read_daemon_info(op)[:-1])
+
+
+def _info_and_life(op: _native.Op) -> tuple[DaemonInfo, int]:
+    return _info(op), _native.read_daemon_info(op)[-1]
 
 
 def _migration(op: _native.Op) -> Migration:
@@ -213,50 +217,56 @@ def spawn_arguments(
 
 def spawn(
     node: NodeBase, kind: str, name: str, on: str | None, options: SpawnOptions, timeout: float | None
-) -> Call[DaemonInfo]:
+) -> Call[tuple[DaemonInfo, int]]:
     arguments = spawn_arguments(kind, name, on, options, timeout)
-    return Call(partial(_native.daemon_spawn, node._native, *arguments), _info)
+    return Call(partial(_native.daemon_spawn, node._native, *arguments), _info_and_life)
 
 
-def info(node: NodeBase, name: str, timeout: float | None) -> Call[DaemonInfo]:
-    return Call(partial(_native.daemon_get, node._native, to_name(name, "daemon name"), to_nanoseconds(timeout)), _info)
+def info(node: NodeBase, name: str, life: int, timeout: float | None) -> Call[DaemonInfo]:
+    arguments = to_name(name, "daemon name"), life, to_nanoseconds(timeout)
+    return Call(partial(_native.daemon_get, node._native, *arguments), _info)
 
 
-def call(node: NodeBase, name: str, data: Bytes, sent: Sending, timeout: float | None) -> Call[bytes]:
-    arguments = name, to_bytes(data, "event"), replayer(), *sent.options(), to_nanoseconds(timeout)
+def info_and_life(node: NodeBase, name: str, timeout: float | None) -> Call[tuple[DaemonInfo, int]]:
+    return Call(partial(_native.daemon_get, node._native, name, 0, to_nanoseconds(timeout)), _info_and_life)
+
+
+def call(node: NodeBase, name: str, life: int, data: Bytes, sent: Sending, timeout: float | None) -> Call[bytes]:
+    arguments = name, to_bytes(data, "event"), replayer(), *sent.options(), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_call, node._native, *arguments), _native.Op.reply)
 
 
-def send(node: NodeBase, name: str, data: Bytes, sent: Sending, timeout: float | None) -> Call[None]:
-    arguments = name, to_bytes(data, "event"), replayer(), *sent.options(), to_nanoseconds(timeout)
+def send(node: NodeBase, name: str, life: int, data: Bytes, sent: Sending, timeout: float | None) -> Call[None]:
+    arguments = name, to_bytes(data, "event"), replayer(), *sent.options(), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_send, node._native, *arguments), _nothing)
 
 
-def subscribe(node: NodeBase, name: str, pattern: str, timeout: float | None) -> Call[None]:
-    arguments = name, to_name(pattern, "pattern"), to_nanoseconds(timeout)
+def subscribe(node: NodeBase, name: str, life: int, pattern: str, timeout: float | None) -> Call[None]:
+    arguments = name, to_name(pattern, "pattern"), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_subscribe, node._native, *arguments), _nothing)
 
 
-def migrate(node: NodeBase, name: str, to: str | None, timeout: float | None) -> Call[Migration]:
-    arguments = name, _to_host(to, "`to`"), to_nanoseconds(timeout)
+def migrate(node: NodeBase, name: str, life: int, to: str | None, timeout: float | None) -> Call[Migration]:
+    arguments = name, _to_host(to, "`to`"), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_migrate, node._native, *arguments), _migration)
 
 
-def stop(node: NodeBase, name: str, timeout: float | None) -> Call[None]:
-    return Call(partial(_native.daemon_stop, node._native, name, to_nanoseconds(timeout)), _nothing)
+def stop(node: NodeBase, name: str, life: int, timeout: float | None) -> Call[None]:
+    return Call(partial(_native.daemon_stop, node._native, name, life, to_nanoseconds(timeout)), _nothing)
 
 
-def statistics(node: NodeBase, name: str, timeout: float | None) -> Call[DaemonStatistics]:
+def statistics(node: NodeBase, name: str, life: int, timeout: float | None) -> Call[DaemonStatistics]:
     def result(op: _native.Op) -> DaemonStatistics:
         raw = DaemonStatistics(*_native.read_daemon_stats(op))
         return replace(raw, busy=raw.busy / 1e9)
 
-    return Call(partial(_native.daemon_statistics, node._native, name, to_nanoseconds(timeout)), result)
+    return Call(partial(_native.daemon_statistics, node._native, name, life, to_nanoseconds(timeout)), result)
 
 
 def snapshot_to_blob(
     node: NodeBase,
     name: str,
+    life: int,
     replicas: int | None,
     code: str | None,
     pin: str | None,
@@ -264,13 +274,13 @@ def snapshot_to_blob(
     timeout: float | None,
 ) -> Call[str]:
     copies, pin_name, ttl_ns, _, code_text = put_options(replicas, pin, ttl, None, code)
-    arguments = name, copies, pin_name, ttl_ns, code_text, to_nanoseconds(timeout)
+    arguments = name, copies, pin_name, ttl_ns, code_text, life, to_nanoseconds(timeout)
     submit = partial(_native.daemon_snapshot_to_blob, node._native, *arguments)
     return Call(submit, lambda op: _native.read_snapshot_blob(op)[0])
 
 
-def discard(node: NodeBase, name: str, id: int, timeout: float | None) -> Call[None]:
-    arguments = name, to_number(id, "id"), to_nanoseconds(timeout)
+def discard(node: NodeBase, name: str, life: int, id: int, timeout: float | None) -> Call[None]:
+    arguments = name, to_number(id, "id"), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_discard, node._native, *arguments), _nothing)
 
 
@@ -286,16 +296,17 @@ def verify(node: NodeBase, outputs: Iterable[Output], timeout: float | None) -> 
 class SnapshotParts(Pages[bytes]):
     """The first operation takes the snapshot, and the others read it."""
 
-    def __init__(self, node: NodeBase, name: str, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, name: str, life: int, timeout: float | None) -> None:
         self._node = node
         self._name = name
+        self._life = life
         self._timeout_ns = to_nanoseconds(timeout)
         self._id = b""
         self._offset = self._size = 0
 
     def _submit(self, queue: _native.Queue | None, tag: int) -> _native.Op:
         if not self._id:
-            return _native.daemon_snapshot(self._node._native, self._name, self._timeout_ns, queue, tag)
+            return _native.daemon_snapshot(self._node._native, self._name, self._life, self._timeout_ns, queue, tag)
         return _native.daemon_snapshot_read(self._node._native, self._id, self._offset, self._timeout_ns, queue, tag)
 
     def _take(self, op: _native.Op) -> list[bytes]:
@@ -309,14 +320,16 @@ class SnapshotParts(Pages[bytes]):
 
 
 class Quarantine(Pages[QuarantinedEvent]):
-    def __init__(self, node: NodeBase, name: str, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, name: str, life: int, timeout: float | None) -> None:
         self._node = node
         self._name = name
+        self._life = life
         self._timeout_ns = to_nanoseconds(timeout)
         self._after = 0
 
     def _submit(self, queue: _native.Queue | None, tag: int) -> _native.Op:
-        return _native.daemon_quarantined(self._node._native, self._name, self._after, self._timeout_ns, queue, tag)
+        arguments = self._name, self._after, self._life, self._timeout_ns
+        return _native.daemon_quarantined(self._node._native, *arguments, queue, tag)
 
     def _take(self, op: _native.Op) -> list[QuarantinedEvent]:
         page = []
@@ -338,7 +351,7 @@ class Listing(Pages[DaemonInfo]):
         return _native.daemon_list(self._node._native, self._after, self._timeout_ns, queue, tag)
 
     def _take(self, op: _native.Op) -> list[DaemonInfo]:
-        page = [DaemonInfo(*row) for row in _native.read_daemon_info_list(op)]
+        page = [DaemonInfo(*row[:-1]) for row in _native.read_daemon_info_list(op)]
         self._done = not page
         if page:
             self._after = page[-1].name
@@ -348,8 +361,9 @@ class Listing(Pages[DaemonInfo]):
 class Reference:
     """The state of a blocking or asyncio daemon handle."""
 
-    def __init__(self, node: NodeBase, info: DaemonInfo) -> None:
+    def __init__(self, node: NodeBase, info: DaemonInfo, life: int = 0) -> None:
         self._node = node
+        self._life = life  # 0: whichever daemon has the name
         self.name = info.name
         self.kind = info.kind
 

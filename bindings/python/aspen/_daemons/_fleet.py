@@ -105,7 +105,11 @@ class HostInfo:
 
 
 def read_group(op: _native.Op) -> DaemonGroupInfo:
-    return DaemonGroupInfo(*_native.read_daemon_group(op))
+    return DaemonGroupInfo(*_native.read_daemon_group(op)[:-1])
+
+
+def read_group_and_life(op: _native.Op) -> tuple[DaemonGroupInfo, int]:
+    return read_group(op), _native.read_daemon_group(op)[-1]
 
 
 def read_members(op: _native.Op) -> list[DaemonMember]:
@@ -136,6 +140,10 @@ def do(node: NodeBase, submit: Submit, timeout: float | None, *args: object) -> 
 
 def name_of(daemon: Reference | str) -> str:
     return daemon.name if isinstance(daemon, Reference) else to_name(daemon, "daemon name")
+
+
+def life_of(daemon: Reference | str) -> int:
+    return daemon._life if isinstance(daemon, Reference) else 0
 
 
 def to_count(value: int, what: str) -> int:
@@ -211,13 +219,13 @@ def supervisor_arguments(
     )
 
 
-def exits(node: NodeBase, name: str, timeout: float | None) -> Call[Source[DaemonExit]]:
+def exits(node: NodeBase, name: str, life: int, timeout: float | None) -> Call[Source[DaemonExit]]:
     def opened(op: _native.Op) -> Source[DaemonExit]:
         handle = _native.take_daemon_exits(op)
         fetch = partial(_native.daemon_exits_next, handle)
         return Source(node, f"the monitor of {name!r}", handle, fetch, _read_exits, finite=True)
 
-    return ask(node, _native.daemon_exits_open, opened, timeout, name)
+    return ask(node, _native.daemon_exits_open, opened, timeout, name, life)
 
 
 class Listing(Pages[DaemonGroupInfo]):
@@ -230,7 +238,7 @@ class Listing(Pages[DaemonGroupInfo]):
         return self._fetch(self._after, self._timeout_ns, queue, tag)
 
     def _take(self, op: _native.Op) -> list[DaemonGroupInfo]:
-        page = [DaemonGroupInfo(*row) for row in _native.read_daemon_group_list(op)]
+        page = [DaemonGroupInfo(*row[:-1]) for row in _native.read_daemon_group_list(op)]
         self._done, self._after = not page, page[-1].name if page else ""
         return page
 
@@ -238,8 +246,9 @@ class Listing(Pages[DaemonGroupInfo]):
 class GroupReference:
     """The state of a blocking or asyncio group handle."""
 
-    def __init__(self, node: NodeBase, info: DaemonGroupInfo) -> None:
+    def __init__(self, node: NodeBase, info: DaemonGroupInfo, life: int = 0) -> None:
         self._owner = node
+        self._life = life  # 0: whichever group has the name
         self._stopped = False
         self.name = info.name
         self.kind = info.kind

@@ -21,7 +21,19 @@ from .._tracing._interceptors import Sending
 from . import _fleet
 from ._daemon_event import refuse_in_daemon
 from ._daemons import Reference
-from ._fleet import Child, DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo, Strategy, Supervisor, ask, do, name_of
+from ._fleet import (
+    Child,
+    DaemonExit,
+    DaemonGroupInfo,
+    DaemonMember,
+    HostInfo,
+    Strategy,
+    Supervisor,
+    ask,
+    do,
+    life_of,
+    name_of,
+)
 
 
 class DaemonExits(Reader[DaemonExit]):
@@ -29,14 +41,17 @@ class DaemonExits(Reader[DaemonExit]):
 
 
 class DaemonGroup(_fleet.GroupReference, Handle):
-    """A supervisor, or a replica, fork or standby group. Closing the handle does not stop it."""
+    """A supervisor, or a replica, fork or standby group. Closing the handle does not stop it.
+
+    Only a handle from `daemons.group` reaches a later group of the same name. The others raise NotFound.
+    """
 
     def call(
         self, data: Bytes = b"", *, key: Bytes | None = None, headers: Headers = None, timeout: float | None = None
     ) -> bytes:
         """Calls the running members in turn, or always the same one for a `key`. Not for supervisors."""
         with Sending(self._node, "daemon_call", self.name, headers) as sent:
-            event = *_fleet.event(data, key), *sent.options()
+            event = *_fleet.event(data, key), *sent.options(), self._life
             return run(ask(self._node, _native.daemon_group_call, _native.Op.reply, timeout, self.name, *event))
 
     def send(
@@ -44,36 +59,37 @@ class DaemonGroup(_fleet.GroupReference, Handle):
     ) -> None:
         """Like `call`, without waiting for the reply."""
         with Sending(self._node, "daemon_send", self.name, headers) as sent:
-            event = *_fleet.event(data, key), *sent.options()
+            event = *_fleet.event(data, key), *sent.options(), self._life
             run(do(self._node, _native.daemon_group_send, timeout, self.name, *event))
 
     def info(self, *, timeout: float | None = None) -> DaemonGroupInfo:
         """Its current size, and whether a supervisor has given up."""
-        return run(ask(self._node, _native.daemon_group_get, _fleet.read_group, timeout, self.name))
+        return run(ask(self._node, _native.daemon_group_get, _fleet.read_group, timeout, self.name, self._life))
 
     def members(self, *, timeout: float | None = None) -> list[DaemonMember]:
         """The members in order. Reach one with `node.daemons.get(member.name)`."""
-        return run(ask(self._node, _native.daemon_group_members, _fleet.read_members, timeout, self.name))
+        return run(ask(self._node, _native.daemon_group_members, _fleet.read_members, timeout, self.name, self._life))
 
     def resize(self, size: int, *, timeout: float | None = None) -> None:
         """Resizes a replica or standby group. Shrinking deletes the last replicas and their state."""
-        run(do(self._node, _native.daemon_group_resize, timeout, self.name, _fleet.to_count(size, "size")))
+        run(do(self._node, _native.daemon_group_resize, timeout, self.name, _fleet.to_count(size, "size"), self._life))
 
     def add(self, child: Child | Supervisor, *, timeout: float | None = None) -> None:
         """Starts a further child of a supervisor. The name "INNER/NAME" gives it to the nested supervisor INNER."""
-        run(do(self._node, _native.daemon_supervisor_add, timeout, self.name, *_fleet.child_lists([child])))
+        run(do(self._node, _native.daemon_supervisor_add, timeout, self.name, *_fleet.child_lists([child]), self._life))
 
     def remove(self, child: str, *, timeout: float | None = None) -> None:
         """Shuts down the child that was added by this name, and deletes it with its state and its own children."""
-        run(do(self._node, _native.daemon_supervisor_remove, timeout, self.name, to_name(child, "child name")))
+        arguments = self.name, to_name(child, "child name"), self._life
+        run(do(self._node, _native.daemon_supervisor_remove, timeout, *arguments))
 
     def resume(self, *, timeout: float | None = None) -> None:
         """Makes a supervisor that gave up start its children again."""
-        run(do(self._node, _native.daemon_group_resume, timeout, self.name))
+        run(do(self._node, _native.daemon_group_resume, timeout, self.name, self._life))
 
     def stop(self, *, timeout: float | None = None) -> None:
         """Deletes it, with its members and their state."""
-        run(do(self._node, _native.daemon_group_stop, timeout, self.name))
+        run(do(self._node, _native.daemon_group_stop, timeout, self.name, self._life))
         self._stopped = True
 
 
@@ -82,31 +98,31 @@ class Supervised(Reference):
 
     def link(self, other: Reference | str, *, trap: bool = False, timeout: float | None = None) -> None:
         """When one of the two exits abnormally, so does the other. With `trap`, this one gets `on_exit` instead."""
-        run(do(self._node, _native.daemon_link, timeout, self.name, name_of(other), trap))
+        run(do(self._node, _native.daemon_link, timeout, self.name, name_of(other), trap, self._life, life_of(other)))
 
     def unlink(self, other: Reference | str, *, timeout: float | None = None) -> None:
         """Removes a link in both directions."""
-        run(do(self._node, _native.daemon_unlink, timeout, self.name, name_of(other)))
+        run(do(self._node, _native.daemon_unlink, timeout, self.name, name_of(other), self._life, life_of(other)))
 
     def monitor(self, other: Reference | str, *, timeout: float | None = None) -> None:
         """Calls this daemon's `on_exit` when `other` exits."""
-        run(do(self._node, _native.daemon_monitor, timeout, self.name, name_of(other)))
+        run(do(self._node, _native.daemon_monitor, timeout, self.name, name_of(other), self._life, life_of(other)))
 
     def demonitor(self, other: Reference | str, *, timeout: float | None = None) -> None:
         """Removes a monitor."""
-        run(do(self._node, _native.daemon_demonitor, timeout, self.name, name_of(other)))
+        run(do(self._node, _native.daemon_demonitor, timeout, self.name, name_of(other), self._life, life_of(other)))
 
     def exits(self, *, timeout: float | None = None) -> DaemonExits:
         """Monitors the daemon from this program. If it has exited, that exit comes first."""
-        return DaemonExits(run(_fleet.exits(self._node, self.name, timeout)))
+        return DaemonExits(run(_fleet.exits(self._node, self.name, self._life, timeout)))
 
     def kill(self, message: str = "", *, timeout: float | None = None) -> None:
         """Makes the daemon exit with the reason "killed". Its state is kept."""
-        run(do(self._node, _native.daemon_kill, timeout, self.name, to_name(message, "message")))
+        run(do(self._node, _native.daemon_kill, timeout, self.name, to_name(message, "message"), self._life))
 
     def resume(self, *, timeout: float | None = None) -> None:
         """Starts a daemon that has exited, with its state."""
-        run(do(self._node, _native.daemon_resume, timeout, self.name))
+        run(do(self._node, _native.daemon_resume, timeout, self.name, self._life))
 
 
 class Supervising:
@@ -115,7 +131,7 @@ class Supervising:
     _node: NodeBase
 
     def _group(self, submit: _fleet.Submit, timeout: float | None, *arguments: object) -> DaemonGroup:
-        return DaemonGroup(self._node, run(ask(self._node, submit, _fleet.read_group, timeout, *arguments)))
+        return DaemonGroup(self._node, *run(ask(self._node, submit, _fleet.read_group_and_life, timeout, *arguments)))
 
     def supervise(
         self,
@@ -170,7 +186,7 @@ class Supervising:
     ) -> DaemonGroup:
         """Starts `size` daemons "NAME/0", "NAME/1", ... from one snapshot of `parent`."""
         arguments = _fleet.group_arguments(name_of(parent), name, size, tags, spread, volatile, where)
-        return self._group(_native.daemon_fork_group, timeout, *arguments)
+        return self._group(_native.daemon_fork_group, timeout, *arguments, life_of(parent))
 
     def standby_group(
         self,
@@ -189,7 +205,8 @@ class Supervising:
 
     def group(self, name: str, *, timeout: float | None = None) -> DaemonGroup:
         """A handle to an existing supervisor or group. Errors: NotFound."""
-        return self._group(_native.daemon_group_get, timeout, to_name(name, "group name"))
+        call = ask(self._node, _native.daemon_group_get, _fleet.read_group, timeout, to_name(name, "group name"), 0)
+        return DaemonGroup(self._node, run(call))
 
     def groups(self, *, timeout: float | None = None) -> list[DaemonGroupInfo]:
         """All supervisors and groups, sorted by name."""

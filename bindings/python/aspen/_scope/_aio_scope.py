@@ -60,7 +60,7 @@ class Scope(AsyncHandle):
         """As `aspen.Scope.spawn`."""
         arguments = _daemons.spawn_arguments(kind, name, on, options, timeout)
         await run(Call(partial(_native.scope_spawn, self._handle, *arguments), _nothing))
-        return DaemonHandle(self._node, await run(_daemons.info(self._node, name, timeout)))
+        return DaemonHandle(self._node, *await run(_daemons.info_and_life(self._node, name, timeout)))
 
     async def close(self, *, timeout: float | None = None) -> None:
         """As `aspen.Scope.close`."""

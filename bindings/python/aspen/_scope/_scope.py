@@ -62,7 +62,7 @@ class Scope(Handle):
         """Like `node.daemons.spawn`. Errors: Fenced once the scope's lease is lost."""
         arguments = _daemons.spawn_arguments(kind, name, on, options, timeout)
         run(Call(partial(_native.scope_spawn, self._handle, *arguments), _nothing))
-        return DaemonHandle(self._node, run(_daemons.info(self._node, name, timeout)))
+        return DaemonHandle(self._node, *run(_daemons.info_and_life(self._node, name, timeout)))
 
     def close(self, *, timeout: float | None = None) -> None:
         """Cancels the jobs and waits for their handlers, and then shuts down and deletes the daemons.

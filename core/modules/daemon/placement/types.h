@@ -20,6 +20,7 @@ struct GroupInfo {
   std::string kind;  // a GroupKind
   uint32_t size = 0;
   std::string failure;  // why a supervisor gave up
+  uint64_t life = 0;
 };
 
 struct MemberInfo {
