@@ -98,7 +98,7 @@ void Instance::check_event_time() {
   if (now() < began + limit) return event_timer_.arm(began + limit);
   const std::optional<Verdict> verdict = core_.time_out(limit);
   if (!verdict) return;
-  queue_->note_timeout();
+  queue_->note_timeout(now());
   ++services_.totals.event_failures;
   leaving_ = true;
   launch("daemon exit", [this, verdict = *verdict](rt::Cx& cx) { return leave(cx, verdict); });

@@ -39,8 +39,8 @@ DurationNs WorkQueue::delay(TimeNs now) const {
 
 TimeNs WorkQueue::taken_at(uint64_t instance) const {
   const auto first = open_.lower_bound({instance, 0});
-  if (may_be_blocked_ || first == open_.end() || first->first.first != instance) return kNever;
-  return first->second.taken_at;
+  if (silent_since_ != kNever || first == open_.end() || first->first.first != instance) return kNever;
+  return std::max(first->second.taken_at, unblocked_at_);
 }
 
 void WorkQueue::submit(Work work, Done done, Transfer transfer) {
@@ -69,7 +69,7 @@ void WorkQueue::close() {
 
 rt::Task<Result<std::vector<Work>>> WorkQueue::next(rt::Cx& cx) {
   pace_.note_request(cx.now());
-  may_be_blocked_ = false;
+  if (std::exchange(silent_since_, kNever) < cx.now() - kRecheckPeriod) unblocked_at_ = cx.now();
   if (ready_.empty()) behind_since_ = kNever;
   while (!closed_ && ready_.empty()) ASPEN_CO_CHECK(co_await changed_.wait(cx));
   behind_since_ = std::min(behind_since_, cx.now());

@@ -30,10 +30,10 @@ class WorkQueue {
   DurationNs delay(TimeNs now) const;
 
   // When the program took the event whose answer the instance awaits. kNever if it has not, or if it has not
-  // been heard from since note_timeout().
+  // been heard from since note_timeout(). If it was silent for long, the time starts again.
   TimeNs taken_at(uint64_t instance) const;
   // An event has timed out. It may block the whole program, and the events behind it are not to blame.
-  void note_timeout() { may_be_blocked_ = true; }
+  void note_timeout(TimeNs now) { silent_since_ = now; }
 
   // Assigns the work's id.
   void submit(Work work, Done done, Transfer transfer = nullptr);
@@ -71,7 +71,8 @@ class WorkQueue {
   std::set<uint64_t> created_;
   uint64_t last_id_ = 0;
   bool closed_ = false;
-  bool may_be_blocked_ = false;
+  TimeNs silent_since_ = kNever;  // a timeout, until the program asks for work again
+  TimeNs unblocked_at_ = 0;
   module::BatchPace pace_;
   TimeNs behind_since_ = kNever;  // since when the program has not had to wait for work
   rt::Notify changed_;
