@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import inspect
 from collections.abc import Set
-from dataclasses import dataclass, field
+from dataclasses import MISSING, Field, dataclass, field, fields
 from typing import Any
 
 from .._base._keys import to_bytes
@@ -16,6 +16,7 @@ from ._attributes import (
     MUTABLE,
     attributes,
     class_defaults,
+    has_hooks,
     is_json,
     is_mutable,
     layout_of,
@@ -29,6 +30,7 @@ from ._state_proof import PROOF_DEPTH_MAX, Provers, UnprovenError
 from ._state_reader import StateReader, read_keys, written_keys
 from ._state_writer import ABSENT, Attribute, StateWriter, deleted
 
+_NO_NAMES: Set[str] = frozenset()
 _REFUSAL = "the call changed nothing, because its state cannot be stored: "
 
 
@@ -82,7 +84,8 @@ class StateFormat:
         return self._cls.upgrade(value, version) if version < self._version and self._upgrades else value
 
     def _new(self) -> Loaded:
-        if not any(is_mutable(getattr(self._cls, name)) for name in self._class_defaults):
+        defaults = self._class_defaults
+        if not defaults or not any(is_mutable(getattr(self._cls, name)) for name in defaults):
             return Loaded(self._cls())
         loaded = Loaded(self._cls.__new__(self._cls))
         self._own_defaults(loaded)  # first, because __init__ may change them
@@ -105,9 +108,10 @@ class StateFormat:
 
 
 def _encoded(plain: Any) -> bytes:
-    with contextlib.suppress(ValueError):
+    try:
         return "".join(_write(plain, 0)).encode()
-    return to_json(plain, "state")  # it names the field
+    except ValueError:
+        return to_json(plain, "state")  # it names the field
 
 
 class _Attributes(StateFormat):
@@ -156,6 +160,11 @@ class _Attributes(StateFormat):
         return _encoded({name: value for name, value in held.items() if name not in changing} | loaded.unknown)
 
 
+def _may_share(declared: Field[Any]) -> bool:
+    """Whether two new objects can get the same mutable value for the field."""
+    return is_mutable(declared.default) or declared.default_factory not in (MISSING, *MUTABLE)
+
+
 class _Record(StateFormat):
     """For a dataclass or a pydantic model. Unless its types prove it, a changed state is loaded again and compared."""
 
@@ -169,6 +178,8 @@ class _Record(StateFormat):
         self._read_keys = read_keys(cls)
         self._is_root = getattr(cls, "__pydantic_root_model__", False)
         self._names = Names((*self._keys.values(), *getattr(cls, "__private_attributes__", ())))
+        self._may_share_defaults = self._layout.is_model or has_hooks(cls) or any(map(_may_share, fields(cls)))
+        self._has_only_dict = bool(cls.__dictoffset__) and not (self._layout.slots or self._layout.is_model)
         self._used_names = set() if self._layout.is_model else used_names(cls)
 
     def load(self, state: bytes | None, version: int) -> Loaded:
@@ -178,18 +189,20 @@ class _Record(StateFormat):
             remedy = "raise the kind's version and define upgrade()"
             raise TypeError(f"the state that version {version} saved does not fit: {error}; {remedy}") from None
         loaded.state, loaded.version = state, version
-        if not self._names.exact <= loaded.keys:
+        if self._may_share_defaults and not self._names.exact <= loaded.keys:
             self._unshare_fields(loaded)
         loaded.constructed = self._undeclared(loaded.instance)
         for name in loaded.constructed:
             value = attributes(loaded.instance, self._layout)[name]
             if not (is_mutable(value) or _is_plain(value, 1)):
                 loaded.resources[name] = value
-        self._own_defaults(loaded)
+        if self._class_defaults:
+            self._own_defaults(loaded)
         return loaded
 
     def _undeclared(self, instance: Any) -> Set[str]:
-        return attributes(instance, self._layout).keys() - self._layout.declared
+        held = vars(instance) if self._has_only_dict else attributes(instance, self._layout)
+        return _NO_NAMES if self._layout.declared.issuperset(held) else held.keys() - self._layout.declared
 
     def _unshare_fields(self, loaded: Loaded) -> None:
         """A default factory may give every actor the same object."""
@@ -230,7 +243,7 @@ class _Record(StateFormat):
         has_others = loaded.constructed or self._undeclared(loaded.instance)
         if self._provers and len(proven) == len(self._provers) and not has_others:
             if self._is_provable:
-                return _encoded(proven | loaded.unknown)
+                return _encoded(proven | loaded.unknown if loaded.unknown else proven)
             if not getattr(loaded.instance, "__pydantic_extra__", None):
                 state = _encoded(plain := proven | loaded.unknown)
                 if state == loaded.state or self._reload(plain, loaded) == loaded.instance:
