@@ -4,7 +4,7 @@
 # batch that has become slow, or to separate files that define the same file-local name.
 
 aspen_batch(capi backup batch directory housekeeping index info lease machine members node tuple txn watch)
-aspen_batch(capi actors_gen daemon_gen fleet_gen jobs_gen queue_gen scope_gen wasm_gen)
+aspen_batch(capi daemon_gen fleet_gen jobs_gen queue_gen scope_gen wasm_gen)
 aspen_batch(capi backup_test directory_test housekeeping_test transaction_test txn_test)
 aspen_batch(capi capi_test lease_test tuple_test)
 aspen_batch(capi index_test machine_test members_test watch_test)

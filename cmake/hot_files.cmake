@@ -5,13 +5,15 @@ set(ASPEN_HOT base group journal kv module net raft rpc rt store lab_world)
 list(TRANSFORM ASPEN_HOT PREPEND aspen_)
 
 # The hot files of other libraries. Those of one library are one batch.
-aspen_hot(capi arguments channel_gen cq kv kv_call module_call op publish_buffer rpc_gen same_store)
+aspen_hot(capi actors_gen arguments channel_gen cq kv kv_call module_call op publish_buffer rpc_gen same_store)
 aspen_hot(core/kv_service authorization cold_reads member_router member_streams read_queue replica request_streams
   router service step_service system_client watch_client watch_cursor watch_protocol watch_service write_sessions)
 aspen_hot(core/modules/channel channels inbox outbox pattern payload publisher router router_groups sender subscriber
   subscriber_links)
 aspen_hot(core/modules/daemon history inbox instance_events links outbox processor processor_events sender sender_table
   work_queue)
+aspen_hot(core/modules/daemon/actors activation activation_commit actor_archive actor_caller actor_host actor_row
+  actor_storage actors)
 aspen_hot(core/modules/eventlog links machine pages protocol replica_requests state storage writer)
 aspen_hot(core/modules/jobs/board board protocol rows rules runs workers)
 aspen_hot(core/modules/jobs/runs commitments ordered_run run run_log turn_order turns)

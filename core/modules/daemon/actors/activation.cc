@@ -152,9 +152,16 @@ rt::Task<Result<>> Activation::load(rt::Cx& cx) {
 
 // A call must not find an expired actor just because no sweep has come by, nor a doomed one.
 rt::Task<Result<StoredActor>> Activation::read_living(rt::Cx& cx) {
+  // A get is cheaper than a range, and most actors have no header. If one has, its write fails.
+  if (now() >= kind_->reads_headers_until && kind_->options.idle_expiry == 0) {
+    Result<StoredActor> alone = co_await read_actor_row(cx, store(), actor_);
+    if (!alone || (alone->at.revision != 0 ? alone->row.horizon == 0 : !kind_->has_tombstones))
+      co_return alone;
+  }
   for (;;) {
     ASPEN_CO_TRY(StoredActor stored, co_await read_actor(cx, store(), actor_));
     if (!stored.archive.header()) co_return stored;
+    if (stored.at.revision == 0) kind_->has_tombstones = true;
     ASPEN_CO_TRY(const Expiry expiry,
                  co_await expire_actor(cx, services_.daemons, actor_, stored, kind_->options.idle_expiry));
     if (expiry == Expiry::kept) co_return stored;

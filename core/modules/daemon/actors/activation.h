@@ -73,6 +73,8 @@ struct ActorKind {
   size_t woken = 0;                        // by alarms, and still busy
   mesh::Offer offer = {};
   bool retiring = false;
+  TimeNs reads_headers_until = 0;                    // after a write that failed its comparisons
+  bool has_tombstones = false;                       // as far as this host knows
   rt::FairQueue<std::vector<ActorWork>> ready = {};  // by the id of a batch's first item
   module::BatchPace pace = {};
   std::map<std::string, std::shared_ptr<Activation>> actors = {};

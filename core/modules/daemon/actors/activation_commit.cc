@@ -173,6 +173,7 @@ rt::Task<Result<>> Activation::commit(rt::Cx& cx) {
     if (rereads) call.respond(Retry{stored ? "another write came first" : stored.error().message, true});
     return rereads;
   });
+  if (stored) kind_->reads_headers_until = now() + kTimerRecheckPeriod;
   if (stored) ++services_.totals.conflicts;
   const bool lacks_space =
       !stored && (stored.error().code == Code::QUOTA_EXCEEDED || module::is_disk_full(stored.error()));

@@ -129,6 +129,7 @@ void ActorHost::handle(const net::Connection& from, Request request, Respond res
   const auto& query = std::get<ActorQuery>(request.command);
   const std::shared_ptr<ActorKind> hosted = serving(query.kind);
   ActorWaits waits;
+  if (hosted && query.deleted) hosted->has_tombstones = true;
   if (hosted && hosted->actors.contains(request.name)) {
     Activation& actor = *hosted->actors.at(request.name);
     if (query.deleted) actor.forget();

@@ -75,7 +75,7 @@ class Sweep {
 
   bool is_candidate(const Seen& one) const {
     if (!one.exists) return one.header_revision != 0 && one.header_revision < young_tombstone_;
-    return kind_.options.idle_expiry != 0 && one.header_revision < young_actor_;
+    return kind_.options.idle_expiry != 0 ? one.header_revision < young_actor_ : one.header_revision != 0;
   }
 
   rt::Task<> examine_all(rt::Cx& cx, const std::vector<Seen>& seen) {
@@ -108,11 +108,11 @@ class Sweep {
 
   rt::Task<Result<>> expire(rt::Cx& cx, const ActorName& actor, const StoredActor& stored) {
     const DurationNs idle = kind_.options.idle_expiry;
-    if (idle == 0) co_return Result<>();
     ActorHeader header =
         stored.archive.header().value_or(ActorHeader{stored.row.horizon, stored.row.horizon});
-    if (!header.expires && !header.doomed) {  // nobody has recorded its reads, so its time begins now
-      header.expires = true;
+    // Reads are recorded only while the kind has an expiry, so the idle time begins when it gets one.
+    if (header.expires != (idle != 0) && !header.doomed) {
+      header.expires = idle != 0;
       header.time = wall();
       kv::Transaction transaction = unless_changed(actor, stored);
       transaction.then.push_back({.key = actor_key(actor) + Bytes(kActorHeaderSuffix),

@@ -2,7 +2,7 @@
 
 #include <charconv>
 
-#include "core/module/mirror.h"
+#include "core/base/utf8.h"
 
 namespace aspen::daemon {
 namespace {
