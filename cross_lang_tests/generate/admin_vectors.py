@@ -20,7 +20,7 @@ def admin() -> Row:
             valid("request", "freeze", request("freeze", duration=600 * 10**9)),
             valid("request", "operators", request("operators", policy=policy)),
             valid("request", "accept", request("accept", target="visits")),
-            valid("request", "quarantine", request("quarantine", target="visits")),
+            valid("request", "quarantine", request("quarantine", target="visits", position=2)),
         ],
         "invalid": [invalid("request", "action 9", request("accept") | {"action": 9}, "out of range")],
     }

@@ -7,6 +7,7 @@
 #include "core/modules/admin/objects.h"
 #include "core/modules/admin/protections.h"
 #include "core/modules/daemon/placement/edit.h"
+#include "core/modules/daemon/trouble.h"
 #include "core/modules/revocation/revocation_host.h"
 
 namespace aspen::admin {
@@ -179,6 +180,7 @@ rt::Task<Result<ForcedAction>> Admin::force(rt::Cx& cx, std::string action, std:
     daemon::Storage storage(*parts_->context.store, request.target);
     ASPEN_CO_TRY(const daemon::Stored stored, co_await storage.find(cx));
     bind_to_life(request, stored.life);
+    if (request.action == Action::quarantine) request.position = daemon::stuck_position(stored);
   }
   co_return co_await parts_->send(cx, {.request = std::move(request), .dry_run = options.dry_run});
 }

@@ -154,10 +154,15 @@ TEST_F(Administration, AStuckEventIsQuarantined) {
   auto hanging = a_.begin_call("hang");
   EXPECT_EQ(a_.send("b"), "ok");
   ASSERT_TRUE(eventually([&] { return a_.info().phase == "stuck"; }));
+  const Request prepared =
+      parse_request(force(b_, "quarantine", "d", {.dry_run = true}).value().request).value();
   EXPECT_THAT(force(b_, "quarantine", "d").value().effect, HasSubstr("without its event 2"));
   EXPECT_THAT(outcome(hanging.get()), HasSubstr("an operator set it aside"));
   EXPECT_EQ(a_.call("?"), "ab");
   EXPECT_EQ(a_.quarantined().at(0).data, "hang");
+  EXPECT_EQ(a_.send("hang"), "ok");
+  ASSERT_TRUE(eventually([&] { return a_.info().phase == "stuck"; }));
+  EXPECT_THAT(submit(prepared, {}), HasSubstr("no longer stuck in event 2"));
 }
 
 TEST_F(Administration, AnEventThatHadFinishedIsNotQuarantined) {

@@ -23,7 +23,8 @@ daemon::Order order_of(const Request& request) {
   if (request.action >= Action::accept)
     return {.kind = request.action == Action::accept ? accept : quarantine,
             .daemon = request.target,
-            .life = life_of(request)};
+            .life = life_of(request),
+            .position = request.position};
   constexpr std::array kKinds{evict, restart, cutover, abort_migration, freeze, thaw};
   return {kKinds.at(std::to_underlying(request.action)), request.to, request.target, request.duration,
           life_of(request)};

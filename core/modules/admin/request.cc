@@ -66,6 +66,7 @@ std::string arguments_of(const Request& request) {
   if (request.to) return "to " + request.to->to_string();
   if (request.action == Action::freeze)
     return fmt::format("for {} s", static_cast<double>(request.duration) / kSecond);
+  if (request.position != 0) return fmt::format("event {}", request.position);
   if (request.action != Action::operators) return "";
   if (request.policy.required == 0) return "require no signatures";
   return fmt::format("require {} of {}", request.policy.required,

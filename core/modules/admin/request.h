@@ -43,6 +43,7 @@ struct Request {
   Policy policy = {};             // of operators
   WallNs expires = 0;
   Bytes nonce = {};
+  uint64_t position = 0;  // of quarantine: the event that the daemon must be stuck in; 0: any
 
   static void fields(auto& self, auto& field) {
     field("network", self.network);
@@ -53,6 +54,7 @@ struct Request {
     field("policy", self.policy);
     field("expires", self.expires);
     field("nonce", self.nonce, {.max = kNonceBytes});
+    if (self.action == Action::quarantine) field("position", self.position);
   }
 };
 

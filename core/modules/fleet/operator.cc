@@ -99,6 +99,10 @@ rt::Task<Result<std::string>> Operator::plan(rt::Cx& cx, Order order, bool dry_r
 rt::Task<Result<std::string>> Operator::plan_daemon(rt::Cx& cx, const Order& order, Edit& edit) {
   ASPEN_CO_TRY(Stored stored, co_await services_.storage(order.daemon, order.life).find(cx));
   if (order.kind == Order::Kind::accept) co_return plan_accept(order.daemon, std::move(stored), edit);
+  if (order.position != 0 && order.position != stuck_position(stored)) {
+    co_return fail(Code::NOT_FOUND, "{} is no longer stuck in event {}, for which the request was prepared",
+                   label(order.daemon), order.position);
+  }
   if (order.kind == Order::Kind::quarantine)
     co_return co_await plan_quarantine(cx, order.daemon, std::move(stored), edit);
   if (order.kind != Order::Kind::evict && order.kind != Order::Kind::restart)

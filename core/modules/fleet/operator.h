@@ -31,6 +31,7 @@ struct Order {
   std::string daemon = {};          // from evict on
   DurationNs duration = 0;          // of a freeze
   uint64_t life = 0;                // that the daemon must have; 0: any
+  uint64_t position = 0;            // of quarantine: the event that it must be stuck in; 0: any
 };
 
 class Operator {
