@@ -125,7 +125,8 @@ int32_t aspen_actor_register(aspen_node_t* node, const char* kind,
                                   .method_timeout = in.duration("method_timeout_ns", given.method_timeout_ns),
                                   .method_timeouts = in.text_list("method_timeouts", given.method_timeouts,
                                                                   given.method_timeouts_count),
-                                  .idle_expiry = in.duration("idle_expiry_ns", given.idle_expiry_ns)}},
+                                  .idle_expiry = in.duration("idle_expiry_ns", given.idle_expiry_ns),
+                                  .overdue_max = given.overdue_max}},
                    &kActorHostKind);
 }
 
@@ -202,9 +203,9 @@ int32_t aspen_actor_delete(aspen_node_t* node, const char* kind, const char* id,
                            const aspen_actor_options_t* options, aspen_cq_t* queue, uint64_t tag,
                            aspen_op_t** op) {
   capi::ModuleCall in({.name = "actor_delete"}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Actors::remove, std::tuple{in.text("kind", kind), in.text("id", id)},
-                   capi::Plain{});
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Actors::remove,
+                   std::tuple{in.text("kind", kind), in.text("id", id), given.caller}, capi::Plain{});
 }
 
 int32_t aspen_actor_set_state(aspen_node_t* node, const char* kind, const char* id, const void* state,

@@ -56,10 +56,7 @@ func (a *Actors) Call(ctx context.Context, kind, id, method string, args ...any)
 			return Body{}, localError(ErrInvalidArgument, "the idempotency key is empty")
 		}
 	}
-	var caller uint64
-	if running := CurrentActor(ctx); running != nil && running.host.node.storeHandle == a.node.storeHandle {
-		caller = running.work
-	}
+	caller := a.caller(ctx)
 	op := Operation{Kind: OperationActorCall, Name: kind + "." + method}
 	reply, err := sendFor(ctx, a.node, op, func(ctx context.Context, out outgoing) ([]byte, error) {
 		return apiActorCall(ctx, a.node, kind, id, method, params, caller, out.headers, key)
@@ -68,6 +65,13 @@ func (a *Actors) Call(ctx context.Context, kind, id, method string, args ...any)
 		reply = []byte("null")
 	}
 	return Body{Data: reply, JSON: true}, err
+}
+
+func (a *Actors) caller(ctx context.Context) uint64 {
+	if running := CurrentActor(ctx); running != nil && running.host.node.storeHandle == a.node.storeHandle {
+		return running.work
+	}
+	return 0
 }
 
 // CallActor is Actors.Call for a result of type R, which is checked as Decode does.
@@ -138,7 +142,7 @@ func (a *Actors) Info(ctx context.Context, kind, id string) (ActorInfo, error) {
 
 // Delete deletes an actor's state, timers, outputs and dead letters. A later call creates it again. Errors: ErrNotFound.
 func (a *Actors) Delete(ctx context.Context, kind, id string) error {
-	return apiActorDelete(ctx, a.node, kind, id)
+	return apiActorDelete(ctx, a.node, kind, id, a.caller(ctx))
 }
 
 // List returns one page of the actors whose Name sorts after after; it is empty at the end. An empty kind means all.

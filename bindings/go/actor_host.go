@@ -83,7 +83,7 @@ func (a *Actors) Register(ctx context.Context, kind string, create func() any, o
 		return nil, err
 	}
 	host.handle, err = apiActorRegister(ctx, a.node, kind, host.options.Version, true,
-		names, host.options.MethodTimeout, timeouts, host.options.IdleExpiry)
+		names, host.options.MethodTimeout, timeouts, host.options.IdleExpiry, 0)
 	if err != nil {
 		return nil, err
 	}

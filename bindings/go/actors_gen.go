@@ -123,7 +123,7 @@ func (h *apiActorHost) free() { C.aspen_actor_host_free(h.pointer) }
 
 // apiActorRegister makes this node a host of the actors of `kind`. It needs the permission `daemon` on
 // `KIND/`.
-func apiActorRegister(ctx context.Context, node *Node, kind string, version uint32, batches bool, methods []string, methodTimeout time.Duration, methodTimeouts []string, idleExpiry time.Duration) (result *apiActorHost, err error) {
+func apiActorRegister(ctx context.Context, node *Node, kind string, version uint32, batches bool, methods []string, methodTimeout time.Duration, methodTimeouts []string, idleExpiry time.Duration, overdueMax uint32) (result *apiActorHost, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -133,6 +133,7 @@ func apiActorRegister(ctx context.Context, node *Node, kind string, version uint
 	cMethodTimeoutNs := C.int64_t(methodTimeout)
 	cMethodTimeouts := in.textList("methodTimeouts", methodTimeouts)
 	cIdleExpiryNs := C.int64_t(idleExpiry)
+	cOverdueMax := C.uint32_t(overdueMax)
 	options := C.aspen_actor_register_options_t{struct_size: C.sizeof_aspen_actor_register_options_t, timeout_ns: timeout(ctx)}
 	options.version = cVersion
 	options.batches = cBatches
@@ -140,6 +141,7 @@ func apiActorRegister(ctx context.Context, node *Node, kind string, version uint
 	options.method_timeout_ns = cMethodTimeoutNs
 	options.method_timeouts, options.method_timeouts_count = cMethodTimeouts, C.size_t(len(methodTimeouts))
 	options.idle_expiry_ns = cIdleExpiryNs
+	options.overdue_max = cOverdueMax
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_actor_register(node.pointer, cKind, &options, queue, tag, op)
 	})
@@ -282,12 +284,14 @@ func apiActorList(ctx context.Context, node *Node, after string, kind string) (r
 
 // apiActorDelete deletes an actor's state, timers, undelivered outputs and dead letters. A later call
 // creates it again.
-func apiActorDelete(ctx context.Context, node *Node, kind string, id string) error {
+func apiActorDelete(ctx context.Context, node *Node, kind string, id string, caller uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
 	cId := in.text("id", id)
+	cCaller := C.uint64_t(caller)
 	options := C.aspen_actor_options_t{struct_size: C.sizeof_aspen_actor_options_t, timeout_ns: timeout(ctx)}
+	options.caller = cCaller
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_actor_delete(node.pointer, cKind, cId, &options, queue, tag, op)
 	})

@@ -1451,6 +1451,8 @@ typedef struct aspen_actor_register_options {
   size_t method_timeouts_count;
   int64_t idle_expiry_ns; /* an actor without calls for this long is deleted, unless it has timers, outputs or
                              dead letters; 0: never */
+  uint32_t overdue_max;   /* for a host whose methods block threads: it takes no calls while this many have
+                             timed out and not returned; 0: no limit */
 } aspen_actor_register_options_t;
 ASPEN_API void aspen_actor_register_options_init(aspen_actor_register_options_t* options, size_t struct_size);
 
@@ -1463,6 +1465,7 @@ ASPEN_API int32_t aspen_actor_register(aspen_node_t* node, const char* kind,
 typedef struct aspen_actor_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
+  uint64_t caller;    /* as in a call; a method cannot delete its own actor */
 } aspen_actor_options_t;
 ASPEN_API void aspen_actor_options_init(aspen_actor_options_t* options, size_t struct_size);
 

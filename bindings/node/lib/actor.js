@@ -64,7 +64,7 @@ class Actors {
     const version = kindVersion(given);
     const declared = declare(Class, version);
     const handle = await invoke(api.actorRegister, this.#owner.handle, call, text(kind, 'kind'), version, true,
-      [...declared.methods], ...methodTimeouts(methodTimeoutMs), nanoseconds(idleExpiryMs, 'idleExpiryMs'));
+      [...declared.methods], ...methodTimeouts(methodTimeoutMs), nanoseconds(idleExpiryMs, 'idleExpiryMs'), 0);
     this.#owner.hostsDaemons = true;
     return new ActorHost(this.#owner, handle, kind, declared);
   }
@@ -80,8 +80,7 @@ class Actors {
   async call(kind, id, method, args, options) {
     const name = `${text(kind, 'kind')}.${text(method, 'method')}`;
     const params = encodeArguments(args);
-    const running = inActor.getStore();
-    const caller = running?.owner === this.#owner ? running.work : 0n;
+    const caller = this.#caller();
     return sending(this.#owner, { kind: 'actor_call', name }, options, async (final) => {
       const { headers, returns, idempotencyKey, ...call } = knownOptions(final, 'headers', 'returns', 'idempotencyKey');
       const read = replyReader(returns);
@@ -91,6 +90,11 @@ class Actors {
     });
   }
 
+  #caller() {
+    const running = inActor.getStore();
+    return running?.owner === this.#owner ? running.work : 0n;
+  }
+
   /** @type {aspen.Actors['info']} */
   async info(kind, id, options) {
     return toInfo(await invoke(api.actorGet, this.#owner.handle, options, text(kind, 'kind'), text(id, 'id')));
@@ -98,7 +102,7 @@ class Actors {
 
   /** @type {aspen.Actors['delete']} */
   async delete(kind, id, options) {
-    await invoke(api.actorDelete, this.#owner.handle, options, text(kind, 'kind'), text(id, 'id'));
+    await invoke(api.actorDelete, this.#owner.handle, options, text(kind, 'kind'), text(id, 'id'), this.#caller());
   }
 
   /**

@@ -82,7 +82,7 @@ export interface ActorInfo {
 
 /** Makes this node a host of the actors of `kind`. It needs the permission `daemon` on `KIND/`. */
 export function actorRegister(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, version: number, batches: boolean, methods: readonly string[], methodTimeoutNs: number, methodTimeouts: readonly string[], idleExpiryNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, version: number, batches: boolean, methods: readonly string[], methodTimeoutNs: number, methodTimeouts: readonly string[], idleExpiryNs: number, overdueMax: number,
 ): Promise<ActorHostHandle>;
 
 /** Waits for calls. They can run at the same time, except for one that `follows`. An item that failed, or
@@ -129,7 +129,7 @@ export function actorList(
 
 /** Deletes an actor's state, timers, undelivered outputs and dead letters. A later call creates it again. */
 export function actorDelete(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, id: string,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, id: string, caller: bigint,
 ): Promise<void>;
 
 /** Replaces an actor's stored state, to repair it. It needs no host, and keeps the timers and outputs. */

@@ -53,6 +53,7 @@ Napi::Value actor_register(Info info) {
   const auto c_method_timeout_ns = in.number<int64_t>("methodTimeoutNs");
   const auto c_method_timeouts = in.text_list("methodTimeouts");
   const auto c_idle_expiry_ns = in.number<int64_t>("idleExpiryNs");
+  const auto c_overdue_max = in.number<uint32_t>("overdueMax");
   if (!in.valid()) return in.throw_error();
   aspen_actor_register_options_t options;
   aspen_actor_register_options_init(&options, sizeof options);
@@ -65,6 +66,7 @@ Napi::Value actor_register(Info info) {
   options.method_timeouts = c_method_timeouts.data();
   options.method_timeouts_count = c_method_timeouts.size();
   options.idle_expiry_ns = c_idle_expiry_ns;
+  options.overdue_max = c_overdue_max;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_actor_register(node, c_kind, &options, queue, tag, op);
   };
@@ -196,10 +198,12 @@ Napi::Value actor_delete(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_kind = in.text("kind");
   const auto c_id = in.text("id");
+  const auto c_caller = in.bigint("caller");
   if (!in.valid()) return in.throw_error();
   aspen_actor_options_t options;
   aspen_actor_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.caller = c_caller;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_actor_delete(node, c_kind, c_id, &options, queue, tag, op);
   };

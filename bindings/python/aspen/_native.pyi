@@ -473,7 +473,7 @@ def read_actor_dead_letter_list(op: Op, /) -> list[tuple[str, str, str, str, byt
     """(name, kind, id, method, params, timer, sender, reason, failed_at_ms)"""
 
 def actor_register(
-    node: Node, kind: str, version: int, batches: bool, methods: list[str], method_timeout_ns: int, method_timeouts: list[str], idle_expiry_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, version: int, batches: bool, methods: list[str], method_timeout_ns: int, method_timeouts: list[str], idle_expiry_ns: int, overdue_max: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Makes this node a host of the actors of `kind`. It needs the permission `daemon` on `KIND/`.
     Result: take_actor_host."""
@@ -521,7 +521,7 @@ def actor_list(
     empty page is the end. Result: read_actor_info_list."""
 
 def actor_delete(
-    node: Node, kind: str, id: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, id: str, caller: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Deletes an actor's state, timers, undelivered outputs and dead letters. A later call creates it
     again."""

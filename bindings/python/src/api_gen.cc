@@ -30,8 +30,8 @@ py::tuple actor_info_tuple(const aspen_actor_info_t& from) {
 
 Op actor_register(Node& node, const py::str& kind, uint32_t version, bool batches,
                   const std::vector<py::str>& methods, int64_t method_timeout_ns,
-                  const std::vector<py::str>& method_timeouts, int64_t idle_expiry_ns, int64_t timeout_ns,
-                  Queue* queue, uint64_t tag) {
+                  const std::vector<py::str>& method_timeouts, int64_t idle_expiry_ns, uint32_t overdue_max,
+                  int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_version = version;
   const auto c_batches = static_cast<uint8_t>(batches);
@@ -39,6 +39,7 @@ Op actor_register(Node& node, const py::str& kind, uint32_t version, bool batche
   const auto c_method_timeout_ns = method_timeout_ns;
   const auto c_method_timeouts = c_text_list("method_timeouts", method_timeouts);
   const auto c_idle_expiry_ns = idle_expiry_ns;
+  const auto c_overdue_max = overdue_max;
   const auto c_timeout_ns = timeout_ns;
   aspen_actor_register_options_t options;
   aspen_actor_register_options_init(&options, sizeof options);
@@ -51,6 +52,7 @@ Op actor_register(Node& node, const py::str& kind, uint32_t version, bool batche
   options.method_timeouts = c_method_timeouts.data();
   options.method_timeouts_count = c_method_timeouts.size();
   options.idle_expiry_ns = c_idle_expiry_ns;
+  options.overdue_max = c_overdue_max;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_actor_register(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
@@ -149,14 +151,16 @@ Op actor_list(Node& node, const py::str& after, const py::str& kind, int64_t tim
   return made(status, op, "aspen_actor_list");
 }
 
-Op actor_delete(Node& node, const py::str& kind, const py::str& id, int64_t timeout_ns, Queue* queue,
-                uint64_t tag) {
+Op actor_delete(Node& node, const py::str& kind, const py::str& id, uint64_t caller, int64_t timeout_ns,
+                Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_id = c_text("id", id);
+  const auto c_caller = caller;
   const auto c_timeout_ns = timeout_ns;
   aspen_actor_options_t options;
   aspen_actor_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.caller = c_caller;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_actor_delete(node.handle(), c_kind, c_id, &options, queue_of({queue, tag}), tag, &op);

@@ -5,6 +5,7 @@ import dataclasses
 import json
 import threading
 import time
+from collections import deque
 from concurrent.futures import ThreadPoolExecutor
 
 import aspen
@@ -239,3 +240,84 @@ def test_tickets_decide_who_reads_retries_and_discards(tmp_path, world):
             admin.actors.discard(to_cy)
             admin.actors.delete(world, "ada")
         assert letters(member, 0) == []
+
+
+def test_an_actor_in_use_does_not_expire(tmp_path):
+    def basket(**options):
+        @aspen.actor("basket", **options)
+        @dataclasses.dataclass
+        class Basket:
+            count: int = 0
+
+            def add(self, seconds: float) -> int:
+                time.sleep(seconds)
+                self.count += 1
+                return self.count
+
+            def read(self) -> int:
+                return self.count
+
+        return Basket
+
+    with InProcessCluster(tmp_path) as cluster, aspen.connect(cluster.ticket) as node:
+        node.actors.register(basket(idle_expiry=2))
+        ids = [f"reader-{number}" for number in range(8)]
+        for id in *ids, "idle", "slow":
+            node.actors.call("basket", id, "add", [0])
+        with aspen.connect(cluster.ticket) as other, ThreadPoolExecutor() as pool:
+            slow = pool.submit(node.actors.call, "basket", "slow", "add", [4], timeout=WAIT)
+            other.actors.register(basket())  # half of the readers move to a host without the option
+            while not slow.done():
+                assert [node.actors.call("basket", id, "read") for id in ids] == [1] * 8
+                time.sleep(0.1)
+            assert slow.result() == 2
+        wait_until(lambda: "idle" not in [one.id for one in node.actors.list()])
+
+
+def test_a_host_whose_threads_are_blocked_says_so(embedded, world, monkeypatch):
+    monkeypatch.setattr("aspen._actors._actor_host._THREADS_MAX", 4)
+    embedded.actors.register(world)
+    for id in "ab":
+        with pytest.raises(aspen.DeadlineExceeded, match="unchanged by hang"):
+            embedded.actors.get(world, id).hang(1)
+    with pytest.raises(aspen.DeadlineExceeded, match="still block their threads"):
+        embedded.actors.get(world, "c", timeout=1).balance()
+    world.released.set()
+    assert embedded.actors.get(world, "c", timeout=WAIT).balance() == 0
+
+
+def test_a_method_cannot_delete_its_own_actor(embedded):
+    @aspen.actor("session")
+    class Session:
+        def end(self, id):
+            embedded.actors.delete("session", id)
+
+        def begin(self):
+            pass
+
+    embedded.actors.register(Session)
+    embedded.actors.get(Session, "a").begin()
+    with pytest.raises(aspen.RemoteError, match="cannot be deleted by its own call"):
+        embedded.actors.get(Session, "a").end("a")
+    embedded.actors.get(Session, "b").end("a")
+    assert [one.id for one in embedded.actors.list()] == ["b"]
+
+
+def test_a_bounded_deque_keeps_its_bound(embedded):
+    pydantic = pytest.importorskip("pydantic")
+
+    @aspen.actor("window")
+    class Window(pydantic.BaseModel):
+        hits: deque[int] = pydantic.Field(default_factory=lambda: deque(maxlen=3))
+
+        def hit(self, time: int) -> list[int]:
+            self.hits.append(time)
+            return list(self.hits)
+
+        def widen(self) -> None:
+            self.hits = deque(self.hits, 9)
+
+    embedded.actors.register(Window)
+    assert [embedded.actors.get(Window, "a").hit(time) for time in range(6)][-1] == [3, 4, 5]
+    with pytest.raises(aspen.RemoteError, match=r"hits.*maxlen"):
+        embedded.actors.get(Window, "a").widen()

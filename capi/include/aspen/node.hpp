@@ -121,6 +121,7 @@ class Node : public detail::StoreOperations {
   // Hosts a kind of actors. When the host is closed, running calls end and further ones go to other hosts.
   Server host_actors(std::string_view kind, ActorFactory create, ActorRegisterOptions options = {}) const {
     options.batches = true;
+    if (options.overdue_max == 0) options.overdue_max = kHandlerThreadsMax / 2;
     return detail::run_server(actor_register(kind, options).get(),
                               detail::ActorDispatcher(std::move(create), options.version));
   }

@@ -131,11 +131,17 @@ struct detail::From<ActorInfo> {
   static constexpr auto list = aspen_op_actor_info_list;
 };
 
+struct ActorOptions {
+  Duration timeout{};  // 0: the default
+  uint64_t caller{};   // as in a call; a method cannot delete its own actor
+};
+
 namespace detail {
-inline aspen_actor_options_t actor_options(Arguments&, const Options& options) {
+inline aspen_actor_options_t actor_options(Arguments&, const ActorOptions& options) {
   aspen_actor_options_t c;
   aspen_actor_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
+  c.caller = options.caller;
   return c;
 }
 }  // namespace detail
@@ -151,6 +157,8 @@ struct ActorRegisterOptions {
   Strings method_timeouts{};  // exceptions from it, each METHOD=NANOSECONDS
   Duration idle_expiry{};  // an actor without calls for this long is deleted, unless it has timers, outputs
                            // or dead letters; 0: never
+  uint32_t overdue_max{};  // for a host whose methods block threads: it takes no calls while this many have
+                           // timed out and not returned; 0: no limit
 };
 
 namespace detail {
@@ -167,6 +175,7 @@ inline aspen_actor_register_options_t actor_register_options(Arguments& in,
   c.method_timeouts = in.text_list(options.method_timeouts);
   c.method_timeouts_count = options.method_timeouts.size();
   c.idle_expiry_ns = options.idle_expiry.count();
+  c.overdue_max = options.overdue_max;
   return c;
 }
 }  // namespace detail
@@ -4313,7 +4322,7 @@ class ActorHost : public detail::Handle<aspen_actor_host_t, aspen_actor_host_fre
   // Waits for calls. They can run at the same time, except for one that `follows`. An item that failed, or
   // whose new state is over the limit, leaves the state that it got. An empty batch means that the handle
   // is closed.
-  Op<std::vector<ActorWork>> next(const Options& options = {}) const {
+  Op<std::vector<ActorWork>> next(const ActorOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::actor_options(in, options);
       return aspen_actor_host_next(handle(), &c, nullptr, 0, op);
@@ -5633,7 +5642,8 @@ class ModuleOperations {
   }
 
   // Reads a stored actor, without running it. Errors: NOT_FOUND, PERMISSION_DENIED.
-  Op<ActorInfo> actor_get(std::string_view kind, std::string_view id, const Options& options = {}) const {
+  Op<ActorInfo> actor_get(std::string_view kind, std::string_view id,
+                          const ActorOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::actor_options(in, options);
       return aspen_actor_get(handle(), in.text(kind), in.text(id), &c, nullptr, 0, op);
@@ -5652,7 +5662,7 @@ class ModuleOperations {
 
   // Deletes an actor's state, timers, undelivered outputs and dead letters. A later call creates it again.
   // Errors: NOT_FOUND, PERMISSION_DENIED.
-  Op<> actor_delete(std::string_view kind, std::string_view id, const Options& options = {}) const {
+  Op<> actor_delete(std::string_view kind, std::string_view id, const ActorOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::actor_options(in, options);
       return aspen_actor_delete(handle(), in.text(kind), in.text(id), &c, nullptr, 0, op);
@@ -5682,7 +5692,7 @@ class ModuleOperations {
 
   // Runs a dead letter's call again. If that succeeds, it counts once and the letter is gone; otherwise the
   // letter stays. Errors: NOT_FOUND, REMOTE_ERROR, PERMISSION_DENIED.
-  Op<> actor_retry(std::string_view letter, const Options& options = {}) const {
+  Op<> actor_retry(std::string_view letter, const ActorOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::actor_options(in, options);
       return aspen_actor_retry(handle(), in.text(letter), &c, nullptr, 0, op);
@@ -5690,7 +5700,7 @@ class ModuleOperations {
   }
 
   // Deletes a dead letter. Errors: NOT_FOUND, PERMISSION_DENIED.
-  Op<> actor_discard(std::string_view letter, const Options& options = {}) const {
+  Op<> actor_discard(std::string_view letter, const ActorOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::actor_options(in, options);
       return aspen_actor_discard(handle(), in.text(letter), &c, nullptr, 0, op);

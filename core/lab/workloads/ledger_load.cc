@@ -125,7 +125,7 @@ rt::Task<Result<>> LedgerLoad::act(rt::Cx& cx, Visit at) {
     co_return Result<>();
   });
   if (at.random.chance(0.5) && co_await cx.sleep(at.random.exponential(50 * kMillisecond)) && !at.dead())
-    std::ignore = co_await accounts_at(at).remove(cx, kAccountKind, kPassingActor);
+    std::ignore = co_await accounts_at(at).remove(cx, kAccountKind, kPassingActor, 0);
   co_await calls.close();
   co_return Result<>();
 }

@@ -111,11 +111,14 @@ def call(
             error.applied = "maybe"
             raise
 
-    running = in_actor.get()
-    caller = running._work if running is not None and running._node is node._native else 0
-    arguments = names[0], to_name(names[1], "actor id"), to_name(names[2], "method"), data, caller
+    arguments = names[0], to_name(names[1], "actor id"), to_name(names[2], "method"), data, _caller(node)
     options = to_headers(sent.headers), "" if key is None else _to_key(key), to_nanoseconds(timeout)
     return Call(partial(_native.actor_call, node._native, *arguments, *options), result)
+
+
+def _caller(node: NodeBase) -> int:
+    running = in_actor.get()
+    return running._work if running is not None and running._node is node._native else 0
 
 
 def _to_key(key: str) -> str:
@@ -132,7 +135,7 @@ def info(node: NodeBase, actor: type | str, id: str, timeout: float | None) -> C
 
 
 def delete(node: NodeBase, actor: type | str, id: str, timeout: float | None) -> Call[None]:
-    arguments = kind_of(actor), to_name(id, "actor id"), to_nanoseconds(timeout)
+    arguments = kind_of(actor), to_name(id, "actor id"), _caller(node), to_nanoseconds(timeout)
     return Call(partial(_native.actor_delete, node._native, *arguments), _nothing)
 
 

@@ -148,6 +148,6 @@ def register(node: NodeBase, cls: type, loop: Loop, timeout: float | None) -> Ca
     kind, version, method_timeout_ns, method_timeouts, idle_expiry_ns = declared.declared
     options = version, True, list(declared.methods), method_timeout_ns, method_timeouts, idle_expiry_ns
     return Call(
-        partial(_native.actor_register, node._native, kind, *options, to_nanoseconds(timeout)),
+        partial(_native.actor_register, node._native, kind, *options, _THREADS_MAX // 2, to_nanoseconds(timeout)),
         lambda op: Host(node, declared, _native.take_actor_host(op), loop),
     )

@@ -6,7 +6,7 @@ import contextlib
 import dataclasses
 import inspect
 import typing
-from collections import Counter, OrderedDict, defaultdict
+from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterable
 from typing import Any
 
@@ -158,17 +158,19 @@ def _restore(record: Any, decoders: dict[str, Decoder], value: dict[str, Any]) -
 
 
 def _special_maps(fields: Iterable[tuple[str, Any, Any]]) -> dict[str, Any]:
-    """From names, types and default factories: the defaults that are a defaultdict, a Counter or an OrderedDict."""
+    """From names, types and default factories: defaults that are a defaultdict, Counter, OrderedDict or deque."""
     maps = {}
     for name, hint, factory in fields:
-        if (typing.get_origin(hint) or hint) in _annotations.MAPS:
+        if (typing.get_origin(hint) or hint) in (*_annotations.MAPS, deque):
             with contextlib.suppress(Exception):  # there may be no factory, or one that works only in a call
-                if type(default := factory()) in _SPECIAL_MAPS:
+                if type(default := factory()) in (*_SPECIAL_MAPS, deque):
                     maps[name] = default
     return maps
 
 
 def _like(default: Any, value: Any) -> Any:
+    if type(value) is type(default) is deque:
+        return deque(value, default.maxlen)
     if type(value) is not dict or type(default) not in _SPECIAL_MAPS:
         return value
     if type(default) is not defaultdict:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+from collections import deque
 from collections.abc import Iterable, Mapping
 from datetime import datetime
 from typing import Any
@@ -114,6 +115,8 @@ class StateWriter:
             for key in left.keys() ^ loaded.keys():
                 raise MismatchError(f"the key {key!a:.40} would not load as it is; use keys of the declared type")
             self._compare_members((key, item, loaded[key]) for key, item in left.items())
+        elif kind is deque and left.maxlen != getattr(loaded, "maxlen", left.maxlen):
+            raise MismatchError("this deque would load with another maxlen; set that in the field's default factory")
         elif _are_sequences(left, loaded) and len(left) == len(loaded):
             self._compare_members(zip(range(len(left)), left, loaded, strict=True))
         elif kind is type(loaded) and kind.__eq__ is _SAME_OBJECT and not isinstance(left, enum.Enum):

@@ -103,6 +103,9 @@ void Activation::advance() {
     return;
   }
   if (loaded_ && running_.empty() && !has_many_claims()) dispatch();
+  // The actor must not expire while its method runs.
+  if (kind_->options.idle_expiry != 0 && loaded_ && !running_.empty() && row_.state)
+    dirty_ = dirty_ || archive_.records_use(archive_terms());
   if (!busy_ && !loaded_ && (!waiting_.empty() || woken_at_ != 0)) {
     busy_ = true;
     launch("actor load", [this](rt::Cx& cx) { return load(cx); });
@@ -177,6 +180,10 @@ void Activation::dispatch() {
         Retry{fmt::format("version {} saved its state, and its host has version {}; register the "
                           "kind with version {} or higher",
                           row_.version, kind_->options.version, row_.version)});
+  }
+  if (kind_->is_clogged()) {
+    woken_at_ = 0;
+    return answer_all(std::exchange(waiting_, {}), Retry{kCloggedHost});
   }
   // Timers and calls take turns, so that neither starves the other.
   timers_turn_ = !timers_turn_;
@@ -330,6 +337,9 @@ void Activation::end_late_method() {
   // In a task, because the answer can end this object and its timer.
   launch("actor timeout", [this, work = running_.front().work](rt::Cx&) -> rt::Task<Result<>> {
     if (services_.running.erase(work) == 0) co_return Result<>();
+    if (kind_->options.overdue_max != 0) kind_->overdue.insert(work);
+    if (kind_->overdue.size() == kind_->options.overdue_max && kind_->is_clogged())
+      log(LogLevel::error, "the actor kind {:?} takes no calls: {}", actor_.kind, kCloggedHost);
     const Call& call = running(work);
     const std::string message =
         fmt::format("{} is unchanged by {}: it did not return within the method's timeout of {} ms",

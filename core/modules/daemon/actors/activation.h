@@ -21,6 +21,9 @@ namespace aspen::daemon {
 
 class Activation;
 
+inline constexpr const char* kCloggedHost =
+    "its host has too many methods that timed out and still block their threads; restart that program";
+
 struct ActorTotals {
   module::CounterByName calls;  // by kind
   uint64_t failures = 0;
@@ -73,13 +76,15 @@ struct ActorKind {
   size_t woken = 0;                        // by alarms, and still busy
   mesh::Offer offer = {};
   bool retiring = false;
-  TimeNs reads_headers_until = 0;                    // after a write that failed its comparisons
-  bool has_tombstones = false;                       // as far as this host knows
+  std::set<uint64_t> overdue = {};  // work that has timed out and has no answer, if the options limit it
+  TimeNs reads_headers_until = 0;   // after a write that failed its comparisons
+  bool has_tombstones = false;      // as far as this host knows
   rt::FairQueue<std::vector<ActorWork>> ready = {};  // by the id of a batch's first item
   module::BatchPace pace = {};
   std::map<std::string, std::shared_ptr<Activation>> actors = {};
   rt::Notify changed = {};
 
+  bool is_clogged() const { return options.overdue_max != 0 && overdue.size() >= options.overdue_max; }
   // A method that has not run yet counts as slow.
   MethodCost cost_of(const std::string& method) const {
     const auto found = costs.find(method);

@@ -97,6 +97,8 @@ size_t ActorArchive::count_archived(const ActorRow& row, bool may_grow) const {
 }
 
 Bytes ActorArchive::pack(ActorRow& row, const Bytes& key, const Terms& terms, kv::Transaction& transaction) {
+  // A host looks for a header only beside a row with a horizon.
+  if (terms.idle_expiry != 0) row.horizon = std::max<WallNs>(row.horizon, 1);
   const auto archived = static_cast<ptrdiff_t>(count_archived(row, terms.may_grow));
   const auto session_key = [&key](uint64_t id) {
     return key + Bytes(kActorSessionSuffix) + actor_key_number(id);

@@ -132,23 +132,37 @@ rt::Task<Result<>> erase_actor(rt::Cx& cx, Services& services, ActorName actor, 
   co_return erased;
 }
 
-// It changes only the stored row, whose sessions and horizon go together with the archive.
+rt::Task<Result<bool>> rewrite_actor(rt::Cx& cx, Services& services, ActorName actor, StoredActor stored,
+                                     DurationNs idle_expiry) {
+  const WallNs now = std::max<WallNs>(cx.env().wall_now(), 0);
+  const Principal self = rights_of(services.node.identity.membership);
+  ActorRow& row = stored.row;
+  row.adopt(self);
+  row.sign(self);
+  row.trim(now);
+  kv::Transaction changes = unless_changed(actor, stored);
+  // Before cluster version 5 there is no header, and none may be written.
+  const bool may_grow = idle_expiry != 0 || stored.archive.header();
+  Bytes encoded = stored.archive.pack(row, actor_key(actor), {may_grow, idle_expiry, now}, changes);
+  ASPEN_CO_TRY(const std::optional<ActorRevision> written,
+               co_await write_actor(cx, *services.node.store, actor, stored.at, std::move(encoded),
+                                    row.alarm(), std::move(changes)));
+  co_return written.has_value();
+}
+
 rt::Task<Result<>> replace_actor_state(rt::Cx& cx, Services& services, ActorName actor, Bytes state,
                                        ActorStateOptions options) {
   module::SystemStore& store = *services.node.store;
   for (rt::Backoff backoff = kRetries;;) {
-    ASPEN_CO_TRY(StoredActor stored, co_await read_actor_row(cx, store, actor));
+    ASPEN_CO_TRY(StoredActor stored, co_await read_actor(cx, store, actor));
     ActorRow& row = stored.row;
-    if (!row.state)
+    if (!row.state || stored.archive.header().value_or(ActorHeader{}).doomed)
       co_return fail(Code::NOT_FOUND, "{} does not exist; its first call creates it",
                      actor_label(actor.name));
     row.state = state;
     if (options.sets_version) row.version = options.version;
-    const Principal self = rights_of(services.node.identity.membership);
-    row.adopt(self);
-    row.sign(self);
-    ASPEN_CO_TRY(const std::optional<ActorRevision> written,
-                 co_await write_actor(cx, store, actor, stored.at, codec::encode(row), row.alarm(), {}));
+    // Without an expiry here, the idle time begins again when a host sees the actor.
+    ASPEN_CO_TRY(const bool written, co_await rewrite_actor(cx, services, actor, std::move(stored), 0));
     if (written) co_return Result<>();
     if (const Result<> waited = co_await cx.sleep(backoff.next()); !waited) {
       co_return fail(waited.error().code, "{} is unchanged, because calls keep writing it; stop them first",

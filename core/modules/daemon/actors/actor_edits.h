@@ -21,6 +21,10 @@ enum class Expiry : uint8_t { kept, erased, changed };
 rt::Task<Result<Expiry>> expire_actor(rt::Cx& cx, Services& services, const ActorName& actor,
                                       const StoredActor& stored, DurationNs idle_expiry);
 
+// Stores the actor as a use of it, unless it has changed since it was read.
+rt::Task<Result<bool>> rewrite_actor(rt::Cx& cx, Services& services, ActorName actor, StoredActor stored,
+                                     DurationNs idle_expiry);
+
 // Erases its dead letters too. `has_claims`: see supports_claims(). Errors: NOT_FOUND.
 rt::Task<Result<>> erase_actor(rt::Cx& cx, Services& services, ActorName actor, bool has_claims);
 // Errors: NOT_FOUND, CORRUPT.

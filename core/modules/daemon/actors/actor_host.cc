@@ -8,6 +8,18 @@
 #include "core/net/limits.h"
 
 namespace aspen::daemon {
+namespace {
+
+rt::Task<Result<>> record_long_uses(rt::Cx& cx, ActorKind& kind) {
+  for (;;) {
+    ASPEN_CO_CHECK(co_await cx.sleep(kind.options.idle_expiry / 4));
+    for (const auto& [name, actor] : std::map(kind.actors)) {
+      if (actor->busy_since() != kNever) actor->advance();
+    }
+  }
+}
+
+}  // namespace
 
 ActorHost::ActorHost(ActorServices& services)
     : services_(services), daemons_(services.daemons), sweeper_(daemons_.node.executor, [this] { sweep(); }) {
@@ -31,6 +43,8 @@ Result<uint64_t> ActorHost::add_kind(const std::string& name, ActorKindOptions o
   watch_actor_alarms(daemons_, added,
                      [this, added](const ActorAlarm& alarm) { activate(added, alarm.name).wake(alarm.due); });
   sweep_actors(services_, added);
+  if (added->options.idle_expiry != 0)
+    added->tasks.spawn("actor use", [added](rt::Cx& cx) { return record_long_uses(cx, *added); });
   if (!services_.has_claims)
     added->tasks.spawn("actor version", [this, name](rt::Cx& cx) { return await_claims(cx, name); });
   if (last_registration_ == 1)
@@ -240,6 +254,7 @@ module::Counters ActorHost::status() const {
                             {"expired_total", totals.expired}};
   totals.calls.report(counters, "calls_total", "kind");
   for (const auto& [registration, one] : kinds_) {
+    counters["stuck"] += one->overdue.size();
     for (const auto& [name, actor] : one->actors) {
       if (actor->busy_since() != kNever) ++counters["running"];
       if (actor->busy_since() <= daemons_.node.executor.now() - kStuckTime) ++counters["stuck"];

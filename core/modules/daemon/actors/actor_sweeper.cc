@@ -59,6 +59,10 @@ class Sweep {
     co_return Result<>();
   }
 
+  bool is_own(const std::string& name) const {
+    return place_actor(services_.daemons.mesh, {kind_.name, name}) == services_.daemons.id();
+  }
+
  private:
   struct Seen {
     std::string name = {};
@@ -74,8 +78,10 @@ class Sweep {
   }
 
   bool is_candidate(const Seen& one) const {
-    if (!one.exists) return one.header_revision != 0 && one.header_revision < young_tombstone_;
-    return kind_.options.idle_expiry != 0 ? one.header_revision < young_actor_ : one.header_revision != 0;
+    if (!one.exists)
+      return one.header_revision != 0 && one.header_revision < young_tombstone_ && is_own(one.name);
+    // Another host may have no expiry, and then records no reads.
+    return kind_.options.idle_expiry != 0 && one.header_revision < young_actor_ && is_own(one.name);
   }
 
   rt::Task<> examine_all(rt::Cx& cx, const std::vector<Seen>& seen) {
@@ -108,17 +114,10 @@ class Sweep {
 
   rt::Task<Result<>> expire(rt::Cx& cx, const ActorName& actor, const StoredActor& stored) {
     const DurationNs idle = kind_.options.idle_expiry;
-    ActorHeader header =
-        stored.archive.header().value_or(ActorHeader{stored.row.horizon, stored.row.horizon});
-    // Reads are recorded only while the kind has an expiry, so the idle time begins when it gets one.
-    if (header.expires != (idle != 0) && !header.doomed) {
-      header.expires = idle != 0;
-      header.time = wall();
-      kv::Transaction transaction = unless_changed(actor, stored);
-      transaction.then.push_back({.key = actor_key(actor) + Bytes(kActorHeaderSuffix),
-                                  .value = codec::encode(header),
-                                  .nested = {}});
-      ASPEN_CO_CHECK(co_await store_.write(cx, std::move(transaction)));
+    if (idle == 0) co_return Result<>();
+    const ActorHeader header = stored.archive.header().value_or(ActorHeader{});
+    if (!header.expires && !header.doomed) {  // nobody has recorded its reads, so its time begins now
+      ASPEN_CO_CHECK(co_await rewrite_actor(cx, services_.daemons, actor, stored, idle));
       co_return Result<>();
     }
     if (!has_idled(header.time, idle, wall()))
@@ -150,16 +149,15 @@ rt::Task<Result<>> rest_for(rt::Cx& cx, DurationNs time) {
 rt::Task<Result<>> keep_sweeping(rt::Cx& cx, ActorServices& services, ActorKind& kind) {
   const DurationNs idle = kind.options.idle_expiry;
   const DurationNs period = idle == 0 ? kSweepPeriod : std::min(kSweepPeriod, idle / kActorExpirySteps);
-  Services& daemons = services.daemons;
   ASPEN_CO_CHECK(co_await cx.sleep(idle == 0 ? kFirstSweepDelay : std::min(period, kTimerRecheckPeriod)));
   for (WallNs keys_swept = 0;;) {
     const TimeNs began = cx.now();
     const WallNs wall = cx.env().wall_now();
-    if (services.has_claims && place_actor(daemons.mesh, {kind.name, kind.name}) == daemons.id()) {
-      Sweep sweep(services, kind);
-      std::ignore = co_await sweep.actors(cx);
-      if (std::abs(wall - keys_swept) >= kSweepPeriod / 2 && co_await sweep.keys(cx)) keys_swept = wall;
-    }
+    Sweep sweep(services, kind);
+    if (services.has_claims) std::ignore = co_await sweep.actors(cx);
+    const bool has_keys = services.has_claims && sweep.is_own(kind.name);
+    if (has_keys && std::abs(wall - keys_swept) >= kSweepPeriod / 2 && co_await sweep.keys(cx))
+      keys_swept = wall;
     ASPEN_CO_CHECK(co_await rest_for(
         cx, std::max(period, std::min(kSweepPeriod, kRestPerSweepTime * (cx.now() - began)))));
   }

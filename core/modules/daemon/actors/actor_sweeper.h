@@ -1,4 +1,5 @@
-// Removes what has expired of one kind: idle actors, tombstones and idempotency keys. One host does it.
+// Removes what has expired of one kind: idle actors, tombstones and idempotency keys.
+// A host sweeps the actors that are placed on it, and one host the keys.
 //
 // It scans keys only. Rows are written in the order of their revisions, so once one is found to be too young,
 // no later one is read.

@@ -83,17 +83,17 @@ class ActorModule final : public Actors {
     co_return items;
   }
 
-  void answer(uint64_t /*registration*/, uint64_t work, Bytes reply, Bytes state) override {
-    if (const auto entry = services_.running.extract(work))
-      entry.mapped()->answer(work, std::move(reply), std::move(state));
+  void answer(uint64_t registration, uint64_t work, Bytes reply, Bytes state) override {
+    if (const std::shared_ptr<Activation> actor = end_work(registration, work))
+      actor->answer(work, std::move(reply), std::move(state));
   }
 
-  void fail(uint64_t /*registration*/, uint64_t work, std::string message) override {
+  void fail(uint64_t registration, uint64_t work, std::string message) override {
     size_t size = std::min(message.size(), kReasonBytesMax - (4 * module::kNameBytesMax));
     while (size > 0 && size < message.size() && (static_cast<uint8_t>(message[size]) & 0xc0U) == 0x80U)
       --size;
-    if (const auto entry = services_.running.extract(work))
-      entry.mapped()->raise(work, message.substr(0, size));
+    if (const std::shared_ptr<Activation> actor = end_work(registration, work))
+      actor->raise(work, message.substr(0, size));
   }
 
   void emit(uint64_t /*registration*/, uint64_t work, ActorEffect effect, std::string target, std::string id,
@@ -155,10 +155,18 @@ class ActorModule final : public Actors {
     co_return described;
   }
 
-  rt::Task<Result<>> remove(rt::Cx& cx, std::string kind, std::string id) override {
+  rt::Task<Result<>> remove(rt::Cx& cx, std::string kind, std::string id, uint64_t caller) override {
     const ActorName actor = ActorName::of(kind, id);
     ASPEN_CO_CHECK(check_actor(kind, id));
     ASPEN_CO_CHECK(check_daemon_or_admin(membership(), actor.name));
+    if (const auto found = services_.running.find(caller);
+        found != services_.running.end() &&
+        std::ranges::count(found->second->chain(caller), actor.name) > 0) {
+      co_return aspen::fail(Code::INVALID_ARGUMENT,
+                            "{} cannot be deleted by its own call, which would then run again; tell another "
+                            "actor to delete it, or give the kind an idle expiry",
+                            actor_label(actor.name));
+    }
     ASPEN_CO_TRY(const bool has_claims, co_await services_.learn_claims(cx, actor.name));
     ASPEN_CO_CHECK(co_await erase_actor(cx, daemons_, actor, has_claims));
     // Otherwise the next method would run on the old state, be fenced, and run again.
@@ -243,6 +251,13 @@ class ActorModule final : public Actors {
   }
 
  private:
+  // Null if the work has timed out, or its registration has closed.
+  std::shared_ptr<Activation> end_work(uint64_t registration, uint64_t work) {
+    if (auto entry = services_.running.extract(work)) return std::move(entry.mapped());
+    if (const std::shared_ptr<ActorKind> kind = host_.kind(registration)) kind->overdue.erase(work);
+    return nullptr;
+  }
+
   rt::Task<Result<>> require_claims(rt::Cx& cx, std::string name, const char* what) {
     ASPEN_CO_TRY(const bool has_claims, co_await services_.learn_claims(cx, std::move(name)));
     if (has_claims) co_return Result<>();

@@ -34,7 +34,7 @@ class Actors : public module::Module, public module::Belongings, public module::
                                        Bytes arguments, ActorCallOptions options) = 0;
   // These four need no host. Errors: NOT_FOUND.
   virtual rt::Task<Result<ActorInfo>> info(rt::Cx& cx, std::string kind, std::string id) = 0;
-  virtual rt::Task<Result<>> remove(rt::Cx& cx, std::string kind, std::string id) = 0;
+  virtual rt::Task<Result<>> remove(rt::Cx& cx, std::string kind, std::string id, uint64_t caller) = 0;
   virtual rt::Task<Result<>> set_state(rt::Cx& cx, std::string kind, std::string id, Bytes state,
                                        ActorStateOptions options) = 0;
   // One page of actors whose names sort after `after`, without their states; empty at the end.

@@ -90,6 +90,12 @@ rt::Task<Result<>> retry_dead_letter(rt::Cx& cx, Services& services, ActorCaller
   ASPEN_CO_TRY(const kv::GetReply got, co_await store.get(cx, {named.key()}));
   if (!got.record) co_return no_such_letter(name);
   ASPEN_CO_TRY(DeadLetter letter, codec::decode<DeadLetter>(got.record->value, "dead letter"));
+  const ActorName actor{letter.kind, named.actor};
+  // A deletion by an earlier release leaves the letters.
+  ASPEN_CO_TRY(const StoredActor stored, co_await read_actor_row(cx, store, actor));
+  if (stored.at.life == 0 || stored.at.life > got.record->create_revision)
+    co_return fail(Code::NOT_FOUND, "the actor of the dead letter {:?} was deleted; discard the letter",
+                   name);
   ActorMessage& failed = letter.call;
   if (Authority{failed.authors}.is_revoked(services.authors)) {
     co_return fail(Code::PERMISSION_DENIED,
@@ -108,7 +114,6 @@ rt::Task<Result<>> retry_dead_letter(rt::Cx& cx, Services& services, ActorCaller
     if (!again.record) co_return no_such_letter(name);
     co_return std::nullopt;
   };
-  const ActorName actor{letter.kind, named.actor};
   ASPEN_CO_CHECK(co_await caller.call(cx, actor, std::move(call), &is_gone));
   co_return Result<>();
 }

@@ -15,6 +15,7 @@ struct ActorKindOptions {
   DurationNs method_timeout = 0;
   std::vector<std::string> method_timeouts = {};
   DurationNs idle_expiry = 0;
+  uint32_t overdue_max = 0;
 };
 
 struct ActorCallOptions {
