@@ -146,7 +146,7 @@ rt::Task<Result<>> Activation::load(rt::Cx& cx) {
   stored_ = read->at;
   archive_ = std::move(read->archive);
   stored_output_ = row_.last_output;
-  row_bytes_ = codec::encode(row_).size();
+  row_bytes_ = read->bytes + archive_.bytes();
   kind_->row_bytes = ((3 * kind_->row_bytes) + row_bytes_) / 4;
   loaded_ = true;
   row_.adopt(own_rights());

@@ -40,6 +40,7 @@ struct ActorTotals {
 struct ActorServices {
   Services& daemons;
   ActorCaller caller{daemons};
+  const Principal rights = rights_of(daemons.node.identity.membership);
   rt::Window rows{daemons.node.executor, "actors' rows", {.bytes = kActorRowsBytesMax}};
   ActorTotals totals = {};
   std::map<uint64_t, std::shared_ptr<Activation>> running = {};  // by the id of their unanswered work
@@ -145,7 +146,7 @@ class Activation : public std::enable_shared_from_this<Activation> {
     Bytes state = {};
     Answer answer = {};
     bool writes = false;
-    std::optional<DeadLetter> letter = {};
+    std::unique_ptr<DeadLetter> letter = {};
   };
   using Calls = std::list<Call>;
   using Queue = std::pair<ActorEffect, std::string>;  // of outputs
@@ -197,7 +198,7 @@ class Activation : public std::enable_shared_from_this<Activation> {
   rt::Task<Result<>> leave_letter(rt::Cx& cx, ActorMessage output, uint64_t life, Error error);
 
   module::SystemStore& store() const { return *services_.daemons.node.store; }
-  Principal own_rights() const { return rights_of(services_.daemons.node.identity.membership); }
+  const Principal& own_rights() const { return services_.rights; }
   TimeNs now() const { return services_.daemons.node.executor.now(); }
   WallNs wall() const { return std::max<WallNs>(services_.daemons.node.executor.env().wall_now(), 0); }
 

@@ -91,7 +91,8 @@ void Activation::make_letter(Call& call, ActorMessage failed, const Error& error
   failed.time = wall();
   failed.problem = error.message;
   const std::string sender = call.request.claim ? call.request.claim->origin : "";
-  call.letter = {actor_.kind, sender, std::move(failed), own_rights()};
+  call.letter =
+      std::make_unique<DeadLetter>(DeadLetter{actor_.kind, sender, std::move(failed), own_rights()});
 }
 
 bool Activation::has_many_claims() const {

@@ -52,7 +52,7 @@ Result<StoredActor> parse_actor(const std::string& name, const kv::Record& recor
   Result<ActorRow> row = codec::decode<ActorRow>(record.value, "stored row");
   if (!row) return damaged_actor(name, row.error());
   const ActorRevision at{record.create_revision, record.mod_revision, row->alarm()};
-  return StoredActor{std::move(*row), at};
+  return StoredActor{std::move(*row), at, record.value.size()};
 }
 
 void move_alarm(kv::Transaction& transaction, const ActorName& actor, WallNs from, WallNs to) {

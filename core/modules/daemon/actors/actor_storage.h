@@ -32,6 +32,7 @@ struct ActorRevision {
 struct StoredActor {
   ActorRow row = {};
   ActorRevision at = {};
+  size_t bytes = 0;  // of the stored row
   ActorArchive archive = {};
 };
 
