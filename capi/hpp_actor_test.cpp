@@ -77,7 +77,8 @@ class Generated : public aspen::Actor {
       const bool present = static_cast<bool>(in >> std::quoted(text));
       field.value = present || field.form != Form::kOptional ? std::optional(text) : std::nullopt;
     }
-    if (field.form == Form::kConstrained && text.size() > 4) throw std::range_error(field.name + " is too long");
+    if (field.form == Form::kConstrained && text.size() > 4)
+      throw std::range_error(field.name + " is too long");
   }
 
   std::vector<Field> fields_;
@@ -111,7 +112,8 @@ TEST(HppActor, AGeneratedClassBehavesLikeAPlainObjectOrIsRefused) {
         ASSERT_EQ(*reply, plain[actor].set(field.name, value)) << "seed " << seed;
       } else {
         ASSERT_GE(field.form, Form::kConstrained) << "seed " << seed << ": " << reply.error().what();
-        ASSERT_NE(std::string(reply.error().what()).find(field.name), std::string::npos) << reply.error().what();
+        ASSERT_NE(std::string(reply.error().what()).find(field.name), std::string::npos)
+            << reply.error().what();
       }
     }
   }

@@ -35,9 +35,8 @@ Result<int> call_actor(const Common& common, const ActorArguments& arguments) {
   aspen_actor_call_options_t options = client.options(aspen_actor_call_options_init);
   options.idempotency_key = arguments.idempotency_key.c_str();
   TOOLS_TRY(const Op op,
-            client.run(Kind::WRITE, aspen_actor_call, options,
-                       arguments.kind.c_str(), arguments.id.c_str(), arguments.method.c_str(), params.data(),
-                       params.size()));
+            client.run(Kind::WRITE, aspen_actor_call, options, arguments.kind.c_str(), arguments.id.c_str(),
+                       arguments.method.c_str(), params.data(), params.size()));
   size_t size = 0;
   const uint8_t* data = aspen_op_reply(op.get(), &size);
   const std::string reply(bytes_of(data, size));
@@ -96,13 +95,15 @@ Result<int> set_actor_state(const Common& common, const ActorArguments& argument
   const aspen_actor_info_t& info = *aspen_op_actor_info(op.get());
   const std::string_view before = bytes_of(static_cast<const uint8_t*>(info.state), info.state_size);
   if (!arguments.version && before.starts_with('{') && Json::accept(before) && !Json::accept(state))
-    return fail(ASPEN_INVALID_ARGUMENT, "the stored state is JSON, and the new one is not; correct it, or give --state-version");
+    return fail(ASPEN_INVALID_ARGUMENT,
+                "the stored state is JSON, and the new one is not; correct it, or give --state-version");
   aspen_actor_set_state_options_t options = client.options(aspen_actor_set_state_options_init);
   options.sets_version = arguments.version ? 1 : 0;
   options.version = arguments.version.value_or(0);
   TOOLS_CHECK(client.run(Kind::WRITE, aspen_actor_set_state, options, arguments.kind.c_str(),
                          arguments.id.c_str(), state.data(), state.size()));
-  common.format == Format::JSON ? print_json({{"name", name}}) : print_reply(name + " has the new state", true);
+  common.format == Format::JSON ? print_json({{"name", name}})
+                                : print_reply(name + " has the new state", true);
   return kExitOk;
 }
 
@@ -118,9 +119,11 @@ Result<Json> find_dead_letters(MeshClient& client, const ActorArguments& argumen
     if (page.empty()) return rows;
     for (const aspen_actor_dead_letter_t* one : page) {
       after = one->name;
-      if (!arguments.id.empty() && arguments.id != one->id && arguments.id != after && wanted != after) continue;
-      Json row{{"name", one->name},     {"kind", one->kind},     {"id", one->id},
-               {"method", one->method}, {"timer", one->timer},   {"sender", one->sender},
+      if (!arguments.id.empty() && arguments.id != one->id && arguments.id != after && wanted != after)
+        continue;
+      Json row{{"name", one->name},     {"kind", one->kind},
+               {"id", one->id},         {"method", one->method},
+               {"timer", one->timer},   {"sender", one->sender},
                {"reason", one->reason}, {"failed_at_ms", one->failed_at_ms}};
       add_bytes(row, "arguments", bytes_of(static_cast<const uint8_t*>(one->params), one->params_size));
       rows.push_back(std::move(row));
@@ -139,7 +142,8 @@ template <bool kDiscard>
 Result<int> settle_dead_letters(const Common& common, const ActorArguments& arguments) {
   MeshClient client(common);
   TOOLS_TRY(const Json rows, find_dead_letters(client, arguments));
-  if (rows.empty() && !arguments.id.empty()) return fail(ASPEN_NOT_FOUND, "the kind {:?} has no dead letter for {:?}", arguments.kind, arguments.id);
+  if (rows.empty() && !arguments.id.empty())
+    return fail(ASPEN_NOT_FOUND, "the kind {:?} has no dead letter for {:?}", arguments.kind, arguments.id);
   size_t settled = 0;
   Result<> first_failure;
   for (const Json& row : rows) {
@@ -157,7 +161,8 @@ Result<int> settle_dead_letters(const Common& common, const ActorArguments& argu
   if (common.format == Format::JSON) {
     print_json({{verb, settled}, {"left", rows.size() - settled}});
   } else {
-    fmt::print("{} {}{}\n", settled, verb, first_failure ? "" : fmt::format(", {} left", rows.size() - settled));
+    fmt::print("{} {}{}\n", settled, verb,
+               first_failure ? "" : fmt::format(", {} left", rows.size() - settled));
   }
   TOOLS_CHECK(first_failure);
   return kExitOk;
@@ -199,9 +204,11 @@ void add_actor(Program& program) {
   set->add_option("STATE", arguments->state, "the whole state, @FILE, or - for standard input")
       ->option_text(" ")
       ->required();
-  set->add_option("--state-version", arguments->version, "the kind's version that it is for; default: unchanged")
+  set->add_option("--state-version", arguments->version,
+                  "the kind's version that it is for; default: unchanged")
       ->option_text("N");
-  CLI::App* dead = add("dead", "list the told calls and timers that failed", "cart", list_dead_letters, "for each page");
+  CLI::App* dead =
+      add("dead", "list the told calls and timers that failed", "cart", list_dead_letters, "for each page");
   dead->add_option("KIND", arguments->kind, "default: all kinds")->option_text(" ");
   for (CLI::App* command :
        {add("retry", "run dead letters again", "cart", settle_dead_letters<false>, "for each letter"),

@@ -190,6 +190,8 @@ TEST_F(Served, MalformedRequestsAreRefused) {
   const string deep =
       R"({"vault":")" + vault + R"(","name":)" + string(200000, '[') + string(200000, ']') + '}';
   EXPECT_EQ(code_of([&] { member->plugin_call("secrets.get", deep, true, {.timeout = 60s}).get(); }),
+            Code::kLimitExceeded);
+  EXPECT_EQ(code_of([&] { member->plugin_call("secrets.get", deep, false, {.timeout = 60s}).get(); }),
             Code::kBadRequest);
   EXPECT_EQ(member->plugin_call("secrets.read", vault + "/a", false, {.timeout = 60s}).get().data, "");
 }
