@@ -1,5 +1,6 @@
 // The nodes that requests run on. A request that carries a ticket gets a node that joined with that ticket,
 // so the cluster enforces its permissions, quotas and revocation, and the console checks none of them itself.
+// All use the console's store.
 //
 // Thread safety: full.
 #pragma once

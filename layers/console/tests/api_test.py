@@ -222,6 +222,16 @@ with aspen.connect() as n:
         self.assertIn(console.ask("GET", "keys/get", key="t/a", token=ticket)[0], (401, 403))
         until(lambda: not own.program.running())
 
+    def test_a_ticket_uses_the_consoles_store_if_it_may(self):
+        self.cluster.run("store", "create", "orders")
+        console = Console(self.cluster, ASPEN_STORE="orders")
+        self.console.post("keys/put", key="orders/1", text="decoy")
+        console.post("keys/put", key="orders/1", text="paid", token=self.cluster.restricted("kv-write:orders"))
+        self.assertIn("paid", str(console.get("keys/get", key="orders/1")))
+        self.assertIn("decoy", str(self.console.get("keys/get", key="orders/1")))
+        outsider = self.cluster.restricted("kv-write:t/")
+        self.assertEqual(console.refusal("keys/put", key="t/1", text="x", token=outsider), "403 PERMISSION_DENIED")
+
     def test_an_idle_ticket_makes_way_and_a_busy_one_does_not(self):
         console, ticket = Console(self.cluster), self.cluster.restricted("kv-read:t/")
         places = [i for i, letter in enumerate(ticket) if letter.isalpha()]
