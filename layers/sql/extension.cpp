@@ -1,4 +1,6 @@
 // The same library as an extension of SQLite, for the sqlite3 shell and Python's sqlite3.
+#include <cstdlib>
+
 #include "layers/sql/module.hpp"
 
 namespace sql {
@@ -19,7 +21,8 @@ class Extension : public Host {
   }
 
   void connect(std::string_view ticket) {
-    node_ = aspen::connect(ticket).get();
+    const char* store = std::getenv("ASPEN_STORE");  // NOLINT(concurrency-mt-unsafe): it is only read
+    node_ = aspen::connect(ticket).get().store(store != nullptr ? store : "");
     access_ = Access::of(*node_);
   }
 

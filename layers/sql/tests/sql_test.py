@@ -282,6 +282,10 @@ print(*db.execute({query!r}).fetchone(), sep="|")"""
             self.assertEqual(
                 (done.returncode, done.stdout), (0, "2|5.0\n"), done.stderr
             )
+        self.cluster.run("store", "create", "other")
+        self.cluster.run("--store", "other", "kv", "put", "a/00004", '{"n": 9}')
+        env |= {"ASPEN_STORE": "other", "ASPEN_TICKET": self.cluster.ticket}
+        self.assertEqual(subprocess.check_output(shell, text=True, env=env), "1|9.0\n")
 
     def test_a_ticket_sees_its_own_rows_also_through_servers_and_caches(self):
         self.serve("--setting", "service=shared")
