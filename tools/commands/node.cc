@@ -1,6 +1,7 @@
 // aspen node: one member, one process. Made for scripts and service managers: a machine-readable ready line,
 // logs on stderr, a clean end on SIGTERM, and the same command line starts it again.
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -210,7 +211,16 @@ void warn_of_end(const std::string& ticket) {
             "later ticket before (`aspen ticket inspect` says when)");
 }
 
+// Each store and busy log keeps several files open, and the usual soft limit is 1,024.
+void raise_file_limit() {
+  rlimit files{};
+  if (getrlimit(RLIMIT_NOFILE, &files) != 0) return;
+  files.rlim_cur = std::max(files.rlim_cur, std::min(files.rlim_max, rlim_t{1} << 16U));
+  std::ignore = setrlimit(RLIMIT_NOFILE, &files);
+}
+
 Result<int> run_node(const Common& common, NodeArguments arguments) {
+  raise_file_limit();
   TOOLS_TRY(const NodeOptions options, node_options(common, arguments));
   Signals signals;
   MetricsServer metrics;  // before the node, so that probes are answered during a long start
