@@ -117,7 +117,7 @@ test("retries and discards an actor's dead letter", async () => {
   await visit('/actors');
   await link('Dead letters').click();
   await button('Retry').click();
-  await confirm('Retry');
+  await button('Retry', page.getByRole('dialog')).click();
   await sees(/argument 'count'/, page.getByRole('dialog'));
   await page.keyboard.press('Escape');
   await button('Discard').click();
