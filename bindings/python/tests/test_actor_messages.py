@@ -7,6 +7,7 @@ import threading
 import time
 from collections import deque
 from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta, tzinfo
 
 import aspen
 import pytest
@@ -321,3 +322,30 @@ def test_a_bounded_deque_keeps_its_bound(embedded):
     assert [embedded.actors.get(Window, "a").hit(time) for time in range(6)][-1] == [3, 4, 5]
     with pytest.raises(aspen.RemoteError, match=r"hits.*maxlen"):
         embedded.actors.get(Window, "a").widen()
+
+
+@pytest.mark.parametrize("field", ["start", "times"])
+def test_a_time_that_would_lose_its_zone_is_refused(embedded, field):
+    class Seasonal(tzinfo):
+        """As ZoneInfo, it has no offset without a date."""
+
+        def utcoffset(self, when):
+            return when and timedelta(hours=1 + (3 < when.month < 11))
+
+        def dst(self, when):
+            return None
+
+    @aspen.actor("meeting")
+    @dataclasses.dataclass
+    class Meeting:
+        start: datetime | None = None
+        times: list[datetime] = dataclasses.field(default_factory=list)
+
+        def plan(self, in_utc: bool) -> None:
+            when = datetime(2030, 3, 30, 12, tzinfo=UTC if in_utc else Seasonal())
+            setattr(self, field, when if field == "start" else [when])
+
+    embedded.actors.register(Meeting)
+    with pytest.raises(aspen.RemoteError, match=f"{field}.*lose its zone"):
+        embedded.actors.get(Meeting, "a").plan(False)
+    embedded.actors.get(Meeting, "a").plan(True)

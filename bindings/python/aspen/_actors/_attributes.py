@@ -10,6 +10,7 @@ import inspect
 import re
 import types
 from collections import deque
+from datetime import datetime
 from typing import Any, NamedTuple
 
 from .._payload._annotations import is_dataclass, is_model
@@ -103,6 +104,11 @@ def is_json(value: Any, depth_left: int) -> bool:
     if kind is list and depth_left:
         return all(type(item) in _LEAVES or is_json(item, depth_left - 1) for item in value)
     return kind in _LEAVES
+
+
+def loses_zone(value: object) -> bool:
+    """Whether it is a time in a zone whose offset changes. Only the current offset is stored."""
+    return isinstance(value, datetime) and value.tzinfo is not None and value.tzinfo.utcoffset(None) is None
 
 
 def parts(value: Any, found: set[int]) -> set[int]:

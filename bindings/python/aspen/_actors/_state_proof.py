@@ -12,7 +12,7 @@ from typing import Any, Literal
 from .._payload import _annotations, _models
 from .._payload._encoder import _LEAVES, _in_order, _scalar
 from .._payload._scalars import TEXT_SCALARS
-from ._attributes import attributes, has_hooks, is_json, layout_of
+from ._attributes import attributes, has_hooks, is_json, layout_of, loses_zone
 
 #: From a value, and the levels of records that may follow, to JSON's own types.
 Prover = Callable[[Any, int], Any]
@@ -43,7 +43,7 @@ def _leaf(kinds: frozenset[Any], value: Any, _depth: int) -> Any:
 
 
 def _text(kind: type, value: object, _depth: int) -> Any:
-    if type(value) is kind:
+    if type(value) is kind and not loses_zone(value):
         return _scalar(value)
     raise UnprovenError
 

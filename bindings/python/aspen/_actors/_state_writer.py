@@ -11,7 +11,7 @@ from typing import Any
 from .._payload import _models
 from .._payload._encoder import _LEAVES, DEPTH_MAX, _in_order, _is_plain, _key, _model_members, to_plain
 from .._payload._faults import MismatchError
-from ._attributes import Layout, attributes, layout_of
+from ._attributes import Layout, attributes, layout_of, loses_zone
 from ._state_proof import PROOF_DEPTH_MAX
 from ._state_reader import takes_attributes
 
@@ -103,6 +103,8 @@ class StateWriter:
             return
         if left is ABSENT:
             raise deleted()
+        if loses_zone(left) and not loses_zone(loaded):
+            raise MismatchError("this time would lose its zone; store it in UTC, and the zone's name in another field")
         layout = layout_of(kind)
         if kind is type(loaded) and (layout.is_record or self._holds_data(left)):
             if (pair := (id(left), id(loaded))) not in self._open:
