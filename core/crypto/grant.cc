@@ -7,6 +7,7 @@
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/utf8.h"
+#include "core/crypto/store_name.h"
 #include "core/crypto/tag_rules.h"
 
 namespace aspen::crypto {
@@ -81,7 +82,9 @@ std::string broken_permission_rule(const Membership& powers, const Grant& grant)
   }
   if (Result<> valid = check_allow(grant.allow); !valid) return "is malformed: " + valid.error().message;
   for (const Allow& allow : grant.allow) {
-    const bool held = powers.allows(allow.permission, allow.prefix);
+    const StoredName prefix = split_store(allow.prefix);
+    const bool held = can_name_store(allow.permission) ? allows_in_store(powers, allow.permission, prefix)
+                                                       : powers.allows(allow.permission, allow.prefix);
     if (held && (grant.kind == GrantKind::node || powers.allows(Permission::invite, allow.prefix))) continue;
     return fmt::format("allows {}, {}", quoted(format_allow(allow), 64),
                        held ? "for which its issuer lacks the permission invite" : "which its issuer lacks");
@@ -176,7 +179,11 @@ std::string role_names(Roles roles) {
 
 std::vector<Bytes> Membership::share_prefixes(Permission permission) const {
   if (allows(permission, {})) return {};
-  return share_holder ? share_holder->prefixes(permission) : prefixes(permission);
+  std::vector<Bytes> all;
+  for (const Allow& entry : (share_holder ? *share_holder : *this).permissions()) {
+    if (entry.permission == permission) all.emplace_back(split_store(entry.prefix).name);
+  }
+  return all;
 }
 
 Result<Grant> issue(const NetworkId& network, const GrantChain& chain, const KeyPair& issuer, Grant grant) {

@@ -7,6 +7,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/utf8.h"
+#include "core/crypto/store_name.h"
 
 namespace aspen::crypto {
 namespace {
@@ -41,7 +42,14 @@ Result<Allow> parse_entry(std::string_view text) {
     return fail(Code::INVALID_ARGUMENT, "{} holds several permissions; give each one separately",
                 quoted(text, kEntryShownBytes));
   }
-  return Allow{static_cast<Permission>(known - kPermissionNames + 1), Bytes(prefix)};
+  const auto permission = static_cast<Permission>(known - kPermissionNames + 1);
+  if (!can_name_store(permission) && !split_store(prefix).store.empty()) {
+    return fail(Code::INVALID_ARGUMENT,
+                "{} names a store, which only permissions on keys, channels, services, logs and blobs can; "
+                "leave out {}",
+                quoted(text, kEntryShownBytes), kStoreMark);
+  }
+  return Allow{permission, Bytes(prefix)};
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include "core/kv_service/request_streams.h"
 
 #include "core/base/buggify.h"
+#include "core/crypto/store_name.h"
 #include "core/kv/limits.h"
 #include "core/net/frame_queue.h"
 #include "core/net/limits.h"
@@ -58,7 +59,7 @@ class RequestStreams::Shared : public std::enable_shared_from_this<Shared> {
   Shared(rt::Executor& executor, Handler handler, std::function<bool()> leads)
       : executor_(executor), handler_(std::move(handler)), leads_(std::move(leads)) {}
 
-  void accept(net::Stream& stream) {
+  void accept(net::Stream& stream, std::string_view store) {
     const net::Connection& connection = stream.connection();
     size_t& streams = streams_[connection.peer()];
     // Each may hold replies that the caller does not take.
@@ -68,7 +69,7 @@ class RequestStreams::Shared : public std::enable_shared_from_this<Shared> {
     }
     ++streams;
     const auto from = std::make_shared<IncomingStream>(
-        ++last_number_, Caller::peer(connection.peer(), connection.membership()),
+        ++last_number_, Caller::peer(connection.peer(), crypto::inside_store(connection.membership(), store)),
         net::FrameQueue(executor_, stream, kUnsentReplyBytesMax),
         writes_.open(connection.membership().share));
     from->reads = std::make_shared<ReadQueue>(turns_, [&replies = from->replies, &stream] {
@@ -191,8 +192,8 @@ RequestStreams::~RequestStreams() {
   shared_->close();
 }
 
-void RequestStreams::accept(net::Stream& stream) {
-  shared_->accept(stream);
+void RequestStreams::accept(net::Stream& stream, std::string_view store) {
+  shared_->accept(stream, store);
 }
 
 }  // namespace aspen::node

@@ -30,7 +30,7 @@ class RequestStreams {
   RequestStreams(rt::Executor& executor, Handler handler, std::function<bool()> leads);
   ~RequestStreams();
 
-  void accept(net::Stream& stream);
+  void accept(net::Stream& stream, std::string_view store = {});
 
  private:
   class Shared;

@@ -523,6 +523,7 @@ rt::Task<Result<kv::IndexList>> Router::indexes(rt::Cx& cx) {
 }
 
 rt::Task<Result<kv::WriteReply>> Router::write(rt::Cx& cx, kv::Command command) {
+  if (pin_writer != nullptr && pin_writer->takes(command)) return pin_writer->write(cx, std::move(command));
   return in_session(cx, std::move(command), kv::decode_write_reply);
 }
 

@@ -59,6 +59,13 @@ class Router final : public MemberAccess {
   Result<net::Stream*> open_stream(net::Connection& connection, uint64_t subprotocol) const;
   // Asked before a retry. An error, such as that this node's ticket was revoked, ends the call.
   std::function<Result<>()> may_retry = [] { return Result<>(); };
+  // Of a named store: takes over the writes that pin or unpin blobs, whose pins are in the default store.
+  struct PinWriter {
+    virtual ~PinWriter() = default;
+    virtual bool takes(const kv::Command& command) const = 0;
+    virtual rt::Task<Result<kv::WriteReply>> write(rt::Cx& cx, kv::Command command) = 0;
+  };
+  PinWriter* pin_writer = nullptr;
   // Discovery looks for members, so a call goes on even if other nodes have all their known addresses.
   bool members_are_searched = false;
   // Linearizable reads try the local replica first, whoever leads.

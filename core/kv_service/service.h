@@ -67,7 +67,7 @@ class Service {
   bool has_stopped() const { return replica_.driver().failure().has_value(); }
   StepService& steps() { return steps_; }
   // A kStore stream a peer opened.
-  void accept(net::Stream& stream) { streams_.accept(stream); }
+  void accept(net::Stream& stream, std::string_view store = {}) { streams_.accept(stream, store); }
   // This member has just joined. As the leader it removes nobody until clients can have heard of it, because
   // they would know no member if it were the only one left.
   void note_joined() { known_to_clients_at_ = executor_.now() + kIntroductionTime; }

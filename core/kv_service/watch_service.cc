@@ -4,6 +4,7 @@
 
 #include "core/base/buggify.h"
 #include "core/base/mutant.h"
+#include "core/crypto/store_name.h"
 #include "core/kv/limits.h"
 #include "core/kv_service/named_store.h"
 #include "core/net/limits.h"
@@ -139,10 +140,10 @@ void WatchService::cancel(uint64_t watcher) {
 
 // --- those of peers ---
 
-void WatchService::accept(net::Stream& stream) {
+void WatchService::accept(net::Stream& stream, std::string_view store) {
   auto peer = std::make_shared<Peer>();
   const net::Connection& connection = stream.connection();
-  peer->caller = Caller::peer(connection.peer(), connection.membership());
+  peer->caller = Caller::peer(connection.peer(), crypto::inside_store(connection.membership(), store));
   peer->stream = &stream;
   stream.on_close([this, peer](const Error&) { closed(peer); });
   stream.on_frame([this, peer](Bytes frame) {

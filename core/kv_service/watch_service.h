@@ -35,7 +35,7 @@ class WatchService {
   ~WatchService();
 
   // A kWatch stream that a peer opened.
-  void accept(net::Stream& stream);
+  void accept(net::Stream& stream, std::string_view store = {});
 
   // This node's own. After `ended` nothing more comes.
   using Sink = std::move_only_function<void(const kv::WatchOutput&)>;

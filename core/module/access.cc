@@ -64,9 +64,10 @@ Result<> authorize(const crypto::Membership& who, Action action, std::string_vie
     return fail(Code::PERMISSION_DENIED, "cannot {} {}: it needs a ticket with the role {}", rule->verb,
                 quoted(name, kShownBytes), crypto::role_names(crypto::kRoleClient));
   }
-  if (who.allows(rule->permission, name)) return {};
+  const Result<> allowed = who.require(rule->permission, name);
+  if (allowed) return {};
   return fail(Code::PERMISSION_DENIED, "cannot {} {}: {}", rule->verb, quoted(name, kShownBytes),
-              who.denial(rule->permission).message);
+              allowed.error().message);
 }
 
 }  // namespace aspen::module

@@ -83,6 +83,13 @@ class Node : public detail::StoreOperations {
     return Node(std::shared_ptr<aspen_node_t>(made, aspen_node_free));
   }
   std::string store_name() const { return aspen_node_store_name(handle()); }
+  // For a service, channel, log or pin that belongs to this store: NAME@store=STORE, or in the default store
+  // NAME. Only tickets that may use the store reach it. It also confines an entry of TicketOptions::allow to
+  // the store, and makes ticket_prefixes and Call::prefixes answer for it: name_in_store("kv-read").
+  std::string name_in_store(std::string_view name) const {
+    const std::string store = store_name();
+    return store.empty() ? std::string(name) : std::string(name) + "@store=" + store;
+  }
   // A JSON document.
   Op<std::string> status(const Options& options = {}) const {
     return detail::start([&](detail::Arguments&, aspen_op_t** op) {

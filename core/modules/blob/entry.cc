@@ -150,9 +150,14 @@ bool reads_all_blobs(const crypto::Membership& who) {
   return who.allows(Permission::blob_read, "") || who.allows(Permission::admin, "");
 }
 
+std::string default_pin(const crypto::Membership& who) {
+  const std::vector<Bytes> prefixes = who.prefixes(Permission::blob_write);
+  return (prefixes.empty() ? "" : prefixes.front()) + "default";
+}
+
 Result<std::string> authorize_pin(const crypto::Membership& who, std::string name, DurationNs ttl) {
   ASPEN_CHECK(who.require_some(Permission::blob_write));
-  if (name.empty()) name = who.prefixes(Permission::blob_write).front() + "default";
+  if (name.empty()) name = default_pin(who);
   ASPEN_CHECK(module::check_name("pin name", name));
   ASPEN_CHECK(who.require(Permission::blob_write, name));
   if (ttl <= kTtlMax) return name;

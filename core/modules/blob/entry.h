@@ -119,6 +119,7 @@ struct Entry {
 };
 
 bool reads_all_blobs(const crypto::Membership& who);
+std::string default_pin(const crypto::Membership& who);
 // Checks the arguments of a pin, and gives an empty name its default.
 Result<std::string> authorize_pin(const crypto::Membership& who, std::string name, DurationNs ttl);
 // An administrator may remove any pin.

@@ -117,7 +117,7 @@ class StoreMesh final : public Mesh {
 
   std::vector<Offer> unwrap(const Peer& of, const auto& offers) const {
     std::vector<Offer> inside;
-    if (!module::may_use_store(of.membership, store_)) return inside;
+    if (!crypto::may_use_store(of.membership, store_)) return inside;
     for (const Offer& offer : offers) {
       if (offer.kind == OfferKind::process) inside.push_back(offer);
       if (offer.kind != OfferKind::in_store) continue;

@@ -1,4 +1,5 @@
 // What handlers do with a Provider's running calls: read the request's parts, and answer.
+#include "core/crypto/store_name.h"
 #include "core/modules/rpc/provider.h"
 #include "core/modules/rpc/validate.h"
 #include "core/net/limits.h"
@@ -121,11 +122,13 @@ Result<std::optional<std::vector<Body>>> Provider::take_parts(uint64_t service, 
 
 Result<std::vector<AllowedPrefix>> allowed_prefixes(const crypto::Membership& ticket,
                                                     const std::string& permission) {
-  ASPEN_TRY(const crypto::AllowList asked, crypto::parse_allow({permission}));
+  const auto [name, store] = crypto::split_store(permission);
+  ASPEN_TRY(const crypto::AllowList asked, crypto::parse_allow({std::string(name)}));
   if (!asked.front().prefix.empty())
     return aspen::fail(Code::INVALID_ARGUMENT, "name one permission without a prefix, such as kv-read");
   std::vector<AllowedPrefix> allowed;
-  for (Bytes& prefix : ticket.prefixes(asked.front().permission)) allowed.push_back({std::move(prefix)});
+  for (Bytes& prefix : crypto::prefixes_in_store(ticket, asked.front().permission, store))
+    allowed.push_back({std::move(prefix)});
   return allowed;
 }
 

@@ -13,7 +13,7 @@ module::Placed placed(const Row& row) {
 }  // namespace
 
 bool PlacedStores::shows(const crypto::Membership& who, const std::string& name) const {
-  return module::may_use_store(who, name);
+  return crypto::may_use_store(who, name);
 }
 
 uint64_t PlacedStores::revision() const {

@@ -278,9 +278,9 @@ rt::Task<Result<>> Replica::discard(rt::Cx& cx) {
 void Replica::accept(net::Stream& stream) {
   switch (stream.subprotocol()) {
     case node::kStore:
-      return service_->accept(stream);
+      return service_->accept(stream, entry().name);
     case node::kWatch:
-      return watches_.user->accept(stream);
+      return watches_.user->accept(stream, entry().name);
     case node::kSystemWatch:
       return watches_.system->accept(stream);
     default:

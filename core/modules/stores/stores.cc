@@ -130,7 +130,7 @@ Result<> StoresModule::direct(net::Stream& stream, BytesView frame) {
   if (const auto used = used_.find(header.store); for_daemons && used != used_.end())
     access = used->second.access.get();
   if (access == nullptr) return fail(Code::UNAVAILABLE, "the store is not open there");
-  if (!module::may_use_store(stream.connection().membership(), access->name().name))
+  if (!crypto::may_use_store(stream.connection().membership(), access->name().name))
     return fail(Code::PERMISSION_DENIED, "the ticket does not allow this store");
   ASPEN_TRY(net::Stream * inner, access->streams().adopt(stream, header.subprotocol));
   for_daemons ? access->accept(*inner) : replica->accept(*inner);
@@ -268,7 +268,7 @@ rt::Task<Result<std::vector<StoreInfo>>> StoresModule::list(rt::Cx& cx) {
   ASPEN_CO_TRY(const std::vector<Row> rows, co_await catalog_.list(cx));
   std::vector<StoreInfo> all;
   for (const auto& [entry, revision] : rows) {
-    if (!module::may_use_store(ticket(), entry.name)) continue;
+    if (!crypto::may_use_store(ticket(), entry.name)) continue;
     StoreInfo& info = all.emplace_back(entry.name, entry.id, entry.replicas);
     for (const NodeId& node : entry.nodes) info.nodes.push_back(node.to_string());
   }
@@ -277,13 +277,7 @@ rt::Task<Result<std::vector<StoreInfo>>> StoresModule::list(rt::Cx& cx) {
 
 rt::Task<Result<std::shared_ptr<View>>> StoresModule::open(rt::Cx& cx, std::string name) {
   ASPEN_CO_CHECK(check_store_name(name));
-  if (!module::may_use_store(ticket(), name)) {
-    co_return fail(
-        Code::PERMISSION_DENIED,
-        "the ticket does not allow {}: it needs kv-read, kv-write, coordinate, job, daemon or admin "
-        "on a prefix of that name",
-        title(name));
-  }
+  if (!crypto::may_use_store(ticket(), name)) co_return std::unexpected(crypto::store_denial(name));
   ASPEN_CO_TRY(const std::optional<Row> row, co_await catalog_.find(cx, name));
   if (!row) co_return no_such_store(name);
   if (stopped_) co_return fail(Code::SHUTDOWN, "the node is closing");
