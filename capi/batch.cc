@@ -2,7 +2,6 @@
 #include <optional>
 
 #include "capi/kv_call.h"
-#include "capi/same_store.h"
 #include "capi/steps.h"
 #include "core/kv/limits.h"
 
@@ -26,7 +25,6 @@ struct aspen_batch {
   std::vector<Open> open{1};  // each within the one before it
   size_t items = 0;           // comparisons and operations
   size_t bytes = 0;
-  bool pins = false;
   std::optional<Error> refused;  // what was too much to be copied; applying the batch says so
 };
 
@@ -123,12 +121,10 @@ int32_t aspen_batch_ack(aspen_batch_t* batch, const char* queue, const char* rec
 }
 
 int32_t aspen_batch_pin(aspen_batch_t* batch, const char* digest, const char* name, int64_t ttl_ns) {
-  if (batch != nullptr) batch->pins = true;
   return add_step(batch, aspen::capi::pin_op(digest, name, ttl_ns, false));
 }
 
 int32_t aspen_batch_unpin(aspen_batch_t* batch, const char* digest, const char* name) {
-  if (batch != nullptr) batch->pins = true;
   return add_step(batch, aspen::capi::pin_op(digest, name, 0, true));
 }
 
@@ -258,10 +254,6 @@ int32_t aspen_kv_apply(aspen_node_t* node, const aspen_batch_t* batch, const asp
                                Error(Code::INVALID_ARGUMENT,
                                      fmt::format("the batch has {} transactions that are begun and not ended",
                                                  batch->open.size() - 1)));
-  }
-  if (batch->pins) {
-    if (const Result<> same = check_store(*node->handle, "a blob's pin", node->handle->root); !same)
-      return aspen::capi::refuse(*state, same.error());
   }
   kv::Command command;
   command.transaction = batch->open[0].transaction;

@@ -52,11 +52,6 @@ Result<> add_fence(aspen_txn_t& txn, const char* name, uint64_t token) {
   return add_step(txn, aspen::capi::fence_op(name, token));
 }
 
-Result<> add_pin(aspen_txn_t& txn, Result<kv::Op> pin) {
-  ASPEN_CHECK(check_store(*txn.node.handle, "a blob's pin", txn.node.handle->root));
-  return add_step(txn, std::move(pin));
-}
-
 std::shared_ptr<OpState> begin(aspen_txn_t* txn, const aspen_call_options_t* options,
                                aspen_call_options_t* copied, aspen_cq_t* queue, uint64_t tag,
                                aspen_op_t** op) {
@@ -198,12 +193,12 @@ int32_t aspen_txn_ack(aspen_txn_t* txn, const char* queue, const char* receipt) 
 
 int32_t aspen_txn_pin(aspen_txn_t* txn, const char* digest, const char* name, int64_t ttl_ns) {
   if (!usable_txn(txn)) return ASPEN_INVALID_ARGUMENT;
-  return changed(*txn, add_pin(*txn, aspen::capi::pin_op(digest, name, ttl_ns, false)));
+  return changed(*txn, add_step(*txn, aspen::capi::pin_op(digest, name, ttl_ns, false)));
 }
 
 int32_t aspen_txn_unpin(aspen_txn_t* txn, const char* digest, const char* name) {
   if (!usable_txn(txn)) return ASPEN_INVALID_ARGUMENT;
-  return changed(*txn, add_pin(*txn, aspen::capi::pin_op(digest, name, 0, true)));
+  return changed(*txn, add_step(*txn, aspen::capi::pin_op(digest, name, 0, true)));
 }
 
 const char* aspen_txn_message(const aspen_txn_t* txn) {

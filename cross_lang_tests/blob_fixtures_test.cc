@@ -1,4 +1,4 @@
-#include "core/modules/blob/pin_step.h"
+#include "core/modules/blob/store_pin.h"
 #include "core/modules/blob/protocol.h"
 #include "cross_lang_tests/message_fixture.h"
 
@@ -10,6 +10,7 @@ TEST(BlobFixture, Messages) {
   check_message_fixture<Reply>("blob", "reply");
   check_message_fixture<Saved>("blob", "saved");
   check_message_fixture<PinStep>("blob", "step");
+  check_message_fixture<std::variant<DeferredPin, OutboxRow, SettledPin>>("blob", "store_step");
 }
 
 }  // namespace aspen::blob

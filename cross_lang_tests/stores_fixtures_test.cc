@@ -1,4 +1,5 @@
-#include "core/modules/stores/protocol.h"
+#include "core/modules/stores/partitions.h"
+#include "core/modules/stores/pins.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::stores {
@@ -9,6 +10,7 @@ TEST(StoresFixture, Messages) {
   check_message_fixture<Request>("stores", "request");
   check_message_fixture<Outcome>("stores", "outcome");
   check_message_fixture<BackupRecord>("stores", "saved");
+  check_message_fixture<std::variant<PinCursor, PartitionCount>>("stores", "row");
 }
 
 }  // namespace aspen::stores

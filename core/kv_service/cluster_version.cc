@@ -61,7 +61,7 @@ const raft::Member& ClusterVersion::oldest_member() const {
 bool ClusterVersion::raise(uint32_t version_max) {
   uint32_t version = std::min(version_max, reported(oldest_member().node));
   if (ASPEN_MUTANT("node-version-ignores-old-member")) version = version_max;
-  if (version <= machine_.cluster_version()) return false;
+  if (version <= machine_.cluster_version() || !may_raise()) return false;
   raising_ = true;
   auto done = [this, version](const Result<Bytes>& reply) {
     raising_ = false;
@@ -76,6 +76,7 @@ Result<> ClusterVersion::require(uint32_t version) {
   if (version <= machine_.cluster_version()) return {};
   ASPEN_CHECK(check_settled());
   if (raise()) return version_is_changing();
+  ASPEN_CHECK(may_raise());
   const raft::Member& oldest = oldest_member();
   return fail(Code::UNSUPPORTED,
               "this operation needs cluster version {}, and the cluster has version {}: member {} at {} {}",

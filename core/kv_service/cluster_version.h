@@ -34,6 +34,8 @@ class ClusterVersion {
   Result<> admit(const NodeId& node, const JoinRequest& request);
   // Raises the version when the last member has been upgraded or removed. Call it periodically.
   void keep();
+  // Asked before it is raised. The error is that of require().
+  std::function<Result<>()> may_raise = [] { return Result<>(); };
 
  private:
   bool is_self(const NodeId& node) const;

@@ -12,6 +12,7 @@ def blob() -> Row:
     read: Row = {"message": 2, "digest": DIGEST, "offset": 0, "length": 3}
     link: Row = {"prefix": b"a/", "location": "disk:file"}
     pin: Row = {"message": 32, "pin": "a/b", "ttl": 0, "remove": False, "readable": [b"a/"]}
+    deferred: Row = {"pin": "a@store=s", "ttl": 0, "remove": False, "hold": 77, "held_at": 9}
     return {
         "valid": [
             valid("entry", "entry", {"message": 1} | entry),
@@ -29,6 +30,9 @@ def blob() -> Row:
             valid("reply", "page", {"message": 19, "entries": [entry], "next": DIGEST}),
             valid("reply", "freed", {"message": 20, "blobs": 1, "bytes": 3}),
             valid("step", "pin", pin | {"pinner": {"share": 300, "prefixes": [b"a/"]}}),
+            valid("store_step", "deferred", {"message": 33} | deferred),
+            valid("store_step", "in the outbox", {"message": 34, "digest": DIGEST} | deferred),
+            valid("store_step", "settled", {"message": 35, "pin": "a@store=s", "ttl": 0, "hold": 77}),
             valid("saved", "chunk", {"message": 1, "digest": DIGEST, "size": 3, "offset": 0, "data": b"abc"}),
         ],
         "invalid": [

@@ -19,6 +19,8 @@ def stores() -> Row:
             valid("outcome", "done", {"message": 5, "error": None}),
             valid("saved", "begin", {"message": 6, "id": 2, "revision": 2**47, "term": 1, "time": NOW}),
             valid("saved", "chunk", {"message": 7, "bytes": b"abc"}),
+            valid("row", "cursor", {"message": 8, "store": 2, "forwarded": 2**47, "deleted": False}),
+            valid("row", "count", {"message": 9, "count": 4, "newest": 7}),
         ],
         "invalid": [
             invalid("entry", "id 0", entry | {"id": 0}, "out of range"),

@@ -6,7 +6,10 @@ namespace aspen::coord {
 namespace {
 
 Result<uint32_t> step_version(const module::Schema& schema, const kv::Op& op) {
-  if (const module::RowStep* row = schema.row_step(op)) return row->cluster_version;
+  if (const module::RowStep* row = schema.row_step(op)) {
+    const auto version_of = schema.area_of(op.key)->version_of;
+    return std::max(row->cluster_version, version_of != nullptr ? version_of(op) : 0);
+  }
   ASPEN_TRY(const Step step, to_step(op));
   const StepKind* kind = find_kind(schema, step.kind);
   if (kind == nullptr) return fail(Code::UNSUPPORTED, "this build has no {}", to_string(step.kind));

@@ -2,8 +2,8 @@
 #include <cstdlib>
 
 #include "core/modules/blob/catalog.h"
-#include "core/modules/blob/pin_step.h"
 #include "core/modules/blob/protocol.h"
+#include "core/modules/blob/store_pin.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace aspen;
@@ -11,7 +11,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (!codec::refused_or_canonical<blob::Request>(input) ||
       !codec::refused_or_canonical<blob::Reply>(input) || !codec::refused_or_canonical<blob::Entry>(input) ||
       !codec::refused_or_canonical<blob::Saved>(input) ||
-      !codec::refused_or_canonical<blob::PinStep>(input)) {
+      !codec::refused_or_canonical<blob::PinStep>(input) ||
+      !codec::refused_or_canonical<std::variant<blob::DeferredPin, blob::OutboxRow, blob::SettledPin>>(
+          input)) {
     std::abort();
   }
   if (const Result<blob::Entry> entry = blob::decode_entry(input);

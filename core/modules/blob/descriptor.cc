@@ -20,7 +20,7 @@ constexpr module::AreaRule kAreas[] = {
      nullptr,
      &kPinStep,
      {charge_entry, false},
-     entry_version},
+     blob_op_version},
     {module::Area::blob_index, module::kOnlyAdmin, module::kOnlyAdmin},
 };
 

@@ -37,5 +37,9 @@ struct PinStep {
 Result<kv::Op> pin_op(std::string digest, const PinStep& step);
 // Errors: PROTOCOL, INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED, LIMIT_EXCEEDED.
 extern const module::RowStep kPinStep;
+// For the area's rule: of a step, or of a put of an entry.
+uint32_t blob_op_version(const kv::Op& op);
+// For steps: its error is the store's, and not a refusal.
+Result<kv::Found> find_row(kv::StepContext& context, BytesView key);
 
 }  // namespace aspen::blob

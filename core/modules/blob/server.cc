@@ -1,5 +1,6 @@
 #include "core/modules/blob/server.h"
 
+#include "core/crypto/store_name.h"
 #include "core/module/peer_table.h"
 #include "core/modules/blob/conversion.h"
 #include "core/modules/blob/outside.h"
@@ -292,7 +293,8 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const LinkOutsid
   ASPEN_CO_TRY(const std::string store, store_of(request.location));
   ASPEN_CO_CHECK(module::authorize(call.who, module::Action::call, store));
   ASPEN_CO_TRY(const Layout layout, co_await index_outside(cx, parts_, request.location));
-  const std::vector<Bytes> prefixes = call.who.prefixes(crypto::Permission::blob_write);
+  const std::vector<Bytes> prefixes =
+      crypto::prefixes_in_store(call.who, crypto::Permission::blob_write, crypto::split_store(pin).store);
   const Bytes& prefix =
       *std::ranges::find_if(prefixes, [&](const Bytes& one) { return pin.starts_with(one); });
   bool upgraded = true;

@@ -41,28 +41,29 @@ rt::Task<Result<>> scan_rows(rt::Cx& cx, module::SystemStore& store, Bytes prefi
 }
 
 // The worker names the digest. Without the check it could have a reader with a wider ticket fetch any blob.
-rt::Task<Result<Bytes>> read_result_blob(rt::Cx& cx, blob::Blobs& blobs, board::JobRef job,
-                                         std::string digest) {
+rt::Task<Result<Bytes>> read_result_blob(rt::Cx& cx, const module::Context& context, blob::Blobs& blobs,
+                                         board::JobRef job, std::string digest) {
   ASPEN_CO_TRY(const blob::Info stored, co_await blobs.stat(cx, digest));
-  if (std::ranges::count(stored.pins, job.kind) > 0)
+  if (std::ranges::find_first_of(stored.pins, result_pins(context, job.kind)) != stored.pins.end())
     co_return co_await blobs.get(cx, std::move(digest), 0, 0);
   co_return aspen::fail(Code::NOT_FOUND,
                         "the result of job {} is blob {}, which has no pin {}; submit the job again",
-                        job.to_string(), digest, job.kind);
+                        job.to_string(), digest, result_pin(context, job.kind));
 }
 
-rt::Task<Result<Bytes>> read_child_result(rt::Cx& cx, module::SystemStore& store, blob::Blobs& blobs,
+rt::Task<Result<Bytes>> read_child_result(rt::Cx& cx, const module::Context& context, blob::Blobs& blobs,
                                           std::string child, std::string blob) {
   ASPEN_CO_TRY(const board::JobRef job, board::JobRef::parse(child));
   if (blob == board::kResultInRow) {
     const Bytes key = board::row_key(job.kind, board::Table::job, coord::sortable(job.id));
-    ASPEN_CO_TRY(const kv::GetReply got, co_await store.get(cx, {key}));
+    ASPEN_CO_TRY(const kv::GetReply got, co_await context.store->get(cx, {key}));
     if (!got.record) co_return std::unexpected(board::no_such_job(job));
     ASPEN_CO_TRY(board::JobRow row, codec::decode<board::JobRow>(got.record->value, "job"));
     co_return std::move(row.result.data);
   }
   ASPEN_CO_TRY(const blob::Info stored, co_await blobs.stat(cx, blob));
-  if (stored.size <= board::kPayloadBytesMax) co_return co_await read_result_blob(cx, blobs, job, blob);
+  if (stored.size <= board::kPayloadBytesMax)
+    co_return co_await read_result_blob(cx, context, blobs, job, blob);
   co_return aspen::fail(
       Code::LIMIT_EXCEEDED,
       "the result of job {} is {} bytes; a child's has at most {}; return a blob's digest instead", child,

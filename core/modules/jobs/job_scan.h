@@ -5,6 +5,7 @@
 
 #include <functional>
 
+#include "core/crypto/store_name.h"
 #include "core/module/module.h"
 #include "core/module/system_store.h"
 #include "core/modules/jobs/board/rows.h"
@@ -17,7 +18,12 @@ namespace aspen::jobs {
 
 // The name under which a kind's large results are pinned. Blobs are common to all stores.
 inline std::string result_pin(const module::Context& context, const std::string& kind) {
-  return context.named != nullptr ? kind + "@store-" + std::to_string(context.named->id) : kind;
+  return crypto::name_in_store(context.named != nullptr ? context.named->name : "", kind);
+}
+// That, and the one that workers of cluster version 4 use in a named store.
+inline std::vector<std::string> result_pins(const module::Context& context, const std::string& kind) {
+  if (context.named == nullptr) return {kind};
+  return {result_pin(context, kind), kind + "@store-" + std::to_string(context.named->id)};
 }
 
 struct JobScan {
@@ -38,11 +44,11 @@ rt::Task<Result<>> scan_rows(rt::Cx& cx, module::SystemStore& store, Bytes prefi
 rt::Task<Result<std::vector<coord::board::Wait>>> read_waits(rt::Cx& cx, module::SystemStore& store,
                                                              std::string kind, coord::board::JobRow job);
 // `blob` is that of the child's Mail. Errors: NOT_FOUND, LIMIT_EXCEEDED.
-rt::Task<Result<Bytes>> read_child_result(rt::Cx& cx, module::SystemStore& store, blob::Blobs& blobs,
+rt::Task<Result<Bytes>> read_child_result(rt::Cx& cx, const module::Context& context, blob::Blobs& blobs,
                                           std::string child, std::string blob);
 
-rt::Task<Result<Bytes>> read_result_blob(rt::Cx& cx, blob::Blobs& blobs, coord::board::JobRef job,
-                                         std::string digest);
+rt::Task<Result<Bytes>> read_result_blob(rt::Cx& cx, const module::Context& context, blob::Blobs& blobs,
+                                         coord::board::JobRef job, std::string digest);
 
 // Errors: INVALID_ARGUMENT.
 Result<coord::board::Status> parse_status(std::string_view name);

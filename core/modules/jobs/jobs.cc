@@ -210,7 +210,7 @@ rt::Task<Result<Value>> Jobs::result(rt::Cx& cx, std::string id) {
     ASPEN_CO_TRY(board::JobRow job, codec::decode<board::JobRow>(got.record->value, "job"));
     if (job.status == board::Status::succeeded) {
       if (job.blob.empty()) co_return std::move(job.result);
-      ASPEN_CO_TRY(job.result.data, co_await read_result_blob(cx, blobs_, reference, job.blob));
+      ASPEN_CO_TRY(job.result.data, co_await read_result_blob(cx, context_, blobs_, reference, job.blob));
       co_return std::move(job.result);
     }
     if (job.ended() && confirmed) {

@@ -28,8 +28,10 @@ rt::Task<Result<Changed>> Jobs::resume(rt::Cx& cx, std::string kind) {
 rt::Task<Result<>> Jobs::unpin_results(rt::Cx& cx, std::string kind, std::set<std::string> digests,
                                        std::span<const uint64_t> purged) {
   for (const std::string& digest : digests) {
-    const Result<blob::Info> unpinned = co_await blobs_.unpin(cx, digest, result_pin(context_, kind));
-    if (!unpinned && unpinned.error().code != Code::NOT_FOUND) co_return std::unexpected(unpinned.error());
+    for (const std::string& pin : result_pins(context_, kind)) {
+      const Result<blob::Info> unpinned = co_await blobs_.unpin(cx, digest, pin);
+      if (!unpinned && unpinned.error().code != Code::NOT_FOUND) co_return std::unexpected(unpinned.error());
+    }
   }
   std::map<std::string, DurationNs> needed;
   ASPEN_CO_CHECK(co_await scan_jobs(cx, *context_.store, {kind}, [&](const board::JobRow& job) {

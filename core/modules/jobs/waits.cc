@@ -120,7 +120,8 @@ rt::Task<Result<StepState>> Worker::copy_result(rt::Cx& cx, uint64_t token, std:
   ASPEN_CO_TRY(StepState step, co_await begun(cx));
   if (step.stop || step.recorded) co_return step;
   ASPEN_CO_TRY(board::JobRef reference, board::JobRef::parse(child));
-  ASPEN_CO_TRY(step.data, co_await read_result_blob(cx, services_.blobs, std::move(reference), mail.blob));
+  ASPEN_CO_TRY(step.data, co_await read_result_blob(cx, services_.context, services_.blobs,
+                                                    std::move(reference), mail.blob));
   step.json = mail.value.json;
   step.recorded = true;
   module::Ordered<> recorded = record_step(token, step.key, {step.data, step.json});

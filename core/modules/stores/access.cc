@@ -14,6 +14,7 @@ Access::Access(const Ground& ground, const Entry& entry, node::Replica* replica)
   options_.data_only = false;
   router_.attach(ground.endpoint, peers_);
   router_.may_retry = [this] { return may_ask(); };
+  router_.pin_writer = &pin_writer_;
   router_.members_are_searched = true;  // the catalog will have a member's new address
   follow(entry);
 }

@@ -8,7 +8,7 @@
 #include "core/kv_service/named_store.h"
 #include "core/kv_service/open_watches.h"
 #include "core/module/store_host.h"
-#include "core/modules/stores/protocol.h"
+#include "core/modules/stores/pins.h"
 #include "core/modules/stores/streams.h"
 
 namespace aspen::stores {
@@ -34,6 +34,7 @@ class Access final : public module::StoreHost {
   node::StoreClient client() { return {&router_, &*open_watches_, &renewer_, &modules_, &operations_}; }
   rt::Region& background() { return background_; }
   Streams& streams() { return streams_; }
+  module::SystemStore& system_store() { return *system_store_; }
   void follow(const Entry& entry);
   // Calls end with this error instead of being retried.
   void refuse(Error why) { refusal_ = std::move(why); }
@@ -76,6 +77,7 @@ class Access final : public module::StoreHost {
   Streams streams_{name_.id};
   module::PeerTable peers_{ground_.context.peers, std::bind_front(&Streams::open, &streams_)};
   node::Router router_{ground_.context.executor, NodeId(), ground_.node.modules().schema()};
+  PinWriter pin_writer_{ground_, name_, router_};
   node::WatchClient user_watches_{router_, NodeId(), kv::Keyspace::user, [this] { return may_ask(); }};
   node::WatchClient system_watches_{router_, NodeId(), kv::Keyspace::system, [this] { return may_ask(); }};
   std::optional<node::OpenWatches> open_watches_{std::in_place, user_watches_};

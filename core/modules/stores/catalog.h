@@ -35,6 +35,9 @@ class Catalog {
   // At which rows() was read; 0: not yet.
   uint64_t revision() const { return mirror_.revision(); }
 
+  // Whether the network has ever had a named store, as far as rows() has followed.
+  bool was_used() const { return mirror_.rows().contains(entry_key({})); }
+
   // These two are linearizable.
   rt::Task<Result<std::optional<Row>>> find(rt::Cx& cx, std::string name);
   rt::Task<Result<std::vector<Row>>> list(rt::Cx& cx);

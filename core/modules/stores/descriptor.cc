@@ -1,9 +1,14 @@
 #include "core/module/wiring.h"
+#include "core/modules/blob/store_pin.h"
 #include "core/modules/stores/backup.h"
 #include "core/modules/stores/stores.h"
 
 namespace aspen::stores {
 namespace {
+
+uint32_t pins_version(const kv::Op& /*put*/) {
+  return blob::kStorePinsVersion;
+}
 
 constexpr module::AreaRule kAreas[] = {
     {.area = module::Area::store,
@@ -11,6 +16,15 @@ constexpr module::AreaRule kAreas[] = {
      .write = module::kOnlyAdmin,
      .on_full_disk = module::every_put<module::OnFullDisk::rewritten>,
      .version_of = [](const kv::Op&) { return kv::kClusterVersionTeams; }},
+    {.area = module::Area::pin_outbox,
+     .read = module::kOnlyAdmin,
+     .write = module::kOnlyAdmin,
+     .version_of = pins_version},
+    {.area = module::Area::pin_cursor,
+     .read = module::kAnyTicket,
+     .write = module::kOnlyAdmin,
+     .on_full_disk = module::every_put<module::OnFullDisk::accepted>,
+     .version_of = pins_version},
 };
 
 constexpr module::Metric kMetrics[] = {

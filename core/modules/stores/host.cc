@@ -3,6 +3,8 @@
 #include "core/module/roles.h"
 #include "core/module/steps/step.h"
 #include "core/module/tasks.h"
+#include "core/modules/blob/store_pin.h"
+#include "core/modules/stores/partitions.h"
 
 namespace aspen::stores {
 namespace {
@@ -22,6 +24,7 @@ rt::Task<Result<>> Host::start(rt::Cx& /*cx*/, rt::Region& region) {
   catalog.follow(region);
   ground.node.modules().get<module::Placer>().offer(placed_);
   region.spawn("store host", [this](rt::Cx& cx) { return follow(cx); });
+  region.spawn("store pins", [this](rt::Cx& cx) { return sweeper_.run(cx); });
   co_return Result<>();
 }
 
@@ -53,6 +56,33 @@ const module::Mirror& Host::cordons() {
     region_->spawn("store cordons", [this](rt::Cx& cx) { return cordons_->run(cx); });
   }
   return *cordons_;
+}
+
+Result<> Host::may_raise_version() {
+  node::Replica* own = ground.node.replica();
+  if (own != nullptr && !own->driver().replacing() &&
+      own->machine().cluster_version() == kv::kClusterVersionMax)
+    return {};
+  if (!default_version_ && !std::exchange(wants_version_, true) &&
+      default_version_.error().code != Code::UNSUPPORTED)
+    changed_.notify_one();
+  return default_version_;
+}
+
+// The leader checks the version of both branches, and this comparison never holds.
+rt::Task<Result<>> Host::check_version(rt::Cx& cx) {
+  static_assert(blob::kStorePinsVersion == kv::kClusterVersionMax, "the probe must need the newest version");
+  kv::Transaction probe{.compares = {kv::mod_revision_is(cursor_key({}), 1)}};
+  probe.then = {{.key = cursor_key({})}};
+  const Result<kv::WriteReply> reply = co_await ground.context.store->write(cx, std::move(probe));
+  if (reply) default_version_ = {};
+  if (!reply && reply.error().code == Code::UNSUPPORTED) default_version_ = std::unexpected(reply.error());
+  // An older leader does not know the area.
+  if (!reply && reply.error().code == Code::PERMISSION_DENIED) {
+    default_version_ = fail(Code::UNSUPPORTED, "this operation needs cluster version {}; upgrade all members",
+                            kv::kClusterVersionMax);
+  }
+  co_return Result<>();
 }
 
 void Host::begin(Row row) {
@@ -87,6 +117,8 @@ rt::Task<Result<>> Host::follow(rt::Cx& cx) {
       if (Replica* replica = find(id)) replica->update(nullptr);
       begin({{.id = id}});
     }
+    if (std::exchange(wants_version_, false))
+      (void)co_await module::within(cx, kCatalogPeriod, [this](rt::Cx& task) { return check_version(task); });
     for (const Row& row : restored) {
       (void)co_await module::within(cx, kTakeOverTime, [&](rt::Cx& task) -> rt::Task<Result<>> {
         const raft::Config& members = ground.node.roster();
@@ -140,10 +172,15 @@ rt::Task<Result<>> Host::create(rt::Cx& cx, const module::Caller& caller, const 
     entry =
         founded(std::move(entry), ground.context.identity.network, std::move(nodes), ground.node.roster());
     kv::Transaction change{
-        .compares = {kv::mod_revision_is(entry_key({}), last.record ? last.record->mod_revision : 0)},
+        .compares = {kv::key_absent(cursor_key(entry.name)),
+                     kv::mod_revision_is(entry_key({}), last.record ? last.record->mod_revision : 0)},
         .then = {{.key = entry_key({}), .value = coord::sortable(entry.id)},
                  {.key = entry_key(entry.name), .value = codec::encode(entry)}}};
     ASPEN_CO_TRY(const kv::WriteReply reply, co_await store.write(cx, std::move(change)));
+    if (!reply.succeeded && reply.failed_compare == 0 && reply.current) {
+      co_return fail(Code::UNAVAILABLE, "the pins of the deleted {} are still being removed; try again",
+                     title(entry.name));
+    }
     if (!reply.succeeded) continue;
     co_return co_await audit(cx, caller,
                              {"store-create", entry.name, fmt::format("{} replicas", entry.replicas)});
@@ -157,8 +194,19 @@ rt::Task<Result<>> Host::erase(rt::Cx& cx, const module::Caller& caller, const D
     const Bytes key = entry_key(request.name);
     kv::Transaction change{.compares = {kv::mod_revision_is(key, row->revision)},
                            .then = {{.kind = kv::Op::Kind::erase, .key = key}}};
-    ASPEN_CO_TRY(const kv::WriteReply reply, co_await ground.context.store->write(cx, std::move(change)));
-    if (reply.succeeded) co_return co_await audit(cx, caller, {"store-delete", request.name});
+    // No earlier version has pins of stores.
+    if (ground.node.replica()->machine().cluster_version() >= blob::kStorePinsVersion) {
+      change.then.push_back(
+          {.key = cursor_key(request.name), .value = codec::encode(PinCursor{request.id, 0, true})});
+    }
+    module::SystemStore& store = *ground.context.store;
+    kv::Transaction counted = change;
+    ASPEN_CO_CHECK(co_await keep_partition_count(cx, store, catalog, row->entry, counted));
+    Result<kv::WriteReply> reply = co_await store.write(cx, std::move(counted));
+    if (!reply && reply.error().code == Code::UNSUPPORTED)
+      reply = co_await store.write(cx, std::move(change));
+    ASPEN_CO_CHECK(reply);
+    if (reply->succeeded) co_return co_await audit(cx, caller, {"store-delete", request.name});
   }
 }
 

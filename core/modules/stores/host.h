@@ -39,6 +39,9 @@ class Host final : public module::Custodian {
   const node::Replica::Lanes& lanes();
   // The default store's rules for daemon hosts.
   const module::Mirror& cordons();
+  // As ClusterVersion::may_raise. A store's version stays behind the default store's, which alone decides
+  // whether an earlier release can be put back.
+  Result<> may_raise_version();
 
   const Ground& ground;
   Catalog& catalog;
@@ -46,11 +49,16 @@ class Host final : public module::Custodian {
  private:
   rt::Task<Result<>> follow(rt::Cx& cx);
   void begin(Row row);
+  rt::Task<Result<>> check_version(rt::Cx& cx);
   rt::Task<Result<>> create(rt::Cx& cx, const module::Caller& caller, const Create& request);
   rt::Task<Result<>> erase(rt::Cx& cx, const module::Caller& caller, const Delete& request);
   rt::Task<Result<>> audit(rt::Cx& cx, const module::Caller& caller, module::AuditEvent event);
 
   PlacedStores placed_{*this};
+  PinSweeper sweeper_{*this};
+  // Why the default store lacks the newest cluster version, when this member last asked.
+  Result<> default_version_ = fail(Code::UNAVAILABLE, "the cluster version is being checked; try again");
+  bool wants_version_ = false;
   rt::Region* region_ = nullptr;
   rt::Region running_{ground.context.executor};  // the replicas, which end by stop() and not by a cancel
   rt::Notify changed_;

@@ -1,7 +1,9 @@
 // What the leader of a named store does in the background: it brings the group in line with the catalog, and
 // copies what its state machine has to know from the default store.
+#include "core/base/log.h"
 #include "core/module/author.h"
 #include "core/module/belongings.h"
+#include "core/module/tasks.h"
 #include "core/modules/stores/host.h"
 
 namespace aspen::stores {
@@ -22,6 +24,7 @@ kv::RangeRequest area_range(module::Area area) {
 }  // namespace
 
 rt::Task<Result<>> Replica::lead(rt::Cx& cx) {
+  ASPEN_CO_CHECK(watch_outbox());
   const Result<> revoked = co_await inherit_revocations(cx);
   const Result<> cordoned = co_await inherit_cordons(cx);
   ASPEN_CO_CHECK(co_await place(cx));
@@ -64,6 +67,47 @@ rt::Task<Result<>> Replica::propose(rt::Cx& cx, kv::Transaction transaction) {
   ASPEN_CO_CHECK(reply);
   ASPEN_CO_CHECK(kv::decode_write_reply(BytesView(*reply)));
   co_return Result<>();
+}
+
+// Only a store that pins pays for the watch.
+Result<> Replica::watch_outbox() {
+  if (follows_outbox_ || !leads()) return {};
+  kv::RangeRequest first = area_range(module::Area::pin_outbox);
+  first.limit = 1;
+  ASPEN_TRY(const kv::RangeReply rows, state_->machine().range(first, kv::Keyspace::system));
+  if (rows.entries.empty()) return {};
+  follows_outbox_ = true;
+  access_->background().spawn("store outbox", [this](rt::Cx& cx) -> rt::Task<Result<>> {
+    const Result<> ended = co_await follow_outbox(cx);
+    follows_outbox_ = false;
+    if (!ended && !cx.cancelled())
+      log(LogLevel::debug, "the pins of {} are put off: {}", title(entry().name), ended.error().to_string());
+    co_return Result<>();
+  });
+  return {};
+}
+
+rt::Task<Result<>> Replica::follow_outbox(rt::Cx& cx) {
+  while (leads()) {
+    module::SystemStore& store = access_->system_store();
+    ASPEN_CO_TRY(const uint64_t revision, co_await forward_pins(cx, *host_.ground.context.store,
+                                                                host_.catalog, access_->name(), store));
+    ASPEN_CO_CHECK(co_await module::await_change(
+        cx, store, module::Span::prefix(module::Area::pin_outbox, {}), revision));
+  }
+  co_return Result<>();
+}
+
+void Replica::end_holds(std::vector<BlobPin> holds, uint64_t revision) {
+  if (!leads()) return;
+  const auto end = [this, holds = std::move(holds), revision](rt::Cx& cx) {
+    return stores::end_holds(cx, *host_.ground.context.store, host_.catalog, access_->name(),
+                             access_->system_store(), holds, revision);
+  };
+  access_->background().spawn("store holds", [end](rt::Cx& cx) -> rt::Task<Result<>> {
+    (void)co_await module::within(cx, kHoldTime, end);
+    co_return Result<>();
+  });
 }
 
 // A node that is cordoned or drained is so for the daemons of all stores.

@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "core/base/time.h"
+
 namespace aspen::stores {
 
 inline constexpr size_t kStoresMax = 256;  // in one network
@@ -13,6 +15,9 @@ inline constexpr uint32_t kStoreReplicasMax = 7;
 
 // A restore raises a store's revision by this much, so 64 of them stay within its range (named_store.h).
 inline constexpr uint64_t kStoreRestoreLeap = uint64_t{1} << 36;
+
+// From a commit's holds to the sweep that may end them, at least (pins.h). More blobs make it longer.
+inline constexpr DurationNs kHoldTime = 30 * kSecond;
 
 // Of one replica, which shares its member with many others.
 inline constexpr size_t kStoreCacheBytes = 32u << 20;  // at the node's default; a sixteenth of its option

@@ -1,9 +1,8 @@
-// A set of partitions is the stores NAME-0, NAME-1 and so on. They are created from the last to the first, so
-// the count is fixed by the first creation, and a set is complete once it has NAME-0.
+#include "core/modules/stores/partitions.h"
+
 #include <charconv>
 #include <ranges>
 
-#include "core/modules/stores/catalog.h"
 #include "core/modules/stores/stores.h"
 
 namespace aspen::stores {
@@ -27,6 +26,21 @@ Partitions partitions_among(const std::vector<StoreInfo>& stores, const std::str
   return found;
 }
 
+// 0 if the row is of an earlier set, or there is none.
+uint32_t kept_count(const std::optional<kv::Record>& row, const Partitions& found) {
+  if (!row || found.empty()) return 0;
+  const auto kept = codec::decode<PartitionCount>(row->value, "count").value_or(PartitionCount{});
+  return std::ranges::min(found | std::views::values) <= kept.newest ? kept.count : 0;
+}
+
+rt::Task<Result<std::optional<kv::Record>>> read_count(rt::Cx& cx, module::SystemStore& store, Bytes key) {
+  Result<kv::GetReply> got = co_await store.get(cx, {std::move(key)});
+  // An older leader does not know the area.
+  if (!got && got.error().code == Code::PERMISSION_DENIED) co_return std::nullopt;
+  ASPEN_CO_CHECK(got);
+  co_return std::move(got->record);
+}
+
 std::unexpected<Error> other_count(const std::string& name, uint32_t has, uint32_t wanted) {
   return std::unexpected(Error(
       Code::INVALID_ARGUMENT, Applied::NO,
@@ -37,6 +51,32 @@ std::unexpected<Error> other_count(const std::string& name, uint32_t has, uint32
 
 }  // namespace
 
+rt::Task<Result<>> keep_partition_count(rt::Cx& cx, module::SystemStore& default_store, Catalog& catalog,
+                                        Entry deleted, kv::Transaction& change) {
+  const std::string set = deleted.name.substr(0, deleted.name.rfind('-'));
+  ASPEN_CO_TRY(const std::vector<Row> rows, co_await catalog.list(cx));
+  std::vector<StoreInfo> stores;
+  for (const Row& row : rows) stores.emplace_back(row.entry.name, row.entry.id);
+  Partitions found = partitions_among(stores, set);
+  if (found.empty() || found.rbegin()->second != deleted.id) co_return Result<>();
+
+  const Bytes key = count_key(set);
+  ASPEN_CO_TRY(const std::optional<kv::Record> row, co_await read_count(cx, default_store, key));
+  const bool is_kept = kept_count(row, found) > 0;
+  const uint32_t count = found.extract(std::prev(found.end())).key() + 1;
+  if (found.empty()) {
+    if (row) change.then.push_back({.kind = kv::Op::Kind::erase, .key = key});
+    co_return Result<>();
+  }
+  const auto [oldest, newest] = std::ranges::minmax(found | std::views::values);
+  // It was added to a set that had fixed its count before.
+  const bool is_stray = found.rbegin()->second == oldest && deleted.id > oldest;
+  if (is_kept || is_stray) co_return Result<>();
+  change.compares.push_back(kv::mod_revision_is(key, row ? row->mod_revision : 0));
+  change.then.push_back({.key = key, .value = codec::encode(PartitionCount{count, newest})});
+  co_return Result<>();
+}
+
 rt::Task<Result<>> Stores::check_partitions(rt::Cx& cx, std::string name, uint32_t count, bool create,
                                             uint32_t replicas) {
   if (count == 0 || count > kStoresMax)
@@ -46,7 +86,9 @@ rt::Task<Result<>> Stores::check_partitions(rt::Cx& cx, std::string name, uint32
   for (bool made_last = false;;) {
     ASPEN_CO_TRY(const std::vector<StoreInfo> stores, co_await list(cx));
     const Partitions found = partitions_among(stores, name);
-    const uint32_t has = found.empty() ? count : found.rbegin()->first + 1;
+    ASPEN_CO_TRY(const std::optional<kv::Record> kept,
+                 co_await read_count(cx, default_store(), count_key(name)));
+    const uint32_t has = found.empty() ? count : std::max(found.rbegin()->first + 1, kept_count(kept, found));
     // Another program made its own set while this call was creating the first store.
     if (made_last && found.contains(count - 1) &&
         std::ranges::min(found | std::views::values) < found.at(count - 1)) {

@@ -41,6 +41,8 @@ class Replica {
   uint64_t received_bytes() const { return state_ != nullptr ? state_->machine().received_bytes() : 0; }
   // It adds to the counters of all replicas.
   void report(module::Counters& counters);
+  // As stores::end_holds, in the background. The next sweep finds what it leaves.
+  void end_holds(std::vector<BlobPin> holds, uint64_t revision);
   // As module::Custodian::capture; in backup.cc.
   std::unique_ptr<module::Capture> capture();
 
@@ -68,6 +70,8 @@ class Replica {
   rt::Task<Result<>> place(rt::Cx& cx);
   rt::Task<Result<>> inherit_cordons(rt::Cx& cx);
   rt::Task<Result<>> inherit_revocations(rt::Cx& cx);
+  Result<> watch_outbox();
+  rt::Task<Result<>> follow_outbox(rt::Cx& cx);
   rt::Task<Result<>> propose(rt::Cx& cx, kv::Transaction transaction);
 
   Host& host_;
@@ -85,6 +89,7 @@ class Replica {
   std::unique_ptr<node::Service> service_;
   kv::PerKeyspace<std::unique_ptr<node::WatchService>> watches_;
   std::vector<std::weak_ptr<Captured>> captures_;
+  bool follows_outbox_ = false;
   size_t revocations_ = 0;        // of the network, when this leader last looked
   TimeNs revocations_until_ = 0;  // it looks again, for work that was being stored then
 };

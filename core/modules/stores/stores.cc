@@ -85,6 +85,7 @@ class StoresModule final : public Stores, public module::Belongings {
   };
 
   const crypto::Membership& ticket() const { return ground_.context.identity.membership; }
+  module::SystemStore& default_store() override { return *ground_.context.store; }
   std::vector<Access*> accesses();
   Result<> direct(net::Stream& stream, BytesView frame);
   rt::Task<Result<>> visit_modules(rt::Cx& cx, std::string store, Visit visit);

@@ -54,6 +54,9 @@ class Stores : public module::Module {
                                       uint32_t replicas);
   // Fleet::hand_over, in every store that this node uses.
   virtual rt::Task<Result<>> hand_over(rt::Cx& cx) = 0;
+
+ private:
+  virtual module::SystemStore& default_store() = 0;
 };
 
 }  // namespace aspen::stores

@@ -2,6 +2,8 @@
 #include <cstdlib>
 
 #include "core/modules/stores/backup.h"
+#include "core/modules/stores/partitions.h"
+#include "core/modules/stores/pins.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace aspen;
@@ -9,7 +11,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const BytesView bytes = as_bytes(data, size);
   if (!codec::refused_or_canonical<Entry>(bytes) || !codec::refused_or_canonical<Header>(bytes) ||
       !codec::refused_or_canonical<Request>(bytes) || !codec::refused_or_canonical<Outcome>(bytes) ||
-      !codec::refused_or_canonical<BackupRecord>(bytes)) {
+      !codec::refused_or_canonical<BackupRecord>(bytes) ||
+      !codec::refused_or_canonical<std::variant<PinCursor, PartitionCount>>(bytes)) {
     std::abort();
   }
   const std::unique_ptr<module::References> references = make_store_references();

@@ -89,6 +89,32 @@ TEST_F(StoresTest, ATicketNeedsTheNameAndKeepsItsPrefixes) {
   EXPECT_EQ(remove(team, "a/orders").error().code, Code::PERMISSION_DENIED);
 }
 
+TEST_F(StoresTest, PartitionsKeepTheirCountInAnyOrderOfDeletion) {
+  TestNode node = open(options(Mode::embedded, "node"));
+  const auto opens = [&](uint32_t count, bool creates = false) {
+    return node
+        .with<Stores>(
+            [&](Stores& all, rt::Cx& cx) { return all.check_partitions(cx, "p", count, creates, 0); })
+        .has_value();
+  };
+  std::string order = "012";
+  do {
+    ASSERT_TRUE(opens(3, true));
+    for (const char number : order) {
+      ASSERT_TRUE(remove(node, std::string("p-") + number));
+      for (uint32_t count = 1; count <= 3; ++count) EXPECT_FALSE(opens(count)) << order << ": " << number;
+    }
+  } while (std::ranges::next_permutation(order).found);
+
+  ASSERT_TRUE(opens(2, true));
+  ASSERT_EQ(create(node, "p-2"), Code::OK);
+  ASSERT_TRUE(remove(node, "p-2"));
+  EXPECT_TRUE(opens(2));
+  ASSERT_TRUE(remove(node, "p-1"));
+  ASSERT_EQ(create(node, "p-1"), Code::OK);
+  EXPECT_TRUE(opens(2));
+}
+
 TEST_F(StoresTest, ItMovesOffARemovedMemberAndIsRestored) {
   std::vector<TestNode> nodes = cluster(3);
   TestNode client = open(options(Mode::client, "", ticket_));

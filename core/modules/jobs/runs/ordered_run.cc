@@ -389,8 +389,8 @@ class OrderedRun final : public Run {
   // From a worker of an earlier release, or of a parent that was too full for it.
   rt::Task<Result<>> fetch_result(rt::Cx& cx, std::string child) {
     const std::string mailbox = board::child_mailbox(child);
-    Result<Bytes> result = co_await read_child_result(cx, store(), worker_.services().blobs, child,
-                                                      waits_.first_mail(mailbox).blob);
+    Result<Bytes> result = co_await read_child_result(
+        cx, worker_.services().context, worker_.services().blobs, child, waits_.first_mail(mailbox).blob);
     if (!result && (result.error().retryable() || cx.cancelled())) {
       std::ignore = co_await cx.sleep(kRetryPause);
     } else {

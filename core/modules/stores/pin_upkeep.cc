@@ -1,0 +1,244 @@
+// The members' part in named stores' pins.
+#include "core/base/log.h"
+#include "core/base/mutant.h"
+#include "core/module/steps/step.h"
+#include "core/module/tasks.h"
+#include "core/modules/blob/catalog.h"
+#include "core/modules/blob/store_pin.h"
+#include "core/modules/stores/host.h"
+#include "core/modules/stores/partitions.h"
+
+namespace aspen::stores {
+namespace {
+
+constexpr DurationNs kCheckPeriod = 200 * kMillisecond;
+constexpr DurationNs kStepTime = 5 * kSecond;
+constexpr size_t kHoldsMax = 4096;  // that one sweep ends
+
+kv::Op blob_step(const std::string& digest, const auto& step) {
+  return {.kind = kv::Op::Kind::step, .key = blob::entry_key(digest), .value = codec::encode(step)};
+}
+
+rt::Task<Result<>> write_if(rt::Cx& cx, module::SystemStore& store, kv::Transaction change) {
+  return module::within(cx, kStepTime,
+                        [&store, change = std::move(change)](rt::Cx& task) -> rt::Task<Result<>> {
+                          ASPEN_CO_TRY(const kv::WriteReply reply, co_await store.write(task, change));
+                          if (reply.succeeded) co_return Result<>();
+                          co_return fail(Code::UNAVAILABLE, "another member is working on the same pins");
+                        });
+}
+
+rt::Task<Result<>> unpin_all(rt::Cx& cx, module::SystemStore& default_store, std::span<const BlobPin> pins,
+                             std::vector<kv::Compare> compares = {}) {
+  for (size_t first = 0; first < pins.size(); first += blob::kPinStepsMax) {
+    kv::Transaction change{.compares = compares};
+    for (const BlobPin& pin : pins.subspan(first, std::min(blob::kPinStepsMax, pins.size() - first)))
+      change.then.push_back(blob_step(pin.digest, blob::PinStep{.pin = pin.name, .remove = true}));
+    ASPEN_CO_CHECK(co_await write_if(cx, default_store, std::move(change)));
+  }
+  co_return Result<>();
+}
+
+// The live pins of named stores on a page of blobs.
+struct PinPage {
+  std::vector<BlobPin> pins = {};
+  uint64_t revision = 0;
+  std::string next = {};  // empty at the end
+};
+
+rt::Task<Result<PinPage>> read_pins(rt::Cx& cx, module::SystemStore& default_store, std::string after,
+                                    bool local) {
+  const kv::RangeRequest request{
+      .start = blob::entry_key(after + '\0'), .end = blob::entry_key("\xff"), .limit = blob::kPageEntriesMax};
+  kv::RangeReply rows;
+  ASPEN_CO_CHECK(co_await module::within(cx, kStepTime, [&](rt::Cx& task) -> rt::Task<Result<>> {
+    ASPEN_CO_TRY(rows, co_await (local ? default_store.range_local(task, request)
+                                       : default_store.range(task, request)));
+    co_return Result<>();
+  }));
+  PinPage page{.revision = rows.revision};
+  for (const kv::KeyRecord& row : rows.entries) {
+    ASPEN_CO_TRY(const blob::Entry entry, blob::decode_entry(row.record.value));
+    for (const blob::Pin& pin : entry.pins) {
+      if (pin.live(cx.env().wall_now()) && !crypto::split_store(pin.name).store.empty())
+        page.pins.push_back({entry.digest, pin.name});
+    }
+    if (rows.more) page.next = entry.digest;
+  }
+  co_return page;
+}
+
+// The cursor, and the comparisons under which it still is that of this store.
+rt::Task<Result<PinCursor>> read_cursor(rt::Cx& cx, module::SystemStore& default_store, Catalog& catalog,
+                                        const module::StoreName& name, std::vector<kv::Compare>& compares) {
+  const Bytes key = cursor_key(name.name);
+  ASPEN_CO_TRY(const kv::GetReply got, co_await default_store.get(cx, {key}));
+  compares = {kv::mod_revision_is(key, got.record ? got.record->mod_revision : 0)};
+  PinCursor cursor;
+  if (got.record) {
+    ASPEN_CO_TRY(cursor, codec::decode<PinCursor>(got.record->value, "cursor of pins"));
+  } else {
+    ASPEN_CO_TRY(const std::optional<Row> row, co_await catalog.find(cx, name.name));
+    cursor = {.store = row ? row->entry.id : 0};
+    compares.push_back(kv::mod_revision_is(entry_key(name.name), row ? row->revision : 0));
+  }
+  if (cursor.store == name.id && !cursor.deleted) co_return cursor;
+  co_return fail(Code::NOT_FOUND, "{} was deleted", title(name.name));
+}
+
+}  // namespace
+
+rt::Task<Result<uint64_t>> forward_pins(rt::Cx& cx, module::SystemStore& default_store, Catalog& catalog,
+                                        module::StoreName name, module::SystemStore& store) {
+  const module::Span outbox = module::Span::prefix(module::Area::pin_outbox, {});
+  for (;;) {
+    // With one row more than a transaction has, the first revision is whole.
+    const kv::RangeRequest request{.start = outbox.start, .end = outbox.end, .limit = blob::kPinStepsMax + 1};
+    ASPEN_CO_TRY(kv::RangeReply page, co_await store.range(cx, request));
+    std::vector<kv::KeyRecord>& rows = page.entries;
+    if (rows.empty()) co_return page.revision;
+    if (rows.size() > blob::kPinStepsMax) {
+      const Bytes partial = blob::outbox_key(blob::outbox_revision(rows.back().key));
+      std::erase_if(rows, [&](const kv::KeyRecord& row) { return row.key.starts_with(partial); });
+      if (rows.empty()) co_return fail(Code::CORRUPT, "a revision has too many pins");
+    }
+    const uint64_t last = blob::outbox_revision(rows.back().key);
+
+    kv::Transaction change;
+    ASPEN_CO_TRY(const PinCursor cursor,
+                 co_await read_cursor(cx, default_store, catalog, name, change.compares));
+    for (const kv::KeyRecord& one : rows) {
+      ASPEN_CO_TRY(const auto row, codec::decode<blob::OutboxRow>(one.record.value, "deferred pin"));
+      const blob::DeferredPin& step = row.step;
+      if (blob::outbox_revision(one.key) <= cursor.forwarded ||
+          crypto::split_store(step.pin).store != name.name)
+        continue;
+      change.then.push_back(step.remove
+                                ? blob_step(row.digest, blob::PinStep{.pin = step.pin, .remove = true})
+                                : blob_step(row.digest, blob::SettledPin{step.pin, step.ttl, step.hold}));
+    }
+    change.then.push_back({.key = cursor_key(name.name), .value = codec::encode(PinCursor{name.id, last})});
+    if (last > cursor.forwarded) ASPEN_CO_CHECK(co_await write_if(cx, default_store, std::move(change)));
+    const kv::Op trim{.kind = kv::Op::Kind::erase_range,
+                      .range = {.start = outbox.start, .end = blob::outbox_key(last + 1)}};
+    ASPEN_CO_CHECK(co_await write_if(cx, store, {.then = {trim}}));
+  }
+}
+
+rt::Task<Result<>> end_holds(rt::Cx& cx, module::SystemStore& default_store, Catalog& catalog,
+                             module::StoreName name, module::SystemStore& store, std::vector<BlobPin> holds,
+                             uint64_t revision) {
+  const Bytes floor = coord::sortable(revision);
+  const kv::Compare is_higher{.target = kv::Compare::Target::value,
+                              .relation = kv::Compare::Relation::greater,
+                              .key = blob::floor_key(),
+                              .value = floor};
+  kv::Transaction raise{.compares = {is_higher}};
+  raise.otherwise = {{.key = blob::floor_key(), .value = floor}};
+  ASPEN_CO_CHECK(co_await store.write(cx, std::move(raise)));
+  ASPEN_CO_CHECK(co_await forward_pins(cx, default_store, catalog, std::move(name), store));
+  co_return co_await unpin_all(cx, default_store, holds);
+}
+
+bool PinSweeper::leads_default_store() const {
+  node::Replica* own = host_.ground.node.replica();
+  return own != nullptr && own->group().leads();
+}
+
+rt::Task<Result<>> PinSweeper::run(rt::Cx& cx) {
+  uint64_t purged_at = 0;
+  for (TimeNs due = cx.after(kHoldTime);;) {
+    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kCheckPeriod)));
+    const uint64_t catalog = host_.catalog.revision();
+    Result<> done;
+    if (!leads_default_store()) {
+      purged_at = 0;
+    } else if (catalog != purged_at) {
+      if ((done = co_await purge_deleted(cx))) purged_at = catalog;
+    }
+    if (cx.now() >= due) {
+      done = co_await sweep_holds(cx);
+      due = cx.after(period_);
+    }
+    if (!done) log(LogLevel::debug, "the sweep of stores' pins is put off: {}", done.error().to_string());
+  }
+}
+
+// A hold ends in the second scan that finds it.
+rt::Task<Result<>> PinSweeper::sweep_holds(rt::Cx& cx) {
+  module::SystemStore& default_store = *host_.ground.context.store;
+  const auto is_mine = [this](std::string_view store) {
+    const auto row = host_.catalog.rows().find(std::string(store));
+    if (row == host_.catalog.rows().end()) return leads_default_store();
+    Replica* replica = host_.find(row->second.entry.id);
+    return replica != nullptr && replica->leads();
+  };
+  const auto leads = [](const auto& one) { return one.second->leads(); };
+  if (!(leads_default_store() && host_.catalog.was_used()) && std::ranges::none_of(host_.replicas(), leads))
+    co_return Result<>();
+
+  std::set<BlobPin> found;
+  std::map<std::string, std::vector<BlobPin>> old;
+  uint64_t found_at = 0;
+  DurationNs period = 0;
+  PinPage page;
+  do {
+    ASPEN_CO_TRY(page, co_await read_pins(cx, default_store, page.next, true));
+    found_at = std::max(found_at, page.revision);
+    period += blob::kSweepPeriodPerPage;
+    for (const BlobPin& pin : page.pins) {
+      const auto [name, store] = crypto::split_store(pin.name);
+      if (!blob::held_name(name) || !is_mine(store) || found.size() >= kHoldsMax) continue;
+      found.insert(pin);
+      if (seen_.contains(pin) && !ASPEN_MUTANT("store-holds-stay")) old[std::string(store)].push_back(pin);
+    }
+  } while (!page.next.empty());
+  period_ = std::clamp(period, kHoldTime, blob::kSweepPeriod);
+  seen_ = std::move(found);
+  const uint64_t revision = std::exchange(seen_at_, found_at);
+
+  for (auto& [store, holds] : old) {
+    std::optional<Row> row;
+    ASPEN_CO_CHECK(co_await module::within(cx, kStepTime, [&](rt::Cx& task) -> rt::Task<Result<>> {
+      ASPEN_CO_TRY(row, co_await host_.catalog.find(task, store));
+      co_return Result<>();
+    }));
+    if (!row) {
+      ASPEN_CO_CHECK(co_await unpin_all(cx, default_store, holds));
+    } else if (Replica* replica = host_.find(row->entry.id)) {
+      replica->end_holds(std::move(holds), revision);
+    }
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> PinSweeper::purge_deleted(rt::Cx& cx) {
+  module::SystemStore& default_store = *host_.ground.context.store;
+  if (!host_.catalog.was_used()) co_return Result<>();
+  ASPEN_CO_TRY(const kv::RangeReply cursors,
+               co_await module::read_span(cx, default_store,
+                                          module::Span::prefix(module::Area::pin_cursor, {}), true));
+  std::set<std::string, std::less<>> deleted;
+  kv::Transaction finish;
+  for (const kv::KeyRecord& row : cursors.entries) {
+    if (row.key.starts_with(count_key({}))) continue;
+    ASPEN_CO_TRY(const auto cursor, codec::decode<PinCursor>(row.record.value, "cursor of pins"));
+    if (!cursor.deleted) continue;
+    deleted.insert(row.key.substr(1));
+    finish.compares.push_back(kv::mod_revision_is(row.key, row.record.mod_revision));
+    finish.then.push_back({.kind = kv::Op::Kind::erase, .key = row.key});
+    if (deleted.size() == kStoresMax) break;
+  }
+  if (deleted.empty()) co_return Result<>();
+  PinPage page;
+  do {
+    ASPEN_CO_TRY(page, co_await read_pins(cx, default_store, page.next, false));
+    std::erase_if(page.pins,
+                  [&](const BlobPin& pin) { return !deleted.contains(crypto::split_store(pin.name).store); });
+    ASPEN_CO_CHECK(co_await unpin_all(cx, default_store, page.pins, finish.compares));
+  } while (!page.next.empty());
+  ASPEN_CO_CHECK(co_await write_if(cx, default_store, std::move(finish)));
+  co_return co_await purge_deleted(cx);
+}
+
+}  // namespace aspen::stores
