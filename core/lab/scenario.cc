@@ -39,6 +39,7 @@
 #include "core/lab/workloads/rpc_load.h"
 #include "core/lab/workloads/scope_load.h"
 #include "core/lab/workloads/scripts.h"
+#include "core/lab/workloads/store_pin_load.h"
 #include "core/lab/workloads/watch_load.h"
 #include "core/lab/workloads/workflow_load.h"
 
@@ -377,6 +378,20 @@ const std::vector<Scenario>& table() {
        .every = 80 * kMillisecond,
        .happens = damage_blobs,
        .load = load<BlobLoad>},
+      {.info = {"store-pins", "a named store's transactions pin blobs; none is lost and no pin is left over"},
+       .nodes = 4,
+       .clients = 1,
+       .duration = 40 * kSecond,
+       // Wipes and rot spare a majority of the default store only.
+       .faults =
+           only({Fault::partition, Fault::one_way, Fault::loss, Fault::latency, Fault::reset, Fault::pause,
+                 Fault::crash, Fault::power_cut, Fault::drift, Fault::wall_jump, Fault::slow_disk,
+                 Fault::failed_write, Fault::full_disk, Fault::buggify, Fault::cancel}),
+       .cluster = {.client_machines = 2, .clients_fail = true},
+       .pause_mean = 2 * kSecond,
+       .script = writer,
+       .every = 200 * kMillisecond,
+       .load = load<StorePinLoad>},
       {.info = {"health", "nodes ask for health and metrics; a frozen majority is reported at once"},
        .clients = 1,
        .duration = 4 * kSecond,

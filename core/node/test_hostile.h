@@ -13,13 +13,14 @@ namespace aspen::node {
 // Speaks to one member in frames of the test's making.
 class RawPeer {
  public:
-  RawPeer(const std::string& ticket_text, crypto::Roles roles)
+  RawPeer(const std::string& ticket_text, crypto::Roles roles,
+          const std::vector<uint64_t>& subprotocols = {kRaft, kSnapshot, kStore, kWatch})
       : ticket_(*crypto::parse_ticket(ticket_text, 0)), key_(crypto::KeyPair::generate()) {
     net::EndpointOptions options;
     options.key = &key_;
     options.network = ticket_.network;
     options.membership = *crypto::admit(ticket_, key_.id(), roles);
-    for (uint64_t id : {kRaft, kSnapshot, kStore, kWatch}) {
+    for (uint64_t id : subprotocols) {
       options.subprotocols.push_back({.id = id, .on_stream = [this](net::Stream& stream) {
                                         stream.on_frame([this](Bytes frame) {
                                           std::lock_guard lock(mutex_);

@@ -76,9 +76,11 @@ def test_objects_of_two_stores_are_not_combined(embedded):
                 with pytest.raises(aspen.InvalidArgument, match=f'the store "orders", but the call is on {title}'):
                     call(other)
     digest = embedded.blobs.put(b"blob")
-    for call in orders.kv.batch().pin(digest).apply, lambda: orders.kv.transact(lambda txn: txn.pin(digest)):
-        with pytest.raises(aspen.InvalidArgument, match='the default store, but the call is on the store "orders"'):
-            call()
+    with pytest.raises(aspen.InvalidArgument, match='belongs to store "users", but the call is on store "orders"'):
+        orders.kv.batch().pin(digest, "a@store=users").apply()
+    orders.kv.batch().pin(digest).apply()
+    orders.kv.transact(lambda txn: txn.pin(digest, "a"))
+    assert list(embedded.blobs.stat(digest).pins) == ["a@store=orders", "default", "default@store=orders"]
     lock.release()
     assert error_code(orders.kv.put, "k", "late", fence=lock) == "FENCED"
 

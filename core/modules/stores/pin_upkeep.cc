@@ -164,7 +164,7 @@ rt::Task<Result<>> PinSweeper::run(rt::Cx& cx) {
   }
 }
 
-// A hold ends in the second scan that finds it.
+// A hold ends in the second scan that finds it. Followers scan too, in case they lead by then.
 rt::Task<Result<>> PinSweeper::sweep_holds(rt::Cx& cx) {
   module::SystemStore& default_store = *host_.ground.context.store;
   const auto is_mine = [this](std::string_view store) {
@@ -173,9 +173,7 @@ rt::Task<Result<>> PinSweeper::sweep_holds(rt::Cx& cx) {
     Replica* replica = host_.find(row->second.entry.id);
     return replica != nullptr && replica->leads();
   };
-  const auto leads = [](const auto& one) { return one.second->leads(); };
-  if (!(leads_default_store() && host_.catalog.was_used()) && std::ranges::none_of(host_.replicas(), leads))
-    co_return Result<>();
+  if (!host_.catalog.was_used() || (host_.replicas().empty() && !leads_default_store())) co_return Result<>();
 
   std::set<BlobPin> found;
   std::map<std::string, std::vector<BlobPin>> old;
@@ -188,9 +186,10 @@ rt::Task<Result<>> PinSweeper::sweep_holds(rt::Cx& cx) {
     period += blob::kSweepPeriodPerPage;
     for (const BlobPin& pin : page.pins) {
       const auto [name, store] = crypto::split_store(pin.name);
-      if (!blob::held_name(name) || !is_mine(store) || found.size() >= kHoldsMax) continue;
+      if (!blob::held_name(name) || found.size() >= kHoldsMax) continue;
       found.insert(pin);
-      if (seen_.contains(pin) && !ASPEN_MUTANT("store-holds-stay")) old[std::string(store)].push_back(pin);
+      if (seen_.contains(pin) && is_mine(store) && !ASPEN_MUTANT("store-holds-stay"))
+        old[std::string(store)].push_back(pin);
     }
   } while (!page.next.empty());
   period_ = std::clamp(period, kHoldTime, blob::kSweepPeriod);
