@@ -61,12 +61,18 @@ bool allows_in_store(const Membership& who, Permission permission, StoredName na
 
 Membership inside_store(Membership who, std::string_view store) {
   if (store.empty() || who.allow.empty()) return who;
-  AllowList all = who.allow;
+  // The marked entries stay, because they are the right to the store.
+  AllowList all;
+  for (const Allow& entry : who.allow) {
+    const bool on_keys = entry.permission == Permission::kv_read || entry.permission == Permission::kv_write;
+    if (!on_keys || !split_store(entry.prefix).store.empty()) all.push_back(entry);
+  }
   for (const Permission permission : {Permission::kv_read, Permission::kv_write}) {
     for (Bytes& prefix : prefixes_in_store(who, permission, store))
       all.push_back({permission, std::move(prefix)});
   }
-  who.allow = narrow_allow(all, {Bytes()});
+  std::ranges::sort(all);
+  who.allow = std::move(all);
   return who;
 }
 

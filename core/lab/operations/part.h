@@ -69,6 +69,8 @@ Result<> check_voters(Cluster& cluster, raft::GroupId group, size_t wanted);
 rt::Task<Result<std::vector<kv::KeyRecord>>> read_keys(rt::Cx& cx, Visit at, Bytes prefix);
 rt::Task<Result<>> put_key(rt::Cx& cx, Visit at, Bytes key, Bytes value);
 
+// The store of kStorePart. Other parts have keys from kLoadPrefix on.
+inline constexpr const char* kItemStore = "items";
 // It may exist already.
 rt::Task<Result<>> create_store(rt::Cx& cx, Visit at, std::string name, uint32_t replicas);
 // Valid while the visit lasts, unless the store is deleted.

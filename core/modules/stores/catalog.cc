@@ -58,6 +58,14 @@ rt::Task<Result<std::optional<Row>>> Catalog::find(rt::Cx& cx, std::string name)
   co_return std::optional(std::move(row));
 }
 
+rt::Task<Result<std::optional<Row>>> Catalog::find_founded(rt::Cx& cx, std::string name, NodeId network) {
+  for (const TimeNs until = cx.after(5 * kSecond);;) {
+    ASPEN_CO_TRY(std::optional<Row> row, co_await find(cx, name));
+    if (!row || row->entry.network == network || cx.now() >= until) co_return row;
+    ASPEN_CO_CHECK(co_await cx.sleep(20 * kMillisecond));
+  }
+}
+
 rt::Task<Result<std::vector<Row>>> Catalog::list(rt::Cx& cx) {
   const Result<kv::RangeReply> all = co_await module::read_span(cx, store_, all_stores());
   std::vector<Row> rows;

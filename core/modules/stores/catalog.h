@@ -41,6 +41,8 @@ class Catalog {
   // These two are linearizable.
   rt::Task<Result<std::optional<Row>>> find(rt::Cx& cx, std::string name);
   rt::Task<Result<std::vector<Row>>> list(rt::Cx& cx);
+  // As find(), but gives a store from a backup a few seconds to get its group in this network.
+  rt::Task<Result<std::optional<Row>>> find_founded(rt::Cx& cx, std::string name, NodeId network);
   // Stores the entry, with the addresses that `members` have, unless its row has changed since `revision`.
   // Says whether it did.
   rt::Task<Result<bool>> replace(rt::Cx& cx, uint64_t revision, Entry entry, const raft::Config& members);

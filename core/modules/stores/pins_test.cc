@@ -116,7 +116,7 @@ TEST_F(StorePinsTest, APinGivesNoBlobThatTheTicketMayNotRead) {
   EXPECT_EQ(apply(in(team, "orders"), {pin(plain, "a/y")}), Code::OK);
   EXPECT_EQ(apply(in(confined, "orders"), {pin(plain, "a/z")}), Code::OK);
 
-  TestNode writer = holder({"kv-write:orders", "blob-write:w/"});
+  TestNode writer = holder({"kv-write:w/@store=orders", "blob-write:w/"});
   EXPECT_EQ(apply(in(writer, "orders"), {pin(put_blob(writer, "3", "w/x"), "w/x")}), Code::OK);
 
   // Without the hold, a commit pins nothing.

@@ -279,7 +279,8 @@ rt::Task<Result<std::vector<StoreInfo>>> StoresModule::list(rt::Cx& cx) {
 rt::Task<Result<std::shared_ptr<View>>> StoresModule::open(rt::Cx& cx, std::string name) {
   ASPEN_CO_CHECK(check_store_name(name));
   if (!crypto::may_use_store(ticket(), name)) co_return std::unexpected(crypto::store_denial(name));
-  ASPEN_CO_TRY(const std::optional<Row> row, co_await catalog_.find(cx, name));
+  ASPEN_CO_TRY(const std::optional<Row> row,
+               co_await catalog_.find_founded(cx, name, ground_.context.identity.network));
   if (!row) co_return no_such_store(name);
   if (stopped_) co_return fail(Code::SHUTDOWN, "the node is closing");
   const auto [place, is_new] = used_.try_emplace(row->entry.id);

@@ -56,7 +56,8 @@ rt::Task<Result<Items>> audit_blobs(rt::Cx& cx, Visit at) {
     for (const blob::Info& info : page) {
       if (info.pins.empty()) continue;
       ASPEN_CO_TRY(const Bytes bytes, co_await blobs.get(cx, info.digest, 0, 0));
-      if (bytes != blob_content(info.pins[0], info.size))
+      // Without the marks of a store and of a hold.
+      if (bytes != blob_content(info.pins[0].substr(0, info.pins[0].find('@')), info.size))
         co_return fail(Code::INTERNAL, "the blob with pin {} has other bytes", info.pins[0]);
       if (info.pins[0].starts_with(kItemPins))
         items.push_back(std::stoull(info.pins[0].substr(kItemPins.size())));

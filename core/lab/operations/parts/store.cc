@@ -1,12 +1,11 @@
 // An item is a key of a named store.
 #include "core/lab/operations/part.h"
+#include "core/lab/workloads/load.h"
 #include "core/modules/stores/protocol.h"
 #include "core/modules/stores/stores.h"
 
 namespace aspen::lab::operations {
 namespace {
-
-constexpr const char* kItemStore = "items";
 
 rt::Task<Result<>> set_up_store(rt::Cx& cx, Visit at) {
   return create_store(cx, at, kItemStore, replicas_of(*at.world));
@@ -29,7 +28,7 @@ rt::Task<Result<>> remove_in_store(rt::Cx& cx, Visit at, Item item) {
 rt::Task<Result<Items>> audit_store(rt::Cx& cx, Visit at) {
   ASPEN_CO_TRY(const node::StoreClient store, co_await open_store(cx, at, kItemStore));
   Bytes keys;
-  for (kv::RangeRequest request;;) {
+  for (kv::RangeRequest request{.end = kLoadPrefix};;) {
     ASPEN_CO_TRY(const kv::RangeReply page, co_await store.router->range(cx, request));
     for (const kv::KeyRecord& one : page.entries) keys += one.key;
     if (!page.more) co_return parse_items(keys);
