@@ -175,6 +175,24 @@ Result<BackupManifest> decode_manifest(BytesView text, const std::string& path) 
 std::string summary(const BackupManifest& manifest) {
   Json json = head(manifest);
   json["files"] = manifest.files.size();
+  json["stores"] = Json::array();
+  uint64_t keys = manifest.contents.keys, bytes = 0;
+  for (const auto& [name, contents] : manifest.stores) {
+    json["stores"].push_back({{"name", name},
+                              {"keys", contents.keys},
+                              {"key_bytes", contents.key_bytes},
+                              {"bytes", contents.bytes}});
+    keys += contents.keys;
+  }
+  std::map<std::string_view, uint64_t> by_part;
+  for (const BackupFile& file : manifest.files) {
+    by_part[backup_part(file.name)] += file.bytes;
+    bytes += file.bytes;
+  }
+  json.update(Json{{"blob_bytes", by_part["blobs"]},
+                   {"log_bytes", by_part["event_logs"]},
+                   {"total_keys", keys},
+                   {"total_bytes", bytes}});
   return json.dump();
 }
 

@@ -61,6 +61,13 @@ struct BackupFile {
   bool operator==(const BackupFile&) const = default;
 };
 
+struct BackedStore {
+  std::string name;
+  kv::SnapshotContents contents;
+
+  bool operator==(const BackedStore&) const = default;
+};
+
 struct BackupManifest {
   BackupOrigin origin;
   kv::SnapshotContents contents;
@@ -68,6 +75,7 @@ struct BackupManifest {
   bool consistent = true;                      // all parts are of the store's moment
   std::vector<module::Omission> omitted = {};  // the first ones
   uint64_t omitted_count = 0;
+  std::vector<BackedStore> stores = {};  // by name; not in the file, but counted when the records pass
 
   uint64_t revision() const { return contents.applied; }
   bool operator==(const BackupManifest&) const = default;
@@ -81,7 +89,8 @@ std::string encode_manifest(const BackupManifest& manifest);
 // `path` is for messages. Errors: CORRUPT; UNSUPPORTED naming both versions.
 Result<BackupManifest> decode_manifest(BytesView text, const std::string& path);
 
-// For callers: one line of JSON, with the number of files instead of the files.
+// For callers: one line of JSON, with the number of files instead of the files. It adds `stores`,
+// `blob_bytes`, `log_bytes`, `total_keys` and `total_bytes`; the other counts are the default store's.
 std::string summary(const BackupManifest& manifest);
 
 std::string to_hex(const Hash& hash);

@@ -46,6 +46,13 @@ Result<> BackupReferences::check(const BackupManifest& manifest) const {
               list_omissions(absent));
 }
 
+std::vector<BackedStore> BackupReferences::stores() const {
+  for (const auto& [part, references] : parts_) {
+    if (const auto* counter = dynamic_cast<const StoreCounter*>(references.get())) return counter->stores();
+  }
+  return {};
+}
+
 std::string list_omissions(const std::vector<module::Omission>& all) {
   constexpr size_t kNamedMax = 10;
   std::string text;

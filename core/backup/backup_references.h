@@ -8,6 +8,13 @@
 
 namespace aspen::node {
 
+// The references of the part that has the named stores.
+class StoreCounter : public module::References {
+ public:
+  // Those whose records have all passed, by name.
+  virtual std::vector<BackedStore> stores() const = 0;
+};
+
 class BackupReferences {
  public:
   BackupReferences() = default;
@@ -21,6 +28,7 @@ class BackupReferences {
   std::vector<module::Omission> missing(const std::vector<module::Omission>& known) const;
   // Errors: CORRUPT, naming them, if objects are missing that the manifest does not admit to.
   Result<> check(const BackupManifest& manifest) const;
+  std::vector<BackedStore> stores() const;
 
  private:
   std::map<std::string, std::unique_ptr<module::References>, std::less<>> parts_;

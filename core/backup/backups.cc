@@ -113,6 +113,7 @@ rt::Task<Result<BackupManifest>> Backups::make(rt::Cx& cx, std::shared_ptr<Copy>
   if (copied) {
     auto finish = [copy]() -> Result<> {
       ASPEN_TRY(copy->manifest, copy->writer->finish());
+      copy->manifest->stores = copy->references.stores();
       return {};
     };
     copied = co_await lane_.run(cx, finish);

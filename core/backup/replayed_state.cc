@@ -22,11 +22,8 @@ class ReplayedState final : public raft::SnapshotSource {
 
  private:
   Result<> replay() {
-    constexpr size_t kStepEntries = 256;
     if (chunks_ != nullptr) return {};
-    ASPEN_TRY(machine_, kv::StateMachine::open(store::open_scratch(state_), extension_));
-    for (size_t at = 0; at < rest_.size(); at += kStepEntries)
-      ASPEN_CHECK(machine_->apply(std::span(rest_).subspan(at, std::min(kStepEntries, rest_.size() - at))));
+    ASPEN_TRY(machine_, node::replay(state_, extension_, rest_));
     ASPEN_TRY(chunks_, machine_->snapshot());
     return {};
   }
@@ -39,6 +36,21 @@ class ReplayedState final : public raft::SnapshotSource {
 };
 
 }  // namespace
+
+Result<std::unique_ptr<kv::StateMachine>> replay(std::shared_ptr<const store::Reader> state,
+                                                 const kv::Extension* extension,
+                                                 std::span<const raft::EntryPtr> entries) {
+  constexpr size_t kStepEntries = 256;
+  ASPEN_TRY(auto machine, kv::StateMachine::open(store::open_scratch(std::move(state)), extension));
+  while (!entries.empty() && entries.front()->index <= machine->applied()) entries = entries.subspan(1);
+  if (!entries.empty() && entries.front()->index != machine->applied() + 1) {
+    return fail(Code::CORRUPT, "the state has applied entry {} but the log begins at {}", machine->applied(),
+                entries.front()->index);
+  }
+  for (size_t at = 0; at < entries.size(); at += kStepEntries)
+    ASPEN_CHECK(machine->apply(entries.subspan(at, std::min(kStepEntries, entries.size() - at))));
+  return machine;
+}
 
 std::unique_ptr<raft::SnapshotSource> replayed_state(const kv::StateMachine& machine, const raft::Log& log) {
   return std::make_unique<ReplayedState>(machine.store().snapshot(), machine.extension(),

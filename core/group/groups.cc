@@ -89,9 +89,10 @@ Groups::Groups(Platform& platform, GroupLinks& links, LogHost& logs, MemberAcces
   raft::LogJournal& journal = logs_.writer().logs();
   for (const raft::GroupId id : journal.groups()) {
     if (id == kStoreGroup) continue;
-    // The engine's own groups open at once. Damage is reported by whoever opens the group.
-    const raft::Durable log =
-        is_program_group(id) ? journal.load(id).value_or(raft::Durable()) : raft::Durable();
+    // A new named store stays closed while the default store has no quorum, and a stale backup needs its end.
+    // Damage is reported by whoever opens the group.
+    const bool may_stay_closed = is_program_group(id) || is_named_store_group(id);
+    const raft::Durable log = may_stay_closed ? journal.load(id).value_or(raft::Durable()) : raft::Durable();
     closed_[id] = end_of(*journal.peer(id), log);
   }
 }
@@ -224,7 +225,9 @@ Group* Groups::add_part(const GroupSpec& spec, Opened opened) {
   options.on_state = [this](const raft::Status&) { changed_.notify_all(); };
   options.on_failure = [this, id = spec.id](const Error& error) {
     changed_.notify_all();
-    log(LogLevel::error, "group {} has stopped on this node: {}", id, error.to_string());
+    const bool moved = error.code == Code::NOT_A_MEMBER && !is_program_group(id);
+    log(moved ? LogLevel::info : LogLevel::error, "group {} has stopped on this node: {}", id,
+        error.to_string());
   };
   const Group::Ground ground{platform_.executor(), part->region, *background_, links_};
   part->group = std::make_unique<Group>(ground, *part->machine, std::move(options), std::move(opened.log));

@@ -7,6 +7,7 @@
 #include "core/backup/backup_reader.h"
 #include "core/backup/backup_references.h"
 #include "core/backup/coded_directory.h"
+#include "core/backup/replayed_state.h"
 #include "core/base/mutant.h"
 #include "core/group/program_machine.h"
 #include "core/group/protocol.h"
@@ -15,7 +16,9 @@
 #include "core/modules/blob/files.h"
 #include "core/modules/eventlog/files.h"
 #include "core/modules/list.h"
+#include "core/modules/stores/catalog.h"
 #include "core/node/data_dir.h"
+#include "core/node/verify_catalog.h"
 #include "core/raft/log_journal.h"
 #include "core/rt/env.h"
 #include "core/store/rocks_process.h"
@@ -69,6 +72,9 @@ Result<> check_backup(const std::string& path, Json& found, const std::function<
     if (stop()) return fail(Code::CANCELLED, "the check was cancelled");
     ASPEN_TRY(more, check.step());
   }
+  BackupManifest counted = reader->manifest();
+  counted.stores = references.stores();
+  found["backup"] = Json::parse(summary(counted), nullptr, false);
   const CodedDirectory* coded = reader->coded();
   if (coded != nullptr) found["backup"]["code"] = coded->code().text();
   ASPEN_CHECK(references.check(reader->manifest()));
@@ -83,6 +89,8 @@ struct Log {
   Json json;
   raft::Index first = 0;  // of the store's group; 0: there is none
   raft::Index last = 0;
+  std::vector<raft::EntryPtr> entries;
+  std::set<uint64_t> named_stores;  // the ids of those whose log is not empty
 };
 
 Result<> read_log(DataDir& dir, std::optional<Log>& log) {
@@ -94,10 +102,13 @@ Result<> read_log(DataDir& dir, std::optional<Log>& log) {
   log->json = {{"groups", logs->groups().size()}, {"segments", logs->segments()}};
   for (raft::GroupId group : logs->groups()) {
     ASPEN_TRY(raft::Durable durable, logs->load(group));
+    if (is_named_store_group(group) && durable.snapshot.index + durable.entries.size() > 0)
+      log->named_stores.insert(group - kNamedStoreGroupsAfter);
     if (group != kStoreGroup || dir.node()->data_only) continue;
     log->first = durable.snapshot.index + 1;
     log->last = durable.snapshot.index + durable.entries.size();
     log->json.update(Json{{"first", log->first}, {"last", log->last}, {"term", durable.hard_state.term}});
+    log->entries = std::move(durable.entries);
   }
   return {};
 }
@@ -162,6 +173,13 @@ Result<> check_event_logs(const std::string& path, Problems& problems, Json& fou
   if (!directory) return forward_error(std::move(directory));
   const auto report = [&problems](const Error& problem) { problems.add(problem); };
   ASPEN_TRY(found["event_logs"], eventlog::verify_files(*std::move(directory), report, stop));
+  uint64_t bytes = 0;
+  std::error_code error;
+  for (const fs::directory_entry& file : fs::directory_iterator(path + "/" + eventlog::kFolder, error)) {
+    if (const uintmax_t size = file.file_size(error); !error && file.path().filename() != "OWNER")
+      bytes += size;
+  }
+  found["event_log_bytes"] = bytes;
   return {};
 }
 
@@ -175,21 +193,52 @@ Result<> check_blobs(const std::string& path, Json& found, Problems& problems,
   return {};
 }
 
-Result<> check_named_stores(DataDir& dir, Problems& problems, Json& found,
-                            const std::function<bool()>& stop) {
-  ASPEN_TRY(const std::vector<uint64_t> ids, dir.stores());
-  const auto check = [&](uint64_t id) -> Result<> {
-    ASPEN_TRY(auto rows, store::check_rocksdb(fmt::format("{}/stores/{}", dir.path(), id)));
+// After a crash the state trails the journal, so the rest of that is applied to a scratch copy.
+Result<ExpectedHoldings> read_catalogs(const DataDir& dir, const Log& log) {
+  auto rows = store::check_rocksdb(dir.path() + "/state");
+  if (!rows && rows.error().code != Code::NOT_FOUND) return forward_error(std::move(rows));
+  const std::unique_ptr<store::Store> empty = store::open_memory();
+  ASPEN_TRY(const auto machine,
+            replay(rows ? *std::move(rows) : empty->snapshot(), &module::schema().extension(), log.entries));
+  return expected_holdings(*machine, crypto::KeyPair::from_seed(dir.node()->node_seed).id());
+}
+
+Result<> folder_missing(const std::string& path, const std::string& contents) {
+  return fail(
+      Code::CORRUPT,
+      "{} is missing, with {}; a running member copies what it lacks from other members, if they have it",
+      path, contents);
+}
+
+Result<> check_named_stores(DataDir& dir, const std::optional<Log>& log, const ExpectedHoldings& expected,
+                            Problems& problems, Json& found, const std::function<bool()>& stop) {
+  ASPEN_TRY(const std::vector<uint64_t> folders, dir.stores());
+  std::set<uint64_t> ids(folders.begin(), folders.end());
+  const std::set<uint64_t> logged = log ? log->named_stores : std::set<uint64_t>();
+  ids.insert(logged.begin(), logged.end());
+  const auto check = [&](uint64_t id, const std::string& path, const std::string& name) -> Result<> {
+    ASPEN_TRY(auto rows, store::check_rocksdb(path));
     ASPEN_TRY(const kv::StoreContents contents, kv::scan_store(std::move(rows), stop));
     for (const Error& problem : contents.problems) problems.add(problem);
+    found["stores"].push_back({{"id", id},
+                               {"name", name.empty() ? Json() : Json(name)},
+                               {"keys", contents.state.keys},
+                               {"key_bytes", contents.state.key_bytes},
+                               {"bytes", contents.state.bytes}});
     return {};
   };
   for (const uint64_t id : ids) {
-    // One that was being created has no state yet.
-    if (const Result<> checked = check(id); checked || checked.error().code != Code::NOT_FOUND)
-      ASPEN_CHECK(problems.passed(checked));
+    const std::string path = fmt::format("{}/stores/{}", dir.path(), id);
+    const std::string name = expected.store_names.contains(id) ? expected.store_names.at(id) : "";
+    Result<> checked = check(id, path, name);
+    if (!checked && checked.error().code == Code::NOT_FOUND) {
+      if (!logged.contains(id)) continue;  // it was being created, and has no state yet
+      checked =
+          folder_missing(path, "the replica of " + (name.empty() ? "a named store" : stores::title(name)));
+    }
+    ASPEN_CHECK(problems.passed(checked));
   }
-  if (!ids.empty()) found["named_stores"] = ids.size();
+  if (!folders.empty()) found["named_stores"] = folders.size();
   return {};
 }
 
@@ -231,9 +280,17 @@ Result<VerifyReport> verify_node(const std::string& path, Json head, const std::
       problems.add(groups.error());
     }
   }
-  ASPEN_CHECK(problems.passed(check_blobs(path + "/" + blob::kDirectoryName, found, problems, stop)));
+  // Whatever keeps the catalogs from being read is reported by the other checks.
+  ExpectedHoldings expected;
+  if (log && !node.data_only) expected = read_catalogs(**dir, *log).value_or(ExpectedHoldings());
+  // A data member has no catalog, but makes the folder when it first starts.
+  const bool holds_blobs = expected.blobs > 0 || (node.data_only && node.has_log);
+  const std::string blobs = path + "/" + blob::kDirectoryName;
+  if (holds_blobs && !fs::exists(blobs, error) && !error)
+    ASPEN_CHECK(problems.passed(folder_missing(blobs, "this member's copies of blobs")));
+  ASPEN_CHECK(problems.passed(check_blobs(blobs, found, problems, stop)));
   ASPEN_CHECK(problems.passed(check_event_logs(path, problems, found, stop)));
-  ASPEN_CHECK(problems.passed(check_named_stores(**dir, problems, found, stop)));
+  ASPEN_CHECK(problems.passed(check_named_stores(**dir, log, expected, problems, found, stop)));
   if (log) found["log"] = log->json;
   if (state) found["state"] = describe(state->state);
   if (state) {

@@ -652,7 +652,9 @@ bool Driver::given_up_on_close(const Result<>& result) const {
 void Driver::fail_stop(const Error& error) {
   if (failure_) return;
   failure_ = error;
-  log(LogLevel::error, "consensus stops: {}", error.to_string());
+  // A replica that has moved to another member, or whose member was removed, has not failed.
+  log(error.code == Code::NOT_A_MEMBER ? LogLevel::info : LogLevel::error, "consensus stops: {}",
+      error.to_string());
   timer_.disarm();
   reject_waiting(error);
   machine_.give_up_answers(Error(error.code, Applied::MAYBE, error.message));

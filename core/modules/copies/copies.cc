@@ -7,12 +7,23 @@
 #include "core/modules/copies/program_groups.h"
 #include "core/modules/copies/removal.h"
 #include "core/modules/copies/sessions.h"
+#include "core/modules/copies/unavailable.h"
 
 namespace aspen::copies {
 namespace {
 
 constexpr DurationNs kActionTime = 20 * kSecond;  // for one member to recover a log or forget a group
 constexpr DurationNs kActionPause = 200 * kMillisecond;
+
+void count_objects(const std::string& key, const std::string& kind, const module::Shortfall::Objects& objects,
+                   module::Counters& counters) {
+  counters[key] += objects.count;
+  // Alert rules need a series that stays when the others change.
+  if (objects.count > objects.named.size())
+    counters[module::series(key + "_object", "object", "further " + kind + "s")] = 1;
+  for (const module::Shortfall::Object& object : objects.named)
+    counters[module::series(key + "_object", "object", kind + " " + object.name)] = 1;
+}
 
 class CopiesModule final : public Copies {
  public:
@@ -47,18 +58,13 @@ class CopiesModule final : public Copies {
       counters["removal_moved_bytes"] += removal->moved_bytes();
     }
     if (!is_member()) return counters;
-    counters.insert({{"backups", sessions_.size()}, {"lacking", 0}, {"lost", 0}});
+    counters.insert({{"backups", sessions_.size()}, {"lacking", 0}, {"lost", 0}, {"unavailable", 0}});
     for (const module::Shortfall& one : inspector_.last()) {
-      for (const auto& [key, objects] : {std::pair("lacking", &one.lacking), std::pair("lost", &one.lost)}) {
-        counters[key] += objects->count;
-        // Alert rules need a series that stays when the others change.
-        if (objects->count > objects->named.size())
-          counters[module::series(std::string(key) + "_object", "object", "further " + one.kind + "s")] = 1;
-        for (const module::Shortfall::Object& object : objects->named) {
-          const std::string label = one.kind + " " + object.name;
-          counters[module::series(std::string(key) + "_object", "object", label)] = 1;
-        }
-      }
+      const bool unavailable = one.kind == kUnavailableStore;
+      const std::string kind = unavailable ? "store" : one.kind;
+      count_objects("lacking", kind, one.lacking, counters);
+      count_objects("lost", kind, one.lost, counters);
+      if (unavailable) count_objects("unavailable", kind, one.lacking, counters);
     }
     return counters;
   }

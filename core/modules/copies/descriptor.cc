@@ -61,6 +61,8 @@ constexpr module::Metric kMetrics[] = {
     {"copies_lacking_object", "1 for each of the first of those."},
     {"copies_lost", "Logs, pinned blobs and programs' groups of the network that are lost."},
     {"copies_lost_object", "1 for each of the first of those."},
+    {"copies_unavailable", "Named stores of the network that have no quorum. They also lack copies."},
+    {"copies_unavailable_object", "1 for each of the first of those."},
     {"copies_backups", "Backups for which this member keeps data."},
     {"copies_removal_left", "Copies that still have to move before this node's removal of a member ends."},
     {"copies_removal_moved_bytes", "Bytes that members have copied during that removal."},

@@ -3,8 +3,10 @@
 #include <fmt/ranges.h>
 
 #include "core/base/mutant.h"
+#include "core/crypto/store_name.h"
 #include "core/module/peer_table.h"
 #include "core/modules/copies/program_groups.h"
+#include "core/modules/copies/unavailable.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::copies {
@@ -175,7 +177,12 @@ rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& call
   Report report;
   ASPEN_CO_TRY(report.shortfalls, co_await check(cx, request.patience));
   for (module::Shortfall& one : report.shortfalls) {
-    if (!caller.ticket.allows(crypto::Permission::admin, {})) one.lacking.named = one.lost.named = {};
+    if (one.kind == kUnavailableStore) {
+      std::erase_if(one.lacking.named,
+                    [&](const auto& store) { return !crypto::may_use_store(caller.ticket, store.name); });
+    } else if (!caller.ticket.allows(crypto::Permission::admin, {})) {
+      one.lacking.named = one.lost.named = {};
+    }
   }
   co_return report;
 }

@@ -1,8 +1,9 @@
 #include "core/kv/command.h"
-#include "core/module/wiring.h"
+#include "core/module/store_host.h"
 #include "core/modules/daemon/daemons.h"
 #include "core/modules/fleet/fleet.h"
 #include "core/modules/fleet/group_spec.h"
+#include "core/modules/fleet/operator.h"
 
 namespace aspen::daemon {
 namespace {
@@ -37,7 +38,10 @@ constexpr module::Metric kFleetMetrics[] = {
 };
 
 module::Made make_module(const module::Wiring& wiring) {
-  return std::make_unique<Fleet>(wiring.get<Daemons>());
+  auto fleet = std::make_unique<Fleet>(wiring.get<Daemons>());
+  if (wiring.context.named != nullptr)
+    fleet->orders().defer_to(module::shared_modules(wiring).get<Fleet>().orders());
+  return fleet;
 }
 
 }  // namespace

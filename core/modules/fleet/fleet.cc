@@ -245,22 +245,23 @@ rt::Task<Result<std::vector<HostInfo>>> Fleet::hosts(rt::Cx& cx) {
 }
 
 rt::Task<Result<>> Fleet::cordon(rt::Cx& cx, std::optional<NodeId> node) {
-  return orders().apply(cx, {Order::Kind::cordon, node});
+  return orders().of_default_store().apply(cx, {Order::Kind::cordon, node});
 }
 
 rt::Task<Result<>> Fleet::uncordon(rt::Cx& cx, std::optional<NodeId> node) {
-  return orders().apply(cx, {Order::Kind::uncordon, node});
+  return orders().of_default_store().apply(cx, {Order::Kind::uncordon, node});
 }
 
 rt::Task<Result<HostInfo>> Fleet::drain(rt::Cx& cx, std::optional<NodeId> node) {
-  const HostInfo before = co_await orders().describe(cx, node.value_or(NodeId()), NodeState::draining);
-  ASPEN_CO_CHECK(co_await orders().apply(cx, {Order::Kind::drain, node}));
+  Operator& of_all = orders().of_default_store();
+  const HostInfo before = co_await of_all.describe(cx, node.value_or(NodeId()), NodeState::draining);
+  ASPEN_CO_CHECK(co_await of_all.apply(cx, {Order::Kind::drain, node}));
   if (before.daemons > 0) co_return before;
-  co_return co_await orders().describe(cx, *node, NodeState::draining);
+  co_return co_await of_all.describe(cx, *node, NodeState::draining);
 }
 
 rt::Task<Result<HostInfo>> Fleet::drain_wait(rt::Cx& cx, std::optional<NodeId> node, uint64_t daemons) {
-  return orders().wait_for_progress(cx, node.value_or(NodeId()), daemons);
+  return orders().of_default_store().wait_for_progress(cx, node.value_or(NodeId()), daemons);
 }
 
 rt::Task<Result<>> Fleet::hand_over(rt::Cx& cx) {

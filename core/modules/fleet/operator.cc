@@ -170,7 +170,8 @@ rt::Task<Result<Report>> Operator::probe(rt::Cx& cx, NodeId node) {
 }
 
 rt::Task<HostInfo> Operator::describe(rt::Cx& cx, NodeId node, NodeState state) {
-  co_return host_info(node, state, co_await probe(cx, node));
+  co_return host_info(node, state,
+                      co_await (state == NodeState::draining ? remainder(cx, node) : probe(cx, node)));
 }
 
 rt::Task<Result<std::vector<HostInfo>>> Operator::hosts(rt::Cx& cx) {
@@ -213,7 +214,7 @@ rt::Task<Result<HostInfo>> Operator::wait_for_progress(rt::Cx& cx, NodeId node, 
     if (!rules) co_return stalled(rules.error().code, problem.empty() ? rules.error().message : problem);
     if (rules->state(node) != NodeState::draining)
       co_return fail(Code::CANCELLED, "node {} is no longer draining", node.short_string());
-    const Result<Report> report = co_await probe(cx, node);
+    const Result<Report> report = co_await remainder(cx, node);
     HostInfo info = host_info(node, NodeState::draining, report);
     if (report && (info.daemons != daemons || daemons == 0)) co_return info;
     if (!cx.cancelled()) problem = info.problem;

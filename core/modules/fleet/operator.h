@@ -4,6 +4,8 @@
 // An admin's node commits cordon, uncordon and drain itself. The others are forced actions, which the leader
 // plans here and commits in core/modules/admin.
 //
+// A cordon or a drain holds in all stores. It is a rule of the default store, which the others inherit.
+//
 // Thread safety: none; the engine thread.
 #pragma once
 
@@ -36,7 +38,17 @@ struct Order {
 
 class Operator {
  public:
+  using Visit = std::function<rt::Task<Result<>>(rt::Cx&, Operator&)>;
+  // Runs `visit` with the Operator of a named store. Errors: NOT_FOUND if there is no such store; the
+  // visit's.
+  using InStore = std::function<rt::Task<Result<>>(rt::Cx&, std::string store, Visit visit)>;
+
   explicit Operator(Services& services) : services_(services), store_(*services.node.store) {}
+
+  // One of these is called before the node starts: in the default store, and in a named one.
+  void reach_named_stores(InStore in_store) { in_store_ = std::move(in_store); }
+  void defer_to(Operator& of_default_store) { of_default_store_ = &of_default_store; }
+  Operator& of_default_store() { return *of_default_store_; }
 
   // Requires: cordon, uncordon or drain.
   rt::Task<Result<>> apply(rt::Cx& cx, Order order);
@@ -46,7 +58,8 @@ class Operator {
   // The daemons that a forced action concerns: the named one, or all.
   rt::Task<Result<std::vector<std::string>>> affected(rt::Cx& cx, Order order);
 
-  // The live hosts and the cordoned nodes.
+  // The live hosts and the cordoned nodes. In the default store, a draining node's daemons are those of all
+  // stores.
   rt::Task<Result<std::vector<HostInfo>>> hosts(rt::Cx& cx);
   rt::Task<HostInfo> describe(rt::Cx& cx, NodeId node, NodeState state);
   // Waits until a draining node is drained or no longer has `daemons` daemons. Fails if none of them can
@@ -57,9 +70,14 @@ class Operator {
   rt::Task<Result<std::string>> plan_daemon(rt::Cx& cx, const Order& order, Edit& edit);
   rt::Task<Result<std::string>> plan_quarantine(rt::Cx& cx, std::string name, Stored stored, Edit& edit);
   rt::Task<Result<Report>> probe(rt::Cx& cx, NodeId node);
+  // What keeps a node from being drained, in this store and in all. These are in remainder.cc.
+  rt::Task<Result<Report>> remainder_here(rt::Cx& cx, NodeId node);
+  rt::Task<Result<Report>> remainder(rt::Cx& cx, NodeId node);
 
   Services& services_;
   module::SystemStore& store_;
+  InStore in_store_;
+  Operator* of_default_store_ = this;
 };
 
 }  // namespace aspen::daemon

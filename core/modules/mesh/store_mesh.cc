@@ -160,4 +160,16 @@ std::unique_ptr<Mesh> make_store_mesh(Mesh& shared, std::string store) {
   return std::make_unique<StoreMesh>(shared, std::move(store));
 }
 
+std::set<std::string> stores_hosted_by(const Peer& peer) {
+  std::set<std::string> stores;
+  for (const Offer& offer : peer.record.offers) {
+    if (offer.kind != OfferKind::in_store) continue;
+    const Result<StoreOffer> inner = codec::decode<StoreOffer>(offer.detail, "offer in a store");
+    if (inner && (inner->kind == OfferKind::daemon_kind || inner->kind == OfferKind::actor_kind) &&
+        crypto::may_use_store(peer.membership, inner->store))
+      stores.insert(inner->store);
+  }
+  return stores;
+}
+
 }  // namespace aspen::mesh

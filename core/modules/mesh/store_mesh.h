@@ -10,5 +10,7 @@ namespace aspen::mesh {
 
 // `shared` outlives it. Stopping it withdraws its offers.
 std::unique_ptr<Mesh> make_store_mesh(Mesh& shared, std::string store);
+// The named stores in which the peer offers to host daemons or actors.
+std::set<std::string> stores_hosted_by(const Peer& peer);
 
 }  // namespace aspen::mesh

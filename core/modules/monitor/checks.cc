@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/printable.h"
+#include "core/modules/copies/unavailable.h"
 #include "core/modules/revocation/expiry.h"
 #include "core/store/reserve.h"
 
@@ -160,6 +161,8 @@ std::string Checks::replication() {
 
 std::string Checks::copies() {
   constexpr const char* kWait = "start any missing member, and stop no other until the copies are made";
+  constexpr const char* kRegain =
+      "start the members that `aspen store list` shows for it; if they are lost, restore a backup";
   if (!survey_.copies) return "not checked without a quorum";
   const Result<module::Shortfalls>& all = *survey_.copies;
   if (!all && all.error().code == Code::UNSUPPORTED) return "the members run a release that cannot tell";
@@ -174,6 +177,11 @@ std::string Checks::copies() {
   }
   bool unchecked = false;
   for (const module::Shortfall& one : *all) {
+    if (one.kind == copies::kUnavailableStore) {
+      for (std::string& line : module::describe("store", one.lacking, "have no quorum"))
+        add(Verdict::failure, nullptr, std::move(line), kRegain);
+      continue;
+    }
     for (std::string& line : module::describe(one.kind, one.lacking, "lack copies"))
       add(Verdict::warning, nullptr, std::move(line), kWait);
     unchecked |= one.unchecked;

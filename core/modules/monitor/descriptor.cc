@@ -1,6 +1,7 @@
 #include "core/module/wiring.h"
 #include "core/modules/monitor/monitor.h"
 #include "core/modules/monitor/monitor_host.h"
+#include "core/modules/stores/stores.h"
 
 namespace aspen::monitor {
 namespace {
@@ -37,12 +38,13 @@ constexpr module::Metric kMetrics[] = {
 };
 
 module::Made make_module(const module::Wiring& wiring) {
-  return Monitor::make(wiring.context, wiring.get<mesh::Mesh>(), node::make_monitor_host(wiring.node));
+  return Monitor::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.get<stores::Stores>(),
+                       node::make_monitor_host(wiring.node));
 }
 
 }  // namespace
 
 extern constexpr module::Descriptor kModule{
-    .name = "monitor", .needs = "event_logs mesh copies", .make = make_module, .metrics = kMetrics};
+    .name = "monitor", .needs = "event_logs mesh stores copies", .make = make_module, .metrics = kMetrics};
 
 }  // namespace aspen::monitor

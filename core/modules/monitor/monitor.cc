@@ -1,11 +1,12 @@
 #include "core/modules/monitor/monitor.h"
 
 #include "core/base/log.h"
+#include "core/crypto/store_name.h"
 #include "core/module/exchange.h"
 #include "core/module/peer_table.h"
 #include "core/modules/monitor/checks.h"
-#include "core/modules/monitor/quota_check.h"
 #include "core/modules/monitor/samples.h"
+#include "core/modules/monitor/store_check.h"
 #include "core/modules/monitor/surveyor.h"
 #include "core/rt/timeout.h"
 
@@ -19,9 +20,11 @@ bool has_quorum(const Survey& survey) {
 
 class MonitorDriver final : public Monitor {
  public:
-  MonitorDriver(const module::Context& context, mesh::Mesh& mesh, std::unique_ptr<Host> host)
+  MonitorDriver(const module::Context& context, mesh::Mesh& mesh, stores::Stores& stores,
+                std::unique_ptr<Host> host)
       : context_(context),
         mesh_(mesh),
+        stores_(stores),
         host_(std::move(host)),
         reporter_(context, *host_),
         surveyor_(context, *host_, reporter_),
@@ -29,8 +32,9 @@ class MonitorDriver final : public Monitor {
                    std::bind_front(&MonitorDriver::answer, this)) {}
 
   std::vector<net::Subprotocol> subprotocols() override {
-    return {
-        {.id = module::kMonitor, .on_stream = [this](net::Stream& stream) { responder_.accept(stream); }}};
+    return {{.id = module::kMonitor,
+             .version_max = kVersionWithStore,
+             .on_stream = [this](net::Stream& stream) { responder_.accept(stream); }}};
   }
   rt::Task<Result<>> start(rt::Cx& /*cx*/) override {
     if (host_->vitals() && !context_.peers.own_address().empty()) {
@@ -50,22 +54,7 @@ class MonitorDriver final : public Monitor {
     co_return judge_health(survey);
   }
   rt::Task<Result<>> ready(rt::Cx& cx) override;
-  rt::Task<Result<std::vector<Finding>>> diagnose(rt::Cx& cx) override {
-    ASPEN_CO_TRY(Survey survey, co_await survey_with_copies(cx, Topic::paths));
-    for (const auto& one : host_->modules().all()) {
-      std::ranges::move(co_await one->find_problems(cx, has_quorum(survey) ? 2 * round_time(cx) : 0),
-                        std::back_inserter(survey.diagnoses));
-    }
-    if (has_quorum(survey)) {
-      const auto quotas =
-          co_await rt::timeout(cx, round_time(cx), [this](rt::Cx& task) { return host_->quotas(task); });
-      if (quotas && !quotas->empty()) survey.diagnoses.push_back(diagnose_quotas(*quotas));
-      const Result<std::vector<Sample>> metrics = co_await samples(cx, "members");
-      module::Diagnosis capacity = diagnose_object_capacity(metrics.value_or(std::vector<Sample>()));
-      if (!capacity.problems.empty()) survey.diagnoses.push_back(std::move(capacity));
-    }
-    co_return run_checks(survey);
-  }
+  rt::Task<Result<std::vector<Finding>>> diagnose(rt::Cx& cx) override;
   rt::Task<Result<std::vector<Sample>>> samples(rt::Cx& cx, std::string of) override;
   rt::Task<Result<Bytes>> metrics(rt::Cx& cx, std::string of) override {
     ASPEN_CO_TRY(const std::vector<Sample> all, co_await samples(cx, std::move(of)));
@@ -80,6 +69,7 @@ class MonitorDriver final : public Monitor {
 
   module::Context context_;
   mesh::Mesh& mesh_;
+  stores::Stores& stores_;
   std::unique_ptr<Host> host_;
   Reporter reporter_;
   Surveyor surveyor_;
@@ -100,13 +90,15 @@ rt::Task<Result<Bytes>> MonitorDriver::answer(rt::Cx& cx, module::Caller caller,
     };
     if (std::ranges::all_of(context_.identity.membership.prefixes(*one->metrics_need), covered)) continue;
     const std::string prefix = std::string(one->name) + '_';
-    std::erase_if(report.samples, [&](const Sample& sample) { return sample.name.starts_with(prefix); });
+    std::erase_if(report.samples, [&](const Sample& sample) {
+      return sample.name.starts_with(prefix) || sample.name.starts_with("stores_" + prefix);
+    });
   }
   co_return codec::encode(report);
 }
 
 rt::Task<Result<Survey>> MonitorDriver::survey_with_copies(rt::Cx& cx, Topic topic) {
-  ASPEN_CO_TRY(Survey survey, co_await surveyor_.survey(cx, topic, round_time(cx)));
+  ASPEN_CO_TRY(Survey survey, co_await surveyor_.survey(cx, {topic}, round_time(cx)));
   if (!has_quorum(survey)) co_return survey;
   // A member that has been silent is not waited for as long again.
   const bool silent = std::ranges::any_of(survey.answers, [](const auto& one) { return !one.second.report; });
@@ -116,9 +108,28 @@ rt::Task<Result<Survey>> MonitorDriver::survey_with_copies(rt::Cx& cx, Topic top
   co_return survey;
 }
 
+rt::Task<Result<std::vector<Finding>>> MonitorDriver::diagnose(rt::Cx& cx) {
+  ASPEN_CO_TRY(Survey survey, co_await survey_with_copies(cx, Topic::paths));
+  for (const auto& one : host_->modules().all()) {
+    std::ranges::move(co_await one->find_problems(cx, has_quorum(survey) ? 2 * round_time(cx) : 0),
+                      std::back_inserter(survey.diagnoses));
+  }
+  if (!has_quorum(survey)) co_return run_checks(survey);
+  StoreFindings stores = co_await check_stores(cx, stores_, survey, 2 * round_time(cx));
+  if (stores.diagnosis) survey.diagnoses.push_back(*std::move(stores.diagnosis));
+  const auto quotas =
+      co_await rt::timeout(cx, round_time(cx), [this](rt::Cx& task) { return host_->quotas(task); });
+  if (quotas) stores.quotas[""] = *quotas;
+  if (auto found = diagnose_quotas(stores.quotas)) survey.diagnoses.push_back(*std::move(found));
+  const Result<std::vector<Sample>> metrics = co_await samples(cx, "members");
+  module::Diagnosis capacity = diagnose_object_capacity(metrics.value_or(std::vector<Sample>()));
+  if (!capacity.problems.empty()) survey.diagnoses.push_back(std::move(capacity));
+  co_return run_checks(survey);
+}
+
 rt::Task<Result<>> MonitorDriver::ready(rt::Cx& cx) {
   if (!host_->vitals()) {
-    ASPEN_CO_TRY(const Survey survey, co_await surveyor_.survey(cx, Topic::quorum, round_time(cx)));
+    ASPEN_CO_TRY(const Survey survey, co_await surveyor_.survey(cx, {Topic::quorum}, round_time(cx)));
     const Health cluster = judge_health(survey);
     if (cluster.state == HealthState::unhealthy)
       co_return fail(Code::UNAVAILABLE, "{}", cluster.problems.front());
@@ -135,7 +146,13 @@ rt::Task<Result<>> MonitorDriver::ready(rt::Cx& cx) {
 }
 
 rt::Task<Result<Survey>> MonitorDriver::survey_metrics(rt::Cx& cx, std::string of) {
-  if (of == "members") co_return co_await surveyor_.survey(cx, Topic::metrics, round_time(cx));
+  Ask request{Topic::metrics};
+  if (const auto [nodes, store] = crypto::split_store(of); !store.empty()) {
+    ASPEN_CO_CHECK(module::check_name("store name", store));
+    request.store = std::string(store);
+    of.resize(nodes.size());
+  }
+  if (of == "members") co_return co_await surveyor_.survey(cx, request, round_time(cx));
   const NodeId& self = context_.identity.id();
   const Result<NodeId> node = of.empty() || of == "self" ? self : NodeId::parse(of);
   if (!node && of != "peers")
@@ -145,7 +162,7 @@ rt::Task<Result<Survey>> MonitorDriver::survey_metrics(rt::Cx& cx, std::string o
     (void)co_await rt::timeout(cx, round_time(cx), [this](rt::Cx& task) { return mesh_.enter(task); });
   Survey survey;
   if (node) {
-    ASPEN_CO_CHECK(co_await surveyor_.ask(cx, Topic::metrics, round_time(cx), {*node}, survey));
+    ASPEN_CO_CHECK(co_await surveyor_.ask(cx, request, round_time(cx), {*node}, survey));
     const Result<Report>& report = survey.answers.at(*node).report;
     if (!report)
       co_return fail(Code::UNAVAILABLE, "node {} sent no metrics: {}", node->short_string(),
@@ -156,7 +173,7 @@ rt::Task<Result<Survey>> MonitorDriver::survey_metrics(rt::Cx& cx, std::string o
   for (const mesh::Peer* peer : mesh_.catalog()) {
     if (peer->live() && peer->id() != self) live.insert(peer->id());
   }
-  ASPEN_CO_TRY(survey, co_await surveyor_.survey(cx, Topic::metrics, round_time(cx), std::move(live)));
+  ASPEN_CO_TRY(survey, co_await surveyor_.survey(cx, request, round_time(cx), std::move(live)));
   survey.answers.erase(self);
   co_return survey;
 }
@@ -192,7 +209,7 @@ rt::Task<Result<>> MonitorDriver::log_quorum(rt::Cx& cx) {
       led_at = cx.now();
     } else if (logged_at ? cx.now() - *logged_at >= kQuorumLogPeriod : (cx.now() - led_at) / 3 >= election) {
       // Asks, because a connection outlives its peer's crash by seconds.
-      ASPEN_CO_TRY(const Survey survey, co_await surveyor_.survey(cx, Topic::presence, kSecond));
+      ASPEN_CO_TRY(const Survey survey, co_await surveyor_.survey(cx, {Topic::presence}, kSecond));
       if (stopped_ || !host_->lacks_leader()) continue;
       if (!std::exchange(logged_at, cx.now())) ++quorum_losses_;
       log(LogLevel::error, "{} (no leader for {} s)", describe_lost_quorum(survey),
@@ -204,8 +221,8 @@ rt::Task<Result<>> MonitorDriver::log_quorum(rt::Cx& cx) {
 }  // namespace
 
 std::unique_ptr<Monitor> Monitor::make(const module::Context& context, mesh::Mesh& mesh,
-                                       std::unique_ptr<Host> host) {
-  return std::make_unique<MonitorDriver>(context, mesh, std::move(host));
+                                       stores::Stores& stores, std::unique_ptr<Host> host) {
+  return std::make_unique<MonitorDriver>(context, mesh, stores, std::move(host));
 }
 
 }  // namespace aspen::monitor

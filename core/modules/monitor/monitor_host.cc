@@ -9,6 +9,7 @@
 #include "core/module/wiring.h"
 #include "core/modules/copies/copies.h"
 #include "core/modules/eventlog/event_logs.h"
+#include "core/modules/stores/stores.h"
 
 namespace aspen::node {
 
@@ -78,6 +79,7 @@ const char* MonitorHost::role() const {
 
 std::map<std::string, module::Counters> MonitorHost::counters() const {
   std::map<std::string, module::Counters> all = node_.modules().status();
+  node_.modules().get<stores::Stores>().count_usage(all);
   all["node"][module::series("role", "role", role())] = 1;
   if (node_.is_member()) all["disk"] = disk_counters();
   if (node_.replica() == nullptr) return all;

@@ -7,6 +7,8 @@
 
 namespace aspen::monitor {
 
+inline constexpr uint32_t kVersionWithStore = 2;
+
 enum class Topic : uint8_t {
   presence = 0,  // answered at once
   metrics = 1,
@@ -17,11 +19,13 @@ enum class Topic : uint8_t {
 struct Ask {
   static constexpr uint64_t kKind = 1;
   Topic topic = Topic::presence;
-  DurationNs wait = 0;  // for the quorum and the dials
+  DurationNs wait = 0;                   // for the quorum and the dials
+  codec::Added<std::string> store = {};  // from version 2 on: leave out the named series of other stores
 
   static void fields(auto& self, auto& field) {
     field("topic", self.topic, {.max = 3});
     field("wait", self.wait, {.max = kAnswerTime});
+    field("store", self.store, {.max = module::kNameBytesMax, .text = true});
   }
 };
 

@@ -7,7 +7,11 @@
 
 namespace aspen::monitor {
 
-module::Diagnosis diagnose_quotas(const std::vector<kv::Quota>& quotas);
+// The default store is "". A store that is absent is not known to lack anything.
+using QuotasByStore = std::map<std::string, std::vector<kv::Quota>>;
+
+// The quotas that are nearly full, and what each leaves out. None if there is no quota.
+std::optional<module::Diagnosis> diagnose_quotas(const QuotasByStore& quotas);
 // From the metrics of the members.
 module::Diagnosis diagnose_object_capacity(const std::vector<Sample>& samples);
 

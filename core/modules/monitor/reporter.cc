@@ -29,7 +29,7 @@ rt::Task<Result<Report>> Reporter::report(rt::Cx& cx, Ask ask, bool with_names) 
       ASPEN_CO_CHECK(co_await cx.sleep(50 * kMillisecond));
     made.vitals->degraded_logs = host_.degraded_logs();
   }
-  if (ask.topic == Topic::metrics) made.samples = measure(further, with_names);
+  if (ask.topic == Topic::metrics) made.samples = measure(further, ask, with_names);
   made.sent_at = context_.executor.env().wall_now();
   co_return made;
 }
@@ -73,7 +73,7 @@ rt::Task<Result<Vitals>> Reporter::examine(rt::Cx& cx, Ask ask) {
   co_return vitals;
 }
 
-std::vector<Sample> Reporter::measure(const std::map<std::string, module::Counters>& further,
+std::vector<Sample> Reporter::measure(const std::map<std::string, module::Counters>& further, const Ask& ask,
                                       bool with_names) const {
   std::map<std::string, module::Counters> all = host_.counters();
   module::Counters& node = all["node"];
@@ -83,6 +83,7 @@ std::vector<Sample> Reporter::measure(const std::map<std::string, module::Counte
     node["ticket_expiry_timestamp_ns"] = expiry;
   for (const auto& [name, counters] : further) all[name].insert(counters.begin(), counters.end());
   all["net"]["connections"] = context_.peers.connections().size();
+  if (ask.store && with_names) keep_store(*ask.store, all);
   return to_samples(host_.modules().schema(), all, with_names);
 }
 

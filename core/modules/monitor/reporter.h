@@ -19,7 +19,8 @@ class Reporter {
 
  private:
   rt::Task<Result<>> confirm_quorum(rt::Cx& cx);
-  std::vector<Sample> measure(const std::map<std::string, module::Counters>& further, bool with_names) const;
+  std::vector<Sample> measure(const std::map<std::string, module::Counters>& further, const Ask& ask,
+                              bool with_names) const;
 
   module::Context context_;
   Host& host_;

@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "core/base/printable.h"
+#include "core/crypto/store_name.h"
 #include "core/module/series.h"
 
 namespace aspen::monitor {
@@ -87,6 +88,18 @@ std::vector<Sample> to_samples(const module::Schema& schema,
     }
   }
   return bounded(std::move(samples));
+}
+
+void keep_store(const std::string& store, std::map<std::string, module::Counters>& modules) {
+  for (const std::string owner : {"stores", "queues", "jobs", "daemon", "actors"}) {
+    std::erase_if(modules[owner], [&](const auto& counter) {
+      const size_t equals = counter.first.find('=');
+      if (equals == std::string::npos) return false;
+      const std::string name = counter.first.substr(equals + 1);
+      return owner == "stores" ? !(name + '/').starts_with(store + '/')
+                               : crypto::split_store(name).store != store;
+    });
+  }
 }
 
 std::vector<Sample> bounded(std::vector<Sample> samples) {

@@ -9,6 +9,9 @@ namespace aspen::monitor {
 // Without `with_names`, the series of each channel, service, queue and so on are added up.
 std::vector<Sample> to_samples(const module::Schema& schema,
                                const std::map<std::string, module::Counters>& modules, bool with_names);
+// Erases the series that name something of another store, so that they take none of module::kSeriesMax
+// places.
+void keep_store(const std::string& store, std::map<std::string, module::Counters>& modules);
 // Makes one node's samples safe to export: drops malformed names, merges duplicates, and adds up the series
 // past module::kSeriesMax.
 std::vector<Sample> bounded(std::vector<Sample> samples);

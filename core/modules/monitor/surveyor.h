@@ -16,10 +16,11 @@ class Surveyor {
   Surveyor(const module::Context& context, Host& host, Reporter& reporter)
       : context_(context), host_(host), reporter_(reporter) {}
 
-  // Asks the members and `others`. A second round asks members that only the first one revealed.
-  rt::Task<Result<Survey>> survey(rt::Cx& cx, Topic topic, DurationNs time, std::set<NodeId> others = {});
+  // Asks the members and `others`. A second round asks members that only the first one revealed. Both methods
+  // set the request's `wait`.
+  rt::Task<Result<Survey>> survey(rt::Cx& cx, Ask request, DurationNs time, std::set<NodeId> others = {});
   // Adds an answer for each of `nodes` that has none.
-  rt::Task<Result<>> ask(rt::Cx& cx, Topic topic, DurationNs time, std::set<NodeId> nodes, Survey& into);
+  rt::Task<Result<>> ask(rt::Cx& cx, Ask request, DurationNs time, std::set<NodeId> nodes, Survey& into);
 
  private:
   rt::Task<Result<Report>> fetch(rt::Cx& cx, NodeId node, Ask request, Answer& answer);

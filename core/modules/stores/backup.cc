@@ -1,6 +1,6 @@
 #include "core/modules/stores/backup.h"
 
-#include "core/backup/backup_manifest.h"
+#include "core/backup/backup_references.h"
 #include "core/backup/replayed_state.h"
 #include "core/module/disk.h"
 #include "core/modules/stores/host.h"
@@ -29,33 +29,86 @@ class StoreCapture final : public module::Capture {
   bool ended_ = false;
 };
 
-class StoreReferences final : public module::References {
+// Of a replica that cannot open, because it is newer than what its member has applied of the catalog.
+class ClosedStoreCapture final : public module::Capture {
+ public:
+  ClosedStoreCapture(Host& host, uint64_t id) : host_(host), id_(id) {}
+
+  rt::Task<Result<Bytes>> next(rt::Cx& cx) override {
+    if (opened_ != nullptr) co_return co_await opened_->next(cx);
+    module::Host& node = host_.ground.node;
+    ASPEN_CO_TRY(const raft::Durable log,
+                 co_await node.groups()->read_closed(cx, node::kNamedStoreGroupsAfter + id_));
+    const auto state = std::make_shared<Replica::Captured>();
+    const auto open = [&]() -> Result<> {
+      ASPEN_TRY(rows_, node.home()->open_store(id_, kStoreCacheBytes));
+      ASPEN_TRY(machine_, node::replay(rows_->snapshot(), &node.modules().schema().extension(), log.entries));
+      if (machine_->applied() < std::max<raft::Index>(log.snapshot.index, 1))
+        return fail(Code::CORRUPT, "the replica of a store has no state");
+      ASPEN_TRY(state->source, machine_->snapshot());
+      return {};
+    };
+    ASPEN_CO_CHECK(co_await host_.lanes().background->run(cx, open));
+    const raft::Term term = log.entries.empty() ? log.snapshot.term : log.entries.back()->term;
+    opened_ = std::make_unique<StoreCapture>(Begin{id_, machine_->applied(), std::max<raft::Term>(term, 1),
+                                                   std::max<WallNs>(machine_->last_time(), 0)},
+                                             state, host_.lanes().background);
+    co_return co_await opened_->next(cx);
+  }
+
+ private:
+  Host& host_;
+  const uint64_t id_;
+  std::unique_ptr<store::Store> rows_;
+  std::unique_ptr<kv::StateMachine> machine_;
+  std::unique_ptr<StoreCapture> opened_;
+};
+
+class StoreReferences final : public node::StoreCounter {
  public:
   Result<> row(BytesView key, BytesView value, WallNs /*time*/) override {
     if (!key.starts_with(entry_key({})) || key == entry_key({})) return {};
     ASPEN_TRY(Entry entry, codec::decode<Entry>(value, "catalog entry of a store"));
-    missing_[entry.id] = std::move(entry.name);
+    ids_[std::move(entry.name)] = entry.id;
     return {};
   }
 
   Result<> record(BytesView bytes) override {
     ASPEN_TRY(const BackupRecord record, codec::decode<BackupRecord>(bytes, "record of a store"));
-    if (const auto* begin = std::get_if<Begin>(&record)) current_ = begin->id;
-    if (const auto* chunk = std::get_if<Chunk>(&record); chunk != nullptr && chunk->bytes.empty())
-      missing_.erase(std::exchange(current_, 0));
+    if (const auto* begin = std::get_if<Begin>(&record)) {
+      current_ = begin->id;
+      scan_.emplace();
+      return {};
+    }
+    if (!scan_) return fail(Code::CORRUPT, "a store's data has no beginning");
+    if (const Bytes& chunk = std::get<Chunk>(record).bytes; !chunk.empty()) return scan_->add(chunk);
+    ASPEN_TRY(const kv::SnapshotContents contents, scan_->finish());
+    complete_[current_] = contents;
+    scan_.reset();
     return {};
   }
 
   std::vector<module::Omission> missing() const override {
     std::vector<module::Omission> all;
-    all.reserve(missing_.size());
-    for (const auto& [id, name] : missing_) all.push_back({"store", name});
+    for (const auto& [name, id] : ids_) {
+      if (!complete_.contains(id)) all.push_back({"store", name});
+    }
+    return all;
+  }
+
+  std::vector<node::BackedStore> stores() const override {
+    std::vector<node::BackedStore> all;
+    for (const auto& [name, id] : ids_) {
+      if (complete_.contains(id)) all.push_back({name, complete_.at(id)});
+    }
     return all;
   }
 
  private:
-  std::map<uint64_t, std::string> missing_;
+  std::map<std::string, uint64_t> ids_;
+  std::map<uint64_t, kv::SnapshotContents> complete_;  // by id
   uint64_t current_ = 0;
+  std::optional<kv::SnapshotScan> scan_;  // of that store
 };
 
 // Blocks on the disk.
@@ -119,6 +172,17 @@ std::unique_ptr<module::Capture> Replica::capture() {
   return std::make_unique<StoreCapture>(
       Begin{entry().id, log.last_index(), log.last_term(), std::max<WallNs>(time, 0)}, captured,
       host_.lanes().background);
+}
+
+std::unique_ptr<module::Capture> Host::capture(uint64_t group) {
+  if (!node::is_named_store_group(group)) return nullptr;
+  const uint64_t id = group - node::kNamedStoreGroupsAfter;
+  Replica* replica = find(id);
+  if (replica != nullptr && !replica->entry().name.empty()) return replica->capture();
+  // With a quorum, the catalog soon tells whether to open these files or to discard them.
+  node::Replica* of_default = ground.node.replica();
+  const bool cut_off = of_default != nullptr && of_default->group().leader() == nullptr;
+  return cut_off && stored_.contains(id) ? std::make_unique<ClosedStoreCapture>(*this, id) : nullptr;
 }
 
 rt::Task<Result<>> back_up_stores(rt::Cx& cx, Catalog& catalog, module::Backup& backup) {

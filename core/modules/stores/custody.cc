@@ -1,11 +1,21 @@
 // Which named stores lack replicas, are lost, or keep a member from leaving.
 #include "core/modules/copies/census.h"
+#include "core/modules/copies/unavailable.h"
 #include "core/modules/stores/host.h"
 
 namespace aspen::stores {
 namespace {
 
 using State = copies::Standing::State;
+
+constexpr DurationNs kFoundingTime = 10 * kSecond;
+
+// A census is brief, and a slow member is missing from it. So any sign of a leader counts.
+bool lacks_quorum(const Entry& entry, const copies::Standing& group, Replica* own, WallNs now) {
+  if (group.has_running_majority() || !group.can_have_majority() || group.leads()) return false;
+  if (own != nullptr && own->group() != nullptr && own->group()->leader() != nullptr) return false;
+  return now - entry.created >= kFoundingTime || !group.is_sure_of_majority({});
+}
 
 void judge_replicas(const copies::Census& census, const Entry& entry, const copies::Standing& group,
                     module::Shortfall& found) {
@@ -63,6 +73,7 @@ rt::Task<Result<module::Shortfalls>> Host::judge(rt::Cx& cx, const copies::Censu
   }
   if (rows.empty()) co_return module::Shortfalls();
   module::Shortfall found{"store", "restore a backup, or delete the store"};
+  module::Shortfall unavailable{std::string(copies::kUnavailableStore)};
   for (const auto& [entry, revision] : rows) {
     if (entry.network != ground.context.identity.network) {
       found.lacking.add(entry.name, "is being restored, or was not in the backup and has to be deleted");
@@ -72,9 +83,15 @@ rt::Task<Result<module::Shortfalls>> Host::judge(rt::Cx& cx, const copies::Censu
     std::erase_if(founders.members,
                   [&](const raft::Member& one) { return !entry.may_found.contains(one.node); });
     const copies::Standing group = copies::standing_of(census, entry.group(), entry.nodes, founders);
-    (census.departure ? judge_departure : judge_replicas)(census, entry, group, found);
+    if (!census.departure && lacks_quorum(entry, group, find(entry.id), cx.env().wall_now())) {
+      unavailable.lacking.add(entry.name, fmt::format("has {} of {} replicas, and no quorum",
+                                                      group.count(State::running), group.voters.size()));
+    } else {
+      (census.departure ? judge_departure : judge_replicas)(census, entry, group, found);
+    }
   }
-  co_return module::Shortfalls{found};
+  if (unavailable.lacking.count == 0) co_return module::Shortfalls{found};
+  co_return module::Shortfalls{found, unavailable};
 }
 
 uint64_t Host::received_bytes() const {
@@ -89,11 +106,6 @@ rt::Task<Result<std::vector<module::BackedGroup>>> Host::backed_groups(rt::Cx& c
   groups.reserve(rows.size());
   for (const Row& row : rows) groups.push_back({row.entry.group(), title(row.entry.name)});
   co_return groups;
-}
-
-std::unique_ptr<module::Capture> Host::capture(uint64_t group) {
-  Replica* replica = node::is_named_store_group(group) ? find(group - node::kNamedStoreGroupsAfter) : nullptr;
-  return replica != nullptr ? replica->capture() : nullptr;
 }
 
 }  // namespace aspen::stores

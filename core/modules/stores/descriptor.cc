@@ -37,6 +37,7 @@ constexpr module::Metric kMetrics[] = {
     {"stores_requests_total", "Requests that a replica here has admitted."},
     {"stores_watches", "Watches that a replica here serves."},
     {"stores_entries_total", "Log entries that a store has applied."},
+    {"stores_objects_bytes", "What a store's queues, collections, jobs and coordination objects store."},
 };
 
 module::Made make_module(const module::Wiring& wiring) {

@@ -29,7 +29,7 @@ class Host final : public module::Custodian {
   rt::Task<Result<module::Shortfalls>> judge(rt::Cx& cx, const copies::Census& census) override;
   uint64_t received_bytes() const override;
   rt::Task<Result<std::vector<module::BackedGroup>>> backed_groups(rt::Cx& cx) override;
-  std::unique_ptr<module::Capture> capture(uint64_t group) override;
+  std::unique_ptr<module::Capture> capture(uint64_t group) override;  // in backup.cc
 
   // The rest is for replicas.
   // Says whether it had files of the store before.

@@ -2,11 +2,12 @@
 
 #include "core/module/belongings.h"
 #include "core/module/exchange.h"
-#include "core/module/series.h"
 #include "core/module/tasks.h"
 #include "core/modules/fleet/fleet.h"
+#include "core/modules/fleet/operator.h"
 #include "core/modules/stores/backup.h"
-#include "core/modules/stores/host.h"
+#include "core/modules/stores/metrics.h"
+#include "core/modules/stores/visit.h"
 #include "core/rt/backoff.h"
 
 namespace aspen::stores {
@@ -45,13 +46,18 @@ class StoresModule final : public Stores, public module::Belongings {
   rt::Task<Result<>> start(rt::Cx& cx) override {
     region_.emplace(ground_.context.background);
     closing_.emplace(ground_.context.executor);
+    offer_operators();
     if (!ground_.node.is_member()) co_return Result<>();
     host_.emplace(ground_, catalog_);
     co_return co_await host_->start(cx, *region_);
   }
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
-  rt::Task<module::Counters> measure(rt::Cx& cx, DurationNs patience) override;
+  rt::Task<module::Counters> measure(rt::Cx& cx, DurationNs patience) override {
+    if (!host_) co_return module::Counters();
+    co_return co_await measure_led_stores(cx, *host_, patience);
+  }
+  void count_usage(CountersByModule& by_module) override;
   module::Custodian* custodian() override { return host_ ? &*host_ : nullptr; }
   rt::Task<Result<>> back_up(rt::Cx& cx, module::Backup& backup) override {
     return back_up_stores(cx, catalog_, backup);
@@ -71,13 +77,12 @@ class StoresModule final : public Stores, public module::Belongings {
   rt::Task<Result<std::vector<StoreInfo>>> list(rt::Cx& cx) override;
   rt::Task<Result<std::shared_ptr<View>>> open(rt::Cx& cx, std::string name) override;
   rt::Task<Result<>> hand_over(rt::Cx& cx) override;
-  rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override;
   rt::Task<Result<std::vector<module::Belonging>>> made_by(rt::Cx& cx, std::string ticket_id,
-                                                           size_t count_max) override;
+                                                           size_t count_max) override {
+    return belongings_in_stores(cx, *this, std::move(ticket_id), count_max);
+  }
 
  private:
-  using Visit = std::move_only_function<rt::Task<Result<>>(rt::Cx&, module::Module&)>;
-
   struct Used {
     std::shared_ptr<View> view;
     std::unique_ptr<Access> access;
@@ -88,7 +93,7 @@ class StoresModule final : public Stores, public module::Belongings {
   module::SystemStore& default_store() override { return *ground_.context.store; }
   std::vector<Access*> accesses();
   Result<> direct(net::Stream& stream, BytesView frame);
-  rt::Task<Result<>> visit_modules(rt::Cx& cx, std::string store, Visit visit);
+  void offer_operators();
   void on_catalog_changed();
   void end(uint64_t id, bool deleted);
   rt::Task<Result<Bytes>> answer(rt::Cx& cx, module::Caller caller, Bytes bytes);
@@ -101,6 +106,7 @@ class StoresModule final : public Stores, public module::Belongings {
   std::optional<rt::Region> closing_;  // of views; never cancelled
   std::optional<Host> host_;
   std::map<uint64_t, Used> used_;  // by id, until they have closed
+  CountersByModule ended_totals_;  // of the stores that it no longer uses
   module::Responder responder_{
       ground_.context, {kRequestsPerPeerMax, kRequestTime}, std::bind_front(&StoresModule::answer, this)};
   Streams requests_{0};
@@ -159,6 +165,7 @@ void StoresModule::end(uint64_t id, bool deleted) {
   if (deleted) {
     view.why = Error(Code::NOT_FOUND, Applied::NO, title(access.name().name) + " was deleted");
     access.refuse(view.why);
+    add_totals(access, ended_totals_);
   }
   view.ended = true;
   closing_->spawn("close store", [this, id, &access](rt::Cx& cx) -> rt::Task<Result<>> {
@@ -190,21 +197,24 @@ module::Counters StoresModule::status() const {
   return counters;
 }
 
-// The queues and job kinds of the stores that this member leads, as STORE/NAME.
-rt::Task<module::Counters> StoresModule::measure(rt::Cx& /*cx*/, DurationNs /*patience*/) {
-  module::Counters all;
-  if (!host_) co_return all;
-  for (const auto& [id, replica] : host_->replicas()) {
-    if (!replica->leads()) continue;
-    for (const auto& [module, counters] : replica->access()->modules().status()) {
-      for (const auto& [key, value] : counters) {
-        if (const size_t label = key.find('='); label != std::string::npos)
-          all[fmt::format("{}_{}{}/{}", module, key.substr(0, label + 1), replica->entry().name,
-                          key.substr(label + 1))] = value;
-      }
-    }
+void StoresModule::count_usage(CountersByModule& by_module) {
+  for (const auto& [module, counters] : ended_totals_) {
+    for (const auto& [key, value] : counters) by_module[module][key] += value;
   }
-  co_return all;
+  for (const auto& [id, used] : used_) {
+    if (!used.view->ended) add_usage(*used.access, by_module);
+  }
+}
+
+void StoresModule::offer_operators() {
+  using daemon::Operator;
+  ground_.node.modules().get<daemon::Fleet>().orders().reach_named_stores(
+      [this](rt::Cx& cx, std::string store, Operator::Visit visit) {
+        return visit_store(cx, *this, std::move(store),
+                           [visit](rt::Cx& task, const std::string&, const node::StoreClient& client) {
+                             return visit(task, client.modules->get<daemon::Fleet>().orders());
+                           });
+      });
 }
 
 rt::Task<Result<Bytes>> StoresModule::answer(rt::Cx& cx, module::Caller caller, Bytes bytes) {
@@ -311,86 +321,6 @@ rt::Task<Result<>> StoresModule::hand_over(rt::Cx& cx) {
   }
   for (rt::Join<>& task : tasks) (void)co_await task.wait(cx);
   co_return cx.checkpoint();
-}
-
-// As an operation of the store, so that its modules outlive the visit.
-rt::Task<Result<>> StoresModule::visit_modules(rt::Cx& cx, std::string store, Visit visit) {
-  ASPEN_CO_TRY(const std::shared_ptr<View> view, co_await open(cx, store));
-  if (view->ended) co_return std::unexpected(view->why);
-  module::ModuleSet& modules = used_.at(view->id).access->modules();
-  rt::Join<> visiting = view->client.operations->spawn("visit", [&](rt::Cx& task) -> rt::Task<Result<>> {
-    for (const auto& one : modules.all()) ASPEN_CO_CHECK(co_await visit(task, *one));
-    co_return task.checkpoint();
-  });
-  const rt::Outcome<> outcome = co_await visiting.wait(cx);
-  co_return outcome.result();
-}
-
-// All at once, so that a store without a quorum hides no other.
-rt::Task<std::vector<module::Diagnosis>> StoresModule::find_problems(rt::Cx& cx, DurationNs patience) {
-  constexpr size_t kProblemsMax = 20;
-  std::vector<StoreInfo> all;
-  const auto find_all = [&](rt::Cx& task) -> rt::Task<Result<>> {
-    ASPEN_CO_TRY(all, co_await list(task));
-    co_return Result<>();
-  };
-  if (patience > 0) (void)co_await module::within(cx, patience, find_all);
-  if (all.empty()) co_return std::vector<module::Diagnosis>();
-
-  module::Diagnosis found{"stores", fmt::format("{} checked, and none has a problem", all.size())};
-  const auto check = [&](rt::Cx& task, std::string name) -> rt::Task<Result<>> {
-    const auto visit = [&](rt::Cx& inner, module::Module& one) -> rt::Task<Result<>> {
-      const std::vector<module::Diagnosis> diagnoses = co_await one.find_problems(inner, patience);
-      for (const module::Diagnosis& diagnosis : diagnoses) {
-        for (const auto& [failure, detail, remedy] : diagnosis.problems) {
-          found.problems.push_back({failure, fmt::format("in {}, {}", title(name), detail),
-                                    fmt::format("with `--store {}`: {}", name, remedy)});
-        }
-      }
-      co_return inner.checkpoint();
-    };
-    const Result<> checked = co_await module::within(
-        task, patience, [&](rt::Cx& inner) { return visit_modules(inner, name, visit); });
-    if (!checked) {
-      found.problems.push_back({false,
-                                fmt::format("{} was not checked: {}", title(name), checked.error().message),
-                                "see `aspen health`"});
-    }
-    co_return Result<>();
-  };
-  rt::Region region(cx);
-  for (const StoreInfo& store : all)
-    region.spawn("check store", [&check, &store](rt::Cx& task) { return check(task, store.name); });
-  co_await region.close();
-
-  std::ranges::sort(found.problems, {}, [](const auto& one) { return std::pair(!one.failure, one.detail); });
-  if (const size_t count = found.problems.size(); count > kProblemsMax) {
-    found.problems.resize(kProblemsMax);
-    found.problems.push_back(
-        {false, fmt::format("named stores have {} more problems", count - kProblemsMax), "fix these first"});
-  }
-  co_return std::vector{std::move(found)};
-}
-
-rt::Task<Result<std::vector<module::Belonging>>> StoresModule::made_by(rt::Cx& cx, std::string ticket_id,
-                                                                       size_t count_max) {
-  ASPEN_CO_TRY(const std::vector<StoreInfo> stores, co_await list(cx));
-  std::vector<module::Belonging> all;
-  for (const StoreInfo& store : stores) {
-    const auto visit = [&](rt::Cx& task, module::Module& one) -> rt::Task<Result<>> {
-      auto* role = dynamic_cast<module::Belongings*>(&one);
-      if (role == nullptr || all.size() >= count_max) co_return Result<>();
-      ASPEN_CO_TRY(std::vector<module::Belonging> found,
-                   co_await role->made_by(task, ticket_id, count_max - all.size()));
-      for (module::Belonging& belonging : found) {
-        belonging.name += " in " + title(store.name);
-        all.push_back(std::move(belonging));
-      }
-      co_return Result<>();
-    };
-    ASPEN_CO_CHECK(co_await visit_modules(cx, store.name, visit));
-  }
-  co_return all;
 }
 
 }  // namespace

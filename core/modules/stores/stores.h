@@ -54,6 +54,8 @@ class Stores : public module::Module {
                                       uint32_t replicas);
   // Fleet::hand_over, in every store that this node uses.
   virtual rt::Task<Result<>> hand_over(rt::Cx& cx) = 0;
+  // Adds what this node's program does in named stores to the counters of its modules (metrics.h).
+  virtual void count_usage(std::map<std::string, module::Counters>& by_module) = 0;
 
  private:
   virtual module::SystemStore& default_store() = 0;
