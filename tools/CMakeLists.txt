@@ -56,6 +56,13 @@ if(ASPEN_TESTS)
     set_tests_properties(${cli} PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX} LABELS command)
   endforeach()
   set_tests_properties(aspen_cli sim_cli PROPERTIES LABELS "")  # these need aspen-sim too
+  add_executable(tools_store_host tests/store_host.c)
+  target_link_libraries(tools_store_host PRIVATE aspen aspen_options Threads::Threads)
+  set(all_stores ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/all_stores_cli_test.py
+    $<TARGET_FILE:aspen_command> $<TARGET_FILE:tools_store_host>)
+  add_test(NAME all_stores_cli COMMAND ${all_stores} WithQuorum)
+  set_tests_properties(all_stores_cli PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
+  aspen_long_test(all_stores_long ${all_stores} WithoutQuorum CrashedSurvivor ManyStores)
   aspen_long_test(blob_2gib ${CMAKE_COMMAND} -E env BLOB_MIB=2048
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/blob_cli_test.py $<TARGET_FILE:aspen_command>)
   aspen_long_test(placement_balance ${CMAKE_COMMAND} -E env PLACEMENT_LONG=1

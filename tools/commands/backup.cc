@@ -27,8 +27,8 @@ Examples:
 
 constexpr const char* kVerifyExamples =
     R"(DIR is a stopped node's data directory, or a backup. Verifies every checksum, and that a backup
-has the logs, blobs and groups that its store refers to. Changes nothing. Exits with 1 if the data
-is corrupt.
+has the named stores, logs, blobs and groups that its store refers to. Changes nothing. Exits with 1
+if the data is corrupt.
 
 Examples:
   aspen verify /var/lib/a
@@ -51,7 +51,21 @@ std::vector<std::pair<std::string, std::string>> fields_of(const Json& document,
 }
 
 constexpr std::initializer_list<const char*> kBackupFields = {
-    "network_id", "revision", "keys", "key_bytes", "leases", "quotas", "bytes", "state", "code"};
+    "network_id", "revision", "keys",       "key_bytes", "leases",     "quotas",     "bytes",
+    "state",      "code",     "blob_bytes", "log_bytes", "total_keys", "total_bytes"};
+
+// The fields before this table, such as `keys`, are the default store's.
+void print_stores(const Json& document) {
+  const Json stores = document.value("stores", Json::array());
+  if (stores.empty()) return;
+  Table table({"NAMED STORE", "KEYS", "KEY_BYTES", "BYTES"});
+  for (const Json& store : stores) {
+    const std::string name = store["name"].is_null() ? "(id " + text(store, "id") + ")" : text(store, "name");
+    table.add({display(name, 0), text(store, "keys"), text(store, "key_bytes"), text(store, "bytes")});
+  }
+  fmt::print("\n");
+  table.print(stdout);
+}
 
 Result<Json> document_of(const aspen_op_t* op) {
   Json document = Json::parse(aspen_op_text(op), nullptr, false);
@@ -109,6 +123,7 @@ Result<int> back_up(const Common& common, const std::string& dir, bool stale, co
     print_json(document);
   } else {
     print_fields(fields_of(document, kBackupFields));
+    print_stores(document);
   }
   return kExitOk;
 }
@@ -123,8 +138,13 @@ void print_report(const Json& report) {
                                                         "key_bytes", "leases", "quotas", "fingerprint"});
     for (const auto& [name, value] : of_part) fields.emplace_back(std::string(part) + " " + name, value);
   }
-  if (report.contains("blobs")) fields.emplace_back("blobs", report["blobs"]["count"].dump());
+  if (report.contains("blobs")) {
+    fields.emplace_back("blobs", report["blobs"]["count"].dump());
+    fields.emplace_back("blob_bytes", report["blobs"]["bytes"].dump());
+  }
+  std::ranges::move(fields_of(report, {"event_logs", "event_log_bytes"}), std::back_inserter(fields));
   print_fields(fields);
+  print_stores(report.value("backup", report));
   const std::vector<std::string> gaps = gaps_of(report.value("backup", Json::object()));
   if (!gaps.empty()) fmt::print("\n");
   for (const std::string& line : gaps) fmt::print("warning: {}\n", line);

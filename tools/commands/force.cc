@@ -7,7 +7,7 @@
 
 #include "tools/support/job_options.h"
 #include "tools/support/json_input.h"
-#include "tools/support/mesh_client.h"
+#include "tools/support/named_stores.h"
 #include "tools/support/node_ids.h"
 #include "tools/support/temp_dir.h"
 
@@ -16,7 +16,7 @@ namespace {
 
 constexpr const char* kForceHelp =
     R"(Forced actions work when a daemon or its host hangs. They need the admin permission, and `aspen audit`
-lists them.
+lists them. Without --store, freeze and thaw apply to all stores, and the others to the default store.
 
 Examples:
   aspen force evict visits --dry-run
@@ -116,7 +116,7 @@ Result<Op> with_force_hint(Result<Op> op) {
   return op;
 }
 
-int print_forced(const Common& common, const Op& op, bool as_request) {
+void print_forced(const Common& common, const Op& op, bool as_request) {
   const aspen_forced_action_t& action = *aspen_op_forced_action(op.get());
   const std::vector<std::string> daemons = texts(action.daemons, action.daemons_count);
   if (common.format == Format::JSON) {
@@ -127,8 +127,7 @@ int print_forced(const Common& common, const Op& op, bool as_request) {
                      {"required", action.required},
                      {"signers", texts(action.signers, action.signers_count)},
                      {"applied", action.applied != 0}});
-    print_json(document);
-    return kExitOk;
+    return print_json(document);
   }
   std::FILE* file = as_request ? stderr : stdout;
   fmt::print(file, "{} {}\n", action.applied ? "done:" : "would", escape_controls(action.effect));
@@ -139,7 +138,39 @@ int print_forced(const Common& common, const Op& op, bool as_request) {
   if (!action.applied && action.required > 0)
     fmt::print(file, "signatures: {} of {} required\n", action.signers_count, action.required);
   if (as_request) fmt::print("{}\n", action.request);
-  return kExitOk;
+}
+
+// A freeze or a thaw without --store is for the whole cluster. `repeat` runs it in named stores.
+Result<int> extend_to_named_stores(
+    const Common& common, MeshClient& client, const Op& op,
+    const std::function<std::vector<Result<Op>>(const std::vector<std::string>&)>& repeat) {
+  const aspen_forced_action_t& forced = *aspen_op_forced_action(op.get());
+  const std::string_view action = forced.action;
+  if (!common.store.empty() || (action != "freeze" && action != "thaw")) return kExitOk;
+  std::fflush(stdout);
+  client.restart_deadline();
+  Result<std::vector<std::string>> stores = named_stores(client);
+  if (!stores) stores.error().message = "the named stores are unchanged: " + stores.error().message;
+  TOOLS_CHECK(stores);
+  if (stores->empty()) return kExitOk;
+  if (!forced.applied) {
+    fmt::print(stderr, "also in the named stores: {}\n", some_names(*stores));
+    return kExitOk;
+  }
+  client.restart_deadline();
+  std::vector<Result<Op>> outcomes = repeat(*stores);
+  std::vector<std::string> done, failed;
+  std::string why;
+  for (size_t i = 0; i < outcomes.size(); ++i) {
+    (outcomes[i] ? done : failed).push_back((*stores)[i]);
+    if (!outcomes[i] && why.empty()) why = outcomes[i].error().message;
+  }
+  if (!done.empty()) fmt::print(stderr, "also in the named stores: {}\n", some_names(done));
+  if (failed.empty()) return kExitOk;
+  return fail_hint(
+      ASPEN_UNAVAILABLE,
+      fmt::format("the {} did not reach the named stores {}: {}", action, some_names(failed), why),
+      "see `aspen health`, then repeat it with --store NAME");
 }
 
 Result<int> force_action(const Common& common, const char* action, const ForceArguments& given) {
@@ -161,7 +192,10 @@ Result<int> force_action(const Common& common, const char* action, const ForceAr
   options.dry_run = given.dry_run || given.request;
   TOOLS_TRY(const Op op,
             with_force_hint(client.run(Kind::WRITE, aspen_force, options, action, given.daemon.c_str())));
-  return print_forced(common, op, given.request);
+  print_forced(common, op, given.request);
+  return extend_to_named_stores(common, client, op, [&](const std::vector<std::string>& stores) {
+    return client.run_in(stores, Kind::WRITE, aspen_force, options, action, given.daemon.c_str());
+  });
 }
 
 Result<int> submit_request(const Common& common, const ForceArguments& given) {
@@ -176,7 +210,11 @@ Result<int> submit_request(const Common& common, const ForceArguments& given) {
   options.dry_run = given.dry_run;
   TOOLS_TRY(const Op op, with_force_hint(client.run(Kind::WRITE, aspen_force_submit, options, request.c_str(),
                                                     pointers.data(), pointers.size())));
-  return print_forced(common, op, false);
+  print_forced(common, op, false);
+  return extend_to_named_stores(common, client, op, [&](const std::vector<std::string>& stores) {
+    return client.run_in(stores, Kind::WRITE, aspen_force_submit, options, request.c_str(), pointers.data(),
+                         pointers.size());
+  });
 }
 
 Result<int> make_operator_key(const Common& common, const std::string& path) {
@@ -260,6 +298,7 @@ Result<int> list_audit(const Common& common) {
   }
   print_rows(common.format, "entries", rows,
              {"time", "by", "ticket", "action", "target", "signers", "detail"});
+  mention_named_stores(common, client);
   return kExitOk;
 }
 

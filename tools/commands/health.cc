@@ -10,16 +10,16 @@ constexpr const char* kHealthHelp =
     R"(Asks every member to confirm the quorum, and prints one of these with the causes:
   healthy     every member works (exit 0)
   degraded    the store works, but a member (exit 0; with --strict, 1) or a layer (exit 0) needs attention
-  unhealthy   there is no quorum, or it cannot store data (exit 1)
+  unhealthy   the default store or a named one has no quorum, it cannot store data, or data is lost (exit 1)
 
 Examples:
   aspen health
   aspen health --strict && systemctl restart aspen)";
 
 constexpr const char* kDoctorHelp =
-    R"(Checks the quorum, reachability, replication, copies, daemons, jobs, dead letters, the paths between
-members and their MTU, clock skew, sync latency, free space, versions and ticket expiry. Each problem comes
-with a remedy.
+    R"(Checks the quorum, reachability, replication, copies, daemons, jobs, dead letters and quotas of all stores,
+the paths between members and their MTU, clock skew, sync latency, free space, versions and ticket expiry.
+Each problem comes with a remedy.
 Exits with 1 if a check fails. It changes nothing.
 
 Examples:
@@ -54,9 +54,9 @@ Result<int> check_health(const Common& common, bool strict) {
   // Restarts wait for --strict, and must not wait for a layer, such as a mirror of a cluster that is down.
   const bool passes =
       state == ASPEN_HEALTH_STATE_HEALTHY || (state == ASPEN_HEALTH_STATE_DEGRADED && !strict);
-  if (state != ASPEN_HEALTH_STATE_UNHEALTHY) {
-    for (auto& [plugin, problem] : plugin_problems(client)) problems.push_back(std::move(problem));
-    if (!problems.empty()) state = ASPEN_HEALTH_STATE_DEGRADED;
+  if (op && (problems.empty() || !problems.front().starts_with("no quorum"))) {
+    for (auto& [plugin, problem] : plugin_problems(client, problems)) problems.push_back(std::move(problem));
+    if (!problems.empty()) state = std::max<int32_t>(state, ASPEN_HEALTH_STATE_DEGRADED);
   }
   if (common.format == Format::JSON) {
     print_json({{"state", kStates[state]}, {"problems", problems}});
@@ -75,27 +75,29 @@ Result<int> run_doctor(const Common& common, bool strict) {
       client.run(Kind::READ, aspen_health_diagnose, client.options(aspen_health_options_init));
   if (!op && !nobody_answered(op)) return std::unexpected(op.error());
   Json rows = Json::array();
+  std::vector<std::string> details;
   int problems = 0;
   const auto add = [&](const char* check, int32_t verdict, const char* node, const std::string& detail,
                        const char* remedy) {
     if (verdict >= (strict ? ASPEN_VERDICT_WARNING : ASPEN_VERDICT_FAILURE)) ++problems;
+    details.push_back(detail);
     rows.push_back({{"check", check},
                     {"verdict", kVerdicts[verdict]},
                     {"node_id", node},
                     {"detail", detail},
                     {"remedy", remedy}});
     if (common.format == Format::JSON) return;
-    fmt::print("{:<9}{:<15}{}\n", kVerdicts[verdict], check, detail);
+    fmt::print("{:<9}{:<14} {}\n", kVerdicts[verdict], check, detail);
     if (*remedy != '\0') fmt::print("{:24}remedy: {}\n", "", remedy);
   };
   if (op) {
     for (const aspen_finding_t* one : records(aspen_op_finding_list, *op))
       add(one->check, one->verdict, one->node, one->detail, one->remedy);
-    // A failure may be a lost quorum, without which they would only wait.
-    const bool failed =
-        std::ranges::any_of(rows, [](const Json& row) { return row["verdict"] == "failure"; });
+    // Without a quorum they would only wait.
+    const bool failed = std::ranges::any_of(
+        rows, [](const Json& row) { return row["check"] == "quorum" && row["verdict"] == "failure"; });
     if (!failed) {
-      for (const auto& [plugin, problem] : plugin_problems(client))
+      for (const auto& [plugin, problem] : plugin_problems(client, details))
         add(plugin.c_str(), ASPEN_VERDICT_WARNING, "", problem,
             ("see `aspen " + plugin + " --help`").c_str());
     }

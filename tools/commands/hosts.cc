@@ -1,13 +1,13 @@
 // aspen hosts, cordon, uncordon and drain.
-#include "tools/support/mesh_client.h"
+#include "tools/support/named_stores.h"
 #include "tools/support/node_ids.h"
 
 namespace aspen::tools {
 namespace {
 
 constexpr const char* kDrainHelp =
-    R"(Cordons the node and migrates its daemons while they serve. Progress goes to standard error. If the command
-is interrupted or fails, the node keeps draining; `aspen uncordon` ends that.
+    R"(Cordons the node and moves its daemons and actors, in all stores, while they serve. Progress goes to standard
+error. If the command is interrupted or fails, the node keeps draining; `aspen uncordon` ends that.
 
 Examples:
   aspen drain tg63d4he)";
@@ -39,6 +39,7 @@ Result<int> list_hosts(const Common& common) {
   Json rows = Json::array();
   for (const aspen_host_info_t* host : records(aspen_op_host_info_list, op)) rows.push_back(host_json(*host));
   print_rows(common.format, "hosts", rows, {"id", "state", "daemons", "problem"});
+  mention_named_stores(common, client);
   return kExitOk;
 }
 

@@ -1,5 +1,5 @@
 // aspen object: an administrator's view of everybody's queues, collections, job kinds, services and locks.
-#include "tools/support/mesh_client.h"
+#include "tools/support/named_stores.h"
 
 namespace aspen::tools {
 namespace {
@@ -36,6 +36,7 @@ Result<int> list_objects(const Common& common, const std::string& prefix) {
     }
   }
   print_rows(common.format, "objects", rows, {"kind", "name", "stored_bytes", "claims"});
+  mention_named_stores(common, client);
   return kExitOk;
 }
 

@@ -9,7 +9,7 @@
 #include "capi/include/aspen_plugin.h"
 #include "core/base/blocked_signals.h"
 #include "tools/support/json_input.h"
-#include "tools/support/mesh_client.h"
+#include "tools/support/named_stores.h"
 #include "tools/support/streams.h"
 
 namespace aspen::tools {
@@ -268,6 +268,32 @@ Words take_known_options(const CLI::App& command, Words& words) {
   return known;
 }
 
+bool has_health_method(const std::string& plugin) {
+  const auto is_health = [](const aspen_plugin_item_t& item) {
+    return item.kind == ASPEN_PLUGIN_METHOD && std::string_view(item.name) == "health";
+  };
+  const Result<const Manifest*> manifest = inspect_plugin(plugin);
+  return manifest && std::ranges::any_of(items_of(**manifest), is_health);
+}
+
+// Those of `stores` in which the plug-in has claimed its prefix. One that does not answer is taken out of
+// `stores`, and the time that it has cost is given back.
+std::vector<std::string> stores_using(MeshClient& client, const std::string& plugin,
+                                      std::vector<std::string>& stores) {
+  const std::string key = plugin + "/.plugin";
+  const std::vector<std::string> asked = stores;
+  const std::vector<Result<Op>> claims = client.run_in(
+      asked, Kind::READ, aspen_kv_get, client.options(aspen_call_options_init), key.data(), key.size());
+  std::vector<std::string> users;
+  aspen_entry_t entry;
+  for (size_t i = 0; i < asked.size(); ++i) {
+    if (claims[i] && aspen_op_entry(claims[i]->get(), 0, &entry) == ASPEN_OK) users.push_back(asked[i]);
+    if (!claims[i] && claims[i].error().code == ASPEN_DEADLINE_EXCEEDED) std::erase(stores, asked[i]);
+  }
+  if (stores.size() < asked.size()) client.restart_deadline(kHealthTimeNs);
+  return users;
+}
+
 }  // namespace
 
 Result<Words> add_plugin_command(Program& program, Words words) {
@@ -324,29 +350,33 @@ std::map<std::string, std::string> plugin_commands() {
   return commands;
 }
 
-std::vector<std::pair<std::string, std::string>> plugin_problems(MeshClient& client) {
-  const auto is_health = [](const aspen_plugin_item_t& item) {
-    return item.kind == ASPEN_PLUGIN_METHOD && std::string_view(item.name) == "health";
-  };
+std::vector<std::pair<std::string, std::string>> plugin_problems(MeshClient& client,
+                                                                 const std::vector<std::string>& known) {
   std::vector<std::pair<std::string, std::string>> problems;
   client.restart_deadline(kHealthTimeNs);
+  std::vector<std::string> stores = named_stores(client).value_or(std::vector<std::string>());
+  std::erase_if(stores, [&](const std::string& store) {
+    return std::ranges::any_of(known, [&](const std::string& problem) {
+      return problem.starts_with("store " + store + " has ") && problem.ends_with("no quorum");
+    });
+  });
+  stores.insert(stores.begin(), "");
   for (const std::string& name : plugin_names()) {
-    const std::string key = name + "/.plugin", target = name + ".health";
-    const Result<Op> claim =
-        client.run(Kind::READ, aspen_kv_get, client.options(aspen_call_options_init), key.data(), key.size());
-    aspen_entry_t entry;
-    if (!claim || aspen_op_entry(claim->get(), 0, &entry) != ASPEN_OK) continue;
-    const Result<const Manifest*> manifest = inspect_plugin(name);
-    if (!manifest || std::ranges::none_of(items_of(**manifest), is_health)) continue;
+    const std::vector<std::string> users = stores_using(client, name, stores);
+    if (users.empty() || !has_health_method(name)) continue;
+    const std::string target = name + ".health";
     auto options = client.options(aspen_plugin_call_options_init);
     options.load = 1;
-    const Result<Op> op =
-        client.run(Kind::READ, aspen_plugin_call, options, target.c_str(), "{}", size_t{2}, uint8_t{1});
-    if (!op) continue;
-    const Json reply = Json::parse(data_of(*aspen_op_plugin_body(op->get())), nullptr, false);
-    if (!reply.is_object()) continue;
-    for (const Json& each : reply.value("problems", Json::array())) {
-      if (each.is_string()) problems.emplace_back(name, safe_message(each.get<std::string>()));
+    const std::vector<Result<Op>> ops = client.run_in(users, Kind::READ, aspen_plugin_call, options,
+                                                      target.c_str(), "{}", size_t{2}, uint8_t{1});
+    for (size_t i = 0; i < ops.size(); ++i) {
+      if (!ops[i]) continue;
+      const Json reply = Json::parse(data_of(*aspen_op_plugin_body(ops[i]->get())), nullptr, false);
+      if (!reply.is_object()) continue;
+      const std::string place = users[i].empty() ? "" : fmt::format("in store \"{}\", ", users[i]);
+      for (const Json& each : reply.value("problems", Json::array())) {
+        if (each.is_string()) problems.emplace_back(name, safe_message(place + each.get<std::string>()));
+      }
     }
   }
   return problems;

@@ -15,7 +15,9 @@ std::map<std::string, std::string> plugin_commands();
 
 // What the method `health` reports of each plug-in that has the keys NAME/ in the cluster, with that name.
 // One that cannot be asked reports nothing.
-std::vector<std::pair<std::string, std::string>> plugin_problems(MeshClient& client);
+// It asks in every store, but does not wait for one that the `known` problems report without a quorum.
+std::vector<std::pair<std::string, std::string>> plugin_problems(MeshClient& client,
+                                                                 const std::vector<std::string>& known);
 
 // Where the plug-in `name` was looked for; empty if no plug-in can have that name.
 std::string missing_plugin(const std::string& name);

@@ -42,7 +42,7 @@ Results go to stdout, everything else to stderr. Exit codes:
 constexpr std::string_view kCommandsInStore[] = {
     "kv",    "watch",  "lease",  "index",    "dir",    "quota", "collection", "registry",
     "queue", "job",    "worker", "schedule", "hook",   "lock",  "elect",      "locks",
-    "actor", "daemon", "scope",  "hosts",    "object", "force", "audit"};
+    "actor", "daemon", "scope",  "hosts",    "object", "force", "audit",      "top"};
 
 bool works_in_store(const CLI::App* command) {
   while (command->get_parent()->get_parent() != nullptr) command = command->get_parent();

@@ -2,7 +2,7 @@
 #include <cstdio>
 
 #include "tools/support/entry.h"
-#include "tools/support/mesh_client.h"
+#include "tools/support/named_stores.h"
 
 namespace aspen::tools {
 namespace {
@@ -15,6 +15,7 @@ enforced once the existing keys are counted; until then `aspen quota list` shows
 constexpr const char* kSetExamples =
     R"(--bytes counts keys and values. An omitted limit is unlimited; omit both to remove the quota.
 With --covers all it also counts the prefix's queues, collections, jobs, daemons, logs and blobs.
+A quota is for one store. Logs and blobs count only in the default store.
 
 Examples:
   aspen quota set team/ --bytes 10GiB --covers all
@@ -74,6 +75,13 @@ Result<int> set(const Common& common, const QuotaArguments& arguments) {
   } else {
     fmt::print("`{}` has {}\n", display(prefix, 80), bounded ? "its quota" : "no quota");
   }
+  if (bounded && arguments.covers == "all" && !common.store.empty()) {
+    std::fflush(stdout);
+    fmt::print(
+        stderr,
+        "aspen: note: this quota leaves out blobs and logs; to limit those, set one with `--covers all` "
+        "in the default store too\n");
+  }
   return kExitOk;
 }
 
@@ -82,12 +90,8 @@ std::string limit_text(uint64_t limit) {
 }
 
 Result<int> list(const Common& common) {
-  const Deadline deadline(common.timeout_ns);
-  TOOLS_TRY(Node node, open_client(common, deadline));
-  const aspen_call_options_t options = call_options(deadline);
-  TOOLS_TRY(Op op, call(Kind::READ, [&](aspen_op_t** out) {
-              return aspen_quota_list(node.get(), &options, nullptr, 0, out);
-            }));
+  MeshClient client(common);
+  TOOLS_TRY(const Op op, client.run(Kind::READ, aspen_quota_list, client.options(aspen_call_options_init)));
   Json document = Json::array();
   std::vector<std::vector<std::string>> lines{{"PREFIX", "BYTES", "OF", "KEYS", "OF", "STATE", "COVERS"}};
   bool any_covers_all = false;
@@ -125,6 +129,7 @@ Result<int> list(const Common& common) {
   } else {
     table.print(stdout);
   }
+  mention_named_stores(common, client);
   return kExitOk;
 }
 

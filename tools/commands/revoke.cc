@@ -1,6 +1,6 @@
 #include "tools/commands/revoke.h"
 
-#include "tools/support/mesh_client.h"
+#include "tools/support/named_stores.h"
 #include "tools/support/node_ids.h"
 
 namespace aspen::tools {
@@ -45,8 +45,16 @@ Result<Json> belongings_of(MeshClient& client, const std::string& target) {
   TOOLS_TRY(const Op op, client.run(Kind::READ, aspen_belongings,
                                     client.options(aspen_revocation_options_init), target.c_str()));
   Json rows = Json::array();
-  for (const aspen_belonging_t* one : records(aspen_op_belonging_list, op))
+  std::vector<std::string> unlisted;
+  for (const aspen_belonging_t* one : records(aspen_op_belonging_list, op)) {
     rows.push_back({{"kind", one->kind}, {"name", one->name}, {"fate", one->fate}});
+    if (std::string_view(one->kind) == "store") unlisted.emplace_back(one->name);
+  }
+  if (!unlisted.empty()) {
+    fmt::print(stderr,
+               "aspen: warning: the list lacks the named stores that do not answer: {}; see `aspen health`\n",
+               some_names(unlisted));
+  }
   if (rows.size() >= kBelongingsListedMax)
     fmt::print(stderr,
                "aspen: warning: the list may be incomplete: it has at most 1,000 entries for jobs, and as "
@@ -74,10 +82,10 @@ Result<int> revoke_target(const Common& common, const std::string& given) {
     if (left && !left->empty()) print_rows(common.format, "belongings", *left, {"kind", "name", "fate"});
   }
   if (!left) {
-    fmt::print(
-        stderr,
-        "aspen: warning: cannot list what it leaves behind, as with members of an earlier release: {}\n",
-        safe_message(left.error().message));
+    const bool silent =
+        left.error().code == ASPEN_DEADLINE_EXCEEDED || left.error().code == ASPEN_UNAVAILABLE;
+    fmt::print(stderr, "aspen: warning: cannot list what it leaves behind{}: {}\n",
+               silent ? "" : ", as with members of an earlier release", safe_message(left.error().message));
   }
   return kExitOk;
 }

@@ -8,6 +8,8 @@ namespace {
 constexpr const char* kTopHelp =
     R"(Shows members, storeless peers, channels, services, queues, daemons by kind, migrations, the
 daemons that have a problem, and jobs by kind.
+What is in a named store is shown as NAME@store=STORE. With --store, only that
+store's queues, daemons and jobs are shown.
 TREND draws the last column's 12 latest values. Names need a ticket with the admin permission.
 Keys: 1 to 9 show one table, 0 shows all, arrows or j and k scroll, q quits.
 Without a terminal it prints once.
@@ -26,13 +28,15 @@ struct TopArguments {
 // Samples without blocking, so that keys work while a node is slow to answer.
 class TopSampler {
  public:
-  TopSampler(const Node& node, int64_t interval_ns) : node_(node.get()), interval_ns_(interval_ns) {}
+  TopSampler(const Node& node, const std::string& store, int64_t interval_ns)
+      : node_(node.get()), peers_in_store_(NameInStore{"peers", store}.text()), interval_ns_(interval_ns) {}
 
   // True if it updated the model.
   Result<bool> poll(TopModel& model) {
     if (!samples_ && monotonic_ns() >= due_ns_) TOOLS_CHECK(start(model.troubled_daemons()));
+    if (stores_ && aspen_op_done(stores_.get())) take_stores(model);
     if (!samples_ || !aspen_op_done(samples_.get()) || !aspen_op_done(peers_.get())) return false;
-    if (!std::ranges::all_of(daemons_, [](const Op& op) { return aspen_op_done(op.get()) != 0; }))
+    if (!std::ranges::all_of(daemons_, [](const auto& one) { return aspen_op_done(one.second.get()) != 0; }))
       return false;
     const Op samples = std::move(samples_);
     // As after Ctrl-Z. A silent node is a sample, not an error.
@@ -41,9 +45,9 @@ class TopSampler {
       return std::unexpected(failure_of(samples.get(), Kind::READ));
     if (aspen_op_status(peers_.get()) == ASPEN_OK)
       model.set_peers(records(aspen_op_peer_list, peers_), aspen_node_id(node_));
-    std::vector<const aspen_daemon_info_t*> daemons;
-    for (const Op& op : daemons_) {
-      if (aspen_op_status(op.get()) == ASPEN_OK) daemons.push_back(aspen_op_daemon_info(op.get()));
+    std::vector<std::pair<NameInStore, const aspen_daemon_info_t*>> daemons;
+    for (const auto& [name, op] : daemons_) {
+      if (aspen_op_status(op.get()) == ASPEN_OK) daemons.emplace_back(name, aspen_op_daemon_info(op.get()));
     }
     model.set_problems(daemons);
     model.update(records(aspen_op_metric_sample_list, samples));
@@ -51,11 +55,21 @@ class TopSampler {
   }
 
  private:
-  Result<> start(const std::vector<std::string>& troubled) {
+  // No sample waits for this list, which needs a quorum.
+  void take_stores(TopModel& model) {
+    const Op op = std::move(stores_);
+    if (aspen_op_status(op.get()) != ASPEN_OK) return;
+    std::vector<std::string> names;
+    for (const aspen_store_info_t* store : records(aspen_op_store_info_list, op))
+      names.emplace_back(store->name);
+    model.set_stores(std::move(names));
+  }
+
+  Result<> start(const std::vector<NameInStore>& troubled) {
     constexpr int64_t kTimeoutNs = 4'000'000'000;
     due_ns_ = monotonic_ns() + interval_ns_;
     const aspen_metrics_options_t metrics{
-        .struct_size = sizeof metrics, .timeout_ns = kTimeoutNs, .of = "peers"};
+        .struct_size = sizeof metrics, .timeout_ns = kTimeoutNs, .of = peers_in_store_.c_str()};
     const aspen_mesh_options_t mesh{.struct_size = sizeof mesh, .timeout_ns = kTimeoutNs};
     aspen_op_t *peers = nullptr, *samples = nullptr;
     int32_t status = aspen_mesh_peers(node_, &mesh, nullptr, 0, &peers);
@@ -63,20 +77,24 @@ class TopSampler {
     peers_.reset(peers);
     samples_.reset(samples);
     if (status != ASPEN_OK) return std::unexpected(refused(status));
+    if (aspen_op_t* op = nullptr; !stores_ && aspen_store_list(node_, nullptr, nullptr, 0, &op) == ASPEN_OK)
+      stores_.reset(op);
     const aspen_daemon_options_t lookup{.struct_size = sizeof lookup, .timeout_ns = kTimeoutNs / 2};
     daemons_.clear();
-    for (const std::string& name : troubled) {
+    for (const NameInStore& daemon : troubled) {
+      TOOLS_TRY(const Node store, store_of(node_, daemon.store));
       aspen_op_t* op = nullptr;
-      if (aspen_daemon_get(node_, name.c_str(), &lookup, nullptr, 0, &op) == ASPEN_OK)
-        daemons_.emplace_back(op);
+      if (aspen_daemon_get(store.get(), daemon.name.c_str(), &lookup, nullptr, 0, &op) == ASPEN_OK)
+        daemons_.emplace_back(daemon, op);
     }
     return {};
   }
 
   aspen_node_t* node_;
+  std::string peers_in_store_;
   int64_t interval_ns_, due_ns_ = 0;
-  Op samples_, peers_;
-  std::vector<Op> daemons_;
+  Op samples_, peers_, stores_;
+  std::vector<std::pair<NameInStore, Op>> daemons_;
 };
 
 Json top_document(const TopModel& model) {
@@ -94,8 +112,7 @@ Json top_document(const TopModel& model) {
   return document;
 }
 
-Result<int> print_top(TopSampler& sampler, Signals& signals, Format format) {
-  TopModel model;
+Result<int> print_top(TopSampler& sampler, TopModel& model, Signals& signals, Format format) {
   for (int updates = 0; updates < 2;) {  // a rate needs two
     if (signals.wait(nullptr, int64_t{kTopTickMs} * 1'000'000)) return fail(ASPEN_CANCELLED, "interrupted");
     TOOLS_TRY(const bool updated, sampler.poll(model));
@@ -110,15 +127,26 @@ Result<int> print_top(TopSampler& sampler, Signals& signals, Format format) {
   return kExitOk;
 }
 
+// The default store's handle, which works without a quorum. A misspelt store is refused: it would look idle.
+Result<Node> open_for_top(const Common& common) {
+  TOOLS_TRY(Node node, open_client(common, Deadline(common.timeout_ns)));
+  if (common.store.empty()) return node;
+  const aspen_store_options_t options{.struct_size = sizeof options, .timeout_ns = 2'000'000'000};
+  const Result<Op> op = call(
+      Kind::READ, [&](aspen_op_t** out) { return aspen_store_list(node.get(), &options, nullptr, 0, out); });
+  if (!op && op.error().code != ASPEN_DEADLINE_EXCEEDED) return std::unexpected(op.error());
+  return store_of(node.get(), "");
+}
+
 Result<int> run_top(const Common& common, const TopArguments& arguments) {
   if (arguments.interval_ns < 100'000'000) return fail(kUsage, "--interval must be at least 100ms");
-  TOOLS_TRY(const Node node, open_client(common, Deadline(common.timeout_ns)));
+  TOOLS_TRY(const Node node, open_for_top(common));
   Signals signals;
-  TopSampler sampler(node, arguments.interval_ns);
+  TopSampler sampler(node, common.store, arguments.interval_ns);
+  TopModel model(common.store);
   if (arguments.once || common.format == Format::JSON || !Terminal::available())
-    return print_top(sampler, signals, common.format);
+    return print_top(sampler, model, signals, common.format);
   aspen_log_set(nullptr, nullptr, ASPEN_LOG_OFF);  // a line would garble the screen
-  TopModel model;
   TopScreen screen;
   Terminal terminal;
   while (!signals.wait(nullptr, 0)) {

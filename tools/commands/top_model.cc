@@ -8,6 +8,10 @@
 namespace aspen::tools {
 namespace {
 
+constexpr std::string_view kStoreMark = "@store=";
+constexpr std::string_view kLeaderPrefix = "stores_";
+constexpr std::string_view kOtherSeries = "(all others)";
+
 // Rows keep their trend from the previous table. The busiest come first, after those in trouble.
 void continue_trends(TopTable& table, const TopTable& before, bool by_rate) {
   std::map<std::string, std::deque<double>> trends;
@@ -24,6 +28,31 @@ void continue_trends(TopTable& table, const TopTable& before, bool by_rate) {
 
 }  // namespace
 
+NameInStore NameInStore::split(std::string_view text) {
+  const size_t mark = text.find(kStoreMark);
+  if (mark == std::string_view::npos) return {std::string(text), ""};
+  return {std::string(text.substr(0, mark)), std::string(text.substr(mark + kStoreMark.size()))};
+}
+
+std::string NameInStore::text() const {
+  return store.empty() ? name : fmt::format("{}{}{}", name, kStoreMark, store);
+}
+
+// A store's name may have slashes too, so the longest that fits is taken.
+NameInStore TopModel::of_leader(const std::string& label) const {
+  if (label == kOtherSeries) return {label, store_.empty() ? "*" : store_};
+  size_t length = label.find('/');
+  for (const std::string& store : stores_) {
+    if (label.starts_with(store + '/')) length = std::max(length, store.size());
+  }
+  return {label.substr(length + 1), label.substr(0, length)};
+}
+
+std::optional<std::string> TopModel::row_name(const NameInStore& name) const {
+  if (store_.empty()) return name.text();
+  return name.store == store_ ? std::optional(name.name) : std::nullopt;
+}
+
 void TopModel::set_peers(std::span<const aspen_peer_t* const> peers, std::string_view self) {
   peers_.clear();
   for (const aspen_peer_t* peer : peers) {
@@ -33,21 +62,26 @@ void TopModel::set_peers(std::span<const aspen_peer_t* const> peers, std::string
   }
 }
 
-void TopModel::set_problems(std::span<const aspen_daemon_info_t* const> daemons) {
+void TopModel::set_problems(std::span<const std::pair<NameInStore, const aspen_daemon_info_t*>> daemons) {
   problems_.clear();
-  for (const aspen_daemon_info_t* info : daemons) {
+  for (const auto& [name, info] : daemons) {
     if (*info->problem == '\0') continue;
-    problems_.push_back(
-        {info->name, {info->phase, static_cast<double>(info->version), info->problem}, 0, true});
+    problems_.push_back({row_name(name).value_or(name.name),
+                         {info->phase, static_cast<double>(info->version), info->problem},
+                         0,
+                         true});
   }
 }
 
-std::vector<std::string> TopModel::troubled_daemons() {
+std::vector<NameInStore> TopModel::troubled_daemons() {
   constexpr size_t kTroubledMax = 64;
-  std::vector<std::string> names;
-  for (const auto& [name, one] : total("daemon_problem")) {
-    if (names.size() < kTroubledMax) names.push_back(name);
+  std::vector<NameInStore> names;
+  for (const auto& [name, one] : total("daemon_problem")) names.push_back({name, ""});
+  for (const auto& [label, one] : total("stores_daemon_problem")) {
+    if (label != kOtherSeries) names.push_back(of_leader(label));
   }
+  std::erase_if(names, [this](const NameInStore& name) { return !row_name(name); });
+  names.resize(std::min(names.size(), kTroubledMax));
   return names;
 }
 
@@ -117,9 +151,13 @@ TopTable TopModel::members() {
     table.rows.push_back(row);
     up += down ? 0 : 1;
   }
-  alarm = leader.empty() || up < table.rows.size();
+  double unavailable = 0;
+  for (auto& [node, metrics] : nodes_)
+    unavailable = std::max(unavailable, sum(metrics["copies_unavailable"]).value);
+  alarm = leader.empty() || up < table.rows.size() || unavailable > 0;
   summary =
       fmt::format("{} of {} members up, {}", up, table.rows.size(), leader.empty() ? "NO LEADER" : leader);
+  if (unavailable > 0) summary += fmt::format(", named stores with NO QUORUM: {}", unavailable);
   return table;
 }
 
@@ -163,16 +201,29 @@ TopTable TopModel::services() {
   return table;
 }
 
-TopModel::Metrics TopModel::newest_member() {
+TopModel::Metrics TopModel::stored() {
   const auto best = std::ranges::max_element(nodes_, {}, [](auto& node) {
     return std::pair(node.second["up"].contains("member"), sum(node.second["raft_applied_index"]).value);
   });
-  return best != nodes_.end() ? best->second : Metrics();
+  Metrics all = best != nodes_.end() && store_.empty() ? best->second : Metrics();
+  for (const auto& [node, metrics] : nodes_) {
+    for (const auto& [metric, series] : metrics) {
+      if (!metric.starts_with(kLeaderPrefix)) continue;
+      for (const auto& [label, one] : series) {
+        const std::optional<std::string> name = row_name(of_leader(label));
+        if (!name) continue;
+        // Two members report a store for a moment when its leader changes.
+        Reading& known = all[metric.substr(kLeaderPrefix.size())][*name];
+        known = label == kOtherSeries ? Reading{known.value + one.value, known.rate + one.rate} : one;
+      }
+    }
+  }
+  return all;
 }
 
 TopTable TopModel::queues() {
   TopTable table{"QUEUES", {{"READY", 7}, {"IN FLIGHT", 9}, {"DEAD", 7}, {"ACKS/s", 7}}};
-  Metrics metrics = newest_member();
+  Metrics metrics = stored();
   for (const auto& [name, ready] : metrics["queues_ready"]) {
     const double rate = metrics["queues_acked_total"][name].rate;
     const double dead = metrics["queues_dead"][name].value;
@@ -185,7 +236,7 @@ TopTable TopModel::queues() {
 TopTable TopModel::jobs() {
   TopTable table{
       "JOBS", {{"WORKERS", 7}, {"READY", 7}, {"RUNNING", 7}, {"FAILED", 7}, {"DONE/s", 7}}, {}, true};
-  Metrics metrics = newest_member();
+  Metrics metrics = stored();
   for (const auto& [kind, ready] : metrics["jobs_ready"]) {
     const double rate = metrics["jobs_succeeded_total"][kind].rate;
     const double failed = metrics["jobs_failed_retained"][kind].value;
@@ -205,8 +256,10 @@ TopTable TopModel::daemons() {
   TopTable table{"DAEMONS", {{"NODES", 9}, {"RUNNING", 7}, {"EVENT/s", 7}}};
   Series events = total("daemon_events_total");
   for (const auto& [kind, running] : total("daemon_running")) {
+    const std::optional<std::string> name = row_name(NameInStore::split(kind));
+    if (!name) continue;
     table.rows.push_back(
-        {kind, {nodes_with("daemon_running", kind), running.value, events[kind].rate}, events[kind].rate});
+        {*name, {nodes_with("daemon_running", kind), running.value, events[kind].rate}, events[kind].rate});
   }
   return table;
 }
@@ -215,9 +268,11 @@ TopTable TopModel::migrations() {
   constexpr const char* kPhases[] = {"-", "snapshot", "transfer", "restore", "replay", "cutover", "complete"};
   TopTable table{"MIGRATIONS", {{"FROM", 8, true}, {"PHASE", 8, true}, {"DONE", 7}, {"DONE/s", 7}}};
   for (auto& [node, metrics] : nodes_) {
-    for (const auto& [name, phase] : metrics["daemon_migrating"]) {
+    for (const auto& [daemon, phase] : metrics["daemon_migrating"]) {
+      const std::optional<std::string> name = row_name(NameInStore::split(daemon));
+      if (!name) continue;
       const size_t index = phase.value < std::size(kPhases) ? static_cast<size_t>(phase.value) : 0;
-      table.rows.push_back({name, {node.substr(0, 8), kPhases[index], "", ""}});
+      table.rows.push_back({*name, {node.substr(0, 8), kPhases[index], "", ""}});
     }
   }
   const Reading done = sum(total("daemon_migrations_total"));
@@ -225,8 +280,16 @@ TopTable TopModel::migrations() {
   return table;
 }
 
-TopTable TopModel::problems() const {
-  return {"PROBLEMS", {{"PHASE", 10, true}, {"VERSION", 7}, {"PROBLEM", 0, true}}, problems_, true};
+TopTable TopModel::problems() {
+  TopTable table{"PROBLEMS", {{"PHASE", 10, true}, {"VERSION", 7}, {"PROBLEM", 0, true}}, problems_, true};
+  for (const auto& [metric, phase] :
+       {std::pair("copies_unavailable_object", "no quorum"), std::pair("copies_lost_object", "lost")}) {
+    for (const auto& [object, one] : total(metric)) {
+      if (object.starts_with("store ") || object == "further stores")
+        table.rows.push_back({object, {phase, 0.0, "its queues and jobs are not shown"}, 0, true});
+    }
+  }
+  return table;
 }
 
 }  // namespace aspen::tools

@@ -32,7 +32,7 @@ std::string table_line(const TopTable& table, const TopRow& row, const std::stri
     const double* number = std::get_if<double>(&row.cells[i]);
     const std::string text = number != nullptr ? short_number(*number) : std::get<std::string>(row.cells[i]);
     if (column.width == 0) {
-      const size_t name_width = std::max(kNameWidthMin, std::min(width, kWidthMax) / 4);
+      const size_t name_width = std::max(kNameWidthMin, std::min(width, kWidthMax) / 3);
       return fit(fit(row.name, name_width) + cells + " " + text, width);
     }
     cells += " " + (column.text ? fit(text, column.width) : fmt::format("{:>{}}", text, column.width));

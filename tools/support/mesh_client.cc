@@ -42,6 +42,36 @@ Result<Op> MeshClient::wait(Kind kind, int32_t status, Op op) {
   return std::unexpected(std::move(failure));
 }
 
+std::vector<Result<Op>> MeshClient::start_and_wait(
+    const std::vector<std::string>& stores, Kind kind,
+    const std::function<int32_t(aspen_node_t*, aspen_op_t**)>& start) {
+  const auto begin = [&](const std::string& name) -> Result<Op> {
+    TOOLS_TRY(const Node store, store_of(node_.get(), name));
+    aspen_op_t* op = nullptr;
+    if (const int32_t status = start(store.get(), &op); status != ASPEN_OK)
+      return std::unexpected(refused(status));
+    return Op(op);
+  };
+  std::vector<Result<Op>> ops;
+  std::ranges::transform(stores, std::back_inserter(ops), begin);
+  aspen_event_t event;
+  for (auto left = std::ranges::count_if(ops, [](const Result<Op>& op) { return op.has_value(); });
+       left > 0;) {
+    if (signals_->wait(queue_.get(), -1)) {
+      interrupted_ = true;
+      signals_->second_interrupt_ends_process();
+      for (const Result<Op>& op : ops) {
+        if (op) aspen_op_cancel(op->get());
+      }
+    }
+    while (aspen_cq_poll(queue_.get(), &event, 1) == 1) --left;
+  }
+  for (Result<Op>& op : ops) {
+    if (op && aspen_op_status(op->get()) != ASPEN_OK) op = std::unexpected(failure_of(op->get(), kind));
+  }
+  return ops;
+}
+
 Result<> MeshClient::wait_for_signal() {
   while (!interrupted_ && access_->check()) interrupted_ = signals_->wait(access_->queue(), -1);
   signals_->second_interrupt_ends_process();

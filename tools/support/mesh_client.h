@@ -5,6 +5,8 @@
 //   TOOLS_TRY(Op op, client.run(Kind::READ, aspen_mesh_peers, client.options(aspen_mesh_options_init)));
 #pragma once
 
+#include <functional>
+
 #include "tools/support/access_watch.h"
 #include "tools/support/entry.h"
 #include "tools/support/signals.h"
@@ -38,6 +40,16 @@ class MeshClient {
     const int32_t status = function(node_.get(), arguments..., &options, queue_.get(), 0, &op);
     return wait(kind, status, Op(op));
   }
+  // The same in each of the named `stores` at once, so that one without a quorum holds up no other.
+  // Requires: an operation has run.
+  template <typename Function, typename Options, typename... Arguments>
+  std::vector<Result<Op>> run_in(const std::vector<std::string>& stores, Kind kind, Function function,
+                                 Options options, Arguments... arguments) {
+    options.timeout_ns = deadline_.left_ns();
+    return start_and_wait(stores, kind, [&](aspen_node_t* store, aspen_op_t** op) {
+      return function(store, arguments..., &options, queue_.get(), 0, op);
+    });
+  }
   // Waits, without a time limit, for the next batch of a handle.
   template <typename Function, typename Handle>
   Result<Op> next(Function function, Handle* handle) {
@@ -60,6 +72,8 @@ class MeshClient {
  private:
   Result<> connect(Kind kind);
   Result<Op> wait(Kind kind, int32_t status, Op op);
+  std::vector<Result<Op>> start_and_wait(const std::vector<std::string>& stores, Kind kind,
+                                         const std::function<int32_t(aspen_node_t*, aspen_op_t**)>& start);
 
   const Common& common_;
   Deadline deadline_;
