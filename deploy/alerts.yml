@@ -1,4 +1,5 @@
 # Prometheus alert rules. AspenDown expects the scrape job to be named aspen.
+# A named store's queue or job kind is labelled STORE/NAME, and its daemons' alerts have the label store.
 groups:
   - name: aspen
     rules:
@@ -12,6 +13,16 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.node_id }} has no leader. Run aspen health."}
+      - alert: AspenStoreNoQuorum
+        expr: max without (instance, node_id) (aspen_copies_unavailable_object) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.object }} has no quorum. Run aspen health."}
+      - alert: AspenStoreNoLeader
+        expr: aspen_stores_replicas_leaderless > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "Named stores on {{ $labels.node_id }} have no leader. Run aspen doctor."}
       - alert: AspenMemberUnreachable
         expr: aspen_raft_member_active == 0
         for: 2m
@@ -68,27 +79,31 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Over 5% of the calls from {{ $labels.node_id }} fail. See aspen top."}
       - alert: AspenDeadLetters
-        expr: max without (instance, node_id) (aspen_queues_dead) > 0
+        expr: max without (instance, node_id) (aspen_queues_dead > 0 or aspen_stores_queues_dead) > 0
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Queue {{ $labels.queue }} has dead letters. Run aspen queue dead."}
       - alert: AspenJobsFailed
-        expr: max without (instance, node_id) (aspen_jobs_failed_retained) > 0
+        expr: max without (instance, node_id) (aspen_jobs_failed_retained > 0 or aspen_stores_jobs_failed_retained) > 0
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Jobs of kind {{ $labels.kind }} have failed. See aspen job list; retry or purge them."}
       - alert: AspenJobsWithoutWorker
-        expr: max without (instance, node_id) (aspen_jobs_without_worker) > 0
+        expr: max without (instance, node_id) (aspen_jobs_without_worker > 0 or aspen_stores_jobs_without_worker) > 0
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Jobs of kind {{ $labels.kind }} are ready, but it has no worker. Start one."}
       - alert: AspenDaemonsDown
-        expr: max without (instance, node_id) (aspen_daemon_diverged + aspen_daemon_failing + aspen_daemon_fatal) > 0
+        expr: >-
+          max without (instance, node_id) (aspen_daemon_diverged + aspen_daemon_failing + aspen_daemon_fatal
+            or aspen_stores_daemon_diverged > 0 or aspen_stores_daemon_failing > 0 or aspen_stores_daemon_fatal) > 0
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "Daemons have diverged, cannot start or killed their hosts. Run aspen doctor."}
       - alert: AspenDaemonsNeedAttention
-        expr: max without (instance, node_id) (aspen_daemon_stuck + aspen_daemon_unhosted + aspen_daemon_differed) > 0
+        expr: >-
+          max without (instance, node_id) (aspen_daemon_stuck + aspen_daemon_unhosted + aspen_daemon_differed
+            or aspen_stores_daemon_stuck > 0 or aspen_stores_daemon_unhosted > 0 or aspen_stores_daemon_differed) > 0
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "Daemons are stuck, lack a host or were replayed differently. Run aspen doctor."}

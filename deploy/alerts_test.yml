@@ -6,6 +6,7 @@ tests:
       - {series: 'aspen_channels_missed_total', values: '0x20 0+9x20'}
       - {series: 'aspen_copies_lacking_object{object="log orders"}', values: '_x21 1x20'}
       - {series: 'aspen_copies_lost_object{object="group 7"}', values: '_x21 1x20'}
+      - {series: 'aspen_copies_unavailable_object{object="store shop"}', values: '_x21 1x20'}
       - {series: 'aspen_daemon_diverged', values: '0x20 1x20'}
       - {series: 'aspen_daemon_failing', values: '0x41'}
       - {series: 'aspen_daemon_fatal', values: '0x41'}
@@ -30,7 +31,32 @@ tests:
       - {series: 'aspen_raft_term', values: '1x20 2+1x20'}
       - {series: 'aspen_rpc_calls_failed_total', values: '0+1x20 20+9x20'}
       - {series: 'aspen_rpc_calls_started_total', values: '0+100x41'}
+      - {series: 'aspen_stores_replicas_leaderless', values: '0x20 1x20'}
       - {series: 'up{job="aspen",instance="a"}', values: '1x20 0x20'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 20m, exp_samples: []}
-      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 20}]}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 22}]}
+  # Only named stores go wrong, each in one way.
+  - interval: 1m
+    input_series:
+      - {series: 'aspen_copies_unavailable_object{object="store a"}', values: '_x21 1x20'}
+      - {series: 'aspen_daemon_diverged', values: '0x41'}
+      - {series: 'aspen_daemon_failing', values: '0x41'}
+      - {series: 'aspen_daemon_fatal', values: '0x41'}
+      - {series: 'aspen_queues_dead{queue="b/mail"}', values: '0x41'}
+      - {series: 'aspen_stores_queues_dead{queue="b/mail"}', values: '0x20 1x20'}
+      - {series: 'aspen_stores_jobs_failed_retained{kind="c/resize"}', values: '0x20 1x20'}
+      - {series: 'aspen_stores_jobs_without_worker{kind="d/resize"}', values: '0x20 1x20'}
+      - {series: 'aspen_stores_daemon_diverged{store="(all others)"}', values: '0x41'}
+      - {series: 'aspen_stores_daemon_diverged{store="e"}', values: '_x21 1x20'}
+      - {series: 'aspen_stores_daemon_failing{store="f"}', values: '_x21 1x20'}
+      - {series: 'aspen_stores_daemon_fatal{store="(all others)"}', values: '0x20 1x20'}
+      - {series: 'aspen_stores_daemon_stuck{store="g"}', values: '_x21 1x20'}
+      - {series: 'aspen_stores_daemon_unhosted{store="h"}', values: '_x21 1x20'}
+      - {series: 'aspen_stores_daemon_differed{store="i"}', values: '_x21 1x20'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}
+      - expr: 'count(ALERTS{alertname="AspenStoreNoQuorum", alertstate="firing", severity="critical"})'
+        eval_time: 22m
+        exp_samples: [{labels: '{}', value: 1}]
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 10}]}

@@ -43,9 +43,15 @@ def test_rules_and_dashboard_use_exported_metrics(cluster, metrics, tmp_path):
     (tmp_path / "panels.yml").write_text(json.dumps({"groups": [{"name": "panels", "rules": rules}]}))
     run("promtool", "check", "rules", DEPLOY / "alerts.yml", tmp_path / "panels.yml")
     used = set(re.findall(r"aspen_\w+", " ".join(queries) + (DEPLOY / "alerts.yml").read_text()))
-    exported = set(re.findall(r"aspen_\w+", run("aspen", "metrics", ASPEN_TICKET=cluster.ticket)))
+    run("aspen", "store", "create", "named", ASPEN_TICKET=cluster.ticket)
+    run("aspen", "queue", "put", "mail", "x", "--store", "named", ASPEN_TICKET=cluster.ticket)
+    text = until(lambda: run("aspen", "metrics", ASPEN_TICKET=cluster.ticket), lambda text: "named/mail" in text)
+    run("promtool", "check", "metrics", stdin=text)
+    run("aspen", "store", "remove", "named", ASPEN_TICKET=cluster.ticket)
+    exported = set(re.findall(r"aspen_\w+", text))
     # No ticket here expires, and no object lacks copies.
     absent = {"aspen_node_ticket_expiry_timestamp_seconds", "aspen_copies_lost_object", "aspen_copies_lacking_object"}
+    absent.add("aspen_copies_unavailable_object")
     assert {name for name in used - exported if "_jobs_" not in name} == absent  # test_operations.py has jobs
 
 
