@@ -74,9 +74,11 @@ func (a *Actors) caller(ctx context.Context) uint64 {
 	return 0
 }
 
-// CallActor is Actors.Call for a result of type R, which is checked as Decode does.
-func CallActor[R any](ctx context.Context, node *Node, kind, id, method string, args ...any) (result R, err error) {
-	reply, err := node.Actors().Call(ctx, kind, id, method, args...)
+// CallActor is Actors.Call for a result of type R, which is checked as Decode does. The store is a *Store or a *Node.
+func CallActor[R any](
+	ctx context.Context, store interface{ Actors() *Actors }, kind, id, method string, args ...any,
+) (result R, err error) {
+	reply, err := store.Actors().Call(ctx, kind, id, method, args...)
 	if err != nil {
 		return result, err
 	}

@@ -5,6 +5,8 @@ package aspen
 import (
 	"context"
 	"fmt"
+	"log"
+	"os"
 	"sort"
 	"strings"
 	"sync"
@@ -26,7 +28,7 @@ const defaultGrace = 25 * time.Second // Kubernetes kills a process after 30
 type App struct {
 	Grace        time.Duration // the time that running work has after a stop; 0: 25 s; negative: none
 	Interceptors []Interceptor // installed on the node at the start
-	Store        string        // the named store of its jobs, workflows and consumers; empty: the default one
+	Store        string        // the named store of its jobs, workflows and consumers; empty: $ASPEN_STORE, or the default one
 
 	mu              sync.Mutex
 	methods         map[string]Methods // by service
@@ -34,25 +36,26 @@ type App struct {
 	handlers        []appHandler // all but the services
 	onStart, onStop []func(context.Context) error
 	node            *Node
+	store           string // of the latest start
 	intercepted     map[*Node]bool
 	run             *appRun
 }
 
 // Job declares a handler as in Jobs.Worker. TypedJob makes one that gets its payload decoded.
 func (a *App) Job(kind string, handler func(context.Context, *JobAttempt) (any, error), options ...JobWorkerOptions) {
-	a.declare("job", kind, handler == nil, func(ctx context.Context, node *Node) (startedHandler, error) {
-		return working(node.Store(a.Store).Jobs().Worker(ctx, kind, lastOrZero(options), handler))
+	a.declare("job", kind, handler == nil, func(ctx context.Context, _ *Node) (startedHandler, error) {
+		return working(a.OwnStore().Jobs().Worker(ctx, kind, lastOrZero(options), handler))
 	}, "job", "workflow")
 }
 
 // Workflow declares a handler as in Jobs.Workflow. TypedWorkflow makes one that gets its payload decoded.
 func (a *App) Workflow(kind string, handler func(context.Context, *Workflow) (any, error), options ...JobWorkerOptions) {
-	a.declare("workflow", kind, handler == nil, func(ctx context.Context, node *Node) (startedHandler, error) {
+	a.declare("workflow", kind, handler == nil, func(ctx context.Context, _ *Node) (startedHandler, error) {
 		o := lastOrZero(options)
 		if o.OnChange == DefaultOnChange {
 			o.OnChange = PauseOnChange
 		}
-		return working(node.Store(a.Store).Jobs().Workflow(ctx, kind, o, handler))
+		return working(a.OwnStore().Jobs().Workflow(ctx, kind, o, handler))
 	}, "job", "workflow")
 }
 
@@ -68,8 +71,8 @@ func (a *App) Consumer(queue string, handler func(context.Context, *QueueItem) e
 	if o.Concurrency == 0 {
 		o.Concurrency = 1
 	}
-	a.declare("consumer", queue, handler == nil, func(ctx context.Context, node *Node) (startedHandler, error) {
-		return working(node.Store(a.Store).Queue(queue, o.Queue).Work(ctx, o.Concurrency, handler))
+	a.declare("consumer", queue, handler == nil, func(ctx context.Context, _ *Node) (startedHandler, error) {
+		return working(a.OwnStore().Queue(queue, o.Queue).Work(ctx, o.Concurrency, handler))
 	}, "consumer")
 }
 
@@ -124,6 +127,17 @@ func (a *App) Node() *Node {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.node
+}
+
+// OwnStore is the app's store on Node, and nil before the first start. A job that is submitted there reaches the app's
+// workers.
+func (a *App) OwnStore() *Store {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.node == nil {
+		return nil
+	}
+	return a.node.Store(a.store)
 }
 
 // Start starts all handlers, or none; ctx applies only to that. With a nil node it connects with $ASPEN_TICKET, and
@@ -201,7 +215,17 @@ func (a *App) use(node *Node, given bool) {
 		}
 		a.intercepted[node] = true
 	}
-	a.node = node
+	a.node, a.store = node, a.storeName()
+	if variable := os.Getenv("ASPEN_STORE"); variable != "" && variable != a.store {
+		log.Printf("aspen: $ASPEN_STORE is %q, but the program names %s, and works there", variable, storeTitle(a.store))
+	}
+}
+
+func (a *App) storeName() string {
+	if a.Store != "" {
+		return a.Store
+	}
+	return os.Getenv("ASPEN_STORE")
 }
 
 // declared returns the services, by name, and then the other handlers.

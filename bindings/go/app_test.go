@@ -3,9 +3,11 @@ package aspen
 import (
 	"bufio"
 	"context"
+	flags "flag"
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"sort"
 	"strings"
 	"syscall"
@@ -200,4 +202,42 @@ func TestAppMainHandsBackAHungJobAtTheSecondSignal(t *testing.T) {
 	}
 	info, err := job.Info(ctx)
 	wantEqual(t, []any{string(info.State), err}, []any{"ready", nil})
+}
+
+func TestAppMainChoosesItsStore(t *testing.T) {
+	if arguments, isChild := os.LookupEnv("ASPEN_TEST_APP"); isChild {
+		app := App{Store: os.Getenv("ASPEN_TEST_APP_STORE")}
+		app.Job("where", func(context.Context, *JobAttempt) (any, error) {
+			fmt.Println("ran in", storeTitle(app.OwnStore().Name()))
+			return nil, syscall.Kill(os.Getpid(), syscall.SIGTERM)
+		})
+		app.OnStart(func(ctx context.Context) error { return errorOf(app.OwnStore().Jobs().Submit(ctx, "where", nil)) })
+		if strings.Contains(arguments, "own") {
+			flags.String("store", "", "the program's own")
+		}
+		os.Args = strings.Fields("shop " + arguments)
+		app.Main()
+	}
+	ctx := background(t)
+	_, nodes, ticket := network(t, 1)
+	must(nodes[0].CreateStore(ctx, "a", StoreOptions{}))
+	must(nodes[0].CreateStore(ctx, "b", StoreOptions{}))
+	for _, row := range []struct{ program, arguments, variable, want string }{
+		{"", "", "", "working in the default store.*ran in the default store"},
+		{"", "", "a", `working in the store "a".*ran in the store "a"`},
+		{"", "--store b", "a", `ran in the store "b"`},
+		{"", "--store=", "a", "ran in the default store"},
+		{"", "--store own", "a", `ran in the store "a"`},
+		{"", "--store new --embedded data", "", `ran in the store "new"`},
+		{"b", "", "a", `ASPEN_STORE is "a".*ran in the store "b"`},
+		{"b", "--store a", "", `error: --store is "a", but the program names the store "b"`},
+	} {
+		child := exec.CommandContext(ctx, must(os.Executable()), "-test.run=^"+t.Name()+"$")
+		child.Dir = t.TempDir()
+		child.Env = append(os.Environ(), "ASPEN_TEST_APP="+row.arguments, "ASPEN_TEST_APP_STORE="+row.program,
+			"ASPEN_TICKET="+ticket, "ASPEN_STORE="+row.variable)
+		if said, err := child.CombinedOutput(); !regexp.MustCompile("(?s)" + row.want).Match(said) {
+			t.Errorf("with %q: %v: %s", row, err, said)
+		}
+	}
 }

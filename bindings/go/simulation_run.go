@@ -61,6 +61,7 @@ func Simulate(t *testing.T, options SimulationOptions, test func(context.Context
 	for C.aspen_sim_next(sim) != 0 {
 		s := &Simulation{sim: sim}
 		t.Setenv("ASPEN_TICKET", s.Ticket())
+		t.Setenv("ASPEN_STORE", "")
 		if err := s.runInBubble(t, test); err != nil {
 			return err
 		}

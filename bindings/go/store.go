@@ -97,11 +97,11 @@ func (n *Node) storeHandles() (all []*storeHandle) {
 	return all
 }
 
-func (h *storeHandle) title() string {
-	if h.storeName == "" {
+func storeTitle(name string) string {
+	if name == "" {
 		return "the default store"
 	}
-	return `the store "` + h.storeName + `"`
+	return `the store "` + name + `"`
 }
 
 func (h *storeHandle) checkItem(item *QueueItem) error {
@@ -110,5 +110,5 @@ func (h *storeHandle) checkItem(item *QueueItem) error {
 	}
 	return localError(ErrInvalidArgument, fmt.Sprintf(
 		"the item belongs to %s, but the call is on %s; a transaction, fence or dependency stays in one store",
-		item.queue.node.title(), h.title()))
+		storeTitle(item.queue.node.storeName), storeTitle(h.storeName)))
 }

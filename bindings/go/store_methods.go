@@ -36,6 +36,12 @@ func (s *Store) Admin() *Admin { return s.node.Admin() }
 // Plugins is Node.Plugins, in this store.
 func (s *Store) Plugins() Plugins { return s.node.Plugins() }
 
+// Docs is Node.Docs, in this store.
+func (s *Store) Docs() Docs { return s.node.Docs() }
+
+// Secrets is Node.Secrets, in this store.
+func (s *Store) Secrets(vault string) Secrets { return s.node.Secrets(vault) }
+
 // SQL is Node.SQL, in this store.
 func (s *Store) SQL(ctx context.Context, query string, params ...any) (*SQLRows, error) {
 	return s.node.SQL(ctx, query, params...)

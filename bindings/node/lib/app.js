@@ -6,6 +6,7 @@ const { AppRun } = require('./app_run.js');
 const { nanoseconds, text } = require('./call.js');
 const { AspenError } = require('./error.js');
 const { Node, connect } = require('./node.js');
+const { storeTitle } = require('./same_store.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { Declared } from './app_handlers.js' */
@@ -13,7 +14,7 @@ const { Node, connect } = require('./node.js');
 const GRACE_MS = 25_000;  // Kubernetes kills a process after 30 s
 const GRACE_MS_MAX = 86_400_000;
 
-/** @typedef {{ node?: aspen.Node, run?: AppRun }} State */
+/** @typedef {{ node?: aspen.Node, storeName?: string, run?: AppRun }} State */
 
 /**
  * In a simulation each start of a host has its own state, so that one App can run on several.
@@ -55,9 +56,9 @@ class App {
 
   /** @param {aspen.AppOptions} [options] */
   constructor(options) {
-    const { interceptors, store = '' } = onlyOptions(options, 'interceptors', 'store');
+    const { interceptors, store } = onlyOptions(options, 'interceptors', 'store');
     this.#interceptors = [...interceptors ?? []];
-    this.#store = text(store, 'store');
+    this.#store = store === undefined ? undefined : text(store, 'store');
   }
 
   /** @type {aspen.App['job']} */
@@ -119,6 +120,15 @@ class App {
     throw AspenError.local('INVALID_ARGUMENT', 'the app has no node yet; await app.start() first');
   }
 
+  get store() {
+    return this.node.store(this.storeName);
+  }
+
+  // Not declared: the runner needs it before the start.
+  get storeName() {
+    return this.#state.storeName ?? this.#store ?? process.env.ASPEN_STORE ?? '';
+  }
+
   get handlers() {
     return this.#declared().map(({ title }) => title);
   }
@@ -136,12 +146,17 @@ class App {
     if (unserved !== undefined) {
       throw AspenError.local('INVALID_ARGUMENT', `service ${unserved} has options, but no method is declared for it`);
     }
+    const variable = process.env.ASPEN_STORE ?? '';
+    const store = this.#state.storeName = this.#store ?? variable;
+    if (variable !== '' && variable !== store) {
+      console.error('aspen: $ASPEN_STORE is "%s", but the program names %s, and works there', variable, storeTitle(store));
+    }
     this.#state.run = new AppRun({
       open: async () => this.#use(node ?? await /** @type {Function} */ (connect)()),
       closesNode: node === undefined,
       graceMs,
       handlers: this.#declared(),
-      store: this.#store,
+      store,
       onStart: this.#onStart,
       onStop: this.#onStop,
     });

@@ -12,6 +12,7 @@ const { Latch } = require('./app_run.js');
 const { stackOf } = require('./failure.js');
 const { describe } = require('./inbound.js');
 const aspen = require('./index.js');
+const { storeTitle } = require('./same_store.js');
 
 const RELOAD_GRACE_MS = 1000;
 const HOOKS_MS = 10_000;  // beyond the grace period, for handing back and for the stop hooks
@@ -24,6 +25,7 @@ const USAGE = `usage: aspen run FILE[:NAME] [OPTIONS]
 Serves a Node.js App until SIGTERM or Ctrl-C. It connects with the ticket in $ASPEN_TICKET.
 
   FILE[:NAME]        a module, and its export; by default \`app\`, or the default export
+  --store NAME       a named store; by default $ASPEN_STORE, or the default one
   --embedded DIR     use a store in DIR, without a network
   --reload           restart when a JavaScript or TypeScript file in this folder changes
   --grace SECONDS    how long running work may take after a stop; by default $ASPEN_GRACE, or 25, or 1 with --reload
@@ -44,6 +46,7 @@ function parse(args) {
     args,
     allowPositionals: true,
     options: {
+      'store': { type: 'string' },
       'embedded': { type: 'string' },
       'reload': { type: 'boolean' },
       'grace': { type: 'string' },
@@ -61,12 +64,13 @@ function parse(args) {
   if (!(graceMs >= 0 && graceMs <= GRACE_MS_MAX) || seconds?.trim() === '') {
     throw new RunnerError(`"${seconds}" is not 0 to ${GRACE_MS_MAX / 1000} seconds (from --grace or $ASPEN_GRACE)`);
   }
-  return { target: positionals[0], embedded: values.embedded, reload: values.reload, tags: values.tag, level, graceMs };
+  const { store, embedded, tag: tags } = values;
+  return { target: positionals[0], store, embedded, reload: values.reload, tags, level, graceMs };
 }
 
 /** @typedef {NonNullable<ReturnType<typeof parse>>} Options */
 
-/** @type {(target: string) => Promise<aspen.App>} */
+/** @type {(target: string) => Promise<App>} */
 async function load(target) {
   const [, file, name] = /** @type {RegExpExecArray} */ (/^(.*?)(?::([\w$]+))?$/s.exec(target));
   if (!fs.statSync(file, { throwIfNoEntry: false })?.isFile()) {
@@ -86,9 +90,23 @@ async function load(target) {
   return app;
 }
 
-/** @type {(options: Options) => Promise<aspen.Node>} */
-function open({ embedded, tags = [] }) {
-  if (embedded !== undefined) return aspen.open(embedded, { tags });
+/** @type {(dir: string, tags: string[], store: string) => Promise<aspen.Node>} */
+async function openEmbedded(dir, tags, store) {
+  const node = await aspen.open(dir, { tags });
+  if (store !== '' && store === process.env.ASPEN_STORE) {  // no command can reach this node to create it
+    await node.createStore(store).catch((error) => {
+      if (error.code !== 'ALREADY_EXISTS') throw error;
+    });
+  }
+  return node;
+}
+
+/** @type {(options: Options, store: string) => Promise<aspen.Node>} */
+function open({ store: flag, embedded, tags = [] }, store) {
+  if (flag !== undefined && flag !== store) {
+    throw new RunnerError(`--store is "${flag}", but the program names ${storeTitle(store)}; remove one of the two`);
+  }
+  if (embedded !== undefined) return openEmbedded(embedded, tags, store);
   if (process.env.ASPEN_TICKET?.trim()) return aspen.connect(undefined, { tags });
   throw new RunnerError('no ticket: set ASPEN_TICKET, or run without a cluster with --embedded DIR');
 }
@@ -122,9 +140,11 @@ async function stopInOrder(app, graceMs, hurry) {
 /** @type {(options: Options, signals: ReturnType<typeof takeSignals>) => Promise<void>} */
 async function serve(options, { stop, hurry }) {
   aspen.logToStderr(options.level);
+  if (options.store !== undefined) process.env.ASPEN_STORE = options.store;  // child processes inherit it
   const app = await Promise.race([load(options.target), stop.opened]);
-  const node = app && await Promise.race([open(options), stop.opened]);
+  const node = app && await Promise.race([open(options, app.storeName), stop.opened]);
   if (!app || !node) return;
+  say(`working in ${storeTitle(app.storeName)}`);
   const served = app.start(node, { graceMs: options.graceMs }).then(() => {
     say(`serving ${options.target} as ${node.id}: ${app.handlers.join(', ')}`);
     return app.wait();

@@ -1,5 +1,5 @@
 // Adapters for @automerge/automerge-repo 2 (layers/docs/README.md). They import nothing from it.
-import type { Node } from './index.js';
+import type { Node, Store } from './index.js';
 
 export interface AdapterOptions {
   /** Comes before each document's id in its name. The default is `repo/`. */
@@ -15,9 +15,9 @@ export interface StorageOptions extends Pick<AdapterOptions, 'prefix'> {
   timeoutMs?: number | undefined;
 }
 
-/** Keeps a Repo's documents in `node.docs`. Many Repos may share them. `repo.delete` deletes for all. */
+/** Keeps a Repo's documents in `store.docs`. Many Repos may share them. `repo.delete` deletes for all. */
 export class AspenStorageAdapter {
-  constructor(node: Node, options?: StorageOptions);
+  constructor(store: Node | Store, options?: StorageOptions);
   load(key: string[]): Promise<Uint8Array | undefined>;
   save(key: string[], data: Uint8Array): Promise<void>;
   remove(key: string[]): Promise<void>;
@@ -47,7 +47,7 @@ interface NetworkAdapter {
 }
 
 /** Makes the cluster a peer: it checks and stores a Repo's edits, and sends it everyone else's. Reconnects by itself. */
-export const AspenSyncAdapter: new (node: Node, options?: AdapterOptions) => NetworkAdapter;
+export const AspenSyncAdapter: new (store: Node | Store, options?: AdapterOptions) => NetworkAdapter;
 
 /** Connects Repos directly over channels under the prefix, also without a quorum. It carries ephemeral messages too. */
-export const AspenPeerAdapter: new (node: Node, options?: AdapterOptions) => NetworkAdapter;
+export const AspenPeerAdapter: new (store: Node | Store, options?: AdapterOptions) => NetworkAdapter;

@@ -8,6 +8,7 @@ const { EventEmitter } = require('node:events');
 const { setTimeout: sleep } = require('node:timers/promises');
 
 const { knownOptions } = require('./operation.js');
+const { nodeOf } = require('./same_store.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { AdapterOptions } from './automerge.js' */
@@ -38,15 +39,16 @@ class Adapter extends EventEmitter {
   #whenReady = new Promise((resolve) => { this.#resolveReady = resolve; });
 
   /**
-   * @param {aspen.Node} node
+   * @param {aspen.Node | aspen.Store} store
    * @param {(AdapterOptions & { timeoutMs?: never }) | undefined} options
    * @param {(adapter: Adapter, stop: AbortController) => Link} makeLink A link fails by aborting `stop`.
    */
-  constructor(node, options, makeLink) {
+  constructor(store, options, makeLink) {
     super();
     const { prefix = 'repo/', onError } = knownOptions(options, 'prefix', 'onError');
     if (!prefix.endsWith('/')) throw new TypeError('prefix must end in /');
-    this.node = node;
+    this.store = store;
+    this.node = nodeOf(store);
     this.prefix = prefix;
     /** @type {(error: Error) => void} */
     this.report = onError ?? ((error) => process.emitWarning(`aspen/automerge: ${error.message}`));

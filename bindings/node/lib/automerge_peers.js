@@ -9,6 +9,7 @@ const { randomUUID } = require('node:crypto');
 const { setTimeout: sleep } = require('node:timers/promises');
 
 const { Adapter } = require('./automerge_network.js');
+const { nameInStore } = require('./same_store.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { AdapterOptions } from './automerge.js' */
@@ -51,21 +52,26 @@ class PeerLink {
   }
 
   async run() {
-    const { node, prefix } = this.#adapter;
+    const { node } = this.#adapter;
     const { signal } = this.#stop;
     // In this order, because the answers to whatever it says must find it.
-    const direct = await this.#subscribe(`${prefix}to/${this.#session}`);
-    const everyone = await this.#subscribe(`${prefix}all`);
+    const direct = await this.#subscribe(this.#channel(`to/${this.#session}`));
+    const everyone = await this.#subscribe(this.#channel('all'));
     const greet = async () => {
-      this.#expected = (await node.publishReport(`${prefix}all`, this.#frame('hello'), { signal })).delivered - 1;
+      this.#expected = (await node.publishReport(this.#channel('all'), this.#frame('hello'), { signal })).delivered - 1;
       this.#checkReady();
       for (;;) {
         await sleep(HELLO_MS, undefined, { signal, ref: false });
         for (const [peerId, peer] of this.#peers) if (++peer.silentHellos > SILENT_HELLOS_MAX) this.#dismiss(peerId);
-        await node.publish(`${prefix}all`, this.#frame('hello'), { signal });
+        await node.publish(this.#channel('all'), this.#frame('hello'), { signal });
       }
     };
     await Promise.race([this.#read(direct, true), this.#read(everyone, false), greet()]);
+  }
+
+  /** @param {string} name */
+  #channel(name) {
+    return nameInStore(this.#adapter.store, this.#adapter.prefix + name);
   }
 
   /** @param {string} channel */
@@ -124,7 +130,7 @@ class PeerLink {
 
   /** @type {(session: string, frame: Buffer) => void} */
   #post(session, frame) {
-    this.#adapter.node.publish(`${this.#adapter.prefix}to/${session}`, frame).catch((error) => {
+    this.#adapter.node.publish(this.#channel(`to/${session}`), frame).catch((error) => {
       if (error.code === 'LIMIT_EXCEEDED') this.#adapter.report(error); // a new connection would send it again
       else this.#stop.abort(error);
     });
@@ -157,11 +163,11 @@ class PeerLink {
 
 class AspenPeerAdapter extends Adapter {
   /**
-   * @param {aspen.Node} node
+   * @param {aspen.Node | aspen.Store} store
    * @param {AdapterOptions} [options]
    */
-  constructor(node, options) {
-    super(node, options, (adapter, stop) => new PeerLink(adapter, stop));
+  constructor(store, options) {
+    super(store, options, (adapter, stop) => new PeerLink(adapter, stop));
   }
 }
 

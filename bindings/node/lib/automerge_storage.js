@@ -23,7 +23,7 @@ class AspenStorageAdapter {
   #started = false;
 
   /**
-   * @param {aspen.Node} node
+   * @param {aspen.Node | aspen.Store} node
    * @param {{ prefix?: string, keyPrefix?: string, timeoutMs?: number }} [options]
    */
   constructor(node, options) {

@@ -2,6 +2,7 @@
 'use strict';
 
 const { Adapter } = require('./automerge_network.js');
+const { nameInStore } = require('./same_store.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { AdapterOptions } from './automerge.js' */
@@ -38,14 +39,14 @@ class SyncLink {
   constructor(adapter, stop) {
     this.#adapter = adapter;
     this.#stop = stop;
-    this.#peerId = `aspen:${adapter.node.id}:${adapter.prefix}`;
+    this.#peerId = nameInStore(adapter.store, `aspen:${adapter.node.id}:${adapter.prefix}`);
   }
 
   async run() {
-    const { node, prefix } = this.#adapter;
+    const { store, prefix } = this.#adapter;
     const options = { load: true, signal: this.#stop.signal };
     /** @type {AsyncIterable<any>} */
-    const events = node.plugins.callStream('docs.watch_all', { prefix, existing: false }, options);
+    const events = store.plugins.callStream('docs.watch_all', { prefix, existing: false }, options);
     for await (const { synced, name, heads } of events) {
       if (this.#stop.signal.aborted) return;
       if (synced) {
@@ -102,13 +103,13 @@ class SyncLink {
     const [inbox, { announced, heads: since }] = [exchange.inbox.splice(0), exchange];
     exchange.announced = undefined;
     if (inbox.length === 0 && String(announced ?? since) === String(since)) return;
-    const { node, prefix } = this.#adapter;
+    const { store, prefix } = this.#adapter;
     const messages = inbox.map(({ data }) => Buffer.from(data ?? []).toString('base64'));
     const requested = inbox.at(-1)?.type === 'request';
     /** @type {any} */
     let reply;
     try {
-      reply = await node.plugins.call('docs.sync', { name: prefix + id, messages, since }, { timeoutMs: CALL_MS });
+      reply = await store.plugins.call('docs.sync', { name: prefix + id, messages, since }, { timeoutMs: CALL_MS });
     } catch (cause) {
       const error = /** @type {aspen.AspenError} */ (cause);
       if (!REFUSALS.includes(error.code)) throw error;
@@ -128,11 +129,11 @@ class SyncLink {
 
 class AspenSyncAdapter extends Adapter {
   /**
-   * @param {aspen.Node} node
+   * @param {aspen.Node | aspen.Store} store
    * @param {AdapterOptions} [options]
    */
-  constructor(node, options) {
-    super(node, options, (adapter, stop) => new SyncLink(adapter, stop));
+  constructor(store, options) {
+    super(store, options, (adapter, stop) => new SyncLink(adapter, stop));
   }
 }
 

@@ -23,9 +23,6 @@ const { drainServices, serve } = require('./service.js');
 const { warnUnknown } = require('./options.js');
 const { handling, install } = require('./interceptors.js');
 const { QueueItem, itemDetails } = require('./queue.js');
-const { Plugins } = require('./plugin.js');
-const { Docs } = require('./docs.js');
-const { Secrets } = require('./secrets.js');
 const { Stored, Stores } = require('./store.js');
 const { openPartitions } = require('./partitions.js');
 const { Wasm } = require('./wasm.js');
@@ -60,14 +57,13 @@ class Node extends Stored {
     super(owner);
     this.#handle = handle;
     this.#owner = owner;
-    this.#stores = new Stores(owner);
+    this.#stores = new Stores(owner, this);
     const [id, address] = native.identity(handle);
     Object.defineProperties(this, {
       id: { value: id, enumerable: true },
       address: { value: address, enumerable: true },
       blobs: { value: new Blobs(this.#owner) },
       wasm: { value: new Wasm(this.#owner) },
-      docs: { value: new Docs(new Plugins(this.#owner)) },
       mesh: { value: new Mesh(this.#owner) },
     });
     // A member serves others, like a listening server; others have only their own calls to wait for.
@@ -92,10 +88,6 @@ class Node extends Stored {
 
   partitions(name, partitionCount, options) {
     return openPartitions(this, this.#owner, name, partitionCount, options);
-  }
-
-  secrets(vault, options) {
-    return new Secrets(new Plugins(this.#owner), vault, options);
   }
 
   async status(options) {

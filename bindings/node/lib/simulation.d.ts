@@ -1,4 +1,4 @@
-import type { App, ClientOptions, Node } from './index.js';
+import type { App, ClientOptions, Node, Store } from './index.js';
 
 type ConnectOptions = ClientOptions & { ticket?: string };
 
@@ -10,7 +10,7 @@ export interface Host {
 }
 
 /** A host, or a node that is on it. A client of `connect` stands for the test's host. */
-export type Place = Host | Node;
+export type Place = Host | Node | Store;
 
 export type FaultKind = 'crash' | 'pause' | 'partition' | 'loss' | 'latency' | 'reset' | 'slow-disk' | 'full-disk';
 

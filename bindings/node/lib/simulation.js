@@ -80,8 +80,8 @@ async function runOnce(world, members, body) {
   const emitter = /** @type {NodeJS.EventEmitter} */ (process);
   const fail = (/** @type {unknown} */ error) => scheduler.fail(error);
   const listeners = UNCAUGHT.map((event) => /** @type {(() => void)[]} */ (emitter.rawListeners(event)));
-  const { ASPEN_TICKET: ticket } = process.env;
-  process.env.ASPEN_TICKET = simulation.ticket;
+  const { ASPEN_TICKET, ASPEN_STORE } = process.env;
+  Object.assign(process.env, { ASPEN_TICKET: simulation.ticket, ASPEN_STORE: '' });
   for (const event of UNCAUGHT) emitter.removeAllListeners(event).on(event, fail);
   native.setManual(true);
   outsideWork.enable();
@@ -99,8 +99,10 @@ async function runOnce(world, members, body) {
       emitter.off(event, fail);
       for (const listener of listeners[index]) emitter.on(event, listener);
     }
-    if (ticket === undefined) delete process.env.ASPEN_TICKET;
-    else process.env.ASPEN_TICKET = ticket;
+    for (const [name, value] of Object.entries({ ASPEN_TICKET, ASPEN_STORE })) {
+      if (value === undefined) delete process.env[name];
+      else process.env[name] = value;
+    }
   }
   return scheduler.error;
 }

@@ -6,8 +6,10 @@ const native = /** @type {Record<string, Function>} */ (require('./native.js'));
 const { count, text } = require('./call.js');
 const { AspenError, errors } = require('./error.js');
 const { invoke, knownOptions } = require('./operation.js');
-const { nameStore } = require('./same_store.js');
+const { nameStore, setNodeOf } = require('./same_store.js');
 const { Plugins } = require('./plugin.js');
+const { Docs } = require('./docs.js');
+const { Secrets } = require('./secrets.js');
 const { Queue, listQueues } = require('./queue.js');
 const { Admin } = require('./admin.js');
 const { Actors } = require('./actor.js');
@@ -34,6 +36,7 @@ class Stored {
     Object.defineProperties(this, {
       kv: { value: new KV(owner.handle) },
       plugins: { value: new Plugins(owner) },
+      docs: { value: new Docs(new Plugins(owner)) },
       registry: { value: new Registry(owner) },
       admin: { value: new Admin(owner) },
       jobs: { value: new Jobs(owner) },
@@ -50,6 +53,11 @@ class Stored {
   /** @type {aspen.Store['sql']} */
   sql(query, params, options) {
     return sql(new Plugins(this.#owner), query, params, options);
+  }
+
+  /** @type {aspen.Store['secrets']} */
+  secrets(vault, options) {
+    return new Secrets(new Plugins(this.#owner), vault, options);
   }
 
   /** @type {aspen.Store['map']} */
@@ -155,11 +163,16 @@ const replicaCount = (replicas) => Math.min(count(replicas, 'replicas') ?? 0, 2 
 // The named stores of one node.
 class Stores {
   #node;
+  #face;
   #known = new Map();  // { owner, store } by serial
 
-  /** @param {Owner} node */
-  constructor(node) {
+  /**
+   * @param {Owner} node
+   * @param {aspen.Node} face that node as the program sees it
+   */
+  constructor(node, face) {
     this.#node = node;
+    this.#face = face;
   }
 
   // Of all stores, also the default one.
@@ -183,7 +196,9 @@ class Stores {
         get interceptors() { return node.interceptors; },
       };
       if (serial !== 0) nameStore(handle, name, node.handle);
-      this.#known.set(serial, { owner, store: new Store(owner, name) });
+      const store = new Store(owner, name);
+      setNodeOf(store, this.#face);
+      this.#known.set(serial, { owner, store });
     }
     return this.#known.get(serial).store;
   }

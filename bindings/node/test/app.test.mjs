@@ -117,12 +117,12 @@ test('an app stops by itself when its ticket is revoked', async (t) => {
 });
 
 // Runs `aspen run` in a folder whose shop.mjs declares `code`.
-function runner(t, code, args, env = {}) {
+function runner(t, code, args, env = {}, options = '') {
   const cwd = directory(t);
   const modules = path.resolve('node_modules');
   fs.symlinkSync(modules, path.join(cwd, 'node_modules'));
   const write = (text) => fs.writeFileSync(path.join(cwd, 'shop.mjs'),
-    `import * as aspen from 'aspen';\nexport const app = new aspen.App();\n${text}`);
+    `import * as aspen from 'aspen';\nexport const app = new aspen.App(${options});\n${text}`);
   write(code);
   const child = spawn(path.join(modules, '.bin/aspen'), ['run', ...args], {
     cwd, env: { ...process.env, ASPEN_TICKET: '', ...env }, stdio: ['ignore', 'pipe', 'pipe'],
@@ -175,4 +175,30 @@ test('the runner says what is wrong', async (t) => {
     assert.equal(await run.status, status, run.out);
     assert.match(run.out, message);
   }));
+});
+
+test('the runner chooses its store', async (t) => {
+  const { nodes: [node], ticket } = await network(t, 1);
+  await Promise.all(['a', 'b'].map((name) => node.createStore(name)));
+  const code = "app.job('where', () => `in ${app.store.name}`);";
+  for (const [options, flags, variable, store] of [
+    ['', [], '', ''],
+    ['', [], 'a', 'a'],
+    ['', ['--store', 'b'], 'a', 'b'],
+    ['', ['--store', ''], 'a', ''],
+    ["{ store: 'b' }", [], 'a', 'b'],
+    ["{ store: '' }", [], 'a', ''],
+  ]) {
+    const run = runner(t, code, ['shop.mjs', ...flags], { ASPEN_TICKET: ticket, ASPEN_STORE: variable }, options);
+    assert.equal(await (await node.store(store).jobs.submit('where')).result({ timeoutMs: 60_000 }), `in ${store}`);
+    run.child.kill('SIGTERM');
+    assert.equal(await run.status, 0);
+    assert.ok(run.out.includes(store ? `working in the store "${store}"` : 'working in the default store'), run.out);
+    assert.equal(run.out.includes('$ASPEN_STORE is "a"'), options !== '');
+  }
+  const flags = ['shop.mjs', '--store', 'b', '--embedded', 'data'];
+  await runner(t, code, flags).says('aspen: serving');
+  const refused = runner(t, code, flags, {}, "{ store: 'a' }");
+  assert.equal(await refused.status, 1);
+  assert.match(refused.out, /--store is "b", but the program names the store "a"/);
 });

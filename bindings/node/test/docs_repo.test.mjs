@@ -111,6 +111,27 @@ test('peers ignore other messages on their channels, and catch up after a reconn
   assert.deepEqual(ada.peers, [bob.peerId]);
 });
 
+test('the adapters stay in their store', async (t) => {
+  const node = await embedded(t);
+  const [orders, other] = [await node.createStore('orders'), node.store('')];
+  const writer = new Repo({ storage: new AspenStorageAdapter(orders) });
+  const handle = writer.create({ title: 'Tea' });
+  await writer.flush();
+  const follower = await connected(t, new AspenSyncAdapter(orders));
+  assert.deepEqual((await follower.find(handle.url)).doc(), { title: 'Tea' });
+  assert.deepEqual(await other.docs.list(), []);
+
+  const met = [];
+  for (const [peerId, store] of [['stranger', other], ['ada', orders], ['bob', orders]]) {
+    const adapter = new AspenPeerAdapter(store).on('peer-candidate', (peer) => met.push(`${peerId} ${peer.peerId}`));
+    t.after(() => adapter.disconnect());
+    adapter.connect(peerId);
+    await adapter.whenReady();
+  }
+  await until(() => met.length >= 2, 'the peers');
+  assert.deepEqual(met.sort(), ['ada bob', 'bob ada']);
+});
+
 test('examples/editor merges the edits of two people', async (t) => {
   const { nodes: [node], ticket } = await network(t, 1);
   const folder = directory(t);

@@ -29,8 +29,8 @@ def pid(_):
 
 @app.job("hold", concurrency=2)
 def hold(key: str):
-    app.node.kv.put(f"started/{key}", "")
-    while key == "forever" or app.node.kv.get(key) is None:
+    app.store.kv.put(f"started/{key}", "")
+    while key == "forever" or app.store.kv.get(key) is None:
         time.sleep(0.02)
     if key == "failing":
         raise OSError("Ctrl-C has ended a child process")
@@ -53,10 +53,10 @@ def wsgi(environ, start_response):
         except aspen.Unsupported as error:
             return [str(error).encode()]
     if environ["PATH_INFO"] == "/wait":
-        with app.node.subscribe("gate") as gate, app.node.kv.watch("gate") as watch:
-            app.node.kv.put("waiting/1", "")
+        with app.node.subscribe("gate") as gate, app.store.kv.watch("gate") as watch:
+            app.store.kv.put("waiting/1", "")
             message = gate.next()
-            app.node.kv.put("waiting/2", "")
+            app.store.kv.put("waiting/2", "")
             return [message.data + watch.next().events[0].entry.value]
     return [app.node.call("shop.version").encode()]
 
@@ -248,7 +248,7 @@ def test_a_web_server_serves_handlers_and_drains_them(member, python_m, listener
     pytest.importorskip(command.split()[0])
     (tmp_path / "gunicorn.conf.py").write_text(GUNICORN_HOOKS)
     if "--preload" in command:  # the master connects before it forks
-        (tmp_path / "web.py").write_text(WEB + "app.node.kv.put('preloaded', '')")
+        (tmp_path / "web.py").write_text(WEB + "app.store.kv.put('preloaded', '')")
     descriptor = listener.fileno()
     server = python_m(*command.format(descriptor).split(), ticket=member.ticket(), descriptors=[descriptor])
     assert get(listener, "/") == "first"
@@ -275,3 +275,52 @@ def test_under_gevent_calls_yield_and_handlers_are_refused(member, python_m, lis
             assert get(listener, "/") == "remote"
             release("gate", str(number))
         assert waiting.getresponse().read() == b"12"
+
+
+WHERE = """
+import aspen
+
+app = aspen.App({})
+
+@app.job("where")
+async def where(_):
+    await app.aio_store.kv.put("ran", app.store.name)
+"""
+
+
+@pytest.mark.parametrize(
+    ("program", "flags", "variable", "store"),
+    [
+        ("", [], "", ""),
+        ("", [], "a", "a"),
+        ("", ["--store", "b"], "a", "b"),
+        ("", ["--store", ""], "a", ""),
+        ("store='b'", ["--store", "b"], "a", "b"),
+        ("store='b'", [], "a", "b"),
+        ("store=''", [], "a", ""),
+    ],
+)
+def test_the_runner_chooses_its_store(member, python_m, tmp_path, monkeypatch, program, flags, variable, store):
+    monkeypatch.setenv("ASPEN_STORE", variable)
+    member.create_store("a"), member.create_store("b")
+    (tmp_path / "where.py").write_text(WHERE.format(program))
+    runner = python_m("aspen", "run", "where", *flags, ticket=member.ticket())
+    runner.says(f'aspen: working in the store "{store}"' if store else "aspen: working in the default store")
+    member.store(store).jobs.submit("where").result(WAIT)
+    assert member.store(store).kv.get("ran").value == store.encode()
+    assert ('$ASPEN_STORE is "a"' in runner.output) == bool(program and not flags)
+
+
+def test_the_runner_refuses_a_store_that_contradicts_the_program(python_m, tmp_path):
+    (tmp_path / "where.py").write_text(WHERE.format("store='a'"))
+    runner = python_m("aspen", "run", "where", "--store", "b", "--embedded", "data")
+    assert runner.popen.wait(WAIT) == 1
+    assert '--store is "b", but the program names the store "a"' in runner.output
+
+
+def test_an_embedded_runner_creates_the_store_that_it_is_given(python_m):
+    for _ in "new", "again":
+        runner = python_m("aspen", "run", "shop", "--store", "b", "--embedded", "data")
+        runner.says("aspen: serving")
+        runner.popen.terminate()
+        assert runner.popen.wait(WAIT) == 0

@@ -122,7 +122,30 @@ def test_an_app_runs_in_a_store(embedded):
     app.actor(Tally)
     with app.start(embedded):
         assert orders.jobs.submit("double", 4).result(WAIT) == 8
-        assert app.node.store("orders").actors.get(Tally, "ada").add(1) == 1
+        assert app.store.actors.get(Tally, "ada").add(1) == 1
+        assert app.store.name == app.aio_store.name == "orders"
+
+
+def test_an_app_that_only_submits_reads_the_variable_and_a_node_does_not(member, monkeypatch):
+    monkeypatch.setenv("ASPEN_TICKET", member.ticket())
+    monkeypatch.setenv("ASPEN_STORE", "orders")
+    orders, app = member.create_store("orders"), aspen.App()
+    with app.node as node:
+        job = app.store.jobs.submit("kind")
+        assert [info.id for info in orders.jobs.list()] == [job.id]
+        assert list(node.jobs.list()) == []
+
+
+def test_documents_and_vaults_are_of_their_store(node):
+    stores = node.create_store("orders"), node.store("")
+    for store in stores:
+        store.docs.open("d").set("/where", store.name)
+        vault = store.secrets("v")
+        vault.call("serve", key=vault.call("init")["key"])
+        vault.put("where", f"in {store.name}")
+    for store in stores:
+        assert store.docs.open("d").json() == {"where": store.name}
+        assert store.secrets("v").get("where") == f"in {store.name}".encode()
 
 
 def test_the_partition_of_a_key_follows_the_fixture():

@@ -6,6 +6,7 @@ const { nanoseconds, text } = require('../call.js');
 const { AspenError } = require('../error.js');
 const errorTable = require('../errors.js');
 const { Node, connect } = require('../node.js');
+const { nodeOf } = require('../same_store.js');
 const { Process, Timer, processes } = require('./scheduler.js');
 
 /** @import * as types from '../simulation.js' */
@@ -190,7 +191,8 @@ class Simulation {
   /** @type {(place: unknown) => number} */
   #indexOf(place) {
     if (place instanceof Host) return place.index;
-    if (place instanceof Node) return this.#programs.find(({ node }) => node === place)?.index ?? 0;
+    const its = nodeOf(/** @type {any} */ (place));
+    if (its instanceof Node) return this.#programs.find(({ node }) => node === its)?.index ?? 0;
     throw new TypeError('that is not a host; pass what `start` resolved to, one of `members`, or a node');
   }
 

@@ -5,11 +5,12 @@ import type { Interceptor } from './interceptors.js';
 import type { JobHandler, JobWorkerOptions, WorkflowHandler, WorkflowOptions } from './jobs.js';
 import type { QueueItem, TakeOptions } from './queue.js';
 import type { Handler, ServeOptions, TypedHandler } from './rpc.js';
+import type { Store } from './store.js';
 
 export interface AppOptions {
   /** Installed on the app's node when it starts. */
   interceptors?: readonly Interceptor[];
-  /** The named store of the app's jobs, workflows, consumers and actors. Default: the default store. */
+  /** The store of the app's jobs, workflows, consumers and actors; '' is the default store. Default: $ASPEN_STORE. */
   store?: string | undefined;
 }
 
@@ -49,6 +50,8 @@ export class App {
 
   /** The node of the latest start. Reading it before the first one throws. */
   readonly node: Node;
+  /** The app's store on `node`. A job that is submitted here reaches the app's workers. */
+  readonly store: Store;
   /** What has been declared, such as "job resize". */
   readonly handlers: string[];
 

@@ -10,7 +10,7 @@ import type { Queue, QueueSettings, Worker } from './queue.js';
 export interface Store extends Pick<Node,
   | 'kv' | 'jobs' | 'actors' | 'daemons' | 'scope' | 'queue' | 'queues' | 'registry' | 'admin' | 'plugins' | 'sql'
   | 'lock' | 'tryLock' | 'locks' | 'semaphore' | 'election' | 'barrier' | 'counter' | 'sequence' | 'rateLimiter'
-  | 'map' | 'set' | 'list' | 'cell' | 'once' | 'priorityQueue'> {
+  | 'map' | 'set' | 'list' | 'cell' | 'once' | 'priorityQueue' | 'docs' | 'secrets'> {
   /** '' is the default store. */
   readonly name: string;
 }

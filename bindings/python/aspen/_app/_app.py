@@ -16,9 +16,12 @@ from .._actors._actor_class import kind_of
 from .._base import _gevent
 from .._base._arguments import to_name
 from .._base._calls import to_nanoseconds
-from .._base._dispatcher import check_function
+from .._base._dispatcher import check_function, log
+from .._base._lifetime import store_title
 from .._node._aio_node import Node as AsyncNode
 from .._node._node import Node, connect
+from .._stores._aio_stores import Store as AsyncStore
+from .._stores._stores import Store
 from .._tracing._interceptors import Interceptor
 from ..errors import AlreadyExists, InvalidArgument
 from . import _handlers
@@ -44,11 +47,11 @@ class App:
 
     `python -m aspen run MODULE:app` or `start` serves them. Plain handlers run on threads, and async ones on one event
     loop. A handler's first parameter is decoded by its annotation. The decorators return the function unchanged.
-    With a `store`, the jobs, workflows, consumers and actors are those of that named store.
+    The jobs, workflows, consumers and actors are those of `store`, or else of $ASPEN_STORE; "" is the default store.
     """
 
-    def __init__(self, *, interceptors: Iterable[Interceptor] = (), store: str = "") -> None:
-        self._store = to_name(store, "store name")
+    def __init__(self, *, interceptors: Iterable[Interceptor] = (), store: str | None = None) -> None:
+        self._store = None if store is None else to_name(store, "store name")
         self._interceptors = list(interceptors)
         self._methods: dict[str, dict[str, Handler]] = {}  # by service
         self._service_options: dict[str, dict[str, Any]] = {}
@@ -153,6 +156,18 @@ class App:
         """The same node as `node`, with the asyncio API."""
         return self._views().aio
 
+    @property
+    def store(self) -> Store:
+        """The app's store on `node`. A job that is submitted here reaches the app's workers."""
+        views = self._views()
+        return views.blocking.store(views.store)
+
+    @property
+    def aio_store(self) -> AsyncStore:
+        """The same store as `store`, with the asyncio API."""
+        views = self._views()
+        return views.aio.store(views.store)
+
     def start(self, node: Node | AsyncNode | None = None, *, grace: float = GRACE_SECONDS) -> RunningApp:
         """Starts all handlers, or none. When the app stops, running work has `grace` seconds to finish.
 
@@ -240,7 +255,13 @@ class App:
     def _intercepted(self, views: Views) -> Views:
         node = views.blocking
         node.intercept(*(one for one in self._interceptors if one not in node._interceptors))
-        return views._replace(store=self._store)
+        store = self._store_name()
+        if (variable := os.environ.get("ASPEN_STORE")) and variable != store:
+            log.warning('$ASPEN_STORE is "%s", but the program names %s, and works there', variable, store_title(store))
+        return views._replace(store=store)
+
+    def _store_name(self) -> str:
+        return os.environ.get("ASPEN_STORE", "") if self._store is None else self._store
 
     def _end(self) -> None:
         if self._running is not None and self._running._loop.is_running():

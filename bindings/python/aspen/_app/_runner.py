@@ -15,13 +15,15 @@ import sys
 import threading
 import time
 import traceback
+from contextlib import suppress
 from pathlib import Path
 
 from .._base import _calls, _gevent
+from .._base._lifetime import store_title
 from .._base._run import run
 from .._monitor._log import log_to_logging
 from .._node import _node
-from ..errors import AspenError, InvalidArgument
+from ..errors import AlreadyExists, AspenError, InvalidArgument
 from ._app import GRACE_SECONDS, App
 from ._reload import POLL_SECONDS, Reloader
 
@@ -46,6 +48,7 @@ def _parse() -> argparse.Namespace:
     about = "Serves an App until SIGTERM or Ctrl-C. It connects with the ticket in $ASPEN_TICKET."
     command = parser.add_subparsers(required=True, dest="command").add_parser("run", help=about, description=about)
     command.add_argument("target", metavar="MODULE[:NAME]", help="a module or file, and its App; by default `app`")
+    command.add_argument("--store", metavar="NAME", help="a named store; by default $ASPEN_STORE, or the default one")
     command.add_argument("--embedded", metavar="DIR", help="use a store in DIR, without a network")
     command.add_argument("--reload", action="store_true", help="restart when a Python file in this folder changes")
     command.add_argument(
@@ -152,7 +155,14 @@ class _Runner:
     def _serve(self, reloader: Reloader | None) -> str | None:
         """Returns the file that has changed, or None if the app has stopped."""
         options = self._options
+        if options.store is not None:
+            os.environ["ASPEN_STORE"] = options.store  # as the command does, so that child processes inherit it
         app = _load(options.target)
+        store = app._store_name()
+        if options.store not in (None, store):
+            raise InvalidArgument(
+                f'--store is "{options.store}", but the program names {store_title(store)}; remove one of the two'
+            )
         self._take_signals()  # from whatever the program has imported
         logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s: %(message)s")  # unless the program has
         logger = logging.getLogger("aspen")
@@ -161,11 +171,15 @@ class _Runner:
         log_to_logging(options.log_level)
         if options.embedded is not None:
             self._node = _node.open(options.embedded, tags=options.tag)
+            if store and store == os.environ.get("ASPEN_STORE"):  # no command can reach this node to create it
+                with suppress(AlreadyExists):
+                    self._node.create_store(store)
         elif os.environ.get("ASPEN_TICKET", "").strip():
             self._node = _node.connect(tags=options.tag)
         else:
             raise InvalidArgument("no ticket: set ASPEN_TICKET, or run without a cluster with --embedded DIR")
         self._app = app
+        _say(f"working in {store_title(store)}")
         app.start(self._node, grace=options.grace)
         _say(f"serving {options.target} as {self._node.id}: {', '.join(app._titles())}")
         while not app.wait(POLL_SECONDS if reloader else None):

@@ -99,10 +99,14 @@ class NodeBase:
             closing.wait(_EXIT_CLOSE_NS)
 
 
+def store_title(name: str) -> str:
+    return f'the store "{name}"' if name else "the default store"
+
+
 def check_store(store: str, what: str, owner: NodeBase) -> None:
     """Refuses `what`, which came from `owner`, in a call on another store."""
     if owner._store_name != store:
-        its, this = (f'the store "{name}"' if name else "the default store" for name in (owner._store_name, store))
+        its, this = store_title(owner._store_name), store_title(store)
         raise InvalidArgument(
             f"{what} belongs to {its}, but the call is on {this}; a transaction, fence or dependency stays in one store"
         )

@@ -14,8 +14,6 @@ from .._mesh._aio_mesh_node import ConnectionWatch, Mesh
 from .._mesh._revocation import Belonging, Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
-from .._plugins._aio_docs import Docs
-from .._plugins._aio_secrets import Secrets
 from .._rpc._aio_rpc_node import RpcMethods
 from .._tracing._intercepting import Intercepting
 from .._wasm._aio_wasm import Wasm
@@ -43,15 +41,6 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
     def wasm(self) -> Wasm:
         """As `aspen.Node.wasm`."""
         return Wasm(self)
-
-    @property
-    def docs(self) -> Docs:
-        """Automerge documents, which the cluster checks and merges."""
-        return Docs(self)
-
-    def secrets(self, vault: str, *, fingerprint: str = "") -> Secrets:
-        """As `aspen.Node.secrets`."""
-        return Secrets(self, vault, fingerprint)
 
     async def health(self, *, timeout: float | None = None) -> Health:
         """As `aspen.Node.health`."""

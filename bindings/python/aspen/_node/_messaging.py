@@ -16,8 +16,6 @@ from .._mesh._mesh_node import ConnectionWatch, Mesh
 from .._mesh._revocation import Belonging, Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
-from .._plugins._docs import Docs
-from .._plugins._secrets import Secrets
 from .._rpc._rpc_node import RpcMethods
 from .._tracing._intercepting import Intercepting
 from .._wasm._wasm import Wasm
@@ -46,15 +44,6 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
         # asyncio doc: As `aspen.Node.wasm`.
         """Sandboxed WebAssembly guests."""
         return Wasm(self)
-
-    @property
-    def docs(self) -> Docs:
-        """Automerge documents, which the cluster checks and merges."""
-        return Docs(self)
-
-    def secrets(self, vault: str, *, fingerprint: str = "") -> Secrets:
-        """A vault of secrets, transit keys and CAs. With a `fingerprint`, calls refuse any other vault."""
-        return Secrets(self, vault, fingerprint)
 
     def health(self, *, timeout: float | None = None) -> Health:
         """Asks every member to confirm the quorum. An unreachable member is a result, not an error."""

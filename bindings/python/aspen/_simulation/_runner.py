@@ -78,7 +78,7 @@ def _run_once(world: World, test: Test, members: int, allow_io: bool) -> BaseExc
     scheduler.allow_io = allow_io
     simulation = Simulation(scheduler, members)
     random.seed(world.random())
-    with mock.patch.dict(os.environ, ASPEN_TICKET=simulation.ticket):
+    with mock.patch.dict(os.environ, ASPEN_TICKET=simulation.ticket, ASPEN_STORE=""):
         thread = threading.Thread(target=lambda: asyncio.run(_main(scheduler, simulation, test)), name="test")
         scheduler.start(Process(0), thread)
         try:

@@ -168,7 +168,8 @@ class Simulation:
             return place._index
         if not isinstance(place, NodeBase):
             raise TypeError(f"{place!r} is not a host; pass what `start` returned, one of `members`, or a node")
-        owners = (host for host in self._programs if host._process and host._process.kept.get("node") is place)
+        node = getattr(place._root, "_owner", place._root)  # also of a store, and of an App's view
+        owners = (host for host in self._programs if host._process and host._process.kept.get("node") is node)
         return next((host._index for host in owners), 0)
 
     def _inject(self, action: int, host: Place, other: Place, seconds: float | None = None) -> None:

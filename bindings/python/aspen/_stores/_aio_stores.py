@@ -12,7 +12,9 @@ from .._coord._aio_coord import Coordination
 from .._daemons._aio_daemon_node import Daemons
 from .._jobs._aio_jobs import Jobs
 from .._kv._aio_key_value import KeyValue
+from .._plugins._aio_docs import Docs
 from .._plugins._aio_plugins import Plugins
+from .._plugins._aio_secrets import Secrets
 from .._plugins._aio_sql import Sql
 from .._queue._aio_queue import Queues
 from .._scope._aio_scope import Scoping
@@ -32,6 +34,15 @@ class Stored(Collections, Coordination, Queues, Scoping, Sql):
     def plugins(self) -> Plugins:
         """Shared libraries that run in this node."""
         return Plugins(self)
+
+    @property
+    def docs(self) -> Docs:
+        """Automerge documents, which the cluster checks and merges."""
+        return Docs(self)
+
+    def secrets(self, vault: str, *, fingerprint: str = "") -> Secrets:
+        """As `aspen.Node.secrets`."""
+        return Secrets(self, vault, fingerprint)
 
     @property
     def admin(self) -> Admin:

@@ -15,7 +15,9 @@ from .._coord._coord import Coordination
 from .._daemons._daemon_node import Daemons
 from .._jobs._jobs import Jobs
 from .._kv._key_value import KeyValue
+from .._plugins._docs import Docs
 from .._plugins._plugins import Plugins
+from .._plugins._secrets import Secrets
 from .._plugins._sql import Sql
 from .._queue._queue import Queues
 from .._scope._scope import Scoping
@@ -35,6 +37,15 @@ class Stored(Collections, Coordination, Queues, Scoping, Sql):
     def plugins(self) -> Plugins:
         """Shared libraries that run in this node."""
         return Plugins(self)
+
+    @property
+    def docs(self) -> Docs:
+        """Automerge documents, which the cluster checks and merges."""
+        return Docs(self)
+
+    def secrets(self, vault: str, *, fingerprint: str = "") -> Secrets:
+        """A vault of secrets, transit keys and CAs. With a `fingerprint`, calls refuse any other vault."""
+        return Secrets(self, vault, fingerprint)
 
     @property
     def admin(self) -> Admin:
