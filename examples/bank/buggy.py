@@ -15,8 +15,8 @@ def number(entry: aspen.Entry | None) -> int:
 @app.method("bank.deposit")
 async def deposit(amount: int) -> None:
     # A lost update: another host can write between the get and the put.
-    balance = number(await app.aio.kv.get("balance"))
-    await app.aio.kv.put("balance", str(balance + amount))
+    balance = number(await app.aio_store.kv.get("balance"))
+    await app.aio_store.kv.put("balance", str(balance + amount))
 
 
 @app.job("refund")
@@ -25,7 +25,7 @@ async def refund(amount: int) -> None:
     async def credit(transaction: aio.Transaction) -> None:
         transaction.put("refunded", str(number(await transaction.get("refunded")) + amount))
 
-    return await app.aio.kv.transact(credit)
+    return await app.aio_store.kv.transact(credit)
 
 
 async def write_invoices(node: aio.Node) -> None:

@@ -18,7 +18,7 @@ async def deposit(amount: int) -> None:
     async def add(transaction: aio.Transaction) -> None:
         transaction.put("balance", str(number(await transaction.get("balance")) + amount))
 
-    return await app.aio.kv.transact(add)
+    return await app.aio_store.kv.transact(add)
 
 
 @app.job("refund")
@@ -31,7 +31,7 @@ async def refund(amount: int) -> None:
             transaction.put(done, "")
             transaction.put("refunded", str(number(await transaction.get("refunded")) + amount))
 
-    return await app.aio.kv.transact(credit)
+    return await app.aio_store.kv.transact(credit)
 
 
 async def write_invoices(node: aio.Node) -> None:

@@ -22,7 +22,7 @@ app.method('prices.quote', aspen.typed(Basket, ({ product, count }) => {
 
 // A key stands in for the mail. An item may be delivered again, so the write is idempotent.
 app.consumer('mail', aspen.typed(Receipt, async ({ order, total }) => {
-  await app.node.kv.put(`shop/mail/${order}`, `Your order of ${total} has shipped.`);
+  await app.store.kv.put(`shop/mail/${order}`, `Your order of ${total} has shipped.`);
 }), { concurrency: 4 });
 
 app.onStop(() => provider.shutdown());

@@ -59,14 +59,14 @@ async def place_order(basket: Basket) -> dict[str, str]:
         total = await app.aio.call("prices.quote", basket, returns=Decimal)
     except aspen.RemoteError as error:
         raise HTTPException(error.status or 502, str(error)) from error
-    job = await app.aio.jobs.submit("ship", Order(id=uuid4(), basket=basket, total=total))
+    job = await app.aio_store.jobs.submit("ship", Order(id=uuid4(), basket=basket, total=total))
     return {"receipt": f"/receipts/{job.id.removeprefix('ship/')}"}
 
 
 @api.get("/receipts/{number}")
 async def receipt(number: int) -> Receipt:
     try:
-        return await app.aio.jobs.get(f"ship/{number}").result(timeout=60, returns=Receipt)
+        return await app.aio_store.jobs.get(f"ship/{number}").result(timeout=60, returns=Receipt)
     except (aspen.NotFound, aspen.InvalidArgument) as error:
         raise HTTPException(404, "there is no such order") from error
     except aspen.DeadlineExceeded as error:

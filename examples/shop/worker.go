@@ -45,7 +45,7 @@ func ship(ctx context.Context, job *aspen.JobAttempt, order Order) (receipt Rece
 		return receipt, err
 	}
 	// A job that is handed back runs again from its start. The id keeps that from sending a second mail.
-	if _, err := app.Node().Queue("mail", aspen.QueueOptions{}).Put(ctx, data, aspen.ItemDedupID(order.ID)); err != nil {
+	if _, err := app.OwnStore().Queue("mail", aspen.QueueOptions{}).Put(ctx, data, aspen.ItemDedupID(order.ID)); err != nil {
 		return receipt, err
 	}
 	return receipt, app.Node().Publish(ctx, "shop/shipped", data)
