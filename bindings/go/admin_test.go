@@ -19,7 +19,7 @@ func TestASignedFreezeIsAudited(t *testing.T) {
 	}
 	key, secret, err := admin.GenerateKey(ctx)
 	check(err)
-	_, err = admin.Force(ctx, "operators", ForceOptions{Required: 1, Keys: []string{key}})
+	_, err = nodes[0].Store("").Admin().Force(ctx, "operators", ForceOptions{Required: 1, Keys: []string{key}})
 	check(err)
 	_, err = admin.Force(ctx, "freeze", ForceOptions{})
 	_ = wantCode(t, err, ErrPermissionDenied)
@@ -40,7 +40,8 @@ func TestASignedFreezeIsAudited(t *testing.T) {
 	_, keys, err := admin.Operators(ctx)
 	check(err)
 	entries, err := admin.Audit(ctx)
-	if err != nil || len(entries) != 2 || entries[1].Action != "freeze" || !slices.Equal(entries[1].Signers, keys) {
+	check(err)
+	if last := entries[len(entries)-1]; last.Action != "freeze" || !slices.Equal(last.Signers, keys) {
 		t.Fatalf("got %+v, %v", entries, err)
 	}
 }

@@ -29,7 +29,7 @@ func TestComparisons(t *testing.T) {
 		{k.ModRevision().Equal(m), true}, {k.ModRevision().Less(m), false}, {k.ModRevision().Greater(r), true},
 		{k.Lease().Equal(0), true}, {k.Lease().NotEqual(0), false}, {k.Lease().Less(1), true},
 		{none.Version().Equal(0), true}, {none.ModRevision().Less(1), true}, {none.Lease().Greater(0), false},
-		{k.UnchangedSince(m), true}, {k.UnchangedSince(m - 1), false}, {none.UnchangedSince(1), true},
+		{k.UnchangedSince(m), true}, {k.UnchangedSince(m - 1), false}, {none.UnchangedSince(r - 1), true},
 
 		{several.Exists(), true}, {several.Absent(), false}, {nothing.Exists(), false}, {nothing.Absent(), true},
 		{several.Version().Equal(1), true}, {several.Value().Less(text("z")), true},

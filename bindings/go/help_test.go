@@ -16,6 +16,7 @@ import (
 
 // background is a context with a deadline beyond which a test has failed.
 func background(t testing.TB) context.Context {
+	skipInStore(t)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
@@ -28,11 +29,12 @@ func closing(t testing.TB, node *Node, err error) *Node {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		checkDecoys(t)
 		if err := node.Close(background(t)); err != nil {
 			t.Errorf("close: %v", err)
 		}
 	})
-	return node
+	return enterStore(t, node)
 }
 
 func embedded(t testing.TB) *Node {

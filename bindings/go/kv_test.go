@@ -271,7 +271,7 @@ func TestReadsAtARevision(t *testing.T) {
 
 func TestAWriteWithALeaseThatIsNotThere(t *testing.T) {
 	ctx, kv := background(t), embedded(t).KV()
-	key, none := []byte("k"), WithLease(1<<40)
+	key, none := []byte("k"), WithLease(unknownLease(t, kv))
 	_, putErr := kv.Put(ctx, key, nil, none)
 	_, swapErr := kv.Swap(ctx, key, nil, none)
 	_, casErr := kv.CAS(ctx, key, nil, Absent(), none)

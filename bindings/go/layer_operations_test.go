@@ -9,13 +9,13 @@ import (
 // The Python tests cover the engine's rules.
 func TestLayerOperations(t *testing.T) {
 	ctx, node := background(t), embedded(t)
-	digest := must(node.Blobs().Put(ctx, []byte("pack"), BlobOptions{}))
+	digest := must(node.Blobs().Put(ctx, []byte("pack"), BlobOptions{Pin: marked("default")}))
 	must(node.KV().Batch().Pin(digest, "a", time.Minute).Pin(digest, "b", 0).Unpin(digest, "").Apply(ctx))
 	wantEqual(t, node.KV().Transact(ctx, func(txn *Txn) error {
 		wantEqual(t, txn.Pin(digest, "c", 0), nil)
 		return txn.Unpin(digest, "b")
 	}), nil)
-	wantEqual(t, must(node.Blobs().Stat(ctx, digest)).Pins, []string{"a", "c"})
+	wantEqual(t, must(node.Blobs().Stat(ctx, digest)).Pins, []string{marked("a"), marked("c")})
 
 	must(node.Serve(ctx, "s", Methods{"may": Unary(func(ctx context.Context, permission string) (bool, error) {
 		return CallerAllows(ctx, permission, "key")

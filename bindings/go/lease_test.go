@@ -102,7 +102,7 @@ func TestAttach(t *testing.T) {
 	if existed, err := kv.Attach(ctx, []byte("none"), lease.ID()); err != nil || existed {
 		t.Fatal(existed, err)
 	}
-	_, err := kv.Attach(ctx, []byte("k"), 12345)
+	_, err := kv.Attach(ctx, []byte("k"), unknownLease(t, kv))
 	wantCode(t, err, ErrNotFound)
 	_, err = kv.Attach(ctx, nil, lease.ID())
 	wantCode(t, err, ErrInvalidArgument)

@@ -108,8 +108,8 @@ func TestMeshFixtures(t *testing.T) {
 }
 
 // hostUntilKilled is the child process. It drops all its handles.
-func hostUntilKilled(ctx context.Context) {
-	node := must(ConnectWith(ctx, "", ClientOptions{Listen: anyPort}))
+func hostUntilKilled(ctx context.Context, t *testing.T) {
+	node := enterStore(t, must(ConnectWith(ctx, "", ClientOptions{Listen: anyPort})))
 	must(node.Daemons().Register(ctx, "counter", newCounter))
 	must(node.Serve(ctx, "child", Methods{"hang": Streaming(func(_ context.Context, _ any, send func(int) error) error {
 		runtime.GC()
@@ -122,7 +122,7 @@ func hostUntilKilled(ctx context.Context) {
 func TestMeshSurvivesAKilledProcess(t *testing.T) {
 	ctx := background(t)
 	if os.Getenv("ASPEN_TEST_CHILD") != "" {
-		hostUntilKilled(ctx)
+		hostUntilKilled(ctx, t)
 		return
 	}
 	_, nodes, ticket := network(t, 1)

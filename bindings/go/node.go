@@ -340,7 +340,9 @@ func (n *Node) beginClose() {
 	}
 	n.closing = true
 	runtime.SetFinalizer(n, nil)
-	pointer := n.pointer
+	n.storesMu.Lock()
+	pointer := n.stores[0].pointer // only the default store's handle closes the node
+	n.storesMu.Unlock()
 	go func() {
 		op, err := run(context.Background(), direct(func(c *directCall) C.int32_t {
 			return C.aspen_node_close(pointer, c.queue, c.tag, &c.op)

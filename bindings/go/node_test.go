@@ -42,7 +42,7 @@ func TestANodeIsReopened(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	revision := put(t, first.KV(), "k", "v")
+	revision := put(t, enterStore(t, first).KV(), "k", "v")
 	if err := first.Close(ctx); err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package aspen
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -9,10 +10,8 @@ func TestRevocation(t *testing.T) {
 	ctx := background(t)
 	_, nodes, ticket := network(t, 2)
 	client := connect(t, ticket)
-	if _, err := client.Jobs().SubmitWith(ctx, "k", nil, SubmitOptions{Delay: time.Hour}); err != nil {
-		t.Fatal(err)
-	}
-	if left, err := nodes[0].Belongings(ctx, ticket); err != nil || len(left) != 1 || left[0].Name != "k/1" {
+	job := must(client.Jobs().SubmitWith(ctx, "k", nil, SubmitOptions{Delay: time.Hour}))
+	if left, err := nodes[0].Belongings(ctx, ticket); err != nil || len(left) != 1 || !strings.HasPrefix(left[0].Name, job.ID) {
 		t.Fatalf("got %+v, %v", left, err)
 	}
 	if all, err := nodes[0].Admin().Objects(ctx, ""); err != nil || len(all) != 1 || all[0].Kind != "job-kind" {

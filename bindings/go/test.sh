@@ -3,6 +3,7 @@
 # uses it. The engine is build/release/lib/libaspen.so, built before (make build); ASPEN_LIB_DIR names another
 # place. Tests of real processes use build/release/bin/aspen, or $ASPEN_BIN, when it is there.
 # Arguments are passed to `go test`.
+# With ASPEN_TEST_STORE=NAME the tests run in that named store. Without it and without arguments, a sample does afterwards.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -51,6 +52,13 @@ echo "go: the tests (engine $lib, command ${ASPEN_BIN:-none})"
 # Memory is measured without the race detector's own. -vet=all is `go vet`, without a second run of cgo.
 env --default-signal go test -count=1 -v -vet=all -run NothingIsLeft ./...
 env --default-signal go test -count=1 -v -race "$@" ./...
+
+if [ $# = 0 ] && [ -z "${ASPEN_TEST_STORE:-}" ]; then
+  echo "go: a sample in a named store"
+  sample=$(grep -ho '^func Test[A-Za-z0-9_]*' ./*_test.go | cut -c6- |
+    "$root/scripts/store_sample" 15 'TestActors$' TestWorkflowHas | paste -sd '|')
+  ASPEN_TEST_STORE=tested env --default-signal go test -count=1 -v -race -run "^($sample)\$" .
+fi
 
 echo "go: the OpenTelemetry module"
 cd otel

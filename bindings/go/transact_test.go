@@ -286,7 +286,7 @@ func TestTransactRefuses(t *testing.T) {
 		return nil
 	})
 	wantCode(t, err, ErrLimitExceeded)
-	err = kv.Transact(ctx, func(tx *Txn) error { return tx.Put([]byte("k"), nil, WithLease(12345)) })
+	err = kv.Transact(ctx, func(tx *Txn) error { return tx.Put([]byte("k"), nil, WithLease(unknownLease(t, kv))) })
 	wantCode(t, err, ErrNotFound)
 }
 

@@ -2,7 +2,8 @@ package aspen
 
 import (
 	"context"
-	"strings"
+	"regexp"
+	"sync/atomic"
 	"testing"
 )
 
@@ -51,8 +52,9 @@ func TestWorkflowHasParallelStepsChildrenSignalsVersionsAndNewRuns(t *testing.T)
 func TestAJobThatWaitsForItsOwnFullWorkerFails(t *testing.T) {
 	everywhere(t, func(t *testing.T, client, host *Node) {
 		ctx := background(t)
-		must(host.Jobs().Worker(ctx, "tree", JobWorkerOptions{}, func(ctx context.Context, job *JobAttempt) (any, error) {
-			if job.ID != "tree/1" {
+		var started atomic.Bool
+		must(host.Jobs().Worker(ctx, "tree", JobWorkerOptions{}, func(ctx context.Context, _ *JobAttempt) (any, error) {
+			if started.Swap(true) {
 				return nil, nil
 			}
 			return nil, must(host.Jobs().Submit(ctx, "tree", nil)).Result(ctx, nil)
@@ -60,6 +62,6 @@ func TestAJobThatWaitsForItsOwnFullWorkerFails(t *testing.T) {
 		once := SubmitOptions{JobOptions: JobOptions{AttemptsMax: 1}}
 		err := must(client.Jobs().SubmitWith(ctx, "tree", nil, once)).Result(ctx, nil)
 		wantCode(t, err, ErrRemote)
-		wantEqual(t, strings.Contains(err.Error(), "tree/2 cannot start"), true)
+		wantEqual(t, regexp.MustCompile(`tree/\d+ cannot start`).MatchString(err.Error()), true)
 	})
 }

@@ -3,6 +3,7 @@
 # The engine is build/release/lib/libaspen.so, built before (make build); ASPEN_LIB_DIR names another place.
 # Tests of real processes use build/release/bin/aspen, or $ASPEN_BIN, when it is there.
 # Arguments are passed to `node --test`.
+# With ASPEN_TEST_STORE=NAME the tests run in that named store. Without it and without arguments, a sample does afterwards.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -45,4 +46,20 @@ echo "node: checking the type declarations"
 node_modules/.bin/tsc -p test/types
 
 echo "node: running the tests (node $(node --version), engine $ASPEN_LIB_DIR, command ${ASPEN_BIN:-none})"
-node --test --test-reporter=spec --test-concurrency=1 "$@" test/*.test.mjs
+run_tests() {
+  local options=(--test --test-reporter=spec --test-concurrency=1)
+  if [ -n "${ASPEN_TEST_STORE:-}" ]; then
+    export NODE_OPTIONS="${NODE_OPTIONS:-} --import $project/test/in_store.mjs"
+    # A test also runs if the name of its parent matches, and that is <root>.
+    options+=("--test-name-pattern=^(?!<root>|$(grep '^[^#]' test/not_in_store.txt | paste -sd '|'))")
+  fi
+  node "${options[@]}" "$@"
+}
+run_tests "$@" test/*.test.mjs
+
+if [ $# = 0 ] && [ -z "${ASPEN_TEST_STORE:-}" ]; then
+  echo "node: a sample in a named store"
+  export ASPEN_TEST_STORE=tested
+  mapfile -t sample < <(printf '%s\n' test/*.test.mjs | "$root/scripts/store_sample" 2 /actor.test /workflows.test)
+  run_tests "${sample[@]}"
+fi

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs the package from the repository root into an environment of its own and runs its tests against what was
 # installed. Uses the engine of build/release when it is built (ASPEN_LIB_DIR names another), else builds one.
+# With ASPEN_TEST_STORE=NAME the tests run in that named store. Without it and without arguments, a sample does afterwards.
 #
 # usage: bindings/python/test.sh [pytest arguments]
 set -euo pipefail
@@ -43,4 +44,15 @@ export ASPEN_TORTURE="$root/torture"
 say "pytest (aspen command: ${ASPEN_BIN:-none; tests with processes are skipped})"
 cd "$work"
 # Without the plug-in, so that these test libaspen.so. cross_lang_tests/live tests the simulation library.
-PYTHONDONTWRITEBYTECODE=1 PYTHONPATH= "$venv/bin/python" -m pytest -q -ra -p no:cacheprovider -p no:aspen --rootdir "$work" "$@" tests
+run_pytest() {
+  PYTHONDONTWRITEBYTECODE=1 PYTHONPATH='' "$venv/bin/python" -m pytest -q -p no:cacheprovider -p no:aspen --rootdir "$work" "$@"
+}
+run_pytest -ra "$@" tests
+
+if [ $# = 0 ] && [ -z "${ASPEN_TEST_STORE:-}" ]; then
+  say "a sample in a named store"
+  export ASPEN_TEST_STORE=tested
+  mapfile -t sample < <(run_pytest --collect-only tests | grep '^tests/.*::' |
+    "$root/scripts/store_sample" 40 test_actors.py test_workflow_behaviours.py)
+  run_pytest -ra "${sample[@]}"
+fi

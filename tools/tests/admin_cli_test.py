@@ -54,7 +54,8 @@ class Admin(Case):
         self.assertIn("1 of 2", self.run_ok("force", "submit", request, signatures[0], "--dry-run"))
         self.assertEqual(self.run_ok("force", "submit", request, *signatures), "done: freeze placement for 60 s\n")
         self.assert_fails(aspen("force", "submit", request, *signatures, ticket=self.ticket), 1, "ALREADY_EXISTS")
-        (_, first), (_, signers) = self.audit("action", "signers")
+        first = json.loads(self.run_ok("audit", "--store", "", "-o", "json"))["entries"][0]["signers"]
+        _, signers = self.audit("action", "signers")[-1]
         self.assertEqual((first, sorted(signers)), ([], sorted(key.read_text().strip() for key in keys)))
 
     def test_every_action_is_listed_after_a_crash_and_a_restore(self):

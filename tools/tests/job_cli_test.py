@@ -44,6 +44,11 @@ class Jobs(Case):
         self.assertTrue(worker.ready, worker.ready or worker.end())
         return worker
 
+    def job_id(self, kind, number=1):
+        """A named store's numbers begin at a multiple of 2^32, as its revisions do."""
+        revision = self.json_of(self.run_line("kv list -o json"))["revision"]
+        return f"{kind}/{revision - revision % 2**32 + number}"
+
     def shell(self, kind, script):
         return self.run_line(f"job submit {kind} --wait --attempts-max 1", json.dumps(script))
 
@@ -63,12 +68,13 @@ class Jobs(Case):
 
     def test_a_command_turns_payloads_into_results_and_logs(self):
         worker = self.worker("upper", "--", "sh", "-c", r'printf "$ASPEN_JOB_ID\n\033[2J" >&2; tr a-z A-Z')
-        self.assertEqual(self.run_line("job submit upper --raw abc --priority -5").stdout, b"upper/1\n")
-        self.assertEqual(self.run_line("job result upper/1").stdout, b"ABC")
-        self.assertEqual(self.run_line("job logs upper/1 --follow").stdout, b"upper/1\n\x1b[2J\n")
+        job = self.job_id("upper")
+        self.assertEqual(self.run_line("job submit upper --raw abc --priority -5").stdout.decode(), f"{job}\n")
+        self.assertEqual(self.run_line(f"job result {job}").stdout, b"ABC")
+        self.assertEqual(self.run_line(f"job logs {job} --follow").stdout.decode(), f"{job}\n\x1b[2J\n")
         self.assertEqual(self.json_of(self.run_line("job list upper -o json"))["priority"], -5)
-        self.assertRegex(self.run_line("job get upper/1").stdout, rb"payload +abc")
-        self.assertEqual(self.run_line("job cancel upper/1").returncode, 3)
+        self.assertRegex(self.run_line(f"job get {job}").stdout, rb"payload +abc")
+        self.assertEqual(self.run_line(f"job cancel {job}").returncode, 3)
         self.assertEqual(worker.end()[0], 0)
 
     def test_a_script_gets_only_what_was_granted(self):
@@ -98,7 +104,7 @@ class Jobs(Case):
         worker = self.worker("detach", "--shell", "--write", self.directory)
         self.assertEqual(self.shell("detach", DETACHED.format(self.directory, "true")).returncode, 0)
         self.until(self.lock_is_free)
-        for end in lambda: self.run_line("job cancel detach/2"), lambda: worker.end(signal.SIGKILL):
+        for end in lambda: self.run_line("job cancel", self.job_id("detach", 2)), lambda: worker.end(signal.SIGKILL):
             (self.directory / "started").unlink()
             self.run_line("job submit detach --raw", DETACHED.format(self.directory, "sleep 600"))
             self.until((self.directory / "started").exists)
@@ -110,16 +116,17 @@ class Jobs(Case):
         script = r"""[ "$ASPEN_JOB_ATTEMPT" = 2 ] || { printf 'cause\033[2J\nlast\n' >&2; exit 7; }"""
         self.worker("mail", "--", "sh", "-c", script)
         self.assert_fails(self.run_line("job submit mail --wait --attempts-max 1 --header a=b"), 1, "exit code 7: last")
-        job = self.json_of(self.run_line("job get mail/1 -o json"))
+        mail = self.job_id("mail")
+        job = self.json_of(self.run_line(f"job get {mail} -o json"))
         self.assertEqual((job["headers"], job["failures"][0]["trace"]), ({"a": "b"}, "cause\x1b[2J\nlast"))
-        self.assertIn(rb"    cause\x1b[2J", self.run_line("job get mail/1").stdout)
-        self.assertIn(b"last\nattempt 1 failed: exit code 7: last\n", self.run_line("job logs mail/1").stdout)
+        self.assertIn(rb"    cause\x1b[2J", self.run_line(f"job get {mail}").stdout)
+        self.assertIn(b"last\nattempt 1 failed: exit code 7: last\n", self.run_line(f"job logs {mail}").stdout)
         self.assertIn(b"job kind mail has 1 failed job", self.run_line("doctor").stdout)
         self.assertEqual(self.run_line("job pause mail").stdout, b"mail is paused\n")
-        self.assertEqual(self.run_line("job retry mail/1").returncode, 0)
-        self.assertIn(b"kind mail is paused", self.run_line("job result mail/1 --timeout 1s").stderr)
+        self.assertEqual(self.run_line(f"job retry {mail}").returncode, 0)
+        self.assertIn(b"kind mail is paused", self.run_line(f"job result {mail} --timeout 1s").stderr)
         self.assertEqual(self.run_line("job resume mail").stdout, b"mail is resumed\n")
-        self.assertEqual(self.run_line("job result mail/1").returncode, 0)
+        self.assertEqual(self.run_line(f"job result {mail}").returncode, 0)
         self.run_line("job submit a-much-longer-name")
         head, *rows = self.run_line("job list --order newest --limit 2 --since 1h").stdout.decode().splitlines()
         self.assertEqual([row[head.index("STATE") :].split()[0] for row in rows], ["ready", "succeeded"])
@@ -145,17 +152,17 @@ class Jobs(Case):
             self.until(started.exists)
             started.unlink()
             self.assertEqual(end(worker)[0], 130 if end is interrupt_twice else 0)
-            job = self.json_of(self.run_line("job get export/1 -o json"))
+            job = self.json_of(self.run_line("job get -o json", self.job_id("export")))
             self.assertEqual((job["state"], job["attempt"]), ("ready", 0))
 
     def test_a_signal_is_kept_and_listed(self):
-        self.run_line("job submit approve")
-        self.assertEqual(self.run_line("job signal approve/1 yes [1]").stdout, b"approve/1 has the signal yes\n")
-        event = json.loads(self.run_line("job history approve/1 -o json").stdout)
+        job = self.run_line("job submit approve").stdout.decode().strip()
+        self.assertEqual(self.run_line(f"job signal {job} yes [1]").stdout.decode(), f"{job} has the signal yes\n")
+        event = json.loads(self.run_line(f"job history {job} -o json").stdout)
         self.assertEqual((event["kind"], event["name"], event["value"]), ("signal", "yes", "[1]"))
-        self.assertRegex(self.run_line("job history approve/1").stdout, rb"signal +yes +\S*\[1\]")
-        self.run_line("job cancel approve/1")
-        self.assertIn(b"has ended", self.run_line("job signal approve/1 yes").stderr)
+        self.assertRegex(self.run_line(f"job history {job}").stdout, rb"signal +yes +\S*\[1\]")
+        self.run_line(f"job cancel {job}")
+        self.assertIn(b"has ended", self.run_line(f"job signal {job} yes").stderr)
 
     def test_schedules_and_hooks(self):
         self.assertEqual(

@@ -11,7 +11,7 @@ import time
 import unittest
 from pathlib import Path
 
-from cli_case import ASPEN, SECONDS_MAX, Case, Server, aspen
+from cli_case import ASPEN, SECONDS_MAX, STORE, Case, Server, aspen
 
 
 class Revoke(Case):
@@ -65,13 +65,14 @@ class Revoke(Case):
         self.assertEqual([row["id"] for row in self.admin("ticket", "revoked")["revocations"]], [b, c, shared_id])
 
     def test_it_lists_what_the_ticket_leaves_behind(self) -> None:
-        lost = self.create("--prefix", "a/")
+        lost = self.create("--allow", "job:a/")
         self.assertEqual(aspen("schedule", "set", "a/k", "--every", "1h", ticket=lost).returncode, 0)
-        left = [{"kind": "schedule", "name": "a/k default", "fate": "stopped"}]
+        name = f'a/k default in store "{STORE}"' if STORE else "a/k default"
+        left = [{"kind": "schedule", "name": name, "fate": "stopped"}]
         self.assertEqual(self.admin("ticket", "belongings", lost)["belongings"], left)
         self.assertEqual(self.admin("ticket", "revoke", lost)["belongings"], left)
         said = aspen("ticket", "revoke", lost, ticket=self.ticket).stdout
-        self.assertRegex(said, rb"is revoked\n.*\nschedule +a/k default +stopped")
+        self.assertRegex(said, rf"is revoked\n.*\nschedule +{name} +stopped".encode())
         self.assertEqual([row["kind"] for row in self.admin("object", "list", "a/")["objects"]], ["job-kind"])
         self.admin("object", "remove", "job-kind", "a/k")
         self.assertEqual(self.admin("ticket", "belongings", lost)["belongings"], [])

@@ -4,9 +4,10 @@ import test from 'node:test';
 import { network } from './help.mjs';
 
 test('a signed freeze is audited', async (t) => {
-  const { nodes: [{ admin, id }] } = await network(t, 1);
+  const { nodes: [node] } = await network(t, 1);
+  const { admin, id } = node;
   const { key, secret } = await admin.generateKey();
-  await admin.force('operators', { required: 1, keys: [key] });
+  await node.store('').admin.force('operators', { required: 1, keys: [key] });
   assert.deepEqual(await admin.operators(), { required: 1, keys: [key] });
   await assert.rejects(admin.force('freeze'), { code: 'PERMISSION_DENIED' });
   await assert.rejects(admin.force('freeze', { dryrun: true }), TypeError);

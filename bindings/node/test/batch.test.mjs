@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import * as aspen from 'aspen';
-import { embedded, rejects } from './help.mjs';
+import { embedded, rejects, unknownLease } from './help.mjs';
 
 // Entries as "key=value", so that results read at a glance.
 const brief = (entry) => entry && `${entry.key}=${entry.value}`;
@@ -243,7 +243,8 @@ test('prefixes end where they should', async (t) => {
 
 test('when an operation cannot be carried out, none is', async (t) => {
   const { kv } = await embedded(t);
-  const batch = kv.batch().put('a', '1').transaction((b) => b.put('b', '2', { lease: 12345n }));
+  const lease = await unknownLease(kv);
+  const batch = kv.batch().put('a', '1').transaction((b) => b.put('b', '2', { lease }));
   await rejects(batch.apply(), { code: 'NOT_FOUND', applied: 'no' });
   assert.equal(await kv.get('a'), null);
 });

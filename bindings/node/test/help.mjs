@@ -9,6 +9,7 @@ import readline from 'node:readline';
 
 import * as aspen from 'aspen';
 
+const STORE = process.env.ASPEN_TEST_STORE;
 const cleanups = new WeakMap();
 
 // Has `cleanup` run when the test is over, the last one first: nodes are closed before their directory goes.
@@ -52,6 +53,14 @@ export async function network(t, size) {
   }
   return { dir, nodes, ticket };
 }
+
+// The id of no lease. Each store has its own range of them.
+export async function unknownLease(kv) {
+  return (await kv.batch().get('any').apply()).revision + 12345n;
+}
+
+// The name of a pin that belongs to the tests' store.
+export const marked = (name) => (STORE ? `${name}@store=${STORE}` : name);
 
 // Waits until `condition` gives something true, and returns that.
 export async function until(condition, what, timeoutMs = 20_000) {
@@ -104,6 +113,9 @@ export async function memberProcesses(t, size) {
   const members = [first];
   for (let i = 1; i < size; ++i) {
     members.push(await member(t, path.join(dir, String(i)), [...listen, '--join', first.ticket]));
+  }
+  if (STORE) {
+    await (await import('./in_store.mjs')).prepare(closing(t, await aspen.connect(members.at(-1).ticket)));
   }
   return members;
 }

@@ -113,5 +113,5 @@ test('a job that waits for its own full worker fails', async (t) => {
   const { jobs } = await embedded(t);
   t.mock.method(console, 'error', () => {});
   await jobs.worker('tree', async (depth) => depth && (await jobs.submit('tree', 0)).result());
-  await assert.rejects((await jobs.submit('tree', 1, { attemptsMax: 1 })).result(), /tree\/2 cannot start/);
+  await assert.rejects((await jobs.submit('tree', 1, { attemptsMax: 1 })).result(), /tree\/\d+ cannot start/);
 });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import * as aspen from 'aspen';
-import { embedded, rejects } from './help.mjs';
+import { embedded, rejects, unknownLease } from './help.mjs';
 
 const collect = async (range) => {
   const entries = [];
@@ -115,8 +115,9 @@ test('leases', async (t) => {
   await kv.put('k', 'v', { lease: 0n });
   assert.equal((await kv.get('k')).lease, 0n);
   const none = { code: 'NOT_FOUND', applied: 'no', retryable: false };
-  await rejects(kv.put('k', 'x', { lease: 12345n }), none);
-  await rejects(kv.cas('k', 'x', { present: true }, { lease: 12345n }), none);
+  const lease = await unknownLease(kv);
+  await rejects(kv.put('k', 'x', { lease }), none);
+  await rejects(kv.cas('k', 'x', { present: true }, { lease }), none);
   assert.equal((await kv.get('k')).value.toString(), 'v');
 });
 

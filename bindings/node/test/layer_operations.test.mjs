@@ -3,14 +3,14 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 
 import * as aspen from 'aspen';
-import { embedded, rejects } from './help.mjs';
+import { embedded, rejects, marked } from './help.mjs';
 
 test('pins in batches, permissions of callers, signatures and the registry by prefix', async (t) => {
   const node = await embedded(t);
-  const digest = await node.blobs.put('pack');
+  const digest = await node.blobs.put('pack', { pin: marked('default') });
   await node.kv.batch().pin(digest, 'a', { ttlMs: 60_000 }).pin(digest, 'b').unpin(digest).apply();
   await node.kv.transact((txn) => { txn.pin(digest, 'c'); txn.unpin(digest, 'b'); });
-  assert.deepEqual((await node.blobs.stat(digest)).pins, ['a', 'c']);
+  assert.deepEqual((await node.blobs.stat(digest)).pins, ['a', 'c'].map(marked));
 
   await node.serve('s', { may: async (name, call) => (await call.permission(name)).allows('key') });
   assert.equal(await node.call('s.may', 'kv-read'), true);

@@ -13,7 +13,8 @@ test('a ticket and a member are revoked', async (t) => {
   await lost.jobs.schedule('k', null, { everyMs: 60_000 });
   const entry = await admin.revoke(ticket);
   await assert.rejects(lost.waitRevoked(), { code: 'PERMISSION_DENIED' });
-  assert.deepEqual(await admin.belongings(ticket), [{ kind: 'schedule', name: 'k default', fate: 'stopped' }]);
+  const name = process.env.ASPEN_TEST_STORE ? `k default in store "${process.env.ASPEN_TEST_STORE}"` : 'k default';
+  assert.deepEqual(await admin.belongings(ticket), [{ kind: 'schedule', name, fate: 'stopped' }]);
   assert.deepEqual((await admin.admin.objects()).map(({ kind, name }) => [kind, name]), [['job-kind', 'k']]);
   await admin.admin.removeObject('job-kind', 'k');
   assert.deepEqual(await admin.admin.objects('k'), []);

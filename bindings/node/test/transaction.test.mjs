@@ -5,8 +5,9 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import * as aspen from 'aspen';
-import { aspenBinary, closing, directory, embedded, member, memberProcesses, network, program, rejects, until }
-  from './help.mjs';
+import {
+  aspenBinary, closing, directory, embedded, member, memberProcesses, network, program, rejects, unknownLease, until,
+} from './help.mjs';
 
 async function all(range) {
   const found = {};
@@ -184,7 +185,8 @@ test('what is refused', async (t) => {
     for (let i = 0; i <= aspen.limits.transactionOps; ++i) tx.put(String(i), 'v');
   });
   await rejects(many, { code: 'LIMIT_EXCEEDED', applied: 'no' });
-  await rejects(kv.transact((tx) => tx.put('k', 'v', { lease: 12345n })), { code: 'NOT_FOUND' });
+  const lease = await unknownLease(kv);
+  await rejects(kv.transact((tx) => tx.put('k', 'v', { lease })), { code: 'NOT_FOUND' });
 });
 
 test('a node that is closed meanwhile', async (t) => {

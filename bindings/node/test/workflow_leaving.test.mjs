@@ -91,7 +91,7 @@ test('a branch may fail before it is awaited, and one that nothing awaits is log
   });
   assert.equal(await job.result(), 'awaited');
   assert.equal(logged().length, 1);
-  assert.match(logged()[0], /nothing awaited in attempt \d+ of job flow\/1 failed: StepError: step "forgotten"/);
+  assert.match(logged()[0], /nothing awaited in attempt \d+ of job flow\/\d+ failed: StepError: step "forgotten"/);
 });
 
 test("a rejection outside the workflow's function still ends the process", async (t) => {

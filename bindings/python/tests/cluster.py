@@ -13,6 +13,7 @@ from types import TracebackType
 from typing import Protocol, Self
 
 import aspen
+import in_store
 
 SIZE = 3
 READY_SECONDS = 60
@@ -91,12 +92,15 @@ class ProcessCluster:
         self._processes: dict[str, tuple[int, subprocess.Popen[str]]] = {}
         self._addresses: dict[int, str] = {}
         self._ended: list[int] = []
+        self._keeper: aspen.Node | None = None  # of the decoys
         self.ticket = ""
 
     def __enter__(self) -> Self:
         try:
             for index in range(SIZE):
                 self._start(index)
+            if in_store.STORE:
+                self._keeper = in_store.prepare_cluster(self.ticket)
         except BaseException:
             self._end_all()
             raise
@@ -106,6 +110,8 @@ class ProcessCluster:
         self._end_all()
 
     def _end_all(self) -> None:
+        if self._keeper is not None:
+            self._keeper.close()
         for _, process in self._processes.values():
             process.kill()
             process.wait()

@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import inspect
 import signal
-from collections.abc import Coroutine, Iterator
+from collections.abc import Coroutine, Generator, Iterator
 from pathlib import Path
 from typing import Any
 
 import aspen
+import in_store
 import pytest
 from aspen import aio
 from aspen._base._handles import AsyncHandle
@@ -66,6 +67,27 @@ class Blocking:
 
 async def collect(items: aio.Items[Any]) -> list[Any]:
     return [item async for item in items]
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    for item in items if in_store.STORE else ():
+        if reason := in_store.skip_reason(item.nodeid):
+            item.add_marker(pytest.mark.skip(reason=f"in a named store: {reason}"))
+
+
+def pytest_runtest_setup(item: pytest.Function) -> None:
+    if in_store.STORE:
+        in_store.source = in_store.source_of(item.function)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call() -> Generator[None, None, None]:
+    """Checks the decoys before the fixtures end their nodes."""
+    try:
+        yield
+    finally:
+        changes = in_store.check()
+    assert not changes, "the default store was used"
 
 
 @pytest.fixture(params=["blocking", "asyncio"])

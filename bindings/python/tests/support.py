@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 import aspen
+import in_store
 
 WAIT = 30
 
@@ -43,6 +44,17 @@ def error_code(function, *args, **kwargs):
     return None
 
 
+def unknown_number(node):
+    """The number of no lease and no job. Each store has its own range of them."""
+    return node.kv.batch().get("any").apply().revision + 12345
+
+
+def short(job_id):
+    """KIND/1 for a kind's first job, also in a named store, whose numbers begin at a multiple of 2^32."""
+    kind, _, number = job_id.rpartition("/")
+    return f"{kind}/{int(number) % 2**32}"
+
+
 def wait_until(condition):
     deadline = time.monotonic() + WAIT
     while not condition():
@@ -54,7 +66,7 @@ def wait_until(condition):
 def program(source, ticket):
     """Runs Python source in another process, and kills that process at the end of the block."""
     with subprocess.Popen(
-        [sys.executable, "-u", "-c", textwrap.dedent(source)],
+        [sys.executable, "-u", "-c", in_store.preamble() + textwrap.dedent(source)],
         cwd=Path(__file__).parent,
         env={**os.environ, "ASPEN_TICKET": ticket},
         stdout=subprocess.PIPE,

@@ -6,6 +6,7 @@ import time
 import aspen
 import pytest
 from aspen import aio
+from in_store import STORE
 from support import Counter
 
 
@@ -24,7 +25,7 @@ def test_an_eviction_signed_offline(member, tmp_path):
         other.daemons.register("counter", Counter)
         pair = offline.admin.generate_key()
         assert pair.secret not in repr(pair)
-        other.admin.force("operators", required=1, keys=[pair.key])
+        other.store("").admin.force("operators", required=1, keys=[pair.key])
         with pytest.raises(aspen.PermissionDenied, match="signatures of 1"):
             other.admin.force("evict", "c")
         with pytest.raises(TypeError, match="dryrun"):
@@ -44,14 +45,14 @@ def test_asyncio_on_an_embedded_node(tmp_path):
     async def freeze():
         async with await aio.open(tmp_path) as node:
             pair = await node.admin.generate_key()
-            await node.admin.force("operators", required=1, keys=[pair.key])
+            await node.store("").admin.force("operators", required=1, keys=[pair.key])
             assert await node.admin.operators() == aspen.Operators(1, [pair.key])
             request = (await node.admin.force("freeze", duration=60, dry_run=True)).request
             assert (await node.admin.inspect(request)).arguments == "for 60 s"
             await node.admin.submit(request, [await node.admin.sign(request, pair.secret)])
             return [entry.action for entry in await node.admin.audit()]
 
-    assert asyncio.run(freeze()) == ["operators", "freeze"]
+    assert asyncio.run(freeze()) == (["freeze"] if STORE else ["operators", "freeze"])
 
 
 @pytest.mark.parametrize(

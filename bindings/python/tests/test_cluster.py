@@ -43,7 +43,7 @@ def test_a_transaction_and_what_was_before(cluster: Cluster) -> None:
         assert client.kv.get("lock", revision=taken.revision) == mine
         assert list(client.kv.range("lo", revision=taken.revision, stale=True)) == [mine]
         with pytest.raises(aspen.NotFound):
-            client.kv.put("lock", "mine", lease=77)
+            client.kv.put("lock", "mine", lease=taken.revision + 77)
 
 
 def test_asyncio_transactions(cluster: Cluster) -> None:

@@ -11,7 +11,8 @@ from typing import Any
 import aspen
 import pytest
 from aspen import aio
-from support import WAIT, wait_until
+from in_store import marked
+from support import WAIT, short, wait_until
 
 
 def test_a_drain_finishes_short_jobs_and_hands_back_long_ones(embedded: aspen.Node) -> None:
@@ -59,7 +60,7 @@ def test_closing_hands_back_running_jobs(tmp_path: Path, ending: str) -> None:
 
     asyncio.run(asyncio.run(start()).close())
     with aspen.open(tmp_path) as node:
-        info = node.jobs.get("k/1").info()
+        info = node.jobs.get(next(node.jobs.list("k")).id).info()
     assert (info.state, info.attempt, info.error) == ("ready", 0, "")
 
 
@@ -117,8 +118,8 @@ def test_a_timeout_names_what_the_job_waits_for(embedded: aspen.Node) -> None:
         assert jobs.resume("k")
         wait_until(lambda: first.info().state == "running")
         assert f"(pid {os.getpid()} on " in holdup(first)
-        assert "is busy with k/1" in holdup(second)
-        assert "its dependency k/1, which is running" in holdup(jobs.submit("other", after=[first]))
+        assert f"is busy with {first.id}" in holdup(second)
+        assert f"its dependency {first.id}, which is running" in holdup(jobs.submit("other", after=[first]))
         assert "delayed for another" in holdup(jobs.submit("k", delay=3600))
         finish.set()
         second.result(WAIT)
@@ -133,7 +134,7 @@ def test_a_list_has_a_limit_a_span_and_an_order(embedded: aspen.Node) -> None:
     jobs.submit_many("c", [0] * 300)
 
     def ids(*arguments: Any, **options: Any) -> list[str]:
-        return [info.id for info in jobs.list(*arguments, **options)]
+        return [short(info.id) for info in jobs.list(*arguments, **options)]
 
     assert ids(limit=3) == ["a/1", "b/1", "b/2"]
     assert ids(order="oldest", limit=4) == ["b/1", "a/1", "b/2", "c/1"]
@@ -156,7 +157,8 @@ def test_a_purge_frees_blobs_that_no_other_job_needs(embedded: aspen.Node) -> No
     waiting = jobs.submit("k")
     assert jobs.purge("k", "failed") == 0
     assert jobs.purge("k", before=own.finished + timedelta(milliseconds=1)) == 2
-    assert [embedded.blobs.stat(digest).pins for digest in (shared.result_blob, own.result_blob)] == [["k"], []]
+    pins = [embedded.blobs.stat(digest).pins for digest in (shared.result_blob, own.result_blob)]
+    assert pins == [[marked("k")], []]
     assert jobs.get(last.id).result(WAIT) == "a" * 100_000
     assert jobs.purge("k") == 1
     assert [info.id for info in jobs.list()] == [waiting.id]

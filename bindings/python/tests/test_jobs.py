@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 import aspen
 import pytest
 from aspen import aio
-from support import WAIT, wait_until
+from support import WAIT, short, unknown_number, wait_until
 
 
 def test_a_job_reports_its_result_progress_and_log(node):
@@ -17,7 +17,7 @@ def test_a_job_reports_its_result_progress_and_log(node):
         return payload * 2
 
     jobs = [node.jobs.submit("double", payload, dedup_id=str(payload)) for payload in (21, b"\xff", 21)]
-    assert [job.id for job in jobs] == ["double/1", "double/2", "double/1"]
+    assert [short(job.id) for job in jobs] == ["double/1", "double/2", "double/1"]
     with pytest.raises(aspen.DeadlineExceeded, match="it is ready, but kind double has no worker"):
         jobs[0].result(timeout=0.2)
     with node.jobs.worker("double", double):
@@ -36,12 +36,13 @@ def test_a_failed_job_is_inspectable_and_fails_its_dependents(embedded):
     retried, rejected = jobs.submit_many("fail", [False, True], backoff=0)
     dependent = jobs.submit("other", after=[retried])
     with jobs.worker("fail", fail):
-        for job, message in (retried, "after 3 attempts: ValueError: no"), (rejected, "2 failed: PermanentError: no"):
+        messages = "after 3 attempts: ValueError: no", f"{rejected.id} failed: PermanentError: no"
+        for job, message in zip((retried, rejected), messages, strict=True):
             with pytest.raises(aspen.RemoteError, match=message):
                 job.result(WAIT)
-    with pytest.raises(aspen.RemoteError, match="its dependency fail/1 failed"):
+    with pytest.raises(aspen.RemoteError, match=f"its dependency {retried.id} failed"):
         dependent.result(WAIT)
-    assert [info.id for info in jobs.list(state="failed")] == ["fail/1", "fail/2", "other/1"]
+    assert [short(info.id) for info in jobs.list(state="failed")] == ["fail/1", "fail/2", "other/1"]
 
 
 def test_a_cancellation_and_a_timeout_reach_the_handler(embedded):
@@ -55,7 +56,7 @@ def test_a_cancellation_and_a_timeout_reach_the_handler(embedded):
         job = embedded.jobs.submit("wait")
         assert started.wait(WAIT)
         assert [job.cancel(), job.cancel()] == [True, False]
-        with pytest.raises(aspen.Cancelled, match="wait/1 was cancelled"):
+        with pytest.raises(aspen.Cancelled, match=f"{job.id} was cancelled"):
             job.result(WAIT)
         with pytest.raises(aspen.RemoteError, match="timed out"):
             embedded.jobs.submit("wait", attempt_timeout=0.2, attempts_max=1).result(WAIT)
@@ -142,14 +143,14 @@ def test_a_schedule_and_a_hook_submit_jobs(node):
     for key in 'docs/"a"', b"docs/\xff", "other":
         node.kv.put(key, "v")
     wait_until(lambda: len(list(jobs.list("changed"))) == 2 and list(jobs.list("tick")))
-    first, second = (jobs.get(f"changed/{number}").info().payload for number in (1, 2))
+    first, second = (jobs.get(info.id).info().payload for info in jobs.list("changed"))
     assert (first["event"], first["key"], second["key_hex"]) == ("put", 'docs/"a"', "646f63732fff")
     assert first["revision"] < second["revision"]
     assert [(one.name, one.every, one.cron) for one in jobs.schedules()] == [
         ("default", 0.1, None),
         ("night", None, "@daily"),
     ]
-    assert (jobs.get("tick/1").info().priority, jobs.hooks()) == (-3, [("changed", "default", False, b"docs/")])
+    assert (next(jobs.list("tick")).priority, jobs.hooks()) == (-3, [("changed", "default", False, b"docs/")])
     for remove, kind in (jobs.unschedule, "tick"), (jobs.unhook, "changed"):
         remove(kind)
         with pytest.raises(aspen.NotFound):
@@ -161,7 +162,7 @@ def test_a_hook_reports_a_new_member(tmp_path):
         node.jobs.hook("members", members=True)
         with aspen.join(tmp_path / "b", "127.0.0.1:0", node.ticket()) as joiner:
             wait_until(lambda: list(node.jobs.list("members")))
-            change = node.jobs.get("members/1").info().payload
+            change = node.jobs.get(next(node.jobs.list("members")).id).info().payload
             assert (change["event"], change["added"], change["removed"]) == ("members", [joiner.id], [])
             assert set(change["members"]) == {node.id, joiner.id}
 
@@ -174,16 +175,16 @@ def test_cron_follows_a_zone_beyond_its_listed_transitions(embedded):
 
 
 def test_bad_input_names_its_cause(embedded):
-    jobs = embedded.jobs
+    jobs, unknown = embedded.jobs, f"k/{unknown_number(embedded)}"
     for call, message in [
         (lambda: jobs.submit("two words"), "job kind name"),
         (lambda: jobs.submit(""), "is empty"),
         (lambda: jobs.submit("k", priority=101), "-100 to 100"),
         (lambda: jobs.submit("k", bytes(2**20 + 1)), "blob's digest"),
         (lambda: jobs.submit_many("k", [1] * 1001), "at most 1000 jobs"),
-        (lambda: jobs.submit("k", after=["k/9"]), "dependency k/9 does not exist"),
+        (lambda: jobs.submit("k", after=[unknown]), f"dependency {unknown} does not exist"),
         (lambda: jobs.get("17").result(), "KIND/NUMBER"),
-        (lambda: jobs.get("k/1").logs(), "does not exist"),
+        (lambda: jobs.get(unknown).logs(), "does not exist"),
         (lambda: list(jobs.list(state="done")), "not a job state"),
         (lambda: jobs.schedule("k"), "either an interval or a cron"),
         (lambda: jobs.schedule("k", every=0.01), "at least 100 ms"),

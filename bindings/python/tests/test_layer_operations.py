@@ -2,6 +2,7 @@
 
 import aspen
 import pytest
+from in_store import marked
 from support import WAIT, rows
 
 
@@ -16,13 +17,13 @@ def holder(member, *allow):
 
 
 def test_pins_change_with_the_rest_of_a_batch_or_not_at_all(node):
-    digest = node.blobs.put(b"pack", pin="upload")
+    digest = node.blobs.put(b"pack", pin=marked("upload"))
     assert not node.kv.batch().check("row", aspen.PRESENT).pin(digest, "row").apply().succeeded
     with pytest.raises(aspen.NotFound, match="no blob 0000"):
         node.kv.batch().put("row", digest).pin(digest, "row").pin("0" * 64).apply()
-    assert (node.kv.get("row"), node.blobs.stat(digest).pins) == (None, ["upload"])
+    assert (node.kv.get("row"), node.blobs.stat(digest).pins) == (None, [marked("upload")])
     node.kv.batch().put("row", digest).pin(digest.upper(), "row").unpin(digest, "upload").apply()
-    assert (node.blobs.gc().blobs, node.blobs.stat(digest).pins) == (0, ["row"])
+    assert (node.blobs.gc().blobs, node.blobs.stat(digest).pins) == (0, [marked("row")])
     node.kv.transact(lambda txn: (txn.delete("row"), txn.pin(digest, "brief", ttl=1e-9), txn.unpin(digest, "row")))
     assert [node.blobs.gc(grace=3600).blobs, node.blobs.gc().blobs] == [0, 1]
 
@@ -73,7 +74,8 @@ def test_a_batch_needs_the_rights_of_a_pin(member):
             app.kv.batch().unpin(secret, "other/1").apply()
         app.kv.batch().pin(shared).apply()
         writer.kv.batch().pin(writer.blobs.put(b"own", pin="app/own", ttl=60), "app/own").apply()
-    assert [member.blobs.stat(digest).pins for digest in (secret, shared)] == [["other/1"], ["app/default", "public/1"]]
+    pins = [member.blobs.stat(digest).pins for digest in (secret, shared)]
+    assert pins == [["other/1"], [marked("app/default"), "public/1"]]
 
 
 def test_a_handler_sees_the_ticket_of_its_caller(member):

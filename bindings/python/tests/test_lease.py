@@ -122,7 +122,7 @@ class TestLeases:
         assert [change.existed for change in result.changes] == [True, True, False]
         assert list(lease.keys()) == [b"b"]
         with pytest.raises(aspen.NotFound):
-            kv.attach("a", 12345)
+            kv.attach("a", result.revision + 12345)
         lease.revoke()
         assert [entry.key for entry in kv.range()] == [b"a"]
 

@@ -11,6 +11,7 @@ from typing import Any
 
 import aspen
 import pytest
+from support import unknown_number
 from aspen import aio
 from cluster import SIZE, Cluster, wait_for_leader
 
@@ -185,7 +186,7 @@ class TestTransact:
             embedded.kv.transact(lambda tx: [tx.put(f"{i}", "v") for i in range(aspen.LIMITS["TRANSACTION_OPS"] + 1)])
         assert caught.value.applied == "no"
         with pytest.raises(aspen.NotFound):
-            embedded.kv.transact(lambda tx: tx.put("k", "v", lease=12345))
+            embedded.kv.transact(lambda tx: tx.put("k", "v", lease=unknown_number(embedded)))
 
     def test_an_async_function_is_refused_where_nobody_awaits_it(self, embedded: aspen.Node) -> None:
         async def fn(tx: aspen.Transaction) -> None:

@@ -5,6 +5,7 @@ import asyncio
 import aspen
 import pytest
 from aspen import aio
+from in_store import listed
 from support import WAIT, Counter, wait_until
 
 
@@ -49,10 +50,10 @@ def test_stopped_work_is_listed_and_stays_stopped_in_a_restored_network(admin, t
         with pytest.raises(aspen.PermissionDenied, match="was revoked"):
             lost.wait_revoked()
     assert sorted(admin.belongings(ticket), key=lambda one: one.kind == "daemon") == [
-        aspen.Belonging("schedule", "lost default", "stopped"),
-        aspen.Belonging("hook", "lost default", "stopped"),
-        aspen.Belonging("job", delayed.id, "cancelled"),
-        aspen.Belonging("daemon", "lost", "kept without timers and outputs"),
+        aspen.Belonging("schedule", listed("lost default"), "stopped"),
+        aspen.Belonging("hook", listed("lost default"), "stopped"),
+        aspen.Belonging("job", listed(delayed.id), "cancelled"),
+        aspen.Belonging("daemon", listed("lost"), "kept without timers and outputs"),
     ]
     before = len(list(admin.jobs.list("lost")))
     admin.backup(tmp_path / "backup")

@@ -119,20 +119,20 @@ def test_the_cluster_is_in_tables(embedded):
             raise failure
 
     with node.jobs.worker("flaky", flaky):
-        node.jobs.submit("flaky", 1, attempts_max=2).result(timeout=60)
-    node.jobs.submit("idle", 1)
+        (done := node.jobs.submit("flaky", 1, attempts_max=2)).result(timeout=60)
+    idle = node.jobs.submit("idle", 1)
     assert sql("select id, state, attempts from jobs") == [
-        ("flaky/1", "succeeded", 2),
-        ("idle/1", "ready", 0),
+        (done.id, "succeeded", 2),
+        (idle.id, "ready", 0),
     ]
     assert sql("select id from jobs where state = 'ready' and submitted_ms > 0") == [
-        ("idle/1",)
+        (idle.id,)
     ]
     assert sql(
-        "select id from jobs where state = 'odd' or id = 'idle/1' or kind = 'no such'"
-    ) == [("idle/1",)]
+        f"select id from jobs where state = 'odd' or id = '{idle.id}' or kind = 'no such'"
+    ) == [(idle.id,)]
     attempts = sql(
-        "select attempt, state, error like '%first try%' from job_attempts where job = 'flaky/1'"
+        f"select attempt, state, error like '%first try%' from job_attempts where job = '{done.id}'"
     )
     assert attempts == [(1, "failed", 1), (2, "succeeded", None)]
     assert sql("select name, succeeded, ready from job_kinds") == [

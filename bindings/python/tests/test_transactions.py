@@ -7,6 +7,7 @@ from typing import Any
 import aspen
 import pytest
 from aspen import ABSENT, PRESENT, Change, DeleteRangeResult, Entry, KeyRange, RangeResult, NestedResult
+from support import unknown_number
 
 
 def first(revision: int, key: bytes, value: bytes) -> Entry:
@@ -67,8 +68,8 @@ class TestBranches:
 
     def test_when_one_operation_cannot_be_carried_out_none_is(self, node: Any) -> None:
         with pytest.raises(aspen.NotFound) as caught:
-            node.kv.batch().put("a", "1").put("b", "1", lease=12345).apply()
-        assert caught.value.applied == "no" and "12345" in caught.value.message
+            node.kv.batch().put("a", "1").put("b", "1", lease=(unknown := unknown_number(node))).apply()
+        assert caught.value.applied == "no" and str(unknown) in caught.value.message
         assert node.kv.get("a") is None
 
 

@@ -10,6 +10,7 @@ import aspen
 import aspen.aio
 import pytest
 from aspen import Child, Supervisor
+from in_store import preamble
 from support import WAIT, Counter, wait_until
 
 
@@ -123,7 +124,7 @@ sys.stdin.read()
 def test_a_killed_owner_leaves_nothing(tmp_path):
     with aspen.found(tmp_path / "db", listen="127.0.0.1:0") as node:
         node.daemons.register("counter", Counter)
-        command = [sys.executable, "-c", OWNER, node.ticket()]
+        command = [sys.executable, "-c", preamble() + OWNER, node.ticket()]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as owner:
             job = node.jobs.get(owner.stdout.readline().strip())
             owner.kill()

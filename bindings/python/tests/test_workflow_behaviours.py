@@ -284,7 +284,7 @@ def test_a_replay_that_issues_another_command_pauses_before_any_effect(embedded,
         error = wait_paused(job)
     assert named in error
     assert f"{__file__}:" in error
-    assert [info.id for info in embedded.jobs.list()] == ["echo/1", job.id]
+    assert [info.id.partition("/")[0] for info in embedded.jobs.list()] == ["echo", job.id.partition("/")[0]]
     with embedded.jobs.workflow("flow", first, strict=True):
         job.retry()
         assert job.result(WAIT) == ["ada", 1]

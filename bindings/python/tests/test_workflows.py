@@ -66,7 +66,7 @@ def test_children_hold_no_slot_report_failures_and_end_with_their_parent(embedde
 
 def test_a_job_that_waits_for_its_own_full_worker_fails(embedded: aspen.Node) -> None:
     with embedded.jobs.worker("tree", lambda depth: depth and embedded.jobs.submit("tree", 0).result()):
-        with pytest.raises(aspen.RemoteError, match="tree/2 cannot start.*flow.child"):
+        with pytest.raises(aspen.RemoteError, match=r"tree/\d+ cannot start.*flow.child"):
             embedded.jobs.submit("tree", 1, attempts_max=1).result(WAIT)
 
 
@@ -117,7 +117,7 @@ def test_a_step_beside_one_that_fails_is_recorded_and_compensated(tmp_path: Path
                 failed.set()
 
         async with await aio.open(tmp_path) as node, node.jobs.workflow("trip", trip, strict=True):
-            with pytest.raises(aspen.RemoteError, match="1 failed: PermanentError: no"):
+            with pytest.raises(aspen.RemoteError, match=r"trip/\d+ failed: PermanentError: no"):
                 await (await node.jobs.submit("trip")).result(WAIT)
         assert undone == [7]
 
@@ -166,12 +166,13 @@ def test_a_version_is_false_only_for_runs_that_had_passed_it(embedded: aspen.Nod
 
 
 def test_a_result_that_has_no_space_says_so(embedded: aspen.Node) -> None:
-    embedded.kv.set_quota("large", bytes_max=50_000, covers="all")
+    blob_quotas = embedded.store("").kv
+    blob_quotas.set_quota("large", bytes_max=50_000, covers="all")
     with embedded.jobs.worker("large", lambda _: bytes(100_000)):
         job = embedded.jobs.submit("large")
         wait_until(lambda: job.info().note)
         with pytest.raises(aspen.DeadlineExceeded, match="its result waits for free space"):
             job.result(0.2)
-        embedded.kv.set_quota("large", bytes_max=2**30, covers="all")
+        blob_quotas.set_quota("large")
         assert job.result(WAIT) == bytes(100_000)
     assert job.info().note == ""
