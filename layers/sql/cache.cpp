@@ -24,7 +24,7 @@ std::string key_of(const Statement& statement, const Parameters& parameters, con
   encode(key, statement.text);
   encode(key, parameters.size());
   for (const Value& value : parameters) encode(key, value.cell());
-  for (const Strings* prefixes : {&query.access.keys, &query.access.logs}) {
+  for (const Strings* prefixes : {&query.access.keys, &query.access.logs, &query.access.store_logs}) {
     encode(key, prefixes->size());
     for (const std::string& prefix : *prefixes) encode(key, prefix);
   }

@@ -246,7 +246,8 @@ void list_services(Listing& out) {
 
 void list_endpoints(Listing& out) {
   Strings prefixes;
-  for (const auto& one : out.wait(out.node.ticket_prefixes("coordinate"))) prefixes.push_back(one.prefix);
+  for (const auto& one : out.wait(out.node.ticket_prefixes(out.node.name_in_store("coordinate"))))
+    prefixes.push_back(one.prefix);
   for (const Range& range : allowed_ranges(prefixes, "coordinate")) {
     for (const auto& one :
          out.wait(out.node.registry_lookup_prefix(range.start, {.include_unhealthy = true})))

@@ -1,5 +1,6 @@
 #include "layers/sql/federation.hpp"
 
+#include "layers/support/store_names.hpp"
 #include "layers/support/text.hpp"
 
 namespace sql {
@@ -167,7 +168,8 @@ class Caller {
   std::string task_text(const Statement& statement, const Slice* slice) const {
     std::string parameters;
     for (const Value& value : parameters_) encode(parameters, value.cell());
-    Json task = {{"query", statement.text},
+    Json task = {{"store", query_.access.store},
+                 {"query", statement.text},
                  {"parameters", layers::to_base64(parameters)},
                  {"historic", query_.historic},
                  {"snapshot", snapshot_json(query_.snapshot)},
@@ -189,12 +191,50 @@ class Caller {
     }
   }
 
+  aspen::RpcStream send_task(const std::string& server, const std::string& task) {
+    return receive(
+        query_.node.rpc_call_stream(federation_.service + "." + kTaskMethod, task, aspen::Encoding::kJson,
+                                    {.timeout = federation_.required ? 10s : 2s, .provider = server}),
+        server);
+  }
+
+  // The revision of a new read by that server.
+  uint64_t revision_at(const std::string& server) {
+    const Json task = {{"query", "select 1 from kv limit 1"},
+                       {"parameters", ""},
+                       {"historic", false},
+                       {"snapshot", snapshot_json({})},
+                       {"rows_max", 0},
+                       {"time_ns", query_.budget.time.count()},
+                       {"memory_max", 0},
+                       {"cache", false}};
+    for (const aspen::RpcStream stream = send_task(server, task.dump());;) {
+      const std::vector<aspen::RpcBody> parts = receive(stream.next(), server);
+      if (parts.empty()) throw Failover{"its reply ended early"};
+      for (const aspen::RpcBody& part : parts) {
+        if (part.encoding == aspen::Encoding::kRaw) continue;
+        const Json report = layers::parse_json(part.data);
+        return snapshot_of(field(report, "snapshot", snapshot_json({}))).revision.value_or(UINT64_MAX);
+      }
+    }
+  }
+
+  void check_store(const std::string& server, const Json& report) {
+    if (server == checked_) return;
+    const bool same = report.contains("store")
+                          ? report["store"] == query_.access.store
+                          : query_.access.store.empty() && layers::is_of_default_store(revision_at(server));
+    if (!same) throw Failover{"it may be reading another store; upgrade it"};
+    checked_ = server;
+  }
+
   // Returns true for the last.
-  bool take_report(const std::string& text, Slice* slice, uint64_t& rows_read) {
+  bool take_report(const std::string& server, const std::string& text, Slice* slice, uint64_t& rows_read) {
     Json report;
     uint64_t now_read = 0;
     try {
       report = layers::parse_json(text);
+      check_store(server, report);
       if (report.contains("error")) {
         const auto code = static_cast<Code>(field<int32_t>(report, "code"));
         Error error(code, field<std::string>(report, "error"));
@@ -220,12 +260,7 @@ class Caller {
   }
 
   void ask(const std::string& server, const Statement& statement, Slice* slice, Sink& sink) {
-    const aspen::RpcStream stream =
-        receive(query_.node.rpc_call_stream(federation_.service + "." + kTaskMethod,
-                                            task_text(statement, slice), aspen::Encoding::kJson,
-                                            {.timeout = federation_.required ? 10s : 2s, .provider = server}),
-                server);
-    if (std::ranges::count(tally_.servers, server) == 0) tally_.servers.push_back(server);
+    const aspen::RpcStream stream = send_task(server, task_text(statement, slice));
     std::string run;
     std::vector<Cell> row(statement.columns.size());
     for (uint64_t rows_read = 0;;) {
@@ -238,7 +273,8 @@ class Caller {
           query_.release(run.append(part.data).size());
           continue;
         }
-        const bool done = take_report(part.data, slice, rows_read);
+        const bool done = take_report(server, part.data, slice, rows_read);
+        if (std::ranges::count(tally_.servers, server) == 0) tally_.servers.push_back(server);
         for (std::string_view rows = run; !rows.empty(); sink.row(row)) decode(rows, row);
         run.clear();
         if (done) return;
@@ -251,6 +287,7 @@ class Caller {
   const Parameters& parameters_;
   Query& query_;
   Tally& tally_;
+  std::string checked_;  // a server that is known to read this store
   std::string last_failure_ =
       "no SQL server is reachable; start `aspen sql serve`, or let the query run in the caller";
 };
@@ -271,6 +308,7 @@ class Reporter : public Sink {
     for (size_t at = 0; at < run_.size(); at += kRpcPartBytesMax)
       call_.send(run_.substr(at, kRpcPartBytesMax));
     run_.clear();
+    json["store"] = query_.access.store;
     json["snapshot"] = snapshot_json(query_.snapshot), json["rows_read"] = query_.rows_read;
     call_.send(layers::json_reply(json));
     reported_ = Clock::now();
@@ -288,13 +326,37 @@ uint64_t lesser_limit(uint64_t a, uint64_t b) {
   return a == 0 || b == 0 ? a + b : std::min(a, b);
 }
 
+bool may_read_a_named_store(const aspen::Call& call, Query& query) {
+  try {
+    const auto readable = [&](const aspen::StoreInfo& store) {
+      return !call.prefixes(layers::StoredName{"kv-read", store.name}.marked()).empty();
+    };
+    return std::ranges::any_of(query.wait(query.node.store_list(), "the list of stores"), readable);
+  } catch (const Error& error) {
+    if (error.code != Code::kUnsupported) throw;
+    return false;
+  }
+}
+
+// After either refusal the caller runs the query itself.
+void check_task_store(const aspen::Call& call, const Json& task, Query& query) {
+  if (!task.contains("store") && may_read_a_named_store(call, query))
+    throw Error(Code::kUnsupported, "the caller does not say which store it means; upgrade it");
+  if (field<std::string>(task, "store", "") != query.access.store)
+    throw Error(Code::kUnsupported, "the server reads another store");
+}
+
 void run_served(const aspen::Call& call, const Json& task, const Access& own, Query& query,
                 Connection& connection, Cache& cache) {
+  check_task_store(call, task, query);
   const auto statement = connection.prepare(field<std::string>(task, "query"));
+  const auto has_all = [&](Strings Access::* prefixes) {
+    return std::ranges::all_of(query.access.*prefixes,
+                               [&](const std::string& one) { return covers(own.*prefixes, one); });
+  };
   for (const int scan : statement->scans) {
-    const auto prefixes = (scan & kScanLog) != 0 ? &Access::logs : &Access::keys;
-    if (!std::ranges::all_of(query.access.*prefixes,
-                             [&](const std::string& one) { return covers(own.*prefixes, one); }))
+    if ((scan & kScanLog) != 0 ? !has_all(&Access::logs) || !has_all(&Access::store_logs)
+                               : !has_all(&Access::keys))
       throw Error(Code::kUnsupported, "the server's ticket allows less than the caller's");
   }
   Parameters parameters;
@@ -304,7 +366,7 @@ void run_served(const aspen::Call& call, const Json& task, const Access& own, Qu
   query.serving = query.read_nearest = true;
   query.snapshot = snapshot_of(field<Json>(task, "snapshot"));
   query.historic = field<bool>(task, "historic") && query.snapshot.revision;
-  std::erase_if(query.snapshot.logs, [&](const auto& log) { return !covers(query.access.logs, log.first); });
+  std::erase_if(query.snapshot.logs, [&](const auto& log) { return !query.access.reads_log(log.first); });
   Slice slice;
   if (task.contains("from")) {
     slice = {position_of(task.at("from")), std::max<uint64_t>(field<uint64_t>(task, "slice_rows"), 1)};
@@ -403,13 +465,15 @@ uint64_t serve_task(aspen::Call& call, const aspen::Node& node, const Access& ow
       lesser_limit(field<uint64_t>(task, "time_ns"), static_cast<uint64_t>(limits.time.count()));
   const Budget budget{aspen::Duration(time_ns), lesser_limit(field<uint64_t>(task, "rows_max"), limits.rows),
                       lesser_limit(field<uint64_t>(task, "memory_max"), limits.memory)};
-  Query query(node, {call.prefixes("kv-read"), call.prefixes("log-read")}, budget, call.stop_token());
+  const auto prefixes = [&](const std::string& permission) { return call.prefixes(permission); };
+  Query query(node, Access::of(node, prefixes), budget, call.stop_token());
   try {
     run_served(call, task, own, query, connection, cache);
   } catch (const Error& error) {
     if (call.cancelled()) return query.rows_read;
     call.send(layers::json_reply(
-        {{"error", error.what()},
+        {{"store", own.store},
+         {"error", error.what()},
          {"code", static_cast<int32_t>(error.code)},
          {"capped", budget.rows != task.at("rows_max") || budget.memory != task.at("memory_max")},
          {"oldest_revision", error.oldest_revision}}));

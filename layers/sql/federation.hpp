@@ -4,6 +4,9 @@
 // parts of encoded rows, each run of which ends with a JSON report. A report has the snapshot that the rows
 // came from, so after a failure another server, or the caller itself, can repeat the task with the same
 // result.
+//
+// Tasks and reports name their store. Those of earlier releases do not, and their servers offer the default
+// store's service whichever store they read.
 #pragma once
 
 #include "layers/sql/cache.hpp"

@@ -133,7 +133,7 @@ class Layer {
                 parsed_setting(start, "memory_max", layers::parse_size)},
         slice_rows_(std::max<uint64_t>(parsed_setting(start, "slice_rows", layers::parse_count), 1)),
         prefix_(start.setting("prefix")),
-        servers_(start.setting("service")),
+        servers_(node_.name_in_store(start.setting("service"))),
         cache_(parsed_setting(start, "cache_bytes", layers::parse_size)),
         queries_(start.metric("queries_total")),
         rows_read_(start.metric("rows_read_total")),

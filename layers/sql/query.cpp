@@ -1,5 +1,7 @@
 #include "layers/sql/query.hpp"
 
+#include "layers/support/store_names.hpp"
+
 namespace sql {
 namespace {
 
@@ -16,8 +18,19 @@ Extent extent_of(const aspen::LogInfo& info) {
 
 }  // namespace
 
+Access Access::of(const aspen::Node& node, const Prefixes& prefixes) {
+  Access access{node.store_name(), prefixes(node.name_in_store("kv-read")), prefixes("log-read"), {}};
+  if (!access.store.empty()) access.store_logs = prefixes(node.name_in_store("log-read"));
+  return access;
+}
+
 Access Access::of(const aspen::Node& node) {
-  return {own_prefixes(node, "kv-read"), own_prefixes(node, "log-read")};
+  return of(node, [&](const std::string& permission) { return own_prefixes(node, permission); });
+}
+
+bool Access::reads_log(const std::string& name) const {
+  const auto log = layers::StoredName::of(name);
+  return log.store.empty() ? covers(logs, name) : log.store == store && covers(store_logs, log.name);
 }
 
 bool covers(const Strings& prefixes, std::string_view name) {
@@ -82,9 +95,12 @@ void Query::fail(const Error& error, std::string_view source) {
 
 const Extent& Query::log(const std::string& name) {
   if (const auto found = snapshot.logs.find(name); found != snapshot.logs.end()) return found->second;
+  if (const std::string store = layers::StoredName::of(name).store; !store.empty() && store != access.store)
+    throw Error(Code::kInvalidArgument, "the log `" + name + "` belongs to another store; query that store");
   Extent extent;
   try {
-    if (!snapshot.all_logs) extent = extent_of(wait(node.event_log_get(name), "the log `" + name + "`"));
+    if (!snapshot.all_logs && access.reads_log(name))
+      extent = extent_of(wait(node.event_log_get(name), "the log `" + name + "`"));
   } catch (const Error& error) {
     // No log can have a name that the engine refuses.
     if (error.code != Code::kNotFound && error.code != Code::kInvalidArgument) throw;
@@ -96,7 +112,7 @@ const std::map<std::string, Extent>& Query::logs() {
   for (std::string after; !snapshot.all_logs;) {
     const std::vector<aspen::LogInfo> page = wait(node.event_log_list(after), "the list of logs");
     for (const aspen::LogInfo& info : page) {
-      if (covers(access.logs, info.name)) snapshot.logs.try_emplace(info.name, extent_of(info));
+      if (access.reads_log(info.name)) snapshot.logs.try_emplace(info.name, extent_of(info));
       after = info.name;
     }
     snapshot.all_logs = page.empty();

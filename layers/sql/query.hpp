@@ -12,10 +12,18 @@ namespace sql {
 
 using Clock = std::chrono::steady_clock;
 
-// The prefixes of kv-read and log-read.
+// The prefixes of kv-read and log-read that hold in a store. A query reads the node's logs and those of its
+// own store.
 struct Access {
+  using Prefixes = std::function<Strings(const std::string& permission)>;
+  static Access of(const aspen::Node& node, const Prefixes& prefixes);
+  // Of the node's own ticket.
   static Access of(const aspen::Node& node);
-  Strings keys, logs;
+
+  bool reads_log(const std::string& name) const;
+
+  std::string store;
+  Strings keys, logs, store_logs;
 };
 bool covers(const Strings& prefixes, std::string_view name);
 

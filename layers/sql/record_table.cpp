@@ -17,8 +17,10 @@ class RecordCursor : public Cursor {
         offsets_(integer_interval(pushdown, 1)),
         times_(integer_interval(pushdown, 2)),
         first_size_(first_page_size(pushdown)) {
-    const Ranges ranges = intersection(text_ranges(pushdown, 0, kLogNameBytesMax),
-                                       allowed_ranges(query.access.logs, "log-read"));
+    Strings allowed = query.access.logs;
+    allowed.insert(allowed.end(), query.access.store_logs.begin(), query.access.store_logs.end());
+    const Ranges ranges =
+        intersection(text_ranges(pushdown, 0, kLogNameBytesMax), allowed_ranges(allowed, "log-read"));
     if (std::ranges::all_of(ranges, &Range::is_point)) {
       for (const Range& range : ranges) add(range.start, query.log(range.start));
     } else {
