@@ -42,6 +42,10 @@ class AccessLog {
   std::thread thread_;
 };
 
+inline auto create_access_log(const aspen::Node& node, const Place& place, const Deadline& deadline) {
+  return node.event_log_configure(place.log(), {.timeout = deadline.left(), .bytes_max = uint64_t{1} << 30U});
+}
+
 // Whether a write was refused for lack of disk space or quota.
 inline bool means_full(const aspen::Error& error) {
   return error.code == Code::kOverloaded || error.code == Code::kQuotaExceeded;

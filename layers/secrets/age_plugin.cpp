@@ -83,10 +83,13 @@ struct AgeKey {
     AgeKey key;
     if (!std::getline(std::getline(std::getline(stream, key.prefix), key.path), key.fingerprint))
       fail(Code::kInvalidArgument, "that recipient or identity was not made by `aspen secret age-identity`");
+    std::getline(stream, key.store);
     return key;
   }
 
-  string lines() const { return prefix + '\n' + path + '\n' + fingerprint; }
+  string lines() const {
+    return prefix + '\n' + path + '\n' + fingerprint + (store.empty() ? "" : '\n' + store);
+  }
   // Leaves out the fingerprint, so that a newer identity of the same key opens older files.
   string tag() const {
     return to_bare_base64(derive(string(kKeyBytes, '\0'), prefix + '\n' + path).substr(0, 6));
@@ -94,7 +97,7 @@ struct AgeKey {
 
   // Keys of several prefixes may be used in one run, so each prefix gets a load of its own.
   Json call(const Shell& shell, const string& method, Json request) const {
-    const aspen::Node node = shell.command.connect();
+    const aspen::Node node = store.empty() ? shell.command.connect() : shell.command.connect().store(store);
     const string alias = "secrets_" + layers::to_hex(derive(string(kKeyBytes, '\0'), prefix).substr(0, 8));
     node.plugin_load("secrets", {.settings = {{"prefix", prefix}}, .alias = alias}).get();
     const auto [vault, name] = split_path(path);
@@ -106,6 +109,7 @@ struct AgeKey {
   string prefix;
   string path;
   string fingerprint;
+  string store;  // empty: that of ASPEN_STORE
 };
 
 std::vector<AgeKey> keys_among(const std::vector<Stanza>& stanzas) {
@@ -173,7 +177,8 @@ void print_identity(Shell& shell) {
   // Checks the key and the right to use it, and creates the key if the ticket may.
   shell.call_on("encrypt", {{"plaintext", ""}});
   const AgeKey key{shell.prefix(), shell.path,
-                   shell.call("info", {{"vault", split_path(shell.path).first}}).at("fingerprint")};
+                   shell.call("info", {{"vault", split_path(shell.path).first}}).at("fingerprint"),
+                   shell.command.connect().store_name()};
   const string recipient = to_bech32(kRecipientLabel, key.lines()),
                identity = to_bech32(kIdentityLabel, key.lines());
   shell.print({{"recipient", recipient}, {"identity", identity}},

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "layers/support/json.hpp"
+#include "layers/support/store_names.hpp"
 #include "layers/support/text.hpp"
 
 namespace secrets {
@@ -55,18 +56,20 @@ inline string end_of(const string& prefix) {
 
 // The names of a vault's keys, service and log.
 struct Place {
-  Place(const string& prefix, const string& vault)
-      : name(checked_word(vault, "a vault")), root(prefix + vault + '/') {}
+  Place(string store_name, const string& prefix, const string& vault)
+      : store(std::move(store_name)), name(checked_word(vault, "a vault")), root(prefix + vault + '/') {}
 
   string vault_key() const { return root + "vault"; }
   // Written or deleted by every change that a keeper's cache must see. One range reads both keys.
   string changed_key() const { return root + "vault.changed"; }
   // Rights name other keys under `root`, so that a right gives no access to a row.
   string rows() const { return root + "rows/"; }
-  string service() const { return root + "keeper"; }
-  string log() const { return root + "access"; }
+  string in_store(string outside) const { return layers::StoredName{std::move(outside), store}.marked(); }
+  string service() const { return in_store(root + "keeper"); }
+  string log() const { return in_store(root + "access"); }
   string title() const { return "the vault `" + name + "`"; }
 
+  string store;
   string name;
   string root;
 };

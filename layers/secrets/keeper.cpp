@@ -19,12 +19,17 @@ aspen::Strings texts_of(const std::vector<aspen::AllowedPrefix>& allowed) {
 
 aspen::Service serve_if_allowed(const aspen::Node& node, const Place& place, const Deadline& deadline) {
   for (const auto& [permission, name] :
-       {std::pair("kv-read", place.root), {"kv-write", place.root}, {"log-write", place.log()}}) {
+       {std::pair("kv-read", place.root), {"kv-write", place.root}, {"log-write", place.root + "access"}}) {
     const auto covers = [&name = name](const string& prefix) { return name.starts_with(prefix); };
-    if (!std::ranges::any_of(texts_of(node.ticket_prefixes(permission).get()), covers)) {
-      fail(Code::kPermissionDenied, string("a keeper's ticket needs ") + permission + ':' + name +
-                                        "; `aspen secret ticket --keeper` makes one");
+    if (!std::ranges::any_of(texts_of(node.ticket_prefixes(place.in_store(permission)).get()), covers)) {
+      fail(Code::kPermissionDenied, string("a keeper's ticket needs ") + permission + ':' +
+                                        place.in_store(name) + "; `aspen secret ticket --keeper` makes one");
     }
+  }
+  // Earlier releases logged a named store's vault in the default store's log, so it may have none yet.
+  if (!place.store.empty()) {
+    const auto log = node.event_log_get(place.log(), {.timeout = deadline.left()}).result();
+    if (!log && log.error().code == Code::kNotFound) create_access_log(node, place, deadline).get();
   }
   const aspen::ServeOptions options{
       .timeout = deadline.left(), .concurrency_max = kRequestsMax, .queue_max = kRequestsMax};
@@ -223,8 +228,8 @@ void Keeper::find_rights(Calls& calls) {
     std::shared_ptr<const Rights> rights{};
   };
   const auto ask = [this](const Call& call) {
-    return Caller{service_.caller_prefixes(call.rpc->id, "kv-read"),
-                  service_.caller_prefixes(call.rpc->id, "kv-write")};
+    return Caller{service_.caller_prefixes(call.rpc->id, place_.in_store("kv-read")),
+                  service_.caller_prefixes(call.rpc->id, place_.in_store("kv-write"))};
   };
   std::map<string_view, Caller> callers;
   for (const auto& call : calls) {

@@ -13,7 +13,7 @@ struct Right {
   const char* area;
 
   string text(const Place& place, const string& name) const {
-    return (write ? "kv-write:" : "kv-read:") + place.root + area + name;
+    return place.in_store((write ? "kv-write:" : "kv-read:") + place.root + area + name);
   }
 };
 

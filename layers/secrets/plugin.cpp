@@ -69,7 +69,7 @@ class Secrets {
     const std::lock_guard lock(mutex_);
     if (const auto found = clients_.find(vault); found != clients_.end()) return found->second;
     if (clients_.size() == kClientsMax) fail(Code::kLimitExceeded, "a node uses at most 4,096 vaults");
-    auto made = std::make_shared<Client>(call.node, Place(prefix_, vault));
+    auto made = std::make_shared<Client>(call.node, Place(call.node.store_name(), prefix_, vault));
     return clients_[vault] = std::move(made);
   }
 

@@ -31,20 +31,21 @@ std::vector<TicketOption> ticket_options() {
 }
 
 void make_ticket(Shell& shell) {
-  const Place place(shell.prefix(), shell.vault());
+  const Place place(layers::store_of_command(), shell.prefix(), shell.vault());
   aspen::Strings allow;
   for (const TicketOption& option : ticket_options()) {
     for (const string& names : shell.take<aspen::Strings>(option.name)) {
       for (const Right right : option.rights) allow.push_back(right.text(place, names));
     }
   }
-  if (!allow.empty()) allow.insert(allow.end(), {"call:" + place.service(), "kv-read:" + place.vault_key()});
+  if (!allow.empty())
+    allow.insert(allow.end(), {"call:" + place.service(), place.in_store("kv-read:" + place.vault_key())});
   if (shell.take<bool>("keeper")) {
-    allow.insert(allow.end(), {"serve:" + place.service(), "kv-read:" + place.root, "kv-write:" + place.root,
-                               "log-write:" + place.log()});
+    allow.insert(allow.end(), {"serve:" + place.service(), place.in_store("kv-read:" + place.root),
+                               place.in_store("kv-write:" + place.root), "log-write:" + place.log()});
   }
   if (allow.empty()) throw aspen::UsageError("give the ticket a right, such as --read db/");
-  allow.push_back("kv-read:" + shell.prefix() + ".plugin");
+  allow.push_back(place.in_store("kv-read:" + shell.prefix() + ".plugin"));
   for (const string& other : shell.take<aspen::Strings>("allow")) allow.push_back(other);
   const aspen::TicketOptions options{
       .timeout = shell.command.timeout, .valid = shell.take<int64_t>("valid") * 1s, .allow = allow};

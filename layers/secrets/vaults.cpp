@@ -6,8 +6,6 @@
 namespace secrets {
 namespace {
 
-constexpr uint64_t kLogBytesByDefault = uint64_t{1} << 30U;
-
 std::optional<aspen::Entry> read_key(const VaultCall& request, const string& key) {
   return request.call.wait(request.call.node.kv_get(key, {.timeout = request.deadline.left()}));
 }
@@ -60,9 +58,7 @@ Json init_vault(const VaultCall& request) {
   }
   Keyring keyring(place);
   const HolderKey key = keyring.add_holder("keeper"), recovery = keyring.add_holder("recovery");
-  const aspen::EventLogConfigureOptions retention{.timeout = request.deadline.left(),
-                                                  .bytes_max = kLogBytesByDefault};
-  request.call.wait(request.call.node.event_log_configure(place.log(), retention));
+  request.call.wait(create_access_log(request.call.node, place, request.deadline));
   log_change(request, "init", "");
   if (!replace_row(request, aspen::If::absent(), keyring)) exists();
   return {{"key", key.text()}, {"recovery_key", recovery.text()}, {"fingerprint", keyring.fingerprint()}};

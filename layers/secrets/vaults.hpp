@@ -6,7 +6,7 @@
 namespace secrets {
 
 struct VaultCall {
-  Place place() const { return {prefix, field<string>(body, "vault")}; }
+  Place place() const { return {call.node.store_name(), prefix, field<string>(body, "vault")}; }
 
   const aspen::PluginCall& call;
   const string& prefix;

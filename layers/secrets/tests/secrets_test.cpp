@@ -47,7 +47,7 @@ struct Keys : testing::Test {
   Keys() { start_crypto(); }
   VaultRow row_of(const string& text) const { return {place, aspen::Entry{"", text}}; }
 
-  const Place place{"secrets/", "v"};
+  const Place place{"", "secrets/", "v"};
   Keyring keyring{place};
 };
 
