@@ -14,8 +14,10 @@ int repo_command(aspen::PluginCommand& command);
 int issue_command(aspen::PluginCommand& command);
 int patch_command(aspen::PluginCommand& command);
 
-// The repository's name in aspen://[TICKET/]NAME[?prefix=PREFIX]. The other parts apply to the command.
-string use_url(aspen::PluginCommand& command, const string& url);
+// The repository at aspen://[TICKET/]NAME[?prefix=PREFIX][&store=STORE]. The ticket and the prefix also apply
+// to the command.
+Repository open_url(aspen::PluginCommand& command, const string& url);
+string url_of(const Repository& repository);
 
 // --key and --author.
 void add_signer_options(layers::Cli::Command& command, Signer& signer);

@@ -13,6 +13,8 @@ constexpr size_t kGatePartBytes = 256 << 10;
 constexpr uint32_t kGatePushesMax = 16;
 constexpr uint32_t kGateWaitingMax = 256;
 constexpr std::chrono::minutes kGatePauseMax{5};
+// Gates of earlier releases offer only `push`, under the default store's name whichever store they serve.
+constexpr const char* kPushInStore = "push_in_store";
 
 // Feeds the parts of a request into a pipe, from which git reads.
 void receive_parts(const Repository& repository, Push& push, aspen::Parts& parts, const Strings& writable) {
@@ -42,7 +44,7 @@ Json answer_push(Forge forge, aspen::Call& call, aspen::Parts& parts) {
   forge.stop = call.stop_token();
   const Json head = layers::parse_json(parts.read(kGatePauseMax).value_or(aspen::RpcBody{}).data);
   const Repository repository(forge, field<string>(head, "repo"), field<string>(head, "repo_id"));
-  if (!call.allows("kv-read", repository.key("")))
+  if (!call.allows(forge.node.name_in_store("kv-read"), repository.key("")))
     throw Error(Code::kPermissionDenied, "the ticket may not read the repository " + repository.name);
   Push push{{}, field<bool>(head, "atomic")};
   for (const Strings& update : field<std::vector<Strings>>(head, "updates")) {
@@ -50,7 +52,7 @@ Json answer_push(Forge forge, aspen::Call& call, aspen::Parts& parts) {
       throw Error(Code::kInvalidArgument, "a push has at most 5000 updates, each a ref and two ids");
     push.updates.push_back({update[0], update[1], update[2]});
   }
-  const Strings writable = call.prefixes("kv-write");
+  const Strings writable = call.prefixes(forge.node.name_in_store("kv-write"));
   if (field<bool>(head, "pack")) {
     receive_parts(repository, push, parts, writable);
   } else {
@@ -61,6 +63,17 @@ Json answer_push(Forge forge, aspen::Call& call, aspen::Parts& parts) {
   return {{"refusals", refusals}};
 }
 
+// An earlier release's gate is the last resort. One of another store refuses the repository's id.
+string gate_target(const Forge& forge) {
+  const string name = gate_name(forge);
+  const auto is_current = [&](const aspen::ServiceInfo& service) {
+    return service.name == name && std::ranges::count(service.methods, kPushInStore) > 0;
+  };
+  const bool current = forge.node.store_name().empty() &&
+                       std::ranges::any_of(forge.node.rpc_services({forge.timeout}).get(), is_current);
+  return name + "." + (current ? kPushInStore : "push");
+}
+
 void push_through_gate(const Repository& repository, const Snapshot& snapshot, Push& push) {
   const Forge& forge = repository.forge;
   Json head{{"repo", repository.name},
@@ -69,8 +82,7 @@ void push_through_gate(const Repository& repository, const Snapshot& snapshot, P
             {"pack", push.pack >= 0}};
   for (const Update& update : push.updates)
     head["updates"].push_back(Strings{update.ref, update.old_id, update.new_id});
-  auto opened =
-      forge.node.rpc_open(gate_name(forge) + ".push", false, {.duration_max = kGitTimeMax}).result();
+  auto opened = forge.node.rpc_open(gate_target(forge), false, {.duration_max = kGitTimeMax}).result();
   if (!opened) {
     throw Error(opened.error().code,
                 "this ticket pushes through `aspen repo serve`, which must be running: " +
@@ -91,7 +103,7 @@ void push_through_gate(const Repository& repository, const Snapshot& snapshot, P
 }  // namespace
 
 string gate_name(const Forge& forge) {
-  return forge.prefix + "_gate";
+  return forge.node.name_in_store(forge.prefix + "_gate");
 }
 
 aspen::Server serve_gate(const Forge& forge) {
@@ -102,7 +114,7 @@ aspen::Server serve_gate(const Forge& forge) {
       return layers::json_reply({{"error", explain(error)}, {"code", static_cast<int>(error.code)}});
     }
   };
-  return forge.node.serve(gate_name(forge), {{"push", push}},
+  return forge.node.serve(gate_name(forge), {{"push", push}, {kPushInStore, push}},
                           {.concurrency_max = kGatePushesMax, .queue_max = kGateWaitingMax});
 }
 

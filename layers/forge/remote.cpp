@@ -106,9 +106,21 @@ int serve_fetch(const Repository& repository, const string& service) {
 
 }  // namespace
 
-string use_url(aspen::PluginCommand& command, const string& url) {
-  constexpr std::string_view kScheme = "aspen://", kPrefix = "?prefix=";
-  string name = url.starts_with(kScheme) ? url.substr(kScheme.size()) : url;
+string url_of(const Repository& repository) {
+  const Forge& forge = repository.forge;
+  string query = forge.prefix == "forge/" ? "" : "?prefix=" + forge.prefix;
+  if (const string store = forge.node.store_name(); !store.empty())
+    query += (query.empty() ? "?store=" : "&store=") + store;
+  return "aspen://" + repository.name + query;
+}
+
+Repository open_url(aspen::PluginCommand& command, const string& url) {
+  constexpr std::string_view kScheme = "aspen://", kPrefix = "?prefix=", kStore = "?store=";
+  string name = url.starts_with(kScheme) ? url.substr(kScheme.size()) : url, store;
+  if (const size_t query = std::min(name.find(kStore), name.find("&store=")); query != string::npos) {
+    store = name.substr(query + kStore.size());
+    name.resize(query);
+  }
   if (const size_t query = name.find(kPrefix); query != string::npos) {
     command.settings["prefix"] = name.substr(query + kPrefix.size());
     name.resize(query);
@@ -118,7 +130,7 @@ string use_url(aspen::PluginCommand& command, const string& url) {
     setenv("ASPEN_TICKET", name.substr(0, slash).c_str(), 1);
     name.erase(0, slash + 1);
   }
-  return name;
+  return {open_forge(command, store), name};
 }
 
 int remote_helper(aspen::PluginCommand& command) {
@@ -128,14 +140,14 @@ int remote_helper(aspen::PluginCommand& command) {
                  "The ticket is in ASPEN_TICKET.\n";
     return command.arguments == Strings{"--help"} || command.arguments == Strings{"-h"} ? 0 : 2;
   }
-  const string name = use_url(command, command.arguments[1]);
+  const string& url = command.arguments[1];
   for (string line; !(line = read_helper_line()).empty();) {
     if (line == "capabilities") {
       send_to_git("connect\n\n");
     } else if (line == "connect git-receive-pack") {
-      return serve_push(Repository(open_forge(command), name));
+      return serve_push(open_url(command, url));
     } else if (line == "connect git-upload-pack" || line == "connect git-upload-archive") {
-      return serve_fetch(Repository(open_forge(command), name), line.substr(line.find('-') + 1));
+      return serve_fetch(open_url(command, url), line.substr(line.find('-') + 1));
     } else {
       throw Error(Code::kProtocol, "git sent the unknown command " + in_quotes(line));
     }

@@ -52,10 +52,7 @@ class RepoCommand {
         .argument("NAME", name_, "the repository");
   }
 
-  Repository repository() {
-    const string name = use_url(command_, name_);
-    return {open_forge(command_), name};
-  }
+  Repository repository() { return open_url(command_, name_); }
 
   void add_maintainer_commands() {
     layers::Cli::Command group = cli_.command("maintainer", "manage the SSH keys whose approvals count");
@@ -82,8 +79,7 @@ class RepoCommand {
 
   int create(const Repository& repository) {
     repository.create(branch_.empty() ? "main" : branch_, description_ == kNotGiven ? "" : description_);
-    const string& prefix = repository.forge.prefix;
-    return report(repository, "aspen://" + repository.name + (prefix == "forge/" ? "" : "?prefix=" + prefix));
+    return report(repository, url_of(repository));
   }
 
   int list() const {
@@ -179,6 +175,7 @@ class RepoCommand {
                   "blob-read:" + repository.key(""), "subscribe:" + repository.key("")};
     for (const string& name : writable_names())
       allow.push_back("kv-write:" + repository.key("write/" + name));
+    for (string& entry : allow) entry = forge.node.name_in_store(entry);
     if (role_ != "read") allow.push_back("call:" + gate_name(forge));
     repository.read_meta();
     const string made =

@@ -117,10 +117,12 @@ fs::path cache_directory(const string& setting) {
   return fs::path(home) / ".cache/aspen/forge";
 }
 
-Forge open_forge(const aspen::PluginCommand& command) {
+Forge open_forge(const aspen::PluginCommand& command, const string& store) {
+  const aspen::Node node = store.empty() ? command.connect() : command.connect().store(store);
+  node.plugin_load("forge", {.timeout = command.timeout, .settings = command.settings}).get();
   aspen::Headers settings = command.settings;
   settings.emplace("prefix", "forge/");
-  return {command.load(), settings["prefix"], cache_directory(settings["cache"]), command.timeout};
+  return {node, settings["prefix"], cache_directory(settings["cache"]), command.timeout};
 }
 
 bool Meta::protects(const string& ref) const {
@@ -311,7 +313,8 @@ bool covers(const Strings& prefixes, const string& name) {
 
 Strings own_prefixes(const aspen::Node& node, const char* permission) {
   Strings all;
-  for (const aspen::AllowedPrefix& one : node.ticket_prefixes(permission).get()) all.push_back(one.prefix);
+  for (const aspen::AllowedPrefix& one : node.ticket_prefixes(node.name_in_store(permission)).get())
+    all.push_back(one.prefix);
   return all;
 }
 

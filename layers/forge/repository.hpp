@@ -27,8 +27,8 @@ struct Forge {
 
 // The setting, or else the user's cache directory.
 fs::path cache_directory(const string& setting);
-// Connects, and starts the plug-in.
-Forge open_forge(const aspen::PluginCommand& command);
+// Connects, and starts the plug-in. Without a `store`, it uses the command's.
+Forge open_forge(const aspen::PluginCommand& command, const string& store = {});
 
 struct Pack {
   string digest;
@@ -65,8 +65,8 @@ class Repository {
   const string name;
 
   string key(const string& rest) const { return forge.prefix + name + "/" + rest; }
-  string pin() const { return key("packs"); }
-  string channel() const { return key("pushes"); }
+  string pin() const { return forge.node.name_in_store(key("packs")); }
+  string channel() const { return forge.node.name_in_store(key("pushes")); }
   string queue() const { return forge.prefix + ".pushes"; }
 
   void create(const string& default_branch, const string& description) const;
@@ -102,6 +102,7 @@ Json describe(const string& name, const Meta& meta);
 std::vector<Json> list_repositories(const Forge& forge, const string& after, size_t limit);
 // Whether one of the prefixes of a permission covers the name.
 bool covers(const Strings& prefixes, const string& name);
+// Those that hold in the node's store.
 Strings own_prefixes(const aspen::Node& node, const char* permission);
 
 }  // namespace forge

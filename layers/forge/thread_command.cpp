@@ -122,10 +122,7 @@ class ThreadCommand {
     if (url.starts_with("aspen://") && patches_) connect(url);
     clone_->fetch();
   }
-  void connect(const string& url) {
-    const string name = use_url(command_, url);
-    repository_.emplace(open_forge(command_), name);
-  }
+  void connect(const string& url) { repository_.emplace(open_url(command_, url)); }
 
   Json read(const std::function<Json(Threads&, const Repository*)>& look) {
     locate();
