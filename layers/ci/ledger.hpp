@@ -83,7 +83,7 @@ class Ledger {
 
   // Throws kNotFound unless the blob has this pin, so that a forged key gives no access to other blobs.
   aspen::BlobReader open_blob(const string& digest, const string& pin) const;
-  string pin(uint64_t number) const { return base + std::to_string(number); }
+  string pin(uint64_t number) const { return node.name_in_store(base + std::to_string(number)); }
   string pipeline_key(uint64_t number) const { return base + "pipelines/" + padded(number); }
   string logs(uint64_t number) const { return base + "logs/" + padded(number) + "/"; }
   string logs(uint64_t number, const string& step, uint32_t attempt) const {

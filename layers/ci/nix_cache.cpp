@@ -38,13 +38,13 @@ string nix_public_key(const string& secret_key) {
 }
 
 aspen::BlobReader NixCache::open(const string& hash, const CachedPath& cached) const {
-  return ledger_.open_blob(cached.digest, key(hash));
+  return ledger_.open_blob(cached.digest, ledger_.node.name_in_store(key(hash)));
 }
 
 bool NixCache::intact(const string& hash, const CachedPath& cached) const {
   const aspen::Result<aspen::BlobInfo> blob = ledger_.node.blob_stat(cached.digest).result();
   if (!blob && blob.error().code == Code::kNotFound) return false;
-  return std::ranges::count(blob->pins, key(hash)) > 0;
+  return std::ranges::count(blob->pins, ledger_.node.name_in_store(key(hash))) > 0;
 }
 
 std::optional<CachedPath> NixCache::find(const string& hash) const {
@@ -55,7 +55,7 @@ std::optional<CachedPath> NixCache::find(const string& hash) const {
 }
 
 aspen::BlobWriter NixCache::upload() const {
-  return ledger_.node.blob_create({.pin = key("upload"), .ttl = 1h}).get();
+  return ledger_.node.blob_create({.pin = ledger_.node.name_in_store(key("upload")), .ttl = 1h}).get();
 }
 
 void NixCache::add(const string& hash, const string& narinfo,

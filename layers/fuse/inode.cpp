@@ -231,6 +231,7 @@ Inode::Chunks Inode::changed_chunks(Uploads& uploads) {
     changed[each->first] = base_chunk(each->first);
 
   Store& store = volume_.store;
+  const std::string upload_pin = store.node.name_in_store(volume_.layout.upload_pin());
   std::deque<std::pair<uint64_t, aspen::Op<aspen::BlobInfo>>> running;
   const auto finish_upload = [&] {
     const uint64_t index = running.front().first;
@@ -256,9 +257,9 @@ Inode::Chunks Inode::changed_chunks(Uploads& uploads) {
       add_salt(data);
       chunk = {.blob_bytes = size};
       if (running.size() == kUploadsAtOnce) finish_upload();
-      running.emplace_back(index, store.node.blob_put(data, {.timeout = store.options().timeout,
-                                                             .pin = volume_.layout.upload_pin(),
-                                                             .ttl = kUploadTtl}));
+      running.emplace_back(
+          index, store.node.blob_put(
+                     data, {.timeout = store.options().timeout, .pin = upload_pin, .ttl = kUploadTtl}));
     }
   }
   while (!running.empty()) finish_upload();

@@ -40,13 +40,15 @@ bool purge_range(Store& store, const Layout& layout, const std::string& start, c
 
 // The blobs that have one of the volume's pins, with that pin.
 std::set<std::pair<std::string, std::string>> volume_pins(Store& store, const Layout& layout) {
+  const std::string data_pin = store.node.name_in_store(layout.data_pin());
+  const std::string upload_pin = store.node.name_in_store(layout.upload_pin());
   std::set<std::pair<std::string, std::string>> pins;
   for (std::string after;;) {
     const std::vector<aspen::BlobInfo> page = store.wait(store.node.blob_list(after, {store.timeout}));
     if (page.empty()) return pins;
     for (const aspen::BlobInfo& blob : page) {
       for (const std::string& pin : blob.pins) {
-        if (pin == layout.data_pin() || pin == layout.upload_pin()) pins.emplace(blob.digest, pin);
+        if (pin == data_pin || pin == upload_pin) pins.emplace(blob.digest, pin);
       }
     }
     after = page.back().digest;
@@ -135,13 +137,14 @@ Swept sweep_volume(Store& store, const Layout& layout) {
   // Pins are read first. One whose row is missing afterwards can never get a row again. A mount that loses
   // the pin of an upload uploads again.
   std::set<std::pair<std::string, std::string>> leaked = volume_pins(store, layout);
+  const std::string data_pin = store.node.name_in_store(layout.data_pin());
   std::set<InodeId> without_inode;
   std::string inode_key = "none";
   store.scan({.prefix = layout.inodes()}, [&](const aspen::Entry& row) {
     const std::string owner = row.key.substr(0, layout.inode(kRoot).size());
     if (row.key == owner) inode_key = owner;
     if (owner != inode_key) without_inode.insert(Layout::last_number(owner));
-    if (layout.is_chunk(row.key)) leaked.erase({Chunk::decode(row).digest, layout.data_pin()});
+    if (layout.is_chunk(row.key)) leaked.erase({Chunk::decode(row).digest, data_pin});
   });
   for (const InodeId id : without_inode) purge_orphan(store, layout, id);
   swept.files += without_inode.size();
