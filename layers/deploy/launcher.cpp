@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "layers/support/store_names.hpp"
 #include "layers/support/text.hpp"
 
 namespace deploy {
@@ -30,7 +31,10 @@ Launcher::Launcher(LaunchOptions options, const aspen::PluginCommand& command, s
     : options_(std::move(options)),
       command_(command),
       stop_(std::move(stop)),
-      state_(options_.state, options_.target) {
+      state_(options_.state, options_.target, options_.target == kMembers ? "" : layers::store_of_command()) {
+  // A refusal would keep the member down.
+  if (memory().store != layers::store_of_command())
+    log_line("the members' rollouts are in the default store; --store and ASPEN_STORE do not apply");
   if (options_.target == kMembers) member_.emplace(options_.command, state_);
   host_.instance = memory().instance;
   host_.name = options_.name.empty() ? default_name(host_.instance) : options_.name;

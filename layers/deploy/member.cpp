@@ -30,6 +30,25 @@ bool stays_in_place(const std::string& name) {
   return name == "blobs" || name == "lock" || name == "lost+found" || name.starts_with("reverted-");
 }
 
+bool needs(const aspen::Strings& holders, const std::string& member) {
+  return holders.size() < 3 && (holders.empty() || std::ranges::count(holders, member) > 0);
+}
+
+std::string obstacle_in_stores(const aspen::Node& node, const std::string& member, bool& lasting) {
+  const auto stores = node.store_list({.timeout = kAskTime}).result();
+  if (!stores && stores.error().code == aspen::Code::kUnsupported) return "";
+  for (const aspen::StoreInfo& store : stores.value()) {
+    if (needs(store.nodes, member)) {
+      lasting = store.replicas < 3;
+      return "the store `" + store.name + "` has no majority without it";
+    }
+    // A replica that is still being filled is listed too. Only a majority can answer a read.
+    if (std::ranges::count(store.nodes, member) > 0)
+      node.store(store.name).kv_get("deploy", {.timeout = kAskTime}).get();
+  }
+  return "";
+}
+
 }  // namespace
 
 Member::Member(aspen::Strings options, const StateDirectory& state)
@@ -126,9 +145,9 @@ std::string Member::obstacle_to_rejoining(const aspen::Node& node, bool& lasting
   if (now.other_voters < 2) return kTooFewVoters;
   for (std::string after;;) {
     const std::vector<aspen::LogInfo> logs = node.event_log_list(after, {.timeout = kAskTime}).get();
-    if (logs.empty()) return "";
+    if (logs.empty()) return obstacle_in_stores(node, self, lasting);
     for (const aspen::LogInfo& log : logs) {
-      if (log.nodes.size() >= 3 || (!log.nodes.empty() && std::ranges::count(log.nodes, self) == 0)) continue;
+      if (!needs(log.nodes, self)) continue;
       lasting = log.replicas < 3;
       return "the event log `" + log.name + "` has no majority without it";
     }

@@ -38,7 +38,7 @@ void sync_tree(const fs::path& folder) {
 
 }  // namespace
 
-StateDirectory::StateDirectory(const fs::path& path, const std::string& target) {
+StateDirectory::StateDirectory(const fs::path& path, const std::string& target, const std::string& store) {
   if (mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) throw_io("create", path);
   path_ = fs::canonical(path);
   const fs::path file = path_ / "memory.json";
@@ -51,7 +51,10 @@ StateDirectory::StateDirectory(const fs::path& path, const std::string& target) 
     throw aspen::Error(aspen::Code::kInUse, "another launcher uses " + path.string());
   if (!fs::exists(file)) {
     remember([&](Memory& memory) {
-      memory = {.target = target, .instance = random_hex(8), .running = target == kMembers ? kInstalled : ""};
+      memory = {.target = target,
+                .store = store,
+                .instance = random_hex(8),
+                .running = target == kMembers ? kInstalled : ""};
     });
   }
   try {
@@ -63,6 +66,14 @@ StateDirectory::StateDirectory(const fs::path& path, const std::string& target) 
     throw aspen::Error(aspen::Code::kWrongKind, path.string() + " belongs to the target `" + memory_.target +
                                                     "`; give --state a directory of its own");
   }
+  if (memory_.store != store && !memory_.running.empty()) {
+    throw aspen::Error(
+        aspen::Code::kWrongKind,
+        path.string() + " has the releases of " +
+            (memory_.store.empty() ? "the default store" : "the store `" + memory_.store + "`") +
+            "; give --state a directory of its own");
+  }
+  if (memory_.store != store) remember([&](Memory& memory) { memory.store = store; });
   fs::create_directories(path_ / "releases");
 }
 

@@ -34,6 +34,7 @@ NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(WayBack, same_format, fingerprin
 
 struct Memory {
   std::string target;
+  std::string store;
   std::string instance;
   std::string node_id;
   std::string running;  // a digest, kInstalled, or nothing
@@ -47,13 +48,13 @@ struct Memory {
   std::string stranding;  // why it could not go back
   WayBack way_back;
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Memory, target, instance, node_id, running, previous, token,
-                                                rollout, limits, phase, cause, stranding, way_back)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Memory, target, store, instance, node_id, running, previous,
+                                                token, rollout, limits, phase, cause, stranding, way_back)
 
 class StateDirectory {
  public:
   // Creates and locks it. Errors: kInUse, kWrongKind, kIo.
-  StateDirectory(const fs::path& path, const std::string& target);
+  StateDirectory(const fs::path& path, const std::string& target, const std::string& store);
 
   const fs::path& path() const { return path_; }
   fs::path folder_of(const std::string& digest) const { return path_ / "releases" / digest; }

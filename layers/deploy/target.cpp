@@ -37,6 +37,8 @@ int64_t unix_ms() {
 Target::Target(aspen::Node node, const std::string& prefix, const std::string& name, aspen::Duration timeout)
     : node_(std::move(node)), name_(name), keys_(prefix + name + "/"), timeout_(timeout) {
   check_name("target", name);
+  if (name == kMembers && !node_.store_name().empty())
+    throw Error(Code::kInvalidArgument, "the members' rollouts are in the default store; leave out --store");
 }
 
 aspen::Strings Target::names(const aspen::Node& node, const std::string& prefix) {

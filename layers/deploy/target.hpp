@@ -30,7 +30,7 @@ class Target {
 
   const aspen::Node& node() const { return node_; }
   const std::string& name() const { return name_; }
-  std::string upload_pin() const { return keys_ + "upload"; }
+  std::string upload_pin() const { return node_.name_in_store(keys_ + "upload"); }
 
   std::vector<Host> hosts() const;
   // Errors: kInUse if another host has the name.
