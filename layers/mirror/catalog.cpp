@@ -52,33 +52,38 @@ Identity Catalog::identity(bool renew) const {
   return identity();
 }
 
-Permissions Catalog::to_read(const Subject& subject) const {
+Permissions Catalog::to_read(const Subject& subject, const string& store) const {
+  // A user may also name a log, channel or service of a store.
+  const layers::StoredName named = layers::StoredName::of(subject.name);
   Permissions all;
-  if (subject.has_keys()) all.emplace_back("kv-read", subject.name);
-  if (subject.has_pins()) all.emplace_back("blob-read", subject.name);
-  if (subject.kind == "log") all.emplace_back("log-read", subject.name);
-  if (subject.kind == "docs") all.emplace_back("kv-read", docs_prefix + subject.name);
-  if (subject.kind == "channel") all.emplace_back("subscribe", literal_start(subject.name));
-  if (subject.kind == "service") all.emplace_back("call", subject.name);
+  if (subject.has_keys()) all.push_back({"kv-read", subject.name, store});
+  if (subject.has_pins()) all.push_back({"blob-read", subject.name, subject.in_store() ? store : ""});
+  if (subject.kind == "log") all.push_back({"log-read", named.name, named.store});
+  if (subject.kind == "docs") all.push_back({"kv-read", docs_prefix + subject.name, store});
+  if (subject.kind == "channel") all.push_back({"subscribe", literal_start(named.name), named.store});
+  if (subject.kind == "service") all.push_back({"call", named.name, named.store});
   return all;
 }
 
 Permissions Catalog::to_write(const Subject& subject) const {
-  if (subject.kind == "channel") return {{"publish", literal_start(subject.name)}};
-  if (subject.kind == "service") return {{"serve", subject.name}};
-  Permissions all = to_read(subject);
-  for (const auto& [permission, name] : to_read(subject))
-    all.emplace_back(permission.substr(0, permission.find('-')) + "-write", name);
+  const bool stored = subject.kind != "channel" && subject.kind != "service";
+  Permissions all = stored ? to_read(subject) : Permissions();
+  for (Permission each : to_read(subject)) {
+    each.name = stored                      ? each.name.substr(0, each.name.find('-')) + "-write"
+                : subject.kind == "channel" ? "publish"
+                                            : "serve";
+    all.push_back(std::move(each));
+  }
   return all;
 }
 
 void Catalog::require(const Permissions& permissions) const {
-  for (const auto& needed : permissions) {
+  for (const Permission& needed : permissions) {
     const auto covers = [&](const aspen::AllowedPrefix& own) {
-      return needed.second.starts_with(own.prefix);
+      return needed.prefix.starts_with(own.prefix);
     };
-    if (std::ranges::none_of(wait(node.ticket_prefixes(needed.first)), covers))
-      throw Error(Code::kPermissionDenied, "the ticket lacks " + ticked(needed.first + ":" + needed.second));
+    if (std::ranges::none_of(wait(node.ticket_prefixes(needed.in_store())), covers))
+      throw Error(Code::kPermissionDenied, "the ticket lacks " + ticked(needed.entry()));
   }
 }
 
@@ -95,10 +100,21 @@ void Catalog::check(const Subject& subject) const {
     refuse(ticked(subject.name) + " must be 1 to 200 bytes of UTF-8, without control characters" +
            (spaces ? "" : " or spaces"));
   }
+  if ((subject.in_store() || subject.has_pins()) && subject.name.find(layers::kStoreMark) != string::npos)
+    refuse(ticked(subject.name) + " names a store; choose the store with --store");
   if (subject.has_keys() && overlap(subject.name, prefix))
     refuse(ticked(subject.name) + " overlaps " + ticked(prefix) + ", which holds the cluster's secret key");
-  if (subject.kind == "service" && subject.name == service())
+  if (subject.kind == "service" && layers::StoredName::of(subject.name).name == prefix + "source")
     refuse(ticked(subject.name) + " is the mirrors' own service");
+}
+
+string store_of_ticket(const Json& facts) {
+  if (!facts.at("allow").is_array()) return "";
+  for (const string& entry : facts.at("allow").get<Strings>()) {
+    const layers::StoredName service = layers::StoredName::of(entry);
+    if (service.name.starts_with("call:") && service.name.ends_with("/source")) return service.store;
+  }
+  return "";
 }
 
 }  // namespace mirror

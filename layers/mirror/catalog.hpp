@@ -13,6 +13,7 @@
 #pragma once
 
 #include "layers/mirror/seal.hpp"
+#include "layers/support/store_names.hpp"
 
 namespace mirror {
 
@@ -25,6 +26,8 @@ struct Subject {
 
   bool has_keys() const { return kind == "keys" || kind == "bundle"; }
   bool has_pins() const { return kind == "blobs" || kind == "bundle"; }
+  // Otherwise it is the node's, and has the same name in every store.
+  bool in_store() const { return has_keys() || kind == "docs"; }
   // Whether a mirror of it has one writer, and so can pass on its origin's seal.
   bool relayable() const { return has_keys() || has_pins() || kind == "log"; }
   bool operator==(const Subject&) const = default;
@@ -69,7 +72,16 @@ NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Status, state, cause, runner, pa
                                                 synced_ms, position, behind, shift, received_bytes,
                                                 comparisons, repairs, dropped)
 
-using Permissions = std::vector<std::pair<string, string>>;  // each with its prefix
+// A permission on a prefix, in a store or with an empty `store` on the node's names.
+struct Permission {
+  string name, prefix, store;
+
+  // For ticket_prefixes and Call::allows.
+  string in_store() const { return layers::StoredName{name, store}.marked(); }
+  // As in a ticket.
+  string entry() const { return layers::StoredName{name + ":" + prefix, store}.marked(); }
+};
+using Permissions = std::vector<Permission>;
 
 struct Catalog {
   aspen::Node node;
@@ -86,7 +98,12 @@ struct Catalog {
   string state_key(const string& name, const string& row) const {
     return prefix + "state/" + name + "/" + row;
   }
-  string service() const { return prefix + "source"; }
+  string service() const { return node.name_in_store(prefix + "source"); }
+  Permission permission(string name, string on) const {
+    return {std::move(name), std::move(on), node.store_name()};
+  }
+  // The store that has a subject's pins.
+  string store_of(const Subject& subject) const { return subject.in_store() ? node.store_name() : ""; }
 
   Catalog until(std::stop_token token) const { return {node, prefix, docs_prefix, std::move(token)}; }
   template <class T>
@@ -106,12 +123,16 @@ struct Catalog {
   Identity identity(bool renew = false) const;
 
   // What a ticket needs to read a subject, and to write a mirror of it.
-  Permissions to_read(const Subject& subject) const;
+  Permissions to_read(const Subject& subject) const { return to_read(subject, node.store_name()); }
+  Permissions to_read(const Subject& subject, const string& store) const;
   Permissions to_write(const Subject& subject) const;
   // Throws kPermissionDenied unless this node's ticket has them.
   void require(const Permissions& permissions) const;
   // Throws kInvalidArgument for an unknown kind, a bad name, or keys that include the layer's own.
   void check(const Subject& subject) const;
 };
+
+// The store whose runners a ticket of `aspen mirror ticket` calls. For any other ticket, the default store.
+string store_of_ticket(const Json& facts);
 
 }  // namespace mirror

@@ -18,13 +18,15 @@ string checked_ticket(const Catalog& catalog, const string& ticket, const Defini
   if (text(facts, "network_id") == catalog.network())
     throw invalid("the ticket is this cluster's own; run `aspen mirror ticket` in the source cluster");
   if (!facts.at("allow").is_array()) return ticket;
-  for (const auto& [permission, name] : catalog.to_read(definition.subject(definition.source))) {
-    const string needed = permission + ":" + name;
-    const auto covers = [&](const string& has) {
-      return needed.starts_with(has.find(':') == has.npos ? has + ":" : has);
+  for (const Permission& needed :
+       catalog.to_read(definition.subject(definition.source), store_of_ticket(facts))) {
+    const auto covers = [&](const string& entry) {
+      const auto [has, store] = layers::StoredName::of(entry);
+      return (store.empty() || store == needed.store) &&
+             (needed.name + ":" + needed.prefix).starts_with(has.find(':') == has.npos ? has + ":" : has);
     };
     if (std::ranges::none_of(facts.at("allow").get<Strings>(), covers))
-      throw invalid("the source's ticket lacks " + ticked(needed) +
+      throw invalid("the source's ticket lacks " + ticked(needed.entry()) +
                     "; make one there with `aspen mirror ticket`");
   }
   return ticket;
@@ -44,7 +46,8 @@ bool may_protect(const Catalog& catalog, const Definition& definition) {
     return definition.into.starts_with(own.prefix);
   };
   return definition.subject("").has_keys() &&
-         std::ranges::any_of(catalog.wait(catalog.node.ticket_prefixes("admin")), covers);
+         std::ranges::any_of(catalog.wait(catalog.node.ticket_prefixes(catalog.node.name_in_store("admin"))),
+                             covers);
 }
 
 // Below cluster version 4 there are no protections, and the mirror only undoes others' writes.
@@ -149,7 +152,7 @@ string cluster_id(string id) {
 void add_mirror(const Catalog& catalog, const Json& request) {
   const Definition made = parse_definition(catalog, request);
   const string ticket = checked_ticket(catalog, layers::field<string>(request, "ticket"), made);
-  catalog.require({{"kv-write", catalog.definition_key(made.name)}});
+  catalog.require({catalog.permission("kv-write", catalog.definition_key(made.name))});
   catalog.require(catalog.to_write(made.subject(made.into)));
   check_others(catalog.definitions(), made);
   layers::field(request, "replace", false) ? delete_log(catalog, made) : check_unused(catalog, made);
@@ -169,7 +172,7 @@ void add_mirror(const Catalog& catalog, const Json& request) {
 void resume_mirror(const Catalog& catalog, const Json& request) {
   Definition definition = catalog.definition(text(request, "name"));
   const string& name = definition.name;
-  catalog.require({{"kv-write", catalog.definition_key(name)}});
+  catalog.require({catalog.permission("kv-write", catalog.definition_key(name))});
   catalog.require(catalog.to_write(definition.subject(definition.into)));
   aspen::Batch batch;
   batch.check(catalog.definition_key(name), aspen::If::revision(definition.revision));
@@ -204,7 +207,7 @@ void resume_mirror(const Catalog& catalog, const Json& request) {
 
 void remove_mirror(const Catalog& catalog, const string& name) {
   const Definition definition = catalog.definition(name);
-  catalog.require({{"kv-write", catalog.definition_key(name)}});
+  catalog.require({catalog.permission("kv-write", catalog.definition_key(name))});
   if (definition.protects) protect(catalog, definition, false);
   aspen::Batch batch;
   batch.erase(catalog.definition_key(name)).erase(catalog.status_key(name));
@@ -220,11 +223,11 @@ string make_ticket(const Catalog& catalog, const Json& request) {
     exported.kind = text(each, "kind");
     const Subject subject = exported.subject(full_name(exported.kind, text(each, "source")));
     catalog.check(subject);
-    for (const auto& [permission, name] : catalog.to_read(subject)) {
-      if (permission == "kv-read" && overlap(name, catalog.prefix))
-        throw invalid(ticked(name) + " overlaps " + ticked(catalog.prefix) +
+    for (const Permission& needed : catalog.to_read(subject)) {
+      if (needed.name == "kv-read" && overlap(needed.prefix, catalog.prefix))
+        throw invalid(ticked(needed.prefix) + " overlaps " + ticked(catalog.prefix) +
                       ", which holds the cluster's secret key");
-      allow.push_back(permission + ":" + name);
+      allow.push_back(needed.entry());
     }
   }
   if (allow.size() == 1) throw invalid("name something to export, such as --prefix shared/");

@@ -53,9 +53,9 @@ Feed::Feed(const Catalog& of, aspen::Call& call, aspen::Parts& parts)
     if (error.code != Code::kInvalidArgument && error.code != Code::kPermissionDenied) throw;
     throw Halt(string("the source's runner cannot serve it: ") + error.what());
   }
-  for (const auto& [permission, name] : catalog.to_read(subject)) {
-    if (!call.allows(permission, name))
-      throw Halt("the source's ticket lacks " + ticked(permission + ":" + name));
+  for (const Permission& needed : catalog.to_read(subject)) {
+    if (!call.allows(needed.in_store(), needed.prefix))
+      throw Halt("the source's ticket lacks " + ticked(needed.entry()));
   }
   if (!subject.relayable() && subject.kind != "service") return;
   for (const Definition& each : catalog.definitions()) {
@@ -74,6 +74,7 @@ void Feed::start(Json hello, std::function<uint64_t()> target) {
   if (catalog.standing(text(request.header, "cluster")) == "blocked")
     throw Halt("the source has blocked this cluster");
   hello.update({{"type", "hello"}, {"seal", identity.seal({{"kind", "hello"}})}, {"path", path}});
+  hello["store"] = catalog.node.store_name();
   send({std::move(hello)});
   beats_ = std::jthread([this, target = std::move(target)](const std::stop_token& ended) {
     const std::stop_callback cancel(ended, [this] { stop_.request(); });

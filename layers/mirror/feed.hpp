@@ -1,7 +1,7 @@
 // The source's side of one mirror's stream.
 //
 //   mirror: request     the subject, and its position
-//   source: hello       who the source is, and the clusters that the data came through
+//   source: hello       who the source is, its store, and the clusters that the data came through
 //   source: ...         the messages of the subject's kind, and a `beat` every second
 //
 // The source stores nothing about its mirrors, so any runner of the cluster can serve any of them.

@@ -95,10 +95,12 @@ class Keeper {
     const string ticket = secret("ticket");
     if (ticket.empty()) throw Halt("the source's ticket is missing" + advice);
     try {
-      return term_.catalog.wait(
+      const string store = store_of_ticket(Json::parse(term_.catalog.wait(aspen::ticket_inspect(ticket))));
+      const aspen::Node node = term_.catalog.wait(
           aspen::connect(ticket, {.open_timeout = definition.dht_bootstrap.empty() ? 5s : 60s,
                                   .dht_bootstrap = definition.dht_bootstrap,
                                   .peers_file = peers_.path()}));
+      return store.empty() ? node : node.store(store);
     } catch (const Error& error) {
       const string detail = string(" (") + error.what() + ")";
       if (error.code == Code::kPermissionDenied)

@@ -1,5 +1,7 @@
 #include "layers/mirror/pull.hpp"
 
+#include "layers/mirror/snapshot.hpp"
+
 namespace mirror {
 namespace {
 
@@ -7,10 +9,11 @@ constexpr Duration kSilenceMax = 15s;
 
 // The ticket names the service, so the source may keep its rows under another prefix.
 string source_service(const Catalog& catalog, const aspen::Node& remote) {
-  for (const aspen::AllowedPrefix& each : catalog.wait(remote.ticket_prefixes("call"))) {
-    if (each.prefix.ends_with("/source")) return each.prefix;
+  for (const aspen::AllowedPrefix& each :
+       catalog.wait(remote.ticket_prefixes(remote.name_in_store("call")))) {
+    if (each.prefix.ends_with("/source")) return remote.name_in_store(each.prefix);
   }
-  return catalog.service();
+  return remote.name_in_store(catalog.prefix + "source");
 }
 
 }  // namespace
@@ -40,24 +43,57 @@ Pull::Pull(Term& of, aspen::Node source, bool compare)
   }
 }
 
-Json Pull::open(Json request, string body) {
+Json Pull::greet(const Message& request, const string& runner) {
   const string service = source_service(catalog, remote);
   try {
-    stream_ = catalog.wait(remote.rpc_open(service + ".pull", true, {.timeout = 5s}));
+    stream_ = catalog.wait(remote.rpc_open(service + ".pull", true, {.timeout = 5s, .provider = runner}));
   } catch (const Error& error) {
     if (error.code == Code::kPermissionDenied) throw Halt(string("the source refuses: ") + error.what());
-    throw Error(error.code, string("is `aspen mirror run` running at the source? ") + error.what());
+    const string store = remote.store_name().empty() ? "" : " --store " + remote.store_name();
+    throw Error(error.code, "is `aspen mirror run" + store + "` running at the source? " + error.what());
   }
+  inbox_ = {};
   next_ = stream_->next({aspen::kForever});
   heard_at_ = Clock::now();
+  send(request);
+  return receive().expect("hello").header;
+}
+
+// A runner of an earlier release offers the default store's service whichever store it reads, and its hello
+// names none. But the first beat of a feed of keys has a revision.
+string Pull::runner_of_default_store(Json request) {
+  request.update({{"kind", "keys"},
+                  {"name", catalog.to_read(definition.subject(definition.source)).front().prefix},
+                  {"salt", layers::to_hex(random_bytes(kSaltBytes))},
+                  {"seal", nullptr}});
+  const string service = source_service(catalog, remote);
+  for (const aspen::ServiceInfo& offered : catalog.wait(remote.rpc_services())) {
+    for (const string& runner : offered.name == service ? offered.providers : Strings()) {
+      if (greet({request}, runner).contains("store")) return runner;
+      Json header;
+      while (!header.contains("head")) {
+        while (inbox_.front() == nullptr) fill(1s);
+        header = inbox_.take().header;
+      }
+      if (layers::is_of_default_store(number(header, "head"))) return runner;
+    }
+  }
+  throw Error(Code::kUnavailable,
+              "the source's runners are of an earlier release, and may read a named store; upgrade them, and "
+              "make a ticket for a named store with `aspen --store NAME mirror ticket`");
+}
+
+Json Pull::open(Json request, string body) {
   request.update({{"type", "request"},
                   {"protocol", kProtocol},
                   {"cluster", own_id},
                   {"kind", definition.subject("").kind},
                   {"name", definition.source}});
-  send({std::move(request), std::move(body)});
-
-  Json hello = receive().expect("hello").header;
+  const Message asking{std::move(request), std::move(body)};
+  Json hello = greet(asking);
+  if (!hello.contains("store") && definition.subject("").in_store())
+    hello = greet(asking, runner_of_default_store(asking.header));
+  if (text(hello, "store") != remote.store_name()) throw Halt("refused: the source reads another store");
   // The connection proves the network, and the seal that the cluster's key is used in it.
   const Json statement = open_seal(hello.at("seal"));
   source_network = text(Json::parse(catalog.wait(remote.status())), "network_id");

@@ -74,7 +74,7 @@ class Pull {
   Term& term;
   const Catalog& catalog;
   const Definition& definition;
-  const aspen::Node remote;
+  const aspen::Node remote;  // in the source's store
   const bool must_compare;
   const string own_id;
   string source_network;
@@ -82,6 +82,9 @@ class Pull {
   string problem;  // shown while the mirror is following
 
  private:
+  // Returns the hello. Without a `runner`, any of the source's answers.
+  Json greet(const Message& request, const string& runner = {});
+  string runner_of_default_store(Json request);
   bool fill(Duration patience);
   void check_path();
   void check_origin(const Json& statement);

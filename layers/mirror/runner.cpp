@@ -101,8 +101,10 @@ class Runner {
 }  // namespace
 
 void run_mirrors(const Catalog& catalog, aspen::PluginCall& call, bool serves, bool pulls) {
-  catalog.require({{"kv-read", catalog.prefix}});
-  if (pulls) catalog.require({{"kv-write", catalog.prefix}, {"coordinate", catalog.prefix}});
+  catalog.require({catalog.permission("kv-read", catalog.prefix)});
+  if (pulls)
+    catalog.require(
+        {catalog.permission("kv-write", catalog.prefix), catalog.permission("coordinate", catalog.prefix)});
   const string id = catalog.identity().id();
   std::optional<aspen::Server> server;
   if (serves) server = serve_feeds(catalog, call.metric("feeds"));

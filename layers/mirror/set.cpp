@@ -22,14 +22,22 @@ void scan_area(const Catalog& catalog, const Area& area, uint64_t revision, Snap
   }
 }
 
-std::set<string> list_pins(const Catalog& catalog, const string& prefix) {
+std::optional<string> pin_within(const Catalog& catalog, const Subject& subject, const string& pin) {
+  auto [name, store] = layers::StoredName::of(pin);
+  // A named store makes a pin after its commit. Until then a hold stands for it, so no key precedes its blob.
+  if (!store.empty()) name = name.substr(0, name.rfind("@hold="));
+  if (store != catalog.store_of(subject) || !name.starts_with(subject.name)) return std::nullopt;
+  return name.substr(subject.name.size());
+}
+
+std::set<string> list_pins(const Catalog& catalog, const Subject& subject) {
   std::set<string> pins;
   for (string after;;) {
     const std::vector<aspen::BlobInfo> page = catalog.wait(catalog.node.blob_list(after));
     if (page.empty()) return pins;
     for (const aspen::BlobInfo& blob : page) {
       for (const string& pin : blob.pins) {
-        if (pin.starts_with(prefix)) pins.insert(kPinTag + blob.digest + pin.substr(prefix.size()));
+        if (const auto rest = pin_within(catalog, subject, pin)) pins.insert(kPinTag + blob.digest + *rest);
       }
     }
     after = page.back().digest;

@@ -31,8 +31,10 @@ struct Area {
 std::vector<Area> areas_of(const Catalog& catalog, const Definition& definition);
 uint64_t current_revision(const Catalog& catalog);
 void scan_area(const Catalog& catalog, const Area& area, uint64_t revision, Snapshot& into);
-// The entries' keys of the pins under `prefix`.
-std::set<string> list_pins(const Catalog& catalog, const string& prefix);
+// What follows the subject's prefix in the name of a pin. Nothing if the pin is not one of the subject's.
+std::optional<string> pin_within(const Catalog& catalog, const Subject& subject, const string& pin);
+// The entries' keys of the subject's pins.
+std::set<string> list_pins(const Catalog& catalog, const Subject& subject);
 
 // A watch that can be polled.
 class Tail {

@@ -97,7 +97,7 @@ class SetOrigin {
     const SnapshotTurn turn(feed_);
     Snapshot snapshot(salt_of(feed_), true);
     revision_ = current_revision(catalog_);
-    if (feed_.subject.has_pins()) pins_ = list_pins(catalog_, feed_.subject.name);
+    if (feed_.subject.has_pins()) pins_ = list_pins(catalog_, feed_.subject);
     for (const string& pin : pins_) snapshot.add(pin, "");
     if (feed_.subject.has_keys()) scan_area(catalog_, keys_, revision_, snapshot);
     snapshot.finish();
@@ -148,7 +148,7 @@ class SetOrigin {
   }
 
   void add_pins() {
-    std::set<string> now = list_pins(catalog_, feed_.subject.name);
+    std::set<string> now = list_pins(catalog_, feed_.subject);
     for (const string& pin : now) {
       if (pins_.erase(pin) == 1) continue;
       hash_.add(hash_entry(pin, ""));

@@ -14,7 +14,10 @@ string digest_in(string_view key) {
 }  // namespace
 
 SetWriter::SetWriter(Pull& pull)
-    : pull_(pull), catalog_(pull.catalog), areas_(areas_of(catalog_, pull.definition)) {}
+    : pull_(pull),
+      catalog_(pull.catalog),
+      subject_(pull.definition.subject(pull.definition.into)),
+      areas_(areas_of(catalog_, pull.definition)) {}
 
 string SetWriter::row_of(string_view key) const {
   for (const Area& area : areas_) {
@@ -25,7 +28,27 @@ string SetWriter::row_of(string_view key) const {
 }
 
 string SetWriter::pin_name(string_view key) const {
-  return pull_.definition.into + string(key.substr(65));
+  const string name = subject_.name + string(key.substr(65));
+  if (name.find(layers::kStoreMark) != name.npos)
+    throw Error(Code::kProtocol, "the source sent the pin " + ticked(name) + ", which names a store");
+  return layers::StoredName{name, catalog_.store_of(subject_)}.marked();
+}
+
+// A named store's batch cannot change the node's pins. So these go before their rows do, and become permanent
+// after their rows are stored: restore_pins() repairs what an interruption leaves.
+bool SetWriter::pins_apart() const {
+  return catalog_.store_of(subject_) != catalog_.node.store_name();
+}
+
+void SetWriter::apply_apart(Writes writes, bool pinning) const {
+  std::map<string_view, bool> wanted;
+  for (const auto& [key, value] : writes) wanted[key] = value.has_value();
+  for (const auto& [key, pinned] : wanted) {
+    if (pinned && pinning) catalog_.wait(catalog_.node.blob_pin(digest_in(key), pin_name(key)));
+    if (pinned || pinning) continue;
+    const auto unpinned = catalog_.node.blob_unpin(digest_in(key), pin_name(key)).result();
+    if (!unpinned && unpinned.error().code != Code::kNotFound) throw unpinned.error();
+  }
 }
 
 void SetWriter::guard(uint64_t checked, std::set<uint64_t> own) {
@@ -72,13 +95,15 @@ void SetWriter::commit(Writes writes, const Json& position) {
   aspen::Batch batch = pull_.batch();
   for (const auto& [key, value] : writes) {
     value ? batch.put(row_of(key), *value) : batch.erase(row_of(key));
-    if (key[0] != kPinTag) continue;
+    if (key[0] != kPinTag || pins_apart()) continue;
     value ? batch.pin(digest_in(key), pin_name(key)) : batch.unpin(digest_in(key), pin_name(key));
   }
   pull_.position.update(position);
   pull_.position.update({{"checked", guard_ ? guard_->revision() : 0}, {"own", own_}});
+  if (pins_apart()) apply_apart(writes, false);
   try {
     own_.insert(pull_.commit(batch));
+    if (pins_apart()) apply_apart(writes, true);
   } catch (const Error& error) {
     // The store also limits the bytes that a transaction replaces, which are not known here.
     if (error.code != Code::kLimitExceeded || writes.size() < 2) throw;
@@ -90,12 +115,16 @@ void SetWriter::commit(Writes writes, const Json& position) {
 
 void SetWriter::restore_pins() {
   if (areas_.front().tag != kPinTag) return;
-  const std::set<string> present = list_pins(catalog_, pull_.definition.into);
+  const std::set<string> present = list_pins(catalog_, subject_);
   for (const aspen::Entry& row : catalog_.node.kv_scan({.prefix = areas_.front().prefix})) {
     const string key = areas_.front().entry_key(row.key);
     if (present.contains(key)) continue;
     fetch_blobs({key});
-    pull_.term.commit(pull_.batch().pin(digest_in(key), pin_name(key)));
+    if (pins_apart()) {
+      catalog_.wait(catalog_.node.blob_pin(digest_in(key), pin_name(key)));
+    } else {
+      pull_.term.commit(pull_.batch().pin(digest_in(key), pin_name(key)));
+    }
     pull_.term.progress.update([](Status& status) { ++status.repairs; });
   }
 }
@@ -127,7 +156,7 @@ void SetWriter::fetch_blob(const string& key) {
   const string digest = digest_in(key), pin = pin_name(key);
   // Only a blob that the mirror has already: by naming a digest, a source must not get to pin any other.
   const aspen::Result<aspen::BlobInfo> local = catalog_.node.blob_stat(digest).result();
-  const auto mirrored = [&](const string& name) { return name.starts_with(pull_.definition.into); };
+  const auto mirrored = [&](const string& name) { return pin_within(catalog_, subject_, name).has_value(); };
   if (local && std::ranges::any_of(local->pins, mirrored)) {
     catalog_.wait(catalog_.node.blob_pin(digest, pin, {.ttl = kFetchedPinTime}));
     return;

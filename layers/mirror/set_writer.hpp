@@ -42,11 +42,14 @@ class SetWriter {
 
   void commit(Writes writes, const Json& position);
   string pin_name(string_view key) const;
+  bool pins_apart() const;
+  void apply_apart(Writes writes, bool pinning) const;
   void fetch_blobs(const Strings& pins);
   void fetch_blob(const string& key);
 
   Pull& pull_;
   const Catalog& catalog_;
+  const Subject subject_;
   const std::vector<Area> areas_;
   std::vector<Write> writes_;
   size_t bytes_ = 0;
