@@ -11,10 +11,8 @@ std::shared_ptr<const Client> Clients::of_ticket(const std::string& ticket) {
   // By the whole ticket, because its id is no secret.
   const std::shared_ptr<Slot> slot = slot_of(ticket);
   const std::lock_guard lock(slot->opening);
-  if (!slot->client) {
-    const aspen::Node node = aspen::connect(ticket, {.open_timeout = std::chrono::seconds(10)}).get();
-    slot->client.emplace(node.store(own_->node.store_name()));
-  }
+  if (!slot->client)
+    slot->client.emplace(aspen::connect(ticket, {.open_timeout = std::chrono::seconds(10)}).get());
   return {slot, &*slot->client};
 }
 

@@ -1,6 +1,5 @@
 // The nodes that requests run on. A request that carries a ticket gets a node that joined with that ticket,
 // so the cluster enforces its permissions, quotas and revocation, and the console checks none of them itself.
-// All use the console's store.
 //
 // Thread safety: full.
 #pragma once
@@ -22,7 +21,7 @@ class Client {
     if (revoked_.done()) revoked_.get();
   }
 
-  const aspen::Node node;
+  const aspen::Node node;  // of any store
 
  private:
   const aspen::Op<> revoked_;

@@ -17,8 +17,15 @@ const char* name_in(auto value, std::initializer_list<const char*> names) {
 
 Json session(const Request& r) {
   return {{"node", r.node.id()},
+          {"store", r.node.store_name()},
           {"read_only", r.settings.read_only},
           {"can_sign", r.has_token && !r.settings.key.empty()}};
+}
+
+Json stores(const Request& r) {
+  return page_json(json_list(r.wait(r.node.store_list({r.timeout})), [](const aspen::StoreInfo& store) {
+    return CONSOLE_FIELDS(store, name, replicas, nodes);
+  }));
 }
 
 Json peers(const Request& r) {
@@ -124,6 +131,7 @@ void add_cluster_routes(Routes& routes) {
   const auto status = [](const Request& r) { return layers::parse_json(r.wait(r.node.status({r.timeout}))); };
   routes.insert(routes.end(), {
                                   {"session", kReads, "", session},
+                                  {"stores/list", kReads, "", stores},
                                   {"cluster/status", kReads, "", status},
                                   {"cluster/peers", kReads, "", peers},
                                   {"cluster/paths", kReads, "nodes", paths},

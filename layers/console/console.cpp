@@ -90,6 +90,7 @@ int serve(const aspen::PluginCommand& command, Arguments arguments, bool json) {
     settings.hosts.push_back(arguments.listen.substr(0, arguments.listen.rfind(':')));
 
   const aspen::Node node = command.connect();
+  settings.store = node.store_name();
   for (const auto& [name, value] : command.settings) {
     const size_t dot = name.find('.');
     if (dot == name.npos)
@@ -108,8 +109,11 @@ int serve(const aspen::PluginCommand& command, Arguments arguments, bool json) {
   if (!server->loopback())
     std::cerr << "aspen: the console has no TLS; use a private network, or a proxy that adds it" << std::endl;
   if (json) {
-    layers::print_json(
-        {{"event", "console"}, {"url", url}, {"api", origin + "/api/v1"}, {"token", settings.token}});
+    layers::print_json({{"event", "console"},
+                        {"url", url},
+                        {"api", origin + "/api/v1"},
+                        {"token", settings.token},
+                        {"store", settings.store}});
   } else {
     std::cout << url << std::endl;
   }

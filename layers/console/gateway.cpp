@@ -264,9 +264,10 @@ HttpResponse Gateway::api(const HttpRequest& http) {
   const auto timeout_ms = parameters.value("timeout_ms", static_cast<int64_t>(milliseconds(kTimeoutDefault)));
   if (timeout_ms == 0 || timeout_ms > kTimeoutMax / 1ms)
     bad_request("`timeout_ms` must be 1 to " + std::to_string(kTimeoutMax / 1ms));
+  const aspen::Node node = client->node.store(parameters.value("store", settings_.store));
   parameters.erase("timeout_ms");
-  const Request request{client,           client->node, settings_, !holder, std::move(parameters),
-                        timeout_ms * 1ms, stop_};
+  parameters.erase("store");
+  const Request request{client, node, settings_, !holder, std::move(parameters), timeout_ms * 1ms, stop_};
   return route.stream ? events(route, request) : json_response(200, route.answer(request));
 }
 
@@ -274,6 +275,7 @@ HttpResponse Gateway::events(const Route& route, const Request& request) {
   struct Open {
     std::shared_ptr<void> counted;
     std::shared_ptr<const Client> client;  // outlives the source, which uses its node
+    std::optional<aspen::Node> store{};
     EventSource source{};
     std::chrono::steady_clock::time_point written = std::chrono::steady_clock::now();
   };
@@ -284,6 +286,7 @@ HttpResponse Gateway::events(const Route& route, const Request& request) {
     throw aspen::Error(aspen::Code::kOverloaded,
                        std::to_string(kStreamsMax) + " streams are open; close one");
   open->client = request.client;
+  open->store = request.node;
   open->source = route.stream(request);
   auto more = [this, open]() -> std::optional<std::string> {
     if (!open->source || stop_.stop_requested()) return std::nullopt;

@@ -14,7 +14,7 @@ struct Parameter {
 };
 
 std::map<std::string, Parameter> declared_parameters(const Route& route) {
-  std::map<std::string, Parameter> all{{"timeout_ms", {"number", true}}};
+  std::map<std::string, Parameter> all{{"store", {"text", true}}, {"timeout_ms", {"number", true}}};
   std::istringstream words(route.parameters);
   for (std::string word; words >> word;) {
     if (word == "VALUE") {

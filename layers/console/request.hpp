@@ -22,6 +22,7 @@ inline constexpr aspen::Duration kTick = 200ms;  // how soon a waiting request s
 // What the operator chose on the command line.
 struct Settings {
   std::string token;
+  std::string store;  // of a request that names none
   bool read_only = false;
   std::string key;     // the SSH key that signs reviews and comments
   std::string author;  // the name on them
@@ -44,7 +45,7 @@ struct Refusal : std::runtime_error {
 class Request {
  public:
   const std::shared_ptr<const Client> client;
-  const aspen::Node& node;
+  const aspen::Node node;  // in the request's store
   const Settings& settings;
   const bool has_token;   // false: it carries a ticket
   const Json parameters;  // checked against the route

@@ -8,7 +8,7 @@ import { refresh } from './query';
 import type { Session } from './replies';
 import { Store } from './store';
 
-export const session = new Store<Session>({ node: '', read_only: true, can_sign: false });
+export const session = new Store<Session>({ node: '', store: '', read_only: true, can_sign: false });
 
 export type Question = {
   label: string;

@@ -29,9 +29,13 @@ export function queryString(parameters: Parameters): string {
   return given.length === 0 ? '' : '?' + new URLSearchParams(given.map(([name, value]) => [name, String(value)]));
 }
 
+// The store that the page's URL names. Null leaves the choice to the console.
+export const chosenStore = (): string | null => new URL(location.href).searchParams.get('store');
+
 async function send(route: string, body: object, signal?: AbortSignal): Promise<Response> {
   const headers = { Authorization: `Bearer ${credential.value}`, 'Content-Type': 'application/json' };
-  const response = await fetch(`/api/v1/${route}`, { method: 'POST', headers, body: JSON.stringify(body), signal }).catch(
+  const text = JSON.stringify({ ...body, store: chosenStore() });
+  const response = await fetch(`/api/v1/${route}`, { method: 'POST', headers, body: text, signal }).catch(
     () => Promise.reject(new ApiError('OFFLINE', 'The console does not answer.', true)),
   );
   if (response.ok) return response;

@@ -2,12 +2,12 @@
 import { type ComponentType, render } from 'preact';
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Overlays, session } from './action';
-import { credential, refused, signIn } from './api';
+import { chosenStore, credential, refused, signIn } from './api';
 import icon from './icon.svg';
 import { metrics, sampleMetrics } from './metrics';
 import { Card, Empty, Form, View } from './parts';
 import { ONCE, useQuery } from './query';
-import { hrefWith, navigate, place, type Search, searchOf } from './router';
+import { href, hrefWith, navigate, place, type Search, searchOf } from './router';
 import './style.css';
 import { Actor, ActorDeadLetters, Actors, Supervisors } from './views/actors';
 import { Audit, Locks, Quotas } from './views/admin';
@@ -98,6 +98,21 @@ function Theme() {
   );
 }
 
+// Names in the current view belong to its store, so a switch leads to the first view of the section.
+function Stores({ url }: { url: URL }) {
+  const { node, store } = session.use();
+  const listed = useQuery('stores/list', {}, 10_000).data?.items ?? [];
+  const names = [...new Set(['', store, ...listed.map(({ name }) => name)])].sort();
+  const views = Object.values(SECTIONS).flat().find(([, all]) => url.pathname in all)?.[1] ?? { '/': Overview };
+  const choose = (chosen: string): void => navigate(`${Object.keys(views)[0]}?${new URLSearchParams({ store: chosen })}`);
+  if (!node) return null;
+  return (
+    <select class="stores" aria-label="Store" value={store} onChange={(event) => choose(event.currentTarget.value)}>
+      {names.map((name) => <option value={name}>{name ? `Store ${name}` : 'Default store'}</option>)}
+    </select>
+  );
+}
+
 function Sidebar({ url }: { url: URL }) {
   const [open, setOpen] = useState(false);
   const { node, read_only } = session.use();
@@ -105,16 +120,17 @@ function Sidebar({ url }: { url: URL }) {
   return (
     <aside class={open ? 'sidebar open' : 'sidebar'}>
       <div class="brand">
-        <a href="/"><img src={icon} alt="" />aspen</a>
+        <a href={href('/')}><img src={icon} alt="" />aspen</a>
         {node && read_only && <span class="badge warn">read-only</span>}
         <button aria-expanded={open} onClick={() => setOpen(!open)}>Menu</button>
       </div>
+      <Stores url={url} />
       <nav aria-label="Views">
         {Object.entries(SECTIONS).map(([heading, sections]) => (
           <div>
             {heading && <p>{heading}</p>}
             {sections.map(([label, views]) => (
-              <a href={Object.keys(views)[0]} aria-current={url.pathname in views ? 'page' : undefined}>{label}</a>
+              <a href={href(Object.keys(views)[0])} aria-current={url.pathname in views ? 'page' : undefined}>{label}</a>
             ))}
           </div>
         ))}
@@ -143,7 +159,8 @@ function Console() {
   const url = place.use();
   const main = useRef<HTMLElement>(null);
   const query = useQuery('session', {}, ONCE);
-  useEffect(sampleMetrics, []);
+  const store = query.data?.store;
+  useEffect(() => (store === undefined ? undefined : sampleMetrics(store)), [store]);
   useLayoutEffect(() => void (query.data && session.set(query.data)), [query.data]);
   const arrived = useRef(url.pathname);
   useLayoutEffect(() => {
@@ -180,7 +197,8 @@ function SignIn({ wrong }: { wrong: boolean }) {
 
 function App() {
   const [token, wrong] = [credential.use(), refused.use()];
-  return token && !wrong ? <Console key={token} /> : <SignIn wrong={wrong} />;
+  place.use();
+  return token && !wrong ? <Console key={JSON.stringify([token, chosenStore()])} /> : <SignIn wrong={wrong} />;
 }
 
 applyTheme();

@@ -65,21 +65,40 @@ export type Point = { time: number } & Record<Figure, number | null>;
 
 export const metrics = new Store<{ latest?: Reading; history: Point[]; error?: ApiError }>({ history: [] });
 
-export function sampleMetrics(): () => void {
+const isOfStore = (name: string): boolean => /^(jobs|queues|daemon)_/.test(name);
+
+// A named store's figures are stores_NAME, with labels that begin with the store.
+function inStore(nodes: Samples, store: string): Samples {
+  const own = (labels: Record<string, number>) =>
+    Object.entries(labels).flatMap(([label, value]) =>
+      `${label}/`.startsWith(`${store}/`) ? [[label.slice(store.length + 1), value]] : [],
+    );
+  const renamed = ([name, labels]: [string, Record<string, number>]) =>
+    name.startsWith('stores_') ? [name.slice('stores_'.length), Object.fromEntries(own(labels))] : [name, labels];
+  return Object.fromEntries(Object.entries(nodes).map(([node, all]) => [node, Object.fromEntries(Object.entries(all).map(renamed))]));
+}
+
+export function sampleMetrics(store: string): () => void {
+  const names = NAMES.map((name) => (store && isOfStore(name) ? `stores_${name}` : name)).join();
   const step = async (signal: AbortSignal): Promise<boolean> => {
     const { latest: before, history } = metrics.value;
     if (before && Date.now() / 1000 - before.time < 1) return true; // too soon for a steady rate
     try {
-      const { nodes } = await read('cluster/metrics', { names: NAMES.join(), timeout_ms: 4500 }, signal);
+      const nodes = inStore((await read('cluster/metrics', { names, timeout_ms: 4500 }, signal)).nodes, store);
       const ready = await read('cluster/ready', { timeout_ms: 3000 }, signal).catch(() => null);
+      if (signal.aborted) return false;
       const latest = new Reading(nodes, before?.nodes, ready?.latency_ms ?? null);
       const figures = Object.entries(FIGURES).map(([name, figure]) => [name, figure(latest)]);
       const points = before ? [{ time: latest.time, ...Object.fromEntries(figures) }] : [];
       metrics.set({ latest, history: [...history.filter(({ time }) => time > latest.time - HISTORY_SECONDS), ...points] });
     } catch (error) {
-      metrics.set({ history, error: error as ApiError });
+      if (!signal.aborted) metrics.set({ history, error: error as ApiError });
     }
     return true;
   };
-  return poll(2000, step, true);
+  const stop = poll(2000, step, true);
+  return () => {
+    stop();
+    metrics.set({ history: [] });
+  };
 }

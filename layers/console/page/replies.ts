@@ -5,7 +5,7 @@ export type Page<Item> = { items: Item[]; next: string | number | null };
 type Texts<Name extends string> = Record<Name, string>;
 type Numbers<Name extends string> = Record<Name, number>;
 
-export type Session = { node: string; read_only: boolean; can_sign: boolean };
+export type Session = { node: string; store: string; read_only: boolean; can_sign: boolean };
 export type Member = Texts<'node_id' | 'address' | 'role' | 'trouble'> & {
   leader: boolean;
   reachable: boolean | null;
@@ -77,6 +77,7 @@ export type Run = Texts<'ref' | 'commit' | 'subject' | 'state' | 'error' | 'patc
 
 export interface Replies {
   session: Session;
+  'stores/list': Page<{ name: string }>;
   'cluster/status': { members: Member[]; term: number };
   'cluster/peers': Page<Peer>;
   'cluster/paths': Page<Path>;

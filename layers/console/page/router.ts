@@ -1,5 +1,5 @@
 // Every view has a URL. Names go into the query string, where no character has a special meaning.
-import { type Parameters, queryString } from './api';
+import { chosenStore, type Parameters, queryString } from './api';
 import { Store } from './store';
 
 // Each value is a text, and an absent one is empty.
@@ -7,14 +7,22 @@ export type Search = Readonly<Record<string, string>>;
 
 export const place = new Store(new URL(location.href));
 
-export const href = (path: string, parameters: Parameters = {}): string => path + queryString(parameters);
+// A link stays in the chosen store, unless it names one.
+function inStore(link: string): string {
+  const [url, store] = [new URL(link, location.href), chosenStore()];
+  if (store === null || url.searchParams.has('store')) return link;
+  url.searchParams.set('store', store);
+  return url.pathname + url.search + url.hash;
+}
+
+export const href = (path: string, parameters: Parameters = {}): string => inStore(path + queryString(parameters));
 
 // The current URL with some parameters changed.
 export const hrefWith = (changes: Parameters): string =>
   href(place.value.pathname.replace(/^\/+/, '/'), { ...Object.fromEntries(place.value.searchParams), ...changes });
 
 export function navigate(url: string, replace = false): void {
-  history[replace ? 'replaceState' : 'pushState'](null, '', url);
+  history[replace ? 'replaceState' : 'pushState'](null, '', inStore(url));
   place.set(new URL(location.href));
 }
 
