@@ -1,4 +1,7 @@
-"""Clusters of real `aspen node` processes for the tests of layers, and the operations that every layer must survive."""
+"""Clusters of real `aspen node` processes for the tests of layers, and the operations that every layer must survive.
+
+With ASPEN_TEST_STORE=NAME the commands run in that named store, and the default store holds decoys (decoys.py).
+"""
 
 import contextlib
 import json
@@ -11,13 +14,20 @@ import time
 import unittest
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, ClassVar, Self, TypeVar
 
 from cli_case import ASPEN
+from decoys import Decoys
 
 T = TypeVar("T")
 SECONDS_MAX = 120
 MIB = 1 << 20
+STORE = os.environ.get("ASPEN_TEST_STORE", "")
+
+
+def in_store(name: str, store: str = STORE) -> str:
+    """The name of a store's service, channel, log or pin."""
+    return f"{name}@store={store}" if store else name
 
 
 def until(condition: Callable[[], T], seconds: float = SECONDS_MAX) -> T:
@@ -87,11 +97,16 @@ class Member:
 class Cluster:
     """A context manager. `small_disk` gives its one member a disk of 160 MiB, of which 96 are the store's reserve."""
 
+    aspen = ASPEN
+    enter: tuple[str, ...] = ()  # a command that runs all of its programs
+    with_decoys: ClassVar[set["Cluster"]] = set()
+
     def __init__(self, size: int = 3, *, restore_from: Path | None = None, small_disk: bool = False) -> None:
         self._stack = contextlib.ExitStack()
         self.folder = Path(self._stack.enter_context(tempfile.TemporaryDirectory(prefix="aspen-layer-")))
         self.members: list[Member] = []
         self.ticket = ""
+        self.decoys: Decoys | None = None
         try:
             how = ("--restore-from", str(restore_from), "--timeout", "2m") if restore_from else ("--bootstrap",)
             self.add_member(*how, small_disk=small_disk)
@@ -99,6 +114,8 @@ class Cluster:
                 self.add_member()
             if len(self.members) > 1:
                 self.wait_until_healthy()
+            if STORE:
+                self._enter_store(create=not restore_from)
         except BaseException:
             self.close()
             raise
@@ -110,20 +127,48 @@ class Cluster:
         self.close()
 
     def close(self) -> None:
-        self._stack.close()
+        with self._stack:
+            self.check_decoys()
 
-    def environment(self, ticket: str | None = None) -> dict[str, str]:
-        """Has the ticket, and the folder of `aspen` first in PATH. An empty ticket means none."""
-        environment = {**os.environ, "PATH": f"{Path(ASPEN).parent}:{os.environ['PATH']}"}
-        environment.pop("ASPEN_TICKET", None)
-        ticket = self.ticket if ticket is None else ticket
-        return {**environment, "ASPEN_TICKET": ticket} if ticket else environment
+    def _enter_store(self, create: bool) -> None:
+        if create:
+            self.ok("store", "create", STORE, "--timeout", "1m")
+        self.wait_until_healthy()
+        self.decoys = Decoys(self)
+        self.with_decoys.add(self)
+        self._stack.callback(self.with_decoys.discard, self)
+
+    def check_decoys(self) -> None:
+        """A cluster that has lost its majority cannot be asked."""
+        running = sum(member.program.running() for member in self.members)
+        if self.decoys and self in self.with_decoys and 2 * running > len(self.members):
+            self.decoys.check()
+
+    def environment(self, ticket: str | None = None, store: str = STORE) -> dict[str, str]:
+        """Has the ticket, the store, and the folder of `aspen` first in PATH. An empty ticket means none."""
+        environment = {**os.environ, "PATH": f"{Path(self.aspen).parent}:{os.environ['PATH']}"}
+        for name, value in ("ASPEN_TICKET", self.ticket if ticket is None else ticket), ("ASPEN_STORE", store):
+            environment.pop(name, None)
+            environment |= {name: value} if value else {}
+        return environment
 
     def run(
-        self, *arguments: object, ticket: str | None = None, stdin: bytes = b"", cwd: Path | None = None
+        self,
+        *arguments: object,
+        ticket: str | None = None,
+        stdin: bytes = b"",
+        cwd: Path | None = None,
+        store: str = STORE,
     ) -> subprocess.CompletedProcess[bytes]:
-        command, env = [ASPEN, *map(str, arguments)], self.environment(ticket)
-        return subprocess.run(command, input=stdin, capture_output=True, timeout=SECONDS_MAX, env=env, cwd=cwd)
+        words, env = [str(each) for each in arguments], self.environment(ticket, store)
+        decoys = self.decoys if store and ticket != "" else None
+        if decoys:
+            decoys.before(words)
+        command = [*self.enter, self.aspen, *words]
+        done = subprocess.run(command, input=stdin, capture_output=True, timeout=SECONDS_MAX, env=env, cwd=cwd)
+        if decoys and done.returncode == 0:
+            decoys.after(words, stdin)
+        return done
 
     def ok(self, *arguments: object, **options: Any) -> str:
         """The output of a command that must succeed."""
@@ -135,16 +180,25 @@ class Cluster:
         return json.loads(self.ok(*arguments, "-o", "json", **options))
 
     def start(
-        self, *arguments: object, ticket: str | None = None, wrapper: tuple[str, ...] = (), **variables: str
+        self,
+        *arguments: object,
+        ticket: str | None = None,
+        wrapper: tuple[str, ...] = (),
+        store: str = STORE,
+        **variables: str,
     ) -> Background:
         """Starts a command, which is killed with the cluster."""
-        log = Path(tempfile.mkdtemp(dir=self.folder), "stderr")
-        program = Background([*wrapper, ASPEN, *map(str, arguments)], self.environment(ticket) | variables, log)
+        words, log = [str(each) for each in arguments], Path(tempfile.mkdtemp(dir=self.folder), "stderr")
+        if self.decoys and store:
+            self.decoys.before(words)
+        command = [*self.enter, *wrapper, self.aspen, *words]
+        program = Background(command, self.environment(ticket, store) | variables, log)
         self._stack.callback(program.kill)
         return program
 
     def restricted(self, *allowed: str) -> str:
-        """A client ticket with permissions such as kv-read:a/."""
+        """A client ticket with permissions such as kv-read:a/. It may use the tests' store."""
+        allowed += (in_store("subscribe:nothing"),) if STORE else ()
         return self.ok("ticket", "create", *(f"--allow={each}" for each in allowed)).split()[0]
 
     def revoke(self, ticket: str) -> None:
@@ -191,6 +245,8 @@ class Cluster:
 
     def fill_disk(self) -> Callable[[], None]:
         """Fills the small disk until the store refuses puts. Returns a function that frees the space."""
+        if self.decoys:
+            self.decoys.paused = True
         disk = Path(f"/proc/{self.members[0].program.process.pid}/root{self.members[0].directory}")
         volume = os.statvfs(disk)
         with (disk / "other").open("wb") as file:
@@ -202,3 +258,17 @@ class Cluster:
             until(lambda: self.run("kv", "put", "disk-probe", "x").returncode == 0)
 
         return free
+
+
+def _check_decoys_after_each_test() -> None:
+    run = unittest.TestCase.run
+
+    def checked(test: unittest.TestCase, result: unittest.TestResult | None = None) -> unittest.TestResult | None:
+        test.addCleanup(lambda: [cluster.check_decoys() for cluster in Cluster.with_decoys])
+        return run(test, result)
+
+    unittest.TestCase.run = checked  # type: ignore[assignment, method-assign]
+
+
+if STORE:
+    _check_decoys_after_each_test()

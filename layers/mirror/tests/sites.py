@@ -2,13 +2,11 @@
 
 import json
 import os
-import subprocess
 import tempfile
 from pathlib import Path
 from typing import Any
 
-from cli_case import ASPEN
-from layer_case import SECONDS_MAX, Background, Cluster, Member, until
+from layer_case import SECONDS_MAX, STORE, Background, Cluster, Member, until
 
 
 class Site(Cluster):
@@ -27,19 +25,8 @@ class Site(Cluster):
         self.members.append(member)
         return member
 
-    def environment(self, ticket: str | None = None) -> dict[str, str]:
-        return super().environment(ticket) | {"XDG_CACHE_HOME": str(self.folder), "TMPDIR": str(self.folder)}
-
-    def run(
-        self, *arguments: object, ticket: str | None = None, stdin: bytes = b"", cwd: Path | None = None
-    ) -> subprocess.CompletedProcess[bytes]:
-        command, env = [*self.enter, ASPEN, *map(str, arguments)], self.environment(ticket)
-        return subprocess.run(command, input=stdin, capture_output=True, timeout=SECONDS_MAX, env=env, cwd=cwd)
-
-    def start(
-        self, *arguments: object, ticket: str | None = None, wrapper: tuple[str, ...] = (), **variables: str
-    ) -> Background:
-        return super().start(*arguments, ticket=ticket, wrapper=self.enter + wrapper, **variables)
+    def environment(self, ticket: str | None = None, store: str = STORE) -> dict[str, str]:
+        return super().environment(ticket, store) | {"XDG_CACHE_HOME": str(self.folder), "TMPDIR": str(self.folder)}
 
     def runner(self, *options: str, ticket: str | None = None) -> Background:
         program = self.start("mirror", "run", "-o", "json", *options, ticket=ticket)
