@@ -202,7 +202,9 @@ Result<pid_t> start_console(const std::string& ticket, bool json) {
   const std::string variable = "ASPEN_TICKET=" + ticket;
   std::vector<const char*> environment{variable.c_str()};
   for (char** each = environ; *each != nullptr; ++each) {
-    if (!std::string_view(*each).starts_with("ASPEN_TICKET=")) environment.push_back(*each);
+    const std::string_view entry = *each;
+    if (!entry.starts_with("ASPEN_TICKET=") && !entry.starts_with("ASPEN_STORE="))
+      environment.push_back(*each);
   }
   environment.push_back(nullptr);
   const std::vector<const char*> argv{"aspen", "ui", json ? "--output=json" : "--open", nullptr};
