@@ -22,10 +22,11 @@ Json session(const Request& r) {
           {"can_sign", r.has_token && !r.settings.key.empty()}};
 }
 
+// Also for a ticket that may not use the request's store, so that it can find its own.
 Json stores(const Request& r) {
-  return page_json(json_list(r.wait(r.node.store_list({r.timeout})), [](const aspen::StoreInfo& store) {
-    return CONSOLE_FIELDS(store, name, replicas, nodes);
-  }));
+  return page_json(
+      json_list(r.wait(r.node.store("").store_list({r.timeout})),
+                [](const aspen::StoreInfo& store) { return CONSOLE_FIELDS(store, name, replicas, nodes); }));
 }
 
 Json peers(const Request& r) {

@@ -65,21 +65,30 @@ export type Point = { time: number } & Record<Figure, number | null>;
 
 export const metrics = new Store<{ latest?: Reading; history: Point[]; error?: ApiError }>({ history: [] });
 
-const isOfStore = (name: string): boolean => /^(jobs|queues|daemon)_/.test(name);
+// A named store's leader reports its jobs and queues as stores_NAME, with the label STORE/LABEL.
+const isStored = (name: string): boolean => /^(jobs|queues)_/.test(name);
 
-// A named store's figures are stores_NAME, with labels that begin with the store.
+// The label without its store, or nothing if it is another store's. Those of daemons are LABEL@store=STORE.
+function ownLabel(name: string, label: string, store: string): string | undefined {
+  if (name.startsWith('stores_')) return label.startsWith(`${store}/`) ? label.slice(store.length + 1) : undefined;
+  const [bare, marked = ''] = label.split('@store=');
+  return !name.startsWith('daemon_') || !label ? label : marked === store ? bare : undefined;
+}
+
 function inStore(nodes: Samples, store: string): Samples {
-  const own = (labels: Record<string, number>) =>
-    Object.entries(labels).flatMap(([label, value]) =>
-      `${label}/`.startsWith(`${store}/`) ? [[label.slice(store.length + 1), value]] : [],
-    );
-  const renamed = ([name, labels]: [string, Record<string, number>]) =>
-    name.startsWith('stores_') ? [name.slice('stores_'.length), Object.fromEntries(own(labels))] : [name, labels];
-  return Object.fromEntries(Object.entries(nodes).map(([node, all]) => [node, Object.fromEntries(Object.entries(all).map(renamed))]));
+  const own: Samples = {};
+  for (const [node, all] of Object.entries(nodes)) {
+    own[node] = {};
+    for (const [name, values] of Object.entries(all)) {
+      const labelled = Object.entries(values).map(([label, value]) => [ownLabel(name, label, store), value]);
+      own[node][name.replace(/^stores_/, '')] = Object.fromEntries(labelled.filter(([label]) => label !== undefined));
+    }
+  }
+  return own;
 }
 
 export function sampleMetrics(store: string): () => void {
-  const names = NAMES.map((name) => (store && isOfStore(name) ? `stores_${name}` : name)).join();
+  const names = NAMES.map((name) => (store && isStored(name) ? `stores_${name}` : name)).join();
   const step = async (signal: AbortSignal): Promise<boolean> => {
     const { latest: before, history } = metrics.value;
     if (before && Date.now() / 1000 - before.time < 1) return true; // too soon for a steady rate
