@@ -4,3 +4,5 @@ if(NOT ci_libraries_FOUND)
   return()
 endif()
 aspen_layer(PkgConfig::ci_libraries)
+aspen_layer_store_sample(tests/pipelines_test.py
+  Pipelines.test_stages_pass_artifacts_on_and_the_commit_shows_the_result)

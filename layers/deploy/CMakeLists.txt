@@ -1,1 +1,3 @@
 aspen_layer(PkgConfig::sodium)
+aspen_layer_store_sample(programs_test.py
+  Programs.test_a_large_release_and_its_state_directory_belong_to_the_launchers_store)

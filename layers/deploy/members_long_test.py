@@ -74,6 +74,20 @@ class Faults(MembersCase):
         self.assertEqual(sorted(self.folder.glob(f"{name}-data/reverted-*")), before)
         self.assertIn("precious", self.cluster.ok("log", "read", "single"))
 
+    def test_a_member_keeps_a_directory_that_a_store_of_two_replicas_needs(self):
+        self.cluster.ok("store", "create", "pair", "--replicas", 2)
+        self.addCleanup(self.cluster.ok, "store", "delete", "pair")
+        self.cluster.ok("--store", "pair", "kv", "put", "key", "precious")
+        holders = self.cluster.ok("store", "list", "-o", "json")
+        name = next(name for name, (_, node_id) in self.running().items() if node_id in holders)
+        self.cluster.wait_until_healthy()
+        before = sorted(self.folder.glob(f"{name}-data/reverted-*"))
+        rollout = self.deploy(self.release(name, 'touch "$folder/$DEPLOY_HOST-data/node"; exit 1'))
+        self.assertEqual(rollout["state"], "reverted", rollout["cause"])
+        self.assertEqual(sorted(self.folder.glob(f"{name}-data/reverted-*")), before)
+        self.assertIn("precious", self.cluster.ok("--store", "pair", "kv", "get", "key"))
+        self.assertIn("in the default store", self.cluster.run("--store", "pair", "deploy", "revert", "members").stderr)
+
     def test_a_member_without_a_launcher_is_named(self):
         ticket = self.cluster.environment["ASPEN_TICKET"]
         self.cluster.spawn(

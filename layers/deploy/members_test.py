@@ -10,6 +10,7 @@ from pathlib import Path
 
 from cli_case import ASPEN
 from launched_cluster import LaunchedCluster
+from layer_case import STORE
 
 # It serves as a member for a second, but withholds its ready line. Then it leaves files that no release can read.
 DAMAGES_ITS_DATA = """
@@ -26,6 +27,7 @@ exit 7
 """
 
 
+@unittest.skipIf(STORE, "the members' rollouts are in the default store")
 class MembersCase(unittest.TestCase):
     SIZE = 3
 
@@ -95,12 +97,15 @@ class Members(MembersCase):
         (self.folder / "blob").write_text("contents")
         blob = self.cluster.ok("blob", "put", self.folder / "blob").strip()
         self.cluster.ok("log", "append", "orders", "first")
+        self.cluster.ok("store", "create", "team")
+        self.cluster.ok("--store", "team", "kv", "put", "key", "kept")
         archive = self.release("m1", DAMAGES_ITS_DATA)
         self.assert_reverted(archive, "the migration failed")
         self.assertEqual((self.set_aside()[-1] / "node").read_text(), "newer\n")
         self.cluster.ok("health", "--strict")
         self.assertEqual(self.cluster.ok("blob", "get", blob), "contents")
         self.assertIn("first", self.cluster.ok("log", "read", "orders"))
+        self.assertIn("kept", self.cluster.ok("--store", "team", "kv", "get", "key"))
 
     def test_every_member_runs_a_good_release(self):
         self.cluster.wait_until_healthy()

@@ -1,5 +1,6 @@
 """Rollouts over the hosts of a user's program, bad input, and tickets."""
 
+import base64
 import hashlib
 import io
 import json
@@ -10,7 +11,7 @@ import tarfile
 import unittest
 from pathlib import Path
 
-from layer_case import Cluster, until
+from layer_case import STORE, Cluster, until
 
 # It notes when it starts and stops. Its check succeeds while the file `up` of its host exists.
 SERVER = """#!/bin/sh
@@ -101,6 +102,16 @@ class ProgramsCase(unittest.TestCase):
 
 
 class Programs(ProgramsCase):
+    def test_a_large_release_and_its_state_directory_belong_to_the_launchers_store(self):
+        shop = self.shop("a")
+        large = base64.b64encode(os.urandom(6 << 20)).decode()
+        shop.deploy(shop.release(on="a", does=f'echo "[$ASPEN_STORE]" >"$1/store" # {large}\n:'))
+        self.assertEqual((shop.folder / "store").read_text(), f"[{STORE}]\n")
+        shop.launchers["a"].end()
+        own = "--state", shop.folder / "a", "--trust", f"{shop.key}.pub"
+        done = self.cluster.run("deploy", "launch", shop.name, *own, "--", "./server", store="another")
+        self.assert_refused(done, "has the releases of the")
+
     def test_hosts_switch_one_at_a_time_and_go_back_in_reverse(self):
         shop = self.shop("a", "b")
         first, second = shop.release(), shop.release()

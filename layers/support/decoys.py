@@ -4,6 +4,7 @@ Whatever a test makes gets a decoy of the same name with other content, and each
 store's server. A layer that strays from its store then gives a wrong answer, changes a decoy or calls such a server.
 """
 
+import base64
 import json
 import os
 import re
@@ -49,7 +50,8 @@ class Decoys:
                 self._plant("key", key, self._key)
             case ["kv", "txn", "-", *_]:
                 for key in [step["put"] for step in json.loads(stdin).get("then", []) if "put" in step][:2]:
-                    self._plant("key", key, self._key)
+                    text = key if isinstance(key, str) else base64.b64decode(key["base64"]).decode(errors="replace")
+                    self._plant("key", text.replace("\0", ""), self._key)
 
     def check(self) -> None:
         for server in self.servers:
@@ -87,7 +89,8 @@ class Decoys:
 
     def _repository(self, name: str) -> None:
         self._try("repo", "create", name)
-        script = 'git init -q; git -c user.name=D -c user.email=d@example.org commit -qm decoy --allow-empty; git push "$0" HEAD:refs/heads/main'
+        script = """git init -q; git -c user.name=D -c user.email=d@example.org commit -qm decoy --allow-empty
+                    git push "$0" HEAD:refs/heads/main"""
         where, environment = tempfile.mkdtemp(dir=self.folder), self.cluster.environment(store="")
         environment |= {"XDG_CACHE_HOME": str(self.folder), "GIT_CONFIG_GLOBAL": "/dev/null"}
         subprocess.run(["sh", "-c", script, f"aspen://{name}"], cwd=where, env=environment, capture_output=True)
@@ -109,7 +112,8 @@ class Decoys:
 
         state: dict[tuple[str, str], object] = {}
         for entry in ask("kv", "list", "--prefix", "", "--keys-only")["entries"]:
-            state["key", entry["key"]] = entry["mod_revision"]
+            if not entry["key"].endswith("/vault.changed"):  # an idle keeper writes it
+                state["key", entry["key"]] = entry["mod_revision"]
         for blob in ask("blob", "list")["blobs"]:
             for pin in blob["pins"]:
                 if "@store=" not in pin and LAYERS_PIN.search(pin):

@@ -263,8 +263,12 @@ class Cluster:
 def _check_decoys_after_each_test() -> None:
     run = unittest.TestCase.run
 
+    def check_all() -> None:
+        for cluster in Cluster.with_decoys:
+            cluster.check_decoys()
+
     def checked(test: unittest.TestCase, result: unittest.TestResult | None = None) -> unittest.TestResult | None:
-        test.addCleanup(lambda: [cluster.check_decoys() for cluster in Cluster.with_decoys])
+        test.addCleanup(check_all)
         return run(test, result)
 
     unittest.TestCase.run = checked  # type: ignore[assignment, method-assign]

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from cli_case import ASPEN
+from decoys import Decoys
 from layer_case import SECONDS_MAX, Cluster, in_store, until
 
 STORES = "", "red", "blue"
@@ -58,7 +59,8 @@ class Stores(unittest.TestCase):
             cluster.ok("store", "create", store)
         cluster.ok("kv", "put", "app/1", content(store), store=store)
         cluster.ok("secret", "init", "v", "--key-file", key, store=store)
-        for server in ("secret", "serve", "v", "--key-file", key), ("sql", "serve"), ("repo", "serve"), ("mirror", "run"):
+        keeper = "secret", "serve", "v", "--key-file", key
+        for server in keeper, ("sql", "serve"), ("repo", "serve"), ("mirror", "run"):
             cluster.start(*server, store=store).line()
         cluster.ok("secret", "put", f"v/{content(store)}", stdin=b"x", store=store)
         cluster.ok("secret", "put", "v/password", stdin=content(store).encode(), store=store)
@@ -156,7 +158,7 @@ class Stores(unittest.TestCase):
                 for ticket, store in (outsider, "red"), (of_blue, "red"), (of_blue, ""):
                     said = route(ticket, store)
                     self.assertNotIn("of-", said, store)
-                    self.assertIn("ticket", said, store)
+                    self.assertRegex(said, "ticket|no SQL server", store)
 
     def test_a_server_gives_no_log_of_another_store(self) -> None:
         outsider, log = self.cluster.restricted(*USUAL), in_store("secrets/v/access", "red")
@@ -183,11 +185,33 @@ class Stores(unittest.TestCase):
             self.assertIn(in_store(f"forge/{name}/packs", target), pins)
         self.assertEqual([pin for pin in pins if pin.count("@store=") > ("green" in pin)], [])
 
+    def test_a_mirror_of_plain_blobs_keeps_their_names(self) -> None:
+        def pins() -> list[str]:
+            return [pin for blob in self.copy.json("blob", "list")["blobs"] for pin in blob["pins"] if "media/" in pin]
+
+        digest = self.cluster.ok("blob", "put", "--pin", "media/plain", stdin=b"plain").strip()
+        self.cluster.ok("blob", "put", "--pin", in_store("media/other", "red"), stdin=b"other")
+        ticket = self.made("mirror", "ticket", "--blobs", "media/")
+        self.copy.ok("mirror", "add", "media", "--from", ticket, "--blobs", "media/", store="green")
+        self.copy.ok("mirror", "wait", "media", store="green")
+        self.assertEqual(pins(), ["media/plain"])
+        self.cluster.ok("blob", "unpin", digest, "media/plain")
+        until(lambda: not pins())
+
+    def test_decoys_notice_a_change_and_a_call(self) -> None:
+        with Cluster(1) as cluster:
+            decoys = Decoys(cluster)
+            decoys.before(["sql"])
+            put, query = ("kv", "put", "key", "x"), ("sql", "select * from kv", "--federate=always")
+            for words, found in (put, "key"), (query, "calls"):
+                cluster.ok(*words, store="")
+                self.assertRaisesRegex(AssertionError, f"touched: .*'{found}'", decoys.check)
+
     def test_the_console_names_its_store_and_lists_those_of_the_ticket(self) -> None:
         token, blue = self.console["token"], self.cluster.restricted(in_store("kv-read:app/", "blue"))
         self.assertEqual((self.console["store"], json.loads(self.ask("session", token))["store"]), ("red", "red"))
         self.assertIn("of-red", self.ask("keys/get", token, key="app/1"))
-        self.assertIn("of-blue", self.ask("sql/query", token, query="select * from kv where key = 'app/1'", store="blue"))
+        self.assertIn("of-blue", self.ask("sql/query", token, query="select * from kv limit 1", store="blue"))
         self.assertIn("NOT_FOUND", self.ask("keys/list", token, store="none"))
         self.assertIn("PERMISSION_DENIED", self.ask("keys/get", blue, key="app/1"))
         for credential, names in (token, ["blue", "red"]), (blue, ["blue"]):

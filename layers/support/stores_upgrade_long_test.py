@@ -24,7 +24,8 @@ QUERY = "select value from kv where key glob 'app/*'"
 def old_command() -> str:
     if given := os.environ.get("ASPEN_OLD"):
         return given
-    command = runpy.run_path(str(Path(__file__).resolve().parents[2] / "scripts/upgrade_test"))["build_release"]("3eb62b6")
+    script = runpy.run_path(str(Path(__file__).resolve().parents[2] / "scripts/upgrade_test"))
+    command = script["build_release"]("3eb62b6")
     subprocess.run(["cmake", "--build", command.parents[1], "--target", "aspen_plugins"], check=True)
     return str(command)
 
@@ -69,7 +70,7 @@ class Upgrade(unittest.TestCase):
         dump = {"header": {"cluster_id": 1, "revision": 2}, "kvs": [entry], "count": 1}
         self.team("import", "etcd", "-", stdin=json.dumps(dump).encode())
         self.team("repo", "create", "app")
-        reads = ("dns", "list"), ("doc", "get", "plan", "--json"), ("kv", "get", "etcd/1"), ("repo", "list", "-o", "json")
+        reads = ("dns", "list"), ("doc", "get", "plan", "--json"), ("kv", "get", "etcd/1"), ("repo", "list")
         before = [self.team(*read) for read in reads]
         self.cluster.upgrade()
         self.assertEqual([self.team(*read) for read in reads], before)

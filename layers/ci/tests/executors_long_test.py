@@ -11,7 +11,7 @@ import urllib.request
 from pathlib import Path
 
 from ci_case import JUDGES, Repo, alive, descendants, require_sandbox, start_runner, states, steps, used_folders
-from layer_case import Cluster, until
+from layer_case import Cluster, in_store, until
 
 # `slow` waits for long enough to kill its runner. The twins have equal archives.
 FLAKE = """{
@@ -205,7 +205,7 @@ class Executors(unittest.TestCase):
             self.assertEqual(copied.returncode, 0, copied.stderr)
             self.assertEqual(self.substitute(url, one, self.public)[0].returncode, 0)
             digest = json.loads(cluster.ok("kv", "get", f"ci/shop/nix/{one[11:43]}"))["digest"]
-            cluster.ok("blob", "unpin", digest, f"ci/shop/nix/{one[11:43]}")
+            cluster.ok("blob", "unpin", digest, in_store(f"ci/shop/nix/{one[11:43]}"))
             self.assertEqual(http(f"{url}/{name}")[0], 404)
 
     def test_endless_nickel_and_an_endless_log_are_cut_off(self):

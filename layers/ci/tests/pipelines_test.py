@@ -55,6 +55,12 @@ class Pipelines(unittest.TestCase):
         )  # the counter
         self.assertNotIn(f"ci/{repo.name}/", self.cluster.ok("blob", "list", "-o", "json"))
 
+    def test_a_large_artifact_reaches_the_next_step(self):
+        repo = self.repo()
+        make = {"run": "head -c 9000000 /dev/urandom >big; sha256sum big >sum", "artifacts": ["big", "sum"]}
+        repo.push(steps(make=make, check={"needs": ["make"], "run": "sha256sum -c sum"}))
+        repo.wait(1)
+
     def test_failures_retries_and_time_limits(self):
         repo = self.repo()
         commit = repo.push(

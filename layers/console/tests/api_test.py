@@ -19,7 +19,7 @@ class Api(unittest.TestCase):
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(1))
         cls.console = Console(cls.cluster, "--allow-origin=https://app.example", "--allow-host=console.example")
-        cls.enterClassContext(shop(cls.cluster))
+        cls.scene = cls.enterClassContext(shop(cls.cluster))
         cls.routes = cls.console.get("routes")["items"]
 
     def status(self, *request, **options):
@@ -133,6 +133,9 @@ class Api(unittest.TestCase):
                 reader.kill()
         until(lambda: self.console.post("channels/publish", channel="news/a")["attempted"] == 0)
 
+    def job(self, kind, number=1):
+        return f"{kind}/{self.scene['first_job'] + number - 1}"
+
     def test_jobs(self):
         console = self.console
         job = console.post("jobs/submit", kind="fulfil", json={"order": 1})["id"]
@@ -145,8 +148,8 @@ class Api(unittest.TestCase):
         self.assertEqual(console.get("jobs/result", id=job, timeout_ms=100_000)["json"], "approved by ada")
         steps = [event["name"] for event in console.get("jobs/history", id=job)["items"] if event["kind"] == "step"]
         self.assertEqual(steps, ["reserve stock", "print label", "ship"])
-        self.assertIn("in authorize", console.get("jobs/failures", id="charge/1")["items"][0]["trace"])
-        self.assertEqual(console.refusal("jobs/result", id="charge/1"), "502 REMOTE_ERROR")
+        self.assertIn("in authorize", console.get("jobs/failures", id=self.job("charge"))["items"][0]["trace"])
+        self.assertEqual(console.refusal("jobs/result", id=self.job("charge")), "502 REMOTE_ERROR")
         self.assertTrue(console.post("jobs/pause", kind="fulfil")["changed"])
         job = console.post("jobs/submit", kind="fulfil")["id"]
         self.assertEqual(console.refusal("jobs/result", id=job, timeout_ms=50), "504 DEADLINE_EXCEEDED")
@@ -154,9 +157,10 @@ class Api(unittest.TestCase):
         self.assertTrue(console.post("jobs/resume", kind="fulfil")["changed"])
 
     def test_pages_list_each_job_once_though_they_share_a_time(self):
-        program = "import aspen\nwith aspen.connect() as n:\n for k in 'aba': n.jobs.submit_many('p' + k, range(25))"
+        program = "for k in 'aba': n.jobs.submit_many('p' + k, range(25))"
         run_python(self.cluster, program)
-        newest = [f"p{kind}/{n}" for kind, top in (("a", 50), ("b", 25), ("a", 25)) for n in range(top, top - 25, -1)]
+        runs = ("pa", 50), ("pb", 25), ("pa", 25)
+        newest = [self.job(kind, n) for kind, top in runs for n in range(top, top - 25, -1)]
         for state in "", "ready":
             listed = [job["id"] for job in self.console.all("jobs/list", state=state, limit=10)]
             self.assertEqual([job for job in listed if job.startswith("p")], newest)
@@ -165,9 +169,9 @@ class Api(unittest.TestCase):
 
     def test_pages_keep_their_place_while_jobs_change_state(self):
         console, query = self.console, {"kind": "redo", "state": "cancelled", "limit": 3}
-        program = "import aspen\nwith aspen.connect() as n:\n for j in n.jobs.submit_many('redo', range(9)): j.cancel()"
+        program = "for j in n.jobs.submit_many('redo', range(9)): j.cancel()"
         run_python(self.cluster, program)
-        older = [f"redo/{n}" for n in range(6, 0, -1)]
+        older = [self.job("redo", n) for n in range(6, 0, -1)]
         first = console.get("jobs/list", **query)
         for job in first["items"]:
             console.post("jobs/retry", id=job["id"])
@@ -180,15 +184,14 @@ class Api(unittest.TestCase):
 
     def test_a_rare_state_is_listed_wherever_its_jobs_are(self):
         numbers = {"old": range(1, 13), "new": range(11990, 12001), "spread": (1, 2, 5001, 12000)}
-        program = f"""import aspen
-with aspen.connect() as n:
-    for kind, numbers in {numbers}.items():
+        program = f"""for kind, numbers in {numbers}.items():
         jobs = [job for _ in range(12) for job in n.jobs.submit_many(kind, range(1000), timeout=100)]
-        for number in numbers: jobs[number - 1].cancel()"""
+        for number in numbers: jobs[number - 1].cancel()
+ print(jobs[0].id.rpartition("/")[2])"""
         with Cluster(1) as cluster:
-            run_python(cluster, program)
+            base = int(run_python(cluster, program)) - 1
             console = Console(cluster)
-            newest = {kind: [f"{kind}/{n}" for n in reversed(numbers[kind])] for kind in reversed(numbers)}
+            newest = {kind: [f"{kind}/{base + n}" for n in reversed(numbers[kind])] for kind in reversed(numbers)}
             newest[""] = [job for jobs in newest.values() for job in jobs]
             for kind, jobs in newest.items():
                 listed = console.all("jobs/list", kind=kind, state="cancelled", limit=5)
@@ -202,10 +205,10 @@ with aspen.connect() as n:
             ("keys/get", {"key": "other"}),
             ("keys/list", {}),
             ("keys/watch", {}),
-            ("jobs/failures", {"id": "charge/1"}),
-            ("jobs/waits", {"id": "charge/1"}),
-            ("jobs/values", {"id": "charge/1"}),
-            ("jobs/retry", {"id": "charge/1"}),
+            ("jobs/failures", {"id": self.job("charge")}),
+            ("jobs/waits", {"id": self.job("charge")}),
+            ("jobs/values", {"id": self.job("charge")}),
+            ("jobs/retry", {"id": self.job("charge")}),
             ("jobs/list", {"kind": "charge", "state": "failed"}),
             ("services/call", {"target": "prices.quote"}),
             ("channels/publish", {"channel": "t/a"}),

@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 from urllib.parse import urlencode, urlsplit
 
-from layer_case import SECONDS_MAX, Background, Cluster
+from layer_case import SECONDS_MAX, STORE, Background, Cluster
 
 HERE = Path(__file__).resolve().parent
 PYTHON = HERE.parents[2] / "build/demo/venv/bin/python"  # has the package aspen
@@ -102,7 +102,9 @@ def shop(cluster, *modes):
 
 
 def run_python(cluster, program):
-    subprocess.run([PYTHON, "-c", program], env=cluster.environment(), check=True, timeout=SECONDS_MAX)
+    """The program finds the tests' store in `n`. Returns what it prints."""
+    program = f"import aspen\nwith aspen.connect() as node:\n n = node.store({STORE!r})\n {program}"
+    return subprocess.check_output([PYTHON, "-c", program], env=cluster.environment(), timeout=SECONDS_MAX, text=True)
 
 
 def make_repository(cluster, text=""):

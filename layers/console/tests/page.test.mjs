@@ -14,6 +14,7 @@ afterEach(() => assert.deepEqual(faults.splice(0), []));
 after(() => browser.close());
 
 const aspen = (...words) => JSON.parse(execFileSync('aspen', [...words, '-o', 'json'], { encoding: 'utf8' }));
+const first = (kind) => `${kind}/${scene.first_job}`;
 const region = (name) => page.getByRole('region', { name, exact: true });
 const button = (name, within = page.getByRole('main')) => within.getByRole('button', { name, exact: true });
 const link = (name, within = page) => within.getByRole('link', { name, exact: true });
@@ -25,19 +26,37 @@ async function confirm(label) {
   await page.getByRole('dialog').waitFor({ state: 'detached' });
 }
 
+test('quick: switches to another store, and stays in it', async () => {
+  aspen('store', 'create', 'other');
+  aspen('--store', 'other', 'kv', 'put', 'only-there', '1');
+  const other = await open(browser, scene.url);
+  const menu = other.page.getByRole('combobox', { name: 'Store' });
+  await menu.selectOption('other');
+  await link('Keys', other.page).click();
+  await link('only-there', other.page).click();
+  await other.page.reload();
+  await sees('only-there', other.page.getByRole('main'));
+  assert.equal(await menu.inputValue(), 'other');
+  await menu.selectOption('');
+  await link('only-there', other.page).waitFor({ state: 'detached' });
+  assert.match(other.page.url(), /\/keys\?store=$/);
+  assert.deepEqual(other.faults, []);
+  await other.page.close();
+});
+
 test("quick: finds a failed job's stack trace, and retries it", async () => {
   assert.doesNotMatch(page.url(), /token/);
   await page.getByRole('link', { name: /^Failed jobs/ }).click();
-  await link('charge/1').click();
+  await link(first('charge')).click();
   await sees(/in authorize\s+raise ConnectionError/, region('Failed attempts'));
   await sees('charging 1999 cents', region('Log'));
   writeFileSync(`${scene.folder}/issuer-up`, '');
 
   await button('Retry').focus();
   await page.keyboard.press('Enter');
-  await page.getByRole('dialog', { name: 'Retry charge/1?' }).waitFor();
+  await page.getByRole('dialog', { name: `Retry ${first('charge')}?` }).waitFor();
   await page.keyboard.press('Escape');
-  assert.equal(aspen('job', 'info', 'charge/1').state, 'failed');
+  assert.equal(aspen('job', 'info', first('charge')).state, 'failed');
 
   await button('Retry').click();
   await confirm('Retry');
@@ -54,7 +73,7 @@ async function staysText(path, search, text = scene.hostile) {
 
 test('quick: hostile names and payloads stay text', async () => {
   const name = scene.hostile;
-  await staysText('/job', { id: `${name}/1` }, `PermanentError: ${name}`);
+  await staysText('/job', { id: first(name) }, `PermanentError: ${name}`);
   await staysText('/key', { key: `${name}\u202e` }, `${name}\\u202e`);
   await sees(name, region('Value'));
   await staysText('/queue', { name, dead: true });
@@ -63,7 +82,7 @@ test('quick: hostile names and payloads stay text', async () => {
 });
 
 test('quick: shows what a workflow waits for and has published, and signals it', async () => {
-  await staysText('/job', { id: 'ask/1' }, 'Published values');
+  await staysText('/job', { id: first('ask') }, 'Published values');
   await sees(scene.hostile, region('Published values'));
   await sees(scene.hostile, region('Waiting for'));
   await button('Send', region('Waiting for')).click();
@@ -191,7 +210,7 @@ test('offers no action in the read-only mode, and fits a phone', async () => {
   await phone.page.goto(new URL('/jobs?token=wrong', scene.read_only_url).href);
   await phone.page.getByLabel('Token or ticket').fill(scene.read_only_url);
   await phone.page.keyboard.press('Enter');
-  await link('charge/1', phone.page).waitFor();
+  await link(first('charge'), phone.page).waitFor();
   assert.deepEqual(phone.faults, []);
   await phone.page.close();
 });

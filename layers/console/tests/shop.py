@@ -9,6 +9,7 @@ import itertools
 import json
 import logging
 import math
+import os
 import random
 import sys
 import threading
@@ -106,11 +107,11 @@ def add_hostile():
     web.actors.call("cart", HOSTILE, "add", [HOSTILE, 1])
     web.actors.call("cart", HOSTILE, "share", [HOSTILE, HOSTILE])
     web.kv.put(HOSTILE + "\u202e", HOSTILE)
-    web.kv.put("ticket", web.ticket(allow=["kv-read:public/"]))
-    web.event_log(HOSTILE).append(HOSTILE)
+    web.kv.put("ticket", web_node.ticket(allow=["kv-read:public/"]))
+    web_node.event_log(HOSTILE).append(HOSTILE)
     dead_letters(HOSTILE, [HOSTILE], HOSTILE)
     kept.append(web.lock(f"lock/{HOSTILE}"))
-    kept.append(web.serve("evil", {"echo": lambda text: text}))
+    kept.append(web_node.serve("evil", {"echo": lambda text: text}))
 
 
 def add_rest():
@@ -126,7 +127,7 @@ def add_rest():
     web.kv.put("version", "2.4.1")
     web.kv.set_quota("users/", bytes_max=300, keys_max=1000)
     web.kv.set_quota("reports/", bytes_max=2**20, covers="all")
-    web.blobs.put(b"day,orders,cents\n" + b"monday,412,1893400\n" * 9000, pin="reports/monday")
+    web_node.blobs.put(b"day,orders,cents\n" + b"monday,412,1893400\n" * 9000, pin="reports/monday")
     web.jobs.schedule("report", name="nightly", cron="0 3 * * *")
     web.jobs.submit("report", {"day": "monday"})
     web.jobs.submit("fulfil", {"order": 1041}).signal("approval", "grace")
@@ -136,12 +137,12 @@ def add_rest():
 
 
 def traffic():
-    orders, daemon = web.event_log("orders"), web.daemons.get("visits")
+    orders, daemon = web_node.event_log("orders"), web.daemons.get("visits")
     for number in itertools.count(2000):
         order = json.dumps({"order": number, "cents": random.randrange(500, 9000)})
         for _ in range(round(3 + 2 * math.sin(time.monotonic() / 4) + random.random())):
-            web.publish(random.choice(["orders/created", "orders/paid", "stock/low"]), order)
-            web.call("prices.quote", {"item": "tea"})
+            web_node.publish(random.choice(["orders/created", "orders/paid", "stock/low"]), order)
+            web_node.call("prices.quote", {"item": "tea"})
             daemon.send("1")
         orders.append(order)
         if random.random() < 0.6:
@@ -149,18 +150,20 @@ def traffic():
         time.sleep(0.25)
 
 
-web, worker = aspen.connect(tags=["web", "zone=a"]), aspen.connect(tags=["worker", "zone=b"])
+web_node, worker_node = aspen.connect(tags=["web", "zone=a"]), aspen.connect(tags=["worker", "zone=b"])
+web, worker = (node.store(os.environ.get("ASPEN_STORE", "")) for node in (web_node, worker_node))
 kept = [
     worker.jobs.worker("charge", charge),
     worker.jobs.worker("thumbnail", lambda order: time.sleep(0.05) or {"width": 128}, concurrency=4),
     worker.jobs.workflow("fulfil", fulfil),
-    worker.serve("prices", {"quote": lambda request: {"cents": 450, **request}, "list": lambda _: ["tea"]}),
+    worker_node.serve("prices", {"quote": lambda request: {"cents": 450, **request}, "list": lambda _: ["tea"]}),
 ]
 for node in web, worker:
     node.daemons.register("counter", Counter)
     node.actors.register(Cart)
-web.daemons.spawn("counter", "visits", on=web.id)
-ended(web.jobs.submit("charge", {"order": 1042, "card": "4242", "cents": 1999}, attempts_max=2, backoff=0.2))
+web.daemons.spawn("counter", "visits", on=web_node.id)
+charged = web.jobs.submit("charge", {"order": 1042, "card": "4242", "cents": 1999}, attempts_max=2, backoff=0.2)
+ended(charged)
 mail = dead_letters("mail", ['{"to": "ada@exampel.org"}', '{"to": "root@invalid"}'], "550 no such domain")
 mail.put('{"to": "grace@example.org", "template": "receipt"}')
 if "hostile" in sys.argv:
@@ -168,5 +171,6 @@ if "hostile" in sys.argv:
 if "traffic" in sys.argv:
     add_rest()
     threading.Thread(target=traffic, daemon=True).start()
-print(json.dumps({"hosts": [web.id, worker.id], "hostile": HOSTILE}), flush=True)
+first_job = int(charged.id.rpartition("/")[2])  # of every kind; it is 1 only in the default store
+print(json.dumps({"hosts": [web_node.id, worker_node.id], "hostile": HOSTILE, "first_job": first_job}), flush=True)
 threading.Event().wait()

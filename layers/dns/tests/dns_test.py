@@ -169,6 +169,7 @@ class Dns(unittest.TestCase):
             read -r ready < <(exec aspen node --dir node --bootstrap --listen 127.0.0.1:0 --log error); pids=$!
             trap 'kill -KILL $pids' EXIT
             ASPEN_TICKET=$(python3 -c 'import json, sys; print(json.load(sys.stdin)["ticket"])' <<<"$ready")
+            [ -z "$ASPEN_STORE" ] || aspen store create "$ASPEN_STORE" >/dev/null
             for listen in 0.0.0.0:53 [::]:54; do
               read -r < <(exec aspen dns serve z --listen $listen); pids="$! $pids"
               dig -r @127.0.0.9 -p ${listen##*:} +short z SOA

@@ -7,7 +7,7 @@ import subprocess
 import unittest
 
 from forge_case import Folder
-from layer_case import Cluster, until
+from layer_case import Cluster, in_store, until
 from sequences import SequenceCase
 
 ZERO = "0" * 40
@@ -49,7 +49,7 @@ class Forge(SequenceCase):
 
     def test_a_push_is_queued_and_announced(self):
         work = self.start()
-        listener = self.cluster.start("sub", f"forge/{self.name}/pushes")
+        listener = self.cluster.start("sub", in_store(f"forge/{self.name}/pushes"))
         self.addCleanup(listener.kill)
         until(listener.errors)
         old, new, branch = work.git("rev-parse", "HEAD"), work.commit(), "$(x);`y`"

@@ -7,7 +7,7 @@ import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from layer_case import Cluster, until
+from layer_case import STORE, Cluster, until
 from mount_case import MIB, MountCase
 
 LARGE = os.urandom(200_000)
@@ -127,7 +127,10 @@ class Events(MountCase):
         (mount / "f").write_bytes(LARGE)
         disk = os.statvfs(mount.path)
         self.assertEqual(disk.f_blocks * disk.f_frsize, MIB)
-        self.assertLess(disk.f_bavail * disk.f_frsize, MIB - len(LARGE))
+        if STORE:  # its quota leaves out blobs; the default store's counts them, with the decoy's 600 kB
+            self.cluster.ok("quota", "set", home, "--bytes", "1500KiB", "--covers", "all", store="")
+        else:
+            self.assertLess(disk.f_bavail * disk.f_frsize, MIB - len(LARGE))
         with self.fails(errno.EDQUOT):
             (mount / "g").write_bytes(bytes(MIB))
         reader = self.cluster.restricted("kv-read:fuse/.plugin", f"kv-read:{home}", f"blob-read:{home}")

@@ -10,7 +10,7 @@ import threading
 import unittest
 from pathlib import Path
 
-from layer_case import SECONDS_MAX, Cluster
+from layer_case import SECONDS_MAX, STORE, Cluster
 
 MIB = 1 << 20
 
@@ -83,4 +83,5 @@ class MountCase(unittest.TestCase):
     def pins(self, cluster=None):
         """Those of this test's volume."""
         blobs = (cluster or self.cluster).json("blob", "list")["blobs"]
-        return [pin for blob in blobs for pin in blob["pins"] if pin.startswith(f"fuse/{self.name}/")]
+        pins = [pin for blob in blobs for pin in blob["pins"] if pin.startswith(f"fuse/{self.name}/")]
+        return [pin for pin in pins if pin.partition("@store=")[2] == STORE]

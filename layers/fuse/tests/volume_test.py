@@ -9,7 +9,7 @@ import signal
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from layer_case import until
+from layer_case import in_store, until
 from mount_case import MIB, MountCase
 
 
@@ -189,7 +189,7 @@ class Volume(MountCase):
         (hold,) = self.rows("h")
         self.cluster.ok("lease", "revoke", self.cluster.json("kv", "get", hold)["lease"])
         for pin in "upload", "data":
-            self.cluster.ok("blob", "put", "--pin", f"fuse/{self.name}/{pin}", stdin=pin.encode())
+            self.cluster.ok("blob", "put", "--pin", in_store(f"fuse/{self.name}/{pin}"), stdin=pin.encode())
         b = self.volume()
         until(lambda: not self.rows("o"))
         self.assertEqual(self.cluster.json("volume", "sweep", self.name), {"files": 0, "blobs": 2})

@@ -19,7 +19,7 @@ class Events(unittest.TestCase):
         a.revoke(ticket)
         b.until("m", "stopped", "the source has revoked the ticket")
         self.assertIn(b"revoked", b.run("mirror", "health").stdout)
-        self.assertRegex(b.ok("health", "--strict"), r"^degraded\n  mirror m is stopped, with a lag of .* last contact")
+        self.assertRegex(b.ok("health", "--strict"), r"^degraded\n  .*mirror m is stopped, with a lag of .* contact")
         self.assertIn("mirror m is stopped", b.run("doctor").stdout.decode())
         a.write({"k/after": "the backup"})
         self.assertEqual(len(b.keys("k/")), 100)

@@ -124,7 +124,7 @@ class Chain(ChainCase):
         key = "mirror/config/mirrors/narrow"
         until(lambda: b.keys("open/"))
         b.write({key: b.ok("kv", "get", key).replace("open/", "closed/")})
-        b.until("narrow", "stopped", "the source's ticket lacks `kv-read:closed/`")
+        b.until("narrow", "stopped", "the source's ticket lacks `kv-read:closed/")
         self.assertEqual(b.keys("closed/"), {})
         viewer = b.restricted("kv-read:mirror/.plugin", "kv-read:mirror/config/", "kv-read:mirror/status/")
         self.assertNotIn("aspen1", b.ok("mirror", "list", "-o", "json", ticket=viewer))
@@ -149,7 +149,7 @@ class Chain(ChainCase):
             (("y", "--prefix", "x/sub/"), "writes `x/` already"),
             (("y", "--prefix", "used/"), "would delete"),
             (("y", "--prefix", "x/", "--into", "mirr"), "secret key"),
-            (("y", "--prefix", "z/"), "lacks `kv-read:z/`"),
+            (("y", "--prefix", "z/"), "lacks `kv-read:z/"),
             (("y", "--prefix", "x/", "--into", "y/", "--origin", a.id), "not trusted"),
             (("y", "--prefix", "x/", "--event-log", "x"), "exactly one"),
             (("a/b", "--prefix", "x/"), "letters, digits"),

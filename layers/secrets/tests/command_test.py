@@ -144,6 +144,7 @@ class Command(VaultCase):
         v.ok("key", "rotate", "v/files")
         self.assertEqual(v.tool_ok("age", "-d", "-i", "identity", stdin=sealed), MARKER)
         self.assertIn(b"lacks kv-read", v.tool("age", "-d", "-i", "identity", stdin=sealed, ticket=writer).stderr)
+        v.tool_ok("age", "-d", "-i", "identity", stdin=sealed, ASPEN_STORE="")  # the identity names its store
         self.assertIn(b"ASPEN_TICKET", v.tool("age", "-d", "-i", "identity", stdin=sealed, ticket="").stderr)
         v.tool_ok("age-keygen", "-o", "native")
         both = v.tool_ok("age", "-e", "-i", "native", "-i", "identity", stdin=b"both")

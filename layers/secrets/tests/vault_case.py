@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 from typing import Any
 
-from layer_case import SECONDS_MAX, Background, Cluster
+from layer_case import SECONDS_MAX, Background, Cluster, in_store
 
 MARKER = b"marker-7f3a9c-correct-horse-battery"
 
@@ -49,7 +49,7 @@ class Vault:
         return self.ok("ticket", self.name, *rights).strip()
 
     def accesses(self) -> list[dict[str, Any]]:
-        lines = self.cluster.ok("log", "read", f"secrets/{self.name}/access").splitlines()
+        lines = self.cluster.ok("log", "read", in_store(f"secrets/{self.name}/access")).splitlines()
         return [json.loads(line) for line in lines]
 
     def tool(self, *words: object, stdin: bytes = b"", ticket: str | None = None, **variables: str) -> Any:

@@ -399,7 +399,7 @@ print(*db.execute({query!r}).fetchone(), sep="|")"""
         query = "select key, value ->> 'n', printf('%3000d', 1) from kv where key glob 'long/*' order by key "
 
         def watches():
-            return sum(map(int, re.findall(r"^aspen_store_watches\S* (\d+)", self.cluster.ok("metrics"), re.MULTILINE)))
+            return sum(map(int, re.findall(r"(?m)^aspen_stores?_watches\S* (\d+)", self.cluster.ok("metrics"))))
 
         before, programs, outputs = watches(), [], []
         for order in "asc", "desc":
