@@ -1,24 +1,24 @@
 """The example, and through it aspen/plugin.hpp. usage: notes_test.py ASPEN"""
 
-import json
 import unittest
 
-from cli_case import Case, Server, aspen
+from cli_case import Case, aspen
+from layer_case import Cluster
 
 
 class Notes(Case):
     @classmethod
     def setUpClass(cls):
-        cls.ticket = json.loads(cls.enterClassContext(Server("up", "-o", "json")).ready)["ticket"]
+        cls.cluster = cls.enterClassContext(Cluster(1))
 
-    def aspen(self, *words):
-        return aspen(*words, ticket=self.ticket)
+    def aspen(self, *words, **options):
+        return self.cluster.run(*words, **options)
 
     def test_a_ticket_limits_the_plugin(self):
         self.assertEqual(self.json_of(self.aspen("notes", "add", "--raw", "tea")), 1)
-        reader = self.aspen("ticket", "create", "--allow", "kv-read:notes/").stdout.split()[0].decode()
-        self.assertEqual(aspen("jot", ticket=reader).stdout, b"tea\n")
-        self.assert_fails(aspen("jot", "milk", ticket=reader), 1, "plug-in notes, method add", "PERMISSION_DENIED")
+        reader = self.cluster.restricted("kv-read:notes/")
+        self.assertEqual(self.aspen("jot", ticket=reader).stdout, b"tea\n")
+        self.assert_fails(self.aspen("jot", "milk", ticket=reader), 1, "plug-in notes, method add", "PERMISSION_DENIED")
 
     def test_a_prefix_that_holds_something_else_is_refused(self):
         for key, value, words in [
