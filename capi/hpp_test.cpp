@@ -85,6 +85,30 @@ TEST_F(Hpp, AScanReadsAllPagesAtOneRevision) {
   EXPECT_EQ(keys, "s/1s/2s/3");
 }
 
+TEST_F(Hpp, APrefixIsReadAndThenFollowedUntilAStop) {
+  const uint64_t revision = node.kv_put("followed/a", "1").get().revision;
+  std::stop_source stop;
+  auto [entries, changes] = node.kv_follow("followed/", stop.get_token());
+  node.kv_put("followed/b", "2").get();
+  EXPECT_GE(changes.opened_at(), revision);
+  EXPECT_EQ(entries.read().value().key, "followed/a");
+  EXPECT_FALSE(entries.read());
+  EXPECT_EQ(changes.read().value().entry.key, "followed/b");
+  stop.request_stop();
+  EXPECT_EQ(thrown([&, &watch = changes] { watch.next().get(stop.get_token()); }).code,
+            aspen::Code::kCancelled);
+}
+
+TEST_F(Hpp, AListingGoesOnAfterTheLastName) {
+  const auto page = [](const std::string& after) {
+    return after.size() < 3 ? std::vector{aspen::Entry{.key = after + "a"}} : std::vector<aspen::Entry>();
+  };
+  std::string all;
+  for (const aspen::Entry& entry : aspen::Listing<aspen::Entry>(&aspen::Entry::key, page))
+    all += entry.key + " ";
+  EXPECT_EQ(all, "a aa aaa ");
+}
+
 TEST_F(Hpp, TransactionsRetryAndBranchesNameConflicts) {
   node.kv_put("t", "a").get();
   int runs = 0;

@@ -9,6 +9,7 @@
 #include "layers/ci/executor.hpp"
 #include "layers/ci/forge.hpp"
 #include "layers/ci/runner.hpp"
+#include "layers/support/basics.hpp"
 
 namespace ci {
 namespace {
@@ -108,8 +109,8 @@ class Attempt {
       throw Error(Code::kUnsupported, "the step has secrets; give the runner --vault");
     for (const string& name : step.secrets) {
       const string path = options_.host.vault + "/" + run_.repo + "/" + name;
-      const string value = patient(
-          [&] { return await(ledger_.node.plugin_call("secrets.read", path), stop_.get_token()).data; });
+      const string value =
+          patient([&] { return ledger_.node.plugin_call("secrets.read", path).get(stop_.get_token()).data; });
       if (value.size() > kSecretBytesMax || value.find('\0') != value.npos)
         throw Error(Code::kInvalidArgument,
                     "the secret " + path + " must be at most 64 KiB, without NUL characters");
@@ -187,9 +188,9 @@ class Attempt {
                   "the artifact " + backquoted(path) + " is missing, or is a link or another special file");
     const std::stop_token stop = stop_.get_token();
     const aspen::BlobWriter writer =
-        await(ledger_.node.blob_create({.pin = ledger_.pin(run_.run), .ttl = 25h}), stop);
-    for (string part; !(part = read_up_to(file.get(), 1 << 20)).empty();) await(writer.write(part), stop);
-    const aspen::BlobInfo blob = await(writer.finish(), stop);
+        ledger_.node.blob_create({.pin = ledger_.pin(run_.run), .ttl = 25h}).get(stop);
+    for (string part; !(part = read_up_to(file.get(), 1 << 20)).empty();) writer.write(part).get(stop);
+    const aspen::BlobInfo blob = writer.finish().get(stop);
     return {path, blob.digest, blob.size, (found.st_mode & S_IXUSR) != 0};
   }
 
@@ -205,8 +206,8 @@ class Attempt {
       for (const StepState& other : run.steps) count += other.artifacts.size();
       if (ending == Ending::kPassed && count > kRunArtifactsMax)
         return step.end_attempt(Ending::kFailed, "the run has more than 4,000 artifacts; pack them with tar",
-                                now_ms());
-      step.end_attempt(ending, cause, now_ms());
+                                layers::unix_ms());
+      step.end_attempt(ending, cause, layers::unix_ms());
       if (ending != Ending::kPassed) return;
       step.artifacts = artifacts_;
       step.outputs = outputs_;
@@ -234,7 +235,7 @@ class Attempt {
 
 bool attempt_step(const Ledger& ledger, uint64_t number, const string& name, const RunnerOptions& options,
                   Checkouts& checkouts, const std::stop_token& stop) {
-  const uint64_t lease = await(ledger.node.lease_grant(options.lease), stop).id;
+  const uint64_t lease = ledger.node.lease_grant(options.lease).get(stop).id;
   const aspen::Op<> kept = ledger.node.lease_keep(lease);
   bool claimed = false;
   Run run = ledger.update(number, [&](Run& found, aspen::Transaction& txn) {
@@ -242,9 +243,10 @@ bool attempt_step(const Ledger& ledger, uint64_t number, const string& name, con
     StepState& step = found.step(name);
     if (!step.active()) return txn.erase(ledger.work(number, name));
     if (txn.get(ledger.claim(number, name)).get()) return;
-    if (step.state == "running") step.end_attempt(Ending::kLost, "its runner was lost 3 times", now_ms());
+    if (step.state == "running")
+      step.end_attempt(Ending::kLost, "its runner was lost 3 times", layers::unix_ms());
     if (step.ended()) return;
-    step.begin_attempt(ledger.node.id(), now_ms());
+    step.begin_attempt(ledger.node.id(), layers::unix_ms());
     txn.put(ledger.claim(number, name), "", lease);
     claimed = true;
   });

@@ -3,6 +3,7 @@
 
 #include <aspen/plugin.hpp>
 
+#include "layers/support/basics.hpp"
 #include "layers/support/json.hpp"
 #include "layers/support/text.hpp"
 
@@ -19,20 +20,10 @@ using std::string_view;
 using Clock = std::chrono::steady_clock;
 using namespace std::chrono_literals;
 
-inline int64_t now_ms() {
-  return std::chrono::system_clock::now().time_since_epoch() / 1ms;
-}
-
 // Sorts as text in the order of the numbers.
 inline string padded(uint64_t number) {
   const string digits = std::to_string(number);
   return string(20 - digits.size(), '0') + digits;
-}
-
-// The first key after all that start with `prefix`, which ends in a slash.
-inline string prefix_end(string prefix) {
-  ++prefix.back();
-  return prefix;
 }
 
 // Letters, digits and `others`, starting with a letter, a digit or an underscore.
@@ -50,20 +41,6 @@ inline void warn(const string& message) {
   std::fprintf(stderr, "aspen ci: %s\n", layers::safe_message(message).c_str());
 }
 
-// Whether the cause is in the cluster, and may pass.
-inline bool is_transient(const Error& error) {
-  const auto codes = {Code::kUnavailable, Code::kDeadlineExceeded, Code::kConnectionLost, Code::kNotLeader,
-                      Code::kOverloaded,  Code::kSessionExpired,   Code::kQuotaExceeded,  Code::kCompacted};
-  return std::ranges::find(codes, error.code) != codes.end();
-}
-
-// Like op.get(), but `stop` cancels the operation.
-template <class T>
-T await(const aspen::Op<T>& op, const std::stop_token& stop) {
-  const std::stop_callback cancel(stop, [&op] { op.cancel(); });
-  return op.get();
-}
-
 // Repeats `action` through outages and full disks, until `stop`. Reports the first failure.
 template <class Action>
 auto patiently(const std::stop_token& stop, const std::function<void(const string&)>& report, Action action) {
@@ -71,7 +48,7 @@ auto patiently(const std::stop_token& stop, const std::function<void(const strin
     try {
       return action();
     } catch (const Error& error) {
-      if (!is_transient(error)) throw;
+      if (!layers::is_transient(error)) throw;
       if (first) report(string("waiting for the cluster: ") + error.what());
       if (aspen::Cancellable(stop).wait_cancelled(1s)) throw;
     }

@@ -16,7 +16,7 @@ class Forge {
     request["repo_id"] = run_.repo_id;
     return node_.plugin_call("forge." + method, layers::json_text(request), true, {.timeout = 1h});
   }
-  Json reply(const aspen::Op<aspen::PluginBody>& call) const { return Json::parse(await(call, stop_).data); }
+  Json reply(const aspen::Op<aspen::PluginBody>& call) const { return Json::parse(call.get(stop_).data); }
   Json call(const string& method, Json request) const { return reply(start(method, std::move(request))); }
   // For the run of a patch: whether its commit has a maintainer's approval now.
   bool is_reviewed() const {

@@ -6,6 +6,7 @@
 #include "layers/ci/nickel.hpp"
 #include "layers/ci/nix_gateway.hpp"
 #include "layers/ci/runner.hpp"
+#include "layers/support/basics.hpp"
 
 namespace ci {
 namespace {
@@ -169,7 +170,7 @@ class HostCommands {
     const NixCache cache(Ledger(command_.load(), prefix_of(command_), repo_));
     const Strings evicted = cache.evict([&](const CachedPath& cached) {
       return std::ranges::count(paths_, cached.path) > 0 ||
-             (age_ >= 0s && now_ms() - cached.added_ms >= age_ / 1ms);
+             (age_ >= 0s && layers::unix_ms() - cached.added_ms >= age_ / 1ms);
     });
     cli_.json() ? layers::print_json({{"evicted", evicted}})
                 : print_lines(std::to_string(evicted.size()) + " evicted");

@@ -1,5 +1,7 @@
 #include "layers/ci/ledger.hpp"
 
+#include "layers/support/basics.hpp"
+
 namespace ci {
 namespace {
 
@@ -174,11 +176,11 @@ void Ledger::read_artifact(const Artifact& artifact, uint64_t number,
                            const std::function<void(string_view)>& sink, const std::stop_token& stop) const {
   const aspen::BlobReader reader = open_blob(artifact.digest, pin(number));
   for (uint64_t offset = 0; offset < artifact.size; offset += 1U << 20U)
-    sink(await(reader.read(offset, 1U << 20U), stop));
+    sink(reader.read(offset, 1U << 20U).get(stop));
 }
 
 void Ledger::store(aspen::Transaction& txn, const Run* before, Run& run) const {
-  run.advance(now_ms());
+  run.advance(layers::unix_ms());
   const string text = layers::json_text(json_of(run));
   if (before != nullptr && text == layers::json_text(json_of(*before))) return;
   for (size_t i = 0; i < run.steps.size(); ++i) {
@@ -219,7 +221,7 @@ Run Ledger::update(uint64_t number, const std::function<void(Run&, aspen::Transa
 }
 
 Run Ledger::cancel(uint64_t number) const {
-  return update(number, [](Run& run, aspen::Transaction&) { run.cancel(now_ms()); });
+  return update(number, [](Run& run, aspen::Transaction&) { run.cancel(layers::unix_ms()); });
 }
 
 Run Ledger::retry(uint64_t number) const {
@@ -246,7 +248,7 @@ void Ledger::remove(uint64_t number) const {
     if (const auto whole = entry.key.ends_with("/blob") ? node.kv_get(entry.key).get() : std::nullopt)
       node.kv_apply(aspen::Batch().unpin(whole->value, pin(number)).erase(entry.key)).get();
   }
-  node.kv_delete_range(logs(number), prefix_end(logs(number))).get();
+  node.kv_delete_range(logs(number), layers::prefix_end(logs(number))).get();
   aspen::Batch batch;
   batch.erase(run_key(number)).erase(work(number));
   node.kv_apply(batch.erase(base + "commits/" + run.commit + "/" + padded(number))).get();

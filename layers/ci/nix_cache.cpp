@@ -1,5 +1,7 @@
 #include "layers/ci/nix_cache.hpp"
 
+#include "layers/support/basics.hpp"
+
 namespace ci {
 
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(CachedPath, path, narinfo, digest, size, added_ms)
@@ -60,7 +62,7 @@ aspen::BlobWriter NixCache::upload() const {
 
 void NixCache::add(const string& hash, const string& narinfo,
                    const std::map<string, aspen::BlobInfo>& archives) const {
-  CachedPath cached{narinfo_field(narinfo, "StorePath"), narinfo, {}, 0, now_ms()};
+  CachedPath cached{narinfo_field(narinfo, "StorePath"), narinfo, {}, 0, layers::unix_ms()};
   if (!cached.path.starts_with("/nix/store/" + hash + "-") || !layers::is_utf8(narinfo))
     throw Error(Code::kInvalidArgument, "the narinfo is not that of " + hash);
   ledger_.node.transact([&](aspen::Transaction& txn) {

@@ -1,72 +1,41 @@
 #include "layers/ci/nix_gateway.hpp"
 
-#include <fcntl.h>
-#include <microhttpd.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <sys/random.h>
-#include <unistd.h>
-
-#include "layers/ci/folder.hpp"
+#include "layers/support/basics.hpp"
 
 namespace ci {
 namespace {
 
-constexpr unsigned kGatewayConnectionsMax = 64;
-constexpr unsigned kGatewayIdleSeconds = 60;
+constexpr layers::HttpLimits kGatewayLimits{.connections = 64, .idle_seconds = 60, .buffer_bytes = 256 << 10};
 constexpr size_t kNarinfoBytesMax = 256 << 10;
 constexpr size_t kRecentArchivesMax = 4096;
 constexpr size_t kTransferBytes = 1 << 20;
 
-// Returns the address with the chosen port.
-string listen_on(const string& address, layers::Fd& fd) {
-  const size_t colon = address.rfind(':');
-  const string host = address.substr(0, colon), port = colon == string::npos ? "" : address.substr(colon + 1);
-  const string bare = host.starts_with('[') && host.ends_with(']') ? host.substr(1, host.size() - 2) : host;
-  addrinfo wanted{}, *found = nullptr;
-  wanted.ai_socktype = SOCK_STREAM;
-  if (port.empty() || port.size() > 5 || port.find_first_not_of("0123456789") != string::npos ||
-      std::stoi(port) > 65535 || getaddrinfo(bare.c_str(), port.c_str(), &wanted, &found) != 0)
-    throw aspen::UsageError("--listen is " + backquoted(address) +
-                            "; it must be HOST:PORT, such as 127.0.0.1:8080");
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, freeaddrinfo);
-  if (!fd) fd = layers::Fd(socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  const int on = 1;
-  sockaddr_in6 bound{};  // IPv4 has its port at the same offset
-  socklen_t size = sizeof bound;
-  if (!fd || setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
-      bind(fd.get(), found->ai_addr, found->ai_addrlen) != 0 || listen(fd.get(), SOMAXCONN) != 0 ||
-      getsockname(fd.get(), reinterpret_cast<sockaddr*>(&bound), &size) != 0)
-    fail_with_errno("cannot listen on " + address);
-  return host + ":" + std::to_string(ntohs(bound.sin6_port));
+layers::HttpResponse typed_response(unsigned status, string body, const char* type = "text/plain") {
+  return {status, {{"Content-Type", type}, {"X-Content-Type-Options", "nosniff"}}, std::move(body)};
 }
 
-MHD_Result send_response(MHD_Connection* connection, unsigned status, MHD_Response* response,
-                         const char* type) {
-  if (response == nullptr) return MHD_NO;
-  MHD_add_response_header(response, "Content-Type", type);
-  MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
-  const MHD_Result queued = MHD_queue_response(connection, status, response);
-  MHD_destroy_response(response);
-  return queued;
+layers::HttpResponse failure_response(const std::exception& failure) {
+  const auto* error = dynamic_cast<const Error*>(&failure);
+  const unsigned status = error == nullptr                         ? 500
+                          : error->code == Code::kNotFound         ? 404
+                          : error->code == Code::kInvalidArgument  ? 400
+                          : error->code == Code::kPermissionDenied ? 403
+                                                                   : 503;
+  if (status >= 500) warn(string("the Nix cache: ") + failure.what());
+  return typed_response(status, string(failure.what()) + "\n");
 }
 
-MHD_Result send_text(MHD_Connection* connection, unsigned status, string text) {
-  MHD_Response* response = MHD_create_response_from_buffer(text.size(), text.data(), MHD_RESPMEM_MUST_COPY);
-  return send_response(connection, status, response, "text/plain");
-}
-
-MHD_Result send_blob(MHD_Connection* connection, aspen::BlobReader reader, uint64_t size) {
-  const auto read = [](void* source, uint64_t offset, char* into, size_t bytes_max) -> ssize_t {
-    const aspen::Result<string> part =
-        static_cast<aspen::BlobReader*>(source)->read(offset, bytes_max).result();
-    return part && !part->empty() ? static_cast<ssize_t>(part->copy(into, bytes_max))
-                                  : MHD_CONTENT_READER_END_WITH_ERROR;
+layers::HttpResponse archive_response(aspen::BlobReader source, uint64_t size) {
+  layers::HttpResponse response = typed_response(200, "", "application/x-nix-nar");
+  response.size = size;
+  response.more = [reader = std::make_shared<aspen::BlobReader>(std::move(source)),
+                   offset = uint64_t{0}]() mutable -> std::optional<string> {
+    aspen::Result<string> part = reader->read(offset, kTransferBytes).result();
+    if (!part || part->empty()) return std::nullopt;
+    offset += part->size();
+    return std::move(*part);
   };
-  const auto release = [](void* source) { delete static_cast<aspen::BlobReader*>(source); };
-  MHD_Response* response = MHD_create_response_from_callback(
-      size, kTransferBytes, read, new aspen::BlobReader(std::move(reader)), release);
-  return send_response(connection, MHD_HTTP_OK, response, "application/x-nix-nar");
+  return response;
 }
 
 // The hash in HASH.narinfo, or an empty text.
@@ -78,114 +47,108 @@ string narinfo_hash(const string& path) {
 
 }  // namespace
 
-// One request. The server calls handle() for its head, for each part of its body, and at its end.
-struct NixGateway::Exchange {
-  NixGateway& gateway;
-  string path;  // without the token and the first slash
-  bool may_upload = false;
-  string body{};
-  std::optional<aspen::BlobWriter> archive{};
-  unsigned status = MHD_HTTP_OK;
-  string problem{};
+class NixGateway::Upload : public layers::HttpUpload {
+ public:
+  Upload(NixGateway& gateway, string path, bool allowed)
+      : gateway_(gateway), path_(std::move(path)), allowed_(allowed) {}
 
-  void receive(string_view bytes) {
-    if (!may_upload)
+  // An answer can only follow the whole body.
+  void receive(string_view part) override {
+    try {
+      if (!failure_) add(part);
+    } catch (const std::exception& error) {
+      failure_ = failure_response(error);
+    }
+  }
+
+  layers::HttpResponse finish() override {
+    try {
+      if (!failure_) store();
+    } catch (const std::exception& error) {
+      failure_ = failure_response(error);
+    }
+    return failure_.value_or(typed_response(200, "\n"));
+  }
+
+ private:
+  void add(string_view bytes) {
+    if (!allowed_)
       throw Error(Code::kPermissionDenied, "uploads need the URL that `aspen ci cache --write` prints");
-    const bool is_archive = path.starts_with("nar/") && is_name(path.substr(4), ".-", 128);
-    if (!is_archive && narinfo_hash(path).empty())
+    const bool is_archive = path_.starts_with("nar/") && is_name(path_.substr(4), ".-", 128);
+    if (!is_archive && narinfo_hash(path_).empty())
       throw Error(Code::kNotFound, "the cache holds only narinfos and archives");
-    body += bytes;
-    if (!is_archive && body.size() > kNarinfoBytesMax)
+    body_ += bytes;
+    if (!is_archive && body_.size() > kNarinfoBytesMax)
       throw Error(Code::kInvalidArgument, "a narinfo has at most 256 KiB");
-    if (is_archive && !archive) archive = gateway.cache_.upload();
-    if (is_archive && (body.size() >= kTransferBytes || bytes.empty()))
-      archive->write(std::exchange(body, {})).get();
+    if (is_archive && !archive_) archive_ = gateway_.cache_.upload();
+    if (is_archive && (body_.size() >= kTransferBytes || bytes.empty()))
+      archive_->write(std::exchange(body_, {})).get();
   }
 
   void store() {
-    receive({});
-    const aspen::BlobInfo blob = archive ? archive->finish().get() : aspen::BlobInfo();
-    std::unique_lock lock(gateway.mutex_);
-    if (!archive) {
-      const auto archives = gateway.archives_;
+    add({});
+    const aspen::BlobInfo blob = archive_ ? archive_->finish().get() : aspen::BlobInfo();
+    std::unique_lock lock(gateway_.mutex_);
+    if (!archive_) {
+      const auto archives = gateway_.archives_;
       lock.unlock();
-      return gateway.cache_.add(narinfo_hash(path), body, archives);
+      return gateway_.cache_.add(narinfo_hash(path_), body_, archives);
     }
-    if (gateway.archives_.insert_or_assign(path, blob).second) gateway.order_.push_back(path);
-    if (gateway.order_.size() <= kRecentArchivesMax) return;
-    gateway.archives_.erase(gateway.order_.front());
-    gateway.order_.pop_front();
+    if (gateway_.archives_.insert_or_assign(path_, blob).second) gateway_.order_.push_back(path_);
+    if (gateway_.order_.size() <= kRecentArchivesMax) return;
+    gateway_.archives_.erase(gateway_.order_.front());
+    gateway_.order_.pop_front();
   }
 
-  // An archive is found only under the URL in its narinfo, so Nix uploads one for each path.
-  MHD_Result serve(MHD_Connection* connection) const {
-    if (path == "nix-cache-info")
-      return send_text(connection, MHD_HTTP_OK, "StoreDir: /nix/store\nWantMassQuery: 1\nPriority: 30\n");
-    const bool is_archive = path.starts_with("nar/");
-    const string hash = is_archive ? path.substr(4, 32) : narinfo_hash(path);
-    const std::optional<CachedPath> cached = is_nix_hash(hash) ? gateway.cache_.find(hash) : std::nullopt;
-    if (cached && !is_archive) return send_text(connection, MHD_HTTP_OK, cached->narinfo);
-    if (cached && path == "nar/" + hash + "-" + cached->digest + ".nar")
-      return send_blob(connection, gateway.cache_.open(hash, *cached), cached->size);
-    throw Error(Code::kNotFound, "not in the cache");
-  }
-
-  MHD_Result handle(MHD_Connection* connection, string_view method, string_view part) {
-    try {
-      if (status == MHD_HTTP_OK && method == "PUT") {
-        part.empty() ? store() : receive(part);
-      } else if (status == MHD_HTTP_OK && part.empty()) {
-        if (method == "GET" || method == "HEAD") return serve(connection);
-        status = MHD_HTTP_METHOD_NOT_ALLOWED;
-      }
-    } catch (const Error& error) {
-      problem = error.what();
-      status = error.code == Code::kNotFound           ? MHD_HTTP_NOT_FOUND
-               : error.code == Code::kInvalidArgument  ? MHD_HTTP_BAD_REQUEST
-               : error.code == Code::kPermissionDenied ? MHD_HTTP_FORBIDDEN
-                                                       : MHD_HTTP_SERVICE_UNAVAILABLE;
-    } catch (const std::exception& error) {
-      problem = error.what();
-      status = MHD_HTTP_INTERNAL_SERVER_ERROR;
-    }
-    if (!part.empty()) return MHD_YES;  // an answer can only follow the whole body
-    if (status >= MHD_HTTP_INTERNAL_SERVER_ERROR) warn("the Nix cache: " + problem);
-    return send_text(connection, status, problem + "\n");
-  }
+  NixGateway& gateway_;
+  const string path_;
+  const bool allowed_;
+  string body_;
+  std::optional<aspen::BlobWriter> archive_;
+  std::optional<layers::HttpResponse> failure_;
 };
 
 NixGateway::NixGateway(Ledger ledger, const string& address, bool writable, layers::Fd socket)
-    : cache_(std::move(ledger)), url_("http://" + listen_on(address, socket)) {
-  string random(16, '\0');
-  if (getentropy(random.data(), random.size()) != 0) fail_with_errno("cannot get random bytes");
-  if (writable) token_ = "/" + layers::to_hex(random);
-  const MHD_AccessHandlerCallback answer = [](void* self, MHD_Connection* connection, const char* url,
-                                              const char* method, const char*, const char* data, size_t* size,
-                                              void** state) {
-    if (*state != nullptr)
-      return static_cast<Exchange*>(*state)->handle(connection, method, {data, std::exchange(*size, 0)});
-    NixGateway& gateway = *static_cast<NixGateway*>(self);
-    const string_view path = url;
-    const bool has_token = !gateway.token_.empty() && path.starts_with(gateway.token_ + "/");
-    const size_t skipped = std::min(path.size(), 1 + (has_token ? gateway.token_.size() : 0));
-    *state = new Exchange{gateway, string(path.substr(skipped)), has_token};
-    return MHD_YES;
-  };
-  const MHD_RequestCompletedCallback completed = [](void*, MHD_Connection*, void** state,
-                                                    MHD_RequestTerminationCode) {
-    delete static_cast<Exchange*>(std::exchange(*state, nullptr));
-  };
-  daemon_ = MHD_start_daemon(MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_ITC, 0,
-                             nullptr, nullptr, answer, this, MHD_OPTION_LISTEN_SOCKET,
-                             fcntl(socket.get(), F_DUPFD_CLOEXEC, 0), MHD_OPTION_CONNECTION_LIMIT,
-                             kGatewayConnectionsMax, MHD_OPTION_CONNECTION_TIMEOUT, kGatewayIdleSeconds,
-                             MHD_OPTION_CONNECTION_MEMORY_LIMIT, size_t{256} << 10U,
-                             MHD_OPTION_NOTIFY_COMPLETED, completed, nullptr, MHD_OPTION_END);
-  if (daemon_ == nullptr) throw Error(Code::kIo, "cannot start the HTTP server on " + address);
+    : cache_(std::move(ledger)), server_(address, std::move(socket)) {
+  const string& bound = server_.authority();
+  url_ = "http://" + address.substr(0, address.rfind(':')) + bound.substr(bound.rfind(':'));
+  if (writable) token_ = "/" + layers::random_hex(16);
+  server_.start(*this, kGatewayLimits);
 }
 
-NixGateway::~NixGateway() {
-  MHD_stop_daemon(daemon_);
+bool NixGateway::has_token(const layers::HttpRequest& request) const {
+  return !token_.empty() && request.path.starts_with(token_ + "/");
+}
+
+string NixGateway::path_of(const layers::HttpRequest& request) const {
+  return request.path.substr(std::min(request.path.size(), 1 + (has_token(request) ? token_.size() : 0)));
+}
+
+std::unique_ptr<layers::HttpUpload> NixGateway::upload(const layers::HttpRequest& request) {
+  if (request.method != "PUT") return nullptr;
+  return std::make_unique<Upload>(*this, path_of(request), has_token(request));
+}
+
+layers::HttpResponse NixGateway::answer(const layers::HttpRequest& request) {
+  if (request.method != "GET" && request.method != "HEAD") return typed_response(405, "\n");
+  try {
+    return serve(path_of(request));
+  } catch (const std::exception& error) {
+    return failure_response(error);
+  }
+}
+
+// An archive is found only under the URL in its narinfo, so Nix uploads one for each path.
+layers::HttpResponse NixGateway::serve(const string& path) const {
+  if (path == "nix-cache-info")
+    return typed_response(200, "StoreDir: /nix/store\nWantMassQuery: 1\nPriority: 30\n");
+  const bool is_archive = path.starts_with("nar/");
+  const string hash = is_archive ? path.substr(4, 32) : narinfo_hash(path);
+  const std::optional<CachedPath> cached = is_nix_hash(hash) ? cache_.find(hash) : std::nullopt;
+  if (cached && !is_archive) return typed_response(200, cached->narinfo);
+  if (cached && path == "nar/" + hash + "-" + cached->digest + ".nar")
+    return archive_response(cache_.open(hash, *cached), cached->size);
+  throw Error(Code::kNotFound, "not in the cache");
 }
 
 }  // namespace ci

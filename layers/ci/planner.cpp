@@ -3,6 +3,7 @@
 #include "layers/ci/nickel.hpp"
 #include "layers/ci/nix_cache.hpp"
 #include "layers/ci/runner.hpp"
+#include "layers/support/basics.hpp"
 
 namespace ci {
 namespace {
@@ -78,7 +79,7 @@ bool plan(Run& run, Json& document, const Forge& forge, const RunnerOptions& opt
   } catch (const PipelineError& error) {
     run.error = error.what();
   } catch (const Error& error) {
-    if (is_transient(error) || stop.stop_requested() || error.code == Code::kPermissionDenied) throw;
+    if (layers::is_transient(error) || stop.stop_requested() || error.code == Code::kPermissionDenied) throw;
     run.error = string("cannot read the pipeline: ") + error.what();
   }
   if (!run.error.empty()) run.steps.clear();
@@ -98,7 +99,7 @@ void plan_push(const aspen::Node& node, const RunnerOptions& options, const aspe
           .ref = layers::field<string>(push, "ref"),
           .commit = layers::field<string>(push, "commit", ""),
           .patch = layers::field<string>(push, "patch", ""),
-          .created_ms = now_ms()};
+          .created_ms = layers::unix_ms()};
   const Ledger ledger(node, options.prefix, run.repo);
   Json document;
   bool wanted = false;

@@ -8,6 +8,7 @@
 #include "layers/ci/commands.hpp"
 #include "layers/ci/folder.hpp"
 #include "layers/ci/ledger.hpp"
+#include "layers/support/basics.hpp"
 
 namespace ci {
 namespace {
@@ -17,7 +18,7 @@ constexpr size_t kPrintedLineBytesMax = 16 << 10;
 
 string time_taken(int64_t from_ms, int64_t to_ms) {
   if (from_ms == 0) return "";
-  const int64_t tenths = std::max<int64_t>((to_ms == 0 ? now_ms() : to_ms) - from_ms, 0) / 100;
+  const int64_t tenths = std::max<int64_t>((to_ms == 0 ? layers::unix_ms() : to_ms) - from_ms, 0) / 100;
   if (tenths < 600) return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + "s";
   return std::to_string(tenths / 600) + "m" + std::to_string(tenths / 10 % 60) + "s";
 }

@@ -4,6 +4,7 @@
 
 #include "layers/ci/executor.hpp"
 #include "layers/ci/forge.hpp"
+#include "layers/support/basics.hpp"
 
 namespace ci {
 namespace {
@@ -142,10 +143,9 @@ class Runner {
   }
 
   void mirror(const string& prefix) {
-    const aspen::Watch watch = await(node_.watch_open({.prefix = prefix}), closing_.get_token());
+    auto [scan, watch] = node_.kv_follow(prefix, closing_.get_token());
     std::vector<aspen::Entry> entries;
-    for (aspen::Entry& entry : node_.kv_scan({.prefix = prefix, .revision = watch.opened_at()}))
-      entries.push_back(std::move(entry));
+    for (aspen::Entry& entry : scan) entries.push_back(std::move(entry));
     std::unique_lock lock(mutex_);
     std::erase_if(work_, [&](const auto& each) { return each.first.starts_with(prefix); });
     std::erase_if(claimed_, [&](const string& key) { return key.starts_with(prefix); });
@@ -153,7 +153,7 @@ class Runner {
     for (;;) {
       lock.unlock();
       changed_.notify_all();
-      const aspen::WatchBatch batch = await(watch.next(), closing_.get_token());
+      const aspen::WatchBatch batch = watch.next().get(closing_.get_token());
       lock.lock();
       for (const aspen::WatchEvent& event : batch.events) apply(event.entry, event.deleted);
     }
@@ -225,8 +225,8 @@ class Runner {
         !changed_.wait(lock, closing_.get_token(), [&] { return work_.size() < kWaitingWorkMax; }))
       return;
     const aspen::QueueItem push =
-        await(node_.queue_take(queue, {.timeout = aspen::kForever, .visibility = options_.lease}),
-              closing_.get_token())
+        node_.queue_take(queue, {.timeout = aspen::kForever, .visibility = options_.lease})
+            .get(closing_.get_token())
             .at(0);
     try {
       plan_push(node_, options_, push, closing_.get_token());
@@ -239,7 +239,7 @@ class Runner {
       }
       // Only a fault of the push itself may bring it nearer to the dead letters.
       const bool blameless = closing_.stop_requested() ||
-                             (error != nullptr && (is_transient(*error) || ends_the_runner(*error)));
+                             (error != nullptr && (layers::is_transient(*error) || ends_the_runner(*error)));
       const auto action = blameless ? aspen::NackAction::kRelease : aspen::NackAction::kRetry;
       static_cast<void>(node_.queue_nack(queue, {push.receipt}, action, exception.what()).result());
       throw;
@@ -271,7 +271,7 @@ class Runner {
       try {
         show_on_commit(ledger, run, closing_.get_token());
       } catch (const Error& error) {
-        if (is_transient(error) || ends_the_runner(error) || closing_.stop_requested()) throw;
+        if (layers::is_transient(error) || ends_the_runner(error) || closing_.stop_requested()) throw;
         if (error.code != Code::kNotFound) warn("cannot report " + run.title() + ": " + error.what());
       }
     }

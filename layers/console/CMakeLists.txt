@@ -1,8 +1,8 @@
 find_package(PkgConfig REQUIRED)
-pkg_check_modules(console_libraries QUIET IMPORTED_TARGET libmicrohttpd libsodium)
+pkg_check_modules(console_libraries QUIET IMPORTED_TARGET libsodium)
 find_program(ASPEN_NODE node)
 find_program(ASPEN_NPM npm)
-if(NOT console_libraries_FOUND OR NOT ASPEN_NODE)
+if(NOT TARGET aspen_layer_http OR NOT console_libraries_FOUND OR NOT ASPEN_NODE)
   message(STATUS "layers/console is left out: it needs libmicrohttpd-dev, Node.js and npm")
   return()
 endif()
@@ -21,7 +21,7 @@ if(NOT EXISTS ${packages}/installed)
   endif()
 endif()
 
-aspen_layer(PkgConfig::console_libraries)
+aspen_layer(aspen_layer_http PkgConfig::console_libraries)
 
 # The page is a C file of its own, so a change of the page compiles no C++.
 file(GLOB_RECURSE page CONFIGURE_DEPENDS page/*)

@@ -2,6 +2,7 @@
 #include <iostream>
 
 #include "layers/console/gateway.hpp"
+#include "layers/support/basics.hpp"
 #include "layers/support/cli.hpp"
 #include "layers/support/process.hpp"
 #include "layers/support/text.hpp"
@@ -53,12 +54,12 @@ void check_names(const Settings& settings) {
   }
 }
 
-std::unique_ptr<HttpServer> bound_server(const std::string& listen) {
+std::unique_ptr<layers::HttpServer> bound_server(const std::string& listen) {
   try {
-    return std::make_unique<HttpServer>(listen.empty() ? kListenDefault : listen);
+    return std::make_unique<layers::HttpServer>(listen.empty() ? kListenDefault : listen);
   } catch (const aspen::Error& error) {
     if (!listen.empty() || error.code != aspen::Code::kInUse) throw;
-    return std::make_unique<HttpServer>("127.0.0.1:0");
+    return std::make_unique<layers::HttpServer>("127.0.0.1:0");
   }
 }
 
@@ -83,9 +84,9 @@ void open_browser(const std::string& url) {
 int serve(const aspen::PluginCommand& command, Arguments arguments, bool json) {
   Settings& settings = arguments.settings;
   check_names(settings);
-  settings.token = arguments.token_file.empty() ? random_token() : token_in(arguments.token_file);
+  settings.token = arguments.token_file.empty() ? layers::random_hex(24) : token_in(arguments.token_file);
   if (!settings.key.empty()) layers::read_file(settings.key, 1 << 16);
-  const std::unique_ptr<HttpServer> server = bound_server(arguments.listen);
+  const std::unique_ptr<layers::HttpServer> server = bound_server(arguments.listen);
   if (!arguments.listen.empty())
     settings.hosts.push_back(arguments.listen.substr(0, arguments.listen.rfind(':')));
 

@@ -25,7 +25,7 @@ constexpr const char* kContentPolicy =
     "'self'; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
 
-bool is_api(const HttpRequest& request) {
+bool is_api(const layers::HttpRequest& request) {
   return request.path.starts_with("/api/") || request.path == "/api";
 }
 
@@ -38,7 +38,7 @@ bool is_among(const std::string& name, const aspen::Strings& names) {
                              [&](const auto& one) { return strcasecmp(one.c_str(), name.c_str()) == 0; });
 }
 
-std::string query_text(const HttpRequest& request, const std::string& name) {
+std::string query_text(const layers::HttpRequest& request, const std::string& name) {
   const auto found = request.query.find(name);
   return found == request.query.end() ? "" : found->second;
 }
@@ -119,14 +119,15 @@ std::pair<unsigned, Json> current_failure() {
   }
 }
 
-HttpResponse json_response(unsigned status, const Json& document) {
-  HttpResponse response{status, {{"Content-Type", "application/json"}}, layers::json_text(document) + "\n"};
+layers::HttpResponse json_response(unsigned status, const Json& document) {
+  layers::HttpResponse response{
+      status, {{"Content-Type", "application/json"}}, layers::json_text(document) + "\n"};
   if (status == 401) response.headers["WWW-Authenticate"] = "Bearer";
   if (status == 405) response.headers["Allow"] = "POST";
   return response;
 }
 
-Json given_parameters(const HttpRequest& request) {
+Json given_parameters(const layers::HttpRequest& request) {
   Json given = Json::object();
   for (const auto& [name, value] : request.query) {
     if (name == "token") continue;
@@ -142,13 +143,6 @@ Json given_parameters(const HttpRequest& request) {
 }
 
 }  // namespace
-
-std::string random_token() {
-  if (sodium_init() < 0) throw aspen::Error(aspen::Code::kIo, "cannot read random bytes");
-  std::string bytes(24, '\0');
-  randombytes_buf(bytes.data(), bytes.size());
-  return layers::to_hex(bytes);
-}
 
 Gateway::Gateway(Settings settings, Clients& clients, std::stop_token stop)
     : settings_(std::move(settings)), clients_(clients), stop_(std::move(stop)) {
@@ -166,7 +160,7 @@ Gateway::Gateway(Settings settings, Clients& clients, std::stop_token stop)
                      }});
 }
 
-void Gateway::check_source(const HttpRequest& request) const {
+void Gateway::check_source(const layers::HttpRequest& request) const {
   // Any port will do, because a tunnel changes it.
   const std::string authority = request.header("host"), origin = request.header("origin");
   const std::string host = authority.ends_with(']') ? authority : authority.substr(0, authority.rfind(':'));
@@ -182,7 +176,7 @@ void Gateway::check_source(const HttpRequest& request) const {
   }
 }
 
-std::shared_ptr<const Client> Gateway::ticket_holder(const HttpRequest& request) {
+std::shared_ptr<const Client> Gateway::ticket_holder(const layers::HttpRequest& request) {
   const std::string header = request.header("authorization");
   std::string given = query_text(request, "token");
   if (!header.empty()) given = strncasecmp(header.c_str(), "Bearer ", 7) == 0 ? header.substr(7) : "";
@@ -194,7 +188,7 @@ std::shared_ptr<const Client> Gateway::ticket_holder(const HttpRequest& request)
           "; send `Authorization: Bearer` with the token that `aspen ui` printed, or with a ticket");
 }
 
-const Route& Gateway::route_of(const HttpRequest& request) const {
+const Route& Gateway::route_of(const layers::HttpRequest& request) const {
   const std::string name = request.path.starts_with(kApiPath) ? request.path.substr(kApiPath.size()) : "";
   const auto route = std::ranges::find(routes_, name, &Route::name);
   if (route == routes_.end())
@@ -207,7 +201,7 @@ const Route& Gateway::route_of(const HttpRequest& request) const {
   return *route;
 }
 
-std::optional<HttpResponse> Gateway::screen(const HttpRequest& request) {
+std::optional<layers::HttpResponse> Gateway::screen(const layers::HttpRequest& request) {
   try {
     check_source(request);
     const uint64_t length = std::strtoull(request.header("content-length").c_str(), nullptr, 10);
@@ -217,10 +211,10 @@ std::optional<HttpResponse> Gateway::screen(const HttpRequest& request) {
     } else if (length > 0 || request.headers.contains("transfer-encoding") || request.method == "POST") {
       throw Refusal(404, "NO_ROUTE", "the API is under /api/v1/");
     }
-    if (length > kBodyBytesMax) {
-      throw Refusal(
-          413, "LIMIT_EXCEEDED",
-          "the body is " + std::to_string(length) + " bytes; at most " + std::to_string(kBodyBytesMax));
+    if (length > layers::kHttpBodyBytesMax) {
+      throw Refusal(413, "LIMIT_EXCEEDED",
+                    "the body is " + std::to_string(length) + " bytes; at most " +
+                        std::to_string(layers::kHttpBodyBytesMax));
     }
     return std::nullopt;
   } catch (...) {
@@ -229,7 +223,7 @@ std::optional<HttpResponse> Gateway::screen(const HttpRequest& request) {
   }
 }
 
-HttpResponse Gateway::answer(const HttpRequest& request) {
+layers::HttpResponse Gateway::answer(const layers::HttpRequest& request) {
   try {
     if (request.method == "OPTIONS") return with_headers(request, {204});
     return with_headers(request, is_api(request) ? api(request) : page(request));
@@ -240,20 +234,21 @@ HttpResponse Gateway::answer(const HttpRequest& request) {
 }
 
 // The files hold nothing of the cluster, so they need no token. Every other path is a view of the page.
-HttpResponse Gateway::page(const HttpRequest& request) {
+layers::HttpResponse Gateway::page(const layers::HttpRequest& request) {
   if (same_secret(query_text(request, "launch"), launch_code_) && !launched_.exchange(true))
     return {303, {{"Location", "/?token=" + settings_.token}}};
   const ConsoleAsset* found = console_assets;
   for (const ConsoleAsset* asset = console_assets; asset->path != nullptr; ++asset) {
     if (request.path == asset->path) found = asset;
   }
-  HttpResponse response{200, {{"Content-Type", found->type}}, {found->data, found->data + found->size}};
+  layers::HttpResponse response{
+      200, {{"Content-Type", found->type}}, {found->data, found->data + found->size}};
   if (request.path.starts_with("/assets/") && found != console_assets)  // their names have a hash
     response.headers["Cache-Control"] = "max-age=31536000, immutable";
   return response;
 }
 
-HttpResponse Gateway::api(const HttpRequest& http) {
+layers::HttpResponse Gateway::api(const layers::HttpRequest& http) {
   const std::shared_ptr<const Client> holder = ticket_holder(http), client = holder ? holder : clients_.own();
   client->check_access();
   const Route& route = route_of(http);
@@ -271,7 +266,7 @@ HttpResponse Gateway::api(const HttpRequest& http) {
   return route.stream ? events(route, request) : json_response(200, route.answer(request));
 }
 
-HttpResponse Gateway::events(const Route& route, const Request& request) {
+layers::HttpResponse Gateway::events(const Route& route, const Request& request) {
   struct Open {
     std::shared_ptr<void> counted;
     std::shared_ptr<const Client> client;  // outlives the source, which uses its node
@@ -308,7 +303,8 @@ HttpResponse Gateway::events(const Route& route, const Request& request) {
           std::move(more)};
 }
 
-HttpResponse Gateway::with_headers(const HttpRequest& request, HttpResponse response) const {
+layers::HttpResponse Gateway::with_headers(const layers::HttpRequest& request,
+                                           layers::HttpResponse response) const {
   response.headers.insert({{"Cache-Control", "no-store"},
                            {"Content-Security-Policy", kContentPolicy},
                            {"Cross-Origin-Opener-Policy", "same-origin"},

@@ -7,17 +7,16 @@
 // Thread safety: full.
 #pragma once
 
-#include "layers/console/http_server.hpp"
 #include "layers/console/request.hpp"
+#include "layers/support/basics.hpp"
+#include "layers/support/http_server.hpp"
 
 namespace console {
 
 inline constexpr size_t kStreamsMax = 64;
 inline constexpr auto kHeartbeat = 10s;
 
-std::string random_token();
-
-class Gateway : public HttpHandler {
+class Gateway : public layers::HttpHandler {
  public:
   // Requests end soon after `stop` is requested.
   Gateway(Settings settings, Clients& clients, std::stop_token stop);
@@ -25,23 +24,23 @@ class Gateway : public HttpHandler {
   // A path that leads to the page with its token, once. Unlike the token, it may appear in a command line.
   std::string launch_path() const { return "/?launch=" + launch_code_; }
 
-  std::optional<HttpResponse> screen(const HttpRequest& request) override;
-  HttpResponse answer(const HttpRequest& request) override;
+  std::optional<layers::HttpResponse> screen(const layers::HttpRequest& request) override;
+  layers::HttpResponse answer(const layers::HttpRequest& request) override;
 
  private:
-  void check_source(const HttpRequest& request) const;
+  void check_source(const layers::HttpRequest& request) const;
   // Null for the console's own token.
-  std::shared_ptr<const Client> ticket_holder(const HttpRequest& request);
-  const Route& route_of(const HttpRequest& request) const;
-  HttpResponse page(const HttpRequest& request);
-  HttpResponse api(const HttpRequest& request);
-  HttpResponse events(const Route& route, const Request& request);
-  HttpResponse with_headers(const HttpRequest& request, HttpResponse response) const;
+  std::shared_ptr<const Client> ticket_holder(const layers::HttpRequest& request);
+  const Route& route_of(const layers::HttpRequest& request) const;
+  layers::HttpResponse page(const layers::HttpRequest& request);
+  layers::HttpResponse api(const layers::HttpRequest& request);
+  layers::HttpResponse events(const Route& route, const Request& request);
+  layers::HttpResponse with_headers(const layers::HttpRequest& request, layers::HttpResponse response) const;
 
   const Settings settings_;
   Clients& clients_;
   const std::stop_token stop_;
-  const std::string launch_code_ = random_token();
+  const std::string launch_code_ = layers::random_hex(24);
   std::atomic<bool> launched_ = false;
   std::atomic<size_t> streams_ = 0;
   Routes routes_;

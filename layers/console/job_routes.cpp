@@ -28,16 +28,14 @@ Json job_kinds(const Request& r) {
 // How many jobs of each kind are in the state. Kinds without any are left out.
 std::vector<std::pair<std::string, uint64_t>> kinds_in_state(const Request& r, const std::string& state) {
   std::vector<std::pair<std::string, uint64_t>> found;
-  for (std::string after;;) {
-    const std::vector<aspen::JobsKindInfo> page = r.wait(r.node.jobs_kinds(after, {r.timeout}));
-    if (page.empty()) return found;
-    for (const aspen::JobsKindInfo& kind : page) {
-      const uint64_t count = kind_json(kind)[state];
-      if (count > 0 && (r.text("kind").empty() || r.text("kind") == kind.name))
-        found.emplace_back(kind.name, count);
-    }
-    after = page.back().name;
+  const auto page = [&](const std::string& after) { return r.wait(r.node.jobs_kinds(after, {r.timeout})); };
+  for (const aspen::JobsKindInfo& kind :
+       aspen::Listing<aspen::JobsKindInfo>(&aspen::JobsKindInfo::name, page)) {
+    const uint64_t count = kind_json(kind)[state];
+    if (count > 0 && (r.text("kind").empty() || r.text("kind") == kind.name))
+      found.emplace_back(kind.name, count);
   }
+  return found;
 }
 
 // The newest of a kind's `count` jobs in a state. The engine has no index by state, and scans until it has

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "layers/support/basics.hpp"
 #include "layers/support/store_names.hpp"
 #include "layers/support/text.hpp"
 
@@ -221,12 +222,13 @@ bool Launcher::step() {
 
 bool Launcher::mark(const Rollout& rollout, Stage stage) {
   report();
-  return target().update(rollout, [&](Rollout& stored) { return stored.mark(host_.name, stage, unix_ms()); });
+  return target().update(rollout,
+                         [&](Rollout& stored) { return stored.mark(host_.name, stage, layers::unix_ms()); });
 }
 
 void Launcher::abandon(const Rollout& rollout, const std::string& why) {
   target().update(rollout, [&](Rollout& stored) {
-    return stored.state == rollout.state && stored.abandon(host_.name, why, unix_ms());
+    return stored.state == rollout.state && stored.abandon(host_.name, why, layers::unix_ms());
   });
 }
 
@@ -447,7 +449,8 @@ std::string Launcher::restore_member() {
       if (obstacle.empty()) break;
       if (lasting || Clock::now() >= give_up) return obstacle;
     }
-    state_.remember([](Memory& next) { next.way_back.aside = "reverted-" + std::to_string(unix_ms()); });
+    state_.remember(
+        [](Memory& next) { next.way_back.aside = "reverted-" + std::to_string(layers::unix_ms()); });
   }
   const fs::path aside = member_->set_aside(memory().way_back.aside);
   state_.remember([](Memory& next) {

@@ -143,16 +143,15 @@ std::string Member::obstacle_to_rejoining(const aspen::Node& node, bool& lasting
   const Standing now = standing(node);
   if (!now.unreachable.empty()) return "the member " + now.unreachable.substr(0, 8) + " is down too";
   if (now.other_voters < 2) return kTooFewVoters;
-  for (std::string after;;) {
-    const std::vector<aspen::LogInfo> logs = node.event_log_list(after, {.timeout = kAskTime}).get();
-    if (logs.empty()) return obstacle_in_stores(node, self, lasting);
-    for (const aspen::LogInfo& log : logs) {
-      if (!needs(log.nodes, self)) continue;
-      lasting = log.replicas < 3;
-      return "the event log `" + log.name + "` has no majority without it";
-    }
-    after = logs.back().name;
+  const auto page = [&](const std::string& after) {
+    return node.event_log_list(after, {.timeout = kAskTime}).get();
+  };
+  for (const aspen::LogInfo& log : aspen::Listing<aspen::LogInfo>(&aspen::LogInfo::name, page)) {
+    if (!needs(log.nodes, self)) continue;
+    lasting = log.replicas < 3;
+    return "the event log `" + log.name + "` has no majority without it";
   }
+  return obstacle_in_stores(node, self, lasting);
 }
 
 std::string Member::fingerprint() const {

@@ -2,6 +2,7 @@
 
 #include <sstream>
 
+#include "layers/support/basics.hpp"
 #include "layers/support/text.hpp"
 
 namespace deploy {
@@ -36,6 +37,7 @@ std::optional<std::string> key_bytes(std::string_view word, std::string_view tag
 
 // The public key's text, and libsodium's secret key.
 std::pair<std::string, std::string> expand_seed(std::string seed) {
+  if (sodium_init() < 0) throw aspen::Error(aspen::Code::kInternal, "libsodium cannot start");
   std::string key(crypto_sign_PUBLICKEYBYTES, '\0'), secret(crypto_sign_SECRETKEYBYTES, '\0');
   crypto_sign_seed_keypair(raw(key), raw(secret), raw(seed));
   return {std::string(kKeyTag) + layers::to_hex(key), secret};
@@ -97,13 +99,6 @@ std::string Sha256::finish() {
   return layers::to_hex(digest);
 }
 
-std::string random_hex(size_t bytes) {
-  if (sodium_init() < 0) throw aspen::Error(aspen::Code::kInternal, "libsodium cannot start");
-  std::string random(bytes, '\0');
-  randombytes_buf(random.data(), random.size());
-  return layers::to_hex(random);
-}
-
 void check_name(const std::string& kind, const std::string& name) {
   const auto plain = [](char c) { return c > 0 && std::isalnum(c) != 0; };
   const auto allowed = [&](char c) { return plain(c) || c == '.' || c == '_' || c == '-'; };
@@ -115,7 +110,7 @@ void check_name(const std::string& kind, const std::string& name) {
 }
 
 KeyPair generate_key() {
-  const std::string seed = random_hex(kKeyBytes);
+  const std::string seed = layers::random_hex(kKeyBytes);
   return {std::string(kSecretTag) + seed, expand_seed(layers::from_hex(seed).value()).first};
 }
 

@@ -44,7 +44,6 @@ class Sha256 {
   crypto_hash_sha256_state state_;
 };
 
-std::string random_hex(size_t bytes);
 // Of targets and hosts. Throws aspen::BadRequest.
 void check_name(const std::string& kind, const std::string& name);
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "layers/deploy/program.hpp"
+#include "layers/support/basics.hpp"
 #include "layers/support/text.hpp"
 
 namespace deploy {
@@ -53,7 +54,7 @@ StateDirectory::StateDirectory(const fs::path& path, const std::string& target, 
     remember([&](Memory& memory) {
       memory = {.target = target,
                 .store = store,
-                .instance = random_hex(8),
+                .instance = layers::random_hex(8),
                 .running = target == kMembers ? kInstalled : ""};
     });
   }
@@ -98,12 +99,12 @@ void StateDirectory::fetch(const aspen::Node& node, const Release& release,
   for (const fs::path& each : std::vector<fs::path>(fs::directory_iterator(path_ / "releases"), {})) {
     const std::string name = each.filename();
     if (each != scratch && name != release.digest && name != memory_.running && name != memory_.previous)
-      fs::rename(each, scratch / random_hex(8));
+      fs::rename(each, scratch / layers::random_hex(8));
   }
   fs::remove_all(scratch, ignored);
   if (fs::exists(folder_of(release.digest))) return;
 
-  const fs::path unpacked = scratch / random_hex(8), archive = scratch / "archive";
+  const fs::path unpacked = scratch / layers::random_hex(8), archive = scratch / "archive";
   try {
     fs::create_directories(unpacked);
     download(node, release, archive, between_parts);

@@ -1,5 +1,6 @@
 #include "layers/deploy/target.hpp"
 
+#include "layers/support/basics.hpp"
 #include "layers/support/text.hpp"
 
 namespace deploy {
@@ -29,10 +30,6 @@ std::string problem_at_turn(const Rollout& rollout, const std::vector<Host>& hos
 }
 
 }  // namespace
-
-int64_t unix_ms() {
-  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
-}
 
 Target::Target(aspen::Node node, const std::string& prefix, const std::string& name, aspen::Duration timeout)
     : node_(std::move(node)), name_(name), keys_(prefix + name + "/"), timeout_(timeout) {
@@ -111,11 +108,11 @@ bool Target::update(const Rollout& rollout, const std::function<bool(Rollout&)>&
 }
 
 void Target::enforce_deadline(Rollout& rollout) const {
-  if (!rollout.active() || unix_ms() < rollout.due_ms) return;
+  if (!rollout.active() || layers::unix_ms() < rollout.due_ms) return;
   const std::vector<Host> all = hosts();
   Rollout result = rollout;
   update(rollout, [&](Rollout& stored) {
-    const bool expired = stored.expire(problem_at_turn(stored, all), unix_ms());
+    const bool expired = stored.expire(problem_at_turn(stored, all), layers::unix_ms());
     result = stored;
     return expired;
   });
@@ -126,7 +123,7 @@ Json Target::status() const {
   const std::vector<Host> all = hosts();
   std::optional<Rollout> rollout = newest();
   // As the next writer will store it: a reader's ticket need not allow that.
-  if (rollout) rollout->expire(problem_at_turn(*rollout, all), unix_ms());
+  if (rollout) rollout->expire(problem_at_turn(*rollout, all), layers::unix_ms());
   return {{"name", name_},
           {"release", rollout ? rollout->current() : Release()},
           {"hosts", all},
@@ -178,7 +175,7 @@ Rollout Target::start(const Release& release, const Limits& limits, bool allow_d
   verify(release, name_);
   limits.check();
   const std::vector<Rollout> before = history();
-  return append({.token = random_hex(8),
+  return append({.token = layers::random_hex(8),
                  .release = release,
                  .previous = before.empty() ? Release() : before[0].current(),
                  .steps = plan(allow_downtime),
@@ -190,7 +187,7 @@ Rollout Target::revert() const {
   const std::string why = "an operator asked for a revert";
   if (std::optional<Rollout> last = newest(); last && last->active()) {
     const auto stop = [&](Rollout& stored) {
-      const bool applies = stored.state == State::kReverting || stored.abandon("", why, unix_ms());
+      const bool applies = stored.state == State::kReverting || stored.abandon("", why, layers::unix_ms());
       *last = stored;
       return applies;
     };
@@ -215,7 +212,7 @@ Rollout Target::revert() const {
 
 Rollout Target::append(Rollout rollout, const std::vector<Rollout>& before) const {
   rollout.id = before.empty() ? 1 : before[0].id + 1;
-  rollout.started_ms = unix_ms();
+  rollout.started_ms = layers::unix_ms();
   rollout.settle(rollout.started_ms);
   aspen::Batch batch;
   batch.check(key_of(rollout.id), aspen::If::absent()).put(key_of(rollout.id), layers::json_text(rollout));

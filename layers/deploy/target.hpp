@@ -20,8 +20,6 @@ struct Host {
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Host, name, instance, release, digest, pid, healthy, problem, node_id)
 
-int64_t unix_ms();
-
 class Target {
  public:
   // `timeout` applies to each operation; 0: the default.

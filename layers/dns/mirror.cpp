@@ -6,12 +6,6 @@ namespace {
 constexpr size_t kWarningsMax = 16;  // between two calls of status()
 constexpr std::chrono::milliseconds kRetryPause(500);
 
-template <class T>
-T wait_unless(const aspen::Cancellable& stop, const aspen::Op<T>& op) {
-  const std::stop_callback cancel(stop.stop_token(), [&op] { op.cancel(); });
-  return op.get();
-}
-
 }  // namespace
 
 Mirror::Mirror(aspen::Node node, Rows rows, const std::vector<Name>& zones,
@@ -74,25 +68,17 @@ void Mirror::follow_zone(size_t index, const aspen::Cancellable& stop, const std
   while (service_prefix_ && !registry_loaded_) {
     if (stop.wait_cancelled(std::chrono::milliseconds(10))) return;
   }
-  aspen::RangeOptions range{.prefix = rows_.prefix_of(apexes_[index])};
+  auto [entries, watch] = node_.kv_follow(rows_.prefix_of(apexes_[index]), stop.stop_token());
   {
     Zone zone(apexes_[index]);
-    for (bool more = true; more;) {
-      const aspen::Page page = wait_unless(stop, node_.kv_range(range));
-      for (const aspen::Entry& entry : page.entries) apply(zone, entry, false);
-      if (range.revision == 0) range.revision = page.revision;
-      range.continuation = page.continuation;
-      more = page.more;
-    }
-    zone.set_revision(range.revision);
+    for (const aspen::Entry& entry : entries) apply(zone, entry, false);
+    zone.set_revision(watch.opened_at());
     const std::lock_guard lock(data_mutex_);
     if (service_prefix_) services_.publish_all(zone);
     std::swap(zones_[index], zone);
   }
-  const aspen::Watch watch =
-      wait_unless(stop, node_.watch_open({.prefix = range.prefix, .revision = range.revision + 1}));
   for (loaded(); !stop.cancelled();) {
-    const aspen::WatchBatch batch = wait_unless(stop, watch.next());
+    const aspen::WatchBatch batch = watch.next().get(stop.stop_token());
     if (batch.events.empty()) continue;
     const std::lock_guard lock(data_mutex_);
     for (const aspen::WatchEvent& event : batch.events) apply(zones_[index], event.entry, event.deleted);
@@ -103,9 +89,9 @@ void Mirror::follow_zone(size_t index, const aspen::Cancellable& stop, const std
 void Mirror::follow_registry(const aspen::Cancellable& stop, const std::function<void()>& loaded) {
   // A watch does not say where its current endpoints end, so a lookup gives the first complete state. The
   // watch is older, and so also reports every change that the lookup has seen.
-  const aspen::RegistryWatch watch = wait_unless(stop, node_.registry_watch_prefix(*service_prefix_));
+  const aspen::RegistryWatch watch = node_.registry_watch_prefix(*service_prefix_).get(stop.stop_token());
   std::vector<aspen::Endpoint> endpoints =
-      wait_unless(stop, node_.registry_lookup_prefix(*service_prefix_, {.include_unhealthy = true}));
+      node_.registry_lookup_prefix(*service_prefix_, {.include_unhealthy = true}).get(stop.stop_token());
   for (bool first = true; !stop.cancelled(); first = false) {
     {
       const std::lock_guard lock(data_mutex_);
@@ -115,7 +101,7 @@ void Mirror::follow_registry(const aspen::Cancellable& stop, const std::function
     }
     registry_loaded_ = true;
     if (first) loaded();
-    endpoints = wait_unless(stop, watch.next());
+    endpoints = watch.next().get(stop.stop_token());
     if (endpoints.empty()) throw aspen::Error(aspen::Code::kUnavailable, "its watch ended");
   }
 }

@@ -1,5 +1,6 @@
 #include "layers/docs/replica.hpp"
 
+#include "layers/support/basics.hpp"
 #include "layers/support/text.hpp"
 
 namespace layers::docs {
@@ -14,13 +15,6 @@ constexpr uint64_t kChunksMax = 4000;
 constexpr uint64_t kChunksDue = 500;
 constexpr size_t kChunkBytesDue = 256 << 10;
 
-std::string random_id() {
-  std::random_device source;
-  std::string bytes;
-  for (int i = 0; i < 12; ++i) bytes += static_cast<char>(source());
-  return to_hex(bytes);
-}
-
 bool has_space(const Record& record, size_t chunk_bytes) {
   return chunk_bytes <= kChunkBytesMax && record.next - record.first < kChunksMax &&
          record.snapshot_bytes + record.chunk_bytes + chunk_bytes <= kStoredBytesMax;
@@ -28,8 +22,7 @@ bool has_space(const Record& record, size_t chunk_bytes) {
 
 // Spreads out the writers that lost a conflict.
 void back_off(unsigned conflicts) {
-  const unsigned pause_max_us = 500U << std::min(conflicts, 6U);
-  std::this_thread::sleep_for(std::chrono::microseconds(std::random_device()() % pause_max_us));
+  layers::sleep_randomly(std::chrono::microseconds(500U << std::min(conflicts, 6U)));
 }
 
 }  // namespace
@@ -48,14 +41,9 @@ void Replica::forget() {
 
 std::vector<aspen::Entry> Replica::scan_from(const aspen::PluginCall& call, const std::string& start) const {
   std::vector<aspen::Entry> entries;
-  aspen::RangeOptions range{.timeout = call.timeout, .start = start, .end = keys_.end()};
-  for (;;) {
-    aspen::Page page = call.wait(call.node.kv_range(range));
-    std::ranges::move(page.entries, std::back_inserter(entries));
-    if (!page.more) return entries;
-    range.continuation = page.continuation;
-    if (range.revision == 0) range.revision = page.revision;
-  }
+  const aspen::RangeOptions range{.timeout = call.timeout, .start = start, .end = keys_.end()};
+  for (aspen::Entry& entry : call.node.kv_scan(range, call.stop_token())) entries.push_back(std::move(entry));
+  return entries;
 }
 
 // Adds the stored bytes to the copy. Unless they are the `whole` document, they must continue the copy.
@@ -169,8 +157,8 @@ std::optional<Replica::Snapshot> Replica::snapshot_for(const aspen::PluginCall& 
 bool Replica::try_commit(const aspen::PluginCall& call, std::string_view chunk,
                          const std::optional<Snapshot>& snapshot, bool new_epoch) {
   Record next = record_;
-  if (!exists()) next.id = random_id();
-  if (!exists() || new_epoch) next.epoch = random_id();
+  if (!exists()) next.id = layers::random_hex(12);
+  if (!exists() || new_epoch) next.epoch = layers::random_hex(12);
   next.heads = summary_.heads, next.changes = summary_.changes, next.waiting = summary_.waiting;
 
   aspen::Batch batch;

@@ -4,6 +4,8 @@
 
 #include <iostream>
 
+#include "layers/support/basics.hpp"
+
 namespace forge {
 namespace {
 
@@ -64,7 +66,7 @@ Update open_thread(Threads& threads, const Signer& signer, const string& under, 
       under == kPatches && !threads.refs.contains("refs/heads/" + target))
     throw Error(Code::kNotFound,
                 "there is no branch " + in_quotes(target) + " to merge into; fetch it, or give --target");
-  fields["op"] = "open", fields["nonce"] = random_hex(8);
+  fields["op"] = "open", fields["nonce"] = layers::random_hex(8);
   const Strings parents = under == kPatches ? Strings{field<string>(fields, "commit")} : Strings{};
   const string id = write_operation(threads.git, signer, parents, fields);
   return {under + id, kNoObject, id};

@@ -56,17 +56,6 @@ string in_quotes(std::string_view text) {
   return "`" + layers::display(layers::safe_message(text), 120) + "`";
 }
 
-string random_hex(size_t bytes) {
-  std::random_device source;
-  string random;
-  while (random.size() < bytes) random += static_cast<char>(source());
-  return layers::to_hex(random);
-}
-
-int64_t now_seconds() {
-  return std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
-}
-
 string read_some(int fd, size_t bytes_max) {
   for (string bytes(bytes_max, '\0');;) {
     const ssize_t count = read(fd, bytes.data(), bytes.size());

@@ -38,8 +38,6 @@ Strings split(std::string_view text, char separator);
 string first_line(std::string_view text);
 // Users' text in a message.
 string in_quotes(std::string_view text);
-string random_hex(size_t bytes);
-int64_t now_seconds();
 // Empty at the end.
 string read_some(int fd, size_t bytes_max);
 

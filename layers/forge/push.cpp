@@ -5,6 +5,7 @@
 
 #include "layers/forge/repack.hpp"
 #include "layers/forge/thread.hpp"
+#include "layers/support/basics.hpp"
 
 namespace forge {
 namespace {
@@ -119,10 +120,14 @@ class Receiver {
     std::vector<Update*> asked;
     for (Update& update : pending()) {
       if (!changes(update)) continue;
-      events_[update.ref] = {{"repo", repository_.name}, {"repo_id", base_.meta.id},
-                             {"ref", update.ref},        {"old", update.old_id},
-                             {"new", update.new_id},     {"commit", nullptr},
-                             {"time", now_seconds()},    {"protected", base_.meta.protects(update.ref)}};
+      events_[update.ref] = {{"repo", repository_.name},
+                             {"repo_id", base_.meta.id},
+                             {"ref", update.ref},
+                             {"old", update.old_id},
+                             {"new", update.new_id},
+                             {"commit", nullptr},
+                             {"time", layers::unix_seconds()},
+                             {"protected", base_.meta.protects(update.ref)}};
       if (update.ref.starts_with(kPatches))
         events_[update.ref]["patch"] = update.ref.substr(sizeof kPatches - 1);
       if (is_deletion(update)) continue;

@@ -6,6 +6,8 @@
 #include <array>
 #include <set>
 
+#include "layers/support/basics.hpp"
+
 namespace forge {
 namespace {
 
@@ -37,7 +39,7 @@ string meta_row(const Meta& meta) {
                 "at most 100 branches can be protected; use a pattern such as release/*");
   Json row = describe("", meta);
   row.erase("name");
-  row["updated"] = now_seconds(), row["prunes"] = meta.prunes;
+  row["updated"] = layers::unix_seconds(), row["prunes"] = meta.prunes;
   return layers::json_text(row);
 }
 
@@ -74,7 +76,7 @@ Json checked_status(const Json& given) {
   const Json status{{"state", field<string>(given, "state")},
                     {"description", field<string>(given, "description", "")},
                     {"url", field<string>(given, "url", "")},
-                    {"time", field<int64_t>(given, "time", now_seconds())}};
+                    {"time", field<int64_t>(given, "time", layers::unix_seconds())}};
   if (std::ranges::count(kStatesWorstFirst, field<string>(status, "state")) == 0)
     throw aspen::BadRequest("`state` must be pending, running, success, failure or cancelled",
                             aspen::Applied::kNo);
@@ -142,7 +144,8 @@ Repository::Repository(Forge shared, string repository_name, string id)
 }
 
 void Repository::create(const string& default_branch, const string& description) const {
-  const string row = meta_row({random_hex(16), default_branch, description, {}, now_seconds()});
+  const string row =
+      meta_row({layers::random_hex(16), default_branch, description, {}, layers::unix_seconds()});
   remove_orphans();
   if (!forge.node.kv_cas(key("meta"), aspen::If::absent(), row, {.timeout = forge.timeout}).get().succeeded)
     throw Error(Code::kAlreadyExists, "the repository " + name + " exists already");
@@ -216,7 +219,7 @@ Snapshot Repository::read_again(const Snapshot& before, unsigned attempt) const 
   if (forge.stop.stop_requested()) throw Error(Code::kCancelled, "the change of " + name + " was cancelled");
   if (attempt > kConflictsMax)
     throw Error(Code::kOverloaded, "the repository " + name + " changes too often; try again");
-  std::this_thread::sleep_for(std::chrono::microseconds(std::random_device()() % (1 + attempt * 1000)));
+  layers::sleep_randomly(std::chrono::milliseconds(attempt));
   return Repository(forge, name, before.meta.id).read();
 }
 

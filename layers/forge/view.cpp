@@ -7,6 +7,8 @@
 
 #include <set>
 
+#include "layers/support/basics.hpp"
+
 namespace forge {
 namespace {
 
@@ -57,7 +59,7 @@ std::vector<fs::path> entries_of(const fs::path& directory) {
 
 bool unchanged_for(const fs::path& path, std::chrono::seconds age) {
   struct stat file = {};
-  return stat(path.c_str(), &file) == 0 && now_seconds() - file.st_mtime > age.count();
+  return stat(path.c_str(), &file) == 0 && layers::unix_seconds() - file.st_mtime > age.count();
 }
 
 fs::path with_ending(fs::path stem, const char* ending) {
@@ -79,7 +81,7 @@ Scratch::Scratch(const fs::path& parent) {
     std::error_code ignored;
     if (held && flock(held.get(), LOCK_EX | LOCK_NB) == 0) fs::remove_all(other, ignored);
   }
-  path = parent / random_hex(8);
+  path = parent / layers::random_hex(8);
   make_private(path);
   lock_ = open_in_cache(path, O_RDONLY);
   flock(lock_.get(), LOCK_EX);
@@ -178,7 +180,7 @@ string View::resolve(const string& revision) const {
 }
 
 std::optional<NewPack> View::receive_pack(int fd) {
-  const fs::path stem = path() / "objects/pack" / ("pack-" + random_hex(8));
+  const fs::path stem = path() / "objects/pack" / ("pack-" + layers::random_hex(8));
   layers::Spawn spawn =
       git.spawn({"index-pack", "--stdin", "--fix-thin", kStrictChecks,
                  "--max-input-size=" + std::to_string(kPackBytesMax), with_ending(stem, ".pack")});
@@ -192,7 +194,7 @@ std::optional<NewPack> View::receive_pack(int fd) {
 }
 
 std::optional<NewPack> View::pack_objects(const char* mode, const string& input) {
-  const string base = path() / "objects/pack" / ("pack-" + random_hex(8));
+  const string base = path() / "objects/pack" / ("pack-" + layers::random_hex(8));
   return unless_empty(base + "-" +
                       git.line({"pack-objects", "--quiet", "--delta-base-offset", mode, base}, input));
 }

@@ -2,6 +2,8 @@
 
 #include <deque>
 
+#include "layers/support/basics.hpp"
+
 namespace layers::fuse {
 namespace {
 
@@ -20,8 +22,7 @@ bool is_unpinned(const aspen::Error& error) {
 }
 
 void add_salt(std::string& data) {
-  std::random_device random;
-  for (size_t i = 0; i < kSaltBytes; i += 8) data += encode_number(uint64_t{random()} << 32 | random());
+  data += random_bytes(kSaltBytes);
 }
 
 struct WrittenSpan {

@@ -7,6 +7,7 @@
 
 #include "layers/fuse/changes.hpp"
 #include "layers/fuse/key_name.hpp"
+#include "layers/support/basics.hpp"
 
 namespace layers::fuse {
 namespace {

@@ -2,6 +2,7 @@
 
 #include <cstdio>
 
+#include "layers/support/basics.hpp"
 #include "layers/support/text.hpp"
 
 namespace layers::fuse {
@@ -60,12 +61,6 @@ int report_failure(const std::function<std::string()>& subject) {
   }
 }
 
-std::string prefix_end(std::string prefix) {
-  while (prefix.ends_with('\xff')) prefix.pop_back();
-  if (!prefix.empty()) prefix.back() = static_cast<char>(static_cast<unsigned char>(prefix.back()) + 1);
-  return prefix;
-}
-
 aspen::KvOptions Store::options() const {
   if (Clock::now() < unreachable_until_.load())
     throw Errno(EIO, "the cluster did not answer the previous call; see `aspen health`");
@@ -121,7 +116,7 @@ void Store::retry(const std::function<bool()>& attempt) const {
   const Clock::time_point deadline = Clock::now() + timeout;
   for (unsigned pause_max_us = 500; !attempt(); pause_max_us = std::min(2 * pause_max_us, 20'000U)) {
     if (Clock::now() > deadline) throw Errno(EIO, "other writers kept changing it until the timeout");
-    std::this_thread::sleep_for(std::chrono::microseconds(std::random_device()() % pause_max_us));
+    sleep_randomly(std::chrono::microseconds(pause_max_us));
   }
 }
 

@@ -25,9 +25,6 @@ bool is_out_of_space(const aspen::Error& error);
 // One line on standard error; at most ten a second.
 void warn(const std::string& text);
 
-// The first key after all that start with `prefix`; empty if there is none.
-std::string prefix_end(std::string prefix);
-
 class Store {
  public:
   Store(aspen::Node cluster, aspen::Duration limit) : node(std::move(cluster)), timeout(limit) {}

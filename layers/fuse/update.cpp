@@ -1,5 +1,7 @@
 #include "layers/fuse/update.hpp"
 
+#include "layers/support/basics.hpp"
+
 namespace layers::fuse {
 
 Update::Update(Store& store, const Layout& layout, bool frugal)

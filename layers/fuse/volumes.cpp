@@ -4,6 +4,8 @@
 
 #include <set>
 
+#include "layers/support/basics.hpp"
+
 namespace layers::fuse {
 namespace {
 
@@ -43,16 +45,15 @@ std::set<std::pair<std::string, std::string>> volume_pins(Store& store, const La
   const std::string data_pin = store.node.name_in_store(layout.data_pin());
   const std::string upload_pin = store.node.name_in_store(layout.upload_pin());
   std::set<std::pair<std::string, std::string>> pins;
-  for (std::string after;;) {
-    const std::vector<aspen::BlobInfo> page = store.wait(store.node.blob_list(after, {store.timeout}));
-    if (page.empty()) return pins;
-    for (const aspen::BlobInfo& blob : page) {
-      for (const std::string& pin : blob.pins) {
-        if (pin == data_pin || pin == upload_pin) pins.emplace(blob.digest, pin);
-      }
+  const auto page = [&](const std::string& after) {
+    return store.wait(store.node.blob_list(after, {store.timeout}));
+  };
+  for (const aspen::BlobInfo& blob : aspen::Listing<aspen::BlobInfo>(&aspen::BlobInfo::digest, page)) {
+    for (const std::string& pin : blob.pins) {
+      if (pin == data_pin || pin == upload_pin) pins.emplace(blob.digest, pin);
     }
-    after = page.back().digest;
   }
+  return pins;
 }
 
 }  // namespace

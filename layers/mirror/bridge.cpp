@@ -46,20 +46,20 @@ aspen::RpcBody forward_call(const aspen::Node& remote, const string& target, asp
     // Keys are told apart by caller, and the source sees only this one.
     if (!call.idempotency_key.empty())
       options.idempotency_key = hex_of(digest_of({call.caller, call.idempotency_key}));
-    return await(remote.rpc_call(target, call.data, call.encoding, options), stop);
+    return remote.rpc_call(target, call.data, call.encoding, options).get(stop);
   }
   options.duration_max = call.timeout;
   const aspen::RpcStream stream =
-      await(call.streams_request() ? remote.rpc_open(target, call.streams_reply(), options)
-                                   : remote.rpc_call_stream(target, call.data, call.encoding, options),
-            stop);
+      (call.streams_request() ? remote.rpc_open(target, call.streams_reply(), options)
+                              : remote.rpc_call_stream(target, call.data, call.encoding, options))
+          .get(stop);
   std::jthread upload;
   if (call.streams_request()) {
     upload = std::jthread([&](const std::stop_token& ended) {
       while (!ended.stop_requested()) {
         try {
           const std::optional<aspen::RpcBody> part = parts.read(250ms);
-          await(part ? stream.send(part->data, part->encoding, {aspen::kForever}) : stream.finish(), ended);
+          (part ? stream.send(part->data, part->encoding, {aspen::kForever}) : stream.finish()).get(ended);
           if (!part) return;
         } catch (const Error& error) {
           if (error.code != Code::kDeadlineExceeded) return;  // one side has ended the call, and reports why
@@ -68,7 +68,7 @@ aspen::RpcBody forward_call(const aspen::Node& remote, const string& target, asp
     });
   }
   for (;;) {
-    std::vector<aspen::RpcBody> replies = await(stream.next({aspen::kForever}), stop);
+    std::vector<aspen::RpcBody> replies = stream.next({aspen::kForever}).get(stop);
     if (replies.empty()) return {};
     if (!call.streams_reply()) return std::move(replies[0]);
     for (aspen::RpcBody& reply : replies) call.send(std::move(reply));

@@ -1,5 +1,7 @@
 #include "layers/mirror/catalog.hpp"
 
+#include "layers/support/basics.hpp"
+
 namespace mirror {
 namespace {
 
@@ -45,7 +47,7 @@ string Catalog::network() const {
 Identity Catalog::identity(bool renew) const {
   const string key = prefix + "secret/key";
   if (const std::optional<aspen::Entry> row = get(key); row && !renew) return {row->value, network()};
-  const string seed = random_bytes(32);
+  const string seed = layers::random_bytes(32);
   aspen::Batch batch;
   if (!renew) batch.check(key, aspen::If::absent());
   wait(node.kv_apply(batch.put(key, seed).put(prefix + "config/id", Identity(seed, "").id())));

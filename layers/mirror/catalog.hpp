@@ -108,7 +108,7 @@ struct Catalog {
   Catalog until(std::stop_token token) const { return {node, prefix, docs_prefix, std::move(token)}; }
   template <class T>
   T wait(const aspen::Op<T>& op) const {
-    return await(op, stop);
+    return op.get(stop);
   }
   std::optional<aspen::Entry> get(const string& key) const { return wait(node.kv_get(key)); }
 

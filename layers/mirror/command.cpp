@@ -272,7 +272,7 @@ class MirrorCommand {
     try {
       for (;;) {
         const std::vector<aspen::PluginBody> batch =
-            await(events.next({aspen::kForever}), interrupt.stop_token());
+            events.next({aspen::kForever}).get(interrupt.stop_token());
         if (batch.empty()) return 0;
         for (const aspen::PluginBody& each : batch) print_event(Json::parse(each.data));
       }

@@ -34,12 +34,6 @@ inline void check_stop(const std::stop_token& stop) {
   if (stop.stop_requested()) throw Error(Code::kCancelled, "the mirror's runner is stopping");
 }
 
-template <class T>
-T await(const aspen::Op<T>& op, const std::stop_token& stop) {
-  const std::stop_callback cancel(stop, [&op] { op.cancel(); });
-  return op.get();
-}
-
 // False if it was stopped first.
 inline bool rest(Duration time, const std::stop_token& stop) {
   return !aspen::Cancellable(stop).wait_cancelled(time);
@@ -57,10 +51,6 @@ class ChildStop {
   std::stop_callback<std::function<void()>> link_;
 };
 
-inline int64_t unix_ms() {
-  return std::chrono::system_clock::now().time_since_epoch() / 1ms;
-}
-
 inline uint64_t number(const Json& object, const char* name) {
   return layers::field<uint64_t>(object, name);
 }
@@ -75,12 +65,6 @@ inline bool overlap(string_view a, string_view b) {
 }
 inline bool contains(const Strings& list, string_view item) {
   return std::ranges::find(list, item) != list.end();
-}
-
-// The first key that is above all keys with a prefix of UTF-8.
-inline string prefix_end(string prefix) {
-  ++prefix.back();
-  return prefix;
 }
 
 }  // namespace mirror

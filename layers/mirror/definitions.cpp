@@ -1,5 +1,7 @@
 #include "layers/mirror/definitions.hpp"
 
+#include "layers/support/basics.hpp"
+
 namespace mirror {
 namespace {
 
@@ -72,7 +74,7 @@ Definition parse_definition(const Catalog& catalog, const Json& request) {
   made.into = full_name(made.kind, layers::field(request, "into", made.source));
   made.origin_name = full_name(made.kind, layers::field(request, "origin_name", made.source));
   made.dht_bootstrap = layers::field(request, "dht_bootstrap", Strings{});
-  made.added_ms = unix_ms();
+  made.added_ms = layers::unix_ms();
   catalog.check(made.subject(made.into));
   // The source has other rows to protect than this cluster.
   for (const string& name : {made.source, made.origin_name})
@@ -130,14 +132,14 @@ void start_owner(const Catalog& catalog, const Definition& made) {
   if (slash == made.into.npos) throw invalid(ticked(made.into) + " is neither NAME nor PREFIX/NAME");
   const string owner = made.into.substr(0, slash + 1);
   if (catalog.get(owner + ".plugin")) return;
-  const string alias = "mirror_" + layers::to_hex(random_bytes(8));
+  const string alias = "mirror_" + layers::to_hex(layers::random_bytes(8));
   catalog.wait(catalog.node.plugin_load(made.kind == "repo" ? "forge" : "ci",
                                         {.settings = {{"prefix", owner}}, .alias = alias}));
   catalog.wait(catalog.node.plugin_unload(alias));
 }
 
 void delete_rows(const Catalog& catalog, const string& prefix) {
-  catalog.wait(catalog.node.kv_delete_range(prefix, prefix_end(prefix)));
+  catalog.wait(catalog.node.kv_delete_range(prefix, layers::prefix_end(prefix)));
 }
 
 }  // namespace
@@ -194,7 +196,7 @@ void resume_mirror(const Catalog& catalog, const Json& request) {
     for (const char* rows : {"seals/", "docs/"}) {
       const string prefix = catalog.state_key(name, rows);
       delete_rows(catalog, prefix);
-      batch.erase_range(prefix, prefix_end(prefix));
+      batch.erase_range(prefix, layers::prefix_end(prefix));
     }
     batch.erase(catalog.state_key(name, "origin")).erase(catalog.state_key(name, "position"));
   }

@@ -1,5 +1,7 @@
 #include "layers/mirror/feed.hpp"
 
+#include "layers/support/basics.hpp"
+
 namespace mirror {
 namespace {
 
@@ -90,7 +92,7 @@ void Feed::start(Json hello, std::function<uint64_t()> target) {
 }
 
 void Feed::beat(const std::function<uint64_t()>& target) {
-  int64_t time_ms = unix_ms();
+  int64_t time_ms = layers::unix_ms();
   if (catalog.standing(text(request.header, "cluster")) == "blocked")
     throw Halt("the source has blocked this cluster");
   const std::optional<aspen::Entry> id = catalog.get(catalog.prefix + "config/id");
@@ -128,7 +130,7 @@ std::optional<Feed::Mark> Feed::mark() {
 
 void Feed::reached(const std::optional<Mark>& mark, uint64_t sent) {
   if (!mark || sent < mark->target) return;
-  send({{{"type", "beat"}, {"age_ms", std::max<int64_t>(unix_ms() - mark->time_ms, 0)}}});
+  send({{{"type", "beat"}, {"age_ms", std::max<int64_t>(layers::unix_ms() - mark->time_ms, 0)}}});
   const std::lock_guard lock(mutex_);
   mark_.reset();
 }

@@ -4,6 +4,7 @@
 
 #include "layers/mirror/pull.hpp"
 #include "layers/mirror/runner.hpp"
+#include "layers/support/basics.hpp"
 
 namespace mirror {
 namespace {
@@ -143,7 +144,7 @@ class Keeper {
     do {
       if (lost.done()) return stop_.request();
       Status now = term_.progress.get();
-      now.written_ms = unix_ms();
+      now.written_ms = layers::unix_ms();
       const bool changed = now.state != last.state || now.cause != last.cause;
       if (changed) announce_({{"mirror", term_.definition.name}, {"state", now.state}, {"cause", now.cause}});
       if (!changed && now.synced_ms == last.synced_ms &&

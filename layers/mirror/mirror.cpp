@@ -5,6 +5,7 @@
 #include "layers/mirror/definitions.hpp"
 #include "layers/mirror/report.hpp"
 #include "layers/mirror/runner.hpp"
+#include "layers/support/basics.hpp"
 
 namespace mirror {
 namespace {
@@ -74,10 +75,10 @@ Json health_method(const Catalog& catalog, const Json& request) {
 }
 
 Json wait_method(const Catalog& catalog, const Json& request) {
-  const int64_t began_ms = unix_ms();
+  const int64_t began_ms = layers::unix_ms();
   for (;; rest(200ms, catalog.stop)) {
     const Definition definition = catalog.definition(text(request, "name"));
-    const Report report(definition, catalog.status(definition.name), unix_ms());
+    const Report report(definition, catalog.status(definition.name), layers::unix_ms());
     const bool stopped = report.status.state == "stopped";
     if (stopped || report.status.synced_ms >= began_ms) return report.json(kLagMax);
   }

@@ -1,6 +1,7 @@
 #include "layers/mirror/pull.hpp"
 
 #include "layers/mirror/snapshot.hpp"
+#include "layers/support/basics.hpp"
 
 namespace mirror {
 namespace {
@@ -64,7 +65,7 @@ Json Pull::greet(const Message& request, const string& runner) {
 string Pull::runner_of_default_store(Json request) {
   request.update({{"kind", "keys"},
                   {"name", catalog.to_read(definition.subject(definition.source)).front().prefix},
-                  {"salt", layers::to_hex(random_bytes(kSaltBytes))},
+                  {"salt", layers::to_hex(layers::random_bytes(kSaltBytes))},
                   {"seal", nullptr}});
   const string service = source_service(catalog, remote);
   for (const aspen::ServiceInfo& offered : catalog.wait(remote.rpc_services())) {
@@ -208,12 +209,12 @@ void Pull::record(const Json& beat) {
   if (beat.contains("upstream")) upstream_ = layers::display(text(beat, "upstream"), 500);
   if (!beat.contains("age_ms")) return;
   // From its arrival, because the message may have waited in the inbox.
-  const int64_t age_ms = std::clamp<int64_t>(layers::field<int64_t>(beat, "age_ms"), 0, unix_ms()) +
+  const int64_t age_ms = std::clamp<int64_t>(layers::field<int64_t>(beat, "age_ms"), 0, layers::unix_ms()) +
                          (Clock::now() - heard_at_) / 1ms;
   term.progress.update([&](Status& status) {
     status.state = "following";
     status.cause = problem.empty() && !upstream_.empty() ? "at the source: " + upstream_ : problem;
-    status.synced_ms = std::max(status.synced_ms, unix_ms() - age_ms);
+    status.synced_ms = std::max(status.synced_ms, layers::unix_ms() - age_ms);
   });
 }
 

@@ -3,6 +3,7 @@
 
 #include "layers/mirror/catalog.hpp"
 #include "layers/mirror/message.hpp"
+#include "layers/support/basics.hpp"
 
 namespace mirror {
 
@@ -23,7 +24,7 @@ class Progress {
     return status_;
   }
   void received(size_t bytes) {
-    update([&](Status& status) { status.contact_ms = unix_ms(), status.received_bytes += bytes; });
+    update([&](Status& status) { status.contact_ms = layers::unix_ms(), status.received_bytes += bytes; });
   }
 
  private:

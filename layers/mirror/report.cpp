@@ -1,5 +1,7 @@
 #include "layers/mirror/report.hpp"
 
+#include "layers/support/basics.hpp"
+
 namespace mirror {
 namespace {
 
@@ -44,7 +46,7 @@ std::vector<Report> report_all(const Catalog& catalog) {
     statuses[row.key.substr(rows.size())] = layers::parse_json(row.value).get<Status>();
   std::vector<Report> reports;
   for (const Definition& each : catalog.definitions())
-    reports.emplace_back(each, statuses[each.name], unix_ms());
+    reports.emplace_back(each, statuses[each.name], layers::unix_ms());
   return reports;
 }
 

@@ -42,12 +42,6 @@ Digest digest_from_hex(string_view hex) {
   return digest;
 }
 
-string random_bytes(size_t size) {
-  string bytes(size, '\0');
-  randombytes_buf(bytes.data(), size);
-  return bytes;
-}
-
 Digest hash_entry(string_view key, string_view value) {
   return digest_of({memory_of(key.size()), key, value});
 }

@@ -22,7 +22,6 @@ inline string hex_of(const Digest& digest) {
 // Throws kProtocol unless it is 64 hex digits.
 Digest digest_from_hex(string_view hex);
 bool is_hex_digest(string_view hex);
-string random_bytes(size_t size);
 
 Digest hash_entry(string_view key, string_view value);
 // A log's hash after one more record.

@@ -32,16 +32,13 @@ std::optional<string> pin_within(const Catalog& catalog, const Subject& subject,
 
 std::set<string> list_pins(const Catalog& catalog, const Subject& subject) {
   std::set<string> pins;
-  for (string after;;) {
-    const std::vector<aspen::BlobInfo> page = catalog.wait(catalog.node.blob_list(after));
-    if (page.empty()) return pins;
-    for (const aspen::BlobInfo& blob : page) {
-      for (const string& pin : blob.pins) {
-        if (const auto rest = pin_within(catalog, subject, pin)) pins.insert(kPinTag + blob.digest + *rest);
-      }
+  const auto page = [&](const string& after) { return catalog.wait(catalog.node.blob_list(after)); };
+  for (const aspen::BlobInfo& blob : aspen::Listing<aspen::BlobInfo>(&aspen::BlobInfo::digest, page)) {
+    for (const string& pin : blob.pins) {
+      if (const auto rest = pin_within(catalog, subject, pin)) pins.insert(kPinTag + blob.digest + *rest);
     }
-    after = page.back().digest;
   }
+  return pins;
 }
 
 std::vector<aspen::WatchEvent> Tail::take(Duration patience) {

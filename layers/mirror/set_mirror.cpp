@@ -1,6 +1,7 @@
 // Follows keys and pins (set.hpp). What came through another cluster is verified before any of it is written.
 #include "layers/mirror/comparison.hpp"
 #include "layers/mirror/set_writer.hpp"
+#include "layers/support/basics.hpp"
 
 namespace mirror {
 namespace {
@@ -14,7 +15,7 @@ class SetMirror {
 
   void run() {
     const Json& position = pull_.position;
-    const string salt = random_bytes(kSaltBytes);
+    const string salt = layers::random_bytes(kSaltBytes);
     Json request{{"salt", layers::to_hex(salt)}};
     const bool resumable = !pull_.must_compare && !position.value("seal", Json()).is_null();
     if (resumable) {

@@ -3,6 +3,8 @@
 #include <cstdio>
 #include <future>
 
+#include "layers/support/basics.hpp"
+
 namespace secrets {
 namespace {
 
@@ -75,7 +77,7 @@ void AccessLog::write(std::vector<Entry>& entries) {
 }
 
 void AccessLog::defer(const string& record) {
-  const string dated = "{\"deferred_at\":" + std::to_string(unix_seconds()) + ',' + record.substr(1);
+  const string dated = "{\"deferred_at\":" + std::to_string(layers::unix_seconds()) + ',' + record.substr(1);
   std::fprintf(stderr, "the access log %s is full: %s\n", name_.c_str(), layers::display(dated).c_str());
   if (deferred_.size() < kDeferredMax) deferred_.push_back(dated);
 }

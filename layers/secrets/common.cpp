@@ -19,10 +19,6 @@ void fail(Code code, const string& message) {
   throw aspen::Error(code, message);
 }
 
-int64_t unix_seconds() {
-  return std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
-}
-
 Deadline::Deadline(aspen::Duration timeout)
     : at_(Clock::now() + (timeout <= 0s ? 10s : std::min<aspen::Duration>(timeout, 5min))) {}
 

@@ -23,7 +23,6 @@ inline constexpr size_t kReplyBytesMax = size_t{64} << 20U;
 inline constexpr size_t kPageNames = 1000;
 
 [[noreturn]] void fail(Code code, const string& message);
-int64_t unix_seconds();
 
 class Deadline {
  public:

@@ -11,6 +11,7 @@
 #include "layers/secrets/bech32.hpp"
 #include "layers/secrets/operation.hpp"
 #include "layers/secrets/role.hpp"
+#include "layers/support/basics.hpp"
 
 namespace secrets {
 namespace {
@@ -31,7 +32,7 @@ string rows_of(const char* area, const Json& ca) {
 }
 
 string first_unexpired(const string& rows) {
-  return rows + layers::to_hex(serial_start(unix_seconds()));
+  return rows + layers::to_hex(serial_start(layers::unix_seconds()));
 }
 
 void erase_expired(View& view, const string& rows, size_t count) {
@@ -63,7 +64,7 @@ x509::Signer signer_of(const Json& ca) {
 
 // A default lifetime is cut to the issuer's, and one that was asked for is not.
 x509::Profile new_profile(Request& request, x509::Names names, int64_t ttl, const Json* issuer) {
-  const int64_t now = unix_seconds();
+  const int64_t now = layers::unix_seconds();
   int64_t expires = now + ttl;
   if (const int64_t limit = issuer != nullptr ? issuer->at("expires").get<int64_t>() : expires;
       expires > limit) {
@@ -257,7 +258,7 @@ Json revoke_certificates(Request& request) {
       fail(Code::kNotFound, ca_title(request, request.name) + " has no record of " + serial +
                                 "; if it was issued after the backup that was restored, use --force");
     }
-    request.view.put_uncached(revoked + serial, unix_seconds());
+    request.view.put_uncached(revoked + serial, layers::unix_seconds());
   }
   mark_revoked_intermediates(request.view, *ca, serials);
   request.note("serial", serials[0]);
@@ -268,7 +269,7 @@ Json revoke_certificates(Request& request) {
 Json revocation_list(Request& request) {
   const Row ca = certified_ca(request, request.name);
   const string rows = rows_of("revoked/", *ca);
-  const int64_t next_update = unix_seconds() + lifetime_field(request.body, "ttl", kCrlSeconds);
+  const int64_t next_update = layers::unix_seconds() + lifetime_field(request.body, "ttl", kCrlSeconds);
   std::vector<x509::Revocation> revoked;
   request.view.scan(first_unexpired(rows), end_of(rows), [&](const string& key, const Json& time) {
     revoked.push_back({layers::from_hex(key.substr(rows.size())).value_or(""), time.get<int64_t>()});

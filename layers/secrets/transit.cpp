@@ -7,6 +7,7 @@
 #include <charconv>
 
 #include "layers/secrets/operation.hpp"
+#include "layers/support/basics.hpp"
 
 namespace secrets {
 namespace {
@@ -52,7 +53,7 @@ KeyVersion add_version(Request& request, Json key) {
   Json row{{"secret", to_base64(random_bytes(kKeyBytes))},
            {"hmac", to_base64(random_bytes(kKeyBytes))},
            {"epoch", request.view.epoch()},
-           {"created", unix_seconds()}};
+           {"created", layers::unix_seconds()}};
   if (key["type"] == kSignerType) {
     const KeyPair pair = signing_pair(random_bytes(kKeyBytes));
     row["secret"] = to_base64(pair.secret_key);

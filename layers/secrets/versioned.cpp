@@ -4,6 +4,7 @@
 //   value/NAME#VERSION     the value, as base64. A destroyed version has no such row, so destroying only
 //   deletes.
 #include "layers/secrets/operation.hpp"
+#include "layers/support/basics.hpp"
 
 namespace secrets {
 namespace {
@@ -96,7 +97,8 @@ Json put_secret(Request& request) {
                             std::to_string(expected));
   }
   secret["version"] = version;
-  secret["versions"].push_back({{"version", version}, {"created", unix_seconds()}, {"deleted", false}});
+  secret["versions"].push_back(
+      {{"version", version}, {"created", layers::unix_seconds()}, {"deleted", false}});
   if (secret["versions"].size() > kVersionsKept) {
     request.view.erase(value_rows(request) + padded(version - kVersionsKept));
     secret["versions"].erase(0);

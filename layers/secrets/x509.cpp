@@ -6,6 +6,7 @@
 #include <array>
 
 #include "layers/secrets/crypto.hpp"
+#include "layers/support/basics.hpp"
 
 namespace secrets::x509 {
 namespace {
@@ -132,7 +133,7 @@ string certify(const Profile& profile, const PublicKey& subject, const Signer& s
   const Names& names = profile.names;
   must(gnutls_x509_crt_set_version(made, 3));
   must(gnutls_x509_crt_set_serial(made, profile.serial.data(), profile.serial.size()));
-  must(gnutls_x509_crt_set_activation_time(made, unix_seconds() - kBackdateSeconds));
+  must(gnutls_x509_crt_set_activation_time(made, layers::unix_seconds() - kBackdateSeconds));
   must(gnutls_x509_crt_set_expiration_time(made, profile.expires));
   must(gnutls_x509_crt_set_pubkey(made, subject));
   must(gnutls_x509_crt_set_dn_by_oid(made, GNUTLS_OID_X520_COMMON_NAME, 0, names.common_name.data(),
@@ -296,7 +297,7 @@ string make_crl(const std::vector<Revocation>& revoked, int64_t next_update, con
   const string list =
       der(kSequence, der(kInteger, "\x01") + ecdsa_with_sha256 + allocated([&](gnutls_datum_t* out) {
                        return gnutls_x509_crt_get_raw_dn(issuer, out);
-                     }) + der_time(unix_seconds() - kBackdateSeconds) +
+                     }) + der_time(layers::unix_seconds() - kBackdateSeconds) +
                          der_time(next_update) + (entries.empty() ? "" : der(kSequence, entries)) +
                          der(kExplicit0, der(kSequence, authority_key_id + crl_number)));
   const gnutls_datum_t unsigned_list = datum_of(list);

@@ -109,14 +109,14 @@ const Extent& Query::log(const std::string& name) {
 }
 
 const std::map<std::string, Extent>& Query::logs() {
-  for (std::string after; !snapshot.all_logs;) {
-    const std::vector<aspen::LogInfo> page = wait(node.event_log_list(after), "the list of logs");
-    for (const aspen::LogInfo& info : page) {
-      if (access.reads_log(info.name)) snapshot.logs.try_emplace(info.name, extent_of(info));
-      after = info.name;
-    }
-    snapshot.all_logs = page.empty();
+  if (snapshot.all_logs) return snapshot.logs;
+  const auto page = [&](const std::string& after) {
+    return wait(node.event_log_list(after), "the list of logs");
+  };
+  for (const aspen::LogInfo& info : aspen::Listing<aspen::LogInfo>(&aspen::LogInfo::name, page)) {
+    if (access.reads_log(info.name)) snapshot.logs.try_emplace(info.name, extent_of(info));
   }
+  snapshot.all_logs = true;
   return snapshot.logs;
 }
 

@@ -54,10 +54,11 @@ void UndoLog::watch(const std::stop_token& stop) {
   std::vector<Followed> all;
   for (const std::string& prefix : prefixes_) {
     if (stop.stop_requested()) return;
-    const auto opening = node_.watch_open(
-        {.prefix = prefix, .revision = revision + 1, .previous = true, .progress = kUndoProgress});
-    const std::stop_callback cancel(stop, [&] { opening.cancel(); });
-    aspen::Watch watch = opening.get();
+    aspen::Watch watch =
+        node_
+            .watch_open(
+                {.prefix = prefix, .revision = revision + 1, .previous = true, .progress = kUndoProgress})
+            .get(stop);
     aspen::Op<aspen::WatchBatch> next = watch.next();
     all.push_back({std::move(watch), std::move(next), revision});
   }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <coroutine>
 #include <map>
+#include <stop_token>
 
 #include "values.hpp"
 
@@ -167,6 +168,12 @@ class [[nodiscard("destroying an Op cancels it; call get(), or co_await it")]] O
   T get() const {
     if (const std::optional<Error> error = wait()) throw *error;
     return detail::From<T>::read(handle());
+  }
+
+  // A request to stop cancels the operation.
+  T get(const std::stop_token& stop) const {
+    const std::stop_callback on_stop(stop, [this] { cancel(); });
+    return get();
   }
 
   Result<T> result() const {

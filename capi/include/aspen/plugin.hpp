@@ -56,8 +56,7 @@ class PluginCall : public Cancellable {
   // Like op.get(), but the operation is cancelled with this call.
   template <class T>
   T wait(const Op<T>& op) const {
-    const std::stop_callback cancel(stop_token(), [&op] { op.cancel(); });
-    return op.get();
+    return op.get(stop_token());
   }
 
   std::string setting(std::string_view name) const {

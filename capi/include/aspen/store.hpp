@@ -15,7 +15,8 @@ namespace aspen::inline v1 {
 class Scan : public Stream<Scan, Entry> {
  public:
   // `next_page` gets the page before, without its entries.
-  explicit Scan(std::function<Page(const Page&)> next_page) : next_page_(std::move(next_page)) {}
+  explicit Scan(std::function<Page(const Page&)> next_page, Page first = {{}, 0, true, {}})
+      : next_page_(std::move(next_page)), page_(std::move(first)) {}
 
  private:
   friend Stream;
@@ -26,7 +27,13 @@ class Scan : public Stream<Scan, Entry> {
   }
 
   std::function<Page(const Page&)> next_page_;
-  Page page_{{}, 0, true, {}};
+  Page page_;
+};
+
+// A prefix as it was at changes.opened_at(), and every change since.
+struct Following {
+  Scan entries;
+  Watch changes;
 };
 
 enum class DirectoryMode : int32_t { kOpen = ASPEN_DIRECTORY_OPEN, kCreate, kOpenOrCreate };
@@ -42,6 +49,14 @@ namespace detail {
 
 class StoreOperations : public ModuleOperations {
   using CallOptions = const aspen_call_options_t*;
+
+  std::function<Page(const Page&)> later_pages(RangeOptions options, std::stop_token stop) const {
+    return [node = *this, options = std::move(options), stop = std::move(stop)](const Page& before) mutable {
+      if (!before.continuation.empty()) options.continuation = before.continuation;
+      if (options.revision == 0) options.revision = before.revision;
+      return node.kv_range(options).get(stop);
+    };
+  }
 
  public:
   // A missing key is no error.
@@ -97,12 +112,14 @@ class StoreOperations : public ModuleOperations {
     });
   }
   // All pages, at the revision of the first.
-  Scan kv_scan(RangeOptions options = {}) const {
-    return Scan([node = *this, options](const Page& before) mutable {
-      if (!before.continuation.empty()) options.continuation = before.continuation;
-      if (options.revision == 0) options.revision = before.revision;
-      return node.kv_range(options).get();
-    });
+  Scan kv_scan(RangeOptions options = {}, std::stop_token stop = {}) const {
+    return Scan(later_pages(std::move(options), std::move(stop)));
+  }
+  // For a copy of the keys under `prefix`. If either part throws kCompacted, begin again.
+  Following kv_follow(const std::string& prefix, const std::stop_token& stop = {}) const {
+    Page first = kv_range({.prefix = prefix}).get(stop);
+    Watch changes = watch_open({.prefix = prefix, .revision = first.revision + 1}).get(stop);
+    return {Scan(later_pages({.prefix = prefix}, stop), std::move(first)), std::move(changes)};
   }
 
   Op<Watch> watch_open(const WatchOptions& options = {}) const {

@@ -1,6 +1,7 @@
 // What arrives in batches, as a range of single items.
 #pragma once
 
+#include <functional>
 #include <iterator>
 
 #include "op.hpp"
@@ -66,6 +67,30 @@ class Stream {
  private:
   std::vector<Item> batch_;
   size_t position_ = 0;
+};
+
+// The items of all pages of a list such as Node::blob_list, which goes on after the last item's name:
+//
+//   Listing<BlobInfo> blobs(&BlobInfo::digest, [&](const std::string& after) { return
+//   node.blob_list(after).get(); });
+template <class Item>
+class Listing : public Stream<Listing<Item>, Item> {
+ public:
+  using NextPage = std::function<std::vector<Item>(const std::string& after)>;
+  Listing(std::string Item::* name, NextPage next_page) : name_(name), next_page_(std::move(next_page)) {}
+
+ private:
+  friend Stream<Listing, Item>;
+
+  std::vector<Item> fetch(Duration) {
+    std::vector<Item> page = next_page_(after_);
+    if (!page.empty()) after_ = page.back().*name_;
+    return page;
+  }
+
+  std::string Item::* name_;
+  NextPage next_page_;
+  std::string after_;
 };
 
 }  // namespace aspen::inline v1

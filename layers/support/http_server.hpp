@@ -3,17 +3,23 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 
+#include "layers/support/process.hpp"
+
 struct MHD_Daemon;
 
-namespace console {
+namespace layers {
 
-inline constexpr unsigned kConnectionsMax = 256;
-inline constexpr unsigned kIdleSeconds = 30;
-inline constexpr size_t kHeadBytesMax = 32 << 10;
-inline constexpr size_t kBodyBytesMax = 8 << 20;
+inline constexpr size_t kHttpBodyBytesMax = 8 << 20;  // unless it is an upload
+
+struct HttpLimits {
+  unsigned connections = 256;
+  unsigned idle_seconds = 30;
+  size_t buffer_bytes = 32 << 10;  // of a connection, which must hold a request's head
+};
 
 struct HttpRequest {
   std::string method, path;
@@ -34,21 +40,33 @@ struct HttpResponse {
   std::string body{};
   // More of the body, which may be empty, or nothing at the end. It should return within a second.
   std::function<std::optional<std::string>()> more{};
+  std::optional<uint64_t> size{};  // of the whole body, if it has `more`
 };
 
-// Neither function may throw.
+// Takes a request's body in parts. Neither function may throw.
+class HttpUpload {
+ public:
+  virtual ~HttpUpload() = default;
+  virtual void receive(std::string_view part) = 0;
+  virtual HttpResponse finish() = 0;
+};
+
+// No function may throw.
 class HttpHandler {
  public:
   virtual ~HttpHandler() = default;
   // Called before the body is read. A response refuses the request.
-  virtual std::optional<HttpResponse> screen(const HttpRequest& request) = 0;
+  virtual std::optional<HttpResponse> screen(const HttpRequest& /*request*/) { return std::nullopt; }
+  // Null: the body is collected, and answer() gets it.
+  virtual std::unique_ptr<HttpUpload> upload(const HttpRequest& /*request*/) { return nullptr; }
   virtual HttpResponse answer(const HttpRequest& request) = 0;
 };
 
 class HttpServer {
  public:
-  // Binds HOST:PORT. Throws aspen::UsageError, or aspen::Error with kInUse or kIo.
-  explicit HttpServer(const std::string& address);
+  // Binds HOST:PORT, with `socket` if there is one. Throws aspen::UsageError, or aspen::Error with kInUse or
+  // kIo.
+  explicit HttpServer(const std::string& address, Fd socket = Fd());
   HttpServer(const HttpServer&) = delete;
   ~HttpServer();
 
@@ -56,15 +74,15 @@ class HttpServer {
   const std::string& authority() const { return authority_; }
   bool loopback() const { return loopback_; }
 
-  void start(HttpHandler& handler);
+  void start(HttpHandler& handler, HttpLimits limits = {});
   // Waits for the running handlers.
   void stop();
 
  private:
-  int socket_ = -1;
+  Fd socket_;
   std::string authority_;
   bool loopback_ = false;
   MHD_Daemon* daemon_ = nullptr;
 };
 
-}  // namespace console
+}  // namespace layers

@@ -1,5 +1,6 @@
-#include "layers/console/http_server.hpp"
+#include "layers/support/http_server.hpp"
 
+#include <fcntl.h>
 #include <microhttpd.h>
 #include <netdb.h>
 #include <poll.h>
@@ -9,7 +10,7 @@
 #include <charconv>
 #include <cstring>
 
-namespace console {
+namespace layers {
 namespace {
 
 // The host, as in a URL, and the port.
@@ -50,7 +51,7 @@ HttpRequest read_head(MHD_Connection* connection, const char* method, const char
 }
 
 struct StreamedBody {
-  int socket;
+  int socket;  // watched for the client's end, unless the body has an end of its own
   std::string part;
   std::function<std::optional<std::string>()> more;
   size_t sent = 0;
@@ -72,11 +73,12 @@ MHD_Result send_response(MHD_Connection* connection, HttpResponse answer) {
   MHD_Response* response = nullptr;
   if (answer.more) {
     response = MHD_create_response_from_callback(
-        MHD_SIZE_UNKNOWN, 32 << 10,
+        answer.size.value_or(MHD_SIZE_UNKNOWN), answer.size ? 1 << 20 : 32 << 10,
         [](void* body, uint64_t, char* buffer, size_t size) {
           return static_cast<StreamedBody*>(body)->read(buffer, size);
         },
-        new StreamedBody{socket_of(connection), std::move(answer.body), std::move(answer.more)},
+        new StreamedBody{answer.size ? -1 : socket_of(connection), std::move(answer.body),
+                         std::move(answer.more)},
         [](void* body) { delete static_cast<StreamedBody*>(body); });
   } else {
     response = MHD_create_response_from_buffer(answer.body.size(), answer.body.data(), MHD_RESPMEM_MUST_COPY);
@@ -89,30 +91,43 @@ MHD_Result send_response(MHD_Connection* connection, HttpResponse answer) {
   return queued;
 }
 
+struct Exchange {
+  HttpRequest request;
+  std::unique_ptr<HttpUpload> upload{};
+};
+
 // libmicrohttpd calls it for the head, for each part of the body, and at the end.
 MHD_Result on_request(void* target, MHD_Connection* connection, const char* path, const char* method,
                       const char*, const char* part, size_t* part_size, void** state) {
   auto& handler = *static_cast<HttpHandler*>(target);
-  auto* request = static_cast<HttpRequest*>(*state);
-  if (request == nullptr) {
-    *state = request = new HttpRequest(read_head(connection, method, path));
-    std::optional<HttpResponse> refusal = handler.screen(*request);
-    return refusal ? send_response(connection, *std::move(refusal)) : MHD_YES;
+  const bool is_head = *state == nullptr;
+  if (is_head) *state = new Exchange{read_head(connection, method, path)};
+  auto& [request, upload] = *static_cast<Exchange*>(*state);
+  if (is_head) {
+    if (std::optional<HttpResponse> refusal = handler.screen(request))
+      return send_response(connection, *std::move(refusal));
+    upload = handler.upload(request);
+    return MHD_YES;
   }
-  if (*part_size == 0) return send_response(connection, handler.answer(*request));
+  if (*part_size == 0) return send_response(connection, upload ? upload->finish() : handler.answer(request));
+  const std::string_view bytes(part, std::exchange(*part_size, 0));
+  if (upload) {
+    upload->receive(bytes);
+    return MHD_YES;
+  }
   // A chunked body states no length, and no response can be sent while it arrives.
-  if (request->body.size() + *part_size > kBodyBytesMax) return MHD_NO;
-  request->body.append(part, std::exchange(*part_size, 0));
+  if (request.body.size() + bytes.size() > kHttpBodyBytesMax) return MHD_NO;
+  request.body.append(bytes);
   return MHD_YES;
 }
 
 void on_completed(void*, MHD_Connection*, void** state, MHD_RequestTerminationCode) {
-  delete static_cast<HttpRequest*>(std::exchange(*state, nullptr));
+  delete static_cast<Exchange*>(std::exchange(*state, nullptr));
 }
 
 }  // namespace
 
-HttpServer::HttpServer(const std::string& address) {
+HttpServer::HttpServer(const std::string& address, Fd given) : socket_(std::move(given)) {
   const size_t colon = address.rfind(':');
   std::string host = address.substr(0, colon);
   const std::string port = colon == address.npos ? "" : address.substr(colon + 1);
@@ -130,37 +145,34 @@ HttpServer::HttpServer(const std::string& address) {
   if (const int status = getaddrinfo(host.c_str(), port.c_str(), &wanted, &found))
     throw refusal(aspen::Code::kInvalidArgument, gai_strerror(status));
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, freeaddrinfo);
-  socket_ = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  const int on = 1;
-  if (setsockopt(socket_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
-      bind(socket_, found->ai_addr, found->ai_addrlen) != 0 || listen(socket_, SOMAXCONN) != 0) {
-    const int cause = errno;
-    close(socket_);
-    throw refusal(cause == EADDRINUSE ? aspen::Code::kInUse : aspen::Code::kIo, std::strerror(cause));
-  }
-  const auto [bound, bound_port] = local_address(socket_);
+  if (!socket_) socket_ = Fd(socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  const int on = 1, fd = socket_.get();
+  if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+      bind(fd, found->ai_addr, found->ai_addrlen) != 0 || listen(fd, SOMAXCONN) != 0)
+    throw refusal(errno == EADDRINUSE ? aspen::Code::kInUse : aspen::Code::kIo, std::strerror(errno));
+  const auto [bound, bound_port] = local_address(fd);
   loopback_ = bound.starts_with("127.") || bound == "[::1]";
   authority_ = (bound == "0.0.0.0" ? "127.0.0.1" : bound == "[::]" ? "[::1]" : bound) + ":" + bound_port;
 }
 
 HttpServer::~HttpServer() {
   stop();
-  if (socket_ >= 0) close(socket_);
 }
 
-void HttpServer::start(HttpHandler& handler) {
+void HttpServer::start(HttpHandler& handler, HttpLimits limits) {
   daemon_ = MHD_start_daemon(MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_ITC, 0,
-                             nullptr, nullptr, on_request, &handler, MHD_OPTION_LISTEN_SOCKET, socket_,
-                             MHD_OPTION_CONNECTION_LIMIT, kConnectionsMax, MHD_OPTION_CONNECTION_TIMEOUT,
-                             kIdleSeconds, MHD_OPTION_CONNECTION_MEMORY_LIMIT, kHeadBytesMax,
+                             nullptr, nullptr, on_request, &handler, MHD_OPTION_LISTEN_SOCKET,
+                             fcntl(socket_.get(), F_DUPFD_CLOEXEC, 0), MHD_OPTION_CONNECTION_LIMIT,
+                             limits.connections, MHD_OPTION_CONNECTION_TIMEOUT, limits.idle_seconds,
+                             MHD_OPTION_CONNECTION_MEMORY_LIMIT, limits.buffer_bytes,
                              MHD_OPTION_NOTIFY_COMPLETED, on_completed, nullptr, MHD_OPTION_END);
   if (daemon_ == nullptr)
     throw aspen::Error(aspen::Code::kIo, "cannot start the HTTP server on " + authority_);
-  socket_ = -1;  // the daemon closes it
+  socket_ = Fd();
 }
 
 void HttpServer::stop() {
   if (daemon_ != nullptr) MHD_stop_daemon(std::exchange(daemon_, nullptr));
 }
 
-}  // namespace console
+}  // namespace layers
