@@ -666,8 +666,8 @@ func apiHostUncordon(ctx context.Context, node *Node, id string) error {
 	return nil
 }
 
-// apiHostDrain cordons a node and makes it migrate its daemons, without waiting. Needs the permission
-// `admin`.
+// apiHostDrain cordons a node and makes it migrate its daemons of all stores, without waiting. Needs the
+// permission `admin`.
 func apiHostDrain(ctx context.Context, node *Node, id string) (result apiHostInfo, err error) {
 	var in apiInputs
 	defer in.release(node)

@@ -14,7 +14,7 @@ const apiHealthStateHealthy = 0 // every member works
 
 const apiHealthStateDegraded = 1 // the store works, but a member needs attention
 
-const apiHealthStateUnhealthy = 2 // there is no quorum, or it cannot store data
+const apiHealthStateUnhealthy = 2 // a store has no quorum, no majority can store data, or an object is lost
 
 const apiVerdictOk = 0 // nothing to do
 

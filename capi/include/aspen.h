@@ -3472,8 +3472,8 @@ ASPEN_API int32_t aspen_host_uncordon(aspen_node_t* node, const char* id,
                                       const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                       aspen_op_t** op);
 
-/* Cordons a node and makes it migrate its daemons, without waiting. Needs the permission `admin`. `id`: a
- * node id. Result: aspen_op_host_info. Errors: NOT_FOUND, PERMISSION_DENIED. */
+/* Cordons a node and makes it migrate its daemons of all stores, without waiting. Needs the permission
+ * `admin`. `id`: a node id. Result: aspen_op_host_info. Errors: NOT_FOUND, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_host_drain(aspen_node_t* node, const char* id, const aspen_fleet_options_t* options,
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -4832,7 +4832,8 @@ enum {
 enum {
   ASPEN_HEALTH_STATE_HEALTHY = 0,  /* every member works */
   ASPEN_HEALTH_STATE_DEGRADED = 1, /* the store works, but a member needs attention */
-  ASPEN_HEALTH_STATE_UNHEALTHY = 2 /* there is no quorum, or it cannot store data */
+  ASPEN_HEALTH_STATE_UNHEALTHY =
+      2 /* a store has no quorum, no majority can store data, or an object is lost */
 };
 
 /* The outcome of a diagnostic check. */

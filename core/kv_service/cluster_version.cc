@@ -73,6 +73,8 @@ bool ClusterVersion::raise(uint32_t version_max) {
 }
 
 Result<> ClusterVersion::require(uint32_t version) {
+  // Steps that only ask for the version must not act as in an older cluster.
+  if (machine_.cluster_version() < kv::kClusterVersionMax && is_behind() && check_settled()) raise();
   if (version <= machine_.cluster_version()) return {};
   ASPEN_CHECK(check_settled());
   if (raise()) return version_is_changing();

@@ -36,6 +36,8 @@ class ClusterVersion {
   void keep();
   // Asked before it is raised. The error is that of require().
   std::function<Result<>()> may_raise = [] { return Result<>(); };
+  // Whether to raise it before the next command, as a named store does that is behind the default store.
+  std::function<bool()> is_behind = [] { return false; };
 
  private:
   bool is_self(const NodeId& node) const;

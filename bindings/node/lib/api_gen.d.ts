@@ -1575,7 +1575,8 @@ export function hostUncordon(
   node: NodeHandle, tag: number, timeoutNs: number, id: string,
 ): Promise<void>;
 
-/** Cordons a node and makes it migrate its daemons, without waiting. Needs the permission `admin`. */
+/** Cordons a node and makes it migrate its daemons of all stores, without waiting. Needs the permission
+ * `admin`. */
 export function hostDrain(
   node: NodeHandle, tag: number, timeoutNs: number, id: string,
 ): Promise<HostInfo>;
@@ -2677,7 +2678,7 @@ export const HEALTH_STATE_HEALTHY: 0;
 /** the store works, but a member needs attention */
 export const HEALTH_STATE_DEGRADED: 1;
 
-/** there is no quorum, or it cannot store data */
+/** a store has no quorum, no majority can store data, or an object is lost */
 export const HEALTH_STATE_UNHEALTHY: 2;
 
 /** nothing to do */

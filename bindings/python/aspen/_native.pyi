@@ -1516,8 +1516,8 @@ def host_uncordon(
 def host_drain(
     node: Node, id: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Cordons a node and makes it migrate its daemons, without waiting. Needs the permission `admin`.
-    Result: read_host_info."""
+    """Cordons a node and makes it migrate its daemons of all stores, without waiting. Needs the
+    permission `admin`. Result: read_host_info."""
 
 def host_drain_wait(
     node: Node, id: str, daemons: int, timeout_ns: int, queue: Queue | None, tag: int, /

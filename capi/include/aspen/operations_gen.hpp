@@ -3168,7 +3168,8 @@ inline aspen_mesh_find_options_t mesh_find_options(Arguments& in, const MeshFind
 enum class HealthState : int32_t {
   kHealthy = ASPEN_HEALTH_STATE_HEALTHY,      // every member works
   kDegraded = ASPEN_HEALTH_STATE_DEGRADED,    // the store works, but a member needs attention
-  kUnhealthy = ASPEN_HEALTH_STATE_UNHEALTHY,  // there is no quorum, or it cannot store data
+  kUnhealthy = ASPEN_HEALTH_STATE_UNHEALTHY,  // a store has no quorum, no majority can store data, or an
+                                              // object is lost
 };
 
 // The outcome of a diagnostic check.
@@ -6610,8 +6611,8 @@ class ModuleOperations {
     });
   }
 
-  // Cordons a node and makes it migrate its daemons, without waiting. Needs the permission `admin`. Errors:
-  // NOT_FOUND, PERMISSION_DENIED.
+  // Cordons a node and makes it migrate its daemons of all stores, without waiting. Needs the permission
+  // `admin`. Errors: NOT_FOUND, PERMISSION_DENIED.
   Op<HostInfo> host_drain(std::string_view id, const FleetOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);

@@ -15,7 +15,10 @@ namespace {
 
 Info info_of(const Entry& entry) {
   Info info{entry.digest, entry.size, entry.replicas, {entry.holders.begin(), entry.holders.end()}};
-  for (const Pin& pin : entry.pins) info.pins.push_back(pin.name);
+  for (const Pin& pin : entry.pins) {
+    info.pins.push_back(pin.name);
+    if (pin.expires == 0) info.permanent_pins.push_back(pin.name);
+  }
   info.location = entry.location;
   if (!entry.coding || !entry.coding->wanted) return info;
   info.code = entry.coding->code.text();

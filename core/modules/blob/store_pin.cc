@@ -35,7 +35,7 @@ uint64_t outbox_revision(BytesView key) {
 }
 
 Bytes floor_key() {
-  return module::system_key(module::Area::pin_cursor, {});
+  return module::system_key(module::Area::store_upkeep, {});
 }
 
 Result<> admit(const crypto::Membership& who, const DeferredPin& step) {

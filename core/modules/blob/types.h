@@ -31,6 +31,7 @@ struct Info {
   std::string location = {};           // "STORE:PATH" of bytes in outside storage
   std::string code = {};
   std::vector<NodeId> shard_holders = {};
+  std::vector<std::string> permanent_pins = {};
 };
 
 struct Collected {

@@ -58,11 +58,14 @@ const module::Mirror& Host::cordons() {
   return *cordons_;
 }
 
-Result<> Host::may_raise_version() {
+bool Host::has_newest_version() {
   node::Replica* own = ground.node.replica();
-  if (own != nullptr && !own->driver().replacing() &&
-      own->machine().cluster_version() == kv::kClusterVersionMax)
-    return {};
+  if (own == nullptr) return may_raise_version().has_value();
+  return !own->driver().replacing() && own->machine().cluster_version() == kv::kClusterVersionMax;
+}
+
+Result<> Host::may_raise_version() {
+  if (ground.node.replica() != nullptr && has_newest_version()) return {};
   if (!default_version_ && !std::exchange(wants_version_, true) &&
       default_version_.error().code != Code::UNSUPPORTED)
     changed_.notify_one();

@@ -42,6 +42,8 @@ class Host final : public module::Custodian {
   // As ClusterVersion::may_raise. A store's version stays behind the default store's, which alone decides
   // whether an earlier release can be put back.
   Result<> may_raise_version();
+  // Of the default store. Unlike may_raise_version(), it does not make a sole member raise that.
+  bool has_newest_version();
 
   const Ground& ground;
   Catalog& catalog;

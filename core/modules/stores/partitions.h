@@ -22,7 +22,7 @@ struct PartitionCount {
 
 // No store's name has a space.
 inline Bytes count_key(std::string_view set) {
-  return module::system_key(module::Area::pin_cursor, fmt::format(" {}", set));
+  return module::system_key(module::Area::store_upkeep, fmt::format(" {}", set));
 }
 
 // Adds what keeps the count of its set, if it has one, to the transaction that deletes a store.

@@ -216,7 +216,7 @@ rt::Task<Result<>> PinSweeper::purge_deleted(rt::Cx& cx) {
   if (!host_.catalog.was_used()) co_return Result<>();
   ASPEN_CO_TRY(const kv::RangeReply cursors,
                co_await module::read_span(cx, default_store,
-                                          module::Span::prefix(module::Area::pin_cursor, {}), true));
+                                          module::Span::prefix(module::Area::store_upkeep, {}), true));
   std::set<std::string, std::less<>> deleted;
   kv::Transaction finish;
   for (const kv::KeyRecord& row : cursors.entries) {

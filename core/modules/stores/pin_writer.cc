@@ -1,6 +1,7 @@
 // A client's part in a named store's pins.
 #include "core/base/utf8.h"
 #include "core/module/tasks.h"
+#include "core/modules/blob/blobs.h"
 #include "core/modules/blob/store_pin.h"
 #include "core/modules/stores/access.h"
 #include "core/modules/stores/pins.h"
@@ -59,13 +60,32 @@ Result<std::string> PinWriter::pin_name(std::string given, bool is_held) const {
               aspen::quoted(name, 64), name.size(), module::kNameBytesMax - (size - name.size()));
 }
 
+// A put's pin is the node's. Without this, a transaction that means to remove it would leave it for good.
+rt::Task<Result<>> PinWriter::check_unpin(rt::Cx& cx, std::string digest, std::string pin) {
+  const Result<blob::Info> info = co_await ground_.node.modules().get<blob::Blobs>().stat(cx, digest);
+  const std::string_view name = crypto::split_store(pin).name;
+  if (!info || std::ranges::count(info->permanent_pins, name) == 0 || std::ranges::count(info->pins, pin) > 0)
+    co_return Result<>();
+  co_return fail(
+      Code::INVALID_ARGUMENT,
+      "the pin {} of blob {} is the node's, which a transaction of a named store cannot remove; put "
+      "the blob with a ttl, or with the pin {}",
+      aspen::quoted(name, 64), digest, aspen::quoted(pin, module::kNameBytesMax));
+}
+
 rt::Task<Result<kv::WriteReply>> PinWriter::write(rt::Cx& cx, kv::Command command) {
   std::vector<Deferred> pins;
   kv::Transaction holds;
+  std::set<BlobPin> added;
   for (const kv::Op* op : kv::steps_of(command.transaction)) {
     if (!is_pin(op)) continue;
     ASPEN_CO_TRY(const auto given, codec::decode<blob::PinStep>(op->value, "pin"));
     ASPEN_CO_TRY(std::string pin, pin_name(given.pin, !given.remove));
+    if (const BlobPin one{op->key.substr(1), pin}; !given.remove) {
+      added.insert(one);
+    } else if (given.pin != pin && !added.contains(one)) {
+      ASPEN_CO_CHECK(co_await check_unpin(cx, one.digest, pin));
+    }
     pins.push_back({const_cast<kv::Op*>(op),  // part of `command`
                     {std::move(pin), given.ttl, given.remove, cx.env().random_u64()}});
     if (!given.remove) holds.then.push_back(pins.back().hold(false));

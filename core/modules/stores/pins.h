@@ -27,7 +27,7 @@ struct PinCursor {
 };
 
 inline Bytes cursor_key(std::string_view store) {
-  return module::system_key(module::Area::pin_cursor, store);
+  return module::system_key(module::Area::store_upkeep, store);
 }
 
 class PinWriter final : public node::Router::PinWriter {
@@ -41,6 +41,7 @@ class PinWriter final : public node::Router::PinWriter {
 
  private:
   Result<std::string> pin_name(std::string given, bool is_held) const;
+  rt::Task<Result<>> check_unpin(rt::Cx& cx, std::string digest, std::string pin);
   rt::Task<Result<>> await_forwarding(rt::Cx& cx, uint64_t revision);
 
   const Ground& ground_;

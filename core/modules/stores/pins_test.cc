@@ -87,6 +87,8 @@ TEST_F(StorePinsTest, ARefusedPinFailsOnlyItsBranch) {
             Code::NOT_FOUND);
   EXPECT_EQ(apply(in(admin(), "orders"), {pin(digest, "p@store=users")}), Code::INVALID_ARGUMENT);
   EXPECT_EQ(apply(in(admin(), "orders"), {pin(digest, std::string(230, 'p'))}), Code::LIMIT_EXCEEDED);
+  EXPECT_EQ(apply(in(admin(), "orders"), {pin(digest, "p"), pin(digest, "base", true)}),
+            Code::INVALID_ARGUMENT);
   EXPECT_EQ(in(admin(), "orders").value("k"), "(absent)");
   EXPECT_EQ(pins_of(digest), Names{"base"});
   const kv::Transaction unless{.compares = {kv::key_present("k")}, .then = {pin(missing, "p")}};

@@ -11,7 +11,8 @@ namespace {
 constexpr DurationNs kStoreAnswerTime = 3 * kSecond;  // longer than an election
 
 rt::Task<Result<>> confirm_quorum(rt::Cx& cx, node::Router& router) {
-  ASPEN_CO_CHECK(co_await router.quotas(cx));  // a linearizable read that every ticket may make
+  const Result<node::QuotaList> read = co_await router.quotas(cx);  // linearizable
+  if (!read && read.error().code != Code::PERMISSION_DENIED) co_return std::unexpected(read.error());
   co_return Result<>();
 }
 
