@@ -88,7 +88,8 @@ Strings NixCache::evict(const std::function<bool(const CachedPath&)>& chosen) co
     if (!chosen(cached)) continue;
     aspen::Batch batch;
     batch.check(entry.key, aspen::If::revision(entry.mod_revision)).erase(entry.key);
-    batch.unpin(cached.digest, entry.key).unpin(cached.digest, key("upload"));
+    for (const string& pin : {entry.key, key("upload")})
+      batch.unpin(cached.digest, ledger_.node.name_in_store(pin));
     if (ledger_.node.kv_apply(batch).get().succeeded) paths.push_back(cached.path);
   }
   return paths;

@@ -227,8 +227,9 @@ Rollout Target::append(Rollout rollout, const std::vector<Rollout>& before) cons
 }
 
 void Target::forget(aspen::Batch& batch, const Rollout& rollout) const {
-  batch.erase(key_of(rollout.id)).unpin(rollout.release.blob, keys_ + std::to_string(rollout.id));
-  if (rollout.previous) batch.unpin(rollout.previous.blob, keys_ + std::to_string(rollout.id));
+  const std::string pin = node_.name_in_store(keys_ + std::to_string(rollout.id));
+  batch.erase(key_of(rollout.id)).unpin(rollout.release.blob, pin);
+  if (rollout.previous) batch.unpin(rollout.previous.blob, pin);
 }
 
 void Target::remove() const {

@@ -287,14 +287,15 @@ bool Inode::claim_name(Update& update, bool first) {
 
 bool Inode::store(Update& update, Attributes next, Chunks changed) {
   const Layout& layout = volume_.layout;
+  const std::string data_pin = volume_.store.node.name_in_store(layout.data_pin());
+  const std::string upload_pin = volume_.store.node.name_in_store(layout.upload_pin());
   update.batch.check(layout.inode(id), new_place_ ? aspen::If::absent() : aspen::If::revision(revision_));
   for (const auto& [index, chunk] : changed) {
     const auto before = chunks_->find(index);
     const std::string old_digest = before == chunks_->end() ? "" : before->second.digest;
     if (chunk.digest != old_digest) {
-      if (!chunk.digest.empty())
-        update.batch.pin(chunk.digest, layout.data_pin()).unpin(chunk.digest, layout.upload_pin());
-      if (!old_digest.empty()) update.batch.unpin(old_digest, layout.data_pin());
+      if (!chunk.digest.empty()) update.batch.pin(chunk.digest, data_pin).unpin(chunk.digest, upload_pin);
+      if (!old_digest.empty()) update.batch.unpin(old_digest, data_pin);
     }
     if (chunk.size() == 0) {
       update.batch.erase(layout.chunk(id, index));

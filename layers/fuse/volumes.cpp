@@ -28,7 +28,7 @@ bool purge_range(Store& store, const Layout& layout, const std::string& start, c
       if (!layout.is_chunk(row.key)) continue;
       try {
         if (const Chunk chunk = Chunk::decode(row); chunk.blob_bytes != 0)
-          batch.unpin(chunk.digest, layout.data_pin());
+          batch.unpin(chunk.digest, store.node.name_in_store(layout.data_pin()));
       } catch (const Errno& damaged) {
         warn(damaged.what());
       }

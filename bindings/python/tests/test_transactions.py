@@ -250,7 +250,7 @@ class TestComparisons:
             return succeeded
 
         assert unchanged("k", k.mod_revision) and not unchanged("k", k.create_revision)
-        assert unchanged(KeyRange.of_prefix("k"), k.mod_revision) and unchanged("none", 0)
+        assert unchanged(KeyRange.of_prefix("k"), k.mod_revision) and unchanged("none", k.create_revision - 1)
         gone = node.kv.delete("k").revision
         assert not unchanged("k", k.mod_revision) and unchanged("k", gone)
         assert not unchanged(KeyRange(b"", b""), k.mod_revision) and unchanged(KeyRange(b"", b""), gone)

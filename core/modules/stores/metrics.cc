@@ -52,6 +52,17 @@ void add_usage(Access& access, CountersByModule& into) {
   }
 }
 
+void add_hooks(Host& host, CountersByModule& into) {
+  constexpr const char* kHooks = "job_hooks";
+  for (const auto& [id, replica] : host.replicas()) {
+    if (replica->access() == nullptr) continue;
+    for (const auto& one : replica->access()->modules().all()) {
+      if (one->name() != std::string_view(kHooks)) continue;
+      for (const auto& [key, value] : one->status()) into[kHooks][key] += value;
+    }
+  }
+}
+
 void add_totals(Access& access, CountersByModule& into) {
   for (const auto& [module, counters] : access.modules().status()) {
     for (const auto& [key, value] : counters) {

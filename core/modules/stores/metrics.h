@@ -14,6 +14,8 @@ using CountersByModule = std::map<std::string, module::Counters>;
 
 // Adds what this node's program does in the store.
 void add_usage(Access& access, CountersByModule& into);
+// Adds the counters of the hooks that this member's replicas run.
+void add_hooks(Host& host, CountersByModule& into);
 // Adds only the counters without a label, which must not fall when the store is closed.
 void add_totals(Access& access, CountersByModule& into);
 // The queues, job kinds, daemons with problems and objects' bytes of the stores that this member leads.

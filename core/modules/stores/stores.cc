@@ -204,6 +204,7 @@ void StoresModule::count_usage(CountersByModule& by_module) {
   for (const auto& [id, used] : used_) {
     if (!used.view->ended) add_usage(*used.access, by_module);
   }
+  if (host_) add_hooks(*host_, by_module);
 }
 
 void StoresModule::offer_operators() {
