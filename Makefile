@@ -9,7 +9,7 @@ ifneq ($(filter-out arm64,$(CROSS)),)
 $(error cannot build for ARCH=$(ARCH) here; use ARCH=arm64, or leave it out to build for this machine)
 endif
 .PHONY: install packages test-packages command-arm64 dogfood
-.PHONY: help setup configure command build test test-long lint demo demo-kv torture soak mutants asan tsan fuzz bench bench-etcd format clean
+.PHONY: help setup configure command build test test-long lint demo demo-kv torture soak proofs mutants asan tsan fuzz bench bench-etcd format clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 20
@@ -80,6 +80,10 @@ torture: build ## real processes under kills, partitions, full disks, clock jump
 
 soak: build ## simulate clusters under faults until interrupted or a seed fails (SEEDS=A..B)
 	@build/release/bin/aspen sim --scenario all --seeds $(SEEDS) --faults all --stop
+
+proofs: ## prove the models with Z3, and refute their planted bugs
+	@scripts/setup --lint
+	@build/venv/bin/python -B proofs/run
 
 mutants: setup ## plant known bugs one at a time; every one must be caught
 	@scripts/mutants
