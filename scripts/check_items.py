@@ -137,7 +137,26 @@ def long_tests() -> Iterator[Item]:
             else:
                 yield long_test(name, EVERYTHING if path.parent.name == "bench" else PROGRAMS, LONG)
     for path in find("layers/*/**/*_long_test.py"):  # layers load each other
-        yield long_test(f"layer_{path.parts[1]}_{path.stem}", EVERYTHING, LONG)
+        layer = "" if path.parts[1] == "support" else f"{path.parts[1]}_"
+        yield long_test(f"layer_{layer}{path.stem}", EVERYTHING, LONG)
+
+
+def in_store() -> Iterator[Item]:
+    """The ordinary suites in a named store, where they skip the tests of the default store."""
+    for path in find("layers/*/**/*_test.py"):
+        if path.parts[1] != "support" and not path.stem.endswith("_long_test"):
+            item = long_test(f"layer_{path.parts[1]}_{path.stem}_in_store", EVERYTHING, LONG)
+            yield item._replace(may_skip=True)
+    suites = {language: f"bash bindings/{language}/test.sh" for language in ("python", "node", "go")}
+    commands = "|".join(path.stem.removesuffix("_test") for path in find("tools/tests/*_cli_test.py"))
+    suites["command"] = f"ctest --test-dir build/release -C long --output-on-failure -j 2 -R '^({commands})$'"
+    for name, command in suites.items():
+        switched = f"PATH=$PATH:/usr/local/go/bin ASPEN_TEST_STORE=tested {command}"
+        yield Item(f"in-store/{name}", switched, EVERYTHING, LONG, may_skip=True)
+
+
+def proofs() -> Iterator[Item]:
+    yield Item("proofs/models", "make proofs", ("proofs",))
 
 
 def live_tests() -> Iterator[Item]:
@@ -208,6 +227,6 @@ def packages() -> Iterator[Item]:
 
 
 def items() -> list[Item]:
-    kinds = simulations, long_tests, live_tests, torture, mutants, sanitizers, fuzzers, packages
+    kinds = simulations, long_tests, live_tests, in_store, proofs, torture, mutants, sanitizers, fuzzers, packages
     every = [item for kind in kinds for item in kind()]
     return sorted(every, key=lambda item: item.name == "packages/arm64")  # last, as it needs a build tree of its own
