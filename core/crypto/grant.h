@@ -83,6 +83,7 @@ struct Membership {
   bool from_plain_client = false;
   TagRules tags = {};
   std::shared_ptr<const Membership> share_holder = {};  // the powers of the link that `share` is of
+  std::string store = {};  // the named store whose keys it is asked about (store_name.h)
 
   // An empty `name` asks for the permission on all names.
   bool allows(Permission permission, BytesView name) const;

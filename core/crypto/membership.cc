@@ -4,13 +4,6 @@
 #include "core/crypto/store_name.h"
 
 namespace aspen::crypto {
-namespace {
-
-bool names_store(const Allow& entry) {
-  return can_name_store(entry.permission) && !split_store(entry.prefix).store.empty();
-}
-
-}  // namespace
 
 bool Membership::allows(Permission permission, BytesView name) const {
   if (roles == 0) return false;
@@ -20,18 +13,16 @@ bool Membership::allows(Permission permission, BytesView name) const {
       return allows_in_store(*this, permission, stored);
   }
   if (allow.empty()) return permission != Permission::admin && name.starts_with(scope);
-  return std::ranges::any_of(
-      allow, [&](const Allow& entry) { return entry.covers(permission, name) && !names_store(entry); });
+  return std::ranges::any_of(allow, [&](const Allow& entry) {
+    if (entry.permission != permission) return false;
+    const StoredName prefix = split_entry(entry);
+    return name.starts_with(prefix.name) &&
+           (prefix.store.empty() || (prefix.store == store && is_on_keys(permission)));
+  });
 }
 
 std::vector<Bytes> Membership::prefixes(Permission permission) const {
-  std::vector<Bytes> found;
-  if (roles != 0 && allow.empty() && (scope.empty() || permission != Permission::admin))
-    found.push_back(scope);
-  for (const Allow& entry : allow) {
-    if (roles != 0 && entry.permission == permission && !names_store(entry)) found.push_back(entry.prefix);
-  }
-  return found;
+  return prefixes_in_store(*this, permission, is_on_keys(permission) ? store : std::string());
 }
 
 AllowList Membership::permissions() const {
@@ -50,10 +41,9 @@ Error Membership::denial(Permission permission) const {
   std::string held;
   for (const Allow& entry : permissions()) {
     if (entry.permission != permission) continue;
-    const auto [prefix, store] =
-        names_store(entry) ? split_store(entry.prefix) : StoredName{entry.prefix, {}};
+    const auto [prefix, its_store] = split_entry(entry);
     held += (held.empty() ? "" : " or ") + quoted(prefix, kShownBytes);
-    if (!store.empty()) held += " in the store " + quoted(store, kShownBytes);
+    if (!its_store.empty()) held += " in the store " + quoted(its_store, kShownBytes);
   }
   const bool keys = permission == Permission::kv_read || permission == Permission::kv_write;
   return {Code::PERMISSION_DENIED,
@@ -65,13 +55,12 @@ Error Membership::denial(Permission permission) const {
 
 Result<> Membership::require(Permission permission, BytesView name) const {
   if (allows(permission, name)) return {};
-  const std::string_view store = is_outside_stores(permission) ? split_store(name).store : "";
-  if (!store.empty() && !may_use_store(*this, store)) return std::unexpected(store_denial(store));
+  const std::string_view its_store = is_outside_stores(permission) ? split_store(name).store : "";
+  if (!its_store.empty() && !may_use_store(*this, its_store)) return std::unexpected(store_denial(its_store));
   return std::unexpected(denial(permission));
 }
 
 Result<> Membership::require_some(Permission permission) const {
-  // Inside a store, its permissions on keys have no mark (inside_store).
   const auto in_a_store = [&](const Allow& entry) {
     return roles != 0 && entry.permission == permission && is_outside_stores(permission);
   };

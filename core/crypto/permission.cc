@@ -33,7 +33,7 @@ Result<Allow> parse_entry(std::string_view text) {
   }
   const std::string_view prefix = text.substr(std::min(name.size() + 1, text.size()));
   // Taken literally, these two mistakes would give a ticket that allows nothing useful.
-  if (prefix.ends_with('*')) {
+  if (split_store(prefix).name.ends_with('*')) {
     return fail(Code::INVALID_ARGUMENT, "permission {} takes a prefix, not a pattern; leave out the *",
                 quoted(text, kEntryShownBytes));
   }

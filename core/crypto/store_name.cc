@@ -14,21 +14,30 @@ bool is_outside_stores(Permission permission) {
              permission) > 0;
 }
 
+bool is_on_keys(Permission permission) {
+  return permission == Permission::kv_read || permission == Permission::kv_write;
+}
+
 bool can_name_store(Permission permission) {
-  return is_outside_stores(permission) || permission == Permission::kv_read ||
-         permission == Permission::kv_write;
+  return is_outside_stores(permission) || is_on_keys(permission);
+}
+
+StoredName split_entry(const Allow& entry) {
+  return can_name_store(entry.permission) ? split_store(entry.prefix) : StoredName{entry.prefix, {}};
 }
 
 bool may_use_store(const Membership& who, std::string_view store) {
   using enum Permission;
-  if (who.roles == 0) return false;
-  const auto on_its_name = [&](Permission one) { return who.allows(one, store); };
-  const auto names_it = [&](const Allow& entry) {
-    return can_name_store(entry.permission) && split_store(entry.prefix).store == store;
+  const auto gives_it = [&](const Allow& entry) {
+    const StoredName prefix = split_entry(entry);
+    if (!prefix.store.empty()) return prefix.store == store;
+    return std::ranges::count(std::array{kv_read, kv_write, coordinate, job, daemon, admin},
+                              entry.permission) > 0 &&
+           store.starts_with(prefix.name);
   };
-  return store.empty() ||
-         std::ranges::any_of(std::array{kv_read, kv_write, coordinate, job, daemon, admin}, on_its_name) ||
-         std::ranges::any_of(who.allow, names_it);
+  if (who.roles == 0) return false;
+  if (store.empty()) return true;
+  return who.allow.empty() ? store.starts_with(who.scope) : std::ranges::any_of(who.allow, gives_it);
 }
 
 Error store_denial(std::string_view store) {
@@ -40,13 +49,15 @@ Error store_denial(std::string_view store) {
 }
 
 std::vector<Bytes> prefixes_in_store(const Membership& who, Permission permission, std::string_view store) {
-  if (store.empty()) return who.prefixes(permission);
-  if (!may_use_store(who, store) && !ASPEN_MUTANT("store-names-open-to-all")) return {};
+  if (!may_use_store(who, store) && (who.roles == 0 || !ASPEN_MUTANT("store-names-open-to-all"))) return {};
+  if (who.allow.empty()) {
+    return who.scope.empty() || permission != Permission::admin ? std::vector{who.scope}
+                                                                : std::vector<Bytes>();
+  }
   AllowList held;
-  for (Bytes& prefix : who.prefixes(permission)) held.push_back({permission, std::move(prefix)});
   for (const Allow& entry : who.allow) {
-    const StoredName prefix = split_store(entry.prefix);
-    if (entry.permission == permission && can_name_store(permission) && prefix.store == store)
+    const StoredName prefix = split_entry(entry);
+    if (entry.permission == permission && (prefix.store.empty() || prefix.store == store))
       held.push_back({permission, Bytes(prefix.name)});
   }
   std::vector<Bytes> prefixes;
@@ -60,19 +71,7 @@ bool allows_in_store(const Membership& who, Permission permission, StoredName na
 }
 
 Membership inside_store(Membership who, std::string_view store) {
-  if (store.empty() || who.allow.empty()) return who;
-  // The marked entries stay, because they are the right to the store.
-  AllowList all;
-  for (const Allow& entry : who.allow) {
-    const bool on_keys = entry.permission == Permission::kv_read || entry.permission == Permission::kv_write;
-    if (!on_keys || !split_store(entry.prefix).store.empty()) all.push_back(entry);
-  }
-  for (const Permission permission : {Permission::kv_read, Permission::kv_write}) {
-    for (Bytes& prefix : prefixes_in_store(who, permission, store))
-      all.push_back({permission, std::move(prefix)});
-  }
-  std::ranges::sort(all);
-  who.allow = std::move(all);
+  who.store = store;
   return who;
 }
 

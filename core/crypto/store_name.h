@@ -28,8 +28,10 @@ inline StoredName split_store(std::string_view name) {
 
 // Whether it is on services, channels, logs or pins.
 bool is_outside_stores(Permission permission);
-// Those, and the permissions on keys.
+bool is_on_keys(Permission permission);
+// Either of those.
 bool can_name_store(Permission permission);
+StoredName split_entry(const Allow& entry);
 
 // It may if it has a permission for stored data on a prefix of the store's name, or one that names the store.
 bool may_use_store(const Membership& who, std::string_view store);

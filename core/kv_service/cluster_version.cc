@@ -60,7 +60,7 @@ const raft::Member& ClusterVersion::oldest_member() const {
 
 bool ClusterVersion::raise(uint32_t version_max) {
   uint32_t version = std::min(version_max, reported(oldest_member().node));
-  if (ASPEN_MUTANT("node-version-ignores-old-member")) version = version_max;
+  if (is_behind() || ASPEN_MUTANT("node-version-ignores-old-member")) version = version_max;
   if (version <= machine_.cluster_version() || !may_raise()) return false;
   raising_ = true;
   auto done = [this, version](const Result<Bytes>& reply) {

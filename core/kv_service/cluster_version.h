@@ -36,7 +36,8 @@ class ClusterVersion {
   void keep();
   // Asked before it is raised. The error is that of require().
   std::function<Result<>()> may_raise = [] { return Result<>(); };
-  // Whether to raise it before the next command, as a named store does that is behind the default store.
+  // Of a named store: the default store has the newest version. Then so have all members, also those that are
+  // down, and it is raised before the next command.
   std::function<bool()> is_behind = [] { return false; };
 
  private:

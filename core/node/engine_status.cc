@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/base/release.h"
+#include "core/crypto/store_name.h"
 #include "core/crypto/tag_rules.h"
 #include "core/node/engine.h"
 
@@ -196,6 +197,10 @@ Result<crypto::Ticket> Engine::invite(const TicketOptions& wanted) const {
     return fail(Code::INVALID_ARGUMENT,
                 "`allow` makes a client's ticket with a prefix for each permission; leave out `prefix` and "
                 "the member role");
+  }
+  if (!crypto::split_store(wanted.scope).store.empty()) {
+    return fail(Code::INVALID_ARGUMENT, "`prefix` cannot name a store; use `allow`, such as kv-read:{}",
+                wanted.scope);
   }
   const crypto::Membership& own = module_identity_->membership;
   ASPEN_CHECK(own.require_some(crypto::Permission::invite));

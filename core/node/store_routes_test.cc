@@ -194,6 +194,16 @@ TEST_F(StoreRoutesTest, AMemberRefusesEveryStreamOfAnOutsider) {
   }
 }
 
+// A store's leader records its callers as authors, whose rights their daemons have.
+TEST(StoreNames, AllKeysOfOneStoreAreNoRightToAnother) {
+  const crypto::Membership ticket{.roles = crypto::kRoleClient,
+                                  .allow = crypto::parse_allow({"kv-read:@store=a", "publish"}).value()};
+  const crypto::Membership inside = crypto::inside_store(ticket, "a");
+  EXPECT_TRUE(inside.allows(crypto::Permission::kv_read, "b"));
+  EXPECT_FALSE(inside.allows(crypto::Permission::publish, "c@store=b"));
+  EXPECT_EQ(inside.allow, ticket.allow);
+}
+
 TEST_F(StoreRoutesTest, DelegationGivesNoFurtherStore) {
   const auto delegate = [this](const Entries& own, const std::string& wanted) {
     return outcome(holder(own).ticket({.allow = crypto::parse_allow({wanted}).value()}));
@@ -205,6 +215,8 @@ TEST_F(StoreRoutesTest, DelegationGivesNoFurtherStore) {
   EXPECT_EQ(delegate({"invite", "kv-read:app/", "job:team"}, "kv-read:app/x@store=team"), "ok");
   EXPECT_EQ(delegate({"invite", "kv-read:app/@store=team"}, "kv-read:app/x@store=team"), "ok");
   EXPECT_FALSE(crypto::parse_allow({"job:app/@store=team"}));
+  EXPECT_TRUE(crypto::parse_allow({"kv-read:app/@store=*"}));
+  EXPECT_FALSE(admin_.ticket({.scope = "app/@store=team"}));
 }
 
 }  // namespace

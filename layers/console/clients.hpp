@@ -21,7 +21,7 @@ class Client {
     if (revoked_.done()) revoked_.get();
   }
 
-  const aspen::Node node;  // of any store
+  const aspen::Node node;  // of the default store, which cannot be deleted
 
  private:
   const aspen::Op<> revoked_;

@@ -98,7 +98,7 @@ int serve(const aspen::PluginCommand& command, Arguments arguments, bool json) {
       throw aspen::UsageError("--setting must name a layer's setting, such as forge.prefix=git/");
     settings.layers[name.substr(0, dot)][name.substr(dot + 1)] = value;
   }
-  Clients clients(node, layers::parse_json(node.status().get())["network_id"]);
+  Clients clients(node.store(""), layers::parse_json(node.status().get())["network_id"]);
   const aspen::Interrupt interrupt;
   std::stop_source stop;
   Gateway gateway(settings, clients, stop.get_token());

@@ -122,7 +122,14 @@ class ThreadCommand {
     if (url.starts_with("aspen://") && patches_) connect(url);
     clone_->fetch();
   }
-  void connect(const string& url) { repository_.emplace(open_url(command_, url)); }
+  void connect(const string& url) {
+    repository_.emplace(open_url(command_, url));
+    const string asked = command_.connect().store_name(), its = repository_->forge.node.store_name();
+    if (!asked.empty() && asked != its) {
+      throw aspen::UsageError("the repository is in the store `" + layers::display(its) +
+                              "`, but --store or ASPEN_STORE names `" + layers::display(asked) + "`");
+    }
+  }
 
   Json read(const std::function<Json(Threads&, const Repository*)>& look) {
     locate();

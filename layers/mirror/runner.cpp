@@ -28,7 +28,10 @@ class Runner {
           measure();
         }
       } catch (const Error& error) {
-        if (error.code == Code::kPermissionDenied || error.code == Code::kShutdown) throw;
+        // kNotFound: the store was deleted.
+        if (error.code == Code::kPermissionDenied || error.code == Code::kShutdown ||
+            error.code == Code::kNotFound)
+          throw;
         changes_.reset();
         stale_ = true;
         rest(1s, catalog_.stop);

@@ -181,7 +181,8 @@ rt::Task<Result<>> Host::create(rt::Cx& cx, const module::Caller& caller, const 
                  {.key = entry_key(entry.name), .value = codec::encode(entry)}}};
     ASPEN_CO_TRY(const kv::WriteReply reply, co_await store.write(cx, std::move(change)));
     if (!reply.succeeded && reply.failed_compare == 0 && reply.current) {
-      co_return fail(Code::UNAVAILABLE, "the pins of the deleted {} are still being removed; try again",
+      co_return fail(Code::UNAVAILABLE,
+                     "the pins and logs of the deleted {} are still being removed; try again",
                      title(entry.name));
     }
     if (!reply.succeeded) continue;

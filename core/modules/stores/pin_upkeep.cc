@@ -5,6 +5,7 @@
 #include "core/module/tasks.h"
 #include "core/modules/blob/catalog.h"
 #include "core/modules/blob/store_pin.h"
+#include "core/modules/eventlog/event_logs.h"
 #include "core/modules/stores/host.h"
 #include "core/modules/stores/partitions.h"
 
@@ -211,6 +212,23 @@ rt::Task<Result<>> PinSweeper::sweep_holds(rt::Cx& cx) {
   co_return Result<>();
 }
 
+// Otherwise the next store of that name would read them.
+rt::Task<Result<>> PinSweeper::erase_logs(rt::Cx& cx, std::set<std::string, std::less<>> stores,
+                                          std::vector<kv::Compare> still_deleted) {
+  eventlog::EventLogs& logs = host_.ground.node.modules().get<eventlog::EventLogs>();
+  for (std::string after;;) {
+    ASPEN_CO_TRY(const std::vector<eventlog::Info> page, co_await logs.list(cx, after));
+    if (page.empty()) co_return Result<>();
+    after = page.back().name;
+    for (const eventlog::Info& log : page) {
+      if (!stores.contains(crypto::split_store(log.name).store)) continue;
+      ASPEN_CO_CHECK(co_await write_if(cx, *host_.ground.context.store, {.compares = still_deleted}));
+      ASPEN_CO_CHECK(
+          co_await module::within(cx, kStepTime, [&](rt::Cx& task) { return logs.erase(task, log.name); }));
+    }
+  }
+}
+
 rt::Task<Result<>> PinSweeper::purge_deleted(rt::Cx& cx) {
   module::SystemStore& default_store = *host_.ground.context.store;
   if (!host_.catalog.was_used()) co_return Result<>();
@@ -236,6 +254,7 @@ rt::Task<Result<>> PinSweeper::purge_deleted(rt::Cx& cx) {
                   [&](const BlobPin& pin) { return !deleted.contains(crypto::split_store(pin.name).store); });
     ASPEN_CO_CHECK(co_await unpin_all(cx, default_store, page.pins, finish.compares));
   } while (!page.next.empty());
+  ASPEN_CO_CHECK(co_await erase_logs(cx, deleted, finish.compares));
   ASPEN_CO_CHECK(co_await write_if(cx, default_store, std::move(finish)));
   co_return co_await purge_deleted(cx);
 }

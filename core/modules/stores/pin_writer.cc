@@ -53,6 +53,10 @@ Result<std::string> PinWriter::pin_name(std::string given, bool is_held) const {
     return fail(Code::INVALID_ARGUMENT, "the pin belongs to {}, but the call is on {}", title(store),
                 title(store_.name));
   }
+  if (is_held && blob::held_name(name)) {
+    return fail(Code::INVALID_ARGUMENT, "pin name {} has the form of a hold, which would end; choose another",
+                aspen::quoted(name, 64));
+  }
   std::string pin = crypto::name_in_store(store_.name, name);
   const size_t size = is_held ? blob::hold_name(pin, 0).size() : pin.size();
   if (size <= module::kNameBytesMax) return pin;

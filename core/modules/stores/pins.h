@@ -66,7 +66,7 @@ rt::Task<Result<>> end_holds(rt::Cx& cx, module::SystemStore& default_store, Cat
 
 class Host;
 // A member's task. It ends the old holds of the stores that it leads, and as the leader of the default store
-// removes the pins of deleted ones.
+// removes the pins and logs of deleted ones.
 class PinSweeper {
  public:
   explicit PinSweeper(Host& host) : host_(host) {}
@@ -75,6 +75,8 @@ class PinSweeper {
  private:
   rt::Task<Result<>> sweep_holds(rt::Cx& cx);
   rt::Task<Result<>> purge_deleted(rt::Cx& cx);
+  rt::Task<Result<>> erase_logs(rt::Cx& cx, std::set<std::string, std::less<>> stores,
+                                std::vector<kv::Compare> still_deleted);
   bool leads_default_store() const;
 
   Host& host_;

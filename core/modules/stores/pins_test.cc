@@ -4,6 +4,7 @@
 #include "core/crypto/store_name.h"
 #include "core/modules/blob/blobs.h"
 #include "core/modules/blob/store_pin.h"
+#include "core/modules/eventlog/event_logs.h"
 #include "core/modules/stores/stores.h"
 #include "core/node/test_cluster.h"
 
@@ -86,6 +87,7 @@ TEST_F(StorePinsTest, ARefusedPinFailsOnlyItsBranch) {
   EXPECT_EQ(apply(in(admin(), "orders"), {{.key = "k"}, pin(digest, "p"), pin(missing, "p")}),
             Code::NOT_FOUND);
   EXPECT_EQ(apply(in(admin(), "orders"), {pin(digest, "p@store=users")}), Code::INVALID_ARGUMENT);
+  EXPECT_EQ(apply(in(admin(), "orders"), {pin(digest, "p@hold=0123456789abcdef")}), Code::INVALID_ARGUMENT);
   EXPECT_EQ(apply(in(admin(), "orders"), {pin(digest, std::string(230, 'p'))}), Code::LIMIT_EXCEEDED);
   EXPECT_EQ(apply(in(admin(), "orders"), {pin(digest, "p"), pin(digest, "base", true)}),
             Code::INVALID_ARGUMENT);
@@ -132,13 +134,32 @@ TEST_F(StorePinsTest, APinGivesNoBlobThatTheTicketMayNotRead) {
   EXPECT_EQ(apply(in(team, ""), {forged}), Code::PERMISSION_DENIED);
 }
 
-TEST_F(StorePinsTest, ADeletedStoreLeavesNoPinToItsSuccessor) {
+TEST_F(StorePinsTest, AStoreThatIsMadeWhileAMemberIsDownPins) {
+  for (const char* name : {"1", "2"}) nodes_.push_back(open(options(Mode::join, name, ticket_)));
+  ASSERT_TRUE(eventually(
+      [&] { return nodes_[1].status()["role"] == "follower" && nodes_[2].status()["role"] == "follower"; }));
+  const std::string digest = put_blob(admin(), "a", "base");
+  nodes_[2].close();
+  create("late");
+  EXPECT_EQ(apply(in(admin(), "late"), {pin(digest, "p")}), Code::OK);
+}
+
+TEST_F(StorePinsTest, ADeletedStoreLeavesNoPinOrLogToItsSuccessor) {
   create("users");
   const std::string digest = put_blob(admin(), "a", "direct@store=orders");
   ASSERT_EQ(apply(in(admin(), "orders"), {pin(digest, "p")}), Code::OK);
   ASSERT_EQ(apply(in(admin(), "users"), {pin(digest, "p")}), Code::OK);
+  using eventlog::EventLogs;
+  for (const char* name : {"log", "log@store=orders", "log@store=users"}) {
+    const auto configure = [&](EventLogs& logs, rt::Cx& cx) { return logs.configure(cx, name, {}); };
+    ASSERT_TRUE((admin().with<EventLogs, eventlog::Info>(configure)));
+  }
   ASSERT_TRUE(admin().with<Stores>([](Stores& all, rt::Cx& cx) { return all.remove(cx, "orders"); }));
   create("orders");
+  const auto logs = admin().with<EventLogs, std::vector<eventlog::Info>>(
+      [](EventLogs& all, rt::Cx& cx) { return all.list(cx, ""); });
+  ASSERT_EQ(logs.value().size(), 2u);
+  EXPECT_EQ(logs->back().name, "log@store=users");
   EXPECT_EQ(pins_of(digest), Names{"p@store=users"});
   ASSERT_EQ(apply(in(admin(), "orders"), {pin(digest, "q")}), Code::OK);
   EXPECT_EQ(pins_of(digest), (Names{"p@store=users", "q@store=orders"}));

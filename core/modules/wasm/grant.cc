@@ -1,6 +1,7 @@
 #include "core/modules/wasm/grant.h"
 
 #include "core/base/utf8.h"
+#include "core/crypto/store_name.h"
 
 namespace aspen::wasm {
 namespace {
@@ -22,6 +23,9 @@ Result<> check_range(const char* what, uint64_t value, uint64_t max) {
 Result<Grant> parse_grant(const Terms& terms) {
   ASPEN_TRY(crypto::AllowList allow, crypto::parse_allow(terms.allow));
   for (const crypto::Allow& entry : allow) {
+    if (!crypto::split_entry(entry).store.empty())
+      return fail(Code::INVALID_ARGUMENT, "a guest runs in the default store; leave out {}",
+                  crypto::kStoreMark);
     if (std::ranges::count(kGuestPermissions, entry.permission) > 0) continue;
     return fail(Code::INVALID_ARGUMENT,
                 "a guest cannot use the permission {}; grant kv-read, kv-write, publish, call, daemon, "
@@ -57,6 +61,8 @@ Result<Grant> narrow(Grant wanted, const Grant& ceiling, std::string_view owner)
 }
 
 bool allows(const Grant& grant, Permission permission, BytesView name) {
+  // Its host may use stores that its author may not.
+  if (crypto::is_outside_stores(permission) && !crypto::split_store(name).store.empty()) return false;
   return std::ranges::any_of(grant.allow,
                              [&](const crypto::Allow& entry) { return entry.covers(permission, name); });
 }

@@ -123,6 +123,8 @@ TEST(WasmGrant, ItOnlyNarrows) {
         Terms{.children = 3}, Terms{.time_limit = 2 * kSecond}})
     EXPECT_EQ(narrowed(wider).error().code, Code::PERMISSION_DENIED);
   EXPECT_THAT(parse_grant({{"admin"}}).error().message, HasSubstr("cannot use the permission admin"));
+  EXPECT_FALSE(parse_grant({{"kv-read:a/@store=s"}}));
+  EXPECT_FALSE(allows(ceiling, crypto::Permission::publish, "a@store=s"));
 }
 
 }  // namespace
