@@ -17,6 +17,8 @@ int patch_command(aspen::PluginCommand& command);
 // The repository at aspen://[TICKET/]NAME[?prefix=PREFIX][&store=STORE]. The ticket and the prefix also apply
 // to the command.
 Repository open_url(aspen::PluginCommand& command, const string& url);
+// The URL without its store, and that store or an empty text.
+std::pair<string, string> split_url_store(const string& url);
 string url_of(const Repository& repository);
 
 // --key and --author.

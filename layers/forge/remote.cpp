@@ -114,13 +114,15 @@ string url_of(const Repository& repository) {
   return "aspen://" + repository.name + query;
 }
 
+std::pair<string, string> split_url_store(const string& url) {
+  constexpr std::string_view kStore = "?store=";
+  const size_t query = std::min(url.find(kStore), url.find("&store="));
+  return {url.substr(0, query), query == string::npos ? "" : url.substr(query + kStore.size())};
+}
+
 Repository open_url(aspen::PluginCommand& command, const string& url) {
-  constexpr std::string_view kScheme = "aspen://", kPrefix = "?prefix=", kStore = "?store=";
-  string name = url.starts_with(kScheme) ? url.substr(kScheme.size()) : url, store;
-  if (const size_t query = std::min(name.find(kStore), name.find("&store=")); query != string::npos) {
-    store = name.substr(query + kStore.size());
-    name.resize(query);
-  }
+  constexpr std::string_view kScheme = "aspen://", kPrefix = "?prefix=";
+  auto [name, store] = split_url_store(url.starts_with(kScheme) ? url.substr(kScheme.size()) : url);
   if (const size_t query = name.find(kPrefix); query != string::npos) {
     command.settings["prefix"] = name.substr(query + kPrefix.size());
     name.resize(query);

@@ -119,17 +119,16 @@ class ThreadCommand {
     clone_.emplace(remote_);
     if (offline_) return;
     const string url = clone_->url();
+    const string its = split_url_store(url).second;
+    const char* asked = std::getenv("ASPEN_STORE");  // NOLINT(concurrency-mt-unsafe): --store has set it
+    if (asked != nullptr && *asked != '\0' && !its.empty() && its != asked) {
+      throw aspen::UsageError("this is a clone of the store `" + layers::display(its) +
+                              "`, but --store or ASPEN_STORE names `" + layers::display(asked) + "`");
+    }
     if (url.starts_with("aspen://") && patches_) connect(url);
     clone_->fetch();
   }
-  void connect(const string& url) {
-    repository_.emplace(open_url(command_, url));
-    const string asked = command_.connect().store_name(), its = repository_->forge.node.store_name();
-    if (!asked.empty() && asked != its) {
-      throw aspen::UsageError("the repository is in the store `" + layers::display(its) +
-                              "`, but --store or ASPEN_STORE names `" + layers::display(asked) + "`");
-    }
-  }
+  void connect(const string& url) { repository_.emplace(open_url(command_, url)); }
 
   Json read(const std::function<Json(Threads&, const Repository*)>& look) {
     locate();
