@@ -1,5 +1,5 @@
-#include "core/modules/blob/store_pin.h"
 #include "core/modules/blob/protocol.h"
+#include "core/modules/blob/store_pin.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::blob {

@@ -198,6 +198,13 @@ class Stores(unittest.TestCase):
         self.cluster.ok("blob", "unpin", digest, "media/plain")
         until(lambda: not pins())
 
+    def test_a_clone_refuses_another_store(self) -> None:
+        where, environment = Path(tempfile.mkdtemp(dir=self.cluster.folder)), self.cluster.environment(None, "")
+        clone = ["git", "clone", "-q", "aspen://app?store=blue", "."]
+        subprocess.run(clone, cwd=where, env=environment, check=True, capture_output=True, timeout=SECONDS_MAX)
+        self.cluster.ok("issue", "list", cwd=where, store="blue")
+        self.assertIn("a clone of the store `blue`", text(self.cluster.run("issue", "list", cwd=where, store="red")))
+
     def test_decoys_notice_a_change_and_a_call(self) -> None:
         with Cluster(1) as cluster:
             decoys = Decoys(cluster)

@@ -76,6 +76,10 @@ rt::Task<Result<>> create_store(rt::Cx& cx, Visit at, std::string name, uint32_t
 // Valid while the visit lasts, unless the store is deleted.
 rt::Task<Result<node::StoreClient>> open_store(rt::Cx& cx, Visit at, std::string name);
 
+// All keys from `start` on.
+rt::Task<Result<std::vector<kv::KeyRecord>>> read_store_keys(rt::Cx& cx, node::StoreClient store,
+                                                             Bytes start);
+
 // Bytes that no other `name` has.
 Bytes blob_content(const std::string& name, size_t size);
 std::string blob_digest(BytesView content);

@@ -66,9 +66,10 @@ rt::Task<Result<>> StorePinLoad::change(rt::Cx& cx, Visit at) {
   ASPEN_CO_TRY(const node::StoreClient store, co_await operations::open_store(cx, at, kPinningStore));
   const std::string key = shared_file(at.random), other = shared_file(at.random);
   ASPEN_CO_CHECK(co_await upload_file(cx, at, key));
-  const kv::Transaction either{.compares = {kv::key_absent(shared_file(at.random))},
-                               .then = file_ops(key, false),
-                               .otherwise = file_ops(other, true)};
+  kv::Transaction either{.compares = {kv::key_absent(shared_file(at.random))},
+                         .then = file_ops(key, false),
+                         .otherwise = file_ops(other, true)};
+  if (other != key) std::ranges::move(file_ops(other, true), std::back_inserter(either.then));
   ASPEN_CO_CHECK(co_await store.router->write(cx, {.transaction = either}));
   co_return Result<>();
 }
@@ -104,12 +105,16 @@ rt::Task<Result<>> StorePinLoad::read(rt::Cx& cx, Visit at) {
 
 rt::Task<Result<>> StorePinLoad::audit(rt::Cx& cx, Visit at) {
   ASPEN_CO_TRY(const node::StoreClient store, co_await operations::open_store(cx, at, kPinningStore));
-  ASPEN_CO_TRY(const auto blobs, co_await operations::module_at<blob::Blobs>(at).list(cx, ""));
-  ASPEN_CO_TRY(const kv::RangeReply keys, co_await store.router->range(cx, {}));
   std::set<std::string> pins;
-  for (const blob::Info& info : blobs) pins.insert(info.pins.begin(), info.pins.end());
+  for (std::string after;;) {
+    ASPEN_CO_TRY(const auto page, co_await operations::module_at<blob::Blobs>(at).list(cx, after));
+    if (page.empty()) break;
+    after = page.back().digest;
+    for (const blob::Info& info : page) pins.insert(info.pins.begin(), info.pins.end());
+  }
+  ASPEN_CO_TRY(const auto keys, co_await operations::read_store_keys(cx, store, ""));
   pins.erase("upload");  // it outlasts a clock that was set back
-  for (const kv::KeyRecord& one : keys.entries) {
+  for (const kv::KeyRecord& one : keys) {
     if (pins.erase(crypto::name_in_store(kPinningStore, one.key)) == 0)
       world_.violate(kKeysNameBlobs, fmt::format("the blob of {} has no pin", one.key));
   }

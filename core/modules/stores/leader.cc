@@ -75,7 +75,7 @@ Result<> Replica::watch_outbox() {
   kv::RangeRequest first = area_range(module::Area::pin_outbox);
   first.limit = 1;
   ASPEN_TRY(const kv::RangeReply rows, state_->machine().range(first, kv::Keyspace::system));
-  if (rows.entries.empty()) return {};
+  if (rows.entries.empty() && !rows.more) return {};
   follows_outbox_ = true;
   access_->background().spawn("store outbox", [this](rt::Cx& cx) -> rt::Task<Result<>> {
     const Result<> ended = co_await follow_outbox(cx);

@@ -44,29 +44,52 @@ rt::Task<Result<>> unpin_all(rt::Cx& cx, module::SystemStore& default_store, std
 struct PinPage {
   std::vector<BlobPin> pins = {};
   uint64_t revision = 0;
-  std::string next = {};  // empty at the end
+  int64_t blobs = 0;
+  Bytes next = blob::entry_key({});  // empty at the end
 };
 
-rt::Task<Result<PinPage>> read_pins(rt::Cx& cx, module::SystemStore& default_store, std::string after,
-                                    bool local) {
+rt::Task<Result<PinPage>> read_pins(rt::Cx& cx, module::SystemStore& default_store, Bytes start, bool local) {
   const kv::RangeRequest request{
-      .start = blob::entry_key(after + '\0'), .end = blob::entry_key("\xff"), .limit = blob::kPageEntriesMax};
+      .start = std::move(start), .end = blob::entry_key("\xff"), .limit = blob::kPageEntriesMax};
   kv::RangeReply rows;
   ASPEN_CO_CHECK(co_await module::within(cx, kStepTime, [&](rt::Cx& task) -> rt::Task<Result<>> {
     ASPEN_CO_TRY(rows, co_await (local ? default_store.range_local(task, request)
                                        : default_store.range(task, request)));
     co_return Result<>();
   }));
-  PinPage page{.revision = rows.revision};
+  PinPage page{.revision = rows.revision,
+               .blobs = std::ssize(rows.entries),
+               .next = rows.more ? rows.continuation : Bytes()};
   for (const kv::KeyRecord& row : rows.entries) {
     ASPEN_CO_TRY(const blob::Entry entry, blob::decode_entry(row.record.value));
     for (const blob::Pin& pin : entry.pins) {
       if (pin.live(cx.env().wall_now()) && !crypto::split_store(pin.name).store.empty())
         page.pins.push_back({entry.digest, pin.name});
     }
-    if (rows.more) page.next = entry.digest;
   }
   co_return page;
+}
+
+// The outbox's first whole revisions, as many as one transaction can forward.
+rt::Task<Result<kv::RangeReply>> read_outbox(rt::Cx& cx, module::SystemStore& store) {
+  const module::Span outbox = module::Span::prefix(module::Area::pin_outbox, {});
+  kv::RangeReply all{{}, true, outbox.start};
+  // A page may end anywhere. With one row more than a transaction has, the first revision is whole.
+  while (all.more && all.entries.size() <= blob::kPinStepsMax) {
+    kv::RangeRequest rest{.start = all.continuation, .end = outbox.end};
+    rest.limit = static_cast<uint32_t>(blob::kPinStepsMax + 1 - all.entries.size());
+    rest.revision = all.revision;
+    ASPEN_CO_TRY(kv::RangeReply page, co_await store.range(cx, rest));
+    if (all.revision == 0) all.revision = page.revision;
+    std::ranges::move(page.entries, std::back_inserter(all.entries));
+    all.continuation = std::move(page.continuation);
+    all.more = page.more && !ASPEN_MUTANT("store-outbox-read-in-part");
+  }
+  if (all.entries.size() <= blob::kPinStepsMax) co_return all;
+  const Bytes partial = blob::outbox_key(blob::outbox_revision(all.entries.back().key));
+  std::erase_if(all.entries, [&](const kv::KeyRecord& row) { return row.key.starts_with(partial); });
+  if (all.entries.empty()) co_return fail(Code::CORRUPT, "a revision has too many pins");
+  co_return all;
 }
 
 // The cursor, and the comparisons under which it still is that of this store.
@@ -91,18 +114,10 @@ rt::Task<Result<PinCursor>> read_cursor(rt::Cx& cx, module::SystemStore& default
 
 rt::Task<Result<uint64_t>> forward_pins(rt::Cx& cx, module::SystemStore& default_store, Catalog& catalog,
                                         module::StoreName name, module::SystemStore& store) {
-  const module::Span outbox = module::Span::prefix(module::Area::pin_outbox, {});
   for (;;) {
-    // With one row more than a transaction has, the first revision is whole.
-    const kv::RangeRequest request{.start = outbox.start, .end = outbox.end, .limit = blob::kPinStepsMax + 1};
-    ASPEN_CO_TRY(kv::RangeReply page, co_await store.range(cx, request));
-    std::vector<kv::KeyRecord>& rows = page.entries;
-    if (rows.empty()) co_return page.revision;
-    if (rows.size() > blob::kPinStepsMax) {
-      const Bytes partial = blob::outbox_key(blob::outbox_revision(rows.back().key));
-      std::erase_if(rows, [&](const kv::KeyRecord& row) { return row.key.starts_with(partial); });
-      if (rows.empty()) co_return fail(Code::CORRUPT, "a revision has too many pins");
-    }
+    ASPEN_CO_TRY(const kv::RangeReply outbox, co_await read_outbox(cx, store));
+    const std::vector<kv::KeyRecord>& rows = outbox.entries;
+    if (rows.empty()) co_return outbox.revision;
     const uint64_t last = blob::outbox_revision(rows.back().key);
 
     kv::Transaction change;
@@ -121,7 +136,7 @@ rt::Task<Result<uint64_t>> forward_pins(rt::Cx& cx, module::SystemStore& default
     change.then.push_back({.key = cursor_key(name.name), .value = codec::encode(PinCursor{name.id, last})});
     if (last > cursor.forwarded) ASPEN_CO_CHECK(co_await write_if(cx, default_store, std::move(change)));
     const kv::Op trim{.kind = kv::Op::Kind::erase_range,
-                      .range = {.start = outbox.start, .end = blob::outbox_key(last + 1)}};
+                      .range = {.start = blob::outbox_key(0), .end = blob::outbox_key(last + 1)}};
     ASPEN_CO_CHECK(co_await write_if(cx, store, {.then = {trim}}));
   }
 }
@@ -184,7 +199,7 @@ rt::Task<Result<>> PinSweeper::sweep_holds(rt::Cx& cx) {
   do {
     ASPEN_CO_TRY(page, co_await read_pins(cx, default_store, page.next, true));
     found_at = std::max(found_at, page.revision);
-    period += blob::kSweepPeriodPerPage;
+    period += blob::kSweepPeriodPerPage * page.blobs / int64_t{blob::kPageEntriesMax};
     for (const BlobPin& pin : page.pins) {
       const auto [name, store] = crypto::split_store(pin.name);
       if (!blob::held_name(name) || found.size() >= kHoldsMax) continue;

@@ -256,7 +256,8 @@ class Api(unittest.TestCase):
         self.assertEqual([len(console.all("daemons/list", host=each)) for each in (host, other)], [1, 0])
         console.post("hosts/drain", id=other)
         console.post("hosts/uncordon", id=other)
-        self.assertEqual([one["action"] for one in console.all("audit/list", limit=1)][:2], ["uncordon", "drain"])
+        audited = console.all("audit/list", limit=1, store="")  # a drain is for all stores
+        self.assertEqual([one["action"] for one in audited][:2], ["uncordon", "drain"])
         digest = self.cluster.ok("blob", "put", "-", stdin="añb".encode()).split()[0]
         parts = [console.get("blobs/read", digest=digest, offset=at, length=n)["value"] for at, n in ((0, 2), (1, 3))]
         self.assertEqual([part["text"] for part in parts], ["a", "ñb"])

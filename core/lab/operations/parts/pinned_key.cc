@@ -62,8 +62,8 @@ rt::Task<Result<Items>> audit_pinned_keys(rt::Cx& cx, Visit at) {
   }
   ASPEN_CO_TRY(auto keys, co_await read_keys(cx, at, kPinnedKeys));
   ASPEN_CO_TRY(const node::StoreClient store, co_await open_store(cx, at, kItemStore));
-  ASPEN_CO_TRY(const kv::RangeReply in_store, co_await store.router->range(cx, {.start = kPinnedKeys}));
-  keys.insert(keys.end(), in_store.entries.begin(), in_store.entries.end());
+  ASPEN_CO_TRY(const auto in_store, co_await read_store_keys(cx, store, kPinnedKeys));
+  keys.insert(keys.end(), in_store.begin(), in_store.end());
   Items items;
   for (const kv::KeyRecord& key : keys) {
     const Item item = parse_items(key.record.value).at(0);

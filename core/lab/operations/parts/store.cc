@@ -27,13 +27,12 @@ rt::Task<Result<>> remove_in_store(rt::Cx& cx, Visit at, Item item) {
 
 rt::Task<Result<Items>> audit_store(rt::Cx& cx, Visit at) {
   ASPEN_CO_TRY(const node::StoreClient store, co_await open_store(cx, at, kItemStore));
+  ASPEN_CO_TRY(const auto all, co_await read_store_keys(cx, store, ""));
   Bytes keys;
-  for (kv::RangeRequest request{.end = kLoadPrefix};;) {
-    ASPEN_CO_TRY(const kv::RangeReply page, co_await store.router->range(cx, request));
-    for (const kv::KeyRecord& one : page.entries) keys += one.key;
-    if (!page.more) co_return parse_items(keys);
-    request.start = page.continuation;
+  for (const kv::KeyRecord& one : all) {
+    if (!one.key.starts_with(kLoadPrefix)) keys += one.key;
   }
+  co_return parse_items(keys);
 }
 
 rt::Task<Result<>> check_store_copies(rt::Cx& cx, Visit at, Cluster& cluster, Items /*items*/) {
@@ -60,6 +59,17 @@ rt::Task<Result<node::StoreClient>> open_store(rt::Cx& cx, Visit at, std::string
   ASPEN_CO_TRY(const auto view, co_await module_at<stores::Stores>(at).open(cx, std::move(name)));
   if (view->ended) co_return std::unexpected(view->why);
   co_return view->client;
+}
+
+rt::Task<Result<std::vector<kv::KeyRecord>>> read_store_keys(rt::Cx& cx, node::StoreClient store,
+                                                             Bytes start) {
+  std::vector<kv::KeyRecord> keys;
+  for (kv::RangeRequest request{.start = std::move(start)};;) {
+    ASPEN_CO_TRY(kv::RangeReply page, co_await store.router->range(cx, request));
+    std::ranges::move(page.entries, std::back_inserter(keys));
+    if (!page.more) co_return keys;
+    request.start = page.continuation;
+  }
 }
 
 }  // namespace aspen::lab::operations
