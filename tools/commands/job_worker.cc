@@ -12,6 +12,7 @@
 #include "tools/support/job_sandbox.h"
 #include "tools/support/log.h"
 #include "tools/support/sandbox_system.h"
+#include "tools/support/signals.h"
 
 namespace aspen::tools {
 namespace {
@@ -40,12 +41,10 @@ constexpr int kShellExitInterrupted = 130;
 
 std::atomic<bool> shell_worker_hurried = false;  // NOLINT(*-non-const-global-*): set by a signal handler
 
-// The SIGTERM wakes the main loop, which then makes a third Ctrl-C end the process.
-void hurry_on_interrupt() {
-  std::signal(SIGINT, [](int) {
-    shell_worker_hurried = true;
-    kill(getpid(), SIGTERM);
-  });
+// The SIGTERM wakes the main loop. A third Ctrl-C ends the process.
+void hurry_on_interrupt(int /*signal*/) {
+  if (shell_worker_hurried.exchange(true)) _exit(kShellExitInterrupted);
+  kill(getpid(), SIGTERM);
 }
 
 struct WorkerArguments {
@@ -179,10 +178,10 @@ Result<int> run_shell_worker(const Common& common, WorkerArguments& arguments) {
   common.format == Format::JSON ? print_json({{"kind", arguments.kind}, {"node", client.id()}})
                                 : print_reply("working on " + arguments.kind, true);
   const Descriptor stopping(eventfd(0, EFD_CLOEXEC));
+  Signals::on_second_interrupt = hurry_on_interrupt;
   std::map<int64_t, Op> drains;  // by grace period
   for (std::map<uint64_t, ShellAttempt> attempts;;) {
     if (client.interrupted()) {
-      if (!shell_worker_hurried) hurry_on_interrupt();
       eventfd_write(stopping.get(), 1);
       const int64_t grace_ns = shell_worker_hurried ? 0 : arguments.grace_ns;
       aspen_op_t* drain = nullptr;

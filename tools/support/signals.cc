@@ -46,7 +46,8 @@ bool Signals::wait(aspen_cq_t* queue, int64_t timeout_ns) {
 }
 
 void Signals::second_interrupt_ends_process() {
-  std::signal(SIGINT, [](int) { _exit(kExitInterrupted); });
+  void (*end_process)(int) = [](int) { _exit(kExitInterrupted); };
+  std::signal(SIGINT, on_second_interrupt != nullptr ? on_second_interrupt : end_process);
   sigset_t set;
   sigemptyset(&set);
   sigaddset(&set, SIGINT);

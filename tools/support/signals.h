@@ -27,6 +27,8 @@ class Signals {
   bool wait(aspen_cq_t* queue, int64_t timeout_ns);
   // From now on a SIGINT ends the process at once.
   void second_interrupt_ends_process();
+  // A signal handler that runs instead, if it is set before the first signal.
+  static inline void (*on_second_interrupt)(int) = nullptr;  // NOLINT(*-non-const-global-*): as handlers are
 
  private:
   int fd_;
