@@ -58,6 +58,7 @@ if(ASPEN_TESTS)
   set_tests_properties(aspen_cli sim_cli PROPERTIES LABELS "")  # these need aspen-sim too
   add_executable(tools_store_host tests/store_host.c)
   target_link_libraries(tools_store_host PRIVATE aspen aspen_options Threads::Threads)
+  add_dependencies(aspen_test_plugins tools_store_host)
   set(all_stores ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/all_stores_cli_test.py
     $<TARGET_FILE:aspen_command> $<TARGET_FILE:tools_store_host>)
   add_test(NAME all_stores_cli COMMAND ${all_stores} WithQuorum)

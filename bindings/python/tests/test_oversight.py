@@ -1,5 +1,6 @@
 """What a ticket with only `admin` can do to a team's objects, and what a full quota does to the team's work."""
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -104,7 +105,7 @@ def test_under_a_full_quota_producers_fail_and_triggers_wait(root: aspen.Node, t
             produce()
     root.jobs.hook("a/changed", prefix="b/")
     root.kv.put("b/key", "v")
-    wait_until(lambda: root.status().modules["job_hooks"]["errors_total"] > 0)
+    wait_until(lambda: re.search(r"^aspen_job_hooks_errors_total\S* [1-9]", root.metrics(), re.MULTILINE))
     root.admin.remove_object("job-kind", "a/tick")
     wait_until(lambda: len(list(team.jobs.list("a/changed"))) == 1)
 

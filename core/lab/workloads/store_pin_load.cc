@@ -69,7 +69,13 @@ rt::Task<Result<>> StorePinLoad::change(rt::Cx& cx, Visit at) {
   kv::Transaction either{.compares = {kv::key_absent(shared_file(at.random))},
                          .then = file_ops(key, false),
                          .otherwise = file_ops(other, true)};
-  if (other != key) std::ranges::move(file_ops(other, true), std::back_inserter(either.then));
+  // No later transaction makes up for a lost pin of this one.
+  if (at.random.chance(0.3)) {
+    const std::string once = fmt::format("once/{}", ++files_);
+    ASPEN_CO_CHECK(co_await upload_file(cx, at, once));
+    std::ranges::copy(file_ops(once, false), std::back_inserter(either.then));
+    std::ranges::copy(file_ops(once, false), std::back_inserter(either.otherwise));
+  }
   ASPEN_CO_CHECK(co_await store.router->write(cx, {.transaction = either}));
   co_return Result<>();
 }
@@ -77,7 +83,7 @@ rt::Task<Result<>> StorePinLoad::change(rt::Cx& cx, Visit at) {
 // As a client that is suspended between its hold and its commit.
 rt::Task<Result<>> StorePinLoad::commit_late(rt::Cx& cx, Visit at) {
   ASPEN_CO_TRY(const node::StoreClient store, co_await operations::open_store(cx, at, kPinningStore));
-  const std::string key = fmt::format("late/{}", ++late_);
+  const std::string key = fmt::format("late/{}", ++files_);
   blob::DeferredPin step{.pin = crypto::name_in_store(kPinningStore, key), .hold = at.random.next()};
   ASPEN_CO_CHECK(co_await upload_file(cx, at, key));
   ASPEN_CO_TRY(kv::Op op, blob::pin_op(file_digest(key), {.pin = blob::hold_name(step.pin, step.hold)}));

@@ -26,7 +26,7 @@ class StorePinLoad final : public Load {
 
   World& world_;
   Cluster& cluster_;
-  uint64_t late_ = 0;
+  uint64_t files_ = 0;  // that are written only once
   bool created_ = false;
   bool stopped_ = false;
 };
