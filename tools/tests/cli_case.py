@@ -26,7 +26,7 @@ TESTS = Path(sys.argv[0]).resolve()
 STORE = os.environ.get("ASPEN_TEST_STORE", "") if TESTS.parent == Path(__file__).resolve().parent else ""
 # Parts of the ids of tests that are skipped in a named store, by reason.
 SKIPPED = {
-    "it names its stores itself": ["InStore.", "Placement.", "Damage.", "Balance."],
+    "it names its stores itself": ["InStore.", "Placement.", "Damage.", "Balance.", "WithQuorum."],
     "it reads the default store's revision in a backup": ["test_backup_verify_and_restore"],
     "it lists the node's actions, which the default store audits": ["test_every_action_is_listed"],
     "it sets a quota on logs, which is the default store's": ["test_it_restarts_without_a_quorum_and_keeps_quotas"],
