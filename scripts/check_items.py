@@ -147,16 +147,17 @@ def in_store() -> Iterator[Item]:
         if path.parts[1] != "support" and not path.stem.endswith("_long_test"):
             item = long_test(f"layer_{path.parts[1]}_{path.stem}_in_store", EVERYTHING, LONG)
             yield item._replace(may_skip=True)
-    suites = {language: f"bash bindings/{language}/test.sh" for language in ("python", "node", "go")}
-    commands = "|".join(path.stem.removesuffix("_test") for path in find("tools/tests/*_cli_test.py"))
-    suites["command"] = f"ctest --test-dir build/release -C long --output-on-failure -j 2 -R '^({commands})$'"
+    suites = {path.parent.name: f"bash {path}" for path in find("bindings/*/test.sh")}
+    if commands := "|".join(path.stem.removesuffix("_test") for path in find("tools/tests/*_cli_test.py")):
+        suites["command"] = f"ctest --test-dir build/release -C long --output-on-failure -j 2 -R '^({commands})$'"
     for name, command in suites.items():
         switched = f"PATH=$PATH:/usr/local/go/bin ASPEN_TEST_STORE=tested {command}"
         yield Item(f"in-store/{name}", switched, EVERYTHING, LONG, may_skip=True)
 
 
 def proofs() -> Iterator[Item]:
-    yield Item("proofs/models", "make proofs", ("proofs",))
+    if find("proofs/run"):
+        yield Item("proofs/models", "make proofs", ("proofs",))
 
 
 def live_tests() -> Iterator[Item]:
