@@ -27,16 +27,20 @@ Bytes item_blob(Item item) {
 }
 
 rt::Task<Result<>> add_blob(rt::Cx& cx, Visit at, Item item) {
+  Applied applied = Applied::NO;
   if (is_coded(item)) {
     const blob::PutOptions coded{.pin = item_pin(item), .code = kItemCode};
     Result<blob::Info> put = co_await module_at<blob::Blobs>(at).put(cx, item_blob(item), coded);
     if (put) co_return Result<>();
     // A cluster with too few members refuses the code.
     if (at.dead() || put.error().code != Code::INVALID_ARGUMENT) co_return forward_error(std::move(put));
+    applied = put.error().applied;  // a member may have gone after the copies were stored
   }
   const blob::PutOptions options{.replicas = blob_replicas_of(*at.world), .pin = item_pin(item)};
-  ASPEN_CO_CHECK(co_await module_at<blob::Blobs>(at).put(cx, item_blob(item), options));
-  co_return Result<>();
+  Result<blob::Info> put = co_await module_at<blob::Blobs>(at).put(cx, item_blob(item), options);
+  if (put) co_return Result<>();
+  put.error().applied = std::max(put.error().applied, applied);
+  co_return forward_error(std::move(put));
 }
 
 rt::Task<Result<>> remove_blob(rt::Cx& cx, Visit at, Item item) {
