@@ -124,6 +124,11 @@ class ThreeStores(Cluster):
             node = self.ready[member]["node_id"]
             self.expect(f"store move {store} --to {node}")
             self.until("store list", rf"{store} +1 +{node[:8]} +{node[:8]} +- ")
+        # A move has ended once the old replica is discarded.
+        deadline = time.monotonic() + SECONDS_MAX
+        while len(found := list(self.dir.glob("*/stores/[0-9]*"))) != 2:
+            self.assertLess(time.monotonic(), deadline, found)
+            time.sleep(0.1)
         self.team = self.expect("ticket create --prefix t/").split()[0]
         self.first = self.host("echo", *STORES)
         self.host("gone", *STORES)
@@ -150,6 +155,11 @@ class ThreeStores(Cluster):
         named = STORES[1:-1] if lost else STORES[1:]
         for store in named:
             self.until("metrics", f'stores_daemon_unhosted.*"{store}"}} 1')
+            # Leaders sample these from time to time.
+            self.until("metrics", f'stores_queues_ready.*"{store}/mail"}} 1')
+            self.until("metrics", f'stores_jobs_.*"{store}/t/resize"}} 1')
+        self.until("metrics", 'aspen_queues_ready.*"mail"} 1')
+        self.until("metrics", 'aspen_jobs_.*"t/resize"} 1')
         lines = list({tool.line for tool in TOOLS})
         results = dict(self.at_once(lambda line: (line, self.run_line(line.format(team=self.team))), lines))
         for tool in TOOLS:
