@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <rocksdb/cache.h>
 #include <rocksdb/compaction_filter.h>
+#include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/perf_context.h>
@@ -553,6 +554,27 @@ Result<> RocksFiles::wait_for_merges() {
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   return {};
+}
+
+uint64_t RocksFiles::stored_bytes() const {
+  uint64_t bytes = 0;
+  return db_->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &bytes) ? bytes : 0;
+}
+
+// From the newest file to the oldest, so that it ends under load. A merge checks the files that it replaces.
+Result<uint64_t> RocksFiles::verify(uint64_t from) const {
+  std::vector<rocksdb::LiveFileMetaData> files;
+  db_->GetLiveFilesMetaData(&files);
+  std::erase_if(files, [from](const auto& file) { return from != 0 && file.file_number >= from; });
+  if (files.empty()) return 0;
+  const auto next = std::ranges::max(files, {}, &rocksdb::LiveFileMetaData::file_number);
+  const rocksdb::Status status = rocksdb::VerifySstFileChecksum({}, {}, next.db_path + next.name);
+  files.clear();
+  db_->GetLiveFilesMetaData(&files);
+  if (status.ok() || std::ranges::count(files, next.name, &rocksdb::LiveFileMetaData::name) == 0)
+    return next.file_number;
+  if (status.IsPathNotFound()) return fail(Code::CORRUPT, "{}{} is missing", path_, next.name);
+  return failure(status, path_);
 }
 
 Result<> RocksFiles::check(const rocksdb::Status& status) const {

@@ -52,6 +52,9 @@ class RocksFiles {
   static std::function<size_t()> count_passed(std::shared_ptr<const size_t> more);
   // As Store::drop.
   void drop(Store::Obsolete obsolete);
+  // As Store's.
+  uint64_t stored_bytes() const;
+  Result<uint64_t> verify(uint64_t from) const;
 
   // Puts the layer over all that is there. Waits while merging is far behind. Errors: OVERLOADED when the
   // disk is full, or merging would fill it; it may be tried again.

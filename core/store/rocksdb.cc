@@ -147,6 +147,9 @@ class RocksStore final : public Store {
     return {};
   }
 
+  uint64_t stored_bytes() const override { return files_->stored_bytes() + unwritten_bytes_; }
+  Result<uint64_t> verify(uint64_t from) const override { return files_->verify(from); }
+
   bool ready() const override {
     const auto lock = lock_first();
     return takes_writes();

@@ -132,6 +132,11 @@ class Store : public Reader {
   // crash that leaves any prefix of the writes that flush() did not cover.
   using Obsolete = std::function<bool(BytesView key, BytesView value)>;
   virtual void drop(Obsolete obsolete) = 0;
+  // About how much disk space a copy needs.
+  virtual uint64_t stored_bytes() const { return 0; }
+  // Compares one file with its checksums, past all caches. Start with 0, and pass each result to the next
+  // call until that is 0. Blocks on the disk. Errors: CORRUPT, IO.
+  virtual Result<uint64_t> verify([[maybe_unused]] uint64_t from) const { return 0; }
 };
 
 struct RocksOptions {

@@ -138,6 +138,16 @@ Result<bool> DiskStore::read_file() {
   return image_bytes_ == file.bytes.size();
 }
 
+Result<uint64_t> DiskStore::verify(uint64_t /*from*/) const {
+  ASPEN_CHECK(mount_->check_read(file_));
+  if (!mount_->exists(file_)) return fail(Code::CORRUPT, "{} is missing", file_);
+  const DiskFile& file = mount_->file(file_);
+  for (BytesView rest = file.bytes; !rest.empty() && file.bytes.size() - rest.size() < file.synced;) {
+    if (!take_record(rest)) return fail(Code::CORRUPT, "{} has a damaged record", file_);
+  }
+  return 0;
+}
+
 // Until CURRENT names the new file the old one is the store.
 Result<> DiskStore::start_file() {
   std::string next = file_path(file_number_ + 1);

@@ -46,6 +46,8 @@ class DiskStore final : public store::Store {
   Result<> write(store::Batch batch, store::Sync sync) override;
   Result<> flush() override;
   Result<> check_room_for_data(size_t bytes) const override;
+  uint64_t stored_bytes() const override { return image_bytes_ + log_bytes_ + unwritten_.size(); }
+  Result<uint64_t> verify(uint64_t from) const override;
   // From memory with the next flush(), from the file with its next image.
   void drop(Obsolete obsolete) override { memory_->drop(std::move(obsolete)); }
 
