@@ -91,6 +91,15 @@ void Core::bootstrap(const Member& self, WallNs wall, TimeNs now) {
   restart_election_timer();
 }
 
+void Core::force_sole_voter(const Member& self, Term term, WallNs wall, TimeNs now) {
+  ASPEN_ASSERT(self.peer == options_.self && self.role == MemberRole::voter && term > hard_.term);
+  wake(now);
+  become_follower(term, kNobody);
+  enter_term(term, options_.self);
+  append_local(EntryKind::config, encode(Config{.members = {self}}), wall);
+  set_state(Role::candidate, kNobody);
+}
+
 void Core::advance(TimeNs now) {
   now_ = std::max(now_, now);
 }

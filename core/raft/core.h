@@ -137,6 +137,9 @@ class Core {
   // Makes an empty core the only voter of a new group, with a configuration at index 1, and its leader as
   // soon as the effects are synced. Requires: no log, no term.
   void bootstrap(const Member& self, WallNs wall, TimeNs now);
+  // Makes this peer the only voter and then the leader, as etcd's --force-new-cluster does. All that its log
+  // has commits. Safe only if no majority of the voters can return. Requires: term > term().
+  void force_sole_voter(const Member& self, Term term, WallNs wall, TimeNs now);
 
   void tick(TimeNs now);
   // This member did not run for so long, and what others said meanwhile is still to be heard: nobody is taken

@@ -116,6 +116,14 @@ void Driver::bootstrap(const Member& self) {
   wake();
 }
 
+Result<> Driver::force_sole_voter(const Member& self, Term term) {
+  if (frozen() || term <= core_.term()) return fail(Code::UNAVAILABLE, "the replica has stopped or changed");
+  ASPEN_CHECK(check_room_for_log());
+  core_.force_sole_voter(self, term, stamp(), executor_.now());
+  wake();
+  return {};
+}
+
 void Driver::wake() {
   executor_.at_turn_end(turn_);
 }

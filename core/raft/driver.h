@@ -103,6 +103,8 @@ class Driver {
   // The first member of a new group. Requires: an empty log.
   void bootstrap(const Member& self);
   bool empty() const;
+  // As Core's. Errors: UNAVAILABLE; OVERLOADED on a full disk.
+  Result<> force_sole_voter(const Member& self, Term term);
 
   void step(Message message);
   // The state machine's reply once the command is applied, or an error. NOT_LEADER and SHUTDOWN say in
@@ -165,6 +167,8 @@ class Driver {
   const std::string& trouble() const { return trouble_; }
   // While it is replaced by a snapshot, the state machine must not be read.
   bool replacing() const { return installing_; }
+  // A snapshot is on its way here.
+  bool receiving() const { return receiving_ || installing_; }
 
   // Answers everything that waits with SHUTDOWN, makes the state durable and calls `done`. The driver must
   // not be used afterwards.
