@@ -38,7 +38,7 @@ include(cmake/aspen.cmake)
 include(cmake/blake3.cmake)
 include(cmake/release.cmake)
 
-foreach(folder base rt actor crypto net store journal raft kv module group kv_service backup modules node lab)
+foreach(folder base rt actor crypto net store journal raft kv module group kv_service backup replicas modules node lab)
   add_subdirectory(core/${folder})
 endforeach()
 set(ASPEN_TEST_PLUGINS ${CMAKE_BINARY_DIR}/plugins)  # of tests and examples; the layers go beside libaspen

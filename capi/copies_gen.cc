@@ -22,14 +22,40 @@ void export_log_recovery(capi::RecordStore& store, const aspen::copies::Recovery
   store.set(from.warning, to.warning);
 }
 
+void export_recovery(capi::RecordStore& store, const aspen::copies::Recovery& from, aspen_recovery_t& to) {
+  store.set(from.source, to.source);
+  store.set(from.time, to.time_ns);
+  store.set(from.survivors, to.survivors);
+  store.set(from.voters, to.voters);
+  store.set(from.warning, to.warning);
+}
+
+void export_member_clearance(capi::RecordStore& store, const aspen::copies::Clearance& from,
+                             aspen_member_clearance_t& to) {
+  store.set(from.obstacles, to.obstacles, to.obstacles_count);
+  store.set(from.lasting, to.lasting);
+}
+
 }  // namespace
 
 const aspen_member_removal_t* aspen_op_member_removal(const aspen_op_t* op) {
   return capi::record_of<aspen_member_removal_t>(op);
 }
 
+const aspen_member_clearance_t* aspen_op_member_clearance(const aspen_op_t* op) {
+  return capi::record_of<aspen_member_clearance_t>(op);
+}
+
 const aspen_log_recovery_t* aspen_op_log_recovery(const aspen_op_t* op) {
   return capi::record_of<aspen_log_recovery_t>(op);
+}
+
+const aspen_recovery_t* aspen_op_recovery(const aspen_op_t* op) {
+  return capi::record_of<aspen_recovery_t>(op);
+}
+
+void aspen_member_check_options_init(aspen_member_check_options_t* options, size_t struct_size) {
+  capi::init_options(options, struct_size);
 }
 
 void aspen_member_decommission_options_init(aspen_member_decommission_options_t* options,
@@ -52,12 +78,37 @@ int32_t aspen_member_decommission(aspen_node_t* node, const char* node_id,
                    &export_member_removal);
 }
 
+int32_t aspen_member_check(aspen_node_t* node, const char* node_id,
+                           const aspen_member_check_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                           aspen_op_t** op) {
+  capi::ModuleCall in({.name = "member_check", .read_only = true}, node, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(&aspen::copies::Copies::check_member,
+                   std::tuple{in.required_node("node_id", node_id), given.empty != 0},
+                   &export_member_clearance);
+}
+
 int32_t aspen_event_log_recover(aspen_node_t* node, const char* name, const aspen_copies_options_t* options,
                                 aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "event_log_recover"}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::copies::Copies::recover_log, std::tuple{in.text("name", name)},
                    &export_log_recovery);
+}
+
+int32_t aspen_store_recover(aspen_node_t* node, const char* name, const aspen_copies_options_t* options,
+                            aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "store_recover"}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::copies::Copies::recover_store, std::tuple{in.text("name", name)},
+                   &export_recovery);
+}
+
+int32_t aspen_group_recover(aspen_node_t* node, uint64_t number, const aspen_copies_options_t* options,
+                            aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "group_recover"}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::copies::Copies::recover_group, std::tuple{number}, &export_recovery);
 }
 
 int32_t aspen_group_forget(aspen_node_t* node, uint64_t number, const aspen_copies_options_t* options,

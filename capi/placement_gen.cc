@@ -15,6 +15,8 @@ void export_placement(capi::RecordStore& store, const aspen::placement::Info& fr
   store.set(from.removing, to.removing, to.removing_count);
   store.set(from.pinned_nodes, to.pinned_nodes, to.pinned_nodes_count);
   store.set(from.pinned_leader, to.pinned_leader);
+  store.set(from.bytes, to.bytes);
+  store.set(from.lag, to.lag);
 }
 
 }  // namespace

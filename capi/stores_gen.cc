@@ -40,6 +40,15 @@ int32_t aspen_store_create(aspen_node_t* node, const char* name, const aspen_sto
                    capi::Plain{});
 }
 
+int32_t aspen_store_set_replicas(aspen_node_t* node, const char* name, uint32_t replicas,
+                                 const aspen_store_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op) {
+  capi::ModuleCall in({.name = "store_set_replicas"}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::stores::Stores::set_replicas, std::tuple{in.text("name", name), replicas},
+                   capi::Plain{});
+}
+
 int32_t aspen_store_delete(aspen_node_t* node, const char* name, const aspen_store_options_t* options,
                            aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "store_delete"}, node, queue, tag, op);

@@ -44,6 +44,38 @@ func apiCopyLogRecovery(from *C.aspen_log_recovery_t, texts *apiTexts) apiLogRec
 	}
 }
 
+// What survived of a named store or a program's Raft group.
+type apiRecovery struct {
+	source    string
+	time      time.Duration
+	survivors uint32
+	voters    uint32
+	warning   string
+}
+
+func apiCopyRecovery(from *C.aspen_recovery_t, texts *apiTexts) apiRecovery {
+	return apiRecovery{
+		texts.get(0, from.source),
+		time.Duration(from.time_ns),
+		uint32(from.survivors),
+		uint32(from.voters),
+		texts.get(1, from.warning),
+	}
+}
+
+// Whether a member may be stopped or emptied now.
+type apiMemberClearance struct {
+	obstacles []string
+	lasting   bool
+}
+
+func apiCopyMemberClearance(from *C.aspen_member_clearance_t, texts *apiTexts) apiMemberClearance {
+	return apiMemberClearance{
+		apiStrings(from.obstacles, from.obstacles_count),
+		apiBool(from.lasting),
+	}
+}
+
 // apiMemberDecommission does what aspen_member_remove does, with options and a full result. The default
 // timeout is 10 minutes. Meanwhile the node's metric `copies_removal_left` counts the copies that are
 // still to move.
@@ -64,6 +96,27 @@ func apiMemberDecommission(ctx context.Context, node *Node, nodeId string, force
 	return apiCopyMemberRemoval(C.aspen_op_member_removal(op.result.op), nil), nil
 }
 
+// apiMemberCheck asks whether a member may be stopped or emptied: every store, log and Raft group must
+// keep a majority of replicas that run and have caught up. An object with fewer than three replicas by
+// its settings prevents only emptying. The member may be down already. It changes nothing, and needs the
+// admin permission.
+func apiMemberCheck(ctx context.Context, node *Node, nodeId string, empty bool) (result apiMemberClearance, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cNodeId := in.text("nodeId", nodeId)
+	cEmpty := apiFlag(empty)
+	options := C.aspen_member_check_options_t{struct_size: C.sizeof_aspen_member_check_options_t, timeout_ns: timeout(ctx)}
+	options.empty = cEmpty
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_member_check(node.pointer, cNodeId, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyMemberClearance(C.aspen_op_member_clearance(op.result.op), nil), nil
+}
+
 // apiEventLogRecover restarts a log that has lost its majority for good, from its newest surviving
 // replica. Records that only the lost replicas had are missing, and their offsets are used again. It
 // needs the admin permission.
@@ -80,6 +133,40 @@ func apiEventLogRecover(ctx context.Context, node *Node, name string) (result ap
 	}
 	defer op.free()
 	return apiCopyLogRecovery(C.aspen_op_log_recovery(op.result.op), nil), nil
+}
+
+// apiStoreRecover restarts a named store that has lost its majority for good, from its newest surviving
+// replica. Writes that only the lost replicas had are missing. It needs the admin permission.
+func apiStoreRecover(ctx context.Context, node *Node, name string) (result apiRecovery, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cName := in.text("name", name)
+	options := C.aspen_copies_options_t{struct_size: C.sizeof_aspen_copies_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_store_recover(node.pointer, cName, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyRecovery(C.aspen_op_recovery(op.result.op), nil), nil
+}
+
+// apiGroupRecover does the same for a program's Raft group, which must be open on the member with the
+// newest replica. That member becomes its only one.
+func apiGroupRecover(ctx context.Context, node *Node, number uint64) (result apiRecovery, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cNumber := C.uint64_t(number)
+	options := C.aspen_copies_options_t{struct_size: C.sizeof_aspen_copies_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_group_recover(node.pointer, cNumber, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyRecovery(C.aspen_op_recovery(op.result.op), nil), nil
 }
 
 // apiGroupForget stops reporting a program's Raft group as lost, once no member has a part in it. It

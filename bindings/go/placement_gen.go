@@ -19,6 +19,8 @@ type apiPlacement struct {
 	removing     []string
 	pinnedNodes  []string
 	pinnedLeader string
+	bytes        uint64
+	lag          uint64
 }
 
 func apiCopyPlacement(from *C.aspen_placement_t, texts *apiTexts) apiPlacement {
@@ -31,6 +33,8 @@ func apiCopyPlacement(from *C.aspen_placement_t, texts *apiTexts) apiPlacement {
 		apiStrings(from.removing, from.removing_count),
 		apiStrings(from.pinned_nodes, from.pinned_nodes_count),
 		texts.get(2, from.pinned_leader),
+		uint64(from.bytes),
+		uint64(from.lag),
 	}
 }
 

@@ -44,6 +44,24 @@ func apiStoreCreate(ctx context.Context, node *Node, name string, replicas uint3
 	return nil
 }
 
+// apiStoreSetReplicas sets a store's number of replicas, from 1 to 7. The moves follow. It needs the
+// admin permission.
+func apiStoreSetReplicas(ctx context.Context, node *Node, name string, replicas uint32) error {
+	var in apiInputs
+	defer in.release(node)
+	cName := in.text("name", name)
+	cReplicas := C.uint32_t(replicas)
+	options := C.aspen_store_options_t{struct_size: C.sizeof_aspen_store_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_store_set_replicas(node.pointer, cName, cReplicas, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
 // apiStoreDelete deletes a store with all that is in it. It needs the admin permission.
 func apiStoreDelete(ctx context.Context, node *Node, name string) error {
 	var in apiInputs

@@ -2533,8 +2533,8 @@ ASPEN_API int32_t aspen_collection_feed_next(aspen_collection_feed_t* collection
 
 /* ---- Copies ----------------------------------------------------------------------------------------- */
 
-/* The copies of logs, blobs and programs' Raft groups: moving them off a member, and what to do when some
- * are lost. */
+/* The copies of stores, logs, blobs and programs' Raft groups: moving them off a member, and what to do
+ * when some are lost. */
 
 /* The result of a member's removal. */
 typedef struct aspen_member_removal {
@@ -2555,6 +2555,24 @@ typedef struct aspen_log_recovery {
 } aspen_log_recovery_t;
 ASPEN_API const aspen_log_recovery_t* aspen_op_log_recovery(const aspen_op_t* op);
 
+/* What survived of a named store or a program's Raft group. */
+typedef struct aspen_recovery {
+  const char* source; /* a node id; the member whose replica was used */
+  int64_t time_ns;    /* of the last write that survived, since 1970 */
+  uint32_t survivors; /* of its voters */
+  uint32_t voters;
+  const char* warning; /* what may be missing, for people */
+} aspen_recovery_t;
+ASPEN_API const aspen_recovery_t* aspen_op_recovery(const aspen_op_t* op);
+
+/* Whether a member may be stopped or emptied now. */
+typedef struct aspen_member_clearance {
+  const char* const* obstacles; /* for people; empty: it may */
+  size_t obstacles_count;
+  uint8_t lasting; /* waiting does not help, because an object has too few replicas by its settings */
+} aspen_member_clearance_t;
+ASPEN_API const aspen_member_clearance_t* aspen_op_member_clearance(const aspen_op_t* op);
+
 typedef struct aspen_member_decommission_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
@@ -2570,6 +2588,21 @@ ASPEN_API int32_t aspen_member_decommission(aspen_node_t* node, const char* node
                                             const aspen_member_decommission_options_t* options,
                                             aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
+typedef struct aspen_member_check_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint8_t empty;      /* it is to lose its Raft replicas and join again; its blobs stay */
+} aspen_member_check_options_t;
+ASPEN_API void aspen_member_check_options_init(aspen_member_check_options_t* options, size_t struct_size);
+
+/* Asks whether a member may be stopped or emptied: every store, log and Raft group must keep a majority
+ * of replicas that run and have caught up. An object with fewer than three replicas by its settings
+ * prevents only emptying. The member may be down already. It changes nothing, and needs the admin
+ * permission. Result: aspen_op_member_clearance. Errors: UNAVAILABLE, PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_member_check(aspen_node_t* node, const char* node_id,
+                                     const aspen_member_check_options_t* options, aspen_cq_t* queue,
+                                     uint64_t tag, aspen_op_t** op);
+
 typedef struct aspen_copies_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
@@ -2583,6 +2616,20 @@ ASPEN_API void aspen_copies_options_init(aspen_copies_options_t* options, size_t
 ASPEN_API int32_t aspen_event_log_recover(aspen_node_t* node, const char* name,
                                           const aspen_copies_options_t* options, aspen_cq_t* queue,
                                           uint64_t tag, aspen_op_t** op);
+
+/* Restarts a named store that has lost its majority for good, from its newest surviving replica. Writes
+ * that only the lost replicas had are missing. It needs the admin permission. Result: aspen_op_recovery.
+ * Errors: INVALID_ARGUMENT, NOT_FOUND, CORRUPT, UNAVAILABLE, PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_store_recover(aspen_node_t* node, const char* name,
+                                      const aspen_copies_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op);
+
+/* Does the same for a program's Raft group, which must be open on the member with the newest replica.
+ * That member becomes its only one. Result: aspen_op_recovery. Errors: INVALID_ARGUMENT, NOT_FOUND,
+ * CORRUPT, UNAVAILABLE, PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_group_recover(aspen_node_t* node, uint64_t number,
+                                      const aspen_copies_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op);
 
 /* Stops reporting a program's Raft group as lost, once no member has a part in it. It needs the admin
  * permission. Errors: INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED. */
@@ -4995,7 +5042,7 @@ ASPEN_API int32_t aspen_rate_limiter_try(aspen_node_t* node, const char* name, i
 /* ---- Placement -------------------------------------------------------------------------------------- */
 
 /* Where the replicas and leaders of named stores and event logs are, and pinning them. `kind` is "store"
- * or "log". */
+ * or "log"; programs' Raft groups can be listed as "group". */
 
 /* Where a store or a log is. */
 typedef struct aspen_placement {
@@ -5011,6 +5058,8 @@ typedef struct aspen_placement {
   const char* const* pinned_nodes; /* node ids */
   size_t pinned_nodes_count;
   const char* pinned_leader; /* a node id; empty: none */
+  uint64_t bytes;            /* about the disk space of one replica; 0 without a leader */
+  uint64_t lag;              /* the Raft log entries that its slowest replica lacks; 0 without a leader */
 } aspen_placement_t;
 ASPEN_API const aspen_placement_t* const* aspen_op_placement_list(const aspen_op_t* op, size_t* count);
 
@@ -5955,6 +6004,12 @@ typedef struct aspen_store_options {
   int64_t timeout_ns; /* 0: the default */
 } aspen_store_options_t;
 ASPEN_API void aspen_store_options_init(aspen_store_options_t* options, size_t struct_size);
+
+/* Sets a store's number of replicas, from 1 to 7. The moves follow. It needs the admin permission.
+ * Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_store_set_replicas(aspen_node_t* node, const char* name, uint32_t replicas,
+                                           const aspen_store_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
 
 /* Deletes a store with all that is in it. It needs the admin permission. Errors: NOT_FOUND,
  * PERMISSION_DENIED. */

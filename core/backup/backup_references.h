@@ -1,6 +1,6 @@
 // Checks that a backup has every object that its store refers to, such as each pinned blob.
 //
-// Thread safety: none. Memory is that of the objects' names.
+// Thread safety: none. Memory is that of the objects' rows in the catalogs.
 #pragma once
 
 #include "core/backup/backup_manifest.h"
@@ -29,6 +29,7 @@ class BackupReferences {
   // Errors: CORRUPT, naming them, if objects are missing that the manifest does not admit to.
   Result<> check(const BackupManifest& manifest) const;
   std::vector<BackedStore> stores() const;
+  const module::References& of(const std::string& part) const { return *parts_.at(part); }
 
  private:
   std::map<std::string, std::unique_ptr<module::References>, std::less<>> parts_;

@@ -32,6 +32,7 @@ class ModuleParts final : private module::Backup {
   rt::Task<Result<>> write(rt::Cx& cx, Bytes record) override;
   bool broken() const override { return broken_; }
   void omit(module::Omission omission) override { omitted_.push_back(std::move(omission)); }
+  const module::References& references() const override { return references_.of(part_); }
   std::vector<uint64_t> captured() const override { return cut_.captured(); }
   rt::Task<Result<>> copy(rt::Cx& cx, uint64_t group) override;
   bool complete() const override { return complete_; }

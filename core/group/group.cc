@@ -21,8 +21,10 @@ DurationNs poll_period(const GroupOptions& options, DurationNs waited) {
   return options.quiet_after > 0 ? std::clamp(waited / 4, kPollPeriod, kPollPeriodMax) : kPollPeriod;
 }
 
+// A joint configuration still needs the votes of those that leave.
 bool lists(const raft::Config& config, const NodeId& node) {
-  return std::ranges::find(config.members, node, &raft::Member::node) != config.members.end();
+  return std::ranges::count(config.members, node, &raft::Member::node) > 0 ||
+         std::ranges::count(config.leaving, node, &raft::Member::node) > 0;
 }
 
 // Whose id was probably meant.
@@ -183,6 +185,16 @@ void Group::remove(const NodeId& node, std::move_only_function<void(Result<Membe
   });
 }
 
+void Group::change_to(const std::vector<raft::Member>& members) {
+  check_quorum(members, [this, members](const Result<>& quorum) {
+    if (quorum) driver_->change_members(members, [](const Result<>&) {});
+  });
+}
+
+Result<> Group::force_sole_voter(raft::Term term) {
+  return driver_->force_sole_voter({peer(), options_.node, options_.address, raft::MemberRole::voter}, term);
+}
+
 void Group::remove_itself(std::move_only_function<void(Result<MemberRemoved>)> done) {
   transfer({.group = id(), .to = {}, .from = options_.node},
            [done = std::move(done)](Result<NewLeader> leader) mutable {
@@ -329,7 +341,13 @@ void Group::keep(TimeNs now) {
     announce();
   }
   if (!needs_care_) return;
-  auto change = steward_.decide(driver_->status(), now);
+  raft::Status status = driver_->status();
+  for (const raft::Member& member : status.config.members) {
+    if (member.role == raft::MemberRole::learner && options_.may_promote &&
+        !options_.may_promote(member.node))
+      status.progress.erase(member.peer);
+  }
+  auto change = steward_.decide(status, now);
   // A change already under way refuses this one, and the next round decides again.
   if (!change || check_) return;
   auto done = [promoted = change->promoted, demoted = change->demoted](const Result<>& result) {

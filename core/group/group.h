@@ -32,8 +32,9 @@ struct GroupOptions {
   DurationNs dead_voter_after = 0;
   std::function<void(const raft::Status&)> on_state;
   std::function<void(const Error&)> on_failure;
-  DurationNs quiet_after = 0;          // as raft::Options say
-  std::function<void()> on_wake = {};  // as raft::DriverOptions say
+  DurationNs quiet_after = 0;                           // as raft::Options say
+  std::function<void()> on_wake = {};                   // as raft::DriverOptions say
+  std::function<bool(const NodeId&)> may_promote = {};  // a learner that has caught up; no function: any
 };
 
 // A number for a new incarnation of a member.
@@ -71,6 +72,10 @@ class Group {
   // removed before. A leader that is to go hands over first, and lets the next one do it. Errors: as join,
   // and those of raft::without and raft::check_quorum; NOT_FOUND for one that is not known.
   void remove(const NodeId& node, std::move_only_function<void(Result<MemberRemoved>)> done);
+  // Begins to change the members in one step, if a majority of the new voters answers.
+  void change_to(const std::vector<raft::Member>& members);
+  // As raft::Driver::force_sole_voter.
+  Result<> force_sole_voter(raft::Term term);
   // Asks the voter to lead, or for none the one that is furthest. Calls back when another one leads, or it is
   // so already. Errors: NOT_LEADER; NOT_FOUND when it is no voter; UNAVAILABLE when it did not come about, or
   // another one is under way.

@@ -59,21 +59,6 @@ LogEnd end_of(raft::PeerId peer, const raft::Durable& log) {
   return end;
 }
 
-// Appends a configuration of `self` alone, as etcd's --force-new-cluster does. All that the log has commits.
-Result<> seize(raft::LogJournal& logs, raft::GroupId id, const raft::Durable& log, const raft::Member& self,
-               raft::Term term) {
-  const LogEnd end = end_of(self.peer, log);
-  if (end.term >= term) return {};
-  const auto entry =
-      std::make_shared<const raft::Entry>(end.last_index + 1, term, raft::EntryKind::config,
-                                          log.entries.empty() ? log.snapshot.time : log.entries.back()->time,
-                                          raft::encode(raft::Config{.members = {self}}));
-  raft::LogJournal::Batch batch{id, {{.hard_state = raft::HardState{term}, .entries = {entry}}}};
-  ASPEN_CHECK(logs.write({&batch, 1}));
-  if (batch.refused) return fail(Code::OVERLOADED, "the disk is full; free some space");
-  return {};
-}
-
 }  // namespace
 
 Groups::Groups(Platform& platform, GroupLinks& links, LogHost& logs, MemberAccess& router,
@@ -89,11 +74,9 @@ Groups::Groups(Platform& platform, GroupLinks& links, LogHost& logs, MemberAcces
   raft::LogJournal& journal = logs_.writer().logs();
   for (const raft::GroupId id : journal.groups()) {
     if (id == kStoreGroup) continue;
-    // A new named store stays closed while the default store has no quorum, and a stale backup needs its end.
-    // Damage is reported by whoever opens the group.
-    const bool may_stay_closed = is_program_group(id) || is_named_store_group(id);
-    const raft::Durable log = may_stay_closed ? journal.load(id).value_or(raft::Durable()) : raft::Durable();
-    closed_[id] = end_of(*journal.peer(id), log);
+    // A new log or store stays closed while the default store has no quorum, and a stale backup needs its
+    // end. Damage is reported by whoever opens the group.
+    closed_[id] = end_of(*journal.peer(id), journal.peek(id).value_or(raft::Durable()));
   }
 }
 
@@ -193,11 +176,6 @@ rt::Task<Result<Groups::Opened>> Groups::open_log(rt::Cx& cx, GroupSpec& spec) {
     const raft::PeerId first = spec.first_peer ? spec.first_peer() : raft::kNobody;
     ASPEN_TRY(Group::Log log,
               Group::open_log(writer, spec.id, first != raft::kNobody ? first : fresh, *machine));
-    if (spec.seize_in != 0) {
-      const raft::Member self{log.store.peer(), defaults_.node, defaults_.address, raft::MemberRole::voter};
-      ASPEN_CHECK(seize(writer.logs(), spec.id, log.durable, self, spec.seize_in));
-      ASPEN_TRY(log.durable, log.store.load());
-    }
     return Opened{std::move(machine), std::move(log)};
   };
   co_return co_await background_->run(cx, std::move(open));
@@ -222,10 +200,13 @@ Group* Groups::add_part(const GroupSpec& spec, Opened opened) {
     if (tell) tell();
   };
   options.on_wake = woken;
+  options.may_promote = [this, allows = spec.may_promote](const NodeId& node) {
+    return (!is_leaving(node) || ASPEN_MUTANT("replicas-promote-leaving")) && (!allows || allows(node));
+  };
   options.on_state = [this](const raft::Status&) { changed_.notify_all(); };
   options.on_failure = [this, id = spec.id](const Error& error) {
     changed_.notify_all();
-    const bool moved = error.code == Code::NOT_A_MEMBER && !is_program_group(id);
+    const bool moved = error.code == Code::NOT_A_MEMBER;
     log(moved ? LogLevel::info : LogLevel::error, "group {} has stopped on this node: {}", id,
         error.to_string());
   };
@@ -320,7 +301,7 @@ rt::Task<Result<>> Groups::ask_to_join(rt::Cx& cx, Request request) {
     }
     if (response.body) co_return Result<>();
     last = response.body.error();
-    if (last.code == Code::NOT_A_MEMBER) break;
+    if (last.code == (request.kind == RequestKind::join ? Code::NOT_A_MEMBER : Code::NOT_FOUND)) break;
   }
   co_return std::unexpected(last);
 }
@@ -496,6 +477,12 @@ rt::Task<Result<Bytes>> Groups::change(rt::Cx& cx, raft::GroupId id, Request req
   Applied applied = Applied::NO;
   rt::Backoff backoff(kAskAgainMin, kAskAgainMax);
   for (;;) {
+    // A replica of the engine that cannot open has to search for the leader, to be removed.
+    if (find(id) == nullptr && !is_program_group(id) && id > kStoreGroup &&
+        request.kind == RequestKind::remove_member) {
+      ASPEN_CO_CHECK(co_await ask_to_join(cx, std::move(request)));
+      co_return encode(MemberRemoved{.was_member = true});
+    }
     ASPEN_CO_TRY(Group * group, need(id));
     Error last(Code::NOT_LEADER, Applied::NO, "nobody leads the group");
     group->wake();
@@ -543,13 +530,7 @@ void Groups::keep_awake(TimeNs now) {
     const auto current = next++;
     Group* group = find(*current);
     if (group != nullptr) group->keep(now);
-    if (group == nullptr || !group->needs_keeping()) {
-      awake_.erase(current);
-    } else if (!leaving_.empty() && is_program_group(group->id()) && group->leads()) {
-      for (const raft::Member& member : std::vector(group->driver().core().config().members)) {
-        if (is_leaving(member.node)) group->remove(member.node, [](const Result<MemberRemoved>&) {});
-      }
-    }
+    if (group == nullptr || !group->needs_keeping()) awake_.erase(current);
   }
 }
 

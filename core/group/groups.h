@@ -82,13 +82,13 @@ struct GroupSpec {
   std::function<raft::PeerId()> first_peer = {};
   bool lazy_sync = false;  // as raft::DriverOptions say
   bool in_memory = false;  // the log ends with the process; the node then joins as a new incarnation
-  // Not 0: makes this node the only voter, in that term. Safe only if no majority of the voters can return.
-  raft::Term seize_in = 0;
   // Runs once the group has closed, before it and the machine are destroyed.
   std::function<rt::Task<Result<>>(rt::Cx&)> on_closed = {};
   // Called when find() first has the group, and whenever Group::quiet() ends, also by a failure. An owner's
   // periodic work can wait for it while the group is quiet. It must not call the group, and lives as long.
   std::function<void()> on_wake = {};
+  // As GroupOptions say. A member that is being removed is never promoted.
+  std::function<bool(const NodeId&)> may_promote = {};
 };
 
 class Groups {
@@ -142,11 +142,12 @@ class Groups {
 
   // Of every group that has a log here, open or not.
   std::map<raft::GroupId, LogEnd> log_ends() const;
+  bool has_log(raft::GroupId id) const { return parts_.contains(id) || closed_.contains(id); }
   std::map<raft::GroupId, LogEnd> program_log_ends() const;
   // The log of a group that is not open. Errors: UNAVAILABLE if it is, or has none; CORRUPT, IO.
   rt::Task<Result<raft::Durable>> read_closed(rt::Cx& cx, raft::GroupId id);
 
-  // Until then the node is being removed: leaders take it out of programs' groups, and it joins none.
+  // Until then the node is being removed: it becomes no voter, and joins no program's group.
   void mark_leaving(const NodeId& node, TimeNs until);
   bool is_leaving(const NodeId& node) const;
 

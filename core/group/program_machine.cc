@@ -139,6 +139,9 @@ class ProgramMachine::Sink final : public raft::SnapshotSink {
  public:
   Sink(ProgramMachine& machine, const raft::SnapshotMeta& meta) : machine_(machine), meta_(meta) {}
   Result<> write(BytesView chunk) override {
+    if (bytes_.size() + chunk.size() > machine_.ways_.available_bytes() &&
+        !ASPEN_MUTANT("replicas-move-where-it-does-not-fit"))
+      return fail(Code::OVERLOADED, "the disk is full: the state of group {} does not fit", machine_.group_);
     bytes_ += chunk;
     return {};
   }
@@ -197,6 +200,22 @@ Result<std::unique_ptr<raft::SnapshotSource>> ProgramMachine::saved_state(journa
     return std::make_unique<Source>(Saved{.index = *index, .file = std::move(file)});
   }
   return nullptr;
+}
+
+Result<> ProgramMachine::check_state(journal::Directory& directory, raft::GroupId group, raft::Index index) {
+  ASPEN_TRY(const auto newest, saved_state(directory, group));
+  const raft::Index found = newest != nullptr ? *newest->index() : 0;
+  if (found < index) return fail(Code::CORRUPT, "the state of group {} is missing", group);
+  if (newest == nullptr) return {};
+  ASPEN_TRY(const auto file, directory.open(name_of(group, found)));
+  ASPEN_TRY(const Bytes bytes, read_all(*file));
+  ASPEN_CHECK(decode(bytes, name_of(group, found)));
+  return {};
+}
+
+uint64_t ProgramMachine::saved_bytes() const {
+  const Saved newest = saved();
+  return newest.file != nullptr ? newest.file->size().value_or(0) : 0;
 }
 
 Result<> ProgramMachine::restore_state(std::unique_ptr<journal::Directory> directory, raft::GroupId group,
@@ -335,6 +354,16 @@ void ProgramMachine::check_files(journal::Directory& directory,
     auto bytes = file ? read_all(**file) : Result<Bytes>(std::unexpected(file.error()));
     const Result<StateFile> state = bytes ? decode(*bytes, name) : std::unexpected(bytes.error());
     if (!state) found(state.error());
+  }
+}
+
+Result<std::optional<raft::SnapshotMeta>> ProgramMachine::restored_in(raft::SnapshotSource& saved) {
+  for (Bytes bytes;;) {
+    ASPEN_TRY(const Bytes chunk, saved.next());
+    bytes += chunk;
+    if (!chunk.empty()) continue;
+    ASPEN_TRY(StateFile file, decode(bytes, "on this member"));
+    return std::move(file.restored);
   }
 }
 

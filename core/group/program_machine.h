@@ -47,6 +47,8 @@ class ProgramMachine final : public raft::StateMachine {
     DurationNs patience = 0;
     // Why commands should be refused: the state that they make may not fit the disk.
     std::function<Result<>()> check_space = [] { return Result<>(); };
+    // The free disk space, on any thread. A snapshot that would not fit is refused.
+    std::function<uint64_t()> available_bytes = [] { return UINT64_MAX; };
   };
 
   // Goes on with the state that is saved, which the program is given first. Blocks on the disk. Errors: IO,
@@ -63,8 +65,12 @@ class ProgramMachine final : public raft::StateMachine {
   // Saves what such a source gave, for a group whose log begins anew after it. Blocks on the disk.
   static Result<> restore_state(std::unique_ptr<journal::Directory> directory, raft::GroupId group,
                                 BytesView chunks);
+  // Checks that a state of at least that entry is saved and intact. Blocks on the disk. Errors: CORRUPT, IO.
+  static Result<> check_state(journal::Directory& directory, raft::GroupId group, raft::Index index);
   // For `aspen verify`: tells `found` of every state in the directory that is damaged.
   static void check_files(journal::Directory& directory, const std::function<void(const Error&)>& found);
+  // The snapshot with which such a source's state came, if any. Blocks on the disk. Errors: CORRUPT, IO.
+  static Result<std::optional<raft::SnapshotMeta>> restored_in(raft::SnapshotSource& saved);
   ~ProgramMachine() override;
 
   Result<std::vector<Bytes>> apply(std::span<const raft::EntryPtr> entries) override;
@@ -81,6 +87,7 @@ class ProgramMachine final : public raft::StateMachine {
   std::optional<raft::SnapshotMeta> restored() const override;
   // Of the newest state that is saved.
   Result<Bytes> fingerprint() override;
+  uint64_t saved_bytes() const;
 
  private:
   class Source;

@@ -5,9 +5,11 @@
 
 namespace aspen::module {
 
+class References;
+
 // An object that a backup's store refers to, and that the backup lacks.
 struct Omission {
-  std::string kind;  // "log", "blob" or "group"
+  std::string kind;  // such as "log" or "blob"
   std::string name;
   std::string reason = {};
 
@@ -25,6 +27,8 @@ class Backup {
   // Whether write() has failed, after which nothing can be saved.
   virtual bool broken() const = 0;
   virtual void omit(Omission omission) = 0;
+  // The module's own, which have seen the store and the records so far. Requires: Descriptor::references.
+  virtual const References& references() const = 0;
 
   // The Raft groups that members captured for this backup (Custodian::capture).
   virtual std::vector<uint64_t> captured() const = 0;

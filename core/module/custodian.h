@@ -1,5 +1,5 @@
 // What a module that keeps copies outside the store does on a member, so that core/modules/copies can report
-// on them, move them off a member, and back them up at one moment.
+// on them, move them off a member, and back them up at one moment. replicas::Kind extends it for Raft groups.
 //
 // Thread safety: none; the engine thread.
 #pragma once
@@ -38,7 +38,7 @@ struct Shortfall {
     }
   };
 
-  std::string kind;         // "log", "blob" or "group"
+  std::string kind;         // "log", "store", "blob" or "group"
   std::string remedy = {};  // for the lost ones
   Objects lacking = {};
   Objects lost = {};
@@ -85,26 +85,19 @@ class Capture {
   virtual rt::Task<Result<Bytes>> next(rt::Cx& cx) = 0;
 };
 
-}  // namespace aspen::module
-
-namespace aspen::copies {
-struct Census;
-struct Recovery;
-}  // namespace aspen::copies
-
-namespace aspen::module {
-
 class Custodian {
  public:
   virtual ~Custodian() = default;
 
-  // A module overrides one of these two. inspect() runs on every member, which looks at its own files and
-  // waits until `until` at most. judge() runs on one, with the Raft groups of all.
+  // Runs on every member, which looks at its own files and waits until `until` at most.
   virtual rt::Task<Result<Shortfalls>> inspect(rt::Cx& /*cx*/, std::optional<Departure> /*departure*/,
                                                TimeNs /*until*/) {
     co_return Shortfalls();
   }
-  virtual rt::Task<Result<Shortfalls>> judge(rt::Cx& /*cx*/, const copies::Census& /*census*/) {
+  // For each set of members, one Shortfall whose `lost` are the objects that could not be read without them.
+  // Empty if the module has only Raft groups. It runs on one member, and is `unchecked` after `until`.
+  virtual rt::Task<Result<Shortfalls>> judge_losses(rt::Cx& /*cx*/, std::vector<std::set<NodeId>> /*sets*/,
+                                                    TimeNs /*until*/) {
     co_return Shortfalls();
   }
   // Until then that member hands its copies to others and takes no new ones. Raft groups learn that from
@@ -112,17 +105,7 @@ class Custodian {
   virtual void leave_until(const NodeId& /*node*/, TimeNs /*until*/) {}
   // Rises while copies arrive here.
   virtual uint64_t received_bytes() const { return 0; }
-  // As Copies::recover_log. False if the module has no logs. Errors: also NOT_LEADER when it is another
-  // member's task.
-  virtual rt::Task<Result<bool>> recover(rt::Cx& /*cx*/, const copies::Census& /*census*/,
-                                         std::string /*name*/, copies::Recovery& /*outcome*/) {
-    co_return false;
-  }
 
-  // Linearizable.
-  virtual rt::Task<Result<std::vector<BackedGroup>>> backed_groups(rt::Cx& /*cx*/) {
-    co_return std::vector<BackedGroup>();
-  }
   // Null if the group is not this module's, or this member's part is of no use for a backup.
   virtual std::unique_ptr<Capture> capture(uint64_t /*group*/) { return nullptr; }
   // A backup has run since then, and may need whatever was in use at that time. 0: none runs.

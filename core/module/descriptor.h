@@ -15,6 +15,7 @@ struct StepKind;
 namespace aspen::module {
 
 class References;
+class Verifier;
 struct Wiring;
 
 // `name` is MODULE_KEY (series.h). Listing NAME_total also makes the key NAME a counter.
@@ -47,6 +48,8 @@ struct Descriptor {
   Rows<Metric> metrics = {};
   // If the store refers to objects in the module's part of a backup.
   std::unique_ptr<References> (*references)() = nullptr;
+  // If the module has files in a member's directory, which `aspen verify` checks (verifier.h).
+  std::unique_ptr<Verifier> (*verifier)() = nullptr;
   // Hides a node's metrics from a ticket that has neither `admin` nor this permission wherever the node has
   // it.
   std::optional<crypto::Permission> metrics_need = {};

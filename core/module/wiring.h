@@ -56,6 +56,8 @@ class Host {
   // Of a member: all members, as far as it knows, and the number of its incarnation among them.
   virtual const raft::Config& roster() const = 0;
   virtual uint64_t incarnation() const = 0;
+  // Of a member: that another cluster with this network's id answers, and where. Otherwise empty.
+  virtual std::string second_cluster() const { return {}; }
   // Requires: a replica.
   virtual Counters store_counters() const = 0;
 

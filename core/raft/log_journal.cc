@@ -155,6 +155,11 @@ Result<Durable> LogJournal::load(GroupId group) {
   return std::move(log).durable();
 }
 
+Result<Durable> LogJournal::peek(GroupId group) {
+  if (const std::lock_guard lock(mutex_); groups_.at(group).recovered) return *groups_.at(group).recovered;
+  return load(group);
+}
+
 Result<LogReplay::Log> LogJournal::read(GroupId group) const {
   LogReplay replay(group);
   journal::Cursor cursor = journal_->read(groups_.at(group).index.needed(), group);

@@ -78,6 +78,8 @@ class LogJournal {
   Result<> erase(GroupId group);
   // What is durable of its log. Requires, as of all that follow: the group is there. Errors: CORRUPT, IO.
   Result<Durable> load(GroupId group);
+  // The same, but what open() has read is kept for load().
+  Result<Durable> peek(GroupId group);
 
   struct Batch {
     GroupId group;

@@ -19,6 +19,9 @@ def copies() -> Row:
     start: Row = {"message": 1, "group": 7, "index": 4, "time": NOW}
     entries: list[Row] = [{"time": NOW, "command": None}, {"time": NOW, "command": Some(b"5")}]
     holdings: Row = {"message": 18, "parts": [part], "shortfalls": [shortfall], "received_bytes": 1}
+    fault: Row = {"group": 7, "cause": b"hears no leader", "damaged": False}
+    assess: Row = {"message": 9, "patience": 10**9, "node": Some(NODE), "empty": True}
+    loss: Row = {"domain": "zone=east", "members": [NODE], "costs": ["store orders has no other replica"]}
     return {
         "valid": [
             valid("request", "inspect", inspect),
@@ -37,6 +40,12 @@ def copies() -> Row:
             valid("reply", "listed", {"message": 22, "groups": [{"id": 7, "title": "group 7"}]}),
             valid("reply", "record", {"message": 23, "bytes": b"abc"}),
             valid("reply", "members", {"message": 24, "members": [{"node": NODE, "address": b"a:1"}]}),
+            valid("request", "recover a store", {"message": 5, "log": "orders", "kind": "store"}),
+            valid("request", "assess", assess),
+            valid("reply", "holdings with faults", holdings | {"faults": [fault]}),
+            valid("reply", "assessed", {"message": 25, "losses": [loss], "lasting": True}),
+            valid("named", "poll", {"message": 4}),
+            valid("named", "polled", {"message": 5, "parts": [part], "faults": [fault]}),
             valid("row", "row", {"message": 1, "group": 7, "voters": [NODE]}),
             valid("saved", "start", start),
             valid("saved", "state", {"message": 2, "bytes": b"abc"}),
@@ -46,6 +55,7 @@ def copies() -> Row:
         "invalid": [
             invalid("request", "phase 3", inspect | {"phase": 3}, "out of range"),
             invalid("request", "step 5", session | {"step": 5}, "out of range"),
+            invalid("request", "no patience", assess | {"patience": 0}, "out of range"),
             invalid("saved", "the store's group", start | {"group": 1}, "out of range"),
         ],
     }

@@ -23,6 +23,8 @@ def placement() -> Row:
             valid("reply", "unchanged report", report),
             valid("reply", "report", report | {"holdings": Some({"ready": [7], "led": [led]})}),
             valid("reply", "page", {"message": 19, "groups": [listed]}),
+            valid("reply", "report with lags", report | {"lags": [{"group": 7, "entries": 90}]}),
+            valid("reply", "measured page", {"message": 19, "groups": [listed], "measures": [{"bytes": 5, "lag": 90}]}),
             valid("row", "pins", {"message": 1, "group": 7, "nodes": [NODE], "leader": None}),
         ],
         "invalid": [invalid("request", "a node twice", survey | {"full": [NODE, NODE]}, "not ascending")],

@@ -16,6 +16,7 @@ def stores() -> Row:
             valid("header", "watch", {"message": 2, "store": 2, "subprotocol": 4}),
             valid("request", "create", create),
             valid("request", "delete", {"message": 4, "name": "orders", "id": 2}),
+            valid("request", "set replicas", {"message": 10, "name": "orders", "id": 2, "replicas": 5}),
             valid("outcome", "done", {"message": 5, "error": None}),
             valid("saved", "begin", {"message": 6, "id": 2, "revision": 2**47, "term": 1, "time": NOW}),
             valid("saved", "chunk", {"message": 7, "bytes": b"abc"}),

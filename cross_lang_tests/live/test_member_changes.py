@@ -43,7 +43,7 @@ def test_the_last_copies_on_a_dead_member_are_given_up_only_by_force(members):
     members.add(), members.add()
     members.wait_until_healthy()
     first.kill()
-    members.wait_for_report("degraded", 'log "single"', digest)
+    members.wait_for_report("unhealthy", 'log "single"', digest)
     lacking = r'aspen_copies_lacking_object\{.*object="log single"\} 1'
     until(lambda: re.search(lacking, members.run("metrics", "--members").stdout))
     refused = members.run("member", "remove", first.id, "--timeout", "60s")

@@ -8,9 +8,9 @@ namespace {
 
 constexpr const char* kHealthHelp =
     R"(Asks every member to confirm the quorum, and prints one of these with the causes:
-  healthy     every member works (exit 0)
+  healthy     every member works, and every replica has caught up (exit 0)
   degraded    the store works, but a member (exit 0; with --strict, 1) or a layer (exit 0) needs attention
-  unhealthy   the default store or a named one has no quorum, it cannot store data, or data is lost (exit 1)
+  unhealthy   a store or a log has no quorum, the default store cannot store data, or data is lost (exit 1)
 
 Examples:
   aspen health
@@ -19,7 +19,7 @@ Examples:
 constexpr const char* kDoctorHelp =
     R"(Checks the quorum, reachability, replication, copies, daemons, jobs, dead letters and quotas of all stores,
 the paths between members and their MTU, clock skew, sync latency, free space, versions and ticket expiry.
-Each problem comes with a remedy.
+It says what the loss of each failure domain would cost. Each problem comes with a remedy.
 Exits with 1 if a check fails. It changes nothing.
 
 Examples:

@@ -157,7 +157,7 @@ TopTable TopModel::members() {
   alarm = leader.empty() || up < table.rows.size() || unavailable > 0;
   summary =
       fmt::format("{} of {} members up, {}", up, table.rows.size(), leader.empty() ? "NO LEADER" : leader);
-  if (unavailable > 0) summary += fmt::format(", named stores with NO QUORUM: {}", unavailable);
+  if (unavailable > 0) summary += fmt::format(", stores and logs with NO QUORUM: {}", unavailable);
   return table;
 }
 

@@ -882,11 +882,40 @@ export interface LogRecovery {
   warning: string;
 }
 
+/** What survived of a named store or a program's Raft group. */
+export interface Recovery {
+  /** the member whose replica was used */
+  source: string;
+  /** of the last write that survived, since 1970 */
+  timeNs: number;
+  /** of its voters */
+  survivors: number;
+  voters: number;
+  /** what may be missing, for people */
+  warning: string;
+}
+
+/** Whether a member may be stopped or emptied now. */
+export interface MemberClearance {
+  /** for people; empty: it may */
+  obstacles: string[];
+  /** waiting does not help, because an object has too few replicas by its settings */
+  lasting: boolean;
+}
+
 /** Does what aspen_member_remove does, with options and a full result. The default timeout is 10 minutes.
  * Meanwhile the node's metric `copies_removal_left` counts the copies that are still to move. */
 export function memberDecommission(
   node: NodeHandle, tag: number, timeoutNs: number, nodeId: string, force: boolean,
 ): Promise<MemberRemoval>;
+
+/** Asks whether a member may be stopped or emptied: every store, log and Raft group must keep a majority
+ * of replicas that run and have caught up. An object with fewer than three replicas by its settings
+ * prevents only emptying. The member may be down already. It changes nothing, and needs the admin
+ * permission. */
+export function memberCheck(
+  node: NodeHandle, tag: number, timeoutNs: number, nodeId: string, empty: boolean,
+): Promise<MemberClearance>;
 
 /** Restarts a log that has lost its majority for good, from its newest surviving replica. Records that
  * only the lost replicas had are missing, and their offsets are used again. It needs the admin
@@ -894,6 +923,18 @@ export function memberDecommission(
 export function eventLogRecover(
   node: NodeHandle, tag: number, timeoutNs: number, name: string,
 ): Promise<LogRecovery>;
+
+/** Restarts a named store that has lost its majority for good, from its newest surviving replica. Writes
+ * that only the lost replicas had are missing. It needs the admin permission. */
+export function storeRecover(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<Recovery>;
+
+/** Does the same for a program's Raft group, which must be open on the member with the newest replica.
+ * That member becomes its only one. */
+export function groupRecover(
+  node: NodeHandle, tag: number, timeoutNs: number, number: bigint,
+): Promise<Recovery>;
 
 /** Stops reporting a program's Raft group as lost, once no member has a part in it. It needs the admin
  * permission. */
@@ -2816,6 +2857,10 @@ export interface Placement {
   pinnedNodes: string[];
   /** empty: none */
   pinnedLeader: string;
+  /** about the disk space of one replica; 0 without a leader */
+  bytes: bigint;
+  /** the Raft log entries that its slowest replica lacks; 0 without a leader */
+  lag: bigint;
 }
 
 /** Lists the stores or logs that the node may use, by name, with their nodes, leaders, moves and pins.
@@ -3473,6 +3518,11 @@ export interface StoreInfo {
 
 /** Creates an empty store. It needs the admin permission. */
 export function storeCreate(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, replicas: number,
+): Promise<void>;
+
+/** Sets a store's number of replicas, from 1 to 7. The moves follow. It needs the admin permission. */
+export function storeSetReplicas(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, replicas: number,
 ): Promise<void>;
 

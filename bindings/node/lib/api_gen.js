@@ -580,6 +580,18 @@ function readMemberRemoval(flat) {
 }
 
 /** @param {unknown[]} flat */
+function readMemberClearance(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      obstacles: flat[at + 0],
+      lasting: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
 function readLogRecovery(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 6) {
@@ -595,10 +607,31 @@ function readLogRecovery(flat) {
   return records[0];
 }
 
+/** @param {unknown[]} flat */
+function readRecovery(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 5) {
+    records.push({
+      source: flat[at + 0],
+      timeNs: flat[at + 1],
+      survivors: flat[at + 2],
+      voters: flat[at + 3],
+      warning: flat[at + 4],
+    });
+  }
+  return records[0];
+}
+
 /** @param {unknown[]} args */
 exports.memberDecommission = (...args) => native.memberDecommission(...args).then(readMemberRemoval);
 /** @param {unknown[]} args */
+exports.memberCheck = (...args) => native.memberCheck(...args).then(readMemberClearance);
+/** @param {unknown[]} args */
 exports.eventLogRecover = (...args) => native.eventLogRecover(...args).then(readLogRecovery);
+/** @param {unknown[]} args */
+exports.storeRecover = (...args) => native.storeRecover(...args).then(readRecovery);
+/** @param {unknown[]} args */
+exports.groupRecover = (...args) => native.groupRecover(...args).then(readRecovery);
 exports.groupForget = native.groupForget;
 
 /** @param {unknown[]} flat */
@@ -1946,7 +1979,7 @@ exports.rateLimiterTry = (...args) => native.rateLimiterTry(...args).then(readRa
 /** @param {unknown[]} flat */
 function readPlacementList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 8) {
+  for (let at = 0; at < flat.length; at += 10) {
     records.push({
       name: flat[at + 0],
       replicas: flat[at + 1],
@@ -1956,6 +1989,8 @@ function readPlacementList(flat) {
       removing: flat[at + 5],
       pinnedNodes: flat[at + 6],
       pinnedLeader: flat[at + 7],
+      bytes: flat[at + 8],
+      lag: flat[at + 9],
     });
   }
   return records;
@@ -2423,6 +2458,7 @@ function readStoreInfoList(flat) {
 }
 
 exports.storeCreate = native.storeCreate;
+exports.storeSetReplicas = native.storeSetReplicas;
 exports.storeDelete = native.storeDelete;
 /** @param {unknown[]} args */
 exports.storeList = (...args) => native.storeList(...args).then(readStoreInfoList);

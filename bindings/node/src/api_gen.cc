@@ -1635,6 +1635,19 @@ void flatten_log_recovery(FlatArray& to, const aspen_log_recovery_t& from) {
   to.add(from.warning);
 }
 
+void flatten_recovery(FlatArray& to, const aspen_recovery_t& from) {
+  to.add(from.source);
+  to.add(from.time_ns);
+  to.add(from.survivors);
+  to.add(from.voters);
+  to.add(from.warning);
+}
+
+void flatten_member_clearance(FlatArray& to, const aspen_member_clearance_t& from) {
+  to.add(from.obstacles, from.obstacles_count);
+  to.add(from.lasting);
+}
+
 Napi::Value member_decommission(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -1654,6 +1667,25 @@ Napi::Value member_decommission(Info info) {
       .promise_on(*handle, c_tag, convert_record<aspen_op_member_removal, flatten_member_removal>, start);
 }
 
+Napi::Value member_check(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_node_id = in.text("nodeId");
+  const auto c_empty = in.flag("empty");
+  if (!in.valid()) return in.throw_error();
+  aspen_member_check_options_t options;
+  aspen_member_check_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.empty = c_empty;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_member_check(node, c_node_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_member_clearance, flatten_member_clearance>, start);
+}
+
 Napi::Value event_log_recover(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -1669,6 +1701,40 @@ Napi::Value event_log_recover(Info info) {
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_record<aspen_op_log_recovery, flatten_log_recovery>, start);
+}
+
+Napi::Value store_recover(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_copies_options_t options;
+  aspen_copies_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_store_recover(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_recovery, flatten_recovery>, start);
+}
+
+Napi::Value group_recover(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_number = in.bigint("number");
+  if (!in.valid()) return in.throw_error();
+  aspen_copies_options_t options;
+  aspen_copies_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_group_recover(node, c_number, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_recovery, flatten_recovery>, start);
 }
 
 Napi::Value group_forget(Info info) {
@@ -5508,6 +5574,8 @@ void flatten_placement(FlatArray& to, const aspen_placement_t& from) {
   to.add(from.removing, from.removing_count);
   to.add(from.pinned_nodes, from.pinned_nodes_count);
   to.add(from.pinned_leader);
+  to.add(from.bytes);
+  to.add(from.lag);
 }
 
 Napi::Value placement_list(Info info) {
@@ -7024,6 +7092,23 @@ Napi::Value store_create(Info info) {
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
+Napi::Value store_set_replicas(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_replicas = in.number<uint32_t>("replicas");
+  if (!in.valid()) return in.throw_error();
+  aspen_store_options_t options;
+  aspen_store_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_store_set_replicas(node, c_name, c_replicas, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
 Napi::Value store_delete(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -7357,7 +7442,10 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "collectionFeedClose",
                close_handle<aspen_collection_feed_t, aspen_collection_feed_close>);
   add_function(exports, "memberDecommission", member_decommission);
+  add_function(exports, "memberCheck", member_check);
   add_function(exports, "eventLogRecover", event_log_recover);
+  add_function(exports, "storeRecover", store_recover);
+  add_function(exports, "groupRecover", group_recover);
   add_function(exports, "groupForget", group_forget);
   add_function(exports, "daemonRegister", daemon_register);
   add_function(exports, "daemonHostNext", daemon_host_next);
@@ -7615,6 +7703,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "scopeFinish", scope_finish);
   add_function(exports, "scopeClose", close_handle<aspen_scope_t, aspen_scope_close>);
   add_function(exports, "storeCreate", store_create);
+  add_function(exports, "storeSetReplicas", store_set_replicas);
   add_function(exports, "storeDelete", store_delete);
   add_function(exports, "storeList", store_list);
   add_function(exports, "storePartitions", store_partitions);

@@ -1038,8 +1038,14 @@ def collection_feed_next(
 def read_member_removal(op: Op, /) -> tuple[bool, list[str]]:
     """(was_member, losses)"""
 
+def read_member_clearance(op: Op, /) -> tuple[list[str], bool]:
+    """(obstacles, lasting)"""
+
 def read_log_recovery(op: Op, /) -> tuple[str, int, int, int, int, str]:
     """(source, end, time_ns, survivors, voters, warning)"""
+
+def read_recovery(op: Op, /) -> tuple[str, int, int, int, str]:
+    """(source, time_ns, survivors, voters, warning)"""
 
 def member_decommission(
     node: Node, node_id: str, force: bool, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1048,12 +1054,33 @@ def member_decommission(
     minutes. Meanwhile the node's metric `copies_removal_left` counts the copies that are still to move.
     Result: read_member_removal."""
 
+def member_check(
+    node: Node, node_id: str, empty: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Asks whether a member may be stopped or emptied: every store, log and Raft group must keep a
+    majority of replicas that run and have caught up. An object with fewer than three replicas by its
+    settings prevents only emptying. The member may be down already. It changes nothing, and needs the
+    admin permission. Result: read_member_clearance."""
+
 def event_log_recover(
     node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Restarts a log that has lost its majority for good, from its newest surviving replica. Records that
     only the lost replicas had are missing, and their offsets are used again. It needs the admin
     permission. Result: read_log_recovery."""
+
+def store_recover(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Restarts a named store that has lost its majority for good, from its newest surviving replica.
+    Writes that only the lost replicas had are missing. It needs the admin permission. Result:
+    read_recovery."""
+
+def group_recover(
+    node: Node, number: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Does the same for a program's Raft group, which must be open on the member with the newest replica.
+    That member becomes its only one. Result: read_recovery."""
 
 def group_forget(
     node: Node, number: int, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -2402,8 +2429,8 @@ def rate_limiter_try(
 ) -> Op:
     """Takes `count` tokens if the bucket has them now. Result: read_rate_decision."""
 
-def read_placement_list(op: Op, /) -> list[tuple[str, int, list[str], str, list[str], list[str], list[str], str]]:
-    """(name, replicas, nodes, leader, adding, removing, pinned_nodes, pinned_leader)"""
+def read_placement_list(op: Op, /) -> list[tuple[str, int, list[str], str, list[str], list[str], list[str], str, int, int]]:
+    """(name, replicas, nodes, leader, adding, removing, pinned_nodes, pinned_leader, bytes, lag)"""
 
 def placement_list(
     node: Node, kind: str, after: str, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -2928,6 +2955,11 @@ def store_create(
     node: Node, name: str, replicas: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Creates an empty store. It needs the admin permission."""
+
+def store_set_replicas(
+    node: Node, name: str, replicas: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Sets a store's number of replicas, from 1 to 7. The moves follow. It needs the admin permission."""
 
 def store_delete(
     node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /

@@ -1277,6 +1277,15 @@ py::tuple log_recovery_tuple(const aspen_log_recovery_t& from) {
                         to_python(from.survivors), to_python(from.voters), to_python(from.warning));
 }
 
+py::tuple recovery_tuple(const aspen_recovery_t& from) {
+  return py::make_tuple(to_python(from.source), to_python(from.time_ns), to_python(from.survivors),
+                        to_python(from.voters), to_python(from.warning));
+}
+
+py::tuple member_clearance_tuple(const aspen_member_clearance_t& from) {
+  return py::make_tuple(to_python(from.obstacles, from.obstacles_count), to_python(from.lasting));
+}
+
 Op member_decommission(Node& node, const py::str& node_id, bool force, int64_t timeout_ns, Queue* queue,
                        uint64_t tag) {
   const auto c_node_id = c_text("node_id", node_id);
@@ -1292,6 +1301,21 @@ Op member_decommission(Node& node, const py::str& node_id, bool force, int64_t t
   return made(status, op, "aspen_member_decommission");
 }
 
+Op member_check(Node& node, const py::str& node_id, bool empty, int64_t timeout_ns, Queue* queue,
+                uint64_t tag) {
+  const auto c_node_id = c_text("node_id", node_id);
+  const auto c_empty = static_cast<uint8_t>(empty);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_member_check_options_t options;
+  aspen_member_check_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.empty = c_empty;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_member_check(node.handle(), c_node_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_member_check");
+}
+
 Op event_log_recover(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_timeout_ns = timeout_ns;
@@ -1302,6 +1326,30 @@ Op event_log_recover(Node& node, const py::str& name, int64_t timeout_ns, Queue*
   const int32_t status =
       aspen_event_log_recover(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_event_log_recover");
+}
+
+Op store_recover(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_copies_options_t options;
+  aspen_copies_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_store_recover(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_store_recover");
+}
+
+Op group_recover(Node& node, uint64_t number, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_number = number;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_copies_options_t options;
+  aspen_copies_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_group_recover(node.handle(), c_number, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_group_recover");
 }
 
 Op group_forget(Node& node, uint64_t number, int64_t timeout_ns, Queue* queue, uint64_t tag) {
@@ -4302,11 +4350,11 @@ Op rate_limiter_try(Node& node, const py::str& name, int64_t interval_ns, uint32
 }
 
 py::tuple placement_tuple(const aspen_placement_t& from) {
-  return py::make_tuple(to_python(from.name), to_python(from.replicas),
-                        to_python(from.nodes, from.nodes_count), to_python(from.leader),
-                        to_python(from.adding, from.adding_count),
-                        to_python(from.removing, from.removing_count),
-                        to_python(from.pinned_nodes, from.pinned_nodes_count), to_python(from.pinned_leader));
+  return py::make_tuple(
+      to_python(from.name), to_python(from.replicas), to_python(from.nodes, from.nodes_count),
+      to_python(from.leader), to_python(from.adding, from.adding_count),
+      to_python(from.removing, from.removing_count), to_python(from.pinned_nodes, from.pinned_nodes_count),
+      to_python(from.pinned_leader), to_python(from.bytes), to_python(from.lag));
 }
 
 Op placement_list(Node& node, const py::str& kind, const py::str& after, int64_t timeout_ns, Queue* queue,
@@ -5513,6 +5561,20 @@ Op store_create(Node& node, const py::str& name, uint32_t replicas, int64_t time
   return made(status, op, "aspen_store_create");
 }
 
+Op store_set_replicas(Node& node, const py::str& name, uint32_t replicas, int64_t timeout_ns, Queue* queue,
+                      uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_replicas = replicas;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_store_options_t options;
+  aspen_store_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_store_set_replicas(node.handle(), c_name, c_replicas, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_store_set_replicas");
+}
+
 Op store_delete(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_timeout_ns = timeout_ns;
@@ -5885,9 +5947,14 @@ void bind_api(py::module_& module) {
   module.def("collection_feed_open", &unpacked<collection_feed_open>);
   module.def("collection_feed_next", &unpacked<collection_feed_next>);
   module.def("read_member_removal", &read_record<aspen_op_member_removal, member_removal_tuple>);
+  module.def("read_member_clearance", &read_record<aspen_op_member_clearance, member_clearance_tuple>);
   module.def("read_log_recovery", &read_record<aspen_op_log_recovery, log_recovery_tuple>);
+  module.def("read_recovery", &read_record<aspen_op_recovery, recovery_tuple>);
   module.def("member_decommission", &unpacked<member_decommission>);
+  module.def("member_check", &unpacked<member_check>);
   module.def("event_log_recover", &unpacked<event_log_recover>);
+  module.def("store_recover", &unpacked<store_recover>);
+  module.def("group_recover", &unpacked<group_recover>);
   module.def("group_forget", &unpacked<group_forget>);
   module.attr("WORK_KIND_CREATE") = 1;
   module.attr("WORK_KIND_RESTORE") = 2;
@@ -6350,6 +6417,7 @@ void bind_api(py::module_& module) {
   module.def("scope_finish", &unpacked<scope_finish>);
   module.def("read_store_info_list", &read_records<aspen_op_store_info_list, store_info_tuple>);
   module.def("store_create", &unpacked<store_create>);
+  module.def("store_set_replicas", &unpacked<store_set_replicas>);
   module.def("store_delete", &unpacked<store_delete>);
   module.def("store_list", &unpacked<store_list>);
   module.def("store_partitions", &unpacked<store_partitions>);

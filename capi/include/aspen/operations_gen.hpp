@@ -1142,6 +1142,52 @@ struct detail::From<LogRecovery> {
   static LogRecovery read(aspen_op_t* op) { return convert(*aspen_op_log_recovery(op)); }
 };
 
+// What survived of a named store or a program's Raft group.
+struct Recovery {
+  std::string source{};  // the member whose replica was used
+  Duration time{};       // of the last write that survived, since 1970
+  uint32_t survivors{};  // of its voters
+  uint32_t voters{};
+  std::string warning{};  // what may be missing, for people
+};
+
+template <>
+struct detail::From<Recovery> {
+  static Recovery convert(const aspen_recovery_t& c) {
+    return {c.source, static_cast<Duration>(c.time_ns), c.survivors, c.voters, c.warning};
+  }
+  static Recovery read(aspen_op_t* op) { return convert(*aspen_op_recovery(op)); }
+};
+
+// Whether a member may be stopped or emptied now.
+struct MemberClearance {
+  Strings obstacles{};  // for people; empty: it may
+  bool lasting{};       // waiting does not help, because an object has too few replicas by its settings
+};
+
+template <>
+struct detail::From<MemberClearance> {
+  static MemberClearance convert(const aspen_member_clearance_t& c) {
+    return {to_text_list(c.obstacles, c.obstacles_count), static_cast<bool>(c.lasting)};
+  }
+  static MemberClearance read(aspen_op_t* op) { return convert(*aspen_op_member_clearance(op)); }
+};
+
+struct MemberCheckOptions {
+  Duration timeout{};  // 0: the default
+  bool empty{};        // it is to lose its Raft replicas and join again; its blobs stay
+};
+
+namespace detail {
+inline aspen_member_check_options_t member_check_options(Arguments&, const MemberCheckOptions& options) {
+  aspen_member_check_options_t c;
+  aspen_member_check_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.empty = options.empty;
+  return c;
+}
+}  // namespace detail
+
 struct MemberDecommissionOptions {
   Duration timeout{};  // 0: the default
   bool force{};        // accept the loss of an only copy or of a quorum; this is audited
@@ -3325,6 +3371,8 @@ struct Placement {
   Strings removing{};    // that hold a replica until the move ends
   Strings pinned_nodes{};
   std::string pinned_leader{};  // empty: none
+  uint64_t bytes{};             // about the disk space of one replica; 0 without a leader
+  uint64_t lag{};               // the Raft log entries that its slowest replica lacks; 0 without a leader
 };
 
 template <>
@@ -3337,7 +3385,9 @@ struct detail::From<Placement> {
             to_text_list(c.adding, c.adding_count),
             to_text_list(c.removing, c.removing_count),
             to_text_list(c.pinned_nodes, c.pinned_nodes_count),
-            c.pinned_leader};
+            c.pinned_leader,
+            c.bytes,
+            c.lag};
   }
   static constexpr auto list = aspen_op_placement_list;
 };
@@ -6095,6 +6145,17 @@ class ModuleOperations {
     });
   }
 
+  // Asks whether a member may be stopped or emptied: every store, log and Raft group must keep a majority
+  // of replicas that run and have caught up. An object with fewer than three replicas by its settings
+  // prevents only emptying. The member may be down already. It changes nothing, and needs the admin
+  // permission. Errors: UNAVAILABLE, PERMISSION_DENIED, UNSUPPORTED.
+  Op<MemberClearance> member_check(std::string_view node_id, const MemberCheckOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::member_check_options(in, options);
+      return aspen_member_check(handle(), in.text(node_id), &c, nullptr, 0, op);
+    });
+  }
+
   // Restarts a log that has lost its majority for good, from its newest surviving replica. Records that
   // only the lost replicas had are missing, and their offsets are used again. It needs the admin
   // permission. Errors: INVALID_ARGUMENT, NOT_FOUND, CORRUPT, UNAVAILABLE, PERMISSION_DENIED.
@@ -6102,6 +6163,26 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::copies_options(in, options);
       return aspen_event_log_recover(handle(), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
+  // Restarts a named store that has lost its majority for good, from its newest surviving replica. Writes
+  // that only the lost replicas had are missing. It needs the admin permission. Errors: INVALID_ARGUMENT,
+  // NOT_FOUND, CORRUPT, UNAVAILABLE, PERMISSION_DENIED, UNSUPPORTED.
+  Op<Recovery> store_recover(std::string_view name, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::copies_options(in, options);
+      return aspen_store_recover(handle(), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
+  // Does the same for a program's Raft group, which must be open on the member with the newest replica.
+  // That member becomes its only one. Errors: INVALID_ARGUMENT, NOT_FOUND, CORRUPT, UNAVAILABLE,
+  // PERMISSION_DENIED, UNSUPPORTED.
+  Op<Recovery> group_recover(uint64_t number, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::copies_options(in, options);
+      return aspen_group_recover(handle(), number, &c, nullptr, 0, op);
     });
   }
 
@@ -7561,6 +7642,15 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::store_create_options(in, options);
       return aspen_store_create(handle(), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
+  // Sets a store's number of replicas, from 1 to 7. The moves follow. It needs the admin permission.
+  // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, UNSUPPORTED.
+  Op<> store_set_replicas(std::string_view name, uint32_t replicas, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::store_options(in, options);
+      return aspen_store_set_replicas(handle(), in.text(name), replicas, &c, nullptr, 0, op);
     });
   }
 

@@ -1,1 +1,1 @@
-aspen_module(copies aspen_kv_service TEST_LINKS aspen_node)
+aspen_module(copies aspen_replicas aspen_mesh TEST_LINKS aspen_node)

@@ -11,24 +11,31 @@ bool may_pass(const Error& error) {
   return error.retryable() || error.code == Code::SHUTDOWN || error.code == Code::CANCELLED;
 }
 
+uint32_t Asker::version_of(const NodeId& node) const {
+  const net::Connection* connection = context_.peers.find(node);
+  return connection != nullptr ? connection->version(module::kCopies).value_or(0) : 0;
+}
+
 std::vector<NodeId> Asker::members() const {
   std::vector<NodeId> nodes;
   for (const crypto::TicketPeer& member : context_.peers.all_members()) {
     if (std::ranges::count(nodes, member.node) == 0) nodes.push_back(member.node);
   }
   std::ranges::sort(nodes, {}, [this](const NodeId& node) {
-    return std::tuple(context_.peers.find(node) == nullptr, context_.peers.is_data_member(node),
-                      node != answered_last_, node);
+    return std::tuple(context_.peers.find(node) == nullptr, version_of(node) < kVersionWithFaults,
+                      context_.peers.is_data_member(node), node != answered_last_, node);
   });
   if (context_.disk->has_home()) nodes.insert(nodes.begin(), context_.identity.id());
   return nodes;
 }
 
 rt::Task<Result<Reply>> Asker::ask(rt::Cx& cx, NodeId node, Request request, DurationNs time) {
+  const auto* recover = std::get_if<Recover>(&request);
+  const bool is_new = std::holds_alternative<Assess>(request) || (recover != nullptr && recover->kind);
   const auto attempt = [&](rt::Cx& task) -> rt::Task<Result<Bytes>> {
     const Result<net::Connection*> connection = co_await context_.peers.connect(task, node);
     if (!connection) co_return std::unexpected(connection.error());
-    if (!(*connection)->version(module::kCopies))
+    if ((*connection)->version(module::kCopies) < (is_new ? kVersionWithFaults : 1))
       co_return fail(Code::UNSUPPORTED, "member {} runs an older release", node.short_string());
     co_return co_await module::exchange(task, **connection, module::kCopies, codec::encode(request), time);
   };

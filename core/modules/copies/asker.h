@@ -21,7 +21,9 @@ class Asker {
  public:
   explicit Asker(const module::Context& context) : context_(context) {}
 
-  // This node first if it is one, then the connected ones.
+  // Of the subprotocol, on the connection to that node; 0 without one.
+  uint32_t version_of(const NodeId& node) const;
+  // This node first if it is one, then the connected ones, those of the newest release first.
   std::vector<NodeId> members() const;
   // Waits `time` in all. Errors: the member's own; UNSUPPORTED if its release lacks the subprotocol;
   // UNAVAILABLE.

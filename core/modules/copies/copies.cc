@@ -12,8 +12,9 @@
 namespace aspen::copies {
 namespace {
 
-constexpr DurationNs kActionTime = 20 * kSecond;  // for one member to recover a log or forget a group
+constexpr DurationNs kActionTime = 20 * kSecond;  // for one member to recover an object or forget a group
 constexpr DurationNs kActionPause = 200 * kMillisecond;
+constexpr DurationNs kClearancePatience = 1500 * kMillisecond;
 
 void count_objects(const std::string& key, const std::string& kind, const module::Shortfall::Objects& objects,
                    module::Counters& counters) {
@@ -37,7 +38,8 @@ class CopiesModule final : public Copies {
                    std::bind_front(&CopiesModule::serve, this)) {}
 
   std::vector<net::Subprotocol> subprotocols() override {
-    net::Subprotocol copies{.id = module::kCopies, .required_roles = crypto::kRoleClient};
+    net::Subprotocol copies{
+        .id = module::kCopies, .version_max = kVersionWithFaults, .required_roles = crypto::kRoleClient};
     if (is_member()) copies.on_stream = [this](net::Stream& stream) { responder_.accept(stream); };
     return {copies};
   }
@@ -60,8 +62,8 @@ class CopiesModule final : public Copies {
     if (!is_member()) return counters;
     counters.insert({{"backups", sessions_.size()}, {"lacking", 0}, {"lost", 0}, {"unavailable", 0}});
     for (const module::Shortfall& one : inspector_.last()) {
-      const bool unavailable = one.kind == kUnavailableStore;
-      const std::string kind = unavailable ? "store" : one.kind;
+      const bool unavailable = one.kind.starts_with(kUnavailable);
+      const std::string kind = plain_kind(one.kind);
       count_objects("lacking", kind, one.lacking, counters);
       count_objects("lost", kind, one.lost, counters);
       if (unavailable) count_objects("unavailable", kind, one.lacking, counters);
@@ -83,8 +85,25 @@ class CopiesModule final : public Copies {
 
   rt::Task<Result<Recovery>> recover_log(rt::Cx& cx, std::string name) override {
     ASPEN_CO_CHECK(module::check_name("log name", name));
-    ASPEN_CO_TRY(Recovered outcome, expect<Recovered>(co_await act(cx, Recover{std::move(name)})));
-    co_return Recovery(std::move(outcome));
+    co_return expect<Recovered>(co_await act(cx, Recover{std::move(name)}));
+  }
+  rt::Task<Result<Recovery>> recover_store(rt::Cx& cx, std::string name) override {
+    ASPEN_CO_CHECK(module::check_name("store name", name));
+    co_return expect<Recovered>(co_await act(cx, Recover{std::move(name), "store"}));
+  }
+  rt::Task<Result<Recovery>> recover_group(rt::Cx& cx, uint64_t group) override {
+    co_return expect<Recovered>(co_await act(cx, Recover{std::to_string(group), "group"}));
+  }
+
+  rt::Task<Result<Clearance>> check_member(rt::Cx& cx, NodeId node, bool empty) override;
+  rt::Task<Result<std::vector<DomainLoss>>> check_domains(rt::Cx& cx, DurationNs patience) override {
+    patience = std::clamp<DurationNs>(patience, 1, kPatienceMax);
+    ASPEN_CO_TRY(const Assessed all,
+                 expect<Assessed>(co_await asker_.ask_any(cx, Assess{patience}, 3 * patience)));
+    co_return std::vector<DomainLoss>(all.losses.begin(), all.losses.end());
+  }
+  rt::Task<Result<>> check_caught_up(rt::Cx& cx, DurationNs patience) override {
+    return inspector_.check_caught_up(cx, patience);
   }
 
   rt::Task<Result<>> forget_group(rt::Cx& cx, uint64_t group) override {
@@ -150,6 +169,25 @@ class CopiesModule final : public Copies {
   rt::Region answering_{context_.executor};
   std::vector<const MemberRemoval*> removals_;
 };
+
+rt::Task<Result<Clearance>> CopiesModule::check_member(rt::Cx& cx, NodeId node, bool empty) {
+  Result<Assessed> found = expect<Assessed>(
+      co_await asker_.ask_any(cx, Assess{kClearancePatience, node, empty}, 3 * kClearancePatience));
+  if (found && found->losses.size() != 1)
+    co_return fail(Code::PROTOCOL, "a member did not assess the member");
+  if (found) co_return Clearance{std::move(found->losses[0].costs), found->lasting};
+  if (!empty || found.error().code != Code::UNSUPPORTED || !context_.identity.membership.is_member())
+    co_return std::unexpected(found.error());
+  // An earlier release can say what the member's removal would cost.
+  ASPEN_CO_TRY(Report report,
+               expect<Report>(co_await asker_.ask_any(cx, Vacate{node}, 3 * kClearancePatience)));
+  std::erase_if(report.shortfalls, [](const auto& one) { return one.kind == "blob"; });
+  Clearance clearance{sentences_of(report.shortfalls, "need the member", 3)};
+  clearance.lasting =
+      std::ranges::any_of(report.shortfalls, [](const auto& one) { return one.lost.count > 0; });
+  if (!report.no_quorum.empty()) clearance.obstacles.push_back(report.no_quorum);
+  co_return clearance;
+}
 
 rt::Task<Result<Bytes>> CopiesModule::serve(rt::Cx& cx, module::Caller caller, Bytes bytes) {
   ASPEN_CO_TRY(Request request, codec::decode<Request>(bytes, "request about copies"));

@@ -1,4 +1,5 @@
-// The copies of everything that lives outside the store: logs, blobs and programs' Raft groups.
+// The copies of everything that lives outside the default store: named stores, logs, blobs and programs' Raft
+// groups.
 //
 // Each module keeps its own copies, and tells about them through module::Custodian. This module asks every
 // member (a census), and so can say for the whole network what lacks copies and what is lost. It also empties
@@ -8,8 +9,8 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/module/custodian.h"
 #include "core/module/roles.h"
+#include "core/replicas/kind.h"
 
 namespace aspen::copies {
 
@@ -20,13 +21,18 @@ struct Removal {
   std::vector<std::string> losses = {};  // what a forced removal gave up, as sentences
 };
 
-struct Recovery {
-  NodeId source;           // the member whose replica was used
-  uint64_t end = 0;        // the offset after the last record that survived
-  WallNs time = 0;         // of that record; 0: there is none
-  uint32_t survivors = 0;  // of the log's voters
-  uint32_t voters = 0;
-  std::string warning = {};  // what may be missing, as a sentence
+using replicas::Recovery;
+
+struct Clearance {
+  std::vector<std::string> obstacles = {};  // sentences; none: the member may go
+  bool lasting = false;                     // an object has too few replicas by its settings
+};
+
+// What the loss of a failure domain would cost now.
+struct DomainLoss {
+  std::string domain;  // as mesh::failure_domain, or "member ID"
+  std::set<NodeId> members = {};
+  std::vector<std::string> costs = {};  // sentences; none: nothing would stop or be lost
 };
 
 class Copies : public module::Module, public module::CopyKeeper {
@@ -43,6 +49,14 @@ class Copies : public module::Module, public module::CopyKeeper {
   // Errors: NOT_FOUND; INVALID_ARGUMENT if it has not lost it; CORRUPT if no replica is left; UNAVAILABLE
   // while a member does not answer; PERMISSION_DENIED without the permission admin.
   virtual rt::Task<Result<Recovery>> recover_log(rt::Cx& cx, std::string name) = 0;
+  // Likewise.
+  virtual rt::Task<Result<Recovery>> recover_store(rt::Cx& cx, std::string name) = 0;
+  virtual rt::Task<Result<Recovery>> recover_group(rt::Cx& cx, uint64_t group) = 0;
+  // Whether the member may be stopped, or with `empty` lose its Raft replicas. Errors: UNAVAILABLE without a
+  // quorum; PERMISSION_DENIED without the permission admin.
+  virtual rt::Task<Result<Clearance>> check_member(rt::Cx& cx, NodeId node, bool empty) = 0;
+  // For `aspen doctor`. Objects are named as by check().
+  virtual rt::Task<Result<std::vector<DomainLoss>>> check_domains(rt::Cx& cx, DurationNs patience) = 0;
   // Stops reporting a program's group of which no member has a part. Errors: NOT_FOUND; INVALID_ARGUMENT
   // while a member has one; PERMISSION_DENIED without the permission admin.
   virtual rt::Task<Result<>> forget_group(rt::Cx& cx, uint64_t group) = 0;
@@ -50,6 +64,9 @@ class Copies : public module::Module, public module::CopyKeeper {
   // Waits for each member for about `patience`. Objects are named only to a ticket with the permission admin.
   // Errors: UNSUPPORTED if no member runs a release that can tell.
   virtual rt::Task<Result<module::Shortfalls>> check(rt::Cx& cx, DurationNs patience) = 0;
+  // On a member. Errors: UNAVAILABLE while one of its replicas is still to catch up, after its start or with
+  // a snapshot.
+  virtual rt::Task<Result<>> check_caught_up(rt::Cx& cx, DurationNs patience) = 0;
 };
 
 }  // namespace aspen::copies

@@ -2,7 +2,6 @@
 
 #include <ranges>
 
-#include "core/modules/copies/census.h"
 #include "core/modules/copies/hosting.h"
 
 namespace aspen::copies {
@@ -20,24 +19,25 @@ constexpr DurationNs kFetchPause = 100 * kMillisecond;
 
 std::map<uint64_t, NodeId> choose_captures(const std::map<NodeId, Captured>& captures,
                                            std::set<uint64_t>* lenient) {
-  Census census;
+  replicas::Census census;
   std::map<uint64_t, NodeId> sources;
   std::set<uint64_t> groups;
   for (const auto& [node, captured] : captures) {
     census.members.members.push_back({.node = node, .address = {}});
-    std::ranges::sort(census.answers[node].parts = captured.parts, {}, &Part::group);
+    census.add(node, captured.parts);
     for (const Part& part : captured.parts) {
       groups.insert(part.group);
       if (part.leads) sources[part.group] = node;
     }
   }
   for (const uint64_t group : groups) {
-    const Standing standing = standing_of(census, group, {});
-    if (sources.contains(group) || standing.newest == nullptr) continue;
+    const replicas::Quorum quorum = replicas::quorum_of(census, {.group = group});
+    if (sources.contains(group) || quorum.newest == nullptr) continue;
     // A running majority may elect a leader that drops the end of this log.
-    const bool still = standing.can_have_majority() && !standing.has_running_majority();
+    const bool still =
+        quorum.has_majority(replicas::Fitness::away) && !quorum.has_majority(replicas::Fitness::behind);
     if (!still && lenient != nullptr) lenient->insert(group);
-    if (still || lenient != nullptr) sources[group] = standing.holder;
+    if (still || lenient != nullptr) sources[group] = quorum.holder;
   }
   return sources;
 }

@@ -6,6 +6,7 @@
 #include "core/modules/copies/group_archive.h"
 #include "core/modules/copies/inspector.h"
 #include "core/modules/copies/program_groups.h"
+#include "core/modules/copies/verify.h"
 
 namespace aspen::copies {
 namespace {
@@ -26,7 +27,8 @@ Hosting hosting_of(const module::Wiring& wiring) {
     ASPEN_CO_CHECK(co_await noted->recv(cx));
     co_return Result<>();
   };
-  return {.modules = node.modules(),
+  return {.node = node,
+          .modules = node.modules(),
           .remove_from_store =
               [&node](rt::Cx& cx, NodeId id) { return node.remove_from_group(cx, node::kStoreGroup, id); },
           .learn_member = [&node](const NodeId& id,
@@ -61,7 +63,8 @@ constexpr module::Metric kMetrics[] = {
     {"copies_lacking_object", "1 for each of the first of those."},
     {"copies_lost", "Logs, pinned blobs and programs' groups of the network that are lost."},
     {"copies_lost_object", "1 for each of the first of those."},
-    {"copies_unavailable", "Named stores of the network that have no quorum. They also lack copies."},
+    {"copies_unavailable",
+     "Named stores and logs of the network that have no quorum. They also lack copies."},
     {"copies_unavailable_object", "1 for each of the first of those."},
     {"copies_backups", "Backups for which this member keeps data."},
     {"copies_removal_left", "Copies that still have to move before this node's removal of a member ends."},
@@ -77,9 +80,10 @@ module::Made make_copies_module(const module::Wiring& wiring) {
 extern constexpr module::Descriptor kGroupsModule{.name = "program_groups",
                                                   .make = make_program_groups_module,
                                                   .areas = kGroupsAreas,
-                                                  .references = make_group_references};
+                                                  .references = make_group_references,
+                                                  .verifier = make_group_verifier};
 
 extern constexpr module::Descriptor kModule{
-    .name = "copies", .needs = "admin program_groups", .make = make_copies_module, .metrics = kMetrics};
+    .name = "copies", .needs = "admin mesh program_groups", .make = make_copies_module, .metrics = kMetrics};
 
 }  // namespace aspen::copies

@@ -3,11 +3,12 @@
 
 #include "core/group/groups.h"
 #include "core/module/exchange.h"
-#include "core/module/module_set.h"
+#include "core/module/wiring.h"
 
 namespace aspen::copies {
 
 struct Hosting {
+  module::Host& node;
   module::ModuleSet& modules;
   // One request to the store's leader. Says whether the node was a member.
   std::function<rt::Task<Result<bool>>(rt::Cx&, NodeId)> remove_from_store;

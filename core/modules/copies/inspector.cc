@@ -3,9 +3,11 @@
 #include <fmt/ranges.h>
 
 #include "core/base/mutant.h"
-#include "core/crypto/store_name.h"
+#include "core/kv_service/replica.h"
 #include "core/module/peer_table.h"
+#include "core/modules/copies/assessment.h"
 #include "core/modules/copies/program_groups.h"
+#include "core/modules/copies/recovery.h"
 #include "core/modules/copies/unavailable.h"
 #include "core/rt/timeout.h"
 
@@ -44,19 +46,15 @@ std::set<NodeId> nodes_of(const raft::Config& config) {
   return nodes;
 }
 
-}  // namespace
-
-std::vector<Part> own_parts(node::Groups& groups) {
-  std::vector<Part> parts;
-  for (const auto& [id, end] : groups.log_ends()) {
-    const node::Group* open = groups.find(id);
-    const bool running = open != nullptr && !open->driver().failure();
-    parts.push_back({id, end.peer, end.term, end.last_index, end.last_term,
-                     end.config.members.empty() ? Bytes() : raft::encode(end.config), running,
-                     running && open->leads()});
-  }
-  return parts;
+module::Shortfalls health_of(const Survey& survey) {
+  module::Shortfalls all = merge_inspections(survey.inspections, false);
+  // Older members hide their parts, and report on their logs themselves.
+  if (survey.census->outdated.empty())
+    std::ranges::move(survey.findings(replicas::judge_health), std::back_inserter(all));
+  return all;
 }
+
+}  // namespace
 
 rt::Task<Result<>> confirm(rt::Cx& cx, node::Group& group, raft::ReadKind kind) {
   const auto ready = std::make_shared<rt::Oneshot<Result<>>>();
@@ -83,8 +81,23 @@ rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& call
     std::ranges::move(found, std::back_inserter(holdings.shortfalls));
     holdings.received_bytes += custodian->received_bytes();
   }
-  holdings.parts = own_parts(hosting_.groups());
+  holdings.parts = replicas::parts_of(hosting_.groups());
+  if (asker_.version_of(caller.node) >= kVersionWithFaults) holdings.faults = own_faults();
   co_return holdings;
+}
+
+// The first one of a group counts.
+std::vector<replicas::Fault> Inspector::own_faults() const {
+  std::vector<replicas::Fault> faults;
+  for (const replicas::Kind* kind : replicas::kinds_of(hosting_.modules))
+    std::ranges::move(kind->faults(), std::back_inserter(faults));
+  std::vector<const node::Group*> open = hosting_.groups().all();
+  if (node::Replica* store = hosting_.node.replica()) open.push_back(&store->group());
+  for (const node::Group* group : open) {
+    if (std::optional<replicas::Fault> fault = replicas::fault_of(*group))
+      faults.push_back(*std::move(fault));
+  }
+  return faults;
 }
 
 Result<> Inspector::check_change(const module::Caller& caller) const {
@@ -106,24 +119,32 @@ rt::Task<Result<raft::Config>> Inspector::current_members(rt::Cx& cx) {
                  context_.identity.id().short_string(), current.error().message);
 }
 
-rt::Task<Result<Census>> Inspector::take_census(rt::Cx& cx, raft::Config members, std::set<NodeId> nodes,
-                                                Inspect request) {
-  Census census{std::move(members)};
+rt::Task<Result<Survey>> Inspector::take_survey(rt::Cx& cx, raft::Config members, std::set<NodeId> nodes,
+                                                Inspect request, Targets* targets) {
+  Survey survey{std::make_shared<replicas::Census>(std::move(members))};
   ASPEN_CO_TRY(auto replies, co_await asker_.ask_all(cx, std::move(nodes), request, request.patience));
   for (auto& [node, reply] : replies) {
     Result<Holdings> holdings = expect<Holdings>(std::move(reply));
-    if (!holdings && holdings.error().code == Code::UNSUPPORTED) census.outdated.insert(node);
+    if (!holdings && holdings.error().code == Code::UNSUPPORTED) survey.census->outdated.insert(node);
     if (!holdings) continue;
-    std::ranges::sort(holdings->parts, {}, &Part::group);
-    census.answers.emplace(node, *std::move(holdings));
+    survey.census->add(node, std::move(holdings->parts),
+                       holdings->faults.value_or(std::vector<replicas::Fault>()));
+    std::ranges::move(holdings->shortfalls, std::back_inserter(survey.inspections));
+    survey.received_bytes += holdings->received_bytes;
   }
-  if (request.leaving) census.departure = {*request.leaving, request.moves};
-  co_return census;
+  for (replicas::Kind* kind : replicas::kinds_of(hosting_.modules)) {
+    replicas::Targets own;
+    ASPEN_CO_TRY(auto objects, co_await kind->objects(cx, survey.census, targets != nullptr,
+                                                      targets != nullptr ? (*targets)[kind] : own));
+    survey.kinds.emplace_back(kind, std::move(objects));
+  }
+  co_return survey;
 }
 
-rt::Task<Result<Census>> Inspector::take_whole_census(rt::Cx& cx) {
+rt::Task<Result<Survey>> Inspector::take_whole_survey(rt::Cx& cx) {
   ASPEN_CO_TRY(const raft::Config members, co_await current_members(cx));
-  ASPEN_CO_TRY(Census census, co_await take_census(cx, members, nodes_of(members), {kCensusPatience}));
+  ASPEN_CO_TRY(Survey survey, co_await take_survey(cx, members, nodes_of(members), {kCensusPatience}));
+  const replicas::Census& census = *survey.census;
   for (const raft::Member& member : census.members.members) {
     if (census.answers.contains(member.node)) continue;
     co_return fail(Code::UNAVAILABLE, "member {} may have a copy, and {}", member.node.short_string(),
@@ -131,58 +152,68 @@ rt::Task<Result<Census>> Inspector::take_whole_census(rt::Cx& cx) {
                        ? "runs an older release; upgrade it"
                        : "does not answer; start it, or remove it with `aspen member remove --force`");
   }
-  co_return census;
-}
-
-rt::Task<Result<module::Shortfalls>> Inspector::judge(rt::Cx& cx, const Census& census) {
-  module::Shortfalls all = merge_inspections(census);
-  // Older members hide their parts, and report on their logs themselves.
-  if (!census.departure && !census.outdated.empty()) co_return all;
-  for (module::Custodian* custodian : custodians(hosting_)) {
-    ASPEN_CO_TRY(module::Shortfalls found, co_await custodian->judge(cx, census));
-    std::ranges::move(found, std::back_inserter(all));
-  }
-  co_return all;
+  co_return survey;
 }
 
 // The members answer at different moments, and a new group takes one to form. So a finding is looked at
 // again.
-rt::Task<Result<module::Shortfalls>> Inspector::check(rt::Cx& cx, DurationNs patience) {
+rt::Task<Result<Survey>> Inspector::take_settled_survey(rt::Cx& cx, DurationNs patience) {
   const TimeNs until = cx.after(patience / 2);
+  Targets targets;
   for (int look = 1;; ++look) {
     // With an old roster, the copies on a new member would count as lost.
     if (context_.peers.is_data_member(context_.identity.id())) ASPEN_CO_CHECK(co_await current_members(cx));
     const raft::Config members = hosting_.members();
-    ASPEN_CO_TRY(const Census census, co_await take_census(cx, members, nodes_of(members), {patience}));
-    ASPEN_CO_TRY(module::Shortfalls found, co_await judge(cx, census));
+    ASPEN_CO_TRY(Survey survey, co_await take_survey(cx, members, nodes_of(members), {patience}, &targets));
+    const module::Shortfalls found = health_of(survey);
     const bool lost = std::ranges::any_of(found, [](const auto& one) { return one.lost.count > 0; });
-    const bool doubtful = (lost && look == 1) || (census.complete() && look < kLooksMax && cx.now() < until);
-    if (doubtful && !std::ranges::all_of(found, is_clean)) {
-      ASPEN_CO_CHECK(co_await cx.sleep(kSettlePause));
-      continue;
-    }
-    // What a silent member knows is missing from the findings.
-    if (census.answers.size() + census.outdated.size() < members.members.size() &&
-        std::ranges::all_of(found, is_clean)) {
-      found.push_back({.kind = "member", .unchecked = true});
-    }
-    checked_at_ = cx.now();
-    co_return last_ = std::move(found);
+    const bool has_time = look < kLooksMax && cx.now() < until;
+    const bool doubtful =
+        (lost && look == 1) || (has_time && (survey.census->complete() || survey.has_lag()));
+    if (!doubtful || std::ranges::all_of(found, is_clean)) co_return survey;
+    ASPEN_CO_CHECK(co_await cx.sleep(look * kSettlePause));
   }
+}
+
+// Once it has caught up, only a snapshot counts: load and moves must not take a member out of service.
+rt::Task<Result<>> Inspector::check_caught_up(rt::Cx& cx, DurationNs patience) {
+  for (const node::Group* group : hosting_.groups().all())
+    caught_up_ &= !(group->is_voter() && group->driver().receiving());
+  if (caught_up_) co_return Result<>();
+  ASPEN_CO_TRY(const Survey survey, co_await take_settled_survey(cx, patience));
+  const auto judge = [this](const replicas::Object& one) {
+    return replicas::judge_readiness(one, context_.identity.id());
+  };
+  std::vector<std::string> waits =
+      sentences_of(survey.findings(judge), "this member has not caught up with", 1);
+  if (!survey.census->answers.contains(context_.identity.id()))
+    waits = {"this member's replicas were not checked in time"};
+  caught_up_ = waits.empty() && survey.census->complete();
+  co_return waits.empty() ? Result<>() : fail(Code::UNAVAILABLE, "{}", fmt::join(waits, "; "));
 }
 
 rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& caller, const Check& request) {
   if (const std::optional<Error> stopped = hosting_.failure())
     co_return fail(Code::UNAVAILABLE, "this member has stopped: {}", stopped->message);
-  Report report;
-  ASPEN_CO_TRY(report.shortfalls, co_await check(cx, request.patience));
+  ASPEN_CO_TRY(const Survey survey, co_await take_settled_survey(cx, request.patience));
+  const replicas::Census& census = *survey.census;
+  Report report{health_of(survey)};
+  // What a silent member knows is missing from the findings.
+  if (census.answers.size() + census.outdated.size() < census.members.members.size())
+    report.shortfalls.push_back({.kind = "member", .unchecked = true});
+  checked_at_ = cx.now();
+  last_ = report.shortfalls;
+  if (asker_.version_of(caller.node) < kVersionWithFaults)
+    std::erase_if(report.shortfalls, [](const auto& one) { return one.kind == kClientGroup; });
+  if (caller.ticket.allows(crypto::Permission::admin, {})) co_return report;
   for (module::Shortfall& one : report.shortfalls) {
-    if (one.kind == kUnavailableStore) {
-      std::erase_if(one.lacking.named,
-                    [&](const auto& store) { return !crypto::may_use_store(caller.ticket, store.name); });
-    } else if (!caller.ticket.allows(crypto::Permission::admin, {})) {
-      one.lacking.named = one.lost.named = {};
-    }
+    one.lost.named = {};
+    std::erase_if(one.lacking.named, [&](const auto& object) {
+      return std::ranges::none_of(survey.kinds, [&](const auto& kind) {
+        return one.kind == std::string(kUnavailable) + kind.first->noun &&
+               kind.first->shows(caller.ticket, object.name);
+      });
+    });
   }
   co_return report;
 }
@@ -202,7 +233,8 @@ rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& call
   Report report{.member = true, .no_quorum = lack_of_quorum(request.node, *rest, alive)};
   if (request.phase == Phase::stay || !report.no_quorum.empty()) co_return report;
   const Inspect inspect{kCensusPatience, request.node, replies.at(request.node).has_value()};
-  ASPEN_CO_TRY(Census census, co_await take_census(cx, members, alive, inspect));
+  ASPEN_CO_TRY(const Survey survey, co_await take_survey(cx, members, alive, inspect));
+  const replicas::Census& census = *survey.census;
   if (census.answers.size() + census.outdated.size() < alive.size())
     co_return fail(Code::UNAVAILABLE, "a member has stopped answering");
   if (!census.outdated.empty()) {
@@ -211,14 +243,19 @@ rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& call
   } else if (!inspect.moves) {
     report.immovable = "the member does not answer";
   }
-  census.departure->moves = report.immovable.empty();
+  std::set<NodeId> going;
   for (const raft::Member& one : members.members) {
     if (one.node == request.node ||
         (hosting_.groups().is_leaving(one.node) && !census.answers.contains(one.node)))
-      census.going.insert(one.node);
+      going.insert(one.node);
   }
-  ASPEN_CO_TRY(report.shortfalls, co_await judge(cx, census));
-  for (const auto& [node, holdings] : census.answers) report.received_bytes += holdings.received_bytes;
+  const auto judge = [&](const replicas::Object& one) {
+    return one.on_members ? replicas::judge_removal(one, {request.node, report.immovable.empty()}, going)
+                          : replicas::Verdict();
+  };
+  report.shortfalls = merge_inspections(survey.inspections, true);
+  std::ranges::move(survey.findings(judge), std::back_inserter(report.shortfalls));
+  report.received_bytes = survey.received_bytes;
   co_return report;
 }
 
@@ -233,22 +270,29 @@ rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& call
 
 rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& caller, const Recover& request) {
   ASPEN_CO_CHECK(caller.ticket.require(crypto::Permission::admin, {}));
-  ASPEN_CO_CHECK(module::check_name("log name", request.log));
-  ASPEN_CO_TRY(const Census census, co_await take_whole_census(cx));
-  for (module::Custodian* custodian : custodians(hosting_)) {
-    Recovered outcome;
-    ASPEN_CO_TRY(const bool done, co_await custodian->recover(cx, census, request.log, outcome));
-    if (!done) continue;
-    ASPEN_CO_CHECK(co_await hosting_.audit(cx, caller, "log-recover", request.log, outcome.warning));
-    co_return outcome;
-  }
-  co_return fail(Code::NOT_FOUND, "this member keeps no logs");
+  const std::string kind = request.kind.value_or("log");
+  ASPEN_CO_TRY(const Survey survey, co_await take_whole_survey(cx));
+  ASPEN_CO_TRY(const Recovery outcome, co_await recover_object(cx, hosting_, survey, kind, request.log));
+  ASPEN_CO_CHECK(co_await hosting_.audit(cx, caller, kind + "-recover", request.log, outcome.warning));
+  co_return Recovered{outcome};
+}
+
+rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& caller, const Assess& request) {
+  if (request.node) ASPEN_CO_CHECK(caller.ticket.require(crypto::Permission::admin, {}));
+  ASPEN_CO_CHECK(co_await current_members(cx));
+  ASPEN_CO_TRY(const Survey survey, co_await take_settled_survey(cx, request.patience));
+  if (!survey.census->outdated.empty())
+    co_return fail(Code::UNSUPPORTED, "member {} runs an older release",
+                   survey.census->outdated.begin()->short_string());
+  if (request.node) co_return assess_member(survey, *request.node, request.empty);
+  co_return co_await assess_domains(cx, hosting_, survey, cx.after(request.patience / 2),
+                                    caller.ticket.allows(crypto::Permission::admin, {}));
 }
 
 rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& caller, const Forget& request) {
   ASPEN_CO_CHECK(caller.ticket.require(crypto::Permission::admin, {}));
-  ASPEN_CO_TRY(const Census census, co_await take_whole_census(cx));
-  ASPEN_CO_CHECK(co_await hosting_.modules.get<ProgramGroups>().forget(cx, census, request.group));
+  ASPEN_CO_TRY(const Survey survey, co_await take_whole_survey(cx));
+  ASPEN_CO_CHECK(co_await hosting_.modules.get<ProgramGroups>().forget(cx, *survey.census, request.group));
   ASPEN_CO_CHECK(co_await hosting_.audit(cx, caller, "group-forget", std::to_string(request.group), ""));
   co_return Done{};
 }

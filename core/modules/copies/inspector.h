@@ -4,13 +4,11 @@
 #pragma once
 
 #include "core/modules/copies/asker.h"
-#include "core/modules/copies/census.h"
 #include "core/modules/copies/hosting.h"
+#include "core/modules/copies/survey.h"
 
 namespace aspen::copies {
 
-// This member's parts in all groups but the store's.
-std::vector<Part> own_parts(node::Groups& groups);
 // Returns when the group's state here is current, or for ReadKind::index, when this member is known to lead.
 rt::Task<Result<>> confirm(rt::Cx& cx, node::Group& group, raft::ReadKind kind);
 
@@ -25,9 +23,10 @@ class Inspector {
   rt::Task<Result<Reply>> answer(rt::Cx& cx, const module::Caller& caller, const Accept& request);
   rt::Task<Result<Reply>> answer(rt::Cx& cx, const module::Caller& caller, const Recover& request);
   rt::Task<Result<Reply>> answer(rt::Cx& cx, const module::Caller& caller, const Forget& request);
+  rt::Task<Result<Reply>> answer(rt::Cx& cx, const module::Caller& caller, const Assess& request);
 
-  rt::Task<Result<module::Shortfalls>> check(rt::Cx& cx, DurationNs patience);
-  // Of the last check() here.
+  rt::Task<Result<>> check_caught_up(rt::Cx& cx, DurationNs patience);
+  // Of the last Check here.
   const module::Shortfalls& last() const { return last_; }
   std::optional<TimeNs> checked_at() const { return checked_at_; }
 
@@ -35,17 +34,22 @@ class Inspector {
   // The store's members, linearizably.
   rt::Task<Result<raft::Config>> current_members(rt::Cx& cx);
   Result<> check_change(const module::Caller& caller) const;
-  rt::Task<Result<Census>> take_census(rt::Cx& cx, raft::Config members, std::set<NodeId> nodes,
-                                       Inspect request);
+  std::vector<replicas::Fault> own_faults() const;
+  using Targets = std::map<const replicas::Kind*, replicas::Targets>;
+  // With `targets`, it is one of several, and reads this member's own copy of the catalogs.
+  rt::Task<Result<Survey>> take_survey(rt::Cx& cx, raft::Config members, std::set<NodeId> nodes,
+                                       Inspect request, Targets* targets = nullptr);
   // Of all members, for what must not be decided on a part of them.
-  rt::Task<Result<Census>> take_whole_census(rt::Cx& cx);
-  rt::Task<Result<module::Shortfalls>> judge(rt::Cx& cx, const Census& census);
+  rt::Task<Result<Survey>> take_whole_survey(rt::Cx& cx);
+  // Looks again a few times while something is not healthy.
+  rt::Task<Result<Survey>> take_settled_survey(rt::Cx& cx, DurationNs patience);
 
   const module::Context context_;
   const Hosting& hosting_;
   Asker& asker_;
   module::Shortfalls last_;
   std::optional<TimeNs> checked_at_;
+  bool caught_up_ = false;
 };
 
 }  // namespace aspen::copies

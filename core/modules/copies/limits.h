@@ -9,8 +9,7 @@
 namespace aspen::copies {
 
 inline constexpr size_t kRequestsPerPeerMax = 32;
-inline constexpr size_t kKindsMax = 16;  // of objects
-inline constexpr size_t kConfigBytesMax = 64u << 10;
+inline constexpr size_t kKindsMax = 16;    // of objects
 inline constexpr size_t kLossesMax = 256;  // sentences
 inline constexpr DurationNs kRequestTime = 60 * kSecond;
 

@@ -1,5 +1,6 @@
 #include "core/modules/copies/program_groups.h"
 
+#include "core/group/program_machine.h"
 #include "core/module/disk.h"
 #include "core/modules/copies/group_archive.h"
 #include "core/rt/timeout.h"
@@ -8,58 +9,78 @@ namespace aspen::copies {
 namespace {
 
 constexpr DurationNs kRowTime = 2 * kSecond;
+constexpr DurationNs kDropPeriod = 100 * kMillisecond;
 
 Bytes group_key(uint64_t group) {
   return module::system_key(module::Area::group, fmt::format("{:016x}", group));
 }
 
-void judge_departure(const Census& census, const Standing& standing, const std::string& name,
-                     module::Shortfall& found) {
-  const NodeId& node = census.departure->node;
-  const bool votes = std::ranges::count(standing.voters, node, &Standing::Voter::node) > 0;
-  if ((!votes && standing.config.find(node) == nullptr) || !standing.can_have_majority()) return;
-  const size_t others = standing.voters.size() - (votes ? 1 : 0);
-  const size_t running = std::ranges::count_if(standing.voters, [&](const Standing::Voter& one) {
-    return one.state == Standing::State::running && one.node != node;
-  });
-  if (census.departure->moves && standing.has_running_majority() && 2 * running > others) {
-    found.lacking.add(name, "has yet to take the member out");
-  } else if (others == 0) {
-    found.lost.add(name, "has no other member; open it on one");
-  } else if (!standing.can_have_majority(census.going)) {
-    found.lost.add(name, fmt::format("would lose its quorum, with {}; open it on all its members",
-                                     standing.survivors(census.going)));
-  } else if (!standing.is_sure_of_majority(census.going)) {
-    found.lacking.add(name, "needs another member, which does not answer, for its quorum");
-  }
+node::ProgramMachine* program_of(node::Group* group) {
+  return group != nullptr ? dynamic_cast<node::ProgramMachine*>(&group->machine()) : nullptr;
 }
 
 }  // namespace
 
-module::Shortfall judge_program_groups(const Census& census, std::map<uint64_t, std::vector<NodeId>> rows) {
-  for (const auto& [node, holdings] : census.answers) {
-    for (const Part& part : holdings.parts) {
-      if (node::is_program_group(part.group) && !part.config.empty()) rows.try_emplace(part.group);
+// A program's group has no catalog entry that places it. All its members stay, but those that are leaving.
+class ProgramGroups::Departures final : public replicas::Mover {
+ public:
+  Departures(ProgramGroups& owner, uint64_t group)
+      : Mover(owner.context_, owner.hosting_.node, {.group = group}), owner_(owner) {}
+
+  rt::Task<Result<>> confirm_entry(rt::Cx& /*cx*/) override {
+    if (open_group() == nullptr) co_return fail(Code::NOT_FOUND, "the group is closed");
+    entry_.nodes.clear();
+    for (const raft::Member& member : open_group()->driver().core().config().members) {
+      if (!node_.groups()->is_leaving(member.node)) entry_.nodes.push_back(member.node);
     }
+    co_return Result<>();
   }
-  module::Shortfall found{
-      "group",
-      "restore a backup; or leave the group where it still has a part, and run `aspen group "
-      "forget`"};
-  for (const auto& [group, voters] : rows) {
-    const std::string name = std::to_string(group);
-    const Standing standing = standing_of(census, group, voters);
-    const size_t absent = standing.count(Standing::State::away) + standing.count(Standing::State::gone);
-    if (census.departure) {
-      judge_departure(census, standing, name, found);
-    } else if (!standing.can_have_majority()) {
-      found.lost.add(name, fmt::format("has lost its quorum for good, with {}", standing.survivors()));
-    } else if (absent > 0) {
-      found.lacking.add(
-          name, fmt::format("has {} of {} voters", standing.voters.size() - absent, standing.voters.size()));
+
+ private:
+  rt::Task<Result<uint64_t>> verify(rt::Cx& cx, uint64_t /*from*/) override {
+    if (program_of(open_group()) == nullptr) co_return 0;
+    const auto check = [this, index = open_group()->driver().core().log().snapshot().index]() -> Result<> {
+      ASPEN_TRY(const auto directory, owner_.hosting_.open_group_files());
+      return node::ProgramMachine::check_state(*directory, entry_.group, index);
+    };
+    ASPEN_CO_CHECK(co_await node_.groups()->on_disk(cx, check));
+    co_return 0;
+  }
+
+  ProgramGroups& owner_;
+};
+
+void ProgramGroups::leave_until(const NodeId& /*node*/, TimeNs until) {
+  leaving_until_ = std::max(leaving_until_, until);
+  leaving_.notify_one();
+}
+
+rt::Task<Result<>> ProgramGroups::drop_leaving(rt::Cx& cx) {
+  for (;;) {
+    if (cx.now() >= leaving_until_) {
+      departures_.clear();
+      ASPEN_CO_CHECK(co_await leaving_.wait(cx));
     }
+    for (const auto& [group, end] : hosting_.groups().program_log_ends()) {
+      std::shared_ptr<Departures>& one = departures_[group];
+      if (one == nullptr) one = std::make_shared<Departures>(*this, group);
+      if (co_await one->confirm_entry(cx)) (void)co_await one->move(cx);
+    }
+    ASPEN_CO_CHECK(co_await cx.sleep(kDropPeriod));
   }
-  return found;
+}
+
+std::vector<replicas::Fault> ProgramGroups::faults() const {
+  std::vector<replicas::Fault> all;
+  for (const auto& [group, one] : departures_) {
+    if (one->damage()) all.push_back(replicas::fault_of(group, *one->damage()));
+  }
+  return all;
+}
+
+uint64_t ProgramGroups::size_of(node::Group& group) {
+  const node::ProgramMachine* program = program_of(&group);
+  return group.driver().core().log_size_bytes() + (program != nullptr ? program->saved_bytes() : 0);
 }
 
 rt::Task<Result<>> ProgramGroups::start(rt::Cx& /*cx*/) {
@@ -97,6 +118,7 @@ rt::Task<Result<ProgramGroups::Rows>> ProgramGroups::read_rows(rt::Cx& cx, bool 
 rt::Task<Result<>> ProgramGroups::keep_rows(rt::Cx& cx) {
   rt::Region region(cx);
   region.spawn("listed groups", [this](rt::Cx& task) { return listed_.run(task); });
+  region.spawn("group departures", [this](rt::Cx& task) { return drop_leaving(task); });
   while (co_await cx.sleep_until(next_multiple(cx.now(), kRegisterPeriod)))
     (void)co_await try_update_rows(cx);
   co_await region.close();
@@ -141,12 +163,24 @@ rt::Task<Result<>> ProgramGroups::update_rows(rt::Cx& cx) {
   co_return Result<>();
 }
 
-rt::Task<Result<module::Shortfalls>> ProgramGroups::judge(rt::Cx& cx, const Census& census) {
-  ASPEN_CO_TRY(Rows rows, co_await read_rows(cx, !census.departure));
-  co_return module::Shortfalls{judge_program_groups(census, std::move(rows))};
+// A group may have parts before it has a row.
+rt::Task<Result<std::vector<replicas::Object>>> ProgramGroups::objects(
+    rt::Cx& cx, std::shared_ptr<const replicas::Census> census, bool stale, replicas::Targets& targets) {
+  ASPEN_CO_TRY(Rows rows, co_await read_rows(cx, stale));
+  for (const auto& [node, answer] : census->answers) {
+    for (const auto& [group, part] : answer.parts) {
+      if (owns(group) && !part.config.empty()) rows.try_emplace(group);
+    }
+  }
+  std::vector<replicas::Object> all;
+  for (const auto& [group, voters] : rows) {
+    const replicas::Entry entry{std::to_string(group), group, 0, voters};
+    all.push_back({census, entry, replicas::quorum_of(*census, entry, &targets)});
+  }
+  co_return all;
 }
 
-rt::Task<Result<>> ProgramGroups::forget(rt::Cx& cx, const Census& census, uint64_t group) {
+rt::Task<Result<>> ProgramGroups::forget(rt::Cx& cx, const replicas::Census& census, uint64_t group) {
   for (const auto& [node, holdings] : census.answers) {
     if (!node::is_program_group(group) || census.part(node, group) == nullptr) continue;
     co_return fail(Code::INVALID_ARGUMENT,
@@ -158,12 +192,17 @@ rt::Task<Result<>> ProgramGroups::forget(rt::Cx& cx, const Census& census, uint6
   co_return co_await unlist(cx, group);
 }
 
-rt::Task<Result<std::vector<module::BackedGroup>>> ProgramGroups::backed_groups(rt::Cx& cx) {
-  ASPEN_CO_TRY(const Rows rows, co_await read_rows(cx, false));
-  std::vector<module::BackedGroup> groups;
-  groups.reserve(rows.size());
-  for (const auto& [group, voters] : rows) groups.push_back({group, fmt::format("group {}", group)});
-  co_return groups;
+rt::Task<Result<std::vector<replicas::Entry>>> ProgramGroups::list(rt::Cx& cx, bool stale) {
+  ASPEN_CO_TRY(Rows rows, co_await read_rows(cx, stale));
+  // A sole member writes no rows.
+  for (const node::Group* group : hosting_.groups().all()) {
+    if (group->leads() && program_of(hosting_.groups().find(group->id())) != nullptr)
+      rows.try_emplace(group->id(), std::vector{context_.identity.id()});
+  }
+  std::vector<replicas::Entry> all;
+  for (const auto& [group, voters] : rows) all.push_back({std::to_string(group), group, 0, voters});
+  std::ranges::sort(all, {}, &replicas::Entry::name);
+  co_return all;
 }
 
 std::unique_ptr<module::Capture> ProgramGroups::capture(uint64_t group) {

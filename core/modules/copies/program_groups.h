@@ -8,8 +8,9 @@
 #pragma once
 
 #include "core/module/mirror.h"
-#include "core/modules/copies/census.h"
 #include "core/modules/copies/hosting.h"
+#include "core/modules/copies/limits.h"
+#include "core/replicas/mover.h"
 
 namespace aspen::copies {
 
@@ -24,13 +25,14 @@ struct GroupRow {
   }
 };
 
-// `rows` are the listed groups with their voters.
-module::Shortfall judge_program_groups(const Census& census, std::map<uint64_t, std::vector<NodeId>> rows);
-
-class ProgramGroups final : public module::Module, private module::Custodian {
+class ProgramGroups final : public module::Module, public replicas::Kind {
  public:
   ProgramGroups(const module::Context& context, Hosting hosting)
-      : context_(context), hosting_(std::move(hosting)) {}
+      : Kind("group",
+             "run `aspen group recover` if a replica is left; else restore a backup, or run `aspen group "
+             "forget`"),
+        context_(context),
+        hosting_(std::move(hosting)) {}
 
   rt::Task<Result<>> start(rt::Cx& cx) override;
   rt::Task<Result<>> prepare_stop(rt::Cx& cx) override { return try_update_rows(cx); }
@@ -41,7 +43,7 @@ class ProgramGroups final : public module::Module, private module::Custodian {
   rt::Task<Result<>> restore(rt::Cx& cx, const module::BackupSource& source) override;
 
   // As Copies::forget_group.
-  rt::Task<Result<>> forget(rt::Cx& cx, const Census& census, uint64_t group);
+  rt::Task<Result<>> forget(rt::Cx& cx, const replicas::Census& census, uint64_t group);
   // Lists the groups that this member has a part in. That is also done every kRegisterPeriod.
   rt::Task<Result<>> update_rows(rt::Cx& cx);
   // The same in a bounded time. A closing member calls it, or a group that it has just joined would go
@@ -54,12 +56,21 @@ class ProgramGroups final : public module::Module, private module::Custodian {
  private:
   using Rows = std::map<uint64_t, std::vector<NodeId>>;
 
-  rt::Task<Result<module::Shortfalls>> judge(rt::Cx& cx, const Census& census) override;
-  rt::Task<Result<std::vector<module::BackedGroup>>> backed_groups(rt::Cx& cx) override;
+  class Departures;
+
+  rt::Task<Result<std::vector<replicas::Entry>>> list(rt::Cx& cx, bool stale) override;
+  rt::Task<Result<std::vector<replicas::Object>>> objects(rt::Cx& cx,
+                                                          std::shared_ptr<const replicas::Census> census,
+                                                          bool stale, replicas::Targets& targets) override;
+  bool owns(raft::GroupId group) const override { return node::is_program_group(group); }
+  std::vector<replicas::Fault> faults() const override;
+  uint64_t size_of(node::Group& group) override;
+  void leave_until(const NodeId& node, TimeNs until) override;
   std::unique_ptr<module::Capture> capture(uint64_t group) override;
 
   rt::Task<Result<Rows>> read_rows(rt::Cx& cx, bool stale);
   rt::Task<Result<>> keep_rows(rt::Cx& cx);
+  rt::Task<Result<>> drop_leaving(rt::Cx& cx);
   rt::Lane& lane();
 
   const module::Context context_;
@@ -67,6 +78,9 @@ class ProgramGroups final : public module::Module, private module::Custodian {
   module::Mirror listed_{*context_.store, module::Span::prefix(module::Area::group, {}), {.local = true}};
   std::optional<rt::Join<>> keeper_;
   std::set<uint64_t> left_;  // whose rows are still to be erased
+  TimeNs leaving_until_ = 0;
+  rt::Notify leaving_;
+  std::map<uint64_t, std::shared_ptr<Departures>> departures_;  // by group, while a member is leaving
   std::unique_ptr<rt::Lane> lane_;
 };
 

@@ -11,28 +11,10 @@ namespace aspen::copies {
 
 inline constexpr codec::Bounds kSentenceBounds{.max = 4096, .count = kLossesMax, .text = true};
 
-// A member's part in a Raft group.
-struct Part {
-  uint64_t group = 0;
-  uint64_t peer = 0;
-  uint64_t term = 0;
-  uint64_t last_index = 0;
-  uint64_t last_term = 0;
-  Bytes config = {};  // the newest raft::Config, encoded; empty if it has none
-  bool running = false;
-  bool leads = false;
+// Of the subprotocol. It added Assess, Holdings::faults and Recover::kind.
+inline constexpr uint32_t kVersionWithFaults = 2;
 
-  static void fields(auto& self, auto& field) {
-    field("group", self.group);
-    field("peer", self.peer);
-    field("term", self.term, {.max = raft::kNumberMax});
-    field("last_index", self.last_index);
-    field("last_term", self.last_term);
-    field("config", self.config, {.max = kConfigBytesMax});
-    field("running", self.running);
-    field("leads", self.leads);
-  }
-};
+using replicas::Part;
 
 // What to do about a member's departure.
 enum class Phase : uint8_t {
@@ -88,9 +70,11 @@ struct Accept {
 // Answered by Recovered.
 struct Recover {
   static constexpr uint64_t kKind = 5;
-  std::string log;
+  std::string log;                      // or the name of another object
+  codec::Added<std::string> kind = {};  // absent for a log
   static void fields(auto& self, auto& field) {
     field("log", self.log, {.max = module::kNameBytesMax, .text = true});
+    field("kind", self.kind, {.max = 32, .text = true});
   }
 };
 
@@ -134,6 +118,20 @@ struct Fetch {
   }
 };
 
+// What it would cost to stop or empty a member, or without one, to lose each failure domain. Answered by
+// Assessed.
+struct Assess {
+  static constexpr uint64_t kKind = 9;
+  DurationNs patience = 0;
+  std::optional<NodeId> node = {};
+  bool empty = false;
+  static void fields(auto& self, auto& field) {
+    field("patience", self.patience, {.min = 1, .max = kPatienceMax});
+    field("node", self.node);
+    field("empty", self.empty);
+  }
+};
+
 struct Done {
   static constexpr uint64_t kKind = 16;
   static void fields(auto& /*self*/, auto& /*field*/) {}
@@ -150,10 +148,12 @@ struct Holdings {
   std::vector<Part> parts = {};
   module::Shortfalls shortfalls = {};
   uint64_t received_bytes = 0;
+  codec::Added<std::vector<replicas::Fault>> faults = {};
   static void fields(auto& self, auto& field) {
     field("parts", self.parts, {.count = 16 * limits::kGroupsMax});
     field("shortfalls", self.shortfalls, {.count = kKindsMax});
     field("received_bytes", self.received_bytes);
+    field("faults", self.faults, {.count = 16 * limits::kGroupsMax});
   }
 };
 
@@ -229,7 +229,25 @@ struct Members {
   }
 };
 
-using Request = std::variant<Inspect, Check, Vacate, Accept, Recover, Forget, Session, Fetch>;
-using Reply = std::variant<Done, Failed, Holdings, Report, Recovered, Captured, Listed, Record, Members>;
+struct Assessed {
+  static constexpr uint64_t kKind = 25;
+  struct Loss : DomainLoss {
+    static void fields(auto& self, auto& field) {
+      field("domain", self.domain, kSentenceBounds);
+      field("members", self.members, {.count = limits::kMembersMax});
+      field("costs", self.costs, kSentenceBounds);
+    }
+  };
+  std::vector<Loss> losses = {};
+  bool lasting = false;  // as in a Clearance
+  static void fields(auto& self, auto& field) {
+    field("losses", self.losses, {.count = limits::kMembersMax});
+    field("lasting", self.lasting);
+  }
+};
+
+using Request = std::variant<Inspect, Check, Vacate, Accept, Recover, Forget, Session, Fetch, Assess>;
+using Reply =
+    std::variant<Done, Failed, Holdings, Report, Recovered, Captured, Listed, Record, Members, Assessed>;
 
 }  // namespace aspen::copies

@@ -85,7 +85,7 @@ rt::Task<Result<Reply>> Sessions::hold(rt::Cx& cx, std::shared_ptr<Open> session
        cx.now() < until && std::ranges::any_of(open_groups(), drains);)
     ASPEN_CO_CHECK(co_await cx.sleep(kMillisecond));
   if (session->round != round) co_return fail(Code::UNAVAILABLE, "the backup has gone on");
-  for (Part& part : own_parts(hosting_.groups())) {
+  for (Part& part : replicas::parts_of(hosting_.groups())) {
     if (part.leads && !is_quiet(*hosting_.groups().find(part.group))) continue;
     for (module::Custodian* custodian : custodians(hosting_)) {
       if (auto capture = custodian->capture(part.group))
@@ -99,7 +99,7 @@ rt::Task<Result<Reply>> Sessions::release(rt::Cx& cx, std::shared_ptr<Open> sess
   ++session->round;
   Captured valid;
   rt::Region confirming(cx, {.deadline = cx.after(kLeadTime)});
-  for (Part& now : own_parts(hosting_.groups())) {
+  for (Part& now : replicas::parts_of(hosting_.groups())) {
     const auto held = session->held.find(now.group);
     if (held == session->held.end()) continue;
     const Part& before = held->second->part;
@@ -126,9 +126,11 @@ rt::Task<Result<Reply>> Sessions::release(rt::Cx& cx, std::shared_ptr<Open> sess
 
 rt::Task<Result<Reply>> Sessions::list(rt::Cx& cx) {
   Listed all;
-  for (module::Custodian* custodian : custodians(hosting_)) {
-    ASPEN_CO_TRY(auto groups, co_await custodian->backed_groups(cx));
-    std::ranges::move(groups, std::back_inserter(all.groups));
+  for (replicas::Kind* kind : replicas::kinds_of(hosting_.modules)) {
+    ASPEN_CO_TRY(const std::vector<replicas::Entry> entries, co_await kind->list(cx, false));
+    for (const replicas::Entry& entry : entries) {
+      if (entry.durable) all.groups.push_back({entry.group, kind->title_of(entry)});
+    }
   }
   co_return all;
 }

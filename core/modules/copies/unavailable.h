@@ -1,13 +1,18 @@
-// A named store that takes no writes, because too few of its replicas run.
-//
-// It is reported as an object that lacks copies, in a module::Shortfall of a kind of its own. An older
-// release shows that as a warning.
+// Findings that are reported as objects that lack copies, in a module::Shortfall of a kind of their own. An
+// older release shows them as warnings.
 #pragma once
 
-#include <string_view>
+#include <string>
 
 namespace aspen::copies {
 
-inline constexpr std::string_view kUnavailableStore = "unavailable store";
+// Before "store" or "log": it takes no writes, because too few of its replicas run.
+inline constexpr std::string_view kUnavailable = "unavailable ";
+// A program's Raft group in which no member takes part.
+inline constexpr std::string_view kClientGroup = "clients' group";
+
+inline std::string plain_kind(const std::string& kind) {
+  return kind.starts_with(kUnavailable) ? kind.substr(kUnavailable.size()) : kind;
+}
 
 }  // namespace aspen::copies

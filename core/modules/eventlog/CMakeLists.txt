@@ -1,2 +1,2 @@
-aspen_module(eventlog aspen_copies TEST_LINKS aspen_node
+aspen_module(eventlog aspen_replicas TEST_LINKS aspen_node
   LONG_TESTS EventLogsTest.AClientFollowsThroughTheLossOfTheLeader)

@@ -79,8 +79,8 @@ Result<> Admission::check_append(const crypto::Membership& who, Replica& log, ui
   if (in_memory(log)) {
     const std::vector<Bytes> own = who.share_prefixes(crypto::Permission::log_write);
     ShareUse use{.used = bytes, .capacity = kMemoryBytesMax};
-    for (const auto& [other, replica] : host_.replicas()) {
-      const uint64_t size = in_memory(*replica) ? replica->size() : 0;
+    for (const auto& [other, replica] : host_.by_name()) {
+      const uint64_t size = in_memory(as_log(*replica)) ? as_log(*replica).size() : 0;
       use.used += size;
       use.held += under_any(own, other) ? size : 0;
     }
@@ -88,9 +88,9 @@ Result<> Admission::check_append(const crypto::Membership& who, Replica& log, ui
   }
   for (const kv::Quota& quota : host_.hosting.quotas_over(name)) {
     uint64_t more = bytes + log.size() - stored_size(name);  // modulo 2^64
-    for (auto it = host_.replicas().lower_bound(quota.prefix);
-         it != host_.replicas().end() && it->first.starts_with(quota.prefix); ++it) {
-      Replica& other = *it->second;
+    for (auto it = host_.by_name().lower_bound(quota.prefix);
+         it != host_.by_name().end() && it->first.starts_with(quota.prefix); ++it) {
+      Replica& other = as_log(*it->second);
       if (&other != &log && other.end_as_leader())
         more += other.size() - std::min(other.size(), other.reported_size.value_or(stored_size(it->first)));
     }

@@ -1,6 +1,7 @@
 #include "core/modules/eventlog/backup.h"
 
-#include "core/modules/eventlog/replica.h"
+#include "core/modules/eventlog/host.h"
+#include "core/replicas/cut_off.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::eventlog {
@@ -33,42 +34,31 @@ rt::Task<Result<>> copy_log(rt::Cx& cx, Router& router, const Entry& entry, modu
   co_return co_await backup.write(cx, std::move(encoded.bytes));
 }
 
-rt::Task<Result<>> copy_uncaptured(rt::Cx& cx, Router& router, module::Backup& backup,
-                                   std::set<uint64_t> done) {
-  for (List wanted{.stale = backup.stale()};;) {
-    const Result<Entries> page = expect<Entries>(co_await bounded_call(cx, router, "", wanted));
-    // A cluster with an older member has no logs.
-    if (page ? page->entries.empty() : page.error().code == Code::UNSUPPORTED) co_return Result<>();
-    if (!page) co_return std::unexpected(page.error());
-    for (const Entry& entry : page->entries) {
-      wanted.after = entry.name;
-      if (entry.settings.durability == Durability::memory || done.contains(entry.id())) continue;
-      Result<> copied = co_await copy_log(cx, router, entry, backup);
-      for (int attempt = 1; !copied && copied.error().code == Code::COMPACTED && attempt < kCopyAttemptsMax;
-           ++attempt) {
-        copied = co_await copy_log(cx, router, entry, backup);
-      }
-      if (copied) backup.mark_inconsistent();
-      if (copied || copied.error().code == Code::NOT_FOUND) continue;
-      // After a lost majority the log cannot be deleted either, and must not keep the rest from being saved.
-      if (!backup.stale() || backup.broken() || cx.cancelled())
-        co_return fail(copied.error().code, "cannot back up {}: {}", title(entry.name),
-                       copied.error().message);
-      backup.omit({"log", entry.name, copied.error().message});
-    }
-  }
+rt::Task<Result<>> copy_uncaptured(rt::Cx& cx, Router& router, const Entry& entry, module::Backup& backup) {
+  Result<> copied = co_await copy_log(cx, router, entry, backup);
+  for (int attempt = 1; !copied && copied.error().code == Code::COMPACTED && attempt < kCopyAttemptsMax;
+       ++attempt)
+    copied = co_await copy_log(cx, router, entry, backup);
+  if (copied) backup.mark_inconsistent();
+  if (copied || copied.error().code == Code::NOT_FOUND) co_return Result<>();
+  // After a lost majority the log cannot be deleted either, and must not keep the rest from being saved.
+  if (!backup.stale() || backup.broken() || cx.cancelled())
+    co_return fail(copied.error().code, "cannot back up {}: {}", title(entry.name), copied.error().message);
+  backup.omit({"log", entry.name, copied.error().message});
+  co_return Result<>();
 }
 
 class LogCapture final : public module::Capture {
  public:
-  LogCapture(std::shared_ptr<Replica> replica, std::shared_ptr<const void> files)
-      : replica_(std::move(replica)), files_(std::move(files)), storage_(replica_->storage()) {
-    entry_ = codec::encode(replica_->row().entry);
-    State state = storage_->inspect([](const State& current) { return current; });
+  using ReadPages = std::function<rt::Task<Result<Pages>>(rt::Cx&, uint64_t page, uint64_t end)>;
+
+  LogCapture(const Entry& listed, Storage& storage, std::span<const raft::EntryPtr> unapplied, ReadPages read)
+      : read_(std::move(read)), entry_(codec::encode(listed)) {
+    State state = storage.inspect([](const State& current) { return current; });
     page_ = state.first_page();
     stored_end_ = state.end_page();
-    pin_ = storage_->pin(page_);
-    for (const raft::EntryPtr& entry : replica_->unapplied()) {
+    pin_ = storage.pin(page_);
+    for (const raft::EntryPtr& entry : unapplied) {
       state.applied = entry->index;
       state.term = entry->term;
       if (entry->kind == raft::EntryKind::command) state.apply(entry->data, entry->time, replayed_);
@@ -82,7 +72,7 @@ class LogCapture final : public module::Capture {
     if (!entry_.empty()) co_return std::exchange(entry_, {});
     if (page_ >= end_page_) co_return std::exchange(state_, {});
     const uint64_t end = std::min(end_page_, (page_ / kChunkPages + 1) * kChunkPages);
-    ASPEN_CO_TRY(Pages pages, co_await replica_->read_pages(cx, storage_, page_, std::min(end, stored_end_)));
+    ASPEN_CO_TRY(Pages pages, co_await read_(cx, page_, std::min(end, stored_end_)));
     for (uint64_t page = std::max(page_, stored_end_); page < end; ++page)
       pages.bytes += *replayed_.at(page - stored_end_);
     page_ = end;
@@ -90,9 +80,7 @@ class LogCapture final : public module::Capture {
   }
 
  private:
-  const std::shared_ptr<Replica> replica_;
-  const std::shared_ptr<const void> files_;
-  const Replica::StoragePtr storage_;
+  const ReadPages read_;
   Storage::Pin pin_;
   Bytes entry_;
   Bytes state_;
@@ -102,12 +90,56 @@ class LogCapture final : public module::Capture {
   uint64_t end_page_ = 0;
 };
 
+// It only reads the files, so the replica may open meanwhile.
+class ClosedLogCapture final : public module::Capture {
+ public:
+  ClosedLogCapture(Host& host, uint64_t id) : host_(host), id_(id) {}
+
+  rt::Task<Result<Bytes>> next(rt::Cx& cx) override {
+    if (opened_ == nullptr) {
+      ASPEN_CO_TRY(const raft::Durable log,
+                   co_await host_.node.groups()->read_closed(cx, kFirstLogGroup + id_));
+      ASPEN_CO_CHECK(co_await host_.reads->run(cx, [&] { return open(log); }));
+    }
+    co_return co_await opened_->next(cx);
+  }
+
+ private:
+  Result<> open(const raft::Durable& log) {
+    ASPEN_TRY(auto folder, host_.context.disk->open_files(kFolder));
+    ASPEN_TRY(auto files, Files::open(std::move(folder), id_));
+    ASPEN_TRY(const Files::Checkpoint found, files->read_checkpoint());
+    if (!found.state || found.state->applied < log.snapshot.index)
+      return fail(Code::CORRUPT, "the checkpoint of a log is damaged or missing");
+    const State& state = *found.state;
+    std::span<const raft::EntryPtr> rest = log.entries;
+    const size_t applied = state.applied - log.snapshot.index;
+    // After a crash while a snapshot was installed, the Raft log is still the one before it.
+    const bool continues = applied == 0 || (applied <= rest.size() && rest[applied - 1]->term == state.term);
+    rest = rest.subspan(continues ? applied : rest.size());
+    Entry entry;  // a restore reads no other field
+    entry.geometry = state.geometry;
+    entry.settings = state.settings;
+    storage_ = std::make_shared<Storage>(std::move(files), state, nullptr);
+    opened_ =
+        std::make_unique<LogCapture>(entry, *storage_, rest, [this](rt::Cx& cx, uint64_t page, uint64_t end) {
+          return host_.reads->run(cx, [this, page, end] { return storage_->read_pages(page, end); });
+        });
+    return {};
+  }
+
+  Host& host_;
+  const uint64_t id_;
+  std::shared_ptr<Storage> storage_;
+  std::unique_ptr<LogCapture> opened_;
+};
+
 class LogReferences final : public module::References {
  public:
   Result<> row(BytesView key, BytesView value, WallNs /*time*/) override {
     if (!key.starts_with(static_cast<char>(module::Area::event_log))) return {};
-    ASPEN_TRY(Entry entry, codec::decode<Entry>(value, "catalog entry of a log"));
-    if (entry.settings.durability != Durability::memory) missing_[entry.id()] = std::move(entry.name);
+    ASPEN_TRY(const Entry entry, codec::decode<Entry>(value, "catalog entry of a log"));
+    if (entry.settings.durability != Durability::memory) listed_[entry.id()] = entry;
     return {};
   }
 
@@ -115,19 +147,23 @@ class LogReferences final : public module::References {
     if (wire::Reader(bytes).begin() != State::kKind) return {};
     ASPEN_TRY(const State state, codec::decode<State>(bytes, "state of a log"));
     if (!state.is_consistent()) return fail(Code::CORRUPT, "the state of a log contradicts itself");
-    missing_.erase(state.geometry.id);
+    saved_.insert(state.geometry.id);
     return {};
   }
 
   std::vector<module::Omission> missing() const override {
     std::vector<module::Omission> all;
-    all.reserve(missing_.size());
-    for (const auto& [id, name] : missing_) all.push_back({"log", name});
+    for (const auto& [id, entry] : listed_) {
+      if (!saved_.contains(id)) all.push_back({"log", entry.name});
+    }
     return all;
   }
 
+  const std::map<uint64_t, Entry>& listed() const { return listed_; }
+
  private:
-  std::map<uint64_t, std::string> missing_;
+  std::map<uint64_t, Entry> listed_;  // the durable logs, by id
+  std::set<uint64_t> saved_;
 };
 
 // A log's records may break off, and begin again.
@@ -164,25 +200,37 @@ class Restorer {
 
 std::unique_ptr<module::Capture> capture_log(std::shared_ptr<Replica> replica,
                                              std::shared_ptr<const void> files) {
-  return std::make_unique<LogCapture>(std::move(replica), std::move(files));
+  const auto read = [replica, storage = replica->storage(), files = std::move(files)](
+                        rt::Cx& cx, uint64_t page, uint64_t end) {
+    return replica->read_pages(cx, storage, page, end);
+  };
+  return std::make_unique<LogCapture>(replica->row().entry, *replica->storage(), replica->unapplied(), read);
+}
+
+std::unique_ptr<module::Capture> capture_closed_log(Host& host, uint64_t group) {
+  if (!host.owns(group) || !replicas::is_cut_off(host.node, host.context.peers)) return nullptr;
+  return std::make_unique<ClosedLogCapture>(host, group - kFirstLogGroup);
 }
 
 std::unique_ptr<module::References> make_log_references() {
   return std::make_unique<LogReferences>();
 }
 
+// The backup's own catalog decides, because a member without a quorum serves an older one.
 rt::Task<Result<>> back_up_logs(rt::Cx& cx, Router& router, module::Backup& backup) {
-  std::set<uint64_t> done;
-  bool complete = backup.complete();
-  for (const uint64_t group : backup.captured()) {
-    if (node::is_program_group(group) || node::is_named_store_group(group)) continue;
-    const Result<> copied = co_await backup.copy(cx, group);
-    if (!copied && (!backup.stale() || backup.broken() || cx.cancelled()))
-      co_return fail(copied.error().code, "cannot back up the logs: {}", copied.error().message);
-    if (copied) done.insert(group - kFirstLogGroup);
-    complete &= copied.has_value();
+  const std::vector<uint64_t> captured = backup.captured();
+  for (const auto& [id, entry] : dynamic_cast<const LogReferences&>(backup.references()).listed()) {
+    if (std::ranges::count(captured, kFirstLogGroup + id) > 0) {
+      const Result<> copied = co_await backup.copy(cx, kFirstLogGroup + id);
+      if (copied) continue;
+      if (!backup.stale() || backup.broken() || cx.cancelled())
+        co_return fail(copied.error().code, "cannot back up the logs: {}", copied.error().message);
+    } else if (backup.complete()) {
+      continue;  // it was deleted meanwhile
+    }
+    ASPEN_CO_CHECK(co_await copy_uncaptured(cx, router, entry, backup));
   }
-  co_return complete ? Result<>() : co_await copy_uncaptured(cx, router, backup, std::move(done));
+  co_return Result<>();
 }
 
 rt::Task<Result<>> restore_logs(rt::Cx& cx, module::Disk& disk, rt::Lane& lane,

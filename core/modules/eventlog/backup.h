@@ -11,12 +11,17 @@
 
 namespace aspen::eventlog {
 
+class Host;
 class Replica;
 
 // Of its state at the end of its Raft log. `files` keeps them from being discarded. Requires: the replica is
 // open.
 std::unique_ptr<module::Capture> capture_log(std::shared_ptr<Replica> replica,
                                              std::shared_ptr<const void> files);
+
+// The same for a replica that is newer than what its member has applied of the catalog. Null unless the group
+// is a log's, and the member is cut off from the default store's quorum.
+std::unique_ptr<module::Capture> capture_closed_log(Host& host, uint64_t group);
 
 // A stale backup leaves out a log that cannot be copied, which is then restored empty.
 // Errors: DEADLINE_EXCEEDED or UNAVAILABLE for a log that cannot be reached; CORRUPT; those of the backup.

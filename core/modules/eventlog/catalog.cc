@@ -18,23 +18,10 @@ Result<> add_row(Rows& rows, const kv::Record& record) {
 
 }  // namespace
 
-Result<Rows> rows_of(const module::Mirror& mirror) {
-  Rows found{{}, mirror.revision()};
-  for (const auto& [key, record] : mirror.rows()) ASPEN_CHECK(add_row(found, record));
-  return found;
-}
-
 rt::Task<Result<Rows>> Catalog::find(rt::Cx& cx, std::string name) {
   ASPEN_CO_TRY(const kv::GetReply reply, co_await store_.get(cx, {key_of(name)}));
   Rows found{{}, reply.revision};
   if (reply.record) ASPEN_CO_CHECK(add_row(found, *reply.record));
-  co_return found;
-}
-
-rt::Task<Result<Rows>> Catalog::list(rt::Cx& cx, bool stale) {
-  ASPEN_CO_TRY(const kv::RangeReply all, co_await module::read_span(cx, store_, all_logs(), stale));
-  Rows found{{}, all.revision};
-  for (const kv::KeyRecord& one : all.entries) ASPEN_CO_CHECK(add_row(found, one.record));
   co_return found;
 }
 

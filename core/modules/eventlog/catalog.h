@@ -28,16 +28,12 @@ inline Bytes size_key(BytesView name) {
   return module::system_key(module::Area::log_use, name);
 }
 
-// Errors: PROTOCOL.
-Result<Rows> rows_of(const module::Mirror& mirror);
-
 class Catalog {
  public:
   explicit Catalog(module::SystemStore& store) : store_(store) {}
 
   // At most one row.
   rt::Task<Result<Rows>> find(rt::Cx& cx, std::string name);
-  rt::Task<Result<Rows>> list(rt::Cx& cx, bool stale);
   // The first kListPage rows after that name which are `wanted`.
   rt::Task<Result<Rows>> page(rt::Cx& cx, std::string after, bool stale,
                               std::function<bool(std::string_view name)> wanted);

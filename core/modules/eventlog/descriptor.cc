@@ -1,10 +1,10 @@
 #include "core/kv_service/data_member.h"
 #include "core/kv_service/replica.h"
-#include "core/module/placed.h"
 #include "core/module/wiring.h"
 #include "core/modules/eventlog/admission.h"
 #include "core/modules/eventlog/backup.h"
 #include "core/modules/eventlog/hosting.h"
+#include "core/modules/eventlog/verify.h"
 
 namespace aspen::eventlog {
 namespace {
@@ -67,11 +67,7 @@ module::Made make_module(const module::Wiring& wiring) {
   const size_t segment_bytes = node.options().journal_segment_bytes;
   return make_event_logs(
       wiring.context,
-      {.placer = [&node]() -> module::Placer& { return node.modules().get<module::Placer>(); },
-       .groups = [&node]() -> node::Groups& { return *node.groups(); },
-       .journal_groups = [&node] { return node.logs()->writer().logs().groups(); },
-       .members = [&node]() -> const raft::Config& { return node.roster(); },
-       .incarnation = [&node] { return node.incarnation(); },
+      {.node = node,
        .quotas_over =
            [&node](BytesView name) {
              return node.replica() != nullptr ? node.replica()->quotas_over(name)
@@ -83,7 +79,6 @@ module::Made make_module(const module::Wiring& wiring) {
                                               : node.data_member()->log_use(key);
            },
        .allow_all_logs = [&node](bool raise) { return allow_all_logs(node.replica(), raise); },
-       .log_entries_max = node.options().log_entries_max,
        .small_files = segment_bytes > 0 && segment_bytes < (1U << 20U)});
 }
 
@@ -93,6 +88,7 @@ extern constexpr module::Descriptor kModule{.name = "event_logs",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .metrics = kMetrics,
-                                            .references = make_log_references};
+                                            .references = make_log_references,
+                                            .verifier = make_log_verifier};
 
 }  // namespace aspen::eventlog

@@ -89,6 +89,7 @@ class Logs final : public EventLogs {
 
   rt::Task<Result<>> stop(rt::Cx& /*cx*/) override {
     region_->cancel({rt::CancelKind::shutdown, "the node is closing"});
+    if (host_) co_await host_->stop();
     co_await region_->close();
     co_return Result<>();
   }
@@ -100,7 +101,7 @@ class Logs final : public EventLogs {
     return counters;
   }
 
-  module::Custodian* custodian() override { return host_ ? &host_->custody : nullptr; }
+  module::Custodian* custodian() override { return host_ ? &*host_ : nullptr; }
 
   rt::Task<Result<>> back_up(rt::Cx& cx, module::Backup& backup) override {
     return back_up_logs(cx, *router_, backup);

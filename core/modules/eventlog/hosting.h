@@ -6,28 +6,19 @@
 #include "core/raft/types.h"
 
 namespace aspen::module {
-class Placer;
-}
-
-namespace aspen::node {
-class Groups;
+class Host;
 }
 
 namespace aspen::eventlog {
 
 // The functions work from Module::start() on, and are not called on a client.
 struct Hosting {
-  std::function<module::Placer&()> placer;
-  std::function<node::Groups&()> groups;
-  std::function<std::vector<raft::GroupId>()> journal_groups;  // with a Raft log here; waits for the journal
-  std::function<const raft::Config&()> members;                // of the store
-  std::function<raft::PeerId()> incarnation;                   // this node's among them
+  module::Host& node;
   std::function<std::vector<kv::Quota>(BytesView name)> quotas_over;  // as node::Replica's
   std::function<Bytes(Bytes key)> local_row;  // of the system keyspace, from the same state; empty: none
   // Whether the cluster version allows kLogsMax logs. With `raise` as node::ClusterVersion::require.
   std::function<Result<>(bool raise)> allow_all_logs;
-  size_t log_entries_max = 0;  // as NodeOptions say
-  bool small_files = false;    // new logs get tiny pages and segments, so that tests cross many
+  bool small_files = false;  // new logs get tiny pages and segments, so that tests cross many
 };
 
 std::unique_ptr<EventLogs> make_event_logs(const module::Context& context, Hosting hosting);

@@ -1,4 +1,4 @@
-// Opening, watching and discarding a replica.
+// Opening and watching a replica.
 #include "core/modules/eventlog/replica.h"
 
 #include "core/base/log.h"
@@ -13,7 +13,6 @@ namespace {
 constexpr DurationNs kWatchPeriod = 100 * kMillisecond;
 constexpr DurationNs kCampaignPeriod = 5 * kMillisecond;  // of the first founder, while the others open
 constexpr DurationNs kCampaignTime = 500 * kMillisecond;
-constexpr DurationNs kReopenPauseMax = 8 * kSecond;
 constexpr DurationNs kLeaveTime = 3 * kSecond;
 constexpr size_t kWriteAtBytes = 256u << 10;
 
@@ -30,10 +29,10 @@ Result<Opening> open_files(std::unique_ptr<Files> files, const Entry& entry, boo
     if (founds) ASPEN_CHECK(files->mark_left());
     ASPEN_TRY(files, Files::open(std::make_shared<journal::VolatileDirectory>(), entry.id()));
   }
-  if (anew && !founds && entry.nodes.size() == 1 && files->has_pages()) {
+  if (anew && !founds && files->has_pages()) {
     return fail(Code::CORRUPT,
-                "its only replica has lost its journal; the pages are kept in {}/. Run `aspen log recover`, "
-                "or restore a backup",
+                "it has lost its journal; the pages are kept in {}/. If it is the only replica, run `aspen "
+                "log recover`, or restore a backup",
                 kFolder);
   }
   if (anew && !founds) ASPEN_CHECK(files->erase(false));
@@ -61,16 +60,16 @@ Result<Opening> open_files(std::unique_ptr<Files> files, const Entry& entry, boo
 
 }  // namespace
 
-Replica::Replica(Host& host, Row row) : host_(host), row_(std::move(row)), group_id_(kFirstLogGroup + id()) {}
+Replica::Replica(Host& host, const replicas::Entry& entry)
+    : replicas::Replica(host, entry), host_(host), row_(row_of(entry)), group_id_(entry.group) {}
 
 node::Group* Replica::group() {
-  node::Group* group = host_.hosting.groups().find(group_id_);
+  node::Group* group = node_.groups()->find(group_id_);
   return group != nullptr && &group->machine() == machine_ ? group : nullptr;
 }
 
-void Replica::update(const Row& row) {
-  if (row.revision <= row_.revision) return;
-  row_ = row;
+void Replica::on_update() {
+  row_ = row_of(entry_);
   nudge();
 }
 
@@ -84,15 +83,9 @@ void Replica::nudge() {
   upkeep_.notify_one();
 }
 
-void Replica::retire() {
-  retired_ = true;
-  work_.notify_one();
-}
-
 std::optional<Mark> Replica::end_as_leader() {
   node::Group* open = group();
-  if (open == nullptr || reopens_ || open->driver().failure() || !open->leads() ||
-      !open->driver().core().reigns())
+  if (open == nullptr || open->driver().failure() || !open->leads() || !open->driver().core().reigns())
     return std::nullopt;
   return storage_->inspect([](const State& state) { return state.tail.end; });
 }
@@ -129,114 +122,71 @@ bool Replica::is_beyond_repair() {
                              [&](uint64_t page) { return page >= first && beyond_repair_.contains(page); });
 }
 
-bool Replica::has_only_pages() {
-  return group() == nullptr && failure_ && failure_->code == Code::CORRUPT;
-}
-
-void Replica::reopen(raft::Term term) {
-  seize_in_ = term;
-  reopens_ = true;
-  work_.notify_one();
-}
-
 bool Replica::is_sealed() {
   return group() != nullptr && storage_->inspect([](const State& state) { return state.sealed; });
 }
 
-rt::Task<Result<>> Replica::run(rt::Cx& cx) {
-  bool handed_over = false;
-  for (rt::Backoff pause(kWatchPeriod, kReopenPauseMax); !retired_; pause.next()) {
-    const TimeNs began = cx.now();
-    const Result<> ended = co_await take_part(cx);
-    ASPEN_CO_CHECK(cx.checkpoint());
-    if (retired_) break;
-    if (reopens_) continue;
-    const Error& error = ended.error();
-    const bool removed = error.code == Code::NOT_A_MEMBER;
-    if (!removed && (!failure_ || failure_->code != error.code)) {
-      log(LogLevel::error, "the replica of {} has stopped: {}", title(name()), error.to_string());
-    }
-    failure_ = error;
-    bool discards = durability() == Durability::memory;
-    bool damaged = !discards && error.code == Code::CORRUPT;
-    if (damaged) {
-      // After a failed write the journal can look damaged until a restart, and could not take a new replica.
-      node::Groups& groups = host_.hosting.groups();
-      damaged = (co_await host_.writes->run(cx, [&groups] { return groups.sync_journal(); })).has_value();
-    }
-    if (damaged || (removed && !discards)) {
-      // A replica that has only lost its unsynced entries can catch up with a new leader.
-      const bool hand_over = !removed && durability() == Durability::interval && !handed_over;
-      const auto leave = [&](rt::Cx& task) {
-        return host_.router.call(task, name(), Leave{id(), hand_over});
-      };
-      if (co_await rt::timeout(cx, kLeaveTime, leave)) (hand_over ? handed_over : discards) = true;
-    }
-    if (discards && co_await host_.discard(cx, id(), false)) {
-      if (!removed) {
-        ++host_.counts.replicas_rebuilt;
-        log(LogLevel::warn, "the replica of {} is discarded, and will be copied from the others",
-            title(name()));
-      }
-      co_return Result<>();
-    }
-    if (cx.now() - began > 2 * kReopenPauseMax) pause.reset();
-    for (const TimeNs until = cx.after(pause.peek()); cx.now() < until && !reopens_;)
-      ASPEN_CO_CHECK(co_await cx.sleep_until(std::min(until, cx.after(kWatchPeriod))));
-  }
-  co_return co_await host_.discard(cx, id(), true);
+rt::Task<Result<>> Replica::forbid_founding(rt::Cx& cx) {
+  return host_.with_files(cx, id(), &Files::mark_left);
 }
 
-// Ends without an error when the replica is retired, or is to open again.
-rt::Task<Result<>> Replica::take_part(rt::Cx& cx) {
+rt::Task<Result<>> Replica::serve(rt::Cx& cx, node::GroupSpec spec) {
   signals_ = std::make_shared<MachineSignals>([this] { on_applied(); }, [this] { nudge(); });
   opened_.reset();
-  reopens_ = false;
   rt::Region tasks(cx);
-  tasks.spawn("open log", [this](rt::Cx& task) -> rt::Task<Result<>> {
-    opened_ = co_await open(task);
+  tasks.spawn("open log", [&](rt::Cx& task) -> rt::Task<Result<>> {
+    opened_ = co_await open(task, std::move(spec));
     work_.notify_one();
     co_return Result<>();
   });
   tasks.spawn("log upkeep", [this](rt::Cx& task) { return keep_up(task); });
-  const Result<> ended = co_await watch(cx);
+  Result<> ended = co_await watch(cx);
   tasks.cancel({rt::CancelKind::user, "the replica is closing"});
   co_await tasks.close();
   signals_->applied = signals_->woken = [] {};
-  if (group() != nullptr) (void)co_await host_.hosting.groups().close(cx, group_id_);
+  // A replica that has only lost its unsynced entries can catch up with a new leader.
+  if (ended.error().code == Code::CORRUPT && durability() == Durability::interval && !changed_leader_ &&
+      group() != nullptr) {
+    const auto ask = [this](rt::Cx& task) { return host_.router.call(task, name(), Leave{id(), true}); };
+    changed_leader_ = (co_await rt::timeout(cx, kLeaveTime, ask)).has_value();
+    ended.error().code = Code::UNAVAILABLE;
+  }
+  co_return ended;
+}
+
+rt::Task<Result<>> Replica::close(rt::Cx& cx) {
+  if (group() != nullptr) (void)co_await node_.groups()->close(cx, group_id_);
   machine_ = nullptr;
   storage_ = nullptr;
   export_pin_ = nullptr;
   sync_due_ = kNever;  // closing the group has synced the journal
   changed_.notify_all();
-  co_return ended;
+  co_return Result<>();
 }
 
-rt::Task<Result<>> Replica::open(rt::Cx& cx) {
+rt::Task<Result<>> Replica::open(rt::Cx& cx, node::GroupSpec spec) {
   ASPEN_CO_CHECK(co_await host_.open_folder(cx));
   const Entry entry = row_.entry;
-  ASPEN_CO_TRY(const raft::Config founders, raft::decode_config(entry.founders));
-  const raft::Member* self = founders.find(host_.hosting.incarnation());
-  node::Groups& groups = host_.hosting.groups();
-  node::GroupSpec spec{.id = group_id_,
-                       .log_entries_max = host_.hosting.log_entries_max > 0 ? host_.hosting.log_entries_max
-                                                                            : kRaftLogEntriesMax,
-                       .log_bytes_max = kRaftLogBytesMax,
-                       .first_peer = [this] { return founder_; },
-                       .lazy_sync = durability() == Durability::interval,
-                       .in_memory = durability() == Durability::memory,
-                       .seize_in = seize_in_,
-                       .on_wake = [signals = signals_] { signals->woken(); }};
+  const raft::PeerId self = node_.incarnation();
+  const bool founder = entry_.founders.find(self) != nullptr;
+  node::Groups& groups = *node_.groups();
+  spec.log_entries_max =
+      node_.options().log_entries_max > 0 ? node_.options().log_entries_max : kRaftLogEntriesMax;
+  spec.log_bytes_max = kRaftLogBytesMax;
+  spec.first_peer = [this] { return founder_; };
+  spec.lazy_sync = durability() == Durability::interval;
+  spec.in_memory = durability() == Durability::memory;
+  spec.on_wake = [signals = signals_] { signals->woken(); };
   const Host::OpenFiles open_own_files = host_.files_of(id());
   spec.make = [&, signals = signals_,
                lazy = spec.lazy_sync](bool anew) -> Result<std::unique_ptr<raft::StateMachine>> {
     ASPEN_TRY(std::unique_ptr<Files> files, open_own_files());
-    ASPEN_TRY(Opening opening, open_files(std::move(files), entry, self != nullptr, anew));
+    ASPEN_TRY(Opening opening, open_files(std::move(files), entry, founder, anew));
     std::function<Result<>()> sync_journal;
     if (lazy) sync_journal = [&groups] { return groups.sync_journal(); };
     storage_ = std::make_shared<Storage>(std::move(opening.files), std::move(opening.state),
                                          std::move(sync_journal));
-    founder_ = opening.founds ? self->peer : raft::kNobody;
+    founder_ = opening.founds ? self : raft::kNobody;
     std::unique_ptr<raft::StateMachine> machine = make_machine(storage_, signals);
     machine_ = machine.get();
     return machine;
@@ -271,7 +221,7 @@ void Replica::check_space() {
 rt::Task<Result<>> Replica::watch(rt::Cx& cx) {
   rt::Timer timer(cx.executor(), [this] { work_.notify_one(); });
   const bool is_first = std::ranges::find(row_.entry.nodes, host_.self()) == row_.entry.nodes.begin();
-  for (TimeNs opened_at = kNever; !retired_ && !reopens_;) {
+  for (TimeNs opened_at = kNever;;) {
     if (opened_ && !*opened_) co_return *opened_;
     node::Group* open = group();
     if (open == nullptr && opened_) co_return fail(Code::UNAVAILABLE, "its group was closed");
@@ -282,7 +232,6 @@ rt::Task<Result<>> Replica::watch(rt::Cx& cx) {
                   open->leader() == nullptr;
       if (const std::optional<Error>& failure = open->driver().failure()) co_return std::unexpected(*failure);
       if (opened_) failure_.reset();
-      if (open->leads()) seize_in_ = 0;
       if (campaigns) open->driver().campaign_early();
       if (!open->leads()) changed_.notify_all();
       ASPEN_CO_CHECK(co_await tend_disk(cx, storage_));
@@ -291,7 +240,6 @@ rt::Task<Result<>> Replica::watch(rt::Cx& cx) {
     timer.arm(std::min(sync_due_, is_quiet() ? kNever : next));
     ASPEN_CO_CHECK(co_await work_.wait(cx));
   }
-  co_return Result<>();
 }
 
 rt::Task<Result<>> Replica::tend_disk(rt::Cx& cx, StoragePtr storage) {
@@ -306,7 +254,7 @@ rt::Task<Result<>> Replica::tend_disk(rt::Cx& cx, StoragePtr storage) {
   Result<> done;
   if (cx.now() >= sync_due_) {
     sync_due_ = kNever;
-    node::Groups& groups = host_.hosting.groups();
+    node::Groups& groups = *node_.groups();
     done = co_await host_.writes->run(cx, [&groups] { return groups.sync_journal(); });
   }
   if (done && storage->wants_checkpoint() && cx.now() >= checkpoint_after_) {
@@ -335,9 +283,7 @@ rt::Task<Result<>> Replica::scrub(rt::Cx& cx) {
 void Replica::report(module::Counters& counters) {
   ++counters["replicas"];
   node::Group* open = group();
-  const bool votes = open != nullptr && open->is_voter();
-  if (!votes) ++counters[failure_ ? "replicas_stopped" : "replicas_joining"];
-  if (votes && open->leader() == nullptr) ++counters["replicas_leaderless"];
+  replicas::Replica::report(counters);
   if (open == nullptr) return;
   counters["damaged_pages"] += storage_->damaged().size();
   if (open->quiet()) ++counters["replicas_quiet"];
@@ -346,7 +292,6 @@ void Replica::report(module::Counters& counters) {
     counters[module::series("bytes", "log", name())] = state.tail.end.position - state.base.position;
   });
   if (!open->leads()) return;
-  ++counters["leading"];
   const raft::Status status = open->driver().status();
   const auto is_current = [&](const NodeId& node) {
     const raft::Member* member = status.config.find(node);

@@ -1,34 +1,28 @@
 // A member's part in one log: its Raft group, its storage, and the leader's duties.
-//
-// Founding. The catalog entry names the first members with their incarnations in the store's group, and each
-// of them starts from the same snapshot. So a new log needs only a majority of them, and a member whose disk
-// was wiped, which has another incarnation, joins as a learner instead.
-//
-// Repair. A damaged page is fetched from another replica. A replica that cannot be used at all asks the
-// leader to remove it from the group, and only then discards its files and joins again.
+// A damaged page is fetched from another replica.
 //
 // Thread safety: none; the engine thread.
 #pragma once
 
 #include <atomic>
 
-#include "core/group/groups.h"
-#include "core/module/placed.h"
 #include "core/modules/eventlog/catalog.h"
 #include "core/modules/eventlog/hosting.h"
 #include "core/modules/eventlog/machine.h"
 #include "core/modules/eventlog/router.h"
+#include "core/replicas/replica.h"
 
 namespace aspen::eventlog {
 
 class Host;
 
-class Replica {
- public:
-  Replica(Host& host, Row row);
+// Requires: it is the entry of a log.
+Row row_of(const replicas::Entry& entry);
 
-  // Takes part until the replica is discarded, or the task is cancelled.
-  rt::Task<Result<>> run(rt::Cx& cx);
+class Replica final : public replicas::Replica {
+ public:
+  Replica(Host& host, const replicas::Entry& entry);
+
   // In replica_requests.cc.
   rt::Task<Result<Reply>> handle(rt::Cx& cx, const module::Caller& caller, const Request& request);
   rt::Task<Result<>> scrub(rt::Cx& cx);
@@ -37,25 +31,20 @@ class Replica {
 
   const Row& row() const { return row_; }
   uint64_t id() const { return row_.entry.id(); }
-  // Ignores an older row.
-  void update(const Row& row);
-  // The log no longer exists.
-  void retire();
   bool is_sealed();
   bool wants_scrub(TimeNs now) { return now >= scrub_after_ && group() != nullptr; }
-  void report(module::Counters& counters);
+  void report(module::Counters& counters) override;
 
   using StoragePtr = std::shared_ptr<Storage>;
   // Null while it is not open.
   StoragePtr storage() { return group() != nullptr ? storage_ : nullptr; }
   // Nothing unless it leads, and has applied what its predecessors committed.
   std::optional<Mark> end_as_leader();
-  uint64_t received_bytes() { return group() != nullptr ? storage_->received_bytes.load() : 0; }
+  uint64_t received_bytes() override { return group() != nullptr ? storage_->received_bytes.load() : 0; }
   // At most kChunkPages, also after the replica has closed. Damaged ones are repaired first.
   rt::Task<Result<Pages>> read_pages(rt::Cx& cx, StoragePtr storage, uint64_t page, uint64_t end_page);
 
-  // Nothing while it is not open.
-  std::optional<module::PlacedGroups::Held> held();
+  uint64_t stored_bytes() override;
   // Of its records, with those that it has proposed.
   uint64_t size();
   std::optional<uint64_t> reported_size;  // to the store, by this leader (admission.h)
@@ -67,20 +56,17 @@ class Replica {
   // A page that it needs has no intact copy on any replica.
   bool is_beyond_repair();
 
-  // It cannot open, because it has no Raft log.
-  bool has_only_pages();
-  // Opens it again at once; with a `term`, as the group's only voter (GroupSpec::seize_in).
-  void reopen(raft::Term term);
-
  private:
-  // Null while it is not open. Do not keep it across a suspension; `storage_` may be used only while it is
-  // there.
-  node::Group* group();
+  // `storage_` may be used only while it is there.
+  node::Group* group() override;
   Durability durability() const { return row_.entry.first_settings.durability; }
   const std::string& name() const { return row_.entry.name; }
 
-  rt::Task<Result<>> take_part(rt::Cx& cx);
-  rt::Task<Result<>> open(rt::Cx& cx);
+  rt::Task<Result<>> serve(rt::Cx& cx, node::GroupSpec spec) override;
+  rt::Task<Result<>> close(rt::Cx& cx) override;
+  rt::Task<Result<>> forbid_founding(rt::Cx& cx) override;
+  void on_update() override;
+  rt::Task<Result<>> open(rt::Cx& cx, node::GroupSpec spec);
   void on_applied();
   // Also while it waits for its turn to open.
   bool is_quiet();
@@ -90,14 +76,11 @@ class Replica {
 
   // In replica_upkeep.cc.
   rt::Task<Result<>> keep_up(rt::Cx& cx);
-  // It leads, the entry's members vote, and another is still to be removed.
-  bool is_moving();
   rt::Task<Result<>> keep_up_once(rt::Cx& cx);
   rt::Task<Result<>> repair(rt::Cx& cx, StoragePtr storage, uint64_t page);
   rt::Task<Result<>> apply_retention(rt::Cx& cx);
-  rt::Task<Result<>> place(rt::Cx& cx);
-  // Goes on checking and repairing all pages here. True at the end.
-  rt::Task<Result<bool>> verify_pages(rt::Cx& cx);
+  rt::Task<Result<>> update_entry(rt::Cx& cx);
+  rt::Task<Result<uint64_t>> verify(rt::Cx& cx, uint64_t from) override;
   rt::Task<Result<bool>> is_lost(rt::Cx& cx);
 
   // In replica_requests.cc.
@@ -119,10 +102,7 @@ class Replica {
   Row row_;
   const raft::GroupId group_id_;
   uint64_t proposed_bytes_ = 0;
-  bool retired_ = false;
-  bool reopens_ = false;
-  raft::Term seize_in_ = 0;       // for the next opening
-  std::optional<Error> failure_;  // why it last stopped, until it has opened again
+  bool changed_leader_ = false;  // once, after a power cut
 
   // Of one opening. A worker thread sets the first three, `machine_` last.
   StoragePtr storage_;
@@ -140,11 +120,14 @@ class Replica {
   TimeNs repair_after_ = 0;
   TimeNs scrub_after_ = 0;
   uint64_t scrub_page_ = 0;
-  uint64_t verify_page_ = 0;
   std::set<uint64_t> beyond_repair_;
   WallNs oldest_time_ = 0;  // no record that is kept is older
   Storage::Pin export_pin_;
   TimeNs export_until_ = 0;
 };
+
+inline Replica& as_log(replicas::Replica& replica) {
+  return static_cast<Replica&>(replica);
+}
 
 }  // namespace aspen::eventlog

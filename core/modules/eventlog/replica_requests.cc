@@ -1,4 +1,5 @@
 // How a replica answers requests. The leader serves all that programs ask.
+#include "core/module/tasks.h"
 #include "core/modules/eventlog/host.h"
 
 namespace aspen::eventlog {
@@ -8,6 +9,7 @@ namespace {
 
 constexpr int kRepairsPerReadMax = 512;
 constexpr DurationNs kExportPinTime = 30 * kSecond;
+constexpr DurationNs kEntryTime = 300 * kMillisecond;  // after that the upkeep does it
 
 // For an answer of the driver, which may come after the task has gone.
 template <typename T>
@@ -74,7 +76,8 @@ Redirect Replica::redirect() {
 
 Result<node::Group*> Replica::leading() {
   node::Group* open = group();
-  if (open != nullptr && open->leads() && !open->driver().failure() && !retired_ && !is_sealed()) return open;
+  if (open != nullptr && open->leads() && !open->driver().failure() && !is_retired() && !is_sealed())
+    return open;
   return fail(Code::NOT_LEADER, "member {} no longer leads {}", host_.self().short_string(), title(name()));
 }
 
@@ -185,6 +188,10 @@ rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const module::Caller& caller,
   ASPEN_CO_TRY(const Bytes reply, std::move(proposed));
   if (reply.empty()) co_return fail(Code::UNAVAILABLE, "{} is being deleted", title(name()));
   ASPEN_CO_TRY(Written written, codec::decode<Written>(reply, "outcome of a write"));
+  // Health and pins go by the entry, and the caller may ask for them next.
+  if (std::ranges::any_of(write.items,
+                          [](const Item& one) { return std::holds_alternative<Configure>(one); }))
+    (void)co_await module::within(cx, kEntryTime, std::bind_front(&Replica::update_entry, this));
   co_return std::move(written);
 }
 

@@ -11,11 +11,6 @@ constexpr DurationNs kUpkeepTime = 10 * kSecond;
 constexpr DurationNs kRepairPause = 2 * kSecond;  // after a page that could not be repaired
 constexpr DurationNs kPeerTime = kSecond;
 
-bool votes(const raft::Config& config, const NodeId& node) {
-  const raft::Member* member = config.find(node);
-  return member != nullptr && member->role == raft::MemberRole::voter;
-}
-
 }  // namespace
 
 rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
@@ -29,14 +24,6 @@ rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
     if (is_quiet() && !is_moving()) ASPEN_CO_CHECK(co_await upkeep_.wait(cx));
     if (cx.now() < next) ASPEN_CO_CHECK(co_await cx.sleep_until(next));
   }
-}
-
-bool Replica::is_moving() {
-  const node::Group* open = group();
-  if (open == nullptr || !open->leads()) return false;
-  const raft::Config& config = open->driver().core().config();
-  return config.members.size() > row_.entry.nodes.size() &&
-         std::ranges::all_of(row_.entry.nodes, [&](const NodeId& node) { return votes(config, node); });
 }
 
 rt::Task<Result<>> Replica::keep_up_once(rt::Cx& cx) {
@@ -59,10 +46,11 @@ rt::Task<Result<>> Replica::keep_up_once(rt::Cx& cx) {
   }
   if (!leading()) {
     reported_size.reset();
-    co_return Result<>();
+    co_return co_await keep_in_place(cx);  // which forgets a move that it had begun
   }
   const Result<> retained = co_await apply_retention(cx);
-  ASPEN_CO_CHECK(co_await place(cx));
+  ASPEN_CO_CHECK(co_await update_entry(cx));
+  ASPEN_CO_CHECK(co_await keep_in_place(cx));
   if (end_as_leader()) ASPEN_CO_CHECK(co_await host_.admission.report_size(cx, *this));
   co_return retained;
 }
@@ -123,63 +111,38 @@ rt::Task<Result<>> Replica::apply_retention(rt::Cx& cx) {
   co_return Result<>();
 }
 
-// Brings the entry in line with the log's settings, and then the group with the entry.
-rt::Task<Result<>> Replica::place(rt::Cx& cx) {
-  ASPEN_CO_TRY(node::Group * open, leading());
+// Brings the entry in line with the log's settings.
+rt::Task<Result<>> Replica::update_entry(rt::Cx& cx) {
+  ASPEN_CO_CHECK(leading());
   const Row row = row_;
   const auto settings = [this] {
     return storage_->inspect([](const State& state) { return state.settings; });
   };
   Entry entry = row.entry;
   entry.settings = settings();
-  entry.nodes = host_.placer.repair_unserved(host_.placed_logs(), placed(entry, row.revision));
+  entry.nodes = host_.placer.repair_unserved(host_, entry_);
   if (entry.nodes != row.entry.nodes || entry.settings != row.entry.settings) {
     ASPEN_CO_CHECK(co_await confirm(cx));
     if (entry.settings != settings()) co_return Result<>();
     co_return co_await host_.publish(cx, row.revision, std::move(entry));
   }
-  const raft::Config& config = open->driver().core().config();
-  const auto extra = std::ranges::find_if(
-      config.members, [&](const raft::Member& one) { return !entry.places_on(one.node); });
-  const bool complete =
-      std::ranges::all_of(entry.nodes, [&](const NodeId& node) { return votes(config, node); });
-  if (extra == config.members.end() || !complete) co_return Result<>();
-  const NodeId node = extra->node;
-  // That replica may have the only intact copy of a page. If it is this one, the next leader checks.
-  if (node != host_.self() && !host_.was_removed(node)) {
-    ASPEN_CO_TRY(const bool verified, co_await verify_pages(cx));
-    if (!verified) co_return Result<>();
-  }
-  ASPEN_CO_TRY(const Rows current, co_await host_.catalog.find(cx, entry.name));
-  if (!current.rows.empty() && current.rows[0].revision == row.revision)
-    ASPEN_CO_CHECK(co_await remove(cx, node));
   co_return Result<>();
 }
 
-std::optional<module::PlacedGroups::Held> Replica::held() {
-  node::Group* open = group();
-  if (open == nullptr || retired_) return std::nullopt;
-  if (!open->leads() || durability() == Durability::memory) return {{open, 0}};
-  const auto size = [](const State& state) { return state.tail.end.position - state.base.position; };
-  return {{open, storage_->inspect(size)}};
+uint64_t Replica::stored_bytes() {
+  return storage_->inspect([](const State& state) { return state.tail.end.position - state.base.position; });
 }
 
-rt::Task<Result<bool>> Replica::verify_pages(rt::Cx& cx) {
+// A page that no replica has intact is lost whichever copy stays.
+rt::Task<Result<uint64_t>> Replica::verify(rt::Cx& cx, uint64_t from) {
   const StoragePtr storage = storage_;
-  for (const TimeNs until = cx.after(kUpkeepTime / 4); cx.now() < until;) {
-    const auto step = [&storage, from = verify_page_] {
-      return Result<uint64_t>(storage->scrub(from, kScrubPages));
-    };
-    ASPEN_CO_TRY(const uint64_t next, co_await host_.reads->run(cx, step));
-    for (const uint64_t page : storage->damaged()) {
-      const Result<> repaired = co_await repair(cx, storage, page);
-      if (!repaired && repaired.error().code != Code::CORRUPT) co_return std::unexpected(repaired.error());
-    }
-    verify_page_ = next;
-    if (next == 0) co_return true;
-    storage->received_bytes += kScrubPages * storage->geometry.page_bytes;  // so that a removal sees progress
+  const auto step = [&storage, from] { return Result<uint64_t>(storage->scrub(from, kScrubPages)); };
+  ASPEN_CO_TRY(const uint64_t next, co_await host_.reads->run(cx, step));
+  for (const uint64_t page : storage->damaged()) {
+    const Result<> repaired = co_await repair(cx, storage, page);
+    if (!repaired && repaired.error().code != Code::CORRUPT) co_return std::unexpected(repaired.error());
   }
-  co_return false;
+  co_return next;
 }
 
 // Whether so many replicas of a log in memory have restarted that the others can never elect a leader.
@@ -193,10 +156,10 @@ rt::Task<Result<bool>> Replica::is_lost(rt::Cx& cx) {
                  expect<Standing>(co_await host_.links.ask(cx, node, entry.name, probe, kPeerTime)));
   }
   // The log may be moving away from a member that still has it.
-  for (const raft::Member& member : std::vector(host_.hosting.members().members)) {
+  for (const raft::Member& member : std::vector(node_.roster().members)) {
     if (entry.places_on(member.node)) continue;
     const Result<Reply> reply = co_await host_.links.ask(cx, member.node, entry.name, probe, kPeerTime);
-    if (!reply && host_.hosting.groups().is_leaving(member.node)) co_return std::unexpected(reply.error());
+    if (!reply && node_.groups()->is_leaving(member.node)) co_return std::unexpected(reply.error());
     if (Result<Standing> standing = expect<Standing>(reply)) standings[member.node] = *std::move(standing);
   }
   for (const auto& [node, standing] : standings) {

@@ -57,6 +57,7 @@ class Checks {
   std::string reachability();
   std::string replication();
   std::string copies();
+  std::string domains();
   std::string paths();
   std::string mtu();
   std::string clocks();
@@ -162,7 +163,8 @@ std::string Checks::replication() {
 std::string Checks::copies() {
   constexpr const char* kWait = "start any missing member, and stop no other until the copies are made";
   constexpr const char* kRegain =
-      "start the members that `aspen store list` shows for it; if they are lost, restore a backup";
+      "start the members that `aspen store list` shows for it; if they are lost, remove them with --force "
+      "and recover it";
   if (!survey_.copies) return "not checked without a quorum";
   const Result<module::Shortfalls>& all = *survey_.copies;
   if (!all && all.error().code == Code::UNSUPPORTED) return "the members run a release that cannot tell";
@@ -177,8 +179,9 @@ std::string Checks::copies() {
   }
   bool unchecked = false;
   for (const module::Shortfall& one : *all) {
-    if (one.kind == copies::kUnavailableStore) {
-      for (std::string& line : module::describe("store", one.lacking, "have no quorum"))
+    if (one.kind == copies::kClientGroup) continue;
+    if (one.kind.starts_with(copies::kUnavailable)) {
+      for (std::string& line : module::describe(copies::plain_kind(one.kind), one.lacking, "have no quorum"))
         add(Verdict::failure, nullptr, std::move(line), kRegain);
       continue;
     }
@@ -187,7 +190,27 @@ std::string Checks::copies() {
     unchecked |= one.unchecked;
   }
   if (unchecked && !explained) add(Verdict::warning, nullptr, "the copies are still being checked", kWait);
-  return unchecked ? "not checked on every member" : "every log, pinned blob and group has its copies";
+  return unchecked ? "not checked on every member" : "every store, log, pinned blob and group has its copies";
+}
+
+// With one domain there is nothing to spread over, so that is no warning.
+std::string Checks::domains() {
+  if (!survey_.domains) return "not checked without a quorum";
+  const Result<std::vector<copies::DomainLoss>>& all = *survey_.domains;
+  if (!all) return "not checked: " + all.error().message;
+  if (all->size() == 1)
+    return fmt::format("all members are in one, {}; losing it would lose everything", all->front().domain);
+  for (const copies::DomainLoss& one : *all) {
+    const std::string loss =
+        fmt::format("losing {} ({} of {} members)", one.domain, one.members.size(), survey_.members.size());
+    if (one.costs.empty()) {
+      add(Verdict::ok, nullptr, loss + " is safe", "");
+    } else {
+      add(Verdict::warning, nullptr, fmt::format("{}: {}", loss, fmt::join(one.costs, "; ")),
+          "use three domains or more, with under half of the voters in each, and three copies of everything");
+    }
+  }
+  return "";
 }
 
 std::string Checks::paths() {
@@ -324,6 +347,16 @@ std::string Checks::tickets() {
                          : "the first ticket expires in " + time_text(first);
 }
 
+std::vector<std::string> problems_of_clients(const Survey& survey) {
+  std::vector<std::string> lines;
+  if (!survey.copies || !*survey.copies) return lines;
+  for (const module::Shortfall& one : **survey.copies) {
+    if (one.kind == copies::kClientGroup) lines = module::describe(one.kind, one.lacking, "lack copies");
+  }
+  for (std::string& line : lines) line = printable_message(line);
+  return lines;
+}
+
 Checks check_availability(const Survey& survey) {
   Checks checks(survey);
   checks.run("quorum", &Checks::quorum);
@@ -366,11 +399,17 @@ Health judge_health(const Survey& survey) {
     health.problems.insert(fatal ? health.problems.begin() + fatal_problems++ : health.problems.end(),
                            finding.detail);
   }
+  // Restarts wait for the state, and must not wait for a program on clients.
+  std::ranges::move(problems_of_clients(survey), std::back_inserter(health.problems));
   return health;
 }
 
 std::vector<Finding> run_checks(const Survey& survey) {
   Checks checks = check_availability(survey);
+  for (std::string& line : problems_of_clients(survey))
+    checks.findings.push_back(
+        {"copies", Verdict::warning, {}, std::move(line), "start the programs that hold it"});
+  checks.run("domains", &Checks::domains);
   for (const module::Diagnosis& diagnosis : survey.diagnoses) checks.take(diagnosis);
   checks.run("paths", &Checks::paths);
   checks.run("MTU", &Checks::mtu);

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "core/kv/quotas.h"
-#include "core/module/custodian.h"
 #include "core/module/module_set.h"
+#include "core/modules/copies/copies.h"
 #include "core/modules/monitor/protocol.h"
 
 namespace aspen::monitor {
@@ -17,8 +17,7 @@ class Host {
   virtual void learn_member(const NodeId& node, const std::string& address) = 0;
   // Empty on a client. Leaves out `confirmed`, `degraded_logs` and the state of connections.
   virtual std::optional<Vitals> vitals() const = 0;
-  // As copies::Copies says.
-  virtual rt::Task<Result<module::Shortfalls>> check_copies(rt::Cx& cx, DurationNs patience) = 0;
+  virtual copies::Copies& copies() = 0;
   // Those that this node's ticket may see.
   virtual rt::Task<Result<std::vector<kv::Quota>>> quotas(rt::Cx& cx) = 0;
   virtual const module::ModuleSet& modules() const = 0;

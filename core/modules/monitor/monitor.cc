@@ -104,7 +104,7 @@ rt::Task<Result<Survey>> MonitorDriver::survey_with_copies(rt::Cx& cx, Topic top
   const bool silent = std::ranges::any_of(survey.answers, [](const auto& one) { return !one.second.report; });
   const DurationNs time = round_time(cx);
   survey.copies = co_await rt::timeout(
-      cx, 2 * time, [&](rt::Cx& task) { return host_->check_copies(task, silent ? time / 4 : time); });
+      cx, 2 * time, [&](rt::Cx& task) { return host_->copies().check(task, silent ? time / 4 : time); });
   co_return survey;
 }
 
@@ -121,6 +121,9 @@ rt::Task<Result<std::vector<Finding>>> MonitorDriver::diagnose(rt::Cx& cx) {
       co_await rt::timeout(cx, round_time(cx), [this](rt::Cx& task) { return host_->quotas(task); });
   if (quotas) stores.quotas[""] = *quotas;
   if (auto found = diagnose_quotas(stores.quotas)) survey.diagnoses.push_back(*std::move(found));
+  survey.domains = co_await rt::timeout(cx, 2 * round_time(cx), [this, time = round_time(cx)](rt::Cx& task) {
+    return host_->copies().check_domains(task, time / 2);
+  });
   const Result<std::vector<Sample>> metrics = co_await samples(cx, "members");
   module::Diagnosis capacity = diagnose_object_capacity(metrics.value_or(std::vector<Sample>()));
   if (!capacity.problems.empty()) survey.diagnoses.push_back(std::move(capacity));
@@ -142,7 +145,7 @@ rt::Task<Result<>> MonitorDriver::ready(rt::Cx& cx) {
                    host_->lacks_leader() ? "no quorum: this member has no leader"
                                          : "this member is behind, or could not confirm the quorum");
   }
-  co_return Result<>();
+  co_return co_await host_->copies().check_caught_up(cx, std::max(round_time(cx) / 2, kMillisecond));
 }
 
 rt::Task<Result<Survey>> MonitorDriver::survey_metrics(rt::Cx& cx, std::string of) {

@@ -22,9 +22,7 @@ class MonitorHost final : public monitor::Host {
     node_.router().learn(node, address);
   }
   std::optional<monitor::Vitals> vitals() const override;
-  rt::Task<Result<module::Shortfalls>> check_copies(rt::Cx& cx, DurationNs patience) override {
-    return node_.modules().get<copies::Copies>().check(cx, patience);
-  }
+  copies::Copies& copies() override { return node_.modules().get<copies::Copies>(); }
   rt::Task<Result<std::vector<kv::Quota>>> quotas(rt::Cx& cx) override {
     ASPEN_CO_TRY(QuotaList list, co_await node_.router().quotas(cx));
     co_return std::move(list.quotas);
@@ -151,6 +149,7 @@ std::optional<monitor::Vitals> MonitorHost::vitals() const {
       .election = node_.options().election > 0 ? node_.options().election : raft::Options().election,
       .disk_bytes = node_.home()->disk_bytes(),
       .free_bytes = node_.home()->free_bytes()};
+  if (vitals.trouble.empty()) vitals.trouble = node_.second_cluster().substr(0, monitor::kTroubleBytesMax);
   raft::SyncTimes syncs = node_.logs()->writer().sync_times();
   const std::span recent(syncs.recent.data(), std::min<size_t>(syncs.count, syncs.recent.size()));
   if (!recent.empty()) {

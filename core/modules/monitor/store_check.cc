@@ -16,7 +16,7 @@ std::set<std::string> stores_without_quorum(const Survey& survey) {
   std::set<std::string> names;
   if (!survey.copies || !*survey.copies) return names;
   for (const module::Shortfall& one : **survey.copies) {
-    if (one.kind != "store" && one.kind != copies::kUnavailableStore) continue;
+    if (copies::plain_kind(one.kind) != "store") continue;
     for (const auto& store : (one.kind == "store" ? one.lost : one.lacking).named) names.insert(store.name);
   }
   return names;

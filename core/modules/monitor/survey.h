@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "core/module/custodian.h"
+#include "core/modules/copies/copies.h"
 #include "core/modules/monitor/protocol.h"
 
 namespace aspen::monitor {
@@ -23,6 +23,7 @@ struct Survey {
   WallNs ticket_expiry = 0;                               // of an asker that is no member
   std::optional<Result<module::Shortfalls>> copies = {};  // none: not asked for
   std::vector<module::Diagnosis> diagnoses = {};
+  std::optional<Result<std::vector<copies::DomainLoss>>> domains = {};
 };
 
 }  // namespace aspen::monitor

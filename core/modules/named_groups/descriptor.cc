@@ -6,8 +6,12 @@
 #include "core/module/peer_table.h"
 #include "core/module/tasks.h"
 #include "core/module/wiring.h"
+#include "core/modules/named_groups/backup.h"
+#include "core/modules/named_groups/file_names.h"
 #include "core/modules/named_groups/holder.h"
+#include "core/modules/named_groups/kind.h"
 #include "core/modules/named_groups/named_groups.h"
+#include "core/modules/named_groups/verify.h"
 
 namespace aspen::named_groups {
 namespace {
@@ -15,19 +19,16 @@ namespace {
 constexpr size_t kJournalSegmentBytes = 1u << 20;
 constexpr DurationNs kAnswerTime = 60 * kSecond;
 
-std::string key_check_name(uint64_t number) {
-  return fmt::format("key-{:016x}", number);
-}
-
 class NamedGroupsModule final : public NamedGroups {
  public:
   explicit NamedGroupsModule(const module::Wiring& wiring)
       : context_(wiring.context), node_(wiring.node), mesh_(wiring.get<mesh::Mesh>()) {}
 
   std::vector<net::Subprotocol> subprotocols() override {
-    return {
-        {.id = module::kGroupCall, .on_stream = [this](net::Stream& stream) { responder_.accept(stream); }},
-        {.id = module::kGroupLink, .on_stream = [this](net::Stream& stream) { accept_link(stream); }}};
+    return {{.id = module::kGroupCall,
+             .version_max = Poll::kSince,
+             .on_stream = [this](net::Stream& stream) { responder_.accept(stream); }},
+            {.id = module::kGroupLink, .on_stream = [this](net::Stream& stream) { accept_link(stream); }}};
   }
   Result<> attach(net::Endpoint* endpoint, const std::string& /*address*/,
                   const std::vector<crypto::TicketPeer>& /*ticket_peers*/) override {
@@ -39,6 +40,10 @@ class NamedGroupsModule final : public NamedGroups {
     keepers_.cancel();
     co_return Result<>();
   }
+  rt::Task<Result<>> back_up(rt::Cx& cx, module::Backup& backup) override {
+    return omit_named_groups(cx, mesh_, backup);
+  }
+  module::Custodian* custodian() override { return &kind_; }
   module::Counters status() const override {
     const auto open = std::ranges::count_if(holders_, [](const auto& one) { return one.second->holds(); });
     return {{"open", static_cast<uint64_t>(open)}};
@@ -68,11 +73,13 @@ class NamedGroupsModule final : public NamedGroups {
   rt::Task<Result<>> take_part(rt::Cx& cx, std::string name, GroupKey key, node::GroupSpec spec);
   Result<Holder*> holder_of(const std::string& name, const GroupKey& key);
   rt::Task<Result<Bytes>> answer(rt::Cx& cx, module::Caller caller, Bytes bytes);
+  Polled own_parts() const;
   void accept_link(net::Stream& stream);
 
   const module::Context context_;
   module::Host& node_;
   mesh::Mesh& mesh_;
+  Kind kind_{context_, mesh_};
   net::Endpoint* endpoint_ = nullptr;
   rt::Semaphore calls_{context_.background, kCallsMax, "calls of named groups"};
   module::Responder responder_{
@@ -110,7 +117,7 @@ Result<> NamedGroupsModule::check(const std::string& name, const Bytes& key) con
 
 // Also on worker threads.
 Result<std::unique_ptr<journal::Directory>> NamedGroupsModule::open_folder(const std::string& suffix) {
-  if (node_.is_member()) return context_.disk->open_files("named-groups" + suffix);
+  if (node_.is_member()) return context_.disk->open_files(kFolder + suffix);
   return node_.platform().open_folder(node_.options().key_file + ".groups" + suffix, true);
 }
 
@@ -175,7 +182,7 @@ Result<Holder*> NamedGroupsModule::holder_of(const std::string& name, const Grou
     address = seen.front();
   if (address.empty() && endpoint_ != nullptr)
     return fail(Code::UNAVAILABLE, "no member has told this node its address yet; try again");
-  ASPEN_TRY(auto journal, open_folder(fmt::format("-{:016x}", number_of(own))));
+  ASPEN_TRY(auto journal, open_folder(journal_suffix(own)));
   ASPEN_TRY(auto logs, node::LogHost::open(node_.platform(), std::move(journal), kJournalSegmentBytes));
   Holder* holder =
       (holders_[own] = std::make_unique<Holder>(ground(), name, key, std::move(logs), address)).get();
@@ -195,7 +202,22 @@ rt::Task<Result<>> NamedGroupsModule::leave(rt::Cx& cx, uint64_t number) {
   co_return holder->update_offer();
 }
 
+Polled NamedGroupsModule::own_parts() const {
+  Polled own;
+  for (const auto& [number, holder] : current_) {
+    if (!holder->holds()) continue;
+    std::ranges::move(replicas::parts_of(holder->groups()), std::back_inserter(own.parts));
+    if (const auto fault = replicas::fault_of(*holder->groups().find(number))) own.faults.push_back(*fault);
+  }
+  return own;
+}
+
 rt::Task<Result<Bytes>> NamedGroupsModule::answer(rt::Cx& cx, module::Caller caller, Bytes bytes) {
+  if (bytes == codec::encode(Poll{})) {
+    if (!caller.ticket.is_member())
+      co_return fail(Code::PERMISSION_DENIED, "only a member polls named groups");
+    co_return codec::encode(own_parts());
+  }
   ASPEN_CO_TRY(Call call, codec::decode<Call>(bytes, "call about a named group"));
   const auto found = current_.find(call.group);
   if (found == current_.end()) co_return codec::encode(Answer{});
@@ -223,7 +245,10 @@ module::Made make_module(const module::Wiring& wiring) {
 
 }  // namespace
 
-extern constexpr module::Descriptor kModule{
-    .name = "named_groups", .needs = "mesh", .make = make_module, .metrics = kMetrics};
+extern constexpr module::Descriptor kModule{.name = "named_groups",
+                                            .needs = "mesh",
+                                            .make = make_module,
+                                            .metrics = kMetrics,
+                                            .verifier = make_named_group_verifier};
 
 }  // namespace aspen::named_groups

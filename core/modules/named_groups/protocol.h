@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/module/codec.h"
 #include "core/module/module.h"
+#include "core/replicas/census.h"
 
 namespace aspen::named_groups {
 
@@ -53,6 +54,24 @@ struct Link {
   }
 };
 
-using Frame = std::variant<Call, Answer, Link>;
+// From a member, for its health checks. It needs no key, and shows nothing of a group's state.
+struct Poll {
+  static constexpr uint64_t kKind = 4;
+  static constexpr uint32_t kSince = 2;  // the subprotocol's version
+  static void fields(auto& /*self*/, auto& /*field*/) {}
+};
+
+struct Polled {
+  static constexpr uint64_t kKind = 5;
+  std::vector<replicas::Part> parts = {};
+  std::vector<replicas::Fault> faults = {};
+
+  static void fields(auto& self, auto& field) {
+    field("parts", self.parts, {.count = kGroupsMax});
+    field("faults", self.faults, {.count = kGroupsMax});
+  }
+};
+
+using Frame = std::variant<Call, Answer, Link, Poll, Polled>;
 
 }  // namespace aspen::named_groups

@@ -1,1 +1,1 @@
-aspen_module(placement aspen_kv_service aspen_mesh)
+aspen_module(placement aspen_replicas aspen_mesh)

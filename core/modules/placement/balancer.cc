@@ -1,10 +1,26 @@
 #include "core/modules/placement/balancer.h"
 
 #include "core/base/log.h"
+#include "core/base/mutant.h"
 #include "core/kv_service/replica.h"
 #include "core/module/tasks.h"
 
 namespace aspen::placement {
+namespace {
+
+// Sets aside the space for replicas that are on their way. A member with 0 bytes would count as full.
+void reserve_space(Roll& roll, const Sightings& sightings, const replicas::Entry& entry) {
+  const auto seen = sightings.find(entry.group);
+  if (seen == sightings.end() || seen->second.led == nullptr || !entry.durable) return;
+  for (const NodeId& node : entry.nodes) {
+    const std::optional<Id> id = roll.find(node);
+    if (!id || std::ranges::count(seen->second.led->voters, node) > 0) continue;
+    uint64_t& available = roll.members[*id].available_bytes;
+    if (available > 0) available -= std::min(seen->second.led->bytes, available - 1);
+  }
+}
+
+}  // namespace
 
 module::Counters Balancer::status() const {
   return {{"moving", moving_}, {"moves_total", moves_}, {"leader_transfers_total", transfers_}};
@@ -13,12 +29,12 @@ module::Counters Balancer::status() const {
 bool Balancer::is_in_charge() const {
   node::Replica* store = cluster_.node.replica();
   return store != nullptr && store->group().leads() && !store->driver().failure() &&
-         std::ranges::any_of(cluster_.kinds, [](const auto* kind) { return kind->revision() != 0; });
+         std::ranges::any_of(cluster_.kinds, [](const auto* kind) { return !kind->entries().empty(); });
 }
 
 std::vector<uint64_t> Balancer::triggers() const {
   std::vector<uint64_t> all{pins_.revision()};
-  for (const module::PlacedGroups* kind : cluster_.kinds) all.push_back(kind->revision());
+  for (const replicas::Host* kind : cluster_.kinds) all.push_back(kind->mirror().revision());
   for (const raft::Member& member : cluster_.node.roster().members)
     all.push_back(member.peer + static_cast<uint64_t>(cluster_.standing(member.node)));
   return all;
@@ -73,7 +89,7 @@ rt::Task<Result<bool>> Balancer::round(rt::Cx& cx) {
       return (seen != sightings.end() && seen->second.leader == one.second.to) ||
              cx.now() >= one.second.again_at + kTransferPauseMax;
     });
-    for (module::PlacedGroups* kind : cluster_.kinds) plan_kind(*kind, roll, sightings, actions);
+    for (replicas::Host* kind : cluster_.kinds) plan_kind(*kind, roll, sightings, actions);
   }
   moving_ = actions.moving;
   const bool acts = !actions.assignments.empty() || !actions.hand_overs.empty();
@@ -99,19 +115,22 @@ void Balancer::add_pins(Group& group, const Bytes& key, const Roll& roll) const 
   for (const NodeId& node : pins.nodes) pin(node);
 }
 
-void Balancer::plan_kind(module::PlacedGroups& kind, Roll roll, const Sightings& sightings,
-                         Actions& actions) {
+void Balancer::plan_kind(replicas::Host& kind, Roll roll, const Sightings& sightings, Actions& actions) {
   const TimeNs now = cluster_.context.executor.now();
   // An older member reports nothing and repairs its own groups, so only repairs are planned beside it.
   for (Member& member : roll.members) {
     if (roll.outdated && member.health == Health::steady) member.health = Health::up;
   }
-  std::vector<module::Placed> entries = kind.known();
+  for (const replicas::Host* any : cluster_.kinds) {
+    for (const auto& [name, entry] : any->entries()) reserve_space(roll, sightings, entry);
+  }
+  for (const auto& [other, entry] : actions.assignments) reserve_space(roll, sightings, entry);
+  std::vector<const replicas::Entry*> entries;
   std::vector<Group> groups;
-  groups.reserve(entries.size());
-  for (const module::Placed& entry : entries) {
+  for (const auto& [name, entry] : kind.entries()) {
+    entries.push_back(&entry);
     Group& group = groups.emplace_back(entry.group, entry.replicas, roll.add(entry.nodes, Standing::removed));
-    if (const Bytes key = pins_key(kind.kind(), entry.name); pins_.rows().contains(key)) {
+    if (const Bytes key = pins_key(kind.noun, entry.name); pins_.rows().contains(key)) {
       ++pins_used_;
       add_pins(group, key, roll);
     }
@@ -122,7 +141,7 @@ void Balancer::plan_kind(module::PlacedGroups& kind, Roll roll, const Sightings&
     group.voters = roll.add(led.voters, Standing::removed);
     group.ready = roll.add(seen->second.ready, Standing::removed);
     group.changing = led.changing;
-    group.bytes = led.bytes;
+    group.bytes = entry.durable && !ASPEN_MUTANT("replicas-move-where-it-does-not-fit") ? led.bytes : 0;
   }
   for (Group& group : groups) {
     const auto attempt = attempts_.find(group.id);
@@ -135,7 +154,7 @@ void Balancer::plan_kind(module::PlacedGroups& kind, Roll roll, const Sightings&
   const Plan planned = plan(roll.members, std::move(groups));
   actions.moving += planned.moving + planned.moves.size();
   for (const Plan::Transfer& transfer : planned.transfers) {
-    const uint64_t group = entries[transfer.group].group;
+    const uint64_t group = entries[transfer.group]->group;
     Attempt& attempt = attempts_[group];
     attempt.to = roll.nodes[transfer.to];
     attempt.at = now;
@@ -143,18 +162,17 @@ void Balancer::plan_kind(module::PlacedGroups& kind, Roll roll, const Sightings&
     actions.hand_overs[sightings.at(group).leader].orders.push_back({group, attempt.to});
   }
   for (const Plan::Move& move : planned.moves) {
-    entries[move.group].nodes = roll.nodes_of(move.nodes);
-    actions.assignments.emplace_back(&kind, std::move(entries[move.group]));
+    actions.assignments.emplace_back(&kind, *entries[move.group]).second.nodes = roll.nodes_of(move.nodes);
   }
 }
 
 rt::Task<Result<>> Balancer::carry_out(rt::Cx& cx, const Actions& actions) {
-  const auto assign = [this](rt::Cx& task, module::PlacedGroups& kind,
-                             const module::Placed& entry) -> rt::Task<Result<>> {
+  const auto assign = [this](rt::Cx& task, replicas::Host& kind,
+                             const replicas::Entry& entry) -> rt::Task<Result<>> {
     ASPEN_CO_CHECK(co_await kind.assign(task, entry));
     std::string nodes;
     for (const NodeId& node : entry.nodes) nodes += " " + node.short_string();
-    log(LogLevel::info, "{} '{}' is placed on{}", kind.kind(), entry.name, nodes);
+    log(LogLevel::info, "{} '{}' is placed on{}", kind.noun, entry.name, nodes);
     ++moves_;
     co_return Result<>();
   };
@@ -177,9 +195,9 @@ rt::Task<Result<>> Balancer::carry_out(rt::Cx& cx, const Actions& actions) {
 rt::Task<Result<>> Balancer::erase_stale_pins(rt::Cx& cx) {
   // Taken before the catalogs are read: a row is written only for a group that exists.
   std::map<Bytes, kv::Record> stale = pins_.rows();
-  for (module::PlacedGroups* kind : cluster_.kinds) {
-    ASPEN_CO_TRY(const std::vector<module::Placed> entries, co_await kind->read(cx));
-    for (const module::Placed& entry : entries) stale.erase(pins_key(kind->kind(), entry.name));
+  for (replicas::Host* kind : cluster_.kinds) {
+    ASPEN_CO_TRY(const std::vector<replicas::Entry> entries, co_await kind->list(cx, false));
+    for (const replicas::Entry& entry : entries) stale.erase(pins_key(kind->noun, entry.name));
   }
   for (const auto& [key, row] : stale) {
     kv::Transaction erasure{.compares = {kv::mod_revision_is(key, row.mod_revision)},

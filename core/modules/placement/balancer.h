@@ -31,7 +31,7 @@ class Balancer {
     rt::Backoff pause{kTransferTime, kTransferPauseMax};
   };
   struct Actions {
-    std::vector<std::pair<module::PlacedGroups*, module::Placed>> assignments;
+    std::vector<std::pair<replicas::Host*, replicas::Entry>> assignments;
     std::map<NodeId, HandOver> hand_overs;
     size_t moving = 0;
   };
@@ -42,7 +42,7 @@ class Balancer {
   rt::Task<Result<>> serve(rt::Cx& cx);
   // False if nothing is going on.
   rt::Task<Result<bool>> round(rt::Cx& cx);
-  void plan_kind(module::PlacedGroups& kind, Roll roll, const Sightings& sightings, Actions& actions);
+  void plan_kind(replicas::Host& kind, Roll roll, const Sightings& sightings, Actions& actions);
   void add_pins(Group& group, const Bytes& key, const Roll& roll) const;
   rt::Task<Result<>> carry_out(rt::Cx& cx, const Actions& actions);
   // Those of deleted groups.

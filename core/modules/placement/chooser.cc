@@ -16,17 +16,17 @@ void Chooser::Tally::count(const std::vector<NodeId>& nodes) {
   if (!nodes.empty()) ++loads[nodes[0]].leaders;
 }
 
-std::vector<Load> Chooser::loads_of(module::PlacedGroups& kind, const Roll& roll) {
-  Tally& tally = tallies_[kind.kind()];
+std::vector<Load> Chooser::loads_of(replicas::Host& kind, const Roll& roll) {
+  Tally& tally = tallies_[kind.noun];
   const TimeNs now = cluster_.context.executor.now();
   const size_t expired =
       std::erase_if(tally.recent, [now](const auto& one) { return now - one.second.at > kRequestTime; });
-  if (expired > 0 || (tally.revision != kind.revision() && now >= tally.recount_at)) {
-    const std::vector<module::Placed> entries = kind.known();
-    tally.revision = kind.revision();
+  if (expired > 0 || (tally.revision != kind.mirror().revision() && now >= tally.recount_at)) {
+    const auto entries = std::views::values(kind.entries());
+    tally.revision = kind.mirror().revision();
     tally.recount_at = now + (kRecountPausePerGroup * std::ssize(entries));
     tally.loads.clear();
-    for (const module::Placed& entry : entries) {
+    for (const replicas::Entry& entry : entries) {
       tally.count(entry.nodes);
       tally.recent.erase(entry.name);
     }
@@ -37,17 +37,17 @@ std::vector<Load> Chooser::loads_of(module::PlacedGroups& kind, const Roll& roll
   return loads;
 }
 
-std::vector<NodeId> Chooser::choose(module::PlacedGroups& kind, const std::string& name, uint32_t replicas) {
+std::vector<NodeId> Chooser::choose(replicas::Host& kind, const std::string& name, uint32_t replicas) {
   const Roll roll = cluster_.roll(false);
   const Id self = roll.find(cluster_.context.identity.id()).value_or(roll.nodes.size());
   std::vector<NodeId> nodes = roll.nodes_of(placement::choose(
       roll.members, loads_of(kind, roll), replicas, self, cluster_.context.executor.env().random_u64()));
-  Tally& tally = tallies_[kind.kind()];
+  Tally& tally = tallies_[kind.noun];
   if (tally.recent.try_emplace(name, nodes, cluster_.context.executor.now()).second) tally.count(nodes);
   return nodes;
 }
 
-std::vector<NodeId> Chooser::repair_unserved(module::PlacedGroups& kind, const module::Placed& group) {
+std::vector<NodeId> Chooser::repair_unserved(replicas::Host& kind, const replicas::Entry& group) {
   node::Replica* store = cluster_.node.replica();
   const raft::Member* leader = store != nullptr ? store->group().leader() : nullptr;
   const net::Connection* connection = leader != nullptr ? cluster_.context.peers.find(leader->node) : nullptr;

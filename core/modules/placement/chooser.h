@@ -8,13 +8,13 @@
 
 namespace aspen::placement {
 
-// As module::Placer.
+// As replicas::Placer.
 class Chooser {
  public:
   explicit Chooser(const Cluster& cluster) : cluster_(cluster) {}
 
-  std::vector<NodeId> choose(module::PlacedGroups& kind, const std::string& name, uint32_t replicas);
-  std::vector<NodeId> repair_unserved(module::PlacedGroups& kind, const module::Placed& group);
+  std::vector<NodeId> choose(replicas::Host& kind, const std::string& name, uint32_t replicas);
+  std::vector<NodeId> repair_unserved(replicas::Host& kind, const replicas::Entry& group);
 
  private:
   struct Choice {
@@ -29,7 +29,7 @@ class Chooser {
 
     void count(const std::vector<NodeId>& nodes);
   };
-  std::vector<Load> loads_of(module::PlacedGroups& kind, const Roll& roll);
+  std::vector<Load> loads_of(replicas::Host& kind, const Roll& roll);
 
   const Cluster& cluster_;
   std::map<std::string_view, Tally> tallies_;  // by kind

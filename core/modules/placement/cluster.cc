@@ -7,31 +7,17 @@
 #include "core/module/disk.h"
 #include "core/module/exchange.h"
 #include "core/module/peer_table.h"
-#include "core/modules/mesh/capabilities.h"
-#include "core/modules/mesh/mesh.h"
-#include "core/modules/mesh/record.h"
+#include "core/modules/mesh/failure_domain.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::placement {
 namespace {
 
+constexpr uint64_t kIndexesApart = uint64_t{1} << 36;  // the least leap of a named store's revision
+
 // Ones in the place of all but the five highest bits.
 uint64_t low_bits(uint64_t number) {
   return std::max<uint64_t>(std::bit_floor(number) >> 4U, 1) - 1;
-}
-
-// Empty: unknown, as in a simulation.
-std::string domain_of(const mesh::Peer& peer) {
-  for (const mesh::Capability& capability : peer.record.capabilities) {
-    if (capability.name != "zone") continue;
-    const std::vector<mesh::Scalar> values = mesh::values_of(capability);
-    if (!values.empty())
-      return std::visit([](const auto& one) { return fmt::format("zone={}", one); }, values[0]);
-  }
-  for (const std::string& tag : peer.record.tags) {
-    if (tag.starts_with("zone=")) return tag;
-  }
-  return mesh::process_of(peer).host;
 }
 
 Led describe(const node::Group& group, uint64_t bytes) {
@@ -45,6 +31,16 @@ Led describe(const node::Group& group, uint64_t bytes) {
     if (member.role != raft::MemberRole::voter) led.changing = true;
   }
   return led;
+}
+
+uint64_t lag_of(const node::Group& group) {
+  const raft::Status status = group.driver().status();
+  // A named store's indexes do not begin at 1, and nothing is known of a replica that has never answered.
+  const raft::Index unknown = status.commit - (status.commit % kIndexesApart);
+  raft::Index slowest = status.commit;
+  for (const auto& [peer, progress] : status.progress)
+    slowest = std::min(slowest, std::max(progress.match, unknown));
+  return status.commit - slowest;
 }
 
 }  // namespace
@@ -118,7 +114,7 @@ Roll Cluster::roll(bool surveyed) const {
     const NodeId& id = listed.node;
     Member member{.domain = static_cast<Id>(roll.nodes.size()), .standing = standing(id)};
     if (const mesh::Peer* peer = mesh_.peer(id)) {
-      const std::string domain = domain_of(*peer);
+      const std::string domain = mesh::failure_domain(*peer);
       if (!domain.empty()) member.domain = domains.try_emplace(domain, member.domain).first->second;
     }
     const net::Connection* connection = context.peers.find(id);
@@ -171,6 +167,7 @@ rt::Task<Result<>> Cluster::survey_one(rt::Cx& cx, NodeId member, std::set<NodeI
   if (report == nullptr) co_return Result<>();
   seen.report.session = report->session;
   seen.report.available_bytes = report->available_bytes;
+  seen.report.lags = report->lags;
   if (!report->holdings) co_return Result<>();
   seen.report = std::move(*report);
   ++version_;
@@ -187,6 +184,7 @@ Sightings Cluster::sightings() const {
   for (const auto& [member, seen] : seen_) {
     if (!seen.answers || !seen.report.holdings) continue;
     for (const uint64_t group : seen.report.holdings->ready) all[group].ready.push_back(member);
+    for (const Lag& lag : seen.report.lags.value_or(std::vector<Lag>())) all[lag.group].lag = lag.entries;
     for (const Led& led : seen.report.holdings->led) {
       Sighting& one = all[led.group];
       if (one.led != nullptr && one.led->term >= led.term) continue;
@@ -197,36 +195,40 @@ Sightings Cluster::sightings() const {
   return all;
 }
 
-Report Cluster::report(const Survey& survey) {
+bool Cluster::knows_lag(const NodeId& peer) const {
+  const net::Connection* connection = context.peers.find(peer);
+  return connection != nullptr && connection->version(module::kPlacement) >= kVersionWithLag;
+}
+
+Report Cluster::report(const Survey& survey, const NodeId& caller) {
   full_ = survey.full;
   Holdings holdings;
-  for (module::PlacedGroups* kind : kinds) {
-    for (const auto& [group, bytes] : kind->held()) {
-      const raft::Driver& driver = group->driver();
-      if (driver.failure() || driver.replacing()) continue;
-      if (group->is_voter() && driver.leader() != raft::kNobody && driver.trouble().empty())
-        holdings.ready.push_back(group->id());
-      if (group->leads() && driver.core().reigns()) holdings.led.push_back(describe(*group, bytes));
+  std::vector<Lag> lags;
+  const std::vector<replicas::Kind*> all_kinds = replicas::kinds_of(node.modules());
+  for (const node::Group* group : node.groups()->all()) {
+    if (group->is_voter() && !replicas::fault_of(*group)) holdings.ready.push_back(group->id());
+    if (!group->driver().core().reigns() || group->driver().failure()) continue;
+    for (replicas::Kind* kind : all_kinds) {
+      if (kind->owns(group->id()))
+        holdings.led.push_back(describe(*group, kind->size_of(*node.groups()->find(group->id()))));
     }
+    if (const uint64_t lag = lag_of(*group)) lags.push_back({group->id(), lag});
   }
   const uint64_t available = context.disk->available_bytes();
   Report report{context.identity.session, available & ~low_bits(available),
                 Bytes(hash_view(hash("aspen/placement/holdings/1", {codec::encode(holdings)})))};
   if (report.digest != survey.digest) report.holdings = std::move(holdings);
+  if (knows_lag(caller)) report.lags = std::move(lags);
   return report;
 }
 
 void Cluster::hand_over(const HandOver& request) {
-  std::map<uint64_t, NodeId> orders;
-  for (const HandOver::Order& order : request.orders) orders[order.group] = order.to;
-  for (module::PlacedGroups* kind : kinds) {
-    for (const auto& [group, bytes] : kind->held()) {
-      const auto order = orders.find(group->id());
-      // Writes wait during a transfer, so none is begun that must fail.
-      if (order == orders.end() || !group->leads() || context.peers.find(order->second) == nullptr) continue;
-      if (const raft::Member* to = group->driver().core().config().find(order->second))
-        std::ignore = group->driver().transfer_leadership(to->peer);
-    }
+  for (const HandOver::Order& order : request.orders) {
+    node::Group* group = node.groups()->find(order.group);
+    // Writes wait during a transfer, so none is begun that must fail.
+    if (group == nullptr || !group->leads() || context.peers.find(order.to) == nullptr) continue;
+    if (const raft::Member* to = group->driver().core().config().find(order.to))
+      std::ignore = group->driver().transfer_leadership(to->peer);
   }
 }
 

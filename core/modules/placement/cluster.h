@@ -6,10 +6,10 @@
 
 #include <unordered_map>
 
-#include "core/module/placed.h"
 #include "core/module/wiring.h"
 #include "core/modules/placement/planner.h"
 #include "core/modules/placement/protocol.h"
+#include "core/replicas/host.h"
 
 namespace aspen::mesh {
 class Mesh;
@@ -39,6 +39,7 @@ struct Sighting {
   const Led* led = nullptr;
   NodeId leader = {};
   std::vector<NodeId> ready = {};
+  uint64_t lag = 0;
 };
 using Sightings = std::unordered_map<uint64_t, Sighting>;
 
@@ -58,13 +59,15 @@ class Cluster {
   // Rises when the sightings change.
   uint64_t version() const { return version_; }
 
+  bool knows_lag(const NodeId& peer) const;
+
   // This member's answers.
-  Report report(const Survey& survey);
+  Report report(const Survey& survey, const NodeId& caller);
   void hand_over(const HandOver& request);
 
   const module::Context context;
   module::Host& node;
-  std::vector<module::PlacedGroups*> kinds;
+  std::vector<replicas::Host*> kinds;
 
  private:
   struct Seen {

@@ -12,7 +12,7 @@ namespace {
 
 Result<> check_kind(const std::string& kind) {
   if (kind == "store" || kind == "log") return {};
-  return fail(Code::INVALID_ARGUMENT, R"(the kind must be "store" or "log")");
+  return fail(Code::INVALID_ARGUMENT, R"(the kind must be "store" or "log", or to list also "group")");
 }
 
 Result<Pin> checked(std::string kind, std::string name, const MoveOptions& options) {
@@ -34,19 +34,24 @@ Result<Pin> checked(std::string kind, std::string name, const MoveOptions& optio
   return pin;
 }
 
-class PlacementModule final : public Placement, public module::Placer {
+class PlacementModule final : public Placement, public replicas::Placer {
  public:
   explicit PlacementModule(const module::Wiring& wiring)
       : context_(wiring.context), cluster_(wiring.context, wiring.node, wiring.get<mesh::Mesh>()) {}
 
   std::vector<net::Subprotocol> subprotocols() override {
-    net::Subprotocol placement{.id = module::kPlacement, .required_roles = crypto::kRoleClient};
+    net::Subprotocol placement{
+        .id = module::kPlacement, .version_max = kVersionWithLag, .required_roles = crypto::kRoleClient};
     if (is_member()) placement.on_stream = [this](net::Stream& stream) { responder_.accept(stream); };
     return {placement};
   }
 
   rt::Task<Result<>> start(rt::Cx& /*cx*/) override {
-    if (is_member()) region_.spawn("placement", [this](rt::Cx& task) { return balancer_.run(task); });
+    if (!is_member()) co_return Result<>();
+    for (replicas::Kind* kind : replicas::kinds_of(cluster_.node.modules())) {
+      if (auto* placed = dynamic_cast<replicas::Host*>(kind)) cluster_.kinds.push_back(placed);
+    }
+    region_.spawn("placement", [this](rt::Cx& task) { return balancer_.run(task); });
     co_return Result<>();
   }
 
@@ -66,12 +71,10 @@ class PlacementModule final : public Placement, public module::Placer {
 
   module::Counters status() const override { return is_member() ? balancer_.status() : module::Counters(); }
 
-  void offer(module::PlacedGroups& groups) override { cluster_.kinds.push_back(&groups); }
-  std::vector<NodeId> choose(module::PlacedGroups& groups, const std::string& name,
-                             uint32_t replicas) override {
+  std::vector<NodeId> choose(replicas::Host& groups, const std::string& name, uint32_t replicas) override {
     return chooser_.choose(groups, name, replicas);
   }
-  std::vector<NodeId> repair_unserved(module::PlacedGroups& groups, const module::Placed& group) override {
+  std::vector<NodeId> repair_unserved(replicas::Host& groups, const replicas::Entry& group) override {
     return chooser_.repair_unserved(groups, group);
   }
   size_t candidates() const override {
@@ -81,13 +84,18 @@ class PlacementModule final : public Placement, public module::Placer {
   }
 
   rt::Task<Result<std::vector<Info>>> list(rt::Cx& cx, std::string kind, std::string after) override {
-    ASPEN_CO_CHECK(check_kind(kind));
+    if (kind != "group") ASPEN_CO_CHECK(check_kind(kind));
     if (!after.empty()) ASPEN_CO_CHECK(module::check_name("name", after));
     ASPEN_CO_TRY(const Reply reply, co_await ask_any(cx, List{std::move(kind), std::move(after)}));
     const Page* page = std::get_if<Page>(&reply);
     if (page == nullptr)
       co_return fail(Code::PROTOCOL, "a member sent the wrong kind of reply about placement");
-    co_return std::vector<Info>(page->groups.begin(), page->groups.end());
+    std::vector<Info> all(page->groups.begin(), page->groups.end());
+    for (size_t i = 0; page->measures && i < std::min(all.size(), page->measures->size()); ++i) {
+      all[i].bytes = (*page->measures)[i].bytes;
+      all[i].lag = (*page->measures)[i].lag;
+    }
+    co_return all;
   }
 
   rt::Task<Result<>> move(rt::Cx& cx, std::string kind, std::string name, MoveOptions options) override {
@@ -140,7 +148,7 @@ class PlacementModule final : public Placement, public module::Placer {
     if (auto* pin = std::get_if<Pin>(&request)) co_return co_await change_pins(cx, cluster_, caller, *pin);
     if (!caller.ticket.is_member())
       co_return fail(Code::PERMISSION_DENIED, "only members survey and steer each other");
-    if (const auto* survey = std::get_if<Survey>(&request)) co_return cluster_.report(*survey);
+    if (const auto* survey = std::get_if<Survey>(&request)) co_return cluster_.report(*survey, caller.node);
     cluster_.hand_over(std::get<HandOver>(request));
     co_return Done{};
   }

@@ -18,6 +18,8 @@ struct Info {
   std::vector<NodeId> removing = {};  // voters that are not among `nodes`
   std::vector<NodeId> pinned_nodes = {};
   std::optional<NodeId> pinned_leader = {};
+  uint64_t bytes = 0;  // of one replica, as the leader reports it
+  uint64_t lag = 0;    // the entries that the slowest replica lacks
 };
 
 struct MoveOptions {

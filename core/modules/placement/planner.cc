@@ -308,7 +308,10 @@ Ids repaired(const Members& members, const Loads& loads, const Group& group) {
   Ids nodes, doubtful, leaving;
   for (const Id one : group.nodes) {
     const Member& member = members[one];
-    if (member.standing == Standing::removed) continue;
+    // The replica of a dead member that is being removed is not worth keeping until another has the space.
+    if (member.standing == Standing::removed ||
+        (member.standing == Standing::leaving && member.health >= Health::away))
+      continue;
     const bool stuck = has_spare && !has(group.voters, one) &&
                        (member.health >= Health::away || member.available_bytes == 0);
     const bool in_doubt = stuck || (member.health == Health::lost && !has(group.pinned, one));

@@ -10,6 +10,8 @@
 
 namespace aspen::placement {
 
+inline constexpr uint32_t kVersionWithLag = 2;  // of the subprotocol
+
 inline constexpr codec::Bounds kNodesBounds{.count = limits::kMembersMax};
 inline constexpr codec::Bounds kKindBounds{.max = 32, .text = true};
 inline constexpr codec::Bounds kNameBounds{.max = module::kNameBytesMax, .text = true};
@@ -124,17 +126,29 @@ struct Holdings {
   }
 };
 
+// The entries that a group's slowest replica lacks.
+struct Lag {
+  uint64_t group = 0;
+  uint64_t entries = 0;
+  static void fields(auto& self, auto& field) {
+    field("group", self.group);
+    field("entries", self.entries);
+  }
+};
+
 struct Report {
   static constexpr uint64_t kKind = 18;
   uint64_t session = 0;          // differs after a restart
   uint64_t available_bytes = 0;  // rounded down
   Bytes digest = {};
-  std::optional<Holdings> holdings = {};  // none: the caller has them
+  std::optional<Holdings> holdings = {};     // none: the caller has them
+  codec::Added<std::vector<Lag>> lags = {};  // of the groups that it leads, unless 0
   static void fields(auto& self, auto& field) {
     field("session", self.session);
     field("available_bytes", self.available_bytes);
     field("digest", self.digest, kDigestBounds);
     field("holdings", self.holdings);
+    field("lags", self.lags, {.count = limits::kGroupsMax});
   }
 };
 
@@ -151,10 +165,23 @@ struct Listed : Info {
   }
 };
 
+struct Measure {
+  uint64_t bytes = 0;
+  uint64_t lag = 0;
+  static void fields(auto& self, auto& field) {
+    field("bytes", self.bytes);
+    field("lag", self.lag);
+  }
+};
+
 struct Page {
   static constexpr uint64_t kKind = 19;
   std::vector<Listed> groups = {};
-  static void fields(auto& self, auto& field) { field("groups", self.groups, {.count = kListPage}); }
+  codec::Added<std::vector<Measure>> measures = {};  // of each
+  static void fields(auto& self, auto& field) {
+    field("groups", self.groups, {.count = kListPage});
+    field("measures", self.measures, {.count = kListPage});
+  }
 };
 
 using Reply = std::variant<Done, Failed, Report, Page>;

@@ -7,9 +7,9 @@
 namespace aspen::placement {
 namespace {
 
-Result<module::PlacedGroups*> find_kind(const Cluster& cluster, const std::string& name) {
-  for (module::PlacedGroups* kind : cluster.kinds) {
-    if (kind->kind() == name) return kind;
+Result<replicas::Kind*> find_kind(const Cluster& cluster, const std::string& name) {
+  for (replicas::Kind* kind : replicas::kinds_of(cluster.node.modules())) {
+    if (kind->noun == name) return kind;
   }
   return fail(Code::UNSUPPORTED, "this member has no groups of the kind '{}'; upgrade it", name);
 }
@@ -39,7 +39,7 @@ Result<> check_candidate(const Cluster& cluster, const NodeId& node) {
                                               : "has not caught up");
 }
 
-Result<Pins> changed(const Cluster& cluster, Pins pins, const module::Placed& entry, const Pin& request) {
+Result<Pins> changed(const Cluster& cluster, Pins pins, const replicas::Entry& entry, const Pin& request) {
   if (request.unpin) pins = {entry.group};
   if (!request.nodes.empty()) pins.nodes = request.nodes;
   if (request.leader) pins.leader = request.leader;
@@ -73,10 +73,10 @@ bool is_from_old_leader(const Error& error) {
 }  // namespace
 
 rt::Task<Result<Reply>> list_groups(rt::Cx& cx, Cluster& cluster, module::Caller caller, List request) {
-  ASPEN_CO_TRY(module::PlacedGroups * kind, find_kind(cluster, request.kind));
-  ASPEN_CO_TRY(std::vector<module::Placed> entries, co_await kind->read(cx));
+  ASPEN_CO_TRY(replicas::Kind * kind, find_kind(cluster, request.kind));
+  ASPEN_CO_TRY(std::vector<replicas::Entry> entries, co_await kind->list(cx, false));
   const bool admin = caller.ticket.allows(crypto::Permission::admin, {});
-  std::erase_if(entries, [&](const module::Placed& entry) {
+  std::erase_if(entries, [&](const replicas::Entry& entry) {
     return entry.name <= request.after || !(admin || kind->shows(caller.ticket, entry.name));
   });
   if (entries.empty()) co_return Page{};
@@ -89,13 +89,14 @@ rt::Task<Result<Reply>> list_groups(rt::Cx& cx, Cluster& cluster, module::Caller
   ASPEN_CO_CHECK(co_await cluster.survey(cx));
   const Sightings sightings = cluster.sightings();
   Page page;
-  for (module::Placed& entry : entries) {
+  std::vector<Measure> measures;
+  for (replicas::Entry& entry : entries) {
     const Bytes key = pins_key(request.kind, entry.name);
     const auto row = std::ranges::lower_bound(rows->entries, key, {}, &kv::KeyRecord::key);
     Pins pins =
         pins_of(cluster, row != rows->entries.end() && row->key == key ? &row->record : nullptr, entry.group);
     Info info{.name = std::move(entry.name),
-              .replicas = entry.replicas,
+              .replicas = entry.is_placed() ? entry.replicas : static_cast<uint32_t>(entry.nodes.size()),
               .nodes = std::move(entry.nodes),
               .pinned_nodes = std::move(pins.nodes),
               .pinned_leader = pins.leader};
@@ -104,17 +105,21 @@ rt::Task<Result<Reply>> list_groups(rt::Cx& cx, Cluster& cluster, module::Caller
       info.leader = seen->second.leader;
       info.adding = without(info.nodes, seen->second.led->voters);
       info.removing = without(seen->second.led->voters, info.nodes);
+      info.bytes = seen->second.led->bytes;
+      info.lag = seen->second.lag;
     }
+    measures.push_back({info.bytes, info.lag});
     page.groups.push_back({std::move(info)});
   }
+  if (cluster.knows_lag(caller.node)) page.measures = std::move(measures);
   co_return std::move(page);
 }
 
 rt::Task<Result<Reply>> change_pins(rt::Cx& cx, Cluster& cluster, module::Caller caller, Pin request) {
   ASPEN_CO_CHECK(caller.ticket.require(crypto::Permission::admin, {}));
-  ASPEN_CO_TRY(module::PlacedGroups * kind, find_kind(cluster, request.kind));
-  ASPEN_CO_TRY(const std::vector<module::Placed> entries, co_await kind->read(cx));
-  const auto entry = std::ranges::find(entries, request.name, &module::Placed::name);
+  ASPEN_CO_TRY(replicas::Kind * kind, find_kind(cluster, request.kind));
+  ASPEN_CO_TRY(const std::vector<replicas::Entry> entries, co_await kind->list(cx, false));
+  const auto entry = std::ranges::find(entries, request.name, &replicas::Entry::name);
   if (entry == entries.end())
     co_return fail(Code::NOT_FOUND, "there is no {} '{}'", request.kind, request.name);
   const Bytes key = pins_key(request.kind, request.name);

@@ -1,1 +1,1 @@
-aspen_module(stores aspen_backup aspen_copies aspen_eventlog aspen_fleet TEST_LINKS aspen_node)
+aspen_module(stores aspen_backup aspen_eventlog aspen_fleet TEST_LINKS aspen_node)

@@ -4,6 +4,7 @@
 #include "core/backup/replayed_state.h"
 #include "core/module/disk.h"
 #include "core/modules/stores/host.h"
+#include "core/replicas/cut_off.h"
 
 namespace aspen::stores {
 namespace {
@@ -178,11 +179,10 @@ std::unique_ptr<module::Capture> Host::capture(uint64_t group) {
   if (!node::is_named_store_group(group)) return nullptr;
   const uint64_t id = group - node::kNamedStoreGroupsAfter;
   Replica* replica = find(id);
-  if (replica != nullptr && !replica->entry().name.empty()) return replica->capture();
+  if (replica != nullptr) return replica->capture();
   // With a quorum, the catalog soon tells whether to open these files or to discard them.
-  node::Replica* of_default = ground.node.replica();
-  const bool cut_off = of_default != nullptr && of_default->group().leader() == nullptr;
-  return cut_off && stored_.contains(id) ? std::make_unique<ClosedStoreCapture>(*this, id) : nullptr;
+  const bool cut_off = replicas::is_cut_off(ground.node, ground.context.peers);
+  return cut_off && holds(group) ? std::make_unique<ClosedStoreCapture>(*this, id) : nullptr;
 }
 
 rt::Task<Result<>> back_up_stores(rt::Cx& cx, Catalog& catalog, module::Backup& backup) {

@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/module/access.h"
+#include "core/replicas/host.h"
 
 namespace aspen::stores {
 namespace {
@@ -98,14 +99,8 @@ Entry settled(Entry entry, const raft::Config& members) {
 }
 
 Entry founded(Entry entry, const NodeId& network, std::vector<NodeId> nodes, const raft::Config& members) {
-  raft::Config founders;
-  for (const NodeId& node : nodes) {
-    founders.members.push_back(*members.find(node));
-    founders.members.back().role = raft::MemberRole::voter;
-  }
-  std::ranges::sort(founders.members, {}, &raft::Member::peer);
   entry.network = network;
-  entry.founders = raft::encode(founders);
+  entry.founders = replicas::encode_founders(nodes, members);
   entry.may_found = {nodes.begin(), nodes.end()};
   entry.nodes = std::move(nodes);
   return settled(std::move(entry), members);

@@ -2,6 +2,7 @@
 #include "core/modules/blob/store_pin.h"
 #include "core/modules/stores/backup.h"
 #include "core/modules/stores/stores.h"
+#include "core/modules/stores/verify.h"
 
 namespace aspen::stores {
 namespace {
@@ -33,6 +34,7 @@ constexpr module::Metric kMetrics[] = {
     {"stores_replicas_joining", "Replicas here that are opening or catching up."},
     {"stores_replicas_stopped", "Replicas here that cannot be opened."},
     {"stores_replicas_leaderless", "Replicas here whose store has no leader."},
+    {"stores_replicas_rebuilt_total", "Replicas here that were discarded to be copied from the others."},
     {"stores_leading", "Named stores that this member leads."},
     {"stores_requests_total", "Requests that a replica here has admitted."},
     {"stores_watches", "Watches that a replica here serves."},
@@ -51,6 +53,7 @@ extern constexpr module::Descriptor kModule{.name = "stores",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .metrics = kMetrics,
-                                            .references = make_store_references};
+                                            .references = make_store_references,
+                                            .verifier = make_store_verifier};
 
 }  // namespace aspen::stores

@@ -9,34 +9,32 @@
 namespace aspen::stores {
 namespace {
 
-constexpr DurationNs kCatalogPeriod = kSecond;
-constexpr DurationNs kTakeOverTime = 5 * kSecond;
+constexpr DurationNs kVersionPeriod = kSecond;
 
 }  // namespace
 
-rt::Task<Result<>> Host::start(rt::Cx& /*cx*/, rt::Region& region) {
-  region_ = &region;
-  ASPEN_CO_TRY(const std::vector<uint64_t> ids, ground.node.home()->stores());
-  stored_ = {ids.begin(), ids.end()};
-  for (const raft::GroupId group : ground.node.logs()->writer().logs().groups()) {
-    if (node::is_named_store_group(group)) stored_.insert(group - node::kNamedStoreGroupsAfter);
-  }
+Host::Host(const Ground& ground, Catalog& catalog, rt::Region& region)
+    : replicas::Host(
+          "store",
+          "run `aspen store recover` if a replica is left; else restore a backup, or delete the store",
+          module::Area::store, ground.context, ground.node),
+      ground(ground),
+      catalog(catalog),
+      region_(region) {
+  start(region);
   catalog.follow(region);
-  ground.node.modules().get<module::Placer>().offer(placed_);
-  region.spawn("store host", [this](rt::Cx& cx) { return follow(cx); });
+  region.spawn("store version", [this](rt::Cx& cx) { return follow_version(cx); });
   region.spawn("store pins", [this](rt::Cx& cx) { return sweeper_.run(cx); });
-  co_return Result<>();
 }
 
-rt::Task<void> Host::stop() {
-  stopped_ = true;
-  for (const auto& [id, replica] : replicas_) replica->stop();
-  co_await running_.close();
+Replica* Host::find(uint64_t id) const {
+  return static_cast<Replica*>(replica_of(node::kNamedStoreGroupsAfter + id).get());
 }
 
-Replica* Host::find(uint64_t id) {
-  const auto found = replicas_.find(id);
-  return found != replicas_.end() ? found->second.get() : nullptr;
+std::vector<Replica*> Host::all() const {
+  std::vector<Replica*> found;
+  for (const auto& [group, replica] : by_group()) found.push_back(static_cast<Replica*>(replica.get()));
+  return found;
 }
 
 size_t Host::cache_bytes() const {
@@ -53,7 +51,7 @@ const module::Mirror& Host::cordons() {
   if (!cordons_) {
     cordons_.emplace(*ground.context.store, module::Span::prefix(module::Area::placement, {}),
                      module::MirrorOptions{});
-    region_->spawn("store cordons", [this](rt::Cx& cx) { return cordons_->run(cx); });
+    region_.spawn("store cordons", [this](rt::Cx& cx) { return cordons_->run(cx); });
   }
   return *cordons_;
 }
@@ -88,49 +86,11 @@ rt::Task<Result<>> Host::check_version(rt::Cx& cx) {
   co_return Result<>();
 }
 
-void Host::begin(Row row) {
-  const uint64_t id = row.entry.id;
-  if (stopped_ || replicas_.contains(id)) return;
-  Replica& replica = *(replicas_[id] = std::make_unique<Replica>(*this, std::move(row)));
-  running_.spawn("store replica", [&replica](rt::Cx& cx) { return replica.run(cx); })
-      .then([this, id](const rt::Outcome<>&) { replicas_.erase(id); });
-}
-
-rt::Task<Result<>> Host::follow(rt::Cx& cx) {
-  const module::Identity& self = ground.context.identity;
+rt::Task<Result<>> Host::follow_version(rt::Cx& cx) {
   for (;;) {
-    ASPEN_CO_CHECK(co_await module::wait_until(cx, changed_, next_multiple(cx.now(), kCatalogPeriod)));
-    if (catalog.revision() == 0) continue;
-    std::set<uint64_t> unlisted = stored_;
-    std::vector<Row> restored;
-    for (const auto& [id, replica] : replicas_) unlisted.insert(id);
-    for (const auto& [name, row] : catalog.rows()) {
-      const bool has_files = stored_.contains(row.entry.id);
-      unlisted.erase(row.entry.id);
-      if (row.entry.network != self.network) {
-        // A restored node is the founder of its network, and the only one that has the files.
-        if (has_files && self.chain.size() == 1) restored.push_back(row);
-      } else if (Replica* replica = find(row.entry.id)) {
-        replica->update(&row);
-      } else if (has_files || row.entry.places_on(self.id())) {
-        begin(row);
-      }
-    }
-    for (const uint64_t id : unlisted) {
-      if (Replica* replica = find(id)) replica->update(nullptr);
-      begin({{.id = id}});
-    }
+    ASPEN_CO_CHECK(co_await module::wait_until(cx, changed_, next_multiple(cx.now(), kVersionPeriod)));
     if (std::exchange(wants_version_, false))
-      (void)co_await module::within(cx, kCatalogPeriod, [this](rt::Cx& task) { return check_version(task); });
-    for (const Row& row : restored) {
-      (void)co_await module::within(cx, kTakeOverTime, [&](rt::Cx& task) -> rt::Task<Result<>> {
-        const raft::Config& members = ground.node.roster();
-        if (members.find(self.id()) == nullptr) co_return Result<>();
-        ASPEN_CO_CHECK(co_await catalog.replace(
-            task, row.revision, founded(row.entry, self.network, {self.id()}, members), members));
-        co_return Result<>();
-      });
-    }
+      (void)co_await module::within(cx, kVersionPeriod, [this](rt::Cx& task) { return check_version(task); });
   }
 }
 
@@ -140,6 +100,8 @@ rt::Task<Result<>> Host::handle(rt::Cx& cx, const module::Caller& caller, const 
   if (own == nullptr || !own->group().leads())
     co_return fail(Code::NOT_LEADER, "this node is not the leader");
   if (const auto* wanted = std::get_if<Create>(&request)) co_return co_await create(cx, caller, *wanted);
+  if (const auto* wanted = std::get_if<SetReplicas>(&request))
+    co_return co_await set_replicas(cx, caller, *wanted);
   co_return co_await erase(cx, caller, std::get<Delete>(request));
 }
 
@@ -170,7 +132,7 @@ rt::Task<Result<>> Host::create(rt::Cx& cx, const module::Caller& caller, const 
     do entry.id = (entry.id % kIdBounds.max) + 1;
     while (ranges.contains(node::first_revision_of_store(entry.id)));
     std::vector<NodeId> nodes =
-        ground.node.modules().get<module::Placer>().choose(placed_, request.name, request.replicas);
+        ground.node.modules().get<replicas::Placer>().choose(*this, request.name, request.replicas);
     if (nodes.empty()) co_return fail(Code::UNAVAILABLE, "no member can take a store now");
     entry =
         founded(std::move(entry), ground.context.identity.network, std::move(nodes), ground.node.roster());
@@ -189,6 +151,18 @@ rt::Task<Result<>> Host::create(rt::Cx& cx, const module::Caller& caller, const 
     co_return co_await audit(cx, caller,
                              {"store-create", entry.name, fmt::format("{} replicas", entry.replicas)});
   }
+}
+
+rt::Task<Result<>> Host::set_replicas(rt::Cx& cx, const module::Caller& caller, const SetReplicas& request) {
+  for (bool stored = false; !stored;) {
+    ASPEN_CO_TRY(std::optional<Row> row, co_await catalog.find(cx, request.name));
+    if (!row || row->entry.id != request.id)
+      co_return fail(Code::NOT_FOUND, "{} was deleted", title(request.name));
+    if (std::exchange(row->entry.replicas, request.replicas) == request.replicas) co_return Result<>();
+    ASPEN_CO_TRY(stored, co_await catalog.replace(cx, row->revision, row->entry, ground.node.roster()));
+  }
+  co_return co_await audit(cx, caller,
+                           {"store-set", request.name, fmt::format("{} replicas", request.replicas)});
 }
 
 rt::Task<Result<>> Host::erase(rt::Cx& cx, const module::Caller& caller, const Delete& request) {

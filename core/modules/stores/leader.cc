@@ -11,11 +11,6 @@ namespace {
 
 constexpr DurationNs kRevocationsTime = 3 * kSecond;
 
-bool is_voter(const raft::Config& config, const NodeId& node) {
-  const raft::Member* member = config.find(node);
-  return member != nullptr && member->role == raft::MemberRole::voter;
-}
-
 kv::RangeRequest area_range(module::Area area) {
   const module::Span span = module::Span::prefix(area, {});
   return {.start = span.start, .end = span.end};
@@ -27,33 +22,19 @@ rt::Task<Result<>> Replica::lead(rt::Cx& cx) {
   ASPEN_CO_CHECK(watch_outbox());
   const Result<> revoked = co_await inherit_revocations(cx);
   const Result<> cordoned = co_await inherit_cordons(cx);
-  ASPEN_CO_CHECK(co_await place(cx));
+  ASPEN_CO_CHECK(co_await update_addresses(cx));
+  ASPEN_CO_CHECK(co_await keep_in_place(cx));
   co_return revoked ? cordoned : revoked;
 }
 
-// A replica goes only once all that the entry names are voters.
-rt::Task<Result<>> Replica::place(rt::Cx& cx) {
+rt::Task<Result<>> Replica::update_addresses(rt::Cx& cx) {
   if (!leads()) co_return Result<>();
   const raft::Config& members = host_.ground.node.roster();
   Entry wanted = settled(entry(), members);
   if (wanted != entry() &&
       std::ranges::all_of(wanted.nodes, [&](const NodeId& node) { return members.find(node); })) {
-    ASPEN_CO_CHECK(co_await host_.catalog.replace(cx, row_.revision, std::move(wanted), members));
-    co_return Result<>();
+    ASPEN_CO_CHECK(co_await host_.catalog.replace(cx, entry_.revision, std::move(wanted), members));
   }
-  const auto extra = [this]() -> std::optional<NodeId> {
-    const raft::Config& config = state_->driver().core().config();
-    if (!std::ranges::all_of(entry().nodes, std::bind_front(is_voter, std::cref(config))))
-      return std::nullopt;
-    for (const raft::Member& member : config.members) {
-      if (!entry().places_on(member.node)) return member.node;
-    }
-    return std::nullopt;
-  };
-  if (!extra()) co_return Result<>();
-  ASPEN_CO_TRY(const bool exists, co_await confirm(cx));
-  if (const std::optional<NodeId> node = extra(); exists && node)
-    state_->group().remove(*node, [](const Result<node::MemberRemoved>&) {});
   co_return Result<>();
 }
 

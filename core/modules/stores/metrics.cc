@@ -54,7 +54,7 @@ void add_usage(Access& access, CountersByModule& into) {
 
 void add_hooks(Host& host, CountersByModule& into) {
   constexpr const char* kHooks = "job_hooks";
-  for (const auto& [id, replica] : host.replicas()) {
+  for (Replica* replica : host.all()) {
     if (replica->access() == nullptr) continue;
     for (const auto& one : replica->access()->modules().all()) {
       if (one->name() != std::string_view(kHooks)) continue;
@@ -75,7 +75,7 @@ rt::Task<module::Counters> measure_led_stores(rt::Cx& cx, Host& host, DurationNs
   module::Counters all;
   std::multimap<uint64_t, std::string, std::greater<>> by_size;
   std::vector<rt::Join<>> tasks;
-  for (const auto& [id, replica] : host.replicas()) {
+  for (Replica* replica : host.all()) {
     if (!replica->leads()) continue;
     Access& access = *replica->access();
     by_size.emplace(objects_bytes(*access.replica()), access.name().name);

@@ -189,7 +189,7 @@ rt::Task<Result<>> PinSweeper::sweep_holds(rt::Cx& cx) {
     Replica* replica = host_.find(row->second.entry.id);
     return replica != nullptr && replica->leads();
   };
-  if (!host_.catalog.was_used() || (host_.replicas().empty() && !leads_default_store())) co_return Result<>();
+  if (!host_.catalog.was_used() || (host_.by_group().empty() && !leads_default_store())) co_return Result<>();
 
   std::set<BlobPin> found;
   std::map<std::string, std::vector<BlobPin>> old;

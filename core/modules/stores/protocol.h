@@ -56,7 +56,7 @@ struct Header {
   }
 };
 
-// Both are for the leader of the default store, and may be repeated.
+// These are for the leader of the default store, and may be repeated.
 struct Create {
   static constexpr uint64_t kKind = 3;
   std::string name;
@@ -81,7 +81,21 @@ struct Delete {
   }
 };
 
-using Request = std::variant<Create, Delete>;
+struct SetReplicas {
+  static constexpr uint64_t kKind = 10;
+  static constexpr uint32_t kSince = 5;  // the subprotocol's version
+  std::string name;
+  uint64_t id = 0;
+  uint32_t replicas = kStoreReplicasDefault;
+
+  static void fields(auto& self, auto& field) {
+    field("name", self.name, kNameBounds);
+    field("id", self.id, kIdBounds);
+    field("replicas", self.replicas, {.min = 1, .max = kStoreReplicasMax});
+  }
+};
+
+using Request = std::variant<Create, Delete, SetReplicas>;
 
 struct Outcome {
   static constexpr uint64_t kKind = 5;

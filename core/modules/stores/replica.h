@@ -1,46 +1,38 @@
 // A member's part in one named store: its Raft group, its state, the services, and the leader's duties.
 //
-// Founding. The catalog entry names the first members with their incarnations, and each starts from the same
-// empty snapshot, so a new store needs only a majority of them. Any other member joins as a learner.
-//
-// Invariants: files are created and discarded only after a linearizable read of the catalog. A founder has
-// left Entry::may_found before it discards its replica, so it never votes again with an empty log.
 // Thread safety: none; the engine thread.
 #pragma once
 
 #include "core/kv_service/watch_service.h"
-#include "core/module/custodian.h"
 #include "core/modules/stores/access.h"
 #include "core/modules/stores/catalog.h"
+#include "core/replicas/replica.h"
 
 namespace aspen::stores {
 
 class Host;
 
-class Replica {
+// Requires: it is the entry of a store.
+Entry store_of(const replicas::Entry& entry);
+
+class Replica final : public replicas::Replica {
  public:
-  // An entry without a name stands for files of a store that the catalog does not seem to have.
-  Replica(Host& host, Row row) : host_(host), row_(std::move(row)) {}
+  Replica(Host& host, const replicas::Entry& entry);
 
-  // Until the replica is discarded, or after stop(). It is not to be cancelled.
-  rt::Task<Result<>> run(rt::Cx& cx);
-  void stop();
-  // Null: the member's copy of the catalog lacks the store.
-  void update(const Row* row);
-
-  const Entry& entry() const { return row_.entry; }
+  const Entry& entry() const { return store_; }
   // Null unless it serves. Do not keep it across a suspension.
   Access* access() { return serving_ ? access_.get() : nullptr; }
   // Also while it starts or stops, for news of connections.
   Access* any_access() { return access_.get(); }
   // Requires: access().
   void accept(net::Stream& stream);
-  // Null unless it serves. Do not keep it across a suspension.
-  node::Group* group() { return serving_ ? &state_->group() : nullptr; }
+  node::Group* group() override { return serving_ ? &state_->group() : nullptr; }
   bool leads();
-  uint64_t received_bytes() const { return state_ != nullptr ? state_->machine().received_bytes() : 0; }
-  // It adds to the counters of all replicas.
-  void report(module::Counters& counters);
+  uint64_t stored_bytes() override { return state_->machine().store().stored_bytes(); }
+  uint64_t received_bytes() override { return state_ != nullptr ? state_->machine().received_bytes() : 0; }
+  void report(module::Counters& counters) override;
+  // Opens it again as the only voter, in that term, with all that its log has.
+  void restart_alone(raft::Term term);
   // As stores::end_holds, in the background. The next sweep finds what it leaves.
   void end_holds(std::vector<BlobPin> holds, uint64_t revision);
   // As module::Custodian::capture; in backup.cc.
@@ -52,22 +44,17 @@ class Replica {
   };
 
  private:
-  // Fetches the row; false if the store is gone.
-  rt::Task<Result<bool>> confirm(rt::Cx& cx);
-  bool has_log() const;
-  rt::Task<Result<>> live(rt::Cx& cx);
-  // Ends well when the replica is to be discarded.
-  rt::Task<Result<>> take_part(rt::Cx& cx);
-  rt::Task<Result<>> open(rt::Cx& cx, bool founds);
-  rt::Task<Result<>> serve(rt::Cx& cx);
+  rt::Task<Result<>> serve(rt::Cx& cx, node::GroupSpec spec) override;
+  rt::Task<Result<>> close(rt::Cx& cx) override;
+  rt::Task<Result<>> forbid_founding(rt::Cx& cx) override;
+  rt::Task<Result<uint64_t>> verify(rt::Cx& cx, uint64_t from) override;
+  void on_update() override;
+  rt::Task<Result<>> open(rt::Cx& cx, node::GroupSpec spec);
   rt::Task<Result<>> release(rt::Cx& cx);
-  rt::Task<Result<>> others_serve(rt::Cx& cx);
-  rt::Task<Result<>> discard(rt::Cx& cx);
-  rt::Task<Result<>> interruptibly(rt::Cx& cx, module::Ordered<> work);
 
   // In leader.cc.
   rt::Task<Result<>> lead(rt::Cx& cx);
-  rt::Task<Result<>> place(rt::Cx& cx);
+  rt::Task<Result<>> update_addresses(rt::Cx& cx);
   rt::Task<Result<>> inherit_cordons(rt::Cx& cx);
   rt::Task<Result<>> inherit_revocations(rt::Cx& cx);
   Result<> watch_outbox();
@@ -75,12 +62,8 @@ class Replica {
   rt::Task<Result<>> propose(rt::Cx& cx, kv::Transaction transaction);
 
   Host& host_;
-  Row row_;
-  bool doubted_ = false;  // it may have been deleted
-  bool gone_ = false;
-  bool stopping_ = false;
-  std::optional<rt::Join<>> working_;
-  std::optional<Error> failure_;  // why it last stopped, until it serves again
+  Entry store_;
+  raft::Term alone_in_ = 0;  // for the next opening
 
   // Of one opening.
   bool serving_ = false;

@@ -43,13 +43,12 @@ class StoresModule final : public Stores, public module::Belongings {
     ground_.endpoint = endpoint;
     return {};
   }
-  rt::Task<Result<>> start(rt::Cx& cx) override {
+  rt::Task<Result<>> start(rt::Cx& /*cx*/) override {
     region_.emplace(ground_.context.background);
     closing_.emplace(ground_.context.executor);
     offer_operators();
-    if (!ground_.node.is_member()) co_return Result<>();
-    host_.emplace(ground_, catalog_);
-    co_return co_await host_->start(cx, *region_);
+    if (ground_.node.is_member()) host_.emplace(ground_, catalog_, *region_);
+    co_return Result<>();
   }
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
@@ -73,6 +72,7 @@ class StoresModule final : public Stores, public module::Belongings {
   }
 
   rt::Task<Result<>> create(rt::Cx& cx, std::string name, uint32_t replicas) override;
+  rt::Task<Result<>> set_replicas(rt::Cx& cx, std::string name, uint32_t replicas) override;
   rt::Task<Result<>> remove(rt::Cx& cx, std::string name) override;
   rt::Task<Result<std::vector<StoreInfo>>> list(rt::Cx& cx) override;
   rt::Task<Result<std::shared_ptr<View>>> open(rt::Cx& cx, std::string name) override;
@@ -117,7 +117,7 @@ std::vector<Access*> StoresModule::accesses() {
   std::vector<Access*> all;
   for (const auto& [id, used] : used_) all.push_back(used.access.get());
   if (!host_) return all;
-  for (const auto& [id, replica] : host_->replicas()) {
+  for (Replica* replica : host_->all()) {
     if (Access* access = replica->any_access()) all.push_back(access);
   }
   return all;
@@ -145,7 +145,6 @@ Result<> StoresModule::direct(net::Stream& stream, BytesView frame) {
 }
 
 void StoresModule::on_catalog_changed() {
-  if (host_) host_->on_catalog_changed();
   for (const auto& [id, used] : used_) {
     if (catalog_.revision() < used.found_at) continue;
     const auto row = catalog_.rows().find(used.access->name().name);
@@ -189,11 +188,7 @@ rt::Task<Result<>> StoresModule::stop(rt::Cx& /*cx*/) {
 
 module::Counters StoresModule::status() const {
   module::Counters counters{{"used", used_.size()}};
-  if (!host_) return counters;
-  for (const char* gauge :
-       {"replicas", "replicas_joining", "replicas_stopped", "replicas_leaderless", "leading"})
-    counters[gauge] = 0;
-  for (const auto& [id, replica] : host_->replicas()) replica->report(counters);
+  if (host_) host_->report(counters);
   return counters;
 }
 
@@ -240,6 +235,9 @@ rt::Task<Result<>> StoresModule::ask_once(rt::Cx& cx, const Request& request) {
     co_return fail(Code::UNSUPPORTED, "named stores need cluster version 4: member {} runs an older release",
                    leader.short_string());
   }
+  if (std::holds_alternative<SetReplicas>(request) &&
+      connection->version(module::kInStore) < SetReplicas::kSince)
+    co_return fail(Code::UNSUPPORTED, "member {} runs an older release; upgrade it", leader.short_string());
   ASPEN_CO_TRY(net::Stream * stream, requests_.open(*connection, module::kInStore));
   const Bytes frame = std::visit([](const auto& one) { return codec::encode(one); }, request);
   ASPEN_CO_TRY(const Bytes reply, co_await module::exchange(cx, *stream, frame, kRequestTime));
@@ -264,6 +262,18 @@ rt::Task<Result<>> StoresModule::create(rt::Cx& cx, std::string name, uint32_t r
   ASPEN_CO_CHECK(ticket().require(crypto::Permission::admin, {}));
   co_return co_await ask_leader(
       cx, Create{std::move(name), replicas != 0 ? replicas : kStoreReplicasDefault, cx.env().random_u64()});
+}
+
+rt::Task<Result<>> StoresModule::set_replicas(rt::Cx& cx, std::string name, uint32_t replicas) {
+  ASPEN_CO_CHECK(check_store_name(name));
+  if (replicas < 1 || replicas > kStoreReplicasMax) {
+    co_return fail(replicas < 1 ? Code::INVALID_ARGUMENT : Code::LIMIT_EXCEEDED,
+                   "a store with {} replicas; use 1 to {}", replicas, kStoreReplicasMax);
+  }
+  ASPEN_CO_CHECK(ticket().require(crypto::Permission::admin, {}));
+  ASPEN_CO_TRY(const std::optional<Row> row, co_await catalog_.find(cx, name));
+  if (!row) co_return no_such_store(name);
+  co_return co_await ask_leader(cx, SetReplicas{name, row->entry.id, replicas});
 }
 
 rt::Task<Result<>> StoresModule::remove(rt::Cx& cx, std::string name) {

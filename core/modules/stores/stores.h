@@ -41,6 +41,8 @@ class Stores : public module::Module {
   // `replicas` 0: the default. Errors: ALREADY_EXISTS, INVALID_ARGUMENT, LIMIT_EXCEEDED, PERMISSION_DENIED,
   // UNSUPPORTED.
   virtual rt::Task<Result<>> create(rt::Cx& cx, std::string name, uint32_t replicas) = 0;
+  // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, UNSUPPORTED.
+  virtual rt::Task<Result<>> set_replicas(rt::Cx& cx, std::string name, uint32_t replicas) = 0;
   // Errors: NOT_FOUND, PERMISSION_DENIED.
   virtual rt::Task<Result<>> remove(rt::Cx& cx, std::string name) = 0;
   // Those that this node's ticket may use, by name.

@@ -1,0 +1,73 @@
+#include "core/modules/named_groups/kind.h"
+
+#include "core/module/exchange.h"
+#include "core/module/peer_table.h"
+#include "core/modules/named_groups/group_key.h"
+#include "core/modules/named_groups/protocol.h"
+
+namespace aspen::named_groups {
+namespace {
+
+constexpr DurationNs kPollTime = 400 * kMillisecond;
+
+// With only the answers of those `nodes` that have a part. The others may have it closed.
+std::shared_ptr<replicas::Census> census_among(const replicas::Census& polled, const raft::Config& nodes,
+                                               uint64_t group) {
+  auto census = std::make_shared<replicas::Census>(nodes);
+  for (const raft::Member& one : nodes.members) {
+    const replicas::Fault* fault = polled.fault(one.node, group);
+    if (const replicas::Part* part = polled.part(one.node, group)) census->add(one.node, {*part});
+    if (fault != nullptr && census->answers.contains(one.node)) census->add(one.node, {}, {*fault});
+    if (polled.outdated.contains(one.node)) census->outdated.insert(one.node);
+  }
+  return census;
+}
+
+}  // namespace
+
+rt::Task<Result<>> Kind::poll(rt::Cx& cx, NodeId node, replicas::Census& into) {
+  ASPEN_CO_TRY(net::Connection * connection, co_await context_.peers.connect(cx, node));
+  if (connection->version(module::kGroupCall) < Poll::kSince) {
+    into.outdated.insert(node);
+    co_return Result<>();
+  }
+  ASPEN_CO_TRY(const Bytes bytes, co_await module::exchange(cx, *connection, module::kGroupCall,
+                                                            codec::encode(Poll{}), kPollTime));
+  ASPEN_CO_TRY(Polled reply, codec::decode<Polled>(bytes, "parts of named groups"));
+  into.add(node, std::move(reply.parts), std::move(reply.faults));
+  co_return Result<>();
+}
+
+rt::Task<Result<std::vector<replicas::Object>>> Kind::objects(rt::Cx& cx,
+                                                              std::shared_ptr<const replicas::Census> members,
+                                                              bool /*stale*/, replicas::Targets& targets) {
+  std::set<std::string> names;
+  std::set<NodeId> nodes;
+  for (const mesh::Peer* peer : mesh_.catalog()) {
+    for (const mesh::Offer& offer : peer->record.offers) {
+      if (offer.kind != mesh::OfferKind::group || !peer->live()) continue;
+      names.insert(offer.name);
+      nodes.insert(peer->id());
+    }
+  }
+  replicas::Census polled;
+  rt::Region polls(cx, {.deadline = cx.after(kPollTime)});
+  for (const NodeId& node : nodes)
+    polls.spawn("poll groups", [&, node](rt::Cx& task) { return poll(task, node, polled); });
+  co_await polls.close();
+  std::vector<replicas::Object> all;
+  for (const std::string& name : names) {
+    const replicas::Entry entry{name, number_of(name)};
+    // Any client can claim a name, so only a member's word makes a group hold up the operators.
+    raft::Config config =
+        replicas::quorum_of(*census_among(polled, members->members, entry.group), entry).config;
+    const bool on_members = !config.members.empty();
+    if (!on_members) config = replicas::quorum_of(polled, entry).config;
+    const auto census = census_among(polled, config, entry.group);
+    if (census->answers.empty() || !census->outdated.empty()) continue;
+    all.push_back({census, entry, replicas::quorum_of(*census, entry, &targets), false, on_members});
+  }
+  co_return all;
+}
+
+}  // namespace aspen::named_groups

@@ -1,0 +1,1 @@
+aspen_module(replicas aspen_kv_service)

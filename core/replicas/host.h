@@ -1,0 +1,109 @@
+// The replicas of one kind on a member. It follows the kind's catalog, a row for each name in one area of the
+// system keyspace, and runs a Replica for each object that is listed here or has files here.
+//
+// The catalog is mirrored from a replica of the default store that may lag. That is enough to reopen a
+// replica, so objects keep working while the default store has no quorum.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/module/mirror.h"
+#include "core/replicas/replica.h"
+
+namespace aspen::replicas {
+
+class Host : public Kind {
+ public:
+  Host(const char* noun, const char* remedy, module::Area area, const module::Context& context,
+       module::Host& node);
+
+  // Its background tasks are in `region`, which is closed after stop().
+  void start(rt::Region& region);
+  rt::Task<void> stop();
+
+  const module::Mirror& mirror() const { return mirror_; }
+  // As the mirror has them, by name.
+  const std::map<std::string, Entry>& entries() const { return entries_; }
+  // Stores the nodes of `entry`. Errors: UNAVAILABLE if its row has changed since it was read.
+  virtual rt::Task<Result<>> assign(rt::Cx& cx, Entry entry) = 0;
+  // Reads a row linearizably, and acts on it.
+  rt::Task<Result<>> fetch(rt::Cx& cx, std::string name);
+  // `entry` is null if there was none at `revision`.
+  void learn(const std::string& name, const Entry* entry, uint64_t revision);
+
+  // Of the objects that exist.
+  const std::map<std::string, std::shared_ptr<Replica>>& by_name() const { return by_name_; }
+  // Also those that are being deleted.
+  const std::map<raft::GroupId, std::shared_ptr<Replica>>& by_group() const { return by_group_; }
+  std::shared_ptr<Replica> replica_of(raft::GroupId group) const;
+  // Returns whether the catalog has been looked at, without which they are incomplete.
+  bool report(module::Counters& counters) const;
+
+  rt::Task<Result<std::vector<Entry>>> list(rt::Cx& cx, bool stale) override;
+  std::vector<Fault> faults() const override;
+  uint64_t size_of(node::Group& group) override;
+  uint64_t received_bytes() const override;
+
+  // The rest is for replicas.
+  bool holds(raft::GroupId group) const { return stored_.contains(group) && stored_.at(group); }
+  void note_files(raft::GroupId group) { stored_[group] = true; }
+  // Requires: it is closed.
+  virtual rt::Task<Result<>> erase_replica(rt::Cx& cx, raft::GroupId group, bool deleted);
+
+  const module::Context context;
+  module::Host& node;
+  uint64_t rebuilt = 0;  // replicas that were erased to be copied again
+
+ protected:
+  // The groups that have files, and whether those have data or only marks.
+  using Stored = std::map<raft::GroupId, bool>;
+
+  virtual Result<Entry> decode(const kv::Record& row) const = 0;
+  virtual std::shared_ptr<Replica> make_replica(const Entry& entry) = 0;
+  virtual rt::Task<Result<Stored>> list_files(rt::Cx& cx) = 0;
+  // Unless the object is `deleted`, what Replica::forbid_founding wrote stays.
+  virtual rt::Task<Result<>> erase_files(rt::Cx& cx, raft::GroupId group, bool deleted) = 0;
+  // Gives an object from a backup a new group of this member alone.
+  virtual rt::Task<Result<>> take_over(rt::Cx& cx, Entry entry) = 0;
+  // A restored node is the founder of its network, and the only one that has the files.
+  bool is_to_take_over(const Entry& entry) const {
+    return entry.restored && context.identity.chain.size() == 1;
+  }
+
+ private:
+  void on_row(const Bytes& name, const kv::Record* row);
+  rt::Task<Result<>> follow(rt::Cx& cx);
+  rt::Task<Result<>> compare(rt::Cx& cx);
+  std::set<raft::GroupId> orphans() const;
+
+  const module::Area area_;
+  module::Mirror mirror_;
+  std::map<std::string, Entry> entries_;
+  Stored stored_;
+  std::map<std::string, std::shared_ptr<Replica>> by_name_;
+  std::map<raft::GroupId, std::shared_ptr<Replica>> by_group_;
+  rt::Region running_{context.executor};  // the replicas; never cancelled
+  uint64_t compared_at_ = 0;              // the mirror's revision that the replicas match; 0: none
+  bool looked_ = false;
+  bool listed_files_ = false;
+  bool stopped_ = false;
+};
+
+// The placement service. ModuleSet::get finds it, once all modules are made.
+class Placer {
+ public:
+  virtual ~Placer() = default;
+  // The nodes of a new group; the first should lead. Fewer in a small cluster, and none while this member
+  // knows no members.
+  virtual std::vector<NodeId> choose(Host& kind, const std::string& name, uint32_t replicas) = 0;
+  // For a group's leader: the nodes that it should store in the entry. They are the entry's own, unless the
+  // default store's leader is too old to run the service and the group needs repair.
+  virtual std::vector<NodeId> repair_unserved(Host& kind, const Entry& entry) = 0;
+  // How many members may take replicas.
+  virtual size_t candidates() const = 0;
+};
+
+// The encoded first configuration of a group. Requires: the nodes are among `members`.
+Bytes encode_founders(const std::vector<NodeId>& nodes, const raft::Config& members);
+
+}  // namespace aspen::replicas

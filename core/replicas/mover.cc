@@ -1,0 +1,73 @@
+#include "core/replicas/mover.h"
+
+#include "core/module/peer_table.h"
+
+namespace aspen::replicas {
+namespace {
+
+constexpr DurationNs kCatchUpTime = 2 * kSecond;  // a replica that is further behind has not caught up
+constexpr DurationNs kVerifyTime = 2 * kSecond;
+constexpr DurationNs kVerdictTime = 5 * kSecond;
+
+}  // namespace
+
+bool Mover::is_moving() const {
+  const node::Group* group = open_group();
+  return group != nullptr && group->driver().core().reigns() && !group->driver().failure() &&
+         has_extra(entry_, group->driver().core().config());
+}
+
+Leadership Mover::leadership() const {
+  Leadership view{.entry = entry_,
+                  .status = open_group()->driver().status(),
+                  .target = target_,
+                  .verified = !damage_ && context_.executor.now() < verdict_until_};
+  std::vector<NodeId> nodes = entry_.nodes;
+  for (const raft::Member& member : view.status.config.members) nodes.push_back(member.node);
+  for (const NodeId& one : nodes) {
+    if (node_.groups()->is_leaving(one) || node_.roster().find(one) == nullptr) view.leaving.insert(one);
+    if (context_.peers.find(one) == nullptr) view.unreachable.insert(one);
+  }
+  return view;
+}
+
+rt::Task<Result<>> Mover::verify_some(rt::Cx& cx) {
+  for (const TimeNs until = cx.after(kVerifyTime);
+       cx.now() < until && cx.now() >= verdict_until_ && is_moving();) {
+    const Result<uint64_t> next = co_await verify(cx, verified_to_);
+    if (!next && next.error().code != Code::CORRUPT) co_return std::unexpected(next.error());
+    verified_to_ = next.value_or(0);
+    if (verified_to_ != 0) {
+      ++progress_;
+      continue;
+    }
+    damage_ = next ? std::nullopt : std::optional(next.error());
+    verdict_until_ = cx.after(kVerdictTime);
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Mover::move(rt::Cx& cx) {
+  // Each move verifies from the start.
+  if (!is_moving() || std::exchange(moving_to_, entry_.nodes) != entry_.nodes) {
+    verified_to_ = 0;
+    target_until_ = verdict_until_ = 0;
+  }
+  if (!is_moving()) co_return Result<>();
+  if (cx.now() >= target_until_) {
+    target_ = open_group()->driver().core().commit();
+    target_until_ = cx.after(kCatchUpTime);
+  }
+  if (plan().action == Step::Action::verify) ASPEN_CO_CHECK(co_await verify_some(cx));
+  if (plan().action == Step::Action::wait) co_return Result<>();
+  ASPEN_CO_CHECK(co_await confirm_entry(cx));
+  const Step step = plan();
+  if (step.action == Step::Action::change) open_group()->change_to(step.members);
+  // The next leader verifies its own copy.
+  const bool yields =
+      step.action == Step::Action::hand_over || (step.action == Step::Action::verify && damage_);
+  if (yields && step.heir != raft::kNobody) co_return open_group()->driver().transfer_leadership(step.heir);
+  co_return Result<>();
+}
+
+}  // namespace aspen::replicas
