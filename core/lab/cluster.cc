@@ -185,9 +185,11 @@ void Cluster::crash(size_t i, DiskCrash kind) {
 }
 
 void Cluster::restart(size_t i) {
-  if (member(i).state() != Machine::State::off) return;
+  if (member(i).state() != Machine::State::off || care_[i].kept_off) return;
   oracles_.stopped(care_[i].peer);
-  member(i).start(member_options(i));
+  node::NodeOptions options = member_options(i);
+  if (options_.configure) options_.configure(member(i), options);
+  member(i).start(options);
 }
 
 bool Cluster::endanger(size_t i) {

@@ -38,6 +38,8 @@ struct ClusterOptions {
   uint64_t disk_bytes = 0;                     // of each member, as Disk::capacity
   size_t history_max = kHistoryOperationsMax;  // clients stop when it is full
   size_t data_members = 0;                     // after `members`
+  // Changes the options of a member before each of its starts.
+  std::function<void(const Machine&, node::NodeOptions&)> configure = {};
 };
 
 class Cluster {
@@ -82,6 +84,8 @@ class Cluster {
   // Faults that need care; they do nothing when they would be unfair now.
   void crash(size_t i, DiskCrash kind);
   void restart(size_t i);
+  // While set, the member is not started again.
+  void keep_off(size_t i, bool off) { care_[i].kept_off = off; }
   // The member loses its stores, and comes back as a new learner.
   bool lose_data(size_t i);
   // Something may cost member `i` its data; lose_data() has to follow. False when that would be unsafe now.
@@ -114,6 +118,7 @@ class Cluster {
     bool lost = false;      // without good data, until it is a voter that has caught up
     bool starting = false;  // a restart is scheduled
     bool leaving = false;   // the operator removes it
+    bool kept_off = false;
     bool data_only = false;
     raft::PeerId peer = raft::kNobody;  // as the oracles know it
     raft::Role role = raft::Role::follower;

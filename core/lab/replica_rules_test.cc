@@ -1,0 +1,175 @@
+// Each rule of the life cycle of replicas, against each kind. scripts/mutants.txt has a bug for each.
+#include "core/base/log.h"
+#include "core/lab/test_replicas.h"
+#include "core/store/reserve.h"
+
+namespace aspen::lab {
+namespace {
+
+using testing::HasSubstr;
+
+template <typename T>
+std::string text_of(const Result<T>& result) {
+  return result ? "done" : result.error().to_string();
+}
+
+TEST_P(ReplicaRules, HealthReadinessAndAStopWaitForLag) {
+  const size_t first = *leader(), behind = (first % 3) + 1, third = (behind % 3) + 1;
+  stop(behind);
+  write(100);
+  world.network().partition({cluster.member(first).address()}, {cluster.member(behind).address()});
+  start(behind);
+  world.run_for(2 * kSecond);
+  EXPECT_THAT(problems(),
+              HasSubstr(title() + " is not in step: its replica on " + ids[behind].short_string()));
+  EXPECT_THAT(text_of(call(behind, &monitor::Monitor::ready)), HasSubstr(title()));
+  const auto obstacles = [&](size_t i) {
+    return call(0, &copies::Copies::check_member, ids[i], false)->obstacles;
+  };
+  EXPECT_THAT(obstacles(third), testing::ElementsAre(HasSubstr(title() + " would stop")));
+  EXPECT_THAT(obstacles(behind), testing::IsEmpty());
+  const placement::Info listed = call(0, &placement::Placement::list, GetParam(), "").value().at(0);
+  EXPECT_THAT(listed.lag, testing::AllOf(testing::Ge(100), testing::Le(400)));
+  EXPECT_GE(listed.bytes, 60 * written.size());
+
+  world.network().heal();
+  ASSERT_TRUE(becomes_healthy()) << problems();
+  EXPECT_EQ(text_of(call(behind, &monitor::Monitor::ready)), "done");
+  EXPECT_THAT(obstacles(third), testing::IsEmpty());
+  stop(third);
+  write(1);
+  EXPECT_EQ(read(), written);
+}
+
+TEST_P(ReplicaRules, ALostMajorityIsReportedAndRecoveredFromTheSurvivor) {
+  EXPECT_THAT(text_of(recover()), HasSubstr("needs no recovery"));
+  stop(3);
+  const operations::Items kept = written;
+  write(30);
+  const uint64_t lost_revision = revision;
+  stop(1);
+  stop(2);
+  start(3);
+  EXPECT_EQ(health().state, is_placed() ? monitor::HealthState::unhealthy : monitor::HealthState::degraded);
+  EXPECT_THAT(problems(), HasSubstr(title() + " has 1 of 3 replicas, and no quorum"));
+  EXPECT_THAT(text_of(recover()), HasSubstr("may have a copy"));
+  ASSERT_EQ(text_of(remove(1, true)), "done");
+  EXPECT_THAT(text_of(remove(2)), HasSubstr(title() + " would lose its majority"));
+  ASSERT_EQ(text_of(remove(2, true)), "done");
+  EXPECT_THAT(problems(), HasSubstr(title() + " has lost its majority for good"));
+  EXPECT_THAT(text_of(remove(3)), HasSubstr("should be recovered first"));
+
+  const Result<copies::Recovery> outcome = recover();
+  ASSERT_EQ(text_of(outcome), "done");
+  EXPECT_EQ(std::tuple(outcome->source, outcome->survivors, outcome->voters), std::tuple(ids[3], 1, 3));
+  EXPECT_EQ(read(), written = kept);
+  write(1);
+  EXPECT_GE(revision, lost_revision);
+  place({0, 3, 4});
+  EXPECT_TRUE(settles_on({0, 3, 4})) << problems();
+  stop(3);
+  EXPECT_EQ(read(), written);
+}
+
+TEST_P(ReplicaRules, APlannedRemovalKeepsThreeVotersAndLogsNoError) {
+  std::string errors;
+  const auto note = [](LogLevel, std::string_view line, void* all) {
+    *static_cast<std::string*>(all) += line;
+  };
+  set_log_sink(note, &errors, LogLevel::error);
+  std::set<size_t> counts{0};
+  each_step = [&] { counts.insert(voters().size()); };
+  EXPECT_EQ(text_of(remove(*leader())), "done");
+  EXPECT_TRUE(becomes_healthy());
+  set_log_sink(nullptr, nullptr, LogLevel::off);
+  EXPECT_EQ(errors, "");
+  EXPECT_EQ(counts, (is_placed() ? std::set<size_t>{0, 3} : std::set<size_t>{0, 2, 3}));
+  EXPECT_EQ(read(), written);
+}
+
+TEST_P(ReplicaRules, ADeadMemberIsReplacedBeforeItIsRemoved) {
+  stop(1);
+  for (const size_t spare : {0, 4}) cluster.member(spare).disk().set_faults({.slowness = 100});
+  world.run_for(5 * kSecond);
+  ASSERT_EQ(text_of(remove(1)), "done");
+  EXPECT_FALSE(voters().contains(1));
+  EXPECT_EQ(voters().size(), is_placed() ? 3 : 2);
+  EXPECT_EQ(read(), written);
+}
+
+TEST_P(ReplicaRules, TheCopyThatStaysIsVerified) {
+  place({1, 2});
+  ASSERT_TRUE(settles_on({1, 2})) << problems();
+  damage(2);
+  if (is_placed()) {
+    place({2});
+    EXPECT_TRUE(settles_on({2})) << problems();
+    stop(2);
+    start(2);
+  } else {
+    EXPECT_THAT(text_of(remove(1)), HasSubstr("its replica on " + ids[2].short_string() + " is damaged"));
+  }
+  EXPECT_EQ(read(), written);
+}
+
+TEST_P(ReplicaRules, AReplicaGoesOnlyWhereItFits) {
+  Disk& disk = cluster.member(4).disk();
+  disk.capacity = 16U << 20;
+  each_step = [&disk, reserve = store::reserve_bytes(disk.capacity * kDiskScale)] {
+    disk.set_faults({.bytes_max = disk.bytes_used() + ((reserve + 4096) / kDiskScale)});
+  };
+  eventually([] { return false; }, 5 * kSecond);
+  place({1, 2, 4});
+  EXPECT_FALSE(eventually([&] { return is_placed() ? replica_on(4) != nullptr : voters().contains(4); },
+                          15 * kSecond));
+  each_step = [&disk] { disk.set_faults({}); };
+  EXPECT_TRUE(settles_on({1, 2, 4})) << problems();
+}
+
+TEST_P(ReplicaRules, ALeavingMemberBecomesNoVoter) {
+  for (const size_t i : {1, 2, 3}) cluster.member(i).engine()->groups()->mark_leaving(ids[4], kNever);
+  place({1, 2, 3, 4});
+  EXPECT_FALSE(eventually([&] { return voters().contains(4); }, 10 * kSecond));
+  EXPECT_NE(replica_on(4), nullptr);
+}
+
+TEST_P(ReplicaRules, TheNumberOfReplicasChanges) {
+  for (const Members& members : {Members{0, 1, 2, 3, 4}, Members{4}, Members{2, 3, 4}}) {
+    place(members);
+    ASSERT_TRUE(settles_on(members)) << problems();
+    write(1);
+    EXPECT_EQ(read(), written);
+    const copies::Clearance emptying = call(0, &copies::Copies::check_member, ids[4], true).value();
+    EXPECT_EQ(emptying.lasting, members.size() == 1);
+    EXPECT_EQ(emptying.obstacles.size(), members.size() == 1 ? 1 : 0);
+    EXPECT_TRUE(eventually([&] { return (replica_on(1) != nullptr) == members.contains(1); }));
+  }
+}
+
+TEST_P(ReplicaRules, DamagedFilesStayUntilTheGroupHasDroppedTheReplica) {
+  damage(1);
+  for (const size_t i : {1, 2, 3}) stop(i);
+  Disk& disk = cluster.member(1).disk();
+  const auto stored = [&disk] {
+    size_t bytes = 0;
+    for (const auto& [path, file] : disk.files()) bytes += path.starts_with(folder()) ? file.bytes.size() : 0;
+    for (const auto& [name, content] : disk.files_in(folder())) bytes += content.size();
+    return bytes;
+  };
+  const size_t before = stored();
+  start(1);
+  world.run_for(15 * kSecond);
+  EXPECT_EQ(stored(), before);
+  if (is_placed())
+    EXPECT_THAT(problems(), HasSubstr("its replica on " + ids[1].short_string() + " is damaged"));
+  start(2);
+  start(3);
+  if (is_placed()) EXPECT_TRUE(settles_on({1, 2, 3})) << problems();
+  EXPECT_EQ(read(), written);
+}
+
+INSTANTIATE_TEST_SUITE_P(Kinds, ReplicaRules, testing::Values("log", "store", "group"),
+                         [](const auto& kind) { return kind.param; });
+
+}  // namespace
+}  // namespace aspen::lab
