@@ -13,6 +13,8 @@ def blob() -> Row:
     link: Row = {"prefix": b"a/", "location": "disk:file"}
     pin: Row = {"message": 32, "pin": "a/b", "ttl": 0, "remove": False, "readable": [b"a/"]}
     deferred: Row = {"pin": "a@store=s", "ttl": 0, "remove": False, "hold": 77, "held_at": 9}
+    shard: Row = {"code": {"data": 2, "parity": 1}, "number": 1}
+    hold: Row = {"message": 12, "digest": DIGEST, "shard": shard, "replaces": None}
     return {
         "valid": [
             valid("entry", "entry", {"message": 1} | entry),
@@ -24,6 +26,10 @@ def blob() -> Row:
             valid("request", "collect", {"message": 6, "grace": 10**9}),
             valid("request", "link", {"message": 7, "location": "disk:file", "pin": "a", "ttl": 10**9}),
             valid("request", "tend", {"message": 8, "digest": DIGEST, "chore": 4}),
+            valid("request", "hold shard", hold),
+            valid("request", "hold shard below the low-water mark", hold | {"below_low_water": True}),
+            valid("request", "list domains", {"message": 14}),
+            valid("reply", "domains", {"message": 21, "domains": [{"members": [Fixed(key("node"))]}]}),
             valid("reply", "done", {"message": 16}),
             valid("reply", "found", {"message": 18, "entry": entry, "index": b""}),
             valid("reply", "found with links", {"message": 18, "entry": entry, "index": b"", "links": [link]}),

@@ -56,7 +56,7 @@ class BlobModule final : public Blobs {
         outside_lane_(context.disk->open_lane()) {}
 
   std::vector<net::Subprotocol> subprotocols() override {
-    net::Subprotocol blob{.id = module::kBlob, .version_max = kCodesVersion};
+    net::Subprotocol blob{.id = module::kBlob, .version_max = kDomainsVersion};
     blob.required_roles = crypto::kRoleClient;
     if (is_member()) blob.on_stream = [this](net::Stream& stream) { server_.accept(stream); };
     return {blob};

@@ -1,6 +1,7 @@
 #include "core/modules/blob/custody.h"
 
 #include "core/module/peer_table.h"
+#include "core/rt/timeout.h"
 
 namespace aspen::blob {
 namespace {
@@ -15,11 +16,30 @@ std::set<NodeId> among(const std::set<NodeId>& nodes, const std::set<NodeId>& ot
   return both;
 }
 
+bool is_readable(const Entry& entry, const std::set<NodeId>& nodes) {
+  return !among(entry.holders, nodes).empty() ||
+         (entry.coding && entry.coding->count(nodes) >= entry.coding->code.data);
+}
+
+void judge_loss(const Entry& entry, const std::set<NodeId>& live, const std::set<NodeId>& lost,
+                module::Shortfall& found) {
+  std::set<NodeId> left = entry.nodes();
+  if (std::erase_if(left, [&](const NodeId& node) { return lost.contains(node); }) == 0) return;
+  left = among(left, live);
+  if (is_readable(entry, left)) return;
+  found.lost.add(entry.digest, !entry.coding
+                                   ? "would have no copy left"
+                                   : fmt::format("would have {} of the {} shards that it needs",
+                                                 entry.coding->count(left), entry.coding->code.data));
+}
+
 }  // namespace
 
 rt::Task<Result<module::Shortfalls>> Custody::inspect(rt::Cx& cx, std::optional<module::Departure> departure,
                                                       TimeNs until) {
-  Basis basis{departure, {parts_.self()}, keeper_.live_members(), keeper_.leaving()};
+  keeper_.update_members();
+  Basis basis{
+      departure, {parts_.self()}, keeper_.live_members(), keeper_.leaving(), keeper_.mover().topology()};
   for (const crypto::TicketPeer& member : parts_.context.peers.members()) basis.members.insert(member.node);
   std::erase_if(scans_,
                 [&](const auto& one) { return one.second->outcome && one.second->good_until <= cx.now(); });
@@ -56,6 +76,29 @@ rt::Task<Result<module::Shortfalls>> Custody::inspect(rt::Cx& cx, std::optional<
   co_return all;
 }
 
+rt::Task<Result<module::Shortfalls>> Custody::judge_losses(rt::Cx& cx, std::vector<std::set<NodeId>> sets,
+                                                           TimeNs until) {
+  module::Shortfalls all(
+      sets.size(),
+      {"blob", "give it more replicas or parity shards, or add members in other failure domains"});
+  const std::set<NodeId> live = keeper_.live_members();
+  const auto read_catalog = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    Page page;
+    do {
+      ASPEN_CO_TRY(page, co_await parts_.catalog.page(task, page.next, Catalog::From::quorum));
+      for (const Entry& entry : page.entries) {
+        if (!entry.location.empty() || !entry.pinned(parts_.wall_now())) continue;
+        for (size_t i = 0; i < sets.size(); ++i) judge_loss(entry, live, sets[i], all[i]);
+      }
+    } while (!page.next.empty());
+    co_return Result<>();
+  };
+  const Result<> read = co_await rt::timeout(cx, std::max<DurationNs>(until - cx.now(), 1), read_catalog);
+  ASPEN_CO_CHECK(cx.checkpoint());
+  for (module::Shortfall& one : all) one.unchecked = !read && read.error().code != Code::UNSUPPORTED;
+  co_return all;
+}
+
 rt::Task<Result<module::Shortfall>> Custody::scan(rt::Cx& cx, Basis basis, TimeNs settle_until) {
   (void)co_await parts_.files.load(cx);  // if that fails, this member has no copy to offer
   const auto from = basis.departure ? Catalog::From::quorum : Catalog::From::replica;
@@ -63,6 +106,7 @@ rt::Task<Result<module::Shortfall>> Custody::scan(rt::Cx& cx, Basis basis, TimeN
   if (basis.departure && basis.departure->node == parts_.self() && keeper_.sole_uploads > 0)
     found.lacking.add("upload", "with one replica is still open on the member; commit or close its writer");
   std::vector<std::string> settling;
+  std::set<std::string> moving;  // of those
   Page page;
   do {
     Result<Page> next = co_await parts_.catalog.page(cx, page.next, from);
@@ -75,10 +119,11 @@ rt::Task<Result<module::Shortfall>> Custody::scan(rt::Cx& cx, Basis basis, TimeN
         continue;
       }
       module::Shortfall one;
-      judge_copies(basis, entry, one);
+      judge_blob(basis, entry, false, one);
       if (one.lacking.count + one.lost.count == 0) continue;
       const bool settles = settling.size() < kSettlingMax && std::ranges::includes(basis.live, entry.nodes());
-      settles ? settling.push_back(entry.digest) : judge_copies(basis, entry, found);
+      if (settles && keeper_.moved_by(entry)) moving.insert(entry.digest);
+      settles ? settling.push_back(entry.digest) : judge_blob(basis, entry, false, found);
     }
   } while (!page.next.empty());
   while (!settling.empty()) {
@@ -87,7 +132,7 @@ rt::Task<Result<module::Shortfall>> Custody::scan(rt::Cx& cx, Basis basis, TimeN
     for (const std::string& digest : std::exchange(settling, {})) {
       ASPEN_CO_TRY(const std::optional<Entry> entry, co_await parts_.catalog.find(cx, digest, from));
       module::Shortfall one;
-      if (entry) judge_copies(basis, *entry, last ? found : one);
+      if (entry) judge_blob(basis, *entry, moving.contains(digest), last ? found : one);
       if (one.lacking.count + one.lost.count > 0) settling.push_back(digest);
     }
   }
@@ -122,6 +167,20 @@ void Custody::judge_copies(const Basis& basis, const Entry& entry, module::Short
   const size_t copies = among(holders, basis.live).size();
   const size_t wanted = std::min<size_t>(entry.replicas, basis.members.size());
   if (copies < wanted) found.lacking.add(entry.digest, fmt::format("has {} of {} copies", copies, wanted));
+}
+
+void Custody::judge_blob(const Basis& basis, const Entry& entry, bool follows, module::Shortfall& found) {
+  const uint64_t before = found.lacking.count + found.lost.count;
+  judge_copies(basis, entry, found);
+  if (found.lacking.count + found.lost.count > before) return;
+  const std::optional<NodeId> mover = keeper_.moved_by(entry);
+  if (mover && (follows || mover == parts_.self())) {
+    keeper_.prompt_move(entry);
+    found.lacking.add(entry.digest, "is moving to another failure domain");
+  } else if (keeper_.mover().awaits_record() && entry.pinned(parts_.wall_now()) &&
+             !std::ranges::includes(entry.nodes(), basis.members)) {
+    found.lacking.add(entry.digest, "may have to move: a member's failure domain is not known yet");
+  }
 }
 
 void Custody::judge_departure(const Basis& basis, const Entry& entry, module::Shortfall& found) {

@@ -1,4 +1,5 @@
-// Which pinned blobs lack copies or are lost, and which a departing member still has to hand over.
+// Which pinned blobs lack copies, are moving or are lost, which a departing member still has to hand over,
+// and which the loss of some members would cost.
 //
 // Each member reads the whole catalog, because only it knows whether it has the files for which it is listed.
 // A scan of a large catalog outlasts a request, so it runs in the background and is reused for a while.
@@ -17,6 +18,8 @@ class Custody final : public module::Custodian {
 
   rt::Task<Result<module::Shortfalls>> inspect(rt::Cx& cx, std::optional<module::Departure> departure,
                                                TimeNs until) override;
+  rt::Task<Result<module::Shortfalls>> judge_losses(rt::Cx& cx, std::vector<std::set<NodeId>> sets,
+                                                    TimeNs until) override;
   void leave_until(const NodeId& node, TimeNs until) override { keeper_.leave_until(node, until); }
   uint64_t received_bytes() const override { return keeper_.received_bytes(); }
   void retain_since(WallNs time) override { keeper_.retain_since(time); }
@@ -28,6 +31,7 @@ class Custody final : public module::Custodian {
     std::set<NodeId> members;
     std::set<NodeId> live;     // of those
     std::set<NodeId> leaving;  // likewise
+    Topology topology;
     bool operator==(const Basis&) const = default;
   };
   struct Scan {
@@ -41,6 +45,9 @@ class Custody final : public module::Custodian {
   // Those on `nodes`; this member's only if it has the file. Requires: a coded blob.
   size_t count_shards(const Entry& entry, std::set<NodeId> nodes) const;
   void judge_copies(const Basis& basis, const Entry& entry, module::Shortfall& found) const;
+  // Only the member that moves a blob knows whether the others have space for it. So only that one reports
+  // the move, and then `follows` the blob until the scan ends, in case another member has the next move.
+  void judge_blob(const Basis& basis, const Entry& entry, bool follows, module::Shortfall& found);
   void judge_departure(const Basis& basis, const Entry& entry, module::Shortfall& found);
 
   Parts& parts_;

@@ -6,7 +6,7 @@
 #include <bit>
 #include <fstream>
 
-#include "core/modules/blob/plan.h"
+#include "core/modules/blob/entry.h"
 
 namespace aspen::blob {
 namespace {
@@ -80,15 +80,6 @@ TEST(Erasure, APieceMatchesOnlyItsOwnPlace) {
   EXPECT_FALSE(shard.layout({std::string(kDigestSize, 'b'), 8, 4}).matches(0, piece));
   for (const Shard& other : {Shard{{2, 1}, 2}, Shard{{2, 2}, 1}})
     EXPECT_FALSE(other.layout(blob).matches(0, piece));
-}
-
-TEST(Erasure, ShardsSpreadOverZones) {
-  std::map<NodeId, std::string> zones;
-  for (uint8_t i = 0; i < 9; ++i) zones[NodeId{{i}}] = i < 5 ? "a" : i < 7 ? "b" : "c";
-  std::map<std::string, std::set<NodeId>> chosen;
-  for (const auto& node : place_shards("blob", Holders(6), zones))
-    chosen[zones.at(node.value())].insert(*node);
-  for (const char* zone : {"a", "b", "c"}) EXPECT_EQ(chosen[zone].size(), 2u);
 }
 
 }  // namespace

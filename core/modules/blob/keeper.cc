@@ -57,6 +57,7 @@ View Keeper::leaving_view(const std::string& digest) const {
   for (const NodeId& node : leaving()) view.available.erase(node);
   view.staying = view.available;
   view.members = staying_members_;
+  view.topology = mover_.topology();
   return view;
 }
 
@@ -74,6 +75,25 @@ void Keeper::trust_others(const std::string& digest) {
 
 bool Keeper::has_to_hand_over(const Entry& entry) const {
   return next_step(entry, leaving_view(entry.digest)) != Step::none;
+}
+
+std::optional<NodeId> Keeper::moved_by(const Entry& entry) const {
+  if (!mover_.topology().domains.any_shared()) return std::nullopt;
+  const auto due = due_.find(entry.digest);
+  if (due != due_.end() && due->second.failure && !is_transient(*due->second.failure)) return std::nullopt;
+  View view = view_of(entry.digest);
+  view.full = mover_.refusals(kNever);
+  if (ASPEN_MUTANT("blob-health-awaits-full-member")) view.full.clear();
+  const std::optional<Move> move = next_move(entry, view);
+  return move ? std::optional(move->from) : std::nullopt;
+}
+
+void Keeper::prompt_move(const Entry& entry) {
+  const std::optional<NodeId> node = moved_by(entry);
+  if (!node) return;
+  if (node != parts_.self()) return parts_.members.tell(*node, {entry.digest, Chore::review});
+  const auto due = due_.find(entry.digest);
+  review(entry.digest, due != due_.end() && due->second.failing ? kSecond : 0);
 }
 
 std::optional<Error> Keeper::expedite(const std::string& digest) {
@@ -140,6 +160,7 @@ void Keeper::update_members() {
   size_t members = available.size();
   for (const auto& [node, since] : failed_since_) members += !available.contains(node);
   for (const NodeId& node : leaving()) members -= staying.erase(node) > 0 || failed_since_.contains(node);
+  members_changed_ |= mover_.update(staying);
   if (available_ == available && staying_ == staying && staying_members_ == members && was_leaving_ == leaves)
     return;
   available_ = std::move(available);
@@ -155,7 +176,9 @@ View Keeper::view_of(const std::string& digest) const {
   View view{parts_.self(), available_, parts_.wall_now(), parts_.files.has(digest), heat(digest) >= kHot};
   view.shards = parts_.files.shards_of(digest);
   view.staying = staying_;
+  view.full = mover_.refusals(kRefusalTime);
   view.members = staying_members_;
+  view.topology = mover_.topology();
   return view;
 }
 
@@ -164,6 +187,10 @@ Step Keeper::step_for(const std::string& digest, const std::optional<Entry>& ent
 }
 
 rt::Task<Result<>> Keeper::run(rt::Cx& cx) {
+  // A member without files sleeps long, and puts need the domains.
+  mesh_.listen([this](const mesh::Change& change) {
+    if (change.peer.membership.is_member()) wake();
+  });
   TimeNs sweep_at = 0;
   TimeNs shed_at = 0;
   for (;;) {
@@ -273,12 +300,14 @@ rt::Task<Result<>> Keeper::lead(rt::Cx& cx, std::string digest) {
   co_return co_await look_after(cx, digest, false, true);
 }
 
+rt::Task<Result<std::optional<rt::Semaphore::Permit>>> Keeper::admit_copy(rt::Cx& cx, const Entry& entry) {
+  if (entry.size <= entry.chunk_bytes) co_return std::nullopt;
+  ASPEN_CO_TRY(auto permit, co_await large_copies_.acquire(cx));
+  co_return std::optional(std::move(permit));
+}
+
 rt::Task<Result<>> Keeper::encode(rt::Cx& cx, const Entry& entry, const View& view) {
-  std::optional<rt::Semaphore::Permit> permit;
-  if (entry.size > entry.chunk_bytes) {
-    ASPEN_CO_TRY(auto acquired, co_await large_copies_.acquire(cx));
-    permit.emplace(std::move(acquired));
-  }
+  ASPEN_CO_TRY(auto permit, co_await admit_copy(cx, entry));
   const Result<> encoded = co_await shards_.encode(cx, entry, view);
   permit.reset();
   if (!encoded && encoded.error().code == Code::QUOTA_EXCEEDED && !entry.holders.empty())
@@ -308,12 +337,14 @@ rt::Task<Result<>> Keeper::look_after(rt::Cx& cx, std::string digest, bool verif
     const Result<> held = co_await verify_own(cx, digest);
     if (!held && held.error().code != Code::NOT_FOUND) co_return held;
   }
+  bool moved = false;
   for (size_t steps = 0; steps < kHoldersMax; ++steps) {
     ASPEN_CO_TRY(const std::optional<Entry> entry, co_await parts_.catalog.find(cx, digest, From::quorum));
     View view = view_of(digest);
     view.leads = leads;
     switch (next_step(entry, view)) {
       case Step::none:
+        if (moved && entry) prompt_move(*entry);
         co_return Result<>();
       case Step::discard:
         if (const auto held = parts_.files.all().find(digest);
@@ -344,8 +375,15 @@ rt::Task<Result<>> Keeper::look_after(rt::Cx& cx, std::string digest, bool verif
         ASPEN_CO_CHECK(co_await confirm_other(cx, *entry));
         break;
       case Step::leave:
-        ASPEN_CO_CHECK(co_await leave(cx, *entry));
+        ASPEN_CO_CHECK(co_await leave(cx, *entry, view.topology.domains));
         break;
+      case Step::move: {
+        if (members_changed_) co_return Result<>();  // a sweep is due, and may find blobs to repair
+        ASPEN_CO_TRY(const auto permit, co_await admit_copy(cx, *entry));
+        ASPEN_CO_TRY(moved, co_await mover_.offer(cx, digest, *next_move(*entry, view)));
+        if (!moved) co_return Result<>();
+        break;
+      }
       case Step::tidy:
         ASPEN_CO_CHECK(co_await shards_.tidy(cx, *entry, view));
         break;
@@ -454,13 +492,15 @@ rt::Task<Result<bool>> Keeper::collect(rt::Cx& cx, std::string digest, DurationN
 }
 
 rt::Task<Result<>> Keeper::spread(rt::Cx& cx, const Entry& entry, Chore chore) {
-  std::optional<rt::Semaphore::Permit> permit;
-  if (entry.size > entry.chunk_bytes) {
-    ASPEN_CO_TRY(auto acquired, co_await large_copies_.acquire(cx));
-    permit.emplace(std::move(acquired));
-  }
+  ASPEN_CO_TRY(auto permit, co_await admit_copy(cx, entry));
   Result<> copied = fail(Code::UNAVAILABLE, "no other member is available");
-  for (const NodeId& node : parts_.members.all()) {
+  std::set<NodeId> staying = entry.holders;
+  std::erase_if(staying, [this](const NodeId& node) { return !staying_.contains(node); });
+  if (chore == Chore::accept) staying.erase(parts_.self());
+  std::vector<NodeId> nodes = parts_.members.candidates();
+  for (std::span rest(nodes); !rest.empty(); rest = rest.subspan(1)) {
+    parts_.members.choose(rest, staying);
+    const NodeId node = rest.front();
     // Only for a coded blob can this member be without a copy.
     if ((node == parts_.self() && !entry.coding) || entry.holders.contains(node) ||
         !available_.contains(node) || leaving().contains(node))
@@ -483,30 +523,32 @@ rt::Task<Result<>> Keeper::confirm_other(rt::Cx& cx, const Entry& entry) {
   co_return confirmed;
 }
 
-rt::Task<Result<>> Keeper::leave(rt::Cx& cx, const Entry& entry) {
+rt::Task<Result<>> Keeper::leave(rt::Cx& cx, const Entry& entry, const Domains& domains) {
   const auto dropping = dropping_.emplace(entry.digest, false);
-  Result<> dropped = co_await drop_copy(cx, entry, dropping->second);
+  Result<> dropped = co_await drop_copy(cx, entry, domains, dropping->second);
   dropping_.erase(dropping);
   co_return dropped;
 }
 
-rt::Task<Result<>> Keeper::drop_copy(rt::Cx& cx, const Entry& entry, const bool& counted_on) {
+rt::Task<Result<>> Keeper::drop_copy(rt::Cx& cx, const Entry& entry, const Domains& domains,
+                                     const bool& counted_on) {
   std::set<NodeId> confirmed;
   Result<> last;
   for (const NodeId& node : parts_.members.all()) {
     if (node == parts_.self() || !entry.holders.contains(node) || !available_.contains(node)) continue;
     last = co_await parts_.members.tend(cx, node, {entry.digest, Chore::confirm});
     if (last) confirmed.insert(node);
-    if (confirmed.size() >= entry.replicas) break;
+    if (domains.can_spare(parts_.self(), confirmed, entry.replicas)) break;
   }
   const auto unlist = [&](Entry& current) -> Result<bool> {
     if (counted_on) return fail(Code::UNAVAILABLE, "another member has just counted on this copy");
     // A member that has restarted does not know that it is being removed.
-    const size_t copies = std::ranges::count_if(confirmed, [&](const NodeId& node) {
-      return current.holders.contains(node) &&
-             (!leaving().contains(node) || ASPEN_MUTANT("blob-counts-on-a-leaving-member"));
+    std::set<NodeId> staying = confirmed;
+    std::erase_if(staying, [&](const NodeId& node) {
+      return !current.holders.contains(node) ||
+             (leaving().contains(node) && !ASPEN_MUTANT("blob-counts-on-a-leaving-member"));
     });
-    if (copies < std::max<size_t>(current.replicas, 1))
+    if (!domains.can_spare(parts_.self(), staying, std::max<size_t>(current.replicas, 1)))
       return fail(Code::UNAVAILABLE, "too few other copies are confirmed{}",
                   last ? "" : ": " + last.error().message);
     current.holders.erase(parts_.self());
@@ -538,7 +580,8 @@ rt::Task<Result<>> Keeper::shed(rt::Cx& cx) {
     refusals += !accepted;
     if (!accepted) continue;
     ASPEN_CO_TRY(entry, co_await parts_.catalog.find(cx, digest, From::quorum));
-    if (entry && !(co_await leave(cx, *entry))) review(digest, kKeeperPeriod);
+    // Free space comes before the spread.
+    if (entry && !(co_await leave(cx, *entry, Domains()))) review(digest, kKeeperPeriod);
   }
   co_return urgent_ ? Result<>() : files.check_space(0, kLowWater);
 }

@@ -1,5 +1,5 @@
 // A member's background work on its copies: repair, replication, collection, and moving blobs towards their
-// readers and away from a full disk.
+// readers, away from a full disk and into other failure domains.
 //
 // Sweeps of the catalog and notices from other nodes mark blobs as due. The keeper takes several at a time,
 // does the step that plan.h names, and backs off if that fails.
@@ -10,6 +10,7 @@
 // engine thread.
 #pragma once
 
+#include "core/modules/blob/mover.h"
 #include "core/modules/blob/shards.h"
 #include "core/rt/backoff.h"
 
@@ -38,6 +39,12 @@ class Keeper {
   std::set<NodeId> leaving() const;
   // Those that are up, including this one.
   std::set<NodeId> live_members() const;
+  void update_members();
+  const Mover& mover() const { return mover_; }
+  // The member that has to move the blob to another failure domain, unless this one knows that it cannot.
+  std::optional<NodeId> moved_by(const Entry& entry) const;
+  // Has that member look at the blob now.
+  void prompt_move(const Entry& entry);
   bool has_to_hand_over(const Entry& entry) const;
   // Looks at the blob now, unless that has failed before. Returns that failure.
   std::optional<Error> expedite(const std::string& digest);
@@ -72,7 +79,6 @@ class Keeper {
   };
 
   double heat(const std::string& digest) const;
-  void update_members();
   View view_of(const std::string& digest) const;
   Step step_for(const std::string& digest, const std::optional<Entry>& entry) const;
   // Returns the number of pages in the catalog.
@@ -83,20 +89,25 @@ class Keeper {
   rt::Task<Result<>> work_on(rt::Cx& cx, std::string& last);
   rt::Task<Result<>> look_after(rt::Cx& cx, std::string digest, bool verify, bool leads = false);
   rt::Task<Result<>> verify_own(rt::Cx& cx, std::string digest);
+  // Waits for its turn if the blob is large.
+  rt::Task<Result<std::optional<rt::Semaphore::Permit>>> admit_copy(rt::Cx& cx, const Entry& entry);
   rt::Task<Result<>> encode(rt::Cx& cx, const Entry& entry, const View& view);
   // Ends a conversion that has run out of space, if the earlier form is still whole.
   rt::Task<Result<>> turn_back(rt::Cx& cx, std::string digest, bool to_code, const View& view);
   rt::Task<Result<bool>> is_intact(rt::Cx& cx, std::string name);
   rt::Task<Result<>> hold(rt::Cx& cx, std::string digest, Chore chore);
   rt::Task<Result<>> spread(rt::Cx& cx, const Entry& entry, Chore chore);
-  rt::Task<Result<>> leave(rt::Cx& cx, const Entry& entry);
-  rt::Task<Result<>> drop_copy(rt::Cx& cx, const Entry& entry, const bool& counted_on);
+  // The copies that stay must be spread as well over `domains`.
+  rt::Task<Result<>> leave(rt::Cx& cx, const Entry& entry, const Domains& domains);
+  rt::Task<Result<>> drop_copy(rt::Cx& cx, const Entry& entry, const Domains& domains,
+                               const bool& counted_on);
   rt::Task<Result<>> confirm_other(rt::Cx& cx, const Entry& entry);
   rt::Task<Result<>> shed(rt::Cx& cx);
 
   Parts& parts_;
   mesh::Mesh& mesh_;
-  Shards shards_{parts_, mesh_};
+  Shards shards_{parts_};
+  Mover mover_{parts_, mesh_};
   DurationNs repair_after_ = kRepairAfter;
   std::set<NodeId> available_;
   std::set<NodeId> staying_;  // as in View

@@ -22,6 +22,7 @@ inline constexpr size_t kOverheadBytes = 4096;  // that a blob counts against qu
 inline constexpr size_t kLocationBytesMax = 4096;
 inline constexpr size_t kFilesMax = 250'000;  // on one member
 inline constexpr size_t kPageEntriesMax = 256;
+inline constexpr size_t kListedMembersMax = 1024;  // of a failure domain, and as many domains
 inline constexpr DurationNs kTtlMax = DurationNs{100} * 365 * 86'400 * kSecond;
 
 // Of one node.
@@ -54,12 +55,14 @@ inline constexpr DurationNs kRetryTime = 10 * kSecond;           // of a call wi
 inline constexpr DurationNs kUploadIdleTime = 600 * kSecond;     // between two chunks of an upload
 inline constexpr DurationNs kRetryPause = 100 * kMillisecond;
 inline constexpr DurationNs kQuotaLagTime = 200 * kMillisecond;  // before a quota refuses an upload
-inline constexpr DurationNs kShunTime = 30 * kSecond;  // during which an unreachable member is asked last
+inline constexpr DurationNs kShunTime = 30 * kSecond;     // during which an unreachable member is asked last
+inline constexpr DurationNs kDomainsTime = 10 * kSecond;  // for which a client reuses the failure domains
 
 inline constexpr DurationNs kRepairAfter = 30 * kSecond;  // until a failed member's copies are replaced
 // After a start, or a catalog write of unknown outcome: a write that is under way may still list the file.
 inline constexpr DurationNs kUnlistedTime = 30 * kSecond;
 inline constexpr DurationNs kKeeperPeriod = 5 * kSecond;
+inline constexpr DurationNs kRefusalTime = 20 * kSecond;  // until a full member is offered a move again
 inline constexpr DurationNs kSweepPeriodPerPage = 30 * kSecond;
 inline constexpr DurationNs kSweepPeriod = 600 * kSecond;  // at most; also the longest back-off
 inline constexpr DurationNs kCollectGrace = 86'400 * kSecond;

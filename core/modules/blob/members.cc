@@ -1,6 +1,8 @@
 #include "core/modules/blob/members.h"
 
+#include "core/base/mutant.h"
 #include "core/module/peer_table.h"
+#include "core/module/tasks.h"
 #include "core/net/limits.h"
 #include "core/rt/timeout.h"
 
@@ -47,6 +49,52 @@ std::vector<NodeId> Members::all() {
   std::ranges::partition(nodes, [this](const NodeId& node) { return !shunned(node); });
   if (is_member_) nodes.insert(nodes.begin(), self());
   return nodes;
+}
+
+std::vector<NodeId> Members::candidates() {
+  std::vector<NodeId> nodes = all();
+  if (!domains_.any_shared()) return nodes;
+  const auto others = nodes.begin() + (is_member_ ? 1 : 0);
+  std::ranges::copy(shuffled(std::to_string(rotation_), {others, nodes.end()}), others);
+  return nodes;
+}
+
+void Members::choose(std::span<NodeId> candidates, const std::set<NodeId>& holders) const {
+  const auto best = std::ranges::min_element(candidates, {}, [&](const NodeId& node) {
+    return std::pair(shunned(node),
+                     ASPEN_MUTANT("blob-put-ignores-domains") ? 0 : domains_.neighbours(node, holders));
+  });
+  std::rotate(candidates.begin(), best, best + 1);
+}
+
+rt::Task<Result<>> Members::learn_domains(rt::Cx& cx) {
+  if (is_member_) co_return Result<>();
+  if (cx.now() >= domains_due_) {
+    domains_due_ = cx.after(kDomainsTime);
+    domains_awaited_until_ = std::min(domains_awaited_until_, cx.after(kSilenceTime));
+    context_.background.spawn("blob domains", [this](rt::Cx& task) { return fetch_domains(task); })
+        .then([this](const rt::Outcome<>&) {
+          domains_awaited_until_ = 0;
+          domains_fetched_.notify_all();
+        });
+  }
+  if (cx.now() < domains_awaited_until_)
+    ASPEN_CO_CHECK(co_await module::wait_until(cx, domains_fetched_, domains_awaited_until_));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Members::fetch_domains(rt::Cx& cx) {
+  for (const NodeId& node : all()) {
+    const net::Connection* connection = context_.peers.find(node);
+    if (connection == nullptr || connection->version(module::kBlob) < kDomainsVersion) continue;
+    ASPEN_CO_TRY(const Bytes frame, co_await ask_one(cx, node, ListDomains{}));
+    ASPEN_CO_TRY(SharedDomains reply, decode_reply<SharedDomains>(frame));
+    std::vector<Domains::Nodes> shared;
+    for (SharedDomains::Domain& domain : reply.domains) shared.push_back(std::move(domain.members));
+    domains_ = Domains(shared);
+    break;
+  }
+  co_return Result<>();
 }
 
 bool Members::shunned(const NodeId& node) const {

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "core/module/pipe.h"
+#include "core/modules/blob/domains.h"
 #include "core/modules/blob/protocol.h"
 #include "core/rt/semaphore.h"
 #include "core/rt/window.h"
@@ -42,6 +43,16 @@ class Members {
   void shun(const NodeId& node);
   void on_connected(const NodeId& node) { shunned_until_.erase(node); }
 
+  // A member learns its domains from the mesh. A client, which may not be in the mesh, asks a member.
+  const Domains& domains() const { return domains_; }
+  void set_domains(Domains domains) { domains_ = std::move(domains); }
+  // Waits only for a client's first answer, and for kSilenceTime at most. Members move a misplaced blob.
+  rt::Task<Result<>> learn_domains(rt::Cx& cx);
+  // As all(), for new copies. With shared domains, a rotation would favour the first member of each.
+  std::vector<NodeId> candidates();
+  // Moves the best one for a copy beside `holders` to the front. Requires: there is a candidate.
+  void choose(std::span<NodeId> candidates, const std::set<NodeId>& holders) const;
+
   // Tells a stopped member from one with a slow disk. At most one probe per member is under way.
   void probe(const NodeId& node);
   // Its probe is overdue. A late reply ends both this and shunned().
@@ -67,6 +78,7 @@ class Members {
 
  private:
   rt::Task<Result<Bytes>> ask_any(rt::Cx& cx, Request request);
+  rt::Task<Result<>> fetch_domains(rt::Cx& cx);
   rt::Task<Result<Bytes>> ask_one(rt::Cx& cx, NodeId node, Request request);
 
   module::Context context_;
@@ -78,6 +90,10 @@ class Members {
   std::set<NodeId> redialing_;
   size_t rotation_;
   size_t telling_ = 0;
+  Domains domains_;
+  TimeNs domains_due_ = 0;
+  TimeNs domains_awaited_until_ = kNever;
+  rt::Notify domains_fetched_;
 };
 
 }  // namespace aspen::blob

@@ -6,10 +6,30 @@ namespace aspen::blob {
 
 namespace {
 
-std::vector<NodeId> live_among(const std::set<NodeId>& nodes, const View& view) {
-  std::vector<NodeId> live;
-  std::ranges::set_intersection(nodes, view.available, std::back_inserter(live));
+std::set<NodeId> live_among(const std::set<NodeId>& nodes, const View& view) {
+  std::set<NodeId> live;
+  std::ranges::set_intersection(nodes, view.available, std::inserter(live, live.end()));
   return live;
+}
+
+bool stays_whole(const Entry& entry, const View& view) {
+  return !entry.coding || (entry.coding->wanted && view.members < entry.coding->code.shards());
+}
+
+bool has_surplus_copy(const Entry& entry, const View& view) {
+  if (!view.has_file || view.hot || !stays_whole(entry, view)) return false;
+  const std::set<NodeId> live = live_among(entry.holders, view);
+  const size_t kept = std::max<size_t>(entry.replicas, 1);
+  const auto is_unknown = [&](const NodeId& node) { return view.topology.unknown.contains(node); };
+  if (live.size() <= kept || std::ranges::any_of(live, is_unknown)) return false;
+  return view.topology.domains.can_spare(view.self, live, kept) || ASPEN_MUTANT("blob-drops-any-surplus");
+}
+
+// For a blob that needs no repair by this member.
+Step placing_step(const Entry& entry, const View& view) {
+  if (has_surplus_copy(entry, view)) return Step::leave;
+  const std::optional<Move> move = next_move(entry, view);
+  return move && move->from == view.self && !view.leads ? Step::move : Step::none;
 }
 
 Step leaving_step(const Entry& entry, const View& view) {
@@ -44,17 +64,50 @@ Step coded_step(const Entry& entry, const View& view) {
 Step next_step(const std::optional<Entry>& entry, const View& view) {
   if (!entry) return view.has_file || !view.shards.empty() ? Step::discard : Step::none;
   if (view.leaving) return leaving_step(*entry, view);
-  const std::vector<NodeId> live = live_among(entry->holders, view);
-  const std::vector<NodeId> first = live.empty() && entry->coding ? live_among(entry->nodes(), view) : live;
-  const bool in_charge = view.leads || view.self == (first.empty() ? *view.available.begin() : first.front());
+  const std::set<NodeId> live = live_among(entry->holders, view);
+  const std::set<NodeId> first = live.empty() && entry->coding ? live_among(entry->nodes(), view) : live;
+  const bool in_charge =
+      view.leads || view.self == (first.empty() ? *view.available.begin() : *first.begin());
   if (entry->collectable(view.now, kCollectGrace)) return in_charge ? Step::collect : Step::none;
   if (entry->holders.contains(view.self) != view.has_file) return Step::hold;
   if (untidy_shard(*entry, view)) return Step::tidy;
-  if (entry->coding) return in_charge ? coded_step(*entry, view) : Step::none;
+  if (entry->coding) {
+    const Step step = in_charge ? coded_step(*entry, view) : Step::none;
+    return step != Step::none ? step : placing_step(*entry, view);
+  }
   if (!view.has_file) return view.hot && entry->replicas > 0 && !live.empty() ? Step::attract : Step::none;
   const size_t wanted = std::min<size_t>(entry->replicas, view.available.size());
   if (in_charge && live.size() < wanted && !ASPEN_MUTANT("blob-never-spreads")) return Step::spread;
-  return live.size() > std::max<size_t>(entry->replicas, 1) && !view.hot ? Step::leave : Step::none;
+  return placing_step(*entry, view);
+}
+
+std::optional<Move> next_move(const Entry& entry, const View& view) {
+  const Domains& domains = view.topology.domains;
+  if (!domains.any_shared() || !entry.pinned(view.now) || ASPEN_MUTANT("blob-never-moves"))
+    return std::nullopt;
+  const bool whole = stays_whole(entry, view);
+  if (!whole && (!entry.coding->wanted || !live_among(entry.holders, view).empty())) return std::nullopt;
+  const std::set<NodeId> holders = live_among(whole ? entry.holders : entry.coding->nodes(), view);
+  const size_t kept = whole ? entry.replicas : entry.coding->code.shards();
+  const size_t crowding = domains.crowding(holders, kept);
+  if (crowding == 0 || holders.size() < kept || !std::ranges::includes(view.topology.ready, holders))
+    return std::nullopt;
+
+  const uint64_t bytes = whole ? entry.size : Shard{entry.coding->code, 0}.layout(entry.layout()).size;
+  const auto neighbours = [&](const NodeId& node) { return domains.neighbours(node, holders); };
+  const size_t replaced_pairs = crowding - domains.crowding(holders, kept - 1);
+  std::set<NodeId> better;
+  for (const NodeId& node : view.topology.ready) {
+    const auto refused = view.full.find(node);
+    const bool fits = refused == view.full.end() || bytes < refused->second;
+    if (fits && !holders.contains(node) && neighbours(node) < replaced_pairs) better.insert(node);
+  }
+  if (better.empty()) return std::nullopt;
+  Move move{std::ranges::max(shuffled(entry.digest, holders), {}, neighbours), {}, bytes};
+  for (const NodeId& node : shuffled(entry.digest, better))
+    move.to.insert(std::ranges::upper_bound(move.to, neighbours(node), {}, neighbours), node);
+  if (!whole) move.shard = entry.coding->shard_of(move.from);
+  return move;
 }
 
 std::optional<Shard> untidy_shard(const Entry& entry, const View& view) {
@@ -74,26 +127,17 @@ size_t copies_wanted(const Entry& entry, const View& view) {
   return std::max<size_t>(std::min<size_t>(entry.replicas, view.members), 1);
 }
 
-Holders place_shards(const std::string& digest, Holders holders, const std::map<NodeId, std::string>& zones) {
-  std::map<std::string, size_t> in_zone;
-  std::map<Bytes, NodeId> spare;  // in an order of the blob's own
-  for (const auto& [node, zone] : zones) {
-    Hasher hasher;
-    hasher.add(digest);
-    hasher.add(node.view());
-    if (std::ranges::count(holders, std::optional(node)) > 0) {
-      ++in_zone[zone];
-    } else {
-      spare[hasher.hash()] = node;
-    }
-  }
+Holders place_shards(const std::string& digest, Holders holders, const std::set<NodeId>& members,
+                     const Domains& domains) {
+  std::set<NodeId> placed = Coding{.code = {}, .holders = holders}.nodes();
+  std::vector<NodeId> spare = shuffled(digest, members);
+  std::erase_if(spare, [&](const NodeId& node) { return placed.contains(node); });
   for (std::optional<NodeId>& holder : holders) {
     if (holder || spare.empty()) continue;
-    const auto best =
-        std::ranges::min_element(spare, {}, [&](const auto& one) { return in_zone[zones.at(one.second)]; });
-    holder = best->second;
-    ++in_zone[zones.at(best->second)];
-    spare.erase(best);
+    holder =
+        std::ranges::min(spare, {}, [&](const NodeId& node) { return domains.neighbours(node, placed); });
+    placed.insert(*holder);
+    std::erase(spare, *holder);
   }
   return holders;
 }

@@ -10,6 +10,8 @@ namespace aspen::blob {
 inline constexpr uint32_t kLinksVersion = 2;
 // Likewise for everything about erasure codes.
 inline constexpr uint32_t kCodesVersion = 3;
+// From this one on, a member keeps blobs spread over failure domains.
+inline constexpr uint32_t kDomainsVersion = 4;
 
 // Answered by Found.
 struct Lookup {
@@ -157,11 +159,13 @@ struct HoldShard {
   static constexpr uint64_t kKind = 12;
   std::string digest;
   Shard shard = {};
-  std::optional<NodeId> replaces = {};  // who is listed for it, as far as the sender knows
+  std::optional<NodeId> replaces = {};      // who is listed for it, as far as the sender knows
+  codec::Added<bool> below_low_water = {};  // as Chore::accept; from kDomainsVersion on
   static void fields(auto& self, auto& field) {
     field("digest", self.digest, {.max = kDigestSize, .text = true});
     field("shard", self.shard);
     field("replaces", self.replaces);
+    field("below_low_water", self.below_low_water);
   }
 };
 
@@ -174,6 +178,12 @@ struct DropCopy {
     field("digest", self.digest, {.max = kDigestSize, .text = true});
     field("verified", self.verified);
   }
+};
+
+// Answered by SharedDomains.
+struct ListDomains {
+  static constexpr uint64_t kKind = 14;
+  static void fields(auto& /*self*/, auto& /*field*/) {}
 };
 
 struct Done {
@@ -221,9 +231,25 @@ struct Freed {
   }
 };
 
+// As Domains::shared().
+struct SharedDomains {
+  struct Domain {
+    std::set<NodeId> members;
+    static void fields(auto& self, auto& field) {
+      field("members", self.members, {.count = kListedMembersMax});
+    }
+  };
+
+  static constexpr uint64_t kKind = 21;
+  std::vector<Domain> domains = {};
+  static void fields(auto& self, auto& field) {
+    field("domains", self.domains, {.count = kListedMembersMax});
+  }
+};
+
 using Request = std::variant<Lookup, Read, Upload, ListBlobs, SetPin, Collect, LinkOutside, Tend, ReadShard,
-                             CheckCode, Convert, HoldShard, DropCopy>;
-using Reply = std::variant<Done, Failed, Found, Page, Freed>;
+                             CheckCode, Convert, HoldShard, DropCopy, ListDomains>;
+using Reply = std::variant<Done, Failed, Found, Page, Freed, SharedDomains>;
 
 // A record of a backup: one chunk, or an empty blob. A blob's chunks follow each other.
 struct Saved {

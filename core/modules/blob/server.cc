@@ -207,6 +207,7 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
   // By then the other holders are listed, or are missing. The file of a refused blob goes at once.
   keeper_.review(layout.digest, !entry && entry.error().code == Code::QUOTA_EXCEEDED ? 0 : kStragglerTime);
   if (!entry) co_return forward_error(std::move(entry));
+  keeper_.prompt_move(*entry);
   call.pipe->send(codec::encode(Found{shown(call, *std::move(entry))}));
   co_return Result<>();
 }
@@ -358,6 +359,15 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const DropCopy& 
   ASPEN_CO_CHECK(co_await parts_.files.load(cx));
   ASPEN_CO_CHECK(co_await keeper_.shards().drop_copy(cx, request));
   call.pipe->send(codec::encode(Done{}));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& /*cx*/, const Call& call, const ListDomains& /*request*/) {
+  ASPEN_CO_CHECK(call.who.require_some(crypto::Permission::blob_write));
+  SharedDomains reply;
+  for (Domains::Nodes& members : parts_.members.domains().shared())
+    reply.domains.push_back({std::move(members)});
+  call.pipe->send(codec::encode(reply));
   co_return Result<>();
 }
 

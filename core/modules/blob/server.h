@@ -36,6 +36,7 @@ class Server {
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const Convert& request);
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const HoldShard& request);
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const DropCopy& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const ListDomains& request);
   // Sends a range of `file`, which is the blob's copy or a shard.
   rt::Task<Result<>> send_range(rt::Cx& cx, const Call& call, Read range, std::string file);
   // For a caller of a release without erasure codes. Errors: NOT_FOUND unless the blob has a code.

@@ -1,8 +1,6 @@
 #include "core/modules/blob/shards.h"
 
 #include "core/modules/blob/reader.h"
-#include "core/modules/mesh/capabilities.h"
-#include "core/modules/mesh/mesh.h"
 
 namespace aspen::blob {
 namespace {
@@ -21,13 +19,13 @@ Result<> check_place(const Entry& entry, const HoldShard& request, const NodeId&
 
 }  // namespace
 
-rt::Task<Result<size_t>> Shards::build(rt::Cx& cx, Entry entry, Shard shard) {
+rt::Task<Result<size_t>> Shards::build(rt::Cx& cx, Entry entry, Shard shard, double capacity_share) {
   ASPEN_CO_TRY(const Layout blob, co_await parts_.catalog.layout(cx, entry));
   const Layout layout = shard.layout(blob);
   const bool had = parts_.files.has(layout.digest);
   if (had) received_bytes_ += layout.size;  // verifying counts as progress too
   if (!had && !parts_.files.has(layout.digest + kPartSuffix))
-    ASPEN_CO_CHECK(parts_.files.check_space(layout.size));
+    ASPEN_CO_CHECK(parts_.files.check_space(layout.size, capacity_share));
   entry.keep_holders(parts_.members.all());  // a removed one is not waited for
   Reader reader(parts_, std::move(entry), blob, true);
   const auto compute = [&](rt::Cx& task, size_t number) -> rt::Task<Result<Chunk>> {
@@ -52,7 +50,8 @@ rt::Task<Result<>> Shards::hold(rt::Cx& cx, HoldShard request) {
                co_await parts_.catalog.find(cx, request.digest, Catalog::From::quorum));
   if (!entry) co_return no_such_blob(request.digest);
   ASPEN_CO_CHECK(check_place(*entry, request, self));
-  Result<size_t> built = co_await build(cx, *entry, request.shard);
+  Result<size_t> built =
+      co_await build(cx, *entry, request.shard, request.below_low_water.value_or(false) ? kLowWater : 1);
   // Listed without a file, this member would count as a shard.
   if (!built && (parts_.files.has(request.shard.file(request.digest)) || !entry->coding->shard_of(self) ||
                  is_transient(built.error())))
@@ -90,19 +89,6 @@ rt::Task<Result<>> Shards::tidy(rt::Cx& cx, const Entry& entry, const View& view
   co_return Result<>();
 }
 
-std::string Shards::zone_of(const NodeId& node) const {
-  const mesh::Peer* peer = mesh_.peer(node);
-  if (peer == nullptr) return "";
-  for (const mesh::Capability& capability : peer->record.capabilities) {
-    if (capability.name != "zone") continue;
-    if (const std::vector<mesh::Scalar> values = mesh::values_of(capability); !values.empty())
-      return std::visit([](const auto& one) { return fmt::format("zone={}", one); }, values[0]);
-  }
-  const auto tag = std::ranges::find_if(peer->record.tags,
-                                        [](const std::string& one) { return one.starts_with("zone="); });
-  return tag != peer->record.tags.end() ? *tag : "";
-}
-
 rt::Task<Result<>> Shards::encode(rt::Cx& cx, Entry entry, const View& view) {
   const Coding before = *entry.coding;
   const bool has_copies = std::ranges::any_of(
@@ -111,13 +97,12 @@ rt::Task<Result<>> Shards::encode(rt::Cx& cx, Entry entry, const View& view) {
   for (std::optional<NodeId>& holder : done.holders) {
     if (holder && !view.staying.contains(*holder)) holder.reset();
   }
-  std::map<NodeId, std::string> zones;
-  for (const NodeId& node : view.staying) zones[node] = zone_of(node);
+  std::set<NodeId> willing = view.staying;
   Result<> last = fail(Code::UNAVAILABLE, "no other member is available");
   bool failed = false;
   // After a failure, the next round asks other spare members.
   for (bool first = true, asked = true; asked; first = false) {
-    const Holders chosen = place_shards(entry.digest, done.holders, zones);
+    const Holders chosen = place_shards(entry.digest, done.holders, willing, view.topology.domains);
     asked = false;
     rt::Region asking(cx);
     for (uint32_t number = 0; number < chosen.size(); ++number) {
@@ -129,7 +114,7 @@ rt::Task<Result<>> Shards::encode(rt::Cx& cx, Entry entry, const View& view) {
         const Result<> held = co_await parts_.members.order(task, *chosen[number], request);
         if (held) done.holders[number] = chosen[number];
         if (!held) last = held;
-        if (!held && is_new) zones.erase(*chosen[number]);
+        if (!held && is_new) willing.erase(*chosen[number]);
         failed |= !held && !is_new;
         co_return Result<>();
       });

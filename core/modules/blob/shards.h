@@ -16,7 +16,7 @@ namespace aspen::blob {
 
 class Shards {
  public:
-  Shards(Parts& parts, mesh::Mesh& mesh) : parts_(parts), mesh_(mesh) {}
+  explicit Shards(Parts& parts) : parts_(parts) {}
   uint64_t received_bytes() const { return received_bytes_; }
 
   // Makes this member's file complete and correct, and lists it. Errors: QUOTA_EXCEEDED, CORRUPT;
@@ -33,11 +33,9 @@ class Shards {
   rt::Task<Result<>> discard(rt::Cx& cx, std::string digest);
 
  private:
-  rt::Task<Result<size_t>> build(rt::Cx& cx, Entry entry, Shard shard);
-  std::string zone_of(const NodeId& node) const;
+  rt::Task<Result<size_t>> build(rt::Cx& cx, Entry entry, Shard shard, double capacity_share);
 
   Parts& parts_;
-  mesh::Mesh& mesh_;
   uint64_t received_bytes_ = 0;
 };
 

@@ -9,7 +9,9 @@ namespace aspen::blob {
 rt::Task<Result<std::shared_ptr<Writer>>> Writer::open(rt::Cx& cx, Parts& parts, PutOptions options) {
   Upload upload{.replicas = options.replicas == 0 ? kReplicasDefault : options.replicas, .ttl = options.ttl};
   ASPEN_CO_TRY(upload.pin, authorize_pin(parts.context.identity.membership, options.pin, options.ttl));
-  std::vector<NodeId> members = parts.members.all();
+  if (upload.replicas > 1 && upload.replicas < parts.context.peers.all_members().size())
+    ASPEN_CO_CHECK(co_await parts.members.learn_domains(cx));
+  std::vector<NodeId> members = parts.members.candidates();
   if (options.replicas > std::min<size_t>(kReplicasMax, members.size())) {
     co_return fail(Code::INVALID_ARGUMENT,
                    "{} replicas were asked for; at most {}, and the cluster has {} members", options.replicas,
@@ -18,11 +20,14 @@ rt::Task<Result<std::shared_ptr<Writer>>> Writer::open(rt::Cx& cx, Parts& parts,
   const size_t wanted = std::min<size_t>(upload.replicas, members.size());
   auto writer = std::make_shared<Writer>(parts);
   writer->majority_ = upload.majority = wanted / 2 + 1;
-  for (size_t i = 0, known = members.size(); i < members.size(); ++i) {
+  std::set<NodeId> dialed;
+  for (size_t i = 0; i < members.size() && writer->holders_.size() < wanted; ++i) {
+    const auto chosen = writer->holders_ | std::views::transform(&Holder::node);
+    parts.members.choose(std::span(members).subspan(i), {chosen.begin(), chosen.end()});
     const NodeId node = members[i];
     const size_t enough = parts.members.shunned(node) ? writer->majority_ : wanted;
     if (writer->holders_.size() >= enough) continue;
-    if (i < known && !parts.members.shunned(node)) {
+    if (!parts.members.shunned(node) && dialed.insert(node).second) {
       ASPEN_CO_TRY(const bool reached, co_await parts.members.reach(cx, node, kSilenceTime));
       if (!reached) {  // it is asked last, if it is needed or has connected by then
         parts.members.shun(node);
