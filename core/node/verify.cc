@@ -9,16 +9,13 @@
 #include "core/backup/coded_directory.h"
 #include "core/backup/replayed_state.h"
 #include "core/base/mutant.h"
-#include "core/group/program_machine.h"
 #include "core/group/protocol.h"
 #include "core/journal/overlay_directory.h"
 #include "core/journal/posix_directory.h"
-#include "core/modules/blob/files.h"
-#include "core/modules/eventlog/files.h"
+#include "core/module/mirror.h"
+#include "core/module/verifier.h"
 #include "core/modules/list.h"
-#include "core/modules/stores/catalog.h"
 #include "core/node/data_dir.h"
-#include "core/node/verify_catalog.h"
 #include "core/raft/log_journal.h"
 #include "core/rt/env.h"
 #include "core/store/rocks_process.h"
@@ -88,28 +85,31 @@ Result<> check_backup(const std::string& path, Json& found, const std::function<
 struct Log {
   Json json;
   raft::Index first = 0;  // of the store's group; 0: there is none
-  raft::Index last = 0;
   std::vector<raft::EntryPtr> entries;
-  std::set<uint64_t> named_stores;  // the ids of those whose log is not empty
+  module::LogSpans spans;  // of all groups
 };
 
-Result<> read_log(DataDir& dir, std::optional<Log>& log) {
-  ASPEN_TRY(auto below, dir.open_journal());
-  journal::OverlayDirectory directory(*below);
+Result<Log> read_journal(journal::Directory& below, bool has_store) {
+  journal::OverlayDirectory directory(below);
   ASPEN_TRY(auto logs,
             raft::LogJournal::open(directory, {.random = [] { return rt::system_env().random_u64(); }}));
-  log.emplace();
-  log->json = {{"groups", logs->groups().size()}, {"segments", logs->segments()}};
+  Log log;
+  log.json = {{"groups", logs->groups().size()}, {"segments", logs->segments()}};
   for (raft::GroupId group : logs->groups()) {
     ASPEN_TRY(raft::Durable durable, logs->load(group));
-    if (is_named_store_group(group) && durable.snapshot.index + durable.entries.size() > 0)
-      log->named_stores.insert(group - kNamedStoreGroupsAfter);
-    if (group != kStoreGroup || dir.node()->data_only) continue;
-    log->first = durable.snapshot.index + 1;
-    log->last = durable.snapshot.index + durable.entries.size();
-    log->json.update(Json{{"first", log->first}, {"last", log->last}, {"term", durable.hard_state.term}});
-    log->entries = std::move(durable.entries);
+    log.spans[group] = {durable.snapshot.index, durable.snapshot.index + durable.entries.size()};
+    if (group != kStoreGroup || !has_store) continue;
+    log.first = durable.snapshot.index + 1;
+    log.json.update(
+        Json{{"first", log.first}, {"last", log.spans[group].last}, {"term", durable.hard_state.term}});
+    log.entries = std::move(durable.entries);
   }
+  return log;
+}
+
+Result<> read_log(DataDir& dir, std::optional<Log>& log) {
+  ASPEN_TRY(const auto folder, dir.open_journal());
+  ASPEN_TRY(log, read_journal(*folder, !dir.node()->data_only));
   return {};
 }
 
@@ -144,103 +144,71 @@ Json describe(const kv::SnapshotContents& state) {
           {"system_keys", state.system_keys}};
 }
 
-// The same that a start asks (raft::Driver::open): what is in the log after the state can be applied to it.
-Result<> check_fit(const Log& log, const kv::StoreContents& state, const std::string& path) {
-  const raft::Index applied = state.state.applied;
-  bool log_follows = state.restored && state.restored->index == applied;  // it is begun by the next start
-  if (ASPEN_MUTANT("node-verify-state-alone")) return {};
-  if (applied > log.last && !log_follows) {
-    return fail(Code::CORRUPT, "{}: the state has applied entry {} but the log ends at {}", path, applied,
-                log.last);
-  }
-  if (applied + 1 < log.first) {
-    return fail(Code::CORRUPT, "{}: the state has applied entry {} but the log begins at {}", path, applied,
-                log.first);
-  }
-  return {};
-}
-
 Result<> check_present(bool present, const std::string& path) {
   if (present) return {};
   return fail(Code::CORRUPT, "{} is missing; a member whose network lives on may be emptied and joined again",
               path);
 }
 
-Result<> check_event_logs(const std::string& path, Problems& problems, Json& found,
-                          const std::function<bool()>& stop) {
-  auto directory = journal::PosixDirectory::existing(path + "/" + eventlog::kFolder);
-  if (!directory && directory.error().code == Code::NOT_FOUND) return {};
-  if (!directory) return forward_error(std::move(directory));
-  const auto report = [&problems](const Error& problem) { problems.add(problem); };
-  ASPEN_TRY(found["event_logs"], eventlog::verify_files(*std::move(directory), report, stop));
-  uint64_t bytes = 0;
-  std::error_code error;
-  for (const fs::directory_entry& file : fs::directory_iterator(path + "/" + eventlog::kFolder, error)) {
-    if (const uintmax_t size = file.file_size(error); !error && file.path().filename() != "OWNER")
-      bytes += size;
-  }
-  found["event_log_bytes"] = bytes;
-  return {};
-}
-
-Result<> check_blobs(const std::string& path, Json& found, Problems& problems,
-                     const std::function<bool()>& stop) {
-  if (std::error_code error; !fs::exists(path, error) && !error) return {};
-  ASPEN_TRY(const auto directory, journal::PosixDirectory::existing(path));
-  ASPEN_TRY(const blob::Verified verified, blob::verify_files(*directory, path, stop));
-  for (const Error& problem : verified.problems) problems.add(problem);
-  if (verified.blobs > 0) found["blobs"] = {{"count", verified.blobs}, {"bytes", verified.bytes}};
-  return {};
-}
-
 // After a crash the state trails the journal, so the rest of that is applied to a scratch copy.
-Result<ExpectedHoldings> read_catalogs(const DataDir& dir, const Log& log) {
+Result<std::unique_ptr<kv::StateMachine>> read_catalogs(const DataDir& dir, const Log& log,
+                                                        store::Store& empty) {
   auto rows = store::check_rocksdb(dir.path() + "/state");
   if (!rows && rows.error().code != Code::NOT_FOUND) return forward_error(std::move(rows));
-  const std::unique_ptr<store::Store> empty = store::open_memory();
-  ASPEN_TRY(const auto machine,
-            replay(rows ? *std::move(rows) : empty->snapshot(), &module::schema().extension(), log.entries));
-  return expected_holdings(*machine, crypto::KeyPair::from_seed(dir.node()->node_seed).id());
+  std::span<const raft::EntryPtr> rest = log.entries;
+  if (ASPEN_MUTANT("verify-catalogs-not-replayed")) rest = {};
+  return replay(rows ? *std::move(rows) : empty.snapshot(), &module::schema().extension(), rest);
 }
 
-Result<> folder_missing(const std::string& path, const std::string& contents) {
-  return fail(
-      Code::CORRUPT,
-      "{} is missing, with {}; a running member copies what it lacks from other members, if they have it",
-      path, contents);
-}
-
-Result<> check_named_stores(DataDir& dir, const std::optional<Log>& log, const ExpectedHoldings& expected,
-                            Problems& problems, Json& found, const std::function<bool()>& stop) {
-  ASPEN_TRY(const std::vector<uint64_t> folders, dir.stores());
-  std::set<uint64_t> ids(folders.begin(), folders.end());
-  const std::set<uint64_t> logged = log ? log->named_stores : std::set<uint64_t>();
-  ids.insert(logged.begin(), logged.end());
-  const auto check = [&](uint64_t id, const std::string& path, const std::string& name) -> Result<> {
-    ASPEN_TRY(auto rows, store::check_rocksdb(path));
-    ASPEN_TRY(const kv::StoreContents contents, kv::scan_store(std::move(rows), stop));
-    for (const Error& problem : contents.problems) problems.add(problem);
-    found["stores"].push_back({{"id", id},
-                               {"name", name.empty() ? Json() : Json(name)},
-                               {"keys", contents.state.keys},
-                               {"key_bytes", contents.state.key_bytes},
-                               {"bytes", contents.state.bytes}});
-    return {};
-  };
-  for (const uint64_t id : ids) {
-    const std::string path = fmt::format("{}/stores/{}", dir.path(), id);
-    const std::string name = expected.store_names.contains(id) ? expected.store_names.at(id) : "";
-    Result<> checked = check(id, path, name);
-    if (!checked && checked.error().code == Code::NOT_FOUND) {
-      if (!logged.contains(id)) continue;  // it was being created, and has no state yet
-      checked =
-          folder_missing(path, "the replica of " + (name.empty() ? "a named store" : stores::title(name)));
-    }
-    ASPEN_CHECK(problems.passed(checked));
+class VerifiedMember final : public module::StoppedMember {
+ public:
+  VerifiedMember(const DataDir& dir, const std::optional<Log>& log, Problems& problems)
+      : dir_(dir), problems_(problems) {
+    if (log) logs_ = log->spans;
+    // Whatever keeps the catalogs from being read is reported by the other checks.
+    if (log && !dir.node()->data_only) catalogs_ = read_catalogs(dir, *log, *empty_).value_or(nullptr);
   }
-  if (!folders.empty()) found["named_stores"] = folders.size();
-  return {};
-}
+
+  NodeId id() const override { return id_; }
+  bool is_data_member() const override { return dir_.node()->data_only && dir_.node()->has_log; }
+  std::string path(const std::string& name) const override { return dir_.path() + "/" + name; }
+  const module::LogSpans& logs() const override { return logs_; }
+  void note(const Result<>& checked) override { (void)problems_.passed(checked); }
+
+  Result<std::shared_ptr<journal::Directory>> folder(const std::string& name) const override {
+    auto opened = journal::PosixDirectory::existing(path(name));
+    if (!opened && opened.error().code == Code::NOT_FOUND) return nullptr;
+    if (!opened) return forward_error(std::move(opened));
+    ASPEN_TRY(const std::vector<std::string> names, (*opened)->list());
+    if (names.empty()) return nullptr;
+    if (std::ranges::count(names, "OWNER") > 0) ASPEN_CHECK(dir_.claim(path(name)));
+    return *std::move(opened);
+  }
+
+  Result<module::LogSpans> logs_in(journal::Directory& journal) const override {
+    ASPEN_TRY(Log log, read_journal(journal, false));
+    return std::move(log.spans);
+  }
+
+  Result<> for_each_row(module::Area area, const std::function<void(BytesView value)>& take) const override {
+    if (catalogs_ == nullptr) return {};
+    const module::Span span = module::Span::prefix(area, {});
+    for (kv::RangeRequest page{.start = span.start, .end = span.end};;) {
+      ASPEN_TRY(const kv::RangeReply rows, catalogs_->range(page, kv::Keyspace::system));
+      for (const kv::KeyRecord& row : rows.entries) take(row.record.value);
+      if (!rows.more || rows.entries.empty()) return {};
+      page.start = rows.entries.back().key + '\0';
+    }
+  }
+
+ private:
+  const DataDir& dir_;
+  const NodeId id_ = crypto::KeyPair::from_seed(dir_.node()->node_seed).id();
+  Problems& problems_;
+  module::LogSpans logs_;
+  const std::unique_ptr<store::Store> empty_ = store::open_memory();
+  std::unique_ptr<kv::StateMachine> catalogs_;
+};
 
 Result<VerifyReport> verify_node(const std::string& path, Json head, const std::function<bool()>& stop) {
   Problems problems;
@@ -272,31 +240,20 @@ Result<VerifyReport> verify_node(const std::string& path, Json head, const std::
   } else {
     ASPEN_CHECK(problems.passed(check_present(!node.has_log || node.data_only, path + "/state")));
   }
-  if (fs::exists(path + "/groups/OWNER", error) || error) {
-    auto groups = journal::PosixDirectory::existing(path + "/groups");
-    if (groups) {
-      ProgramMachine::check_files(**groups, [&problems](const Error& problem) { problems.add(problem); });
-    } else {
-      problems.add(groups.error());
-    }
+  VerifiedMember member(**dir, log, problems);
+  member.stop = stop;
+  for (const module::Descriptor* one : module::schema().modules()) {
+    if (one->verifier != nullptr) member.note(one->verifier()->verify(member));
+    if (stop()) return fail(Code::CANCELLED, "the check was cancelled");
   }
-  // Whatever keeps the catalogs from being read is reported by the other checks.
-  ExpectedHoldings expected;
-  if (log && !node.data_only) expected = read_catalogs(**dir, *log).value_or(ExpectedHoldings());
-  // A data member has no catalog, but makes the folder when it first starts.
-  const bool holds_blobs = expected.blobs > 0 || (node.data_only && node.has_log);
-  const std::string blobs = path + "/" + blob::kDirectoryName;
-  if (holds_blobs && !fs::exists(blobs, error) && !error)
-    ASPEN_CHECK(problems.passed(folder_missing(blobs, "this member's copies of blobs")));
-  ASPEN_CHECK(problems.passed(check_blobs(blobs, found, problems, stop)));
-  ASPEN_CHECK(problems.passed(check_event_logs(path, problems, found, stop)));
-  ASPEN_CHECK(problems.passed(check_named_stores(**dir, log, expected, problems, found, stop)));
+  found.update(member.found);
   if (log) found["log"] = log->json;
   if (state) found["state"] = describe(state->state);
   if (state) {
     for (const Error& problem : state->problems) problems.add(problem);
   }
-  if (log && state) ASPEN_CHECK(problems.passed(check_fit(*log, *state, path)));
+  if (log && state)
+    member.note(module::check_fit(log->spans[kStoreGroup], state->state.applied, state->restored, path));
   return std::move(problems).report(std::move(head), found);
 }
 

@@ -3,9 +3,9 @@
 //
 // Of a node's directory: the node file; every record of the journal, as a start would read them, and the
 // chain over each log; every block of the store, every row of the state; that quotas and indexes say what the
-// records say; that state and log fit together, and are the node's; that the folders of its named stores and
-// blobs are there. Of a backup: its manifest, every file,
-// every row, and that it has the logs, blobs and groups that its store refers to.
+// records say; that state and log fit together, and are the node's; the files of each module
+// (module/verifier.h). Of a backup: its manifest, every file, every row, and that it has the objects that its
+// store refers to.
 //
 // Thread safety: none. Blocks on the disk, for as long as it takes to read everything.
 #pragma once
@@ -22,7 +22,7 @@ struct VerifyReport {
   // One line of JSON: {"kind": "backup" or "node", "path", "ok", "problems": [{"code", "message"}]} and what
   // was found: of a backup `backup`, as Backups has it; of a node `node_id`, `network_id`, `log` {"groups",
   // "segments", "first", "last", "term"}, `state` {"revision", "compacted", "keys", "key_bytes", "leases",
-  // "quotas", "indexes", "sessions", "fingerprint"}, `stores` [{"id", "name", "keys", "key_bytes", "bytes"}].
+  // "quotas", "indexes", "sessions", "fingerprint"}, and the fields of modules.
   std::string json;
   std::optional<Error> damage;  // the first of the problems
 };

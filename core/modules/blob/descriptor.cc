@@ -5,6 +5,7 @@
 #include "core/modules/blob/blobs.h"
 #include "core/modules/blob/catalog.h"
 #include "core/modules/blob/pin_step.h"
+#include "core/modules/blob/verify.h"
 #include "core/modules/channel/channels.h"
 #include "core/modules/rpc/rpc.h"
 
@@ -59,6 +60,7 @@ extern constexpr module::Descriptor kModule{.name = "blobs",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .metrics = kMetrics,
-                                            .references = make_blob_references};
+                                            .references = make_blob_references,
+                                            .verifier = make_blob_verifier};
 
 }  // namespace aspen::blob
