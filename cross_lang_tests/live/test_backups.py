@@ -137,3 +137,79 @@ def test_a_stale_backup_of_a_survivor_that_crashed_has_what_is_in_its_journal(me
         assert node.kv.get("key").value == b"value"
         assert node.queue("work").info().ready == 1
         assert [len(record.data) for record in node.event_log("orders").read()] == [5] + [50_000] * 9
+
+
+def test_a_backup_names_the_groups_that_are_opened_by_name(members, tmp_path):
+    members.add()
+    with aspen.connect(members.ticket, key_file=tmp_path / "key") as node:
+        node.open_group("team/sum", Sum(), key="sixteen bytes or more", found=True).propose("1")
+        made = members.run("backup", tmp_path / "backup", "-o", "json")
+    verified = members.run("verify", tmp_path / "backup")
+    assert (made.returncode, verified.returncode) == (0, 0), made.stderr + verified.stdout
+    assert "lacks named group team/sum" in made.stderr and "lacks named group team/sum" in verified.stdout
+    result = json.loads(made.stdout)
+    assert result["consistent"] and [one["name"] for one in result["omitted"]] == ["team/sum"]
+
+
+def place(node, name, holder):
+    """Makes a log and a store of one replica each, and starts to move them to the holder."""
+    node.event_log(name).configure(replicas=1)
+    node.event_log(name).append(name)
+    node.create_store(name, replicas=1).kv.put("key", name)
+    for kind in ("log", "store"):
+        node.move_replicas(name, kind=kind, to=[holder.id])
+
+
+@pytest.mark.long
+def test_a_stale_backup_has_what_a_crashed_data_member_holds(members, tmp_path):
+    voter, _ = members.add(), members.add()
+    data = members.add("--join", members.ticket, "--data-only")
+    members.wait_until_healthy()
+    contents = os.urandom(3_000_000)
+    with aspen.connect(members.ticket) as node:
+        place(node, "moved", data)
+        digest = node.blobs.put(contents, code="2+1")
+
+        def moved():
+            placed = [*node.placements(), *node.placements(kind="log")]
+            return all(one.leader == data.id and not one.removing for one in placed)
+
+        until(moved)
+    for member in members.all:
+        member.kill()
+    members.ticket = voter.start([])["ticket"]
+    data.start([])
+    assert members.json("backup", "--stale", tmp_path / "backup")["omitted"] == []
+    with aspen.open(tmp_path / "restored", restore_from=tmp_path / "backup") as node:
+        assert [record.data for record in node.event_log("moved").read()] == [b"moved"]
+        assert node.store("moved").kv.get("key").value == b"moved"
+        assert node.blobs.get(digest) == contents
+
+
+CHANGES = {
+    "a log is created": lambda node, last: node.event_log("log").append("x"),
+    "a log in memory is created": lambda node, last: node.event_log("cache").configure(durability="memory"),
+    "a store is created": lambda node, last: node.create_store("store"),
+    "a blob is put": lambda node, last: node.blobs.put(b"blob"),
+    "a blob is coded": lambda node, last: node.blobs.put(b"blob", code="2+1"),
+    "replicas move": lambda node, last: place(node, "moved", last),
+    "a log is deleted": lambda node, last: node.event_log("log").delete(),
+    "a store is deleted": lambda node, last: node.delete_store("store"),
+    "a blob is deleted": lambda node, last: (node.blobs.unpin(node.blobs.put(b"brief")), node.blobs.gc()),
+}
+
+
+@pytest.mark.long
+def test_a_crash_right_after_a_change_is_no_damage(members):
+    members.add(), members.add(), members.add()
+    data = members.add("--join", members.ticket, "--data-only")
+    for name, change in CHANGES.items():
+        members.wait_until_healthy()
+        with aspen.connect(members.ticket) as node:
+            change(node, data)
+            for member in members.all:
+                member.kill()
+        for member in members.all:
+            verified = members.run("verify", member.directory)
+            assert verified.returncode == 0, f"{name}: {verified.stdout}"
+            member.start([])

@@ -1,13 +1,14 @@
 #include "core/modules/blob/archive.h"
 
+#include "core/base/mutant.h"
 #include "core/modules/blob/reader.h"
 
 namespace aspen::blob {
 namespace {
 
 // The inner result fails if the blob cannot be read.
-rt::Task<Result<Result<>>> save_blob(rt::Cx& cx, Parts& parts, const Entry& entry, module::Backup& backup) {
-  Result<Layout> layout = co_await parts.catalog.layout(cx, entry);
+rt::Task<Result<Result<>>> save_blob(rt::Cx& cx, Parts& parts, const Entry& entry, Result<Layout> layout,
+                                     module::Backup& backup) {
   if (!layout) co_return Result<Result<>>(std::in_place, std::unexpected(layout.error()));
   if (entry.size == 0) ASPEN_CO_CHECK(co_await backup.write(cx, codec::encode(Saved{entry.digest})));
   Reader reader(parts, entry, *layout, true);
@@ -25,8 +26,10 @@ rt::Task<Result<Result<>>> save_blob(rt::Cx& cx, Parts& parts, const Entry& entr
 class BlobReferences final : public module::References {
  public:
   Result<> row(BytesView key, BytesView value, WallNs time) override {
+    if (key.starts_with(static_cast<char>(module::Area::blob_index))) indexes_[Bytes(key.substr(1))] = value;
     if (!key.starts_with(static_cast<char>(module::Area::blob))) return {};
     ASPEN_TRY(const Entry entry, decode_entry(value));
+    if (entry.replicas > 0) rows_.emplace_back(value);
     if (entry.replicas > 0 && !entry.collectable(time, 0)) missing_.insert(entry.digest);
     return {};
   }
@@ -44,9 +47,38 @@ class BlobReferences final : public module::References {
     return all;
   }
 
+  const std::vector<Bytes>& rows() const { return rows_; }
+  Result<Layout> layout(const Entry& entry) const {
+    Layout layout = entry.layout(indexes_.contains(entry.digest) ? indexes_.at(entry.digest) : Bytes());
+    if (layout.index.size() != layout.index_bytes()) return no_such_blob(entry.digest);
+    return layout;
+  }
+
  private:
+  std::vector<Bytes> rows_;  // of the blobs that members hold
+  std::map<std::string, Bytes> indexes_;
   std::set<std::string> missing_;
 };
+
+// The backup's own catalog decides, because a member without a quorum serves an older one.
+rt::Task<Result<>> save_stale_blobs(rt::Cx& cx, Parts& parts, module::Backup& backup) {
+  const auto& listed = dynamic_cast<const BlobReferences&>(backup.references());
+  for (const Bytes& row : listed.rows()) {
+    ASPEN_CO_TRY(const Entry entry, decode_entry(row));
+    ASPEN_CO_TRY(const Result<> saved, co_await save_blob(cx, parts, entry, listed.layout(entry), backup));
+    if (saved) continue;
+    // With a quorum, it may have moved since.
+    const auto now =
+        (co_await parts.catalog.find(cx, entry.digest, Catalog::From::replica)).value_or(std::nullopt);
+    ASPEN_CO_CHECK(cx.checkpoint());
+    if (now && (now->holders != entry.holders || now->coding != entry.coding)) {
+      ASPEN_CO_TRY(const Result<> again, co_await save_blob(cx, parts, *now, listed.layout(entry), backup));
+      if (again) continue;
+    }
+    backup.omit({"blob", entry.digest, saved.error().message});
+  }
+  co_return cx.checkpoint();
+}
 
 }  // namespace
 
@@ -55,11 +87,12 @@ std::unique_ptr<module::References> make_blob_references() {
 }
 
 rt::Task<Result<>> save_blobs(rt::Cx& cx, Parts& parts, module::Backup& backup) {
-  const bool stale = backup.stale();
+  if (backup.stale() && !ASPEN_MUTANT("backup-only-applied-blobs"))
+    co_return co_await save_stale_blobs(cx, parts, backup);
   // A member's own replica is at least as new as the state that it has just copied.
   const bool has_replica =
       parts.context.disk->has_home() && !parts.context.peers.is_data_member(parts.self());
-  const auto from = stale || has_replica ? Catalog::From::replica : Catalog::From::quorum;
+  const auto from = has_replica ? Catalog::From::replica : Catalog::From::quorum;
   Page page;
   do {
     Result<Page> next = co_await parts.catalog.page(cx, page.next, from);
@@ -67,15 +100,13 @@ rt::Task<Result<>> save_blobs(rt::Cx& cx, Parts& parts, module::Backup& backup) 
     ASPEN_CO_TRY(page, std::move(next));
     for (const Entry& entry : page.entries) {
       if (entry.replicas == 0) continue;
-      ASPEN_CO_TRY(const Result<> saved, co_await save_blob(cx, parts, entry, backup));
+      const Result<Layout> layout = co_await parts.catalog.layout(cx, entry);
+      ASPEN_CO_TRY(const Result<> saved, co_await save_blob(cx, parts, entry, layout, backup));
       ASPEN_CO_CHECK(cx.checkpoint());
       if (saved) continue;
-      if (!stale) {
-        ASPEN_CO_TRY(const auto now, co_await parts.catalog.find(cx, entry.digest, Catalog::From::quorum));
-        if (!now || now->collectable(parts.wall_now(), 0)) continue;
-        co_return fail(saved.error().code, "{} (a stale backup leaves the blob out)", saved.error().message);
-      }
-      backup.omit({"blob", entry.digest, saved.error().message});
+      ASPEN_CO_TRY(const auto now, co_await parts.catalog.find(cx, entry.digest, Catalog::From::quorum));
+      if (!now || now->collectable(parts.wall_now(), 0)) continue;
+      co_return fail(saved.error().code, "{} (a stale backup leaves the blob out)", saved.error().message);
     }
   } while (!page.next.empty());
   co_return Result<>();
