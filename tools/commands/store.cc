@@ -1,8 +1,10 @@
-// aspen store: create, delete, list, move.
+// aspen store: create, set, delete, list, move, recover.
 #include <fmt/ranges.h>
 
 #include "tools/support/bytes_text.h"
 #include "tools/support/node_ids.h"
+#include "tools/support/progress.h"
+#include "tools/support/recovery.h"
 
 namespace aspen::tools {
 namespace {
@@ -15,6 +17,12 @@ Examples:
   aspen store create orders
   aspen store create ledger --replicas 5)";
 
+constexpr const char* kStoreSetHelp =
+    R"(Stores the number and returns; `aspen store list` shows the moves. It needs the admin permission.
+
+Examples:
+  aspen store set orders --replicas 5)";
+
 constexpr const char* kStoreDeleteHelp =
     R"(Deletes all keys, queues, jobs and other objects of the store. It needs the admin permission.
 
@@ -22,7 +30,8 @@ Examples:
   aspen store delete orders)";
 
 constexpr const char* kStoreListHelp =
-    R"(MOVING shows the nodes that are getting a replica (+) and those that then lose theirs (-). The table
+    R"(MOVING shows the nodes that are getting a replica (+) and those that then lose theirs (-). SIZE is about
+the disk space of one replica. LAG counts the Raft log entries that the slowest replica lacks. The table
 shortens node ids; -o json does not. The default store is on all voters: see `aspen status`.
 
 Examples:
@@ -40,15 +49,24 @@ Examples:
   aspen store move clicks --log --to 7hcd
   aspen store move orders --unpin)";
 
+constexpr const char* kStoreRecoverHelp =
+    R"(Restarts a store from its newest surviving replica. The members that held the others must have been
+removed (`aspen member remove --force`) or wiped. Writes that only they had are missing. It needs the admin
+permission.
+
+Examples:
+  aspen store recover orders)";
+
 struct StoreArguments {
   std::string name;
   uint32_t replicas = 0;
   bool logs = false;
+  bool groups = false;
   std::vector<std::string> to;
   std::optional<std::string> leader;
   bool unpin = false;
 
-  const char* kind() const { return logs ? "log" : "store"; }
+  const char* kind() const { return logs ? "log" : groups ? "group" : "store"; }
 };
 
 Result<int> report_store(const Common& common, const StoreArguments& arguments, const char* outcome) {
@@ -64,6 +82,21 @@ Result<int> store_create(const Common& common, const StoreArguments& arguments) 
   options.replicas = arguments.replicas;
   TOOLS_CHECK(client.run(Kind::WRITE, aspen_store_create, options, arguments.name.c_str()));
   return report_store(common, arguments, "created");
+}
+
+Result<int> store_set(const Common& common, const StoreArguments& arguments) {
+  MeshClient client(common);
+  TOOLS_CHECK(client.run(Kind::WRITE, aspen_store_set_replicas, client.options(aspen_store_options_init),
+                         arguments.name.c_str(), arguments.replicas));
+  return report_store(common, arguments, "changed");
+}
+
+Result<int> store_recover(const Common& common, const StoreArguments& arguments) {
+  MeshClient client(common);
+  TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_store_recover,
+                                    client.options(aspen_copies_options_init), arguments.name.c_str()));
+  print_recovery(common.format, arguments.name, *aspen_op_recovery(op.get()));
+  return kExitOk;
 }
 
 Result<int> store_delete(const Common& common, const StoreArguments& arguments) {
@@ -82,7 +115,9 @@ Json placement_json(const aspen_placement_t& one) {
           {"adding", texts(one.adding, one.adding_count)},
           {"removing", texts(one.removing, one.removing_count)},
           {"pinned_nodes", texts(one.pinned_nodes, one.pinned_nodes_count)},
-          {"pinned_leader", node(one.pinned_leader)}};
+          {"pinned_leader", node(one.pinned_leader)},
+          {"bytes", one.bytes},
+          {"lag", one.lag}};
 }
 
 // Each of `ids`, which is a list, one id or null, shortened and after `mark`.
@@ -98,6 +133,9 @@ Json placement_cells(const Json& row) {
   add_short_ids(cells["moving"], "-", row["removing"]);
   add_short_ids(cells["pinned"], "", row["pinned_nodes"]);
   add_short_ids(cells["pinned"], "leader=", row["pinned_leader"]);
+  const bool measured = !row["leader"].is_null();
+  cells["size"] = measured ? Json(human_bytes(row["bytes"].get<uint64_t>())) : Json();
+  cells["lag"] = measured ? row["lag"] : Json();
   for (Json& cell : cells) {
     if (cell.is_null()) cell = "-";
   }
@@ -119,8 +157,8 @@ Result<int> store_list(const Common& common, const StoreArguments& arguments) {
       rows.push_back(common.format == Format::JSON ? row : placement_cells(row));
     }
   }
-  print_rows(common.format, arguments.logs ? "logs" : "stores", rows,
-             {"name", "replicas", "nodes", "leader", "moving", "pinned"});
+  print_rows(common.format, fmt::format("{}s", arguments.kind()), rows,
+             {"name", "replicas", "nodes", "leader", "moving", "pinned", "size", "lag"});
   return kExitOk;
 }
 
@@ -166,14 +204,22 @@ void add_stores(Program& program) {
     program.add_network(command);
     return command;
   };
-  add("create", "create a named store", store_create, kStoreCreateHelp)
-      ->add_option("--replicas", arguments->replicas, "copies, from 1 to 7 (default: 3)")
-      ->option_text("N")
-      ->transform(Program::whole_number())
-      ->check(CLI::Range(1, 7));
+  const auto add_replicas = [&](CLI::App* command, const char* description) {
+    return command->add_option("--replicas", arguments->replicas, description)
+        ->option_text("N")
+        ->transform(Program::whole_number())
+        ->check(CLI::Range(1, 7));
+  };
+  add_replicas(add("create", "create a named store", store_create, kStoreCreateHelp),
+               "copies, from 1 to 7 (default: 3)");
+  add_replicas(add("set", "change a store's number of replicas", store_set, kStoreSetHelp),
+               "copies, from 1 to 7")
+      ->required();
   add("remove", "delete a named store with all its data", store_delete, kStoreDeleteHelp);
-  add("list", "show where stores or logs are", store_list, kStoreListHelp)
-      ->add_flag("--logs", arguments->logs, "list event logs instead of stores");
+  CLI::App* list = add("list", "show where stores, logs or Raft groups are", store_list, kStoreListHelp);
+  CLI::Option* logs = list->add_flag("--logs", arguments->logs, "list event logs instead of stores");
+  list->add_flag("--groups", arguments->groups, "list programs' Raft groups instead of stores")
+      ->excludes(logs);
   CLI::App* move = add("move", "pin a store or a log to members", store_move, kStoreMoveHelp);
   move->add_flag("--log", arguments->logs, "NAME is an event log");
   move->add_option("--to", arguments->to, "the members that must hold a replica")
@@ -181,6 +227,7 @@ void add_stores(Program& program) {
       ->option_text("NODE...");
   move->add_option("--leader", arguments->leader, "the member that leads while it can")->option_text("NODE");
   move->add_flag("--unpin", arguments->unpin, "remove all earlier pins");
+  add("recover", "restart a store that has lost its majority", store_recover, kStoreRecoverHelp);
 }
 
 }  // namespace aspen::tools

@@ -101,6 +101,28 @@ class Placement(Cluster):
         self.assert_fails(aspen("store", "move", "s2", "--log", "--unpin", ticket=reader), 1, "PERMISSION_DENIED")
 
 
+class Recovery(Cluster):
+    def test_a_store_is_resized_measured_and_recovered(self):
+        self.start(), self.start(), self.start()
+        self.run_json("store", "create", "pair", "--replicas", "1")
+        self.run_json("--store", "pair", "kv", "put", "key", "kept")
+        self.assert_fails(self.run_aspen("store", "set", "pair"), 2, "--replicas")
+        self.assertEqual(self.run_json("store", "set", "pair", "--replicas", "2"), {"changed": "pair"})
+        rows = self.wait_for("stores", lambda rows: len(rows[0]["nodes"]) == 2 and rows[0]["lag"] == 0)
+        self.assertGreater(rows["pair"]["bytes"], 0)
+        self.assertRegex(self.run_aspen("store", "list").stdout.decode(), r"PINNED +SIZE +LAG\n.*B +\d+\n")
+        self.assert_fails(self.run_aspen("store", "recover", "pair"), 1, "pair")
+
+        gone, survivor = rows["pair"]["nodes"]
+        self.servers[gone].end()
+        self.run_json("member", "remove", gone, "--force")
+        found = self.run_json("store", "recover", "pair")
+        self.assertEqual([found[key] for key in ("source", "survivors", "voters")], [survivor, 1, 2])
+        self.assertEqual(self.run_aspen("--store", "pair", "kv", "get", "key").stdout, b"kept")
+        self.assertEqual(self.run_json("store", "list", "--groups"), {"groups": []})
+        self.assert_fails(self.run_aspen("group", "recover", "7"), 1, "NOT_FOUND")
+
+
 class Damage(Cluster):
     def test_a_leader_that_cannot_read_its_state_lets_another_answer(self):
         damaged = [self.start("--cache-bytes", "1MiB") for _ in range(3)][1]
