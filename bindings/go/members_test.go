@@ -159,6 +159,29 @@ func TestAForcedRemovalAndTheRecoveryOfALog(t *testing.T) {
 	wantCode(t, client.ForgetGroup(ctx, 7), ErrNotFound)
 }
 
+func TestAStoreIsRecoveredAndResized(t *testing.T) {
+	ctx := background(t)
+	_, nodes, ticket := network(t, 3)
+	client := connect(t, ticket)
+	store := must(client.CreateStore(ctx, "pair", StoreOptions{Replicas: 2}))
+	put(t, store.KV(), "k", "v")
+	placed := must(client.Placements(ctx, PlacedStore))[0]
+	wantEqual(t, placed.Bytes > 0, true)
+	for _, node := range nodes {
+		if node.ID() == placed.Nodes[0] {
+			wantEqual(t, node.Close(ctx), nil)
+		}
+	}
+	must(client.RemoveMemberWith(ctx, placed.Nodes[0], RemovalOptions{Force: true}))
+	found := must(client.RecoverStore(ctx, "pair"))
+	wantEqual(t, found, Recovery{placed.Nodes[1], found.Time, 1, 2, found.Warning})
+	put(t, store.KV(), "k", "again")
+	wantEqual(t, client.SetStoreReplicas(ctx, "pair", 1), nil)
+	wantEqual(t, must(client.Placements(ctx, PlacedStore))[0].Replicas, 1)
+	wantCode(t, errorOf(client.RecoverGroup(ctx, 7)), ErrNotFound)
+	wantEqual(t, len(must(client.Placements(ctx, PlacedGroup))), 0)
+}
+
 func TestALogIsPinnedAndListed(t *testing.T) {
 	ctx := background(t)
 	node := embedded(t)

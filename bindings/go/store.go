@@ -63,6 +63,12 @@ func (n *Node) CreateStore(ctx context.Context, name string, options StoreOption
 	return n.Store(name), nil
 }
 
+// SetStoreReplicas sets a store's number of replicas, from 1 to 7. The moves follow. It needs the admin permission.
+// Errors: ErrNotFound, ErrUnsupported (a member runs an older release).
+func (n *Node) SetStoreReplicas(ctx context.Context, name string, replicas uint32) error {
+	return apiStoreSetReplicas(ctx, n, name, replicas)
+}
+
 // DeleteStore deletes a store with all that is in it. It needs the admin permission. Error: ErrNotFound.
 func (n *Node) DeleteStore(ctx context.Context, name string) error {
 	return apiStoreDelete(ctx, n, name)

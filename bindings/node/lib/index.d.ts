@@ -18,7 +18,7 @@ import type { Directory, DirectoryOptions } from './directory.js';
 import type { Group, GroupOptions, StateMachine } from './group.js';
 import type { IndexEntry, IndexInfo, IndexScanOptions } from './index_scan.js';
 import type { Quota, QuotaLimits } from './keeping.js';
-import type { MoveOptions, Placement, PlacementOptions } from './placement.js';
+import type { MoveOptions, Placement, PlacementListOptions, Recovery } from './placement.js';
 import type { BackupManifest, Verification } from './keeping.js';
 import type { Lease, LeaseInfo } from './lease.js';
 import type { Watch, WatchOptions } from './watch.js';
@@ -59,6 +59,7 @@ export { type Command, Group, type GroupLeader, type GroupOptions, type GroupQue
 export { type IndexEntry, type IndexInfo, type IndexScanOptions } from './index_scan.js';
 export { type Quota, type QuotaLimits } from './keeping.js';
 export { type MoveOptions, type Placement, type PlacementOptions } from './placement.js';
+export { type PlacementListOptions, type Recovery } from './placement.js';
 export { type BackupManifest, type Verification } from './keeping.js';
 export { Lease, type LeaseInfo } from './lease.js';
 export { Watch, type WatchBatch, type WatchEvent, type WatchOptions } from './watch.js';
@@ -450,8 +451,19 @@ export class Node {
    * INVALID_ARGUMENT while a member has a part in the group.
    */
   forgetGroup(id: bigint, options?: CallOptions): Promise<void>;
-  /** Where the named stores or the event logs are that this node may use, by name. */
-  placements(options?: PlacementOptions): Promise<Placement[]>;
+  /**
+   * Restarts a named store that has lost its majority for good, from its newest surviving replica. Writes that only
+   * the lost replicas had are missing. It needs the admin permission. Fails with NOT_FOUND, INVALID_ARGUMENT (the
+   * majority is not lost), CORRUPT (no replica is left).
+   */
+  recoverStore(name: string, options?: CallOptions): Promise<Recovery>;
+  /**
+   * As `recoverStore`, for a program's Raft group. The member with the newest replica must have the group open, and
+   * becomes its only member.
+   */
+  recoverGroup(id: bigint, options?: CallOptions): Promise<Recovery>;
+  /** Where the named stores, event logs or Raft groups are that this node may use, by name. */
+  placements(options?: PlacementListOptions): Promise<Placement[]>;
   /**
    * Pins the replicas or the leader of a store or a log to members. Resolves when the pins are stored, and the moves
    * follow. It needs the admin permission. Fails with NOT_FOUND, and with INVALID_ARGUMENT if a node is no member or

@@ -11,7 +11,7 @@ const { EventLog, listEventLogs } = require('./event_log.js');
 const { Memories, Tasks } = require('./model.js');
 const { openGroup } = require('./group.js');
 const { backup, forgetGroup, removeMember, transferLeadership } = require('./keeping.js');
-const { moveReplicas, placements } = require('./placement.js');
+const { moveReplicas, placements, recoverGroup, recoverStore } = require('./placement.js');
 const { Blobs } = require('./blob.js');
 const { Mesh, capabilityJson, watchConnection } = require('./mesh.js');
 const { invoke, knownOptions, tagList } = require('./operation.js');
@@ -76,6 +76,10 @@ class Node extends Stored {
 
   createStore(name, options) {
     return this.#stores.create(name, options);
+  }
+
+  setStoreReplicas(name, replicas, options) {
+    return this.#stores.setReplicas(name, replicas, options);
   }
 
   deleteStore(name, options) {
@@ -155,6 +159,14 @@ class Node extends Stored {
   async moveReplicas(name, options) {
     warnUnknown('node.moveReplicas', options, 'moveReplicas');
     return moveReplicas(this.#handle, name, options);
+  }
+
+  async recoverStore(name, options) {
+    return recoverStore(this.#handle, name, options);
+  }
+
+  async recoverGroup(id, options) {
+    return recoverGroup(this.#handle, id, options);
   }
 
   async forgetGroup(id, options) {

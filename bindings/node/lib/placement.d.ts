@@ -2,7 +2,7 @@
 
 import type { CallOptions } from './index.js';
 
-/** Where a store or a log is. Nodes are given by their ids. */
+/** Where a store, a log or a Raft group is. Nodes are given by their ids. */
 export interface Placement {
   readonly name: string;
   /** That it should have. */
@@ -17,6 +17,28 @@ export interface Placement {
   readonly removing: readonly string[];
   readonly pinnedNodes: readonly string[];
   readonly pinnedLeader: string | null;
+  /** About the disk space of one replica; 0 without a leader. */
+  readonly bytes: number;
+  /** The Raft log entries that its slowest replica lacks; 0 without a leader. */
+  readonly lag: number;
+}
+
+/** What survived of a named store or a program's Raft group. */
+export interface Recovery {
+  /** The member whose replica was used. */
+  readonly source: string;
+  /** Of the last write that survived. */
+  readonly time: Date | null;
+  /** Of its voters. */
+  readonly survivors: number;
+  readonly voters: number;
+  /** What may be missing, for people. */
+  readonly warning: string;
+}
+
+export interface PlacementListOptions extends CallOptions {
+  /** Default: 'store'. */
+  kind?: 'store' | 'log' | 'group' | undefined;
 }
 
 export interface PlacementOptions extends CallOptions {

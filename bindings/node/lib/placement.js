@@ -2,14 +2,14 @@
 'use strict';
 
 const api = require('./api_gen.js');
-const { checkOptions, text } = require('./call.js');
+const { checkOptions, text, uint64 } = require('./call.js');
 const { refuseInDaemon } = require('./daemon_event.js');
 const { invoke } = require('./operation.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { Owner } from './operation.js' */
 
-/** @type {(handle: Owner['handle'], options?: aspen.PlacementOptions) => Promise<aspen.Placement[]>} */
+/** @type {(handle: Owner['handle'], options?: aspen.PlacementListOptions) => Promise<aspen.Placement[]>} */
 async function placements(handle, options) {
   const { timeoutMs, signal, kind = 'store' } = checkOptions(options);
   /** @type {api.Placement[]} */
@@ -19,7 +19,13 @@ async function placements(handle, options) {
     const after = all.at(-1)?.name ?? '';
     all.push(...await invoke(api.placementList, handle, { timeoutMs, signal }, text(kind, 'kind'), after));
   }
-  return all.map((one) => ({ ...one, leader: one.leader || null, pinnedLeader: one.pinnedLeader || null }));
+  return all.map((one) => ({
+    ...one,
+    leader: one.leader || null,
+    pinnedLeader: one.pinnedLeader || null,
+    bytes: Number(one.bytes), // JSON.stringify refuses a bigint
+    lag: Number(one.lag),
+  }));
 }
 
 /** @type {(handle: Owner['handle'], name: string, options?: aspen.MoveOptions) => Promise<void>} */
@@ -33,4 +39,22 @@ async function moveReplicas(handle, name, options) {
     text(leader, 'leader'), unpin);
 }
 
-module.exports = { moveReplicas, placements };
+/** @type {(found: api.Recovery) => aspen.Recovery} */
+function toRecovery({ timeNs, ...found }) {
+  return { ...found, time: timeNs ? new Date(timeNs / 1e6) : null };
+}
+
+/** @type {(handle: Owner['handle'], name: string, options?: aspen.CallOptions) => Promise<aspen.Recovery>} */
+async function recoverStore(handle, name, options) {
+  refuseInDaemon();
+  return toRecovery(await invoke(api.storeRecover, handle, options, text(name, 'name')));
+}
+
+/** @type {(handle: Owner['handle'], id: bigint, options?: aspen.CallOptions) => Promise<aspen.Recovery>} */
+async function recoverGroup(handle, id, options) {
+  refuseInDaemon();
+  if (id === undefined) throw new TypeError('id must be a bigint');
+  return toRecovery(await invoke(api.groupRecover, handle, options, uint64(id, 'id')));
+}
+
+module.exports = { moveReplicas, placements, recoverGroup, recoverStore };

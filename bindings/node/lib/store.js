@@ -210,6 +210,12 @@ class Stores {
     return this.get(name);
   }
 
+  /** @type {aspen.StoreMethods['setStoreReplicas']} */
+  async setReplicas(name, replicas, options) {
+    if (replicas === undefined) throw new TypeError('replicas must be a number');
+    await invoke(api.storeSetReplicas, this.#node.handle, options, text(name, 'name'), replicaCount(replicas));
+  }
+
   /** @type {aspen.StoreMethods['deleteStore']} */
   async delete(name, options) {
     await invoke(api.storeDelete, this.#node.handle, options, text(name, 'name'));

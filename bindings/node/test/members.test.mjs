@@ -74,6 +74,24 @@ test('a forced removal, and the recovery of a log', { timeout: 120_000 }, async 
   await rejects(client.forgetGroup(7n), { code: 'NOT_FOUND' });
 });
 
+test('a store is recovered and resized', { timeout: 120_000 }, async (t) => {
+  const { nodes, ticket } = await network(t, 3);
+  const client = closing(t, await aspen.connect(ticket));
+  const store = await client.createStore('pair', { replicas: 2 });
+  await store.kv.put('k', 'v');
+  const [{ nodes: [gone, survivor], bytes }] = JSON.parse(JSON.stringify(await client.placements()));
+  assert.ok(bytes > 0);
+  await nodes.find(({ id }) => id === gone).close();
+  await client.removeMember(gone, { force: true });
+  const { source, survivors, voters } = await client.recoverStore('pair');
+  assert.deepEqual([source, survivors, voters], [survivor, 1, 2]);
+  assert.ok(await store.kv.get('k'));
+  await client.setStoreReplicas('pair', 1);
+  assert.equal((await client.placements())[0].replicas, 1);
+  await rejects(client.recoverGroup(7n), { code: 'NOT_FOUND' });
+  assert.deepEqual(await client.placements({ kind: 'group' }), []);
+});
+
 test('a log is pinned and listed', async (t) => {
   const node = await embedded(t);
   await node.eventLog('orders').append('first');

@@ -90,7 +90,7 @@ from ._jobs._job_calls import (
 from ._jobs._jobs import Job, Jobs
 from ._node._keeping import Quota
 from ._node._keeping import Problem, Verification
-from ._node._placement import Placement
+from ._node._placement import Placement, Recovery
 from ._base._keys import KeyRange
 from ._kv._lease import Lease
 from ._kv._leases import LeaseInfo
@@ -421,6 +421,7 @@ __all__ = [
     "PermissionDenied",
     "Ping",
     "Placement",
+    "Recovery",
     "PluginInfo",
     "PluginStream",
     "Plugins",

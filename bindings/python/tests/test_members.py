@@ -83,6 +83,22 @@ def test_a_forced_removal_and_the_recovery_of_a_log(tmp_path: Path) -> None:
         assert (record.data, found[:5]) == (b"kept", (survivor, 1, record.time, 1, 2))
 
 
+def test_a_store_is_recovered_and_resized(tmp_path: Path) -> None:
+    with InProcessCluster(tmp_path) as cluster, aspen.connect(cluster.ticket) as client:
+        store = client.create_store("pair", replicas=2)
+        store.kv.put("k", "kept")
+        placed = next(client.placements())
+        assert len(placed) == 8 and placed.bytes > 0
+        gone, survivor = placed.nodes
+        cluster.kill(gone)
+        client.remove_member(gone, force=True)
+        found = client.recover_store("pair")
+        assert (found.source, found.survivors, found.voters) == (survivor, 1, 2)
+        assert store.kv.get("k") is not None
+        client.set_store_replicas("pair", 1)
+        assert next(client.placements()).replicas == 1
+
+
 def test_a_log_is_pinned_and_listed(node: Any) -> None:
     node.event_log("orders").append("first")
     node.move_replicas("orders", kind="log", to=[node.id])
@@ -99,6 +115,9 @@ def test_what_is_not_lost_is_neither_recovered_nor_forgotten(node: Any) -> None:
         node.event_log("fine").recover()
     with pytest.raises(aspen.NotFound):
         node.forget_group(7)
+    with pytest.raises(aspen.NotFound):
+        node.recover_group(7)
+    assert list(node.placements(kind="group")) == []
     with pytest.raises(aspen.InvalidArgument, match="only voter"):
         node.remove_member(node.id, force=True)
 

@@ -78,6 +78,8 @@ export interface StoreMethods {
   store(name: string): Store;
   /** Creates an empty store. Needs the admin permission. Fails with ALREADY_EXISTS, LIMIT_EXCEEDED, UNSUPPORTED. */
   createStore(name: string, options?: CreateStoreOptions): Promise<Store>;
+  /** From 1 to 7. The moves follow. Needs the admin permission. Fails with NOT_FOUND, UNSUPPORTED. */
+  setStoreReplicas(name: string, replicas: number, options?: CallOptions): Promise<void>;
   /** Deletes a store with all that is in it. Needs the admin permission. Fails with NOT_FOUND. */
   deleteStore(name: string, options?: CallOptions): Promise<void>;
   /** The named stores that this node's ticket may use, by name. */

@@ -20,7 +20,7 @@ from .._stores._aio_partitions import Partitioning
 from . import _keeping, _placement
 from ._aio_messaging import Messaging
 from ._keeping import Verification
-from ._placement import Placement
+from ._placement import Placement, Recovery
 
 
 class Node(Partitioning, Messaging):
@@ -50,6 +50,14 @@ class Node(Partitioning, Messaging):
     async def forget_group(self, number: int, *, timeout: float | None = None) -> None:
         """As `aspen.Node.forget_group`."""
         await run(_keeping.forget_group(self, number, timeout))
+
+    async def recover_store(self, name: str, *, timeout: float | None = None) -> Recovery:
+        """As `aspen.Node.recover_store`."""
+        return await run(_placement.recover_store(self, name, timeout))
+
+    async def recover_group(self, number: int, *, timeout: float | None = None) -> Recovery:
+        """As `aspen.Node.recover_group`."""
+        return await run(_placement.recover_group(self, number, timeout))
 
     def placements(self, *, kind: str = "store", timeout: float | None = None) -> Items[Placement]:
         """As `aspen.Node.placements`."""

@@ -22,7 +22,7 @@ from .._groups._group_worker import ended
 from ._keeping import Verification
 from .._groups._machine import StateMachine
 from ._messaging import Messaging
-from ._placement import Placement
+from ._placement import Placement, Recovery
 from .._stores._partitions import Partitioning
 from .._base._run import run, walk
 from .._daemons._supervision import hand_over
@@ -85,8 +85,23 @@ class Node(Partitioning, Messaging):
         """
         run(_keeping.forget_group(self, number, timeout))
 
+    def recover_store(self, name: str, *, timeout: float | None = None) -> Recovery:
+        """Restarts a named store that has lost its majority for good, from its newest surviving replica.
+
+        Writes that only the lost replicas had are missing. It needs the admin permission. Errors: NotFound,
+        InvalidArgument (the majority is not lost), Corrupt (no replica is left).
+        """
+        return run(_placement.recover_store(self, name, timeout))
+
+    def recover_group(self, number: int, *, timeout: float | None = None) -> Recovery:
+        """As `recover_store`, for a program's Raft group.
+
+        The member with the newest replica must have the group open, and becomes its only member.
+        """
+        return run(_placement.recover_group(self, number, timeout))
+
     def placements(self, *, kind: str = "store", timeout: float | None = None) -> Iterator[Placement]:
-        """Where the named stores are that this node may use, by name; with `kind="log"`, the event logs."""
+        """Where the named stores are that this node may use, by name. Other kinds are "log" and "group"."""
         return walk(_placement.Listing(self, kind, timeout))
 
     def move_replicas(

@@ -81,6 +81,10 @@ class Stores(Stored):
         await run(_store_calls.create(self, name, replicas, timeout))
         return self.store(name)
 
+    async def set_store_replicas(self, name: str, replicas: int, *, timeout: float | None = None) -> None:
+        """As `aspen.Node.set_store_replicas`."""
+        await run(_store_calls.set_replicas(self, name, replicas, timeout))
+
     async def delete_store(self, name: str, *, timeout: float | None = None) -> None:
         """As `aspen.Node.delete_store`."""
         await run(_store_calls.delete(self, name, timeout))

@@ -95,6 +95,11 @@ def create(node: NodeBase, name: str, replicas: int | None, timeout: float | Non
     return Call(partial(_native.store_create, node._native, *arguments), _nothing)
 
 
+def set_replicas(node: NodeBase, name: str, replicas: int, timeout: float | None) -> Call[None]:
+    arguments = to_name(name, "store name"), _count(replicas, "replicas"), to_nanoseconds(timeout)
+    return Call(partial(_native.store_set_replicas, node._native, *arguments), _nothing)
+
+
 def delete(node: NodeBase, name: str, timeout: float | None) -> Call[None]:
     arguments = to_name(name, "store name"), to_nanoseconds(timeout)
     return Call(partial(_native.store_delete, node._native, *arguments), _nothing)

@@ -93,6 +93,13 @@ class Stores(Stored):
         run(_store_calls.create(self, name, replicas, timeout))
         return self.store(name)
 
+    def set_store_replicas(self, name: str, replicas: int, *, timeout: float | None = None) -> None:
+        """Sets a store's number of replicas, from 1 to 7. The moves follow. Needs the admin permission.
+
+        Errors: NotFound, Unsupported (a member runs an older release).
+        """
+        run(_store_calls.set_replicas(self, name, replicas, timeout))
+
     def delete_store(self, name: str, *, timeout: float | None = None) -> None:
         """Deletes a store with all that is in it. Needs the admin permission. Errors: NotFound."""
         run(_store_calls.delete(self, name, timeout))
