@@ -58,11 +58,15 @@ class LaunchedCluster:
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.options: dict[str, list[object]] = {}
 
-    def start(self, size: int = 3) -> None:
+    def start(self, size: int = 3, secret: bool = False) -> None:
         self.ok("deploy", "keygen", self.key)
         for number in range(1, size + 1):
             name, first_ticket = f"m{number}", self.folder / "m1/ticket"
             how = ["--join", f"@{first_ticket}"] if number > 1 else ["--bootstrap"]
+            if secret:
+                (self.folder / "secret").write_text(f"the secret of {self.folder}")
+                how = ["--peer", str(self.options["m1"][3])] if number > 1 else ["--expect", "1"]
+                how += ["--secret-file", str(self.folder / "secret")]
             self.options[name] = ["--dir", self.folder / f"{name}-data", "--listen", free_address(), *how]
             self.launch(name)
             ticket = self.await_ticket(name)

@@ -188,6 +188,7 @@ bool Launcher::may_stop(const Rollout& rollout) {
   std::string problem;
   if (!is_down()) problem = neighbour_problem(rollout, false);
   if (!is_down() && problem.empty()) problem = cluster_problem();
+  if (!is_down() && problem.empty() && member_) problem = member_->obstacle_to_stopping(target().node());
   report(problem.empty() ? "" : "it cannot be stopped, because " + problem);
   return problem.empty();
 }
@@ -400,6 +401,20 @@ void Launcher::judge_trial() {
     attempt([&] { abandon(*rollout, memory().cause); });
 }
 
+// If the cluster does not answer, the new release may be the cause, so the member is stopped.
+std::string Launcher::await_clearance() {
+  const Clock::time_point give_up = Clock::now() + Milliseconds(memory().limits.deadline_ms);
+  for (;; pause(kIdlePause)) {
+    observe();
+    std::string obstacle;
+    if (host_.healthy) attempt([&] { obstacle = member_->obstacle_to_stopping(target().node()); });
+    if (obstacle.empty()) return "";
+    obstacle = "it cannot be stopped, because " + obstacle;
+    if (Clock::now() >= give_up) return obstacle;
+    attempt([&] { report(obstacle); });
+  }
+}
+
 void Launcher::go_back() {
   const auto finish = [this](const std::string& stranding) {
     state_.remember([&](Memory& next) {
@@ -417,6 +432,7 @@ void Launcher::go_back() {
         "the cluster version has risen to " + std::to_string(version) +
         ", which the previous release does not support; deploy a newer release, or restore a backup");
   }
+  if (const std::string needed = member_ ? await_clearance() : ""; !needed.empty()) return finish(needed);
   log_line("going back to the previous release");
   stop_program();
   const std::string obstacle = member_ ? restore_member() : "";

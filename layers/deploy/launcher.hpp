@@ -54,6 +54,8 @@ class Launcher {
 
   void begin_trial(const Release& release, const std::string& token, uint64_t id, const Limits& limits);
   void judge_trial();
+  // Returns why the member still cannot be stopped at the deadline, or nothing.
+  std::string await_clearance();
   void go_back();
   std::string restore_member();
   // Returns why the program did not become and stay healthy, or nothing.

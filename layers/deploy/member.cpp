@@ -30,25 +30,6 @@ bool stays_in_place(const std::string& name) {
   return name == "blobs" || name == "lock" || name == "lost+found" || name.starts_with("reverted-");
 }
 
-bool needs(const aspen::Strings& holders, const std::string& member) {
-  return holders.size() < 3 && (holders.empty() || std::ranges::count(holders, member) > 0);
-}
-
-std::string obstacle_in_stores(const aspen::Node& node, const std::string& member, bool& lasting) {
-  const auto stores = node.store_list({.timeout = kAskTime}).result();
-  if (!stores && stores.error().code == aspen::Code::kUnsupported) return "";
-  for (const aspen::StoreInfo& store : stores.value()) {
-    if (needs(store.nodes, member)) {
-      lasting = store.replicas < 3;
-      return "the store `" + store.name + "` has no majority without it";
-    }
-    // A replica that is still being filled is listed too. Only a majority can answer a read.
-    if (std::ranges::count(store.nodes, member) > 0)
-      node.store(store.name).kv_get("deploy", {.timeout = kAskTime}).get();
-  }
-  return "";
-}
-
 }  // namespace
 
 Member::Member(aspen::Strings options, const StateDirectory& state)
@@ -62,6 +43,8 @@ Member::Member(aspen::Strings options, const StateDirectory& state)
     const std::string name = row.at("setting"), value = row.at("value");
     if (name == "dir") directory_ = fs::weakly_canonical(fs::absolute(value));
     if (name == "ticket_file") ticket_file_ = fs::absolute(value);
+    if (name == "secret_file") has_secret_ = true;
+    if (name == "peer" && row.at("source") != "command line") other_peers_ = value;
     if (name == "restore_from")
       throw aspen::UsageError("restore with `aspen node` first, then launch without --restore-from");
   }
@@ -96,8 +79,21 @@ Json Member::check(const std::string& digest, const layers::RunOptions& options)
 layers::Spawn Member::spawn() const {
   layers::Spawn spawn{.arguments = {program_of(state_.memory().running), "node"}};
   spawn.arguments.insert(spawn.arguments.end(), options_.begin(), options_.end());
-  if (state_.memory().way_back.rejoining) add_rejoin_options(spawn);
+  if (state_.memory().way_back.rejoining) has_secret_ ? add_peers(spawn) : add_rejoin_options(spawn);
   return spawn;
+}
+
+// A secret excludes a ticket, and the member must go on answering the nodes that have only the secret. Its
+// settings may list no other member, so it also gets some from its ticket.
+void Member::add_peers(layers::Spawn& spawn) const {
+  constexpr size_t kAddedMax = 5;
+  aspen::Strings& words = spawn.arguments;
+  take_option(words, "--timeout");
+  words.insert(words.end(), {"--timeout", "24h"});
+  if (!other_peers_.empty()) words.push_back("--peer=" + other_peers_);
+  const Json peers = layers::parse_json(aspen::ticket_inspect(ticket()).get()).at("peers");
+  for (size_t i = 0; i < std::min(peers.size(), kAddedMax); ++i)
+    words.push_back("--peer=" + peers[i].at("address").get<std::string>());
 }
 
 // `bootstrap` excludes `join`, wherever it is set.
@@ -136,6 +132,14 @@ Member::Standing Member::standing(const aspen::Node& node) const {
   return found;
 }
 
+std::string Member::obstacle_to_stopping(const aspen::Node& node) const {
+  if (standing(node).other_voters < 2) return "";  // the rollout was started with --allow-downtime
+  const auto found = node.member_check(state_.memory().node_id, {.timeout = kAskTime}).result();
+  // With members of an older release, health alone decides.
+  if (!found && found.error().code == aspen::Code::kUnsupported) return "";
+  return found.value().obstacles.empty() ? "" : found.value().obstacles.front();
+}
+
 std::string Member::obstacle_to_rejoining(const aspen::Node& node, bool& lasting) const {
   const std::string& self = state_.memory().node_id;
   node.health_ready({.timeout = kAskTime})
@@ -143,15 +147,9 @@ std::string Member::obstacle_to_rejoining(const aspen::Node& node, bool& lasting
   const Standing now = standing(node);
   if (!now.unreachable.empty()) return "the member " + now.unreachable.substr(0, 8) + " is down too";
   if (now.other_voters < 2) return kTooFewVoters;
-  const auto page = [&](const std::string& after) {
-    return node.event_log_list(after, {.timeout = kAskTime}).get();
-  };
-  for (const aspen::LogInfo& log : aspen::Listing<aspen::LogInfo>(&aspen::LogInfo::name, page)) {
-    if (!needs(log.nodes, self)) continue;
-    lasting = log.replicas < 3;
-    return "the event log `" + log.name + "` has no majority without it";
-  }
-  return obstacle_in_stores(node, self, lasting);
+  const aspen::MemberClearance found = node.member_check(self, {.timeout = kAskTime, .empty = true}).get();
+  lasting = found.lasting;
+  return found.obstacles.empty() ? "" : found.obstacles.front();
 }
 
 std::string Member::fingerprint() const {

@@ -30,6 +30,8 @@ class Member {
     std::string unreachable;  // another member
   };
   Standing standing(const aspen::Node& node) const;
+  // What would lose its quorum if this member stopped now; empty if nothing would.
+  std::string obstacle_to_stopping(const aspen::Node& node) const;
   // Why the other members cannot replace this one's data; empty if they can. `lasting` says that waiting does
   // not help. Requires: it is stopped.
   std::string obstacle_to_rejoining(const aspen::Node& node, bool& lasting) const;
@@ -43,6 +45,7 @@ class Member {
  private:
   fs::path program_of(const std::string& digest) const;
   fs::path saved_identity() const { return state_.path() / ("node-" + state_.memory().node_id); }
+  void add_peers(layers::Spawn& spawn) const;
   void add_rejoin_options(layers::Spawn& spawn) const;
 
   const StateDirectory& state_;
@@ -50,6 +53,8 @@ class Member {
   aspen::Strings options_;
   fs::path directory_, ticket_file_;
   std::string config_;
+  bool has_secret_ = false;
+  std::string other_peers_;  // from a variable or the settings file, which a flag overrides
 };
 
 }  // namespace deploy

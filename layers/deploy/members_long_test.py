@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import unittest
+from unittest import mock
 
 import cli_case  # noqa: F401 (it puts scripts/ on the path)
 from launched_cluster import end, free_address, until
@@ -41,6 +42,22 @@ class Faults(MembersCase):
         self.assertEqual(rollout["state"], "reverted", rollout["cause"])
         self.assertIn("it cannot be stopped, because the cluster is not healthy", rollout["cause"])
         self.assertEqual({name: host["pid"] for name, host in self.cluster.hosts().items()}, pids)
+
+    def test_a_member_that_the_quorum_needs_does_not_go_back(self):
+        before = self.running()
+        self.deploy(self.release(), "--detach", "--stable", "20s", "--healthy-within", "10s", "--deadline", "15s")
+        until(lambda: self.running()["m1"][0] not in ("", before["m1"][0]), "m1 runs the new release")
+        self.cluster.wait_until_healthy()
+        pids = {name: host["pid"] for name, host in self.cluster.hosts().items()}
+        os.kill(pids["m3"], signal.SIGSTOP)
+        try:
+            self.assertIn("it cannot be stopped", self.cluster.run("deploy", "wait", "members").stderr)
+            self.assertEqual(self.cluster.hosts()["m1"]["pid"], pids["m1"])
+        finally:
+            os.kill(pids["m3"], signal.SIGCONT)
+        self.cluster.wait_until_healthy()
+        self.cluster.ok("deploy", "revert", "members")
+        self.assertEqual(self.running(), before)
 
     def test_it_resumes_after_each_launcher_is_killed_in_its_turn(self):
         with self.cluster.writing():
@@ -108,6 +125,27 @@ class Configured(MembersCase):
         self.cluster.options["m1"] = ["--config", self.folder / "aspen.toml"]
         self.cluster.launch("m1")
         self.assert_reverted(self.release("m1", DAMAGES_ITS_DATA), "the migration failed")
+
+
+class FormedBySecret(MembersCase):
+    SECRET = True
+
+    def test_a_founder_that_lists_no_other_member_rejoins_wherever_its_secret_is_set(self):
+        flags, secret, file = self.cluster.options["m1"], self.folder / "secret", self.folder / "aspen.toml"
+        file.write_text(f'secret_file = "{secret}"\nexpect = 1\npeer = [\n  "{flags[3]}",\n]\n')
+        sources = {
+            "flags": (flags, {}),
+            "variables": (flags[:4], {"ASPEN_SECRET_FILE": str(secret), "ASPEN_EXPECT": "1", "ASPEN_PEER": flags[3]}),
+            "file": ([*flags[:4], "--config", file], {}),
+        }
+        for source, (options, variables) in sources.items():
+            with self.subTest(source):
+                end(self.cluster.processes["m1"])
+                self.cluster.options["m1"] = options
+                with mock.patch.dict(self.cluster.environment, variables):
+                    self.cluster.launch("m1")
+                self.assert_reverted(self.release("m1", DAMAGES_ITS_DATA), "the migration failed")
+                self.cluster.ok("health", "--strict")
 
 
 class Risen(MembersCase):

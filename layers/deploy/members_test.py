@@ -30,13 +30,14 @@ exit 7
 @unittest.skipIf(STORE, "the members' rollouts are in the default store")
 class MembersCase(unittest.TestCase):
     SIZE = 3
+    SECRET = False
 
     @classmethod
     def setUpClass(cls):
         cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="aspen-deploy-")))
         cls.cluster = LaunchedCluster(Path(ASPEN), cls.folder)
         cls.addClassCleanup(cls.cluster.close)
-        cls.cluster.start(cls.SIZE)
+        cls.cluster.start(cls.SIZE, cls.SECRET)
 
     def release(self, on=None, does=":"):
         """An archive whose bin/aspen is the real one, except that it first `does` something `on` one member."""

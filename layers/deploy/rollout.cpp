@@ -89,8 +89,8 @@ void Rollout::settle(int64_t now_ms) {
   if (next == nullptr) {
     due_ms = 0;
   } else if (next->busy()) {
-    // Going back waits twice: until the member's data can be set aside, and until it is healthy.
-    const int64_t wait_ms = state == State::kRolling ? limits.healthy_within_ms : 2 * limits.deadline_ms;
+    // Going back waits until the member can be stopped, its data can be set aside, and it is healthy.
+    const int64_t wait_ms = state == State::kRolling ? limits.healthy_within_ms : 3 * limits.deadline_ms;
     due_ms = now_ms + limits.grace_ms + wait_ms + limits.stable_ms + kReportMs;
   } else {
     due_ms = (state == State::kPreparing ? started_ms : now_ms) + limits.deadline_ms;
