@@ -53,8 +53,9 @@ async function recoverStore(handle, name, options) {
 /** @type {(handle: Owner['handle'], id: bigint, options?: aspen.CallOptions) => Promise<aspen.Recovery>} */
 async function recoverGroup(handle, id, options) {
   refuseInDaemon();
-  if (id === undefined) throw new TypeError('id must be a bigint');
-  return toRecovery(await invoke(api.groupRecover, handle, options, uint64(id, 'id')));
+  const number = uint64(id, 'id');
+  if (number === undefined) throw new TypeError('id must be a bigint');
+  return toRecovery(await invoke(api.groupRecover, handle, options, number));
 }
 
 module.exports = { moveReplicas, placements, recoverGroup, recoverStore };
