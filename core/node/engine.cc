@@ -9,7 +9,9 @@
 #include "core/module/peer_table.h"
 #include "core/modules/list.h"
 #include "core/net/address.h"
+#include "core/node/forming.h"
 #include "core/node/module_disk.h"
+#include "core/node/successors.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::node {
@@ -193,6 +195,7 @@ std::vector<crypto::TicketPeer> Engine::members() const {
   // The mesh spreads its records through these, so without a cluster the nodes in reach stand in.
   if (!is_member() && forming_ && router_->known() == 0) return forming_->met();
   if ((!replica_ && !data_member_) || failure()) return router_->members();
+  if (forming_ && roster().members.empty()) return router_->members();
   std::vector<crypto::TicketPeer> all;
   for (const raft::Member& member : roster().members) {
     all.push_back({member.node, member.address});
@@ -260,6 +263,7 @@ Result<> Engine::open_endpoint() {
   }
   std::ranges::move(modules_->subprotocols(), std::back_inserter(options.subprotocols));
   if (forming_) options.subprotocols.push_back(forming_->subprotocol());
+  options.subprotocols.push_back(successors_->subprotocol());
   options.admit = std::bind_front(&module::Gate::admit, gate_);
   options.on_connected = [this](net::Connection& connection) {
     if (!modules_->connection_began(connection)) return;
@@ -276,7 +280,7 @@ Result<> Engine::open_endpoint() {
     log(notable ? LogLevel::info : LogLevel::debug, "connection to {} ended: {}",
         connection.peer().short_string(), why.to_string());
     gate_->connection_ended(connection.peer(), why);
-    router_->on_disconnected(connection, why);
+    router_->on_disconnected(connection, successors_->on_disconnected(connection, why));
     if (member_router_) member_router_->on_disconnected(connection, why);
     peers_->on_disconnected(connection, why);
     modules_->on_disconnected(connection, why);
@@ -427,6 +431,8 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   }
   if (data_member_) start_data_member();
   if (endpoint_) background_.spawn("expiry", [this](rt::Cx& cx) { return end_expired(cx); });
+  if (endpoint_ && is_member())
+    background_.spawn("second cluster", [this](rt::Cx& cx) { return successors_->watch(cx); });
   renewer_ = std::make_unique<LeaseRenewer>(platform_.executor(), *router_);
   background_.spawn("lease renewal", [this](rt::Cx& cx) { return renewer_->run(cx); });
   background_.spawn("leader watch", [this](rt::Cx& cx) { return router_->watch_leader(cx); });
@@ -546,6 +552,7 @@ rt::Task<Result<>> Engine::close(rt::Cx& cx) {
   }
   endpoint_.reset();
   forming_.reset();
+  successors_.reset();
   modules_.reset();
   module_disk_.reset();
   system_store_.reset();

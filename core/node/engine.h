@@ -33,11 +33,13 @@
 #include "core/module/roles.h"
 #include "core/module/wiring.h"
 #include "core/modules/named_groups/named_groups.h"
-#include "core/node/forming.h"
 #include "core/node/node.h"
 #include "core/rt/cached_allocator.h"
 
 namespace aspen::node {
+
+class Forming;
+class Successors;
 
 class Engine final : public module::Host {
  public:
@@ -141,8 +143,11 @@ class Engine final : public module::Host {
   void learn_members(const raft::Config& members);
   std::vector<crypto::TicketPeer> data_members() const;
   // engine_forming.cc
+  std::string second_cluster() const override;
+  Roster own_roster() const;
   void make_forming();
   rt::Task<Result<>> form(rt::Cx& cx);
+  rt::Task<Result<>> keep_meeting(rt::Cx& cx);
   rt::Task<Result<>> await_voters(rt::Cx& cx);
   // engine_status.cc
   // Of the default store's group, as far as this member knows.
@@ -192,8 +197,9 @@ class Engine final : public module::Host {
   std::unique_ptr<module::ModuleSet> modules_;
   module::Gate* gate_ = nullptr;                       // one of modules_
   named_groups::NamedGroups* named_groups_ = nullptr;  // likewise
-  std::unique_ptr<Forming> forming_;                   // with a secret
-  bool has_formed_ = false;                            // as the founder, in this run
+  std::unique_ptr<Successors> successors_;
+  std::unique_ptr<Forming> forming_;  // with a secret
+  bool has_formed_ = false;           // as the founder, in this run
   std::unique_ptr<net::Endpoint> endpoint_;
 };
 

@@ -135,6 +135,7 @@ nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const
 
 std::string Engine::trouble() const {
   if (failure()) return failure()->to_string();
+  if (std::string second = second_cluster(); !second.empty()) return second;
   const std::string disk = replica_ ? replica_->driver().trouble() : "";
   const std::string ticket = gate_->notice(key_->id());
   return disk + (disk.empty() || ticket.empty() ? "" : "; ") + ticket;

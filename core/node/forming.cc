@@ -4,7 +4,10 @@
 
 #include "core/base/hash.h"
 #include "core/base/log.h"
+#include "core/base/mutant.h"
 #include "core/net/address.h"
+#include "core/net/paths.h"
+#include "core/node/successors.h"
 
 namespace aspen::node {
 namespace {
@@ -15,6 +18,10 @@ using forming::Tell;
 constexpr DurationNs kMeetTime = 2 * kSecond;
 constexpr DurationNs kRoundPause = 100 * kMillisecond;  // and up to as much again
 constexpr DurationNs kWaitingNoticePeriod = 10 * kSecond;
+// Before founding. Members at other addresses dial the listed ones every second, and make their cluster
+// known.
+constexpr DurationNs kListenTime = 3 * kSecond;
+constexpr DurationNs kHeardTime = 1300 * kMillisecond;  // a little more than the keep-alive period
 constexpr size_t kMetMax = 8;
 constexpr size_t kAskedMax = 128;
 constexpr int kRoundsOfTheFirst = 8;  // in which only the candidate with the lowest id proposes
@@ -30,13 +37,19 @@ Bytes votes_record(const forming::Votes& votes) {
   return record.append(check.begin(), check.end());
 }
 
-// A node is dialed by its key, which only the refusal of a wrong one reveals (core/net/tls.cc).
-std::optional<NodeId> node_reached(const Error& refusal) {
-  constexpr std::string_view kBefore = "reached node ";
-  const size_t at = refusal.message.find(kBefore);
-  if (refusal.code != Code::WRONG_PEER || at == std::string::npos) return std::nullopt;
-  const Result<NodeId> node = NodeId::parse(refusal.message.substr(at + kBefore.size(), NodeId::kTextSize));
-  return node ? std::optional(*node) : std::nullopt;
+// The longest list, and those that overlap it. Any other may be of a second cluster.
+Forming::Peers members_told(const std::map<NodeId, Tell>& tells) {
+  const Tell& longest =
+      std::ranges::max_element(tells, {}, [](const auto& one) { return one.second.members.size(); })->second;
+  const auto is_shared = [&](const Tell::Member& member) {
+    return std::ranges::count(longest.members, member.node, &Tell::Member::node) > 0;
+  };
+  Forming::Peers members;
+  for (const auto& [node, tell] : tells) {
+    if (std::ranges::none_of(tell.members, is_shared)) continue;
+    for (const Tell::Member& member : tell.members) members.push_back({member.node, member.address});
+  }
+  return members;
 }
 
 }  // namespace
@@ -127,9 +140,17 @@ Result<Tell> Forming::answer(const Ask& ask) {
 
 // --- meeting ---
 
+bool Forming::hears(const NodeId& node) const {
+  if (node == context_.identity.id()) return true;
+  net::Connection* connection = context_.peers.find(node);
+  if (connection == nullptr) return false;
+  const net::Paths* paths = connection->endpoint().paths();
+  return paths == nullptr || context_.executor.now() - paths->heard_at(node) < kHeardTime;
+}
+
 rt::Task<Result<>> Forming::meet(rt::Cx& cx, Listed& listed) {
   module::PeerTable& peers = context_.peers;
-  if (listed.node && peers.find(*listed.node) != nullptr) co_return Result<>();
+  if (listed.node && hears(*listed.node)) co_return Result<>();
   listed.node.reset();
   listed.trouble = "does not answer";
   const NodeId nobody = crypto::KeyPair::generate().id();
@@ -159,7 +180,7 @@ rt::Task<Result<Forming::Tells>> Forming::ask_all(rt::Cx& cx, Ask ask) {
     if (one.node && *one.node != context_.identity.id()) nodes.insert(*one.node);
   }
   for (net::Connection* connection : context_.peers.connections()) {
-    if (nodes.size() < kAskedMax && connection->version(module::kForming) &&
+    if (nodes.size() < kAskedMax && (connection->version(module::kForming) || connection->version(kRaft)) &&
         connection->membership().is_member())
       nodes.insert(connection->peer());
   }
@@ -189,22 +210,30 @@ rt::Task<Result<Forming::Peers>> Forming::look(rt::Cx& cx) {
   co_return co_await look(cx, tells);
 }
 
-rt::Task<Result<Forming::Peers>> Forming::look(rt::Cx& cx, Tells& tells) {
+Forming::Peers Forming::listed() const {
+  Peers all;
+  for (const Listed& one : listed_) all.push_back({one.node.value_or(NodeId()), one.address});
+  return all;
+}
+
+rt::Task<Result<>> Forming::meet_all(rt::Cx& cx) {
   // An address that is silent does not hold the others up for long.
   rt::Region meeting(cx, {.deadline = cx.after(kMeetTime / 2)});
   for (Listed& one : listed_) meeting.spawn("meet", [this, &one](rt::Cx& task) { return meet(task, one); });
   co_await meeting.close();
-  ASPEN_CO_CHECK(cx.checkpoint());
+  co_return cx.checkpoint();
+}
+
+rt::Task<Result<Forming::Peers>> Forming::look(rt::Cx& cx, Tells& tells) {
+  ASPEN_CO_CHECK(co_await meet_all(cx));
   ASPEN_CO_TRY(tells, co_await ask_all(cx, {}));
   met_.clear();
-  Peers members;
   for (const auto& [node, tell] : tells) {
     const net::Connection* connection = context_.peers.find(node);
     if (node != context_.identity.id() && connection != nullptr && met_.size() < kMetMax)
       met_.push_back({node, connection->remote_address()});
-    for (const Tell::Member& member : tell.members) members.push_back({member.node, member.address});
   }
-  co_return members;
+  co_return members_told(tells);
 }
 
 // --- as a proposer ---
@@ -258,12 +287,18 @@ rt::Task<Result<Forming::Peers>> Forming::settle(rt::Cx& cx) {
   const NodeId self = context_.identity.id();
   std::string waiting = "no peer has answered";
   TimeNs notice_at = cx.after(kSecond);
+  TimeNs propose_at = listed_.empty() || ASPEN_MUTANT("node-founds-without-listening") ? 0 : kNever;
   for (int round = 1;; ++round) {
     Tells tells;
     Result<Peers> members = co_await look(cx, tells);
     if (members ? !members->empty() : !cx.cancelled()) co_return members;
     if (members) waiting = describe(tells);
-    if (members && is_quorum(tells, false)) {
+    const bool complete = members && is_quorum(tells, false);
+    if (complete && propose_at == kNever) {
+      propose_at = cx.after(kListenTime);
+      notice_at = std::max(notice_at, propose_at + kSecond);
+    }
+    if (complete && cx.now() >= propose_at) {
       const auto first = std::ranges::find_if(tells, [](const auto& one) { return one.second.candidate; });
       if (first->first == self || votes_.founder == self || round % kRoundsOfTheFirst == 0) {
         ASPEN_CO_TRY(const std::optional<NodeId> founder, co_await propose(cx, tells));

@@ -34,6 +34,13 @@ class Forming {
   rt::Task<Result<Peers>> settle(rt::Cx& cx);
   // Asks each node in reach once, and returns the members if one knows them.
   rt::Task<Result<Peers>> look(rt::Cx& cx);
+  // Connects to the nodes at the listed addresses.
+  rt::Task<Result<>> meet_all(rt::Cx& cx);
+  // Whether the node is connected and has been heard lately. A connection outlives its peer's crash by
+  // seconds.
+  bool hears(const NodeId& node) const;
+  // Who was met at each listed address; zeros: nobody.
+  Peers listed() const;
   // Some of the nodes that answered the last look, for a mesh without members.
   const Peers& met() const { return met_; }
 
