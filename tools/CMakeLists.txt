@@ -64,6 +64,10 @@ if(ASPEN_TESTS)
   add_test(NAME all_stores_cli COMMAND ${all_stores} WithQuorum)
   set_tests_properties(all_stores_cli PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
   aspen_long_test(all_stores_long ${all_stores} WithoutQuorum CrashedSurvivor ManyStores)
+  set(lifetime ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/lifetime_cli_test.py $<TARGET_FILE:aspen_command>)
+  add_test(NAME lifetime_cli COMMAND ${lifetime} Moves.test_all_at_new_addresses)
+  set_tests_properties(lifetime_cli PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
+  aspen_long_test(lifetime_long ${lifetime})
   aspen_long_test(blob_2gib ${CMAKE_COMMAND} -E env BLOB_MIB=2048
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/blob_cli_test.py $<TARGET_FILE:aspen_command>)
   aspen_long_test(placement_balance ${CMAKE_COMMAND} -E env PLACEMENT_LONG=1

@@ -99,7 +99,8 @@ void DataMember::on_connected(const net::Connection& connection) {
 void DataMember::stop(const Error& why) {
   if (failure_) return;
   failure_ = why;
-  log(LogLevel::error, "this member has stopped: {}", why.to_string());
+  log(why.code == Code::NOT_A_MEMBER ? LogLevel::info : LogLevel::error, "this member has stopped: {}",
+      why.to_string());
 }
 
 // A quota counts the logs' reported sizes, which a log's leader replaces by what it knows. So the two must

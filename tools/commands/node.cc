@@ -253,6 +253,11 @@ Result<int> run_node(const Common& common, NodeArguments arguments) {
   metrics.attach(nullptr);
   if (announced) log_event(ASPEN_LOG_INFO, "aspen: closing");
   close_nodes(nodes, signals);
+  // A removal is no fault. Scripts still get the exit status, and the error as JSON if they asked for that.
+  if (!served && served.error().code == ASPEN_NOT_A_MEMBER && common.format != Format::JSON) {
+    log_event(ASPEN_LOG_WARN, "aspen: " + served.error().message);
+    return kExitFailed;
+  }
   if (!served) return std::unexpected(std::move(served).error());
   return kExitOk;
 }
@@ -264,7 +269,8 @@ Result<int> run_and_repair(const Common& common, NodeArguments arguments) {
   // Only a data member has this folder, and it may have been restarted without the flag.
   if (std::error_code error; std::filesystem::exists(arguments.dir + "/member", error))
     arguments.options.data_only = true;
-  const Result<std::string> ticket = prepare_repair(arguments.dir, arguments.ticket_file, arguments.join);
+  TOOLS_TRY(const NodeOptions member, node_options(common, arguments));
+  const Result<std::string> ticket = prepare_repair(member, arguments.ticket_file);
   if (!ticket) {
     ended.error().hint = ticket.error().message;
     return ended;
@@ -276,12 +282,13 @@ Result<int> run_and_repair(const Common& common, NodeArguments arguments) {
 }
 
 // Applying the settings changes `common` and `arguments`, to which the options are bound.
-Result<int> configure_and_run(Program& program, const Common& common, const NodeArguments& arguments) {
+Result<int> configure_and_run(Program& program, Common& common, const NodeArguments& arguments) {
   CLI::App& command = *program.root()->get_subcommand("node");
   TOOLS_TRY(const Json settings, apply_settings(command, arguments.config));
   for (const char* option : {"--dir", "--listen"}) {
     if (command.count(option) == 0) return fail(kUsage, "{} is required", option);
   }
+  common.format = program.common().format;
   if (!arguments.check) return run_and_repair(common, arguments);
   print_rows(program.common().format, "settings", settings, {"setting", "value", "source"});
   return kExitOk;

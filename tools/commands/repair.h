@@ -3,14 +3,14 @@
 
 #include <string>
 
-#include "tools/support/failure.h"
+#include "tools/commands/serve.h"
 
 namespace aspen::tools {
 
-// Moves the replicated data of the stopped member in `dir` to `dir`/damaged, and returns the ticket to rejoin
-// with: that of `ticket_file`, else `join`. Fails and changes nothing if neither names another member, or if
-// an earlier repair's data is still there.
-Result<std::string> prepare_repair(const std::string& dir, const std::string& ticket_file,
-                                   const std::string& join);
+// Waits until the cluster can do without the replicas of the stopped `member`, and moves them to the folder
+// `damaged` in its directory. Returns the ticket to rejoin with: none with a secret, else that of
+// `ticket_file`, else its own. Fails and changes nothing if there is no way to another member, if an object
+// would be lost, or if an earlier repair's data is still there.
+Result<std::string> prepare_repair(const NodeOptions& member, const std::string& ticket_file);
 
 }  // namespace aspen::tools
