@@ -28,6 +28,7 @@ spec:
   serviceName: aspen
   replicas: 3
   podManagementPolicy: Parallel  # after a full stop, no member is ready until a majority runs
+  minReadySeconds: 10
   selector:
     matchLabels: {app: aspen}
   template:
@@ -52,26 +53,17 @@ spec:
       containers:
         - name: aspen
           image: aspen:0.3.0
-          command:
-            - sh
-            - -c
-            - |
-              # Once the secret exists, even the first pod joins: a lost volume must not found a second network.
-              trap 'exit 0' TERM
-              until [ -s "$JOIN_FILE" ]; do
-                [ "${POD##*-}" != 0 ] || exec aspen node --bootstrap
-                echo "waiting for the secret aspen-join" >&2
-                sleep 1
-              done
-              exec aspen node --join "@$JOIN_FILE"
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
-            - {name: JOIN_FILE, value: "/etc/aspen/ticket"}
+            - {name: ASPEN_SECRET_FILE, value: "/etc/aspen/secret"}
+            # These two stay as they are when `replicas` grows.
+            - {name: ASPEN_EXPECT, value: "3"}
+            - {name: ASPEN_PEER, value: "aspen-0.aspen:7000,aspen-1.aspen:7000,aspen-2.aspen:7000"}
+            # By this name a pod that has lost its volume finds the member that it replaces.
             - {name: ASPEN_ADVERTISE, value: "$(POD).aspen.$(NAMESPACE).svc:7000"}
             - {name: ASPEN_METRICS_LISTEN, value: "0.0.0.0:9464"}
             - {name: ASPEN_LOG_FORMAT, value: "json"}
-            - {name: ASPEN_TIMEOUT, value: "5m"}
           ports:
             - {name: mesh, containerPort: 7000, protocol: UDP}
             - {name: metrics, containerPort: 9464}
@@ -83,7 +75,7 @@ spec:
             httpGet: {path: /healthz, port: metrics}
             timeoutSeconds: 3
             failureThreshold: 6
-          readinessProbe:
+          readinessProbe:  # holds a rolling update or a drain until this member's replicas have caught up
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
             timeoutSeconds: 3
@@ -95,10 +87,10 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/aspen}
-            - {name: join, mountPath: /etc/aspen, readOnly: true}
+            - {name: secret, mountPath: /etc/aspen, readOnly: true}
       volumes:
-        - name: join
-          secret: {secretName: aspen-join, optional: true}
+        - name: secret
+          secret: {secretName: aspen, defaultMode: 0440}
   volumeClaimTemplates:
     - metadata:
         name: data

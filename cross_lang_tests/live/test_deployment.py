@@ -2,9 +2,9 @@
 
 import json
 import re
+import shutil
 import socket
 import subprocess
-import textwrap
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 
@@ -15,27 +15,29 @@ MANIFEST = (DEPLOY / "kubernetes.yaml").read_text()
 
 
 class Pod:
-    """The StatefulSet's script, with the image's and the manifest's variables."""
+    """The image's command, with the image's and the manifest's variables."""
 
-    def __init__(self, folder, number):
+    def __init__(self, folder, number, ports):
         self.volume = folder / str(number)
         self.volume.mkdir()
         image = (DEPLOY / "Dockerfile").read_text().replace("/var/lib/aspen", str(self.volume))
         self.variables = dict(re.findall(r"(ASPEN_\w+)=(\S+)", image) + re.findall(r'(\w+), value: "(.*)"', MANIFEST))
-        self.variables |= {"ASPEN_LISTEN": "127.0.0.1:0", "ASPEN_METRICS_LISTEN": "127.0.0.1:0", "ASPEN_ADVERTISE": ""}
-        self.variables |= {"PATH": PATH, "POD": f"aspen-{number}", "JOIN_FILE": str(folder / "secret")}
+        for name in ("ASPEN_PEER", "ASPEN_ADVERTISE"):
+            value = self.variables[name].replace("$(POD)", f"aspen-{number}")
+            self.variables[name] = re.sub(r"aspen-(\d)[^,]*", lambda pod: f"localhost:{ports[int(pod[1])]}", value)
+        self.variables |= {"ASPEN_LISTEN": f"127.0.0.1:{ports[number]}", "ASPEN_METRICS_LISTEN": "127.0.0.1:0"}
+        self.variables["ASPEN_SECRET_FILE"] = self.variables["ASPEN_SECRET_FILE"].replace("/etc/aspen", str(folder))
+        self.variables["PATH"] = PATH
         self.start()
 
     def start(self):
-        script = textwrap.dedent(re.search(r"- \|\n(.*?)\n +env:", MANIFEST, re.DOTALL)[1])
         with open(self.volume / "log", "w") as log:
-            self.process = subprocess.Popen(script, shell=True, env=self.variables, stdout=subprocess.PIPE, stderr=log)
+            self.process = subprocess.Popen(["aspen", "node"], env=self.variables, stdout=subprocess.PIPE, stderr=log)
 
     def wait(self):
         ready = json.loads(self.process.stdout.readline())
         assert ready["ticket"] is None
         self.id, self.http = ready["node_id"], ready["metrics_listen"]
-        self.variables["ASPEN_LISTEN"] = ready["listen"]
         until(lambda: fetch(self.http, "/readyz") == (200, "ok\n"))
 
     def kill(self):
@@ -53,11 +55,16 @@ class Pod:
 @pytest.fixture(scope="module")
 def pods(tmp_path_factory):
     folder = tmp_path_factory.mktemp("pods")
-    pods = [Pod(folder, number) for number in range(3)]
+    (folder / "secret").write_text("s" * 64 + "\n")
+    sockets = [socket.socket(type=socket.SOCK_DGRAM) for _ in range(3)]
+    for one in sockets:
+        one.bind(("127.0.0.1", 0))
+    ports = [one.getsockname()[1] for one in sockets]
+    for one in sockets:
+        one.close()
+    pods = [Pod(folder, number, ports) for number in range(3)]
     try:
-        pods[0].wait()
-        (folder / "secret").symlink_to(pods[0].volume / "cluster.ticket")
-        for pod in pods[1:]:
+        for pod in pods:
             pod.wait()
         yield pods
     finally:
@@ -95,6 +102,21 @@ def test_doctor_measures_a_working_cluster(pods):
     assert "median" in details["sync latency"] and "iB" in details["free space"] and "within" in details["clock skew"]
     assert "the ticket in use expires in" in details["ticket expiry"]
     assert "remedy: make one that lasts longer" in pods[0].aspen("doctor", "--ticket", ticket, "--strict", status=1)
+
+
+def test_a_lost_volume_and_a_rolling_update_wait_only_for_readiness(pods):
+    pods[0].aspen("log", "create", "orders")
+    until(lambda: pods[0].aspen("health", "--strict", status=None) == "healthy\n")
+    for number in (2, 1, 0):
+        pods[number].kill()
+        if number == 2:
+            shutil.rmtree(pods[number].volume / "data")
+        pods[number - 1].aspen("log", "append", "orders", number, "--timeout", "30s")
+        pods[number].start()
+        pods[number].wait()
+    assert pods[2].aspen("log", "read", "orders").split() == ["2", "1", "0"]
+    members = json.loads(pods[2].aspen("status", "-o", "json"))["members"]
+    assert {member["node_id"] for member in members} == {pod.id for pod in pods}
 
 
 def test_an_outage_is_reported_everywhere(pods):
