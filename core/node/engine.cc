@@ -589,6 +589,7 @@ rt::Task<Result<>> Engine::open_program_group(rt::Cx& cx, ProgramGroup program, 
     next = env_.now() + kSpacePeriod;
     return last = module_disk_->check_space(0);
   };
+  ways.available_bytes = [this] { return module_disk_->available_bytes(); };
   const auto make_in = [&](std::unique_ptr<journal::Directory> directory,
                            bool anew) -> Result<std::unique_ptr<raft::StateMachine>> {
     // What is left of an earlier part in the group, whose log is gone.

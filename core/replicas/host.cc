@@ -10,25 +10,16 @@ namespace {
 
 constexpr DurationNs kComparePeriod = kSecond;
 constexpr DurationNs kCompareTime = 10 * kSecond;
-constexpr DurationNs kListTime = 2 * kSecond;
 
 }  // namespace
-
-Host::Host(const char* noun, const char* remedy, module::Area area, const module::Context& context,
-           module::Host& node)
-    : Kind(noun, remedy),
-      context(context),
-      node(node),
-      area_(area),
-      mirror_(*context.store, module::Span::prefix(area, {}),
-              {.local = true, .on_row = std::bind_front(&Host::on_row, this)}) {}
 
 void Host::start(rt::Region& region) {
   for (const auto& [group, end] : node.groups()->log_ends()) {
     if (owns(group)) note_files(group);
   }
-  region.spawn("catalog rows", [this](rt::Cx& cx) { return mirror_.run(cx); });
-  region.spawn("catalog", [this](rt::Cx& cx) { return follow(cx); });
+  catalog.on_entry = std::bind_front(&Host::learn, this);
+  catalog.follow(region);
+  region.spawn("replicas", [this](rt::Cx& cx) { return follow(cx); });
 }
 
 rt::Task<void> Host::stop() {
@@ -42,24 +33,10 @@ std::shared_ptr<Replica> Host::replica_of(raft::GroupId group) const {
   return found != by_group_.end() ? found->second : nullptr;
 }
 
-// The row without a name is the kind's own.
-void Host::on_row(const Bytes& name, const kv::Record* row) {
-  if (row == nullptr) {
-    entries_.erase(name);
-    learn(name, nullptr, mirror_.revision());
-  } else if (Result<Entry> entry = decode(*row); entry && !name.empty()) {
-    learn(name, &(entries_[name] = *std::move(entry)), mirror_.revision());
-  }
-}
-
-rt::Task<Result<>> Host::fetch(rt::Cx& cx, std::string name) {
-  ASPEN_CO_TRY(const kv::GetReply reply, co_await context.store->get(cx, {module::system_key(area_, name)}));
-  Entry entry;
-  if (reply.record) {
-    ASPEN_CO_TRY(entry, decode(*reply.record));
-  }
-  learn(name, reply.record ? &entry : nullptr, reply.revision);
-  co_return Result<>();
+rt::Task<Result<>> Host::store(rt::Cx& cx, Entry entry) {
+  const Bytes row = encode(entry);
+  ASPEN_CO_TRY(const auto now, co_await catalog.replace(cx, entry.name, entry.revision, row));
+  co_return now && now->row == row ? Result<>() : fail(Code::UNAVAILABLE, "{} has changed", title_of(entry));
 }
 
 void Host::learn(const std::string& name, const Entry* entry, uint64_t revision) {
@@ -97,41 +74,42 @@ rt::Task<Result<>> Host::follow(rt::Cx& cx) {
 
 // Finds what no change of a row tells: replicas to make again, and files of deleted objects.
 rt::Task<Result<>> Host::compare(rt::Cx& cx) {
-  if (mirror_.revision() == 0) ASPEN_CO_CHECK(co_await mirror_.refresh(cx, /*local=*/true));
+  if (catalog.revision() == 0) ASPEN_CO_CHECK(co_await catalog.mirror().refresh(cx, /*local=*/true));
   looked_ = true;
-  if (std::exchange(compared_at_, mirror_.revision()) == mirror_.revision()) co_return Result<>();
+  if (std::exchange(compared_at_, catalog.revision()) == catalog.revision()) co_return Result<>();
   // A node that has never had such an object gets no folder for them.
-  if (!listed_files_ && !(stored_.empty() && mirror_.rows().empty())) {
+  if (!listed_files_ && !(stored_.empty() && catalog.mirror().rows().empty())) {
     ASPEN_CO_TRY(Stored files, co_await list_files(cx));
     stored_.merge(files);
     listed_files_ = true;
   }
   std::vector<Entry> restored;
-  for (const auto& [name, entry] : entries_) {
-    learn(name, &entry, mirror_.revision());
+  for (const auto& [name, entry] : catalog.entries()) {
+    learn(name, &entry, catalog.revision());
     if (is_to_take_over(entry)) restored.push_back(entry);
   }
   for (const Entry& entry : restored) ASPEN_CO_CHECK(co_await take_over(cx, entry));
   // Files are made after their row, so a later linearizable read without the row proves the deletion.
   const std::set<raft::GroupId> suspects = orphans();
   if (suspects.empty()) co_return Result<>();
-  ASPEN_CO_CHECK(co_await mirror_.refresh(cx));
+  ASPEN_CO_CHECK(co_await catalog.mirror().refresh(cx));
   for (const raft::GroupId group : orphans()) {
-    if (!suspects.contains(group)) continue;
-    const std::shared_ptr<Replica> replica = replica_of(group);
-    ASPEN_CO_CHECK(
-        co_await (replica != nullptr ? fetch(cx, replica->listing().name) : erase_replica(cx, group, true)));
+    if (const std::shared_ptr<Replica> replica = replica_of(group)) {
+      ASPEN_CO_CHECK(co_await catalog.find(cx, replica->listing().name));
+    } else if (suspects.contains(group)) {
+      ASPEN_CO_CHECK(co_await erase_replica(cx, group, true));
+    }
   }
   co_return Result<>();
 }
 
 std::set<raft::GroupId> Host::orphans() const {
   // A row that cannot be decoded may be of any of them.
-  if (entries_.size() + mirror_.rows().count(module::system_key(area_, {})) < mirror_.rows().size())
-    return {};
+  const auto& rows = catalog.mirror().rows();
+  if (catalog.entries().size() + rows.count(catalog.key_of({})) < rows.size()) return {};
   const auto groups = std::views::keys(stored_);
   std::set<raft::GroupId> unlisted(groups.begin(), groups.end());
-  for (const auto& [name, entry] : entries_) unlisted.erase(entry.group);
+  for (const auto& [name, entry] : catalog.entries()) unlisted.erase(entry.group);
   return unlisted;
 }
 
@@ -144,17 +122,6 @@ rt::Task<Result<>> Host::erase_replica(rt::Cx& cx, raft::GroupId group, bool del
   stored_[group] = false;
   if (deleted) stored_.erase(group);
   co_return Result<>();
-}
-
-rt::Task<Result<std::vector<Entry>>> Host::list(rt::Cx& cx, bool stale) {
-  const Result<> read =
-      co_await module::within(cx, kListTime, [&](rt::Cx& task) { return mirror_.refresh(task, stale); });
-  // A leader of an earlier release refuses the area, in which there is nothing then.
-  if (!read && read.error().code != Code::UNSUPPORTED &&
-      !(read.error().code == Code::PERMISSION_DENIED && read.error().message.contains("area")))
-    co_return std::unexpected(read.error());
-  const auto all = std::views::values(entries_);
-  co_return std::vector(all.begin(), all.end());
 }
 
 std::vector<Fault> Host::faults() const {
@@ -181,7 +148,7 @@ bool Host::report(module::Counters& counters) const {
   for (const char* gauge : {"replicas", "replicas_stopped", "replicas_leaderless", "leading"})
     counters[gauge] = 0;
   counters["replicas_rebuilt_total"] = rebuilt;
-  counters["replicas_joining"] = std::ranges::count_if(entries_, [this](const auto& one) {
+  counters["replicas_joining"] = std::ranges::count_if(catalog.entries(), [this](const auto& one) {
     return one.second.places_on(context.identity.id()) && !by_name_.contains(one.first);
   });
   for (const auto& [name, replica] : by_name_) replica->report(counters);

@@ -1,5 +1,5 @@
-// The replicas of one kind on a member. It follows the kind's catalog, a row for each name in one area of the
-// system keyspace, and runs a Replica for each object that is listed here or has files here.
+// The replicas of one kind on a member. It follows the kind's catalog, and runs a Replica for each object
+// that is listed here or has files here.
 //
 // The catalog is mirrored from a replica of the default store that may lag. That is enough to reopen a
 // replica, so objects keep working while the default store has no quorum.
@@ -7,29 +7,24 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/module/mirror.h"
 #include "core/replicas/replica.h"
 
 namespace aspen::replicas {
 
 class Host : public Kind {
  public:
-  Host(const char* noun, const char* remedy, module::Area area, const module::Context& context,
-       module::Host& node);
+  Host(const char* noun, const char* remedy, Catalog& catalog, const module::Context& context,
+       module::Host& node)
+      : Kind(noun, remedy, &catalog), catalog(catalog), context(context), node(node) {}
 
   // Its background tasks are in `region`, which is closed after stop().
   void start(rt::Region& region);
   rt::Task<void> stop();
 
-  const module::Mirror& mirror() const { return mirror_; }
-  // As the mirror has them, by name.
-  const std::map<std::string, Entry>& entries() const { return entries_; }
-  // Stores the nodes of `entry`. Errors: UNAVAILABLE if its row has changed since it was read.
-  virtual rt::Task<Result<>> assign(rt::Cx& cx, Entry entry) = 0;
-  // Reads a row linearizably, and acts on it.
-  rt::Task<Result<>> fetch(rt::Cx& cx, std::string name);
-  // `entry` is null if there was none at `revision`.
-  void learn(const std::string& name, const Entry* entry, uint64_t revision);
+  // The entry's row, with the changes of its other fields.
+  virtual Bytes encode(const Entry& entry) const = 0;
+  // Errors: UNAVAILABLE if its row has changed since it was read.
+  rt::Task<Result<>> store(rt::Cx& cx, Entry entry);
 
   // Of the objects that exist.
   const std::map<std::string, std::shared_ptr<Replica>>& by_name() const { return by_name_; }
@@ -39,7 +34,6 @@ class Host : public Kind {
   // Returns whether the catalog has been looked at, without which they are incomplete.
   bool report(module::Counters& counters) const;
 
-  rt::Task<Result<std::vector<Entry>>> list(rt::Cx& cx, bool stale) override;
   std::vector<Fault> faults() const override;
   uint64_t size_of(node::Group& group) override;
   uint64_t received_bytes() const override;
@@ -48,8 +42,9 @@ class Host : public Kind {
   bool holds(raft::GroupId group) const { return stored_.contains(group) && stored_.at(group); }
   void note_files(raft::GroupId group) { stored_[group] = true; }
   // Requires: it is closed.
-  virtual rt::Task<Result<>> erase_replica(rt::Cx& cx, raft::GroupId group, bool deleted);
+  rt::Task<Result<>> erase_replica(rt::Cx& cx, raft::GroupId group, bool deleted);
 
+  Catalog& catalog;
   const module::Context context;
   module::Host& node;
   uint64_t rebuilt = 0;  // replicas that were erased to be copied again
@@ -58,7 +53,6 @@ class Host : public Kind {
   // The groups that have files, and whether those have data or only marks.
   using Stored = std::map<raft::GroupId, bool>;
 
-  virtual Result<Entry> decode(const kv::Record& row) const = 0;
   virtual std::shared_ptr<Replica> make_replica(const Entry& entry) = 0;
   virtual rt::Task<Result<Stored>> list_files(rt::Cx& cx) = 0;
   // Unless the object is `deleted`, what Replica::forbid_founding wrote stays.
@@ -71,19 +65,16 @@ class Host : public Kind {
   }
 
  private:
-  void on_row(const Bytes& name, const kv::Record* row);
+  void learn(const std::string& name, const Entry* entry, uint64_t revision);
   rt::Task<Result<>> follow(rt::Cx& cx);
   rt::Task<Result<>> compare(rt::Cx& cx);
   std::set<raft::GroupId> orphans() const;
 
-  const module::Area area_;
-  module::Mirror mirror_;
-  std::map<std::string, Entry> entries_;
   Stored stored_;
   std::map<std::string, std::shared_ptr<Replica>> by_name_;
   std::map<raft::GroupId, std::shared_ptr<Replica>> by_group_;
   rt::Region running_{context.executor};  // the replicas; never cancelled
-  uint64_t compared_at_ = 0;              // the mirror's revision that the replicas match; 0: none
+  uint64_t compared_at_ = 0;              // the catalog's revision that the replicas match; 0: none
   bool looked_ = false;
   bool listed_files_ = false;
   bool stopped_ = false;

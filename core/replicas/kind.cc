@@ -2,11 +2,26 @@
 
 #include <fmt/chrono.h>
 
+#include "core/rt/timeout.h"
+
 namespace aspen::replicas {
+
+rt::Task<Result<std::vector<Entry>>> Kind::list(rt::Cx& cx, bool stale) {
+  if (catalog_ == nullptr) co_return std::vector<Entry>();
+  co_return co_await rt::timeout(cx, 2 * kSecond, [&](rt::Cx& task) { return catalog_->list(task, stale); });
+}
 
 rt::Task<Result<std::vector<Object>>> Kind::objects(rt::Cx& cx, std::shared_ptr<const Census> census,
                                                     bool stale, Targets& targets) {
   ASPEN_CO_TRY(std::vector<Entry> entries, co_await list(cx, stale));
+  // A program's group may have parts before it has a row.
+  for (const auto& [node, answer] : census->answers) {
+    for (const auto& [group, part] : answer.parts) {
+      if (node::is_program_group(group) && owns(group) && !part.config.empty() &&
+          std::ranges::count(entries, group, &Entry::group) == 0)
+        entries.push_back({std::to_string(group), group});
+    }
+  }
   std::vector<Object> all;
   for (Entry& entry : entries) {
     Quorum quorum = quorum_of(*census, entry, &targets);

@@ -1,11 +1,12 @@
 // One kind of replicated object on a member. Health, removals, recovery, backups and placement use only this
-// interface. A module offers it as its Module::custodian(); Host implements it for the kinds with a catalog.
+// interface. A module offers it as its Module::custodian(); Host implements it for the kinds that are placed.
 //
 // Thread safety: none; the engine thread.
 #pragma once
 
 #include "core/group/groups.h"
 #include "core/module/module_set.h"
+#include "core/replicas/catalog.h"
 #include "core/replicas/verdicts.h"
 
 namespace aspen::replicas {
@@ -22,12 +23,13 @@ struct Recovery {
 
 class Kind : public module::Custodian {
  public:
-  // `remedy` is for objects that are lost.
-  Kind(const char* noun, const char* remedy) : noun(noun), remedy(remedy) {}
+  // `remedy` is for objects that are lost. `catalog` may be null.
+  Kind(const char* noun, const char* remedy, Catalog* catalog)
+      : noun(noun), remedy(remedy), catalog_(catalog) {}
   std::string title_of(const Entry& entry) const { return module::object_title(noun, entry.name); }
 
-  // The catalog by name. Linearizable unless `stale`.
-  virtual rt::Task<Result<std::vector<Entry>>> list(rt::Cx& cx, bool stale) = 0;
+  // The catalog by name. Quick, and linearizable unless `stale`.
+  virtual rt::Task<Result<std::vector<Entry>>> list(rt::Cx& cx, bool stale);
   // Those objects, in a census of the members.
   virtual rt::Task<Result<std::vector<Object>>> objects(rt::Cx& cx, std::shared_ptr<const Census> census,
                                                         bool stale, Targets& targets);
@@ -47,6 +49,9 @@ class Kind : public module::Custodian {
 
   const std::string noun;  // "log", "store" or "group"
   const std::string remedy;
+
+ private:
+  Catalog* const catalog_;
 };
 
 std::vector<Kind*> kinds_of(const module::ModuleSet& modules);

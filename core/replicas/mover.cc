@@ -11,10 +11,9 @@ constexpr DurationNs kVerdictTime = 5 * kSecond;
 
 }  // namespace
 
-bool Mover::is_moving() const {
+bool Mover::reigns() const {
   const node::Group* group = open_group();
-  return group != nullptr && group->driver().core().reigns() && !group->driver().failure() &&
-         has_extra(entry_, group->driver().core().config());
+  return group != nullptr && group->driver().core().reigns() && !group->driver().failure();
 }
 
 Leadership Mover::leadership() const {

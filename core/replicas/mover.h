@@ -16,8 +16,10 @@ class Mover {
   virtual ~Mover() = default;
 
   const Entry& listing() const { return entry_; }
+  // It leads, and has applied what its predecessors committed.
+  bool reigns() const;
   // It leads, and its group has a replica to drop.
-  bool is_moving() const;
+  bool is_moving() const { return reigns() && has_extra(entry_, open_group()->driver().core().config()); }
   // To be called a few times a second. It may verify for two seconds.
   rt::Task<Result<>> move(rt::Cx& cx);
   // Rises while it verifies, so that a removal sees progress.

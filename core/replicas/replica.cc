@@ -3,11 +3,13 @@
 #include "core/base/log.h"
 #include "core/module/tasks.h"
 #include "core/replicas/host.h"
+#include "core/rt/timeout.h"
 
 namespace aspen::replicas {
 namespace {
 
-constexpr DurationNs kResignTime = 5 * kSecond;
+constexpr DurationNs kAskTime = 5 * kSecond;
+constexpr DurationNs kUpkeepTime = 10 * kSecond;
 constexpr DurationNs kSteadyTime = 10 * kSecond;  // of serving, after which a failure counts as the first
 
 Event event_of(const Result<>& result) {
@@ -69,8 +71,7 @@ rt::Task<Event> Replica::work(rt::Cx& cx) {
   if (phase_ == State::running) co_return co_await take_part(cx);
   co_return event_of(co_await interruptibly(cx, [this](rt::Cx& task) -> rt::Task<Result<>> {
     if (phase_ == State::waiting) co_return co_await task.sleep(pause_.next());
-    if (phase_ == State::resigning)
-      co_return co_await module::within(task, kResignTime, std::bind_front(&Replica::resign, this));
+    if (phase_ == State::resigning) co_return co_await resign(task);
     const Result<> erased = co_await erase(task);
     if (!erased) ASPEN_CO_CHECK(co_await task.sleep(pause_.next()));
     co_return erased;
@@ -78,7 +79,8 @@ rt::Task<Event> Replica::work(rt::Cx& cx) {
 }
 
 rt::Task<Result<>> Replica::confirm_entry(rt::Cx& cx) {
-  ASPEN_CO_CHECK(co_await owner_.fetch(cx, entry_.name));
+  const auto find = [this](rt::Cx& task) { return owner_.catalog.find(task, entry_.name); };
+  ASPEN_CO_CHECK(co_await rt::timeout(cx, kAskTime, find));
   co_return retired_ ? fail(Code::NOT_FOUND, "{} was deleted", owner_.title_of(entry_)) : Result<>();
 }
 
@@ -93,10 +95,14 @@ rt::Task<Event> Replica::check(rt::Cx& cx) {
 rt::Task<Event> Replica::take_part(rt::Cx& cx) {
   const TimeNs began = cx.now();
   owner_.note_files(entry_.group);
-  const Result<> ended = co_await interruptibly(cx, [this](rt::Cx& task) {
-    return serve(task, {.id = entry_.group, .may_promote = [this](const NodeId& learner) {
-                          return may_promote(leadership(), learner);
-                        }});
+  const Result<> ended = co_await interruptibly(cx, [this](rt::Cx& task) -> rt::Task<Result<>> {
+    const auto promotes = [this](const NodeId& learner) { return may_promote(leadership(), learner); };
+    rt::Region upkeep(task);
+    upkeep.spawn("replica upkeep", [this](rt::Cx& inner) { return run_upkeep(inner); });
+    const Result<> served = co_await serve(task, {.id = entry_.group, .may_promote = promotes});
+    upkeep.cancel({rt::CancelKind::user, "the replica is closing"});
+    co_await upkeep.close();
+    co_return served;
   });
   (void)co_await close(cx);
   if (cx.now() - began > kSteadyTime) pause_.reset();
@@ -119,7 +125,8 @@ rt::Task<Event> Replica::take_part(rt::Cx& cx) {
 rt::Task<Result<>> Replica::resign(rt::Cx& cx) {
   const node::Request request{.kind = node::RequestKind::remove_member,
                               .body = encode(node::MemberRequest{entry_.group, context_.identity.id()})};
-  const Result<Bytes> removed = co_await node_.groups()->change(cx, entry_.group, request);
+  const auto ask = [&](rt::Cx& task) { return node_.groups()->change(task, entry_.group, request); };
+  const Result<Bytes> removed = co_await rt::timeout(cx, kAskTime, ask);
   co_return removed || removed.error().code == Code::NOT_FOUND ? Result<>()
                                                                : std::unexpected(removed.error());
 }
@@ -127,6 +134,7 @@ rt::Task<Result<>> Replica::resign(rt::Cx& cx) {
 rt::Task<Result<>> Replica::erase(rt::Cx& cx) {
   const bool deleted = phase_ == State::deleting;
   if (!deleted) ASPEN_CO_CHECK(co_await forbid_founding(cx));
+  while (in_use_.use_count() > 1) ASPEN_CO_CHECK(co_await cx.sleep(100 * kMillisecond));
   ASPEN_CO_CHECK(co_await owner_.erase_replica(cx, entry_.group, deleted));
   if (const std::optional<Error>& cause = failure_ ? failure_ : damage(); cause && !deleted) {
     ++owner_.rebuilt;
@@ -136,9 +144,18 @@ rt::Task<Result<>> Replica::erase(rt::Cx& cx) {
   co_return Result<>();
 }
 
-// It keeps running until it is out, because a group of two needs its vote for that.
-rt::Task<Result<>> Replica::keep_in_place(rt::Cx& cx) {
-  return damage() ? resign(cx) : move(cx);
+rt::Task<Result<>> Replica::run_upkeep(rt::Cx& cx) {
+  for (;;) {
+    const TimeNs next = next_multiple(cx.now(), kUpkeepPeriod);
+    if (!is_moving()) ASPEN_CO_CHECK(co_await await_work(cx));
+    if (cx.now() < next) ASPEN_CO_CHECK(co_await cx.sleep_until(next));
+    if (group() == nullptr) continue;
+    const Result<> done = co_await module::within(cx, kUpkeepTime, std::bind_front(&Replica::keep_up, this));
+    if (!done)
+      log(LogLevel::debug, "the upkeep of {} is put off: {}", owner_.title_of(entry_), done.error().message);
+    // A damaged replica keeps running until it is out, because a group of two needs its vote for that.
+    (void)co_await (damage() ? resign(cx) : move(cx));
+  }
 }
 
 void Replica::report(module::Counters& counters) {

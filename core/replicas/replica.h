@@ -13,6 +13,8 @@
 
 namespace aspen::replicas {
 
+inline constexpr DurationNs kUpkeepPeriod = 200 * kMillisecond;
+
 class Host;
 
 class Replica : public Mover {
@@ -31,8 +33,12 @@ class Replica : public Mover {
   // Why it last stopped, until it serves again.
   const std::optional<Error>& failure() const { return failure_; }
 
+  // While the result lives, its files are not erased.
+  std::shared_ptr<const void> keep_files() const { return in_use_; }
+
   // Null unless it serves. Do not keep it across a suspension.
   virtual node::Group* group() = 0;
+  bool leads() { return group() != nullptr && reigns(); }
   // As Kind::size_of. Requires: group().
   virtual uint64_t stored_bytes() = 0;
   // In snapshots, since it opened.
@@ -41,17 +47,19 @@ class Replica : public Mover {
   virtual void report(module::Counters& counters);
 
  protected:
-  // Completes `spec`, opens the group, resets `failure_`, and serves until it fails or is cancelled. It calls
-  // keep_in_place() meanwhile. Errors: CORRUPT if the files are of no use, as they are without a Raft log.
+  // Completes `spec`, opens the group, resets `failure_`, and serves until it fails or is cancelled.
+  // Errors: CORRUPT if the files are of no use, as they are without a Raft log.
   virtual rt::Task<Result<>> serve(rt::Cx& cx, node::GroupSpec spec) = 0;
+  // The kind's periodic work, while it has a group().
+  virtual rt::Task<Result<>> keep_up(rt::Cx& cx) = 0;
+  // Returns when the next round of that is wanted.
+  virtual rt::Task<Result<>> await_work(rt::Cx& /*cx*/) { co_return Result<>(); }
   // After each serve(). It closes the group.
   virtual rt::Task<Result<>> close(rt::Cx& cx) = 0;
   // Before its files are erased, or a founder could vote again with an empty log.
   virtual rt::Task<Result<>> forbid_founding(rt::Cx& cx) = 0;
   virtual void on_update() = 0;
 
-  // Mover::move. A replica that finds itself damaged leaves the group, to be copied again.
-  rt::Task<Result<>> keep_in_place(rt::Cx& cx);
   rt::Task<Result<>> confirm_entry(rt::Cx& cx) override;
   bool is_retired() const { return retired_; }
 
@@ -61,6 +69,7 @@ class Replica : public Mover {
   rt::Task<Event> work(rt::Cx& cx);
   rt::Task<Event> check(rt::Cx& cx);
   rt::Task<Event> take_part(rt::Cx& cx);
+  rt::Task<Result<>> run_upkeep(rt::Cx& cx);
   rt::Task<Result<>> resign(rt::Cx& cx);
   rt::Task<Result<>> erase(rt::Cx& cx);
   rt::Task<Result<>> interruptibly(rt::Cx& cx, module::Ordered<> body);
@@ -70,6 +79,7 @@ class Replica : public Mover {
   State phase_ = State::checking;
   rt::Backoff pause_{100 * kMillisecond, 5 * kSecond};
   std::optional<rt::Join<>> working_;
+  const std::shared_ptr<const void> in_use_ = std::make_shared<bool>();
   // Requests from outside.
   bool interrupted_ = false;
   bool retired_ = false;

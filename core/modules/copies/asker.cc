@@ -1,9 +1,8 @@
 #include "core/modules/copies/asker.h"
 
+#include "core/module/ask.h"
 #include "core/module/disk.h"
-#include "core/module/exchange.h"
 #include "core/module/peer_table.h"
-#include "core/rt/timeout.h"
 
 namespace aspen::copies {
 
@@ -32,20 +31,11 @@ std::vector<NodeId> Asker::members() const {
 rt::Task<Result<Reply>> Asker::ask(rt::Cx& cx, NodeId node, Request request, DurationNs time) {
   const auto* recover = std::get_if<Recover>(&request);
   const bool is_new = std::holds_alternative<Assess>(request) || (recover != nullptr && recover->kind);
-  const auto attempt = [&](rt::Cx& task) -> rt::Task<Result<Bytes>> {
-    const Result<net::Connection*> connection = co_await context_.peers.connect(task, node);
-    if (!connection) co_return std::unexpected(connection.error());
-    if ((*connection)->version(module::kCopies) < (is_new ? kVersionWithFaults : 1))
-      co_return fail(Code::UNSUPPORTED, "member {} runs an older release", node.short_string());
-    co_return co_await module::exchange(task, **connection, module::kCopies, codec::encode(request), time);
-  };
-  const Result<Bytes> bytes = co_await rt::timeout(cx, time, attempt);
+  const Result<Bytes> bytes =
+      co_await module::ask(cx, context_.peers, node, module::kCopies, is_new ? kVersionWithFaults : 1,
+                           codec::encode(request), time);
   ASPEN_CO_CHECK(cx.checkpoint());
-  if (!bytes && bytes.error().code == Code::UNSUPPORTED) co_return std::unexpected(bytes.error());
-  if (!bytes) {
-    co_return fail(Code::UNAVAILABLE, "member {} does not answer: {}", node.short_string(),
-                   bytes.error().message);
-  }
+  ASPEN_CO_CHECK(bytes);
   ASPEN_CO_TRY(Reply reply, codec::decode<Reply>(*bytes, "reply about copies"));
   if (const Failed* failed = std::get_if<Failed>(&reply)) co_return std::unexpected(failed->error);
   co_return reply;

@@ -30,7 +30,7 @@ class CopiesModule final : public Copies {
  public:
   CopiesModule(const module::Context& context, Hosting hosting)
       : context_(context),
-        hosting_(std::move(hosting)),
+        hosting_(hosting),
         asker_(context),
         inspector_(context, hosting_, asker_),
         sessions_(context, hosting_),
@@ -73,7 +73,8 @@ class CopiesModule final : public Copies {
 
   rt::Task<Result<Removal>> remove_member(rt::Cx& cx, NodeId node, bool force) override {
     if (!context_.identity.membership.is_member()) {
-      ASPEN_CO_TRY(const bool was_member, co_await hosting_.remove_from_store(cx, node));  // which refuses
+      ASPEN_CO_TRY(const bool was_member,
+                   co_await hosting_.node.remove_from_group(cx, node::kStoreGroup, node));  // which refuses
       co_return Removal{was_member};
     }
     MemberRemoval removal(asker_, hosting_, node, force);
@@ -205,7 +206,7 @@ rt::Task<Result<Bytes>> CopiesModule::serve(rt::Cx& cx, module::Caller caller, B
 }  // namespace
 
 std::unique_ptr<Copies> Copies::make(const module::Context& context, Hosting hosting) {
-  return std::make_unique<CopiesModule>(context, std::move(hosting));
+  return std::make_unique<CopiesModule>(context, hosting);
 }
 
 }  // namespace aspen::copies

@@ -2,6 +2,7 @@
 
 #include <ranges>
 
+#include "core/kv_service/router.h"
 #include "core/modules/copies/hosting.h"
 
 namespace aspen::copies {
@@ -69,7 +70,7 @@ rt::Task<Result<>> Cut::open(rt::Cx& cx) {
       answering.insert(node);
       for (const MemberAddress& member : members->members) {
         if (!asked.contains(member.node) && next.insert(member.node).second)
-          hosting_.learn_member(member.node, member.address);
+          hosting_.node.router().learn(member.node, member.address);
       }
     }
   }

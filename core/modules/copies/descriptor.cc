@@ -1,61 +1,18 @@
-#include "core/kv_service/data_member.h"
-#include "core/kv_service/replica.h"
-#include "core/kv_service/router.h"
 #include "core/module/wiring.h"
 #include "core/modules/copies/copies.h"
 #include "core/modules/copies/group_archive.h"
-#include "core/modules/copies/inspector.h"
 #include "core/modules/copies/program_groups.h"
 #include "core/modules/copies/verify.h"
 
 namespace aspen::copies {
 namespace {
 
-rt::Task<Result<>> confirm_members(rt::Cx& cx, module::Host& node) {
-  if (node.replica() == nullptr) return node.data_member()->refresh(cx);
-  node::Group& store = node.replica()->group();
-  return confirm(cx, store, store.leads() ? raft::ReadKind::index : raft::ReadKind::member);
-}
-
-Hosting hosting_of(const module::Wiring& wiring) {
-  module::Host& node = wiring.node;
-  const auto audit = [&node](rt::Cx& cx, module::Caller caller, std::string action, std::string target,
-                             std::string detail) -> rt::Task<Result<>> {
-    const auto noted = std::make_shared<rt::Oneshot<bool>>();
-    node.modules().get<module::Audit>().note(
-        caller, {std::move(action), std::move(target), std::move(detail)}, [noted] { noted->set(true); });
-    ASPEN_CO_CHECK(co_await noted->recv(cx));
-    co_return Result<>();
-  };
-  return {.node = node,
-          .modules = node.modules(),
-          .remove_from_store =
-              [&node](rt::Cx& cx, NodeId id) { return node.remove_from_group(cx, node::kStoreGroup, id); },
-          .learn_member = [&node](const NodeId& id,
-                                  const std::string& address) { node.router().learn(id, address); },
-          .groups = [&node]() -> node::Groups& { return *node.groups(); },
-          .members = [&node]() -> const raft::Config& { return node.roster(); },
-          .confirm_members = [&node](rt::Cx& cx) { return confirm_members(cx, node); },
-          .failure =
-              [&node] {
-                return node.replica() != nullptr ? node.replica()->driver().failure()
-                                                 : node.data_member()->failure();
-              },
-          .journal = [&node]() -> raft::LogJournal& { return node.logs()->writer().logs(); },
-          .open_group_files = [&node] { return node.home()->open_groups(); },
-          .self =
-              [&node, id = wiring.context.identity.id()] {
-                return raft::Member{.node = id, .address = node.address()};
-              },
-          .audit = audit};
-}
-
 constexpr module::AreaRule kGroupsAreas[] = {
     {module::Area::group, module::kOnlyAdmin, module::kOnlyAdmin},
 };
 
 module::Made make_program_groups_module(const module::Wiring& wiring) {
-  return std::make_unique<ProgramGroups>(wiring.context, hosting_of(wiring));
+  return std::make_unique<ProgramGroups>(wiring.context, Hosting{wiring.node, wiring.context.identity});
 }
 
 constexpr module::Metric kMetrics[] = {
@@ -72,7 +29,7 @@ constexpr module::Metric kMetrics[] = {
 };
 
 module::Made make_copies_module(const module::Wiring& wiring) {
-  return Copies::make(wiring.context, hosting_of(wiring));
+  return Copies::make(wiring.context, Hosting{wiring.node, wiring.context.identity});
 }
 
 }  // namespace

@@ -2,29 +2,28 @@
 #pragma once
 
 #include "core/group/groups.h"
+#include "core/module/ask.h"
 #include "core/module/exchange.h"
 #include "core/module/wiring.h"
 
 namespace aspen::copies {
 
+// The functions work on a member, from Module::start() on; journal() and the next two also in
+// Module::restore().
 struct Hosting {
   module::Host& node;
-  module::ModuleSet& modules;
-  // One request to the store's leader. Says whether the node was a member.
-  std::function<rt::Task<Result<bool>>(rt::Cx&, NodeId)> remove_from_store;
-  std::function<void(const NodeId&, const std::string& address)> learn_member;
+  const module::Identity& identity;
+  module::ModuleSet& modules = node.modules();
 
-  // The rest works on a member, from Module::start() on; journal() also in Module::restore().
-  std::function<node::Groups&()> groups;
-  std::function<const raft::Config&()> members;  // of the default store, as far as this one knows
-  std::function<rt::Task<Result<>>(rt::Cx&)> confirm_members;  // brings them up to date, linearizably
-  std::function<std::optional<Error>()> failure;               // why this member has stopped
-  std::function<raft::LogJournal&()> journal;
-  std::function<Result<std::unique_ptr<journal::Directory>>()> open_group_files;
-  std::function<raft::Member()> self;  // without an incarnation
-  std::function<rt::Task<Result<>>(rt::Cx&, module::Caller, std::string action, std::string target,
-                                   std::string detail)>
-      audit;
+  node::Groups& groups() const { return *node.groups(); }
+  const raft::Config& members() const { return node.roster(); }
+  raft::LogJournal& journal() const { return node.logs()->writer().logs(); }
+  auto open_group_files() const { return node.home()->open_groups(); }
+  // Without an incarnation.
+  raft::Member self() const { return {.node = identity.id(), .address = node.address()}; }
+  rt::Task<Result<>> audit(rt::Cx& cx, const module::Caller& caller, module::AuditEvent event) const {
+    return module::audit(cx, modules.get<module::Audit>(), caller, std::move(event));
+  }
 };
 
 // Of the modules that keep copies on this member.

@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/mutant.h"
+#include "core/kv_service/data_member.h"
 #include "core/kv_service/replica.h"
 #include "core/module/peer_table.h"
 #include "core/modules/copies/assessment.h"
@@ -112,8 +113,11 @@ Result<> Inspector::check_change(const module::Caller& caller) const {
 }
 
 rt::Task<Result<raft::Config>> Inspector::current_members(rt::Cx& cx) {
-  const Result<> current =
-      co_await rt::timeout(cx, kConfirmTime, [this](rt::Cx& task) { return hosting_.confirm_members(task); });
+  const Result<> current = co_await rt::timeout(cx, kConfirmTime, [this](rt::Cx& task) {
+    if (hosting_.node.replica() == nullptr) return hosting_.node.data_member()->refresh(task);
+    node::Group& store = hosting_.node.replica()->group();
+    return confirm(task, store, store.leads() ? raft::ReadKind::index : raft::ReadKind::member);
+  });
   if (current) co_return hosting_.members();
   co_return fail(Code::UNAVAILABLE, "member {} cannot confirm the quorum: {}",
                  context_.identity.id().short_string(), current.error().message);
@@ -193,7 +197,9 @@ rt::Task<Result<>> Inspector::check_caught_up(rt::Cx& cx, DurationNs patience) {
 }
 
 rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& caller, const Check& request) {
-  if (const std::optional<Error> stopped = hosting_.failure())
+  node::Replica* store = hosting_.node.replica();
+  if (const auto& stopped =
+          store != nullptr ? store->driver().failure() : hosting_.node.data_member()->failure())
     co_return fail(Code::UNAVAILABLE, "this member has stopped: {}", stopped->message);
   ASPEN_CO_TRY(const Survey survey, co_await take_settled_survey(cx, request.patience));
   const replicas::Census& census = *survey.census;
@@ -264,7 +270,7 @@ rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& call
   const std::string detail =
       request.losses.empty() ? "nothing was at risk" : fmt::to_string(fmt::join(request.losses, "; "));
   ASPEN_CO_CHECK(
-      co_await hosting_.audit(cx, caller, "member-remove-force", request.node.to_string(), detail));
+      co_await hosting_.audit(cx, caller, {"member-remove-force", request.node.to_string(), detail}));
   co_return Done{};
 }
 
@@ -273,7 +279,7 @@ rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& call
   const std::string kind = request.kind.value_or("log");
   ASPEN_CO_TRY(const Survey survey, co_await take_whole_survey(cx));
   ASPEN_CO_TRY(const Recovery outcome, co_await recover_object(cx, hosting_, survey, kind, request.log));
-  ASPEN_CO_CHECK(co_await hosting_.audit(cx, caller, kind + "-recover", request.log, outcome.warning));
+  ASPEN_CO_CHECK(co_await hosting_.audit(cx, caller, {kind + "-recover", request.log, outcome.warning}));
   co_return Recovered{outcome};
 }
 
@@ -293,7 +299,7 @@ rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& call
   ASPEN_CO_CHECK(caller.ticket.require(crypto::Permission::admin, {}));
   ASPEN_CO_TRY(const Survey survey, co_await take_whole_survey(cx));
   ASPEN_CO_CHECK(co_await hosting_.modules.get<ProgramGroups>().forget(cx, *survey.census, request.group));
-  ASPEN_CO_CHECK(co_await hosting_.audit(cx, caller, "group-forget", std::to_string(request.group), ""));
+  ASPEN_CO_CHECK(co_await hosting_.audit(cx, caller, {"group-forget", std::to_string(request.group), ""}));
   co_return Done{};
 }
 

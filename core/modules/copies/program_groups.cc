@@ -11,8 +11,13 @@ namespace {
 constexpr DurationNs kRowTime = 2 * kSecond;
 constexpr DurationNs kDropPeriod = 100 * kMillisecond;
 
-Bytes group_key(uint64_t group) {
-  return module::system_key(module::Area::group, fmt::format("{:016x}", group));
+std::string row_name(uint64_t group) {
+  return fmt::format("{:016x}", group);
+}
+
+Result<replicas::Entry> decode_group(BytesView bytes, const NodeId& /*network*/) {
+  ASPEN_TRY(const GroupRow row, codec::decode<GroupRow>(bytes, "row of a group"));
+  return replicas::Entry{std::to_string(row.group), row.group, 0, row.voters};
 }
 
 node::ProgramMachine* program_of(node::Group* group) {
@@ -50,6 +55,15 @@ class ProgramGroups::Departures final : public replicas::Mover {
   ProgramGroups& owner_;
 };
 
+ProgramGroups::ProgramGroups(const module::Context& context, const Hosting& hosting)
+    : Kind("group",
+           "run `aspen group recover` if a replica is left; else restore a backup, or run `aspen group "
+           "forget`",
+           &listed_),
+      context_(context),
+      hosting_(hosting),
+      listed_(context_, module::Area::group, decode_group) {}
+
 void ProgramGroups::leave_until(const NodeId& /*node*/, TimeNs until) {
   leaving_until_ = std::max(leaving_until_, until);
   leaving_.notify_one();
@@ -85,12 +99,20 @@ uint64_t ProgramGroups::size_of(node::Group& group) {
 
 rt::Task<Result<>> ProgramGroups::start(rt::Cx& /*cx*/) {
   if (!context_.disk->has_home()) co_return Result<>();
-  keeper_ = context_.background.spawn("group rows", [this](rt::Cx& task) { return keep_rows(task); });
+  listed_.follow(tasks_.emplace(context_.background));
+  tasks_->spawn("group departures", [this](rt::Cx& task) { return drop_leaving(task); });
+  tasks_->spawn("group rows", [this](rt::Cx& task) -> rt::Task<Result<>> {
+    while (co_await task.sleep_until(next_multiple(task.now(), kRegisterPeriod)))
+      (void)co_await try_update_rows(task);
+    co_return task.checkpoint();
+  });
   co_return Result<>();
 }
 
 rt::Task<Result<>> ProgramGroups::stop(rt::Cx& /*cx*/) {
-  if (keeper_) keeper_->cancel({rt::CancelKind::shutdown, "the node is closing"});
+  if (!tasks_) co_return Result<>();
+  tasks_->cancel({rt::CancelKind::shutdown, "the node is closing"});
+  co_await tasks_->close();
   co_return Result<>();
 }
 
@@ -99,42 +121,16 @@ rt::Lane& ProgramGroups::lane() {
   return *lane_;
 }
 
-rt::Task<Result<ProgramGroups::Rows>> ProgramGroups::read_rows(rt::Cx& cx, bool stale) {
-  const Result<kv::RangeReply> all = co_await rt::timeout(cx, kRowTime, [&](rt::Cx& task) {
-    return module::read_span(task, *context_.store, module::Span::prefix(module::Area::group, {}), stale);
-  });
-  Rows rows;
-  // Under a leader of an older release there are none.
-  if (!all && (all.error().code == Code::UNSUPPORTED || all.error().code == Code::PERMISSION_DENIED))
-    co_return rows;
-  ASPEN_CO_CHECK(all);
-  for (const kv::KeyRecord& one : all->entries) {
-    ASPEN_CO_TRY(GroupRow row, codec::decode<GroupRow>(one.record.value, "row of a group"));
-    rows[row.group] = std::move(row.voters);
-  }
-  co_return rows;
-}
-
-rt::Task<Result<>> ProgramGroups::keep_rows(rt::Cx& cx) {
-  rt::Region region(cx);
-  region.spawn("listed groups", [this](rt::Cx& task) { return listed_.run(task); });
-  region.spawn("group departures", [this](rt::Cx& task) { return drop_leaving(task); });
-  while (co_await cx.sleep_until(next_multiple(cx.now(), kRegisterPeriod)))
-    (void)co_await try_update_rows(cx);
-  co_await region.close();
-  co_return cx.checkpoint();
-}
-
 rt::Task<Result<>> ProgramGroups::try_update_rows(rt::Cx& cx) {
   co_return co_await rt::timeout(cx, kRowTime, [this](rt::Cx& task) { return update_rows(task); });
 }
 
 rt::Task<Result<>> ProgramGroups::unlist(rt::Cx& cx, uint64_t group) {
   left_.insert(group);
-  ASPEN_CO_TRY(const Rows rows, co_await read_rows(cx, false));
-  if (rows.contains(group)) {
+  ASPEN_CO_CHECK(co_await list(cx, false));
+  if (listed_.entries().contains(row_name(group))) {
     ASPEN_CO_CHECK(co_await context_.store->write(
-        cx, {.then = {{.kind = kv::Op::Kind::erase, .key = group_key(group)}}}));
+        cx, {.then = {{.kind = kv::Op::Kind::erase, .key = listed_.key_of(row_name(group))}}}));
   }
   left_.erase(group);
   co_return Result<>();
@@ -146,38 +142,21 @@ rt::Task<Result<>> ProgramGroups::update_rows(rt::Cx& cx) {
   if (hosting_.members().members.size() < 2) co_return Result<>();
   for (const auto& [group, end] : hosting_.groups().program_log_ends()) {
     if (!end.config.is_voter(end.peer)) continue;
-    if (listed_.revision() == 0) ASPEN_CO_CHECK(co_await listed_.refresh(cx, /*local=*/true));
+    if (listed_.revision() == 0) ASPEN_CO_CHECK(co_await listed_.mirror().refresh(cx, /*local=*/true));
     GroupRow row{group};
     for (const raft::Member& member : end.config.members) {
       if (member.role == raft::MemberRole::voter) row.voters.push_back(member.node);
     }
     const node::Group* open = hosting_.groups().find(group);
     const bool decides = row.voters.size() == 1 || (open != nullptr && open->leads());
-    const auto listed = listed_.rows().find(group_key(group));
+    const auto listed = listed_.entries().find(row_name(group));
     if (left_.contains(group) ||
-        (listed != listed_.rows().end() && (listed->second.value == codec::encode(row) || !decides)))
+        (listed != listed_.entries().end() && (listed->second.nodes == row.voters || !decides)))
       continue;
     ASPEN_CO_CHECK(co_await context_.store->write(
-        cx, {.then = {{.key = group_key(group), .value = codec::encode(row)}}}));
+        cx, {.then = {{.key = listed_.key_of(row_name(group)), .value = codec::encode(row)}}}));
   }
   co_return Result<>();
-}
-
-// A group may have parts before it has a row.
-rt::Task<Result<std::vector<replicas::Object>>> ProgramGroups::objects(
-    rt::Cx& cx, std::shared_ptr<const replicas::Census> census, bool stale, replicas::Targets& targets) {
-  ASPEN_CO_TRY(Rows rows, co_await read_rows(cx, stale));
-  for (const auto& [node, answer] : census->answers) {
-    for (const auto& [group, part] : answer.parts) {
-      if (owns(group) && !part.config.empty()) rows.try_emplace(group);
-    }
-  }
-  std::vector<replicas::Object> all;
-  for (const auto& [group, voters] : rows) {
-    const replicas::Entry entry{std::to_string(group), group, 0, voters};
-    all.push_back({census, entry, replicas::quorum_of(*census, entry, &targets)});
-  }
-  co_return all;
 }
 
 rt::Task<Result<>> ProgramGroups::forget(rt::Cx& cx, const replicas::Census& census, uint64_t group) {
@@ -187,20 +166,21 @@ rt::Task<Result<>> ProgramGroups::forget(rt::Cx& cx, const replicas::Census& cen
                    "member {} has a part in group {}; its program has to leave the group",
                    node.short_string(), group);
   }
-  ASPEN_CO_TRY(const Rows rows, co_await read_rows(cx, false));
-  if (!rows.contains(group)) co_return fail(Code::NOT_FOUND, "no group {} is known", group);
+  ASPEN_CO_CHECK(co_await list(cx, false));
+  if (!listed_.entries().contains(row_name(group)))
+    co_return fail(Code::NOT_FOUND, "no group {} is known", group);
   co_return co_await unlist(cx, group);
 }
 
 rt::Task<Result<std::vector<replicas::Entry>>> ProgramGroups::list(rt::Cx& cx, bool stale) {
-  ASPEN_CO_TRY(Rows rows, co_await read_rows(cx, stale));
+  ASPEN_CO_TRY(std::vector<replicas::Entry> all, co_await Kind::list(cx, stale));
   // A sole member writes no rows.
   for (const node::Group* group : hosting_.groups().all()) {
-    if (group->leads() && program_of(hosting_.groups().find(group->id())) != nullptr)
-      rows.try_emplace(group->id(), std::vector{context_.identity.id()});
+    const uint64_t id = group->id();
+    if (group->leads() && program_of(hosting_.groups().find(id)) != nullptr &&
+        std::ranges::count(all, id, &replicas::Entry::group) == 0)
+      all.push_back({std::to_string(id), id, 0, {context_.identity.id()}});
   }
-  std::vector<replicas::Entry> all;
-  for (const auto& [group, voters] : rows) all.push_back({std::to_string(group), group, 0, voters});
   std::ranges::sort(all, {}, &replicas::Entry::name);
   co_return all;
 }

@@ -7,7 +7,6 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/module/mirror.h"
 #include "core/modules/copies/hosting.h"
 #include "core/modules/copies/limits.h"
 #include "core/replicas/mover.h"
@@ -27,12 +26,7 @@ struct GroupRow {
 
 class ProgramGroups final : public module::Module, public replicas::Kind {
  public:
-  ProgramGroups(const module::Context& context, Hosting hosting)
-      : Kind("group",
-             "run `aspen group recover` if a replica is left; else restore a backup, or run `aspen group "
-             "forget`"),
-        context_(context),
-        hosting_(std::move(hosting)) {}
+  ProgramGroups(const module::Context& context, const Hosting& hosting);
 
   rt::Task<Result<>> start(rt::Cx& cx) override;
   rt::Task<Result<>> prepare_stop(rt::Cx& cx) override { return try_update_rows(cx); }
@@ -54,29 +48,22 @@ class ProgramGroups final : public module::Module, public replicas::Kind {
   rt::Task<Result<>> unlist(rt::Cx& cx, uint64_t group);
 
  private:
-  using Rows = std::map<uint64_t, std::vector<NodeId>>;
-
   class Departures;
 
   rt::Task<Result<std::vector<replicas::Entry>>> list(rt::Cx& cx, bool stale) override;
-  rt::Task<Result<std::vector<replicas::Object>>> objects(rt::Cx& cx,
-                                                          std::shared_ptr<const replicas::Census> census,
-                                                          bool stale, replicas::Targets& targets) override;
   bool owns(raft::GroupId group) const override { return node::is_program_group(group); }
   std::vector<replicas::Fault> faults() const override;
   uint64_t size_of(node::Group& group) override;
   void leave_until(const NodeId& node, TimeNs until) override;
   std::unique_ptr<module::Capture> capture(uint64_t group) override;
 
-  rt::Task<Result<Rows>> read_rows(rt::Cx& cx, bool stale);
-  rt::Task<Result<>> keep_rows(rt::Cx& cx);
   rt::Task<Result<>> drop_leaving(rt::Cx& cx);
   rt::Lane& lane();
 
   const module::Context context_;
   const Hosting hosting_;
-  module::Mirror listed_{*context_.store, module::Span::prefix(module::Area::group, {}), {.local = true}};
-  std::optional<rt::Join<>> keeper_;
+  replicas::Catalog listed_;
+  std::optional<rt::Region> tasks_;
   std::set<uint64_t> left_;  // whose rows are still to be erased
   TimeNs leaving_until_ = 0;
   rt::Notify leaving_;

@@ -119,8 +119,9 @@ void MemberRemoval::note_progress(const Report& report, TimeNs now) {
 }
 
 rt::Task<Result<bool>> MemberRemoval::remove(rt::Cx& cx) {
-  const Result<bool> was_member = co_await rt::timeout(
-      cx, kStoreAttemptTime, [this](rt::Cx& task) { return hosting_.remove_from_store(task, node_); });
+  const Result<bool> was_member = co_await rt::timeout(cx, kStoreAttemptTime, [this](rt::Cx& task) {
+    return hosting_.node.remove_from_group(task, node::kStoreGroup, node_);
+  });
   if (!was_member) {
     applied_ = std::max(applied_, was_member.error().applied);
     co_return was_member;

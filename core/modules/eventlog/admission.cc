@@ -20,7 +20,7 @@ Result<Admission::Names> Admission::begin_creating(const crypto::Membership& who
 }
 
 bool Admission::surely_fits(const crypto::Membership& who, uint64_t revision, size_t creating) const {
-  const module::Mirror& mirror = host_.mirror();
+  const module::Mirror& mirror = host_.catalog.mirror();
   const size_t most = host_.hosting.allow_all_logs(false) ? kLogsMax : kLogsOfVersion3Max;
   const uint64_t unknown = revision - std::min(revision, mirror.revision()) + creating;
   const uint64_t used = mirror.rows().size() + unknown;
@@ -37,8 +37,8 @@ bool Admission::surely_fits(const crypto::Membership& who, uint64_t revision, si
 rt::Task<Result<>> Admission::check_new_log(rt::Cx& cx, const crypto::Membership& who,
                                             const Names& creating) {
   const std::string& name = *creating.back();
-  ASPEN_CO_TRY(const Rows found, co_await host_.catalog.find(cx, name));
-  if (!found.rows.empty() || surely_fits(who, found.revision, creating.size())) co_return Result<>();
+  ASPEN_CO_TRY(const kv::GetReply found, co_await host_.context.store->get(cx, {host_.catalog.key_of(name)}));
+  if (found.record || surely_fits(who, found.revision, creating.size())) co_return Result<>();
   ASPEN_CO_TRY(const kv::RangeReply all, co_await module::read_span(cx, *host_.context.store, all_logs()));
   std::set<std::string_view> names;
   for (const kv::KeyRecord& row : all.entries) names.insert(names.end(), BytesView(row.key).substr(1));
@@ -72,10 +72,8 @@ rt::Task<Result<>> Admission::check_new_log(rt::Cx& cx, const crypto::Membership
 }
 
 Result<> Admission::check_append(const crypto::Membership& who, Replica& log, uint64_t bytes) {
-  const std::string& name = log.row().entry.name;
-  const auto in_memory = [](const Replica& one) {
-    return one.row().entry.first_settings.durability == Durability::memory;
-  };
+  const std::string& name = log.listing().name;
+  const auto in_memory = [](const Replica& one) { return !one.listing().durable; };
   if (in_memory(log)) {
     const std::vector<Bytes> own = who.share_prefixes(crypto::Permission::log_write);
     ShareUse use{.used = bytes, .capacity = kMemoryBytesMax};
@@ -107,16 +105,16 @@ uint64_t Admission::stored_size(const std::string& name) const {
 }
 
 rt::Task<Result<>> Admission::report_size(rt::Cx& cx, Replica& log) {
-  const Row row = log.row();
+  const replicas::Entry& row = log.listing();
   const uint64_t size = log.size();
-  const uint64_t stored = stored_size(row.entry.name);
+  const uint64_t stored = stored_size(row.name);
   // Without a quota nothing is written, except that a stale size is reset once.
-  const uint64_t wanted = host_.hosting.quotas_over(row.entry.name).empty() ? 0 : size;
+  const uint64_t wanted = host_.hosting.quotas_over(row.name).empty() ? 0 : size;
   log.reported_size = wanted;
   if (wanted == stored) co_return Result<>();
-  const Bytes entry_key = module::system_key(module::Area::event_log, row.entry.name);
+  const Bytes entry_key = module::system_key(module::Area::event_log, row.name);
   kv::Transaction change{.compares = {kv::mod_revision_is(entry_key, row.revision)},
-                         .then = {{.key = size_key(row.entry.name), .value = coord::sortable(wanted)}}};
+                         .then = {{.key = size_key(row.name), .value = coord::sortable(wanted)}}};
   const Result<kv::WriteReply> reply = co_await host_.context.store->write(cx, std::move(change));
   if (!reply || !reply->succeeded) log.reported_size.reset();
   ASPEN_CO_CHECK(reply);

@@ -204,7 +204,8 @@ std::unique_ptr<module::Capture> capture_log(std::shared_ptr<Replica> replica,
                         rt::Cx& cx, uint64_t page, uint64_t end) {
     return replica->read_pages(cx, storage, page, end);
   };
-  return std::make_unique<LogCapture>(replica->row().entry, *replica->storage(), replica->unapplied(), read);
+  return std::make_unique<LogCapture>(log_of(replica->listing()), *replica->storage(), replica->unapplied(),
+                                      read);
 }
 
 std::unique_ptr<module::Capture> capture_closed_log(Host& host, uint64_t group) {

@@ -1,6 +1,5 @@
 #include "core/modules/eventlog/host.h"
 
-#include "core/base/log.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::eventlog {
@@ -10,6 +9,8 @@ namespace {
 constexpr DurationNs kCatalogTime = 1500 * kMillisecond;
 static_assert(kFirstLogGroup == node::kEngineGroupsAfter && kUnlimited < node::kEngineGroups);
 constexpr Geometry kSmallGeometry{.page_bytes = 1024, .segment_pages = 8};
+// They are large, and a transaction may replace only so many bytes.
+constexpr uint32_t kFoldRowsPerErase = 16;
 
 // The log that the request is about; 0: whichever has the name.
 uint64_t id_in(const Request& request) {
@@ -31,10 +32,6 @@ std::optional<LogOptions> creates(const Request& request) {
   return std::nullopt;
 }
 
-uint64_t new_id(rt::Env& env) {
-  return env.random_u64() % (node::kNamedStoreGroupsAfter - kFirstLogGroup) + 1;
-}
-
 // An error of the catalog says nothing about the request, which another member may be able to serve.
 std::unexpected<Error> catalog_error(const Error& error) {
   if (error.code == Code::UNSUPPORTED || error.code == Code::LIMIT_EXCEEDED ||
@@ -50,11 +47,10 @@ Host::Host(const module::Context& context, const Hosting& hosting, rt::Region& r
            Router& router)
     : replicas::Host("log",
                      "run `aspen log recover` if a replica is left; else restore a backup, or delete the log",
-                     module::Area::event_log, context, hosting.node),
+                     logs_, context, hosting.node),
       hosting(hosting),
       links(links),
       router(router),
-      catalog(*context.store),
       reads(context.disk->open_lane()),
       writes(context.disk->open_lane()),
       region_(region) {
@@ -66,35 +62,30 @@ std::shared_ptr<Replica> Host::find(const std::string& name) const {
   return found != by_name().end() ? std::static_pointer_cast<Replica>(found->second) : nullptr;
 }
 
-std::shared_ptr<const void> Host::keep_files(uint64_t id) {
-  if (kept_.size() > 2 * by_name().size())
-    std::erase_if(kept_, [](const auto& one) { return one.second.expired(); });
-  std::shared_ptr<const void> token = kept_[id].lock();
-  if (token == nullptr) kept_[id] = token = std::make_shared<bool>();
-  return token;
-}
-
 rt::Task<Result<Reply>> Host::handle(rt::Cx& cx, const module::Caller& caller, const std::string& name,
                                      const Request& request) {
   ASPEN_CO_CHECK(authorize(caller.ticket, name, request));
-  if (const auto* wanted = std::get_if<List>(&request))
-    co_return co_await list_page(cx, caller, name, *wanted);
+  if (const auto* wanted = std::get_if<List>(&request)) {
+    const auto read = [&](rt::Cx& task) { return list_page(task, caller.ticket, name, *wanted); };
+    const Result<Reply> page = co_await rt::timeout(cx, kCatalogTime, read);
+    co_return page ? page : catalog_error(page.error());
+  }
   const uint64_t id = id_in(request);
   const auto* erasure = std::get_if<Erase>(&request);
   const auto erase_entry = [&](rt::Cx& task) { return erase(task, name, id); };
   std::shared_ptr<Replica> replica = find(name);
   const bool forced = erasure != nullptr && erasure->force;
   if (!forced && (replica == nullptr || replica->is_sealed() || (id != 0 && id != replica->id()))) {
-    const Result<Rows> found = co_await rt::timeout(
+    const Result<Listed> found = co_await rt::timeout(
         cx, kCatalogTime, [&](rt::Cx& task) { return resolve(task, caller, name, creates(request)); });
     if (!found) co_return catalog_error(found.error());
-    if (found->rows.empty() || (id != 0 && id != found->rows[0].entry.id())) {
+    const Listed& entry = *found;
+    if (!entry || (id != 0 && kFirstLogGroup + id != entry->group)) {
       if (erasure != nullptr) co_return Data{};
       co_return id == 0 ? no_such_log(name) : fail(Code::NOT_FOUND, "{} was deleted", title(name));
     }
     replica = find(name);
-    if (replica == nullptr || replica->id() != found->rows[0].entry.id())
-      co_return Redirect{found->rows[0].entry.nodes};
+    if (replica == nullptr || replica->listing().group != entry->group) co_return Redirect{entry->nodes};
   }
   Result<Reply> reply = Reply(Data{});
   if (!forced) reply = co_await replica->handle(cx, caller, request);
@@ -105,107 +96,70 @@ rt::Task<Result<Reply>> Host::handle(rt::Cx& cx, const module::Caller& caller, c
       Error(Code::UNAVAILABLE, Applied::MAYBE, catalog_error(erased.error()).error().message));
 }
 
-rt::Task<Result<Reply>> Host::list_page(rt::Cx& cx, const module::Caller& caller, const std::string& name,
+rt::Task<Result<Reply>> Host::list_page(rt::Cx& cx, const crypto::Membership& who, const std::string& name,
                                         const List& wanted) {
-  const auto visible = [&who = caller.ticket, &wanted](std::string_view one) {
-    return one > wanted.after &&
-           (who.allows(crypto::Permission::log_read, one) || who.allows(crypto::Permission::log_write, one) ||
-            who.allows(crypto::Permission::admin, {}));
-  };
-  Result<Rows> found = co_await rt::timeout(cx, kCatalogTime, [&](rt::Cx& task) {
-    return name.empty() ? catalog.page(task, wanted.after, wanted.stale, visible) : catalog.find(task, name);
-  });
-  if (!found) co_return catalog_error(found.error());
-  Entries page;
-  for (Row& row : found->rows) {
-    if (visible(row.entry.name)) page.entries.push_back(std::move(row.entry));
+  kv::RangeRequest rest{.start = catalog.key_of(wanted.after), .end = all_logs().end, .limit = 4 * kListPage};
+  if (!name.empty()) rest = {.start = catalog.key_of(name), .end = catalog.key_of(name) + '\0'};
+  for (Entries page;;) {
+    module::SystemStore& rows = *context.store;
+    ASPEN_CO_TRY(auto some, co_await (wanted.stale ? rows.range_local(cx, rest) : rows.range(cx, rest)));
+    for (const kv::KeyRecord& row : some.entries) {
+      const std::string one = row.key.substr(1);
+      if (one <= wanted.after || !(shows(who, one) || who.allows(crypto::Permission::admin, {}))) continue;
+      ASPEN_CO_TRY(page.entries.emplace_back(), codec::decode<Entry>(row.record.value, "entry of a log"));
+      if (page.entries.size() == kListPage) co_return page;
+    }
+    if (!some.more) co_return page;
+    rest.start = std::move(some.continuation);
   }
-  co_return std::move(page);
 }
 
-rt::Task<Result<Rows>> Host::resolve(rt::Cx& cx, const module::Caller& caller, std::string name,
-                                     std::optional<LogOptions> options) {
+rt::Task<Result<Host::Listed>> Host::resolve(rt::Cx& cx, const module::Caller& caller, std::string name,
+                                             std::optional<LogOptions> options) {
   if (const auto replica = find(name); replica != nullptr && replica->is_sealed()) {
     ASPEN_CO_CHECK(co_await erase(cx, name, replica->id()));
   }
-  ASPEN_CO_TRY(Rows found, co_await catalog.find(cx, name));
-  if (found.rows.empty() && options) co_return co_await create(cx, caller, std::move(name), *options);
-  if (!found.rows.empty() && is_to_take_over(listing_of(found.rows[0]))) {
-    ASPEN_CO_CHECK(co_await found_again(cx, found.rows[0]));
-    co_return co_await catalog.find(cx, name);
-  }
-  act_on(name, found);
-  co_return found;
-}
-
-rt::Task<Result<Rows>> Host::create(rt::Cx& cx, const module::Caller& caller, std::string name,
-                                    LogOptions options) {
+  ASPEN_CO_TRY(const Listed listed, co_await catalog.find(cx, name));
+  if (listed && is_to_take_over(*listed)) co_return co_await found(cx, log_of(*listed), listed->revision);
+  if (listed || !options) co_return listed;
   ASPEN_CO_TRY(const Admission::Names creating, admission.begin_creating(caller.ticket, name));
   ASPEN_CO_CHECK(co_await admission.check_new_log(cx, caller.ticket, creating));
-  Entry entry{.name = std::move(name),
-              .geometry = hosting.small_files ? kSmallGeometry : Geometry(),
-              .settings = Settings::of_new_log(options)};
-  entry.geometry.id = new_id(cx.env());
-  std::vector<NodeId> nodes = placer.choose(*this, entry.name, entry.settings.replicas);
-  if (nodes.empty()) co_return fail(Code::UNAVAILABLE, "this member does not know the members yet");
-  co_return co_await replace(cx, 0, new_group(std::move(entry), std::move(nodes)));
+  const Geometry geometry = hosting.small_files ? kSmallGeometry : Geometry();
+  co_return co_await found(
+      cx, {.name = name, .geometry = geometry, .settings = Settings::of_new_log(*options)}, 0);
 }
 
-rt::Task<Result<>> Host::found_again(rt::Cx& cx, Row row) {
-  std::vector<NodeId> nodes{self()};
-  if (row.entry.settings.durability == Durability::memory) {
-    row.entry.geometry.id = new_id(cx.env());
-    nodes = placer.choose(*this, row.entry.name, row.entry.settings.replicas);
-    log(LogLevel::info, "{} was in memory only, and begins empty", title(row.entry.name));
+rt::Task<Result<Host::Listed>> Host::found(rt::Cx& cx, Entry entry, uint64_t revision) {
+  entry.nodes = {self()};
+  if (revision == 0 || entry.settings.durability == Durability::memory) {
+    entry.geometry.id = cx.env().random_u64() % (node::kNamedStoreGroupsAfter - kFirstLogGroup) + 1;
+    entry.nodes = placer.choose(*this, entry.name, entry.settings.replicas);
   }
-  if (nodes.empty()) co_return fail(Code::UNAVAILABLE, "this member does not know the members yet");
-  co_return co_await publish(cx, row.revision, new_group(std::move(row.entry), std::move(nodes)));
-}
-
-// The first of `nodes` campaigns at once. Requires: they are members.
-Entry Host::new_group(Entry entry, std::vector<NodeId> nodes) const {
+  if (entry.nodes.empty()) co_return fail(Code::UNAVAILABLE, "this member does not know the members yet");
   entry.network = context.identity.network;
-  entry.founders = replicas::encode_founders(nodes, node.roster());
+  entry.founders = replicas::encode_founders(entry.nodes, node.roster());
   entry.first_settings = entry.settings;
-  entry.nodes = std::move(nodes);
-  return entry;
-}
-
-bool Host::was_removed(const NodeId& node) const {
-  const raft::Config& members = hosting.node.roster();
-  return members.find(node) == nullptr &&
-         std::ranges::count(members.removed, node, &raft::RemovedMember::node) > 0;
-}
-
-rt::Task<Result<Rows>> Host::replace(rt::Cx& cx, uint64_t revision, Entry entry) {
-  const std::string name = entry.name;
-  ASPEN_CO_TRY(Rows after, co_await catalog.replace(cx, revision, std::move(entry)));
-  act_on(name, after);
-  if (after.rows.empty() || region_.state() != rt::Region::State::open) co_return after;
-  // Their copies of the catalog may lag.
-  for (const NodeId& node : after.rows[0].entry.nodes) {
-    if (node == self()) continue;
-    region_.spawn("announce log",
-                  [this, node, name, probe = Request(Probe{after.rows[0].entry.id()})](rt::Cx& task) {
-                    return links.ask(task, node, name, probe, kAttemptTime);
-                  });
-  }
-  co_return after;
-}
-
-rt::Task<Result<>> Host::publish(rt::Cx& cx, uint64_t revision, Entry entry) {
-  ASPEN_CO_CHECK(co_await replace(cx, revision, std::move(entry)));
-  co_return Result<>();
+  co_return co_await catalog.replace(cx, entry.name, revision, codec::encode(entry));
 }
 
 rt::Task<Result<>> Host::erase(rt::Cx& cx, std::string name, uint64_t id) {
-  ASPEN_CO_CHECK(co_await catalog.erase(cx, name, id));
-  co_return co_await fetch(cx, name);
-}
-
-void Host::act_on(const std::string& name, const Rows& found) {
-  const replicas::Entry entry = found.rows.empty() ? replicas::Entry() : listing_of(found.rows[0]);
-  learn(name, found.rows.empty() ? nullptr : &entry, found.revision);
+  const Bytes prefix = module::system_key(module::Area::fold, name) + '\0';
+  const kv::RangeRequest folds{
+      .start = prefix, .end = prefix_end(prefix), .limit = kFoldRowsPerErase, .keys_only = true};
+  for (;;) {
+    ASPEN_CO_TRY(const auto found, co_await catalog.find(cx, name));
+    if (!found || found->group != kFirstLogGroup + id) co_return Result<>();
+    ASPEN_CO_TRY(const kv::RangeReply some, co_await context.store->range(cx, folds));
+    kv::Transaction change{.compares = {kv::mod_revision_is(catalog.key_of(name), found->revision)}};
+    for (const kv::KeyRecord& one : some.entries)
+      change.then.push_back({.kind = kv::Op::Kind::erase, .key = one.key});
+    if (!some.more) change.then.push_back({.kind = kv::Op::Kind::erase, .key = catalog.key_of(name)});
+    // A leader of an earlier release refuses the area, in which there is nothing then.
+    const Result<kv::GetReply> size = co_await context.store->get(cx, {size_key(name)});
+    if (!size && size.error().code != Code::PERMISSION_DENIED) co_return std::unexpected(size.error());
+    if (size) change.then.push_back({.kind = kv::Op::Kind::erase, .key = size_key(name)});
+    ASPEN_CO_CHECK(co_await context.store->write(cx, std::move(change)));
+  }
 }
 
 std::shared_ptr<replicas::Replica> Host::make_replica(const replicas::Entry& entry) {
@@ -272,7 +226,7 @@ rt::Task<Result<>> Host::nudge_replicas(rt::Cx& cx) {
       as_log(*next->second).nudge();
       if (left == 1) last = next->first;
     }
-    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kUpkeepPeriod)));
+    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), replicas::kUpkeepPeriod)));
   }
   nudging_ = false;
   co_return Result<>();

@@ -21,28 +21,22 @@ class Host final : public replicas::Host {
   void report(module::Counters& counters) const;
 
   std::shared_ptr<Replica> find(const std::string& name) const;
-  // While the result lives, the log's files are not discarded.
-  std::shared_ptr<const void> keep_files(uint64_t id);
 
   // In kind.cc.
   bool shows(const crypto::Membership& who, const std::string& name) const override;
   bool owns(raft::GroupId group) const override;
-  rt::Task<Result<>> assign(rt::Cx& cx, replicas::Entry entry) override;
+  Bytes encode(const replicas::Entry& entry) const override;
   rt::Task<Result<module::Shortfalls>> inspect(rt::Cx& cx, std::optional<module::Departure> departure,
                                                TimeNs until) override;
   rt::Task<Result<>> recover(rt::Cx& cx, node::Groups& groups, replicas::Entry entry,
                              raft::Term term) override;
   std::string describe_gap(const replicas::Entry& entry, replicas::Recovery& outcome) override;
   std::unique_ptr<module::Capture> capture(uint64_t group) override;
-  rt::Task<Result<>> erase_replica(rt::Cx& cx, raft::GroupId group, bool deleted) override;
+  rt::Task<Result<>> take_over(rt::Cx& cx, replicas::Entry entry) override;
 
   // The rest is for replicas.
   const NodeId& self() const { return context.identity.id(); }
-  bool was_removed(const NodeId& node) const;
-  // Catalog::replace, after which this member and the entry's nodes act on the outcome.
-  rt::Task<Result<>> publish(rt::Cx& cx, uint64_t revision, Entry entry);
-  // Gives the log a new group: a log in memory begins empty, another from this member's files.
-  rt::Task<Result<>> found_again(rt::Cx& cx, Row row);
+  // Removes the row if it is of that log, with the checkpoints of the log's folds.
   rt::Task<Result<>> erase(rt::Cx& cx, std::string name, uint64_t id);
   // Runs `action` on a worker thread. Requires: the replica is closed.
   rt::Task<Result<>> with_files(rt::Cx& cx, uint64_t id, std::function<Result<>(Files&)> action);
@@ -54,7 +48,6 @@ class Host final : public replicas::Host {
   const Hosting& hosting;
   Links& links;
   Router& router;
-  Catalog catalog;
   Admission admission{*this};
   replicas::Placer& placer = node.modules().get<replicas::Placer>();
   const std::unique_ptr<rt::Lane> reads;
@@ -65,33 +58,28 @@ class Host final : public replicas::Host {
   } counts;
 
  private:
-  Result<replicas::Entry> decode(const kv::Record& row) const override;
+  using Listed = std::optional<replicas::Entry>;
+
   std::shared_ptr<replicas::Replica> make_replica(const replicas::Entry& entry) override;
   rt::Task<Result<Stored>> list_files(rt::Cx& cx) override;
   rt::Task<Result<>> erase_files(rt::Cx& cx, raft::GroupId group, bool deleted) override;
-  rt::Task<Result<>> take_over(rt::Cx& cx, replicas::Entry entry) override;
-  replicas::Entry listing_of(const Row& row) const;
 
-  rt::Task<Result<Reply>> list_page(rt::Cx& cx, const module::Caller& caller, const std::string& name,
+  rt::Task<Result<Reply>> list_page(rt::Cx& cx, const crypto::Membership& who, const std::string& name,
                                     const List& wanted);
-  rt::Task<Result<Rows>> resolve(rt::Cx& cx, const module::Caller& caller, std::string name,
-                                 std::optional<LogOptions> options);
-  rt::Task<Result<Rows>> create(rt::Cx& cx, const module::Caller& caller, std::string name,
-                                LogOptions options);
-  rt::Task<Result<Rows>> replace(rt::Cx& cx, uint64_t revision, Entry entry);
-  Entry new_group(Entry entry, std::vector<NodeId> nodes) const;
-  // `found` is from a linearizable read or a write.
-  void act_on(const std::string& name, const Rows& found);
+  rt::Task<Result<Listed>> resolve(rt::Cx& cx, const module::Caller& caller, std::string name,
+                                   std::optional<LogOptions> options);
+  // Gives the log a new group. A new log, or one in memory, begins empty; another from this member's files.
+  rt::Task<Result<Listed>> found(rt::Cx& cx, Entry entry, uint64_t revision);
   rt::Task<Result<>> scrub(rt::Cx& cx);
   rt::Task<Result<>> nudge_replicas(rt::Cx& cx);
 
+  replicas::Catalog logs_{context, module::Area::event_log, decode_log};
   rt::Region& region_;
   // One for all logs, to save descriptors. It keeps no state of its own, so threads may share it.
   std::shared_ptr<journal::Directory> folder_;
   // What the folder had when it was opened, which is still true of each log that is not in `touched_`.
   Files::Names first_files_;
   std::set<uint64_t> touched_;
-  std::map<uint64_t, std::weak_ptr<const void>> kept_;
   bool scrubbing_ = false;
   bool nudging_ = false;
 };

@@ -1,29 +1,29 @@
 // What the life cycle of replicas (core/replicas) needs to know about logs.
+#include "core/base/log.h"
 #include "core/modules/eventlog/backup.h"
 #include "core/modules/eventlog/host.h"
 
 namespace aspen::eventlog {
 
-Row row_of(const replicas::Entry& entry) {
-  return {*codec::decode<Entry>(entry.row, "catalog entry of a log"), entry.revision};
+Entry log_of(const replicas::Entry& entry) {
+  return *codec::decode<Entry>(entry.row, "catalog entry of a log");
 }
 
-replicas::Entry Host::listing_of(const Row& row) const {
-  const Entry& entry = row.entry;
-  return {.name = entry.name,
-          .group = kFirstLogGroup + entry.id(),
-          .replicas = entry.settings.replicas,
-          .nodes = entry.nodes,
-          .founders = raft::decode_config(entry.founders).value_or(raft::Config()),
-          .durable = entry.settings.durability != Durability::memory,
-          .restored = entry.network != context.identity.network,
-          .revision = row.revision,
-          .row = codec::encode(entry)};
+Result<replicas::Entry> decode_log(BytesView row, const NodeId& network) {
+  ASPEN_TRY(const Entry entry, codec::decode<Entry>(row, "catalog entry of a log"));
+  return replicas::Entry{.name = entry.name,
+                         .group = kFirstLogGroup + entry.id(),
+                         .replicas = entry.settings.replicas,
+                         .nodes = entry.nodes,
+                         .founders = raft::decode_config(entry.founders).value_or(raft::Config()),
+                         .durable = entry.settings.durability != Durability::memory,
+                         .restored = entry.network != network};
 }
 
-Result<replicas::Entry> Host::decode(const kv::Record& row) const {
-  ASPEN_TRY(Entry entry, codec::decode<Entry>(row.value, "catalog entry of a log"));
-  return listing_of({std::move(entry), row.mod_revision});
+Bytes Host::encode(const replicas::Entry& entry) const {
+  Entry changed = log_of(entry);
+  changed.nodes = entry.nodes;
+  return codec::encode(changed);
 }
 
 bool Host::shows(const crypto::Membership& who, const std::string& name) const {
@@ -34,16 +34,10 @@ bool Host::owns(raft::GroupId group) const {
   return group > kFirstLogGroup && group <= node::kNamedStoreGroupsAfter;
 }
 
-rt::Task<Result<>> Host::assign(rt::Cx& cx, replicas::Entry entry) {
-  Entry changed = row_of(entry).entry;
-  changed.nodes = entry.nodes;
-  ASPEN_CO_TRY(const Rows after, co_await replace(cx, entry.revision, std::move(changed)));
-  if (!after.rows.empty() && after.rows[0].entry.nodes == entry.nodes) co_return Result<>();
-  co_return fail(Code::UNAVAILABLE, "the entry of {} has changed", title(entry.name));
-}
-
 rt::Task<Result<>> Host::take_over(rt::Cx& cx, replicas::Entry entry) {
-  return found_again(cx, row_of(entry));
+  if (!entry.durable) log(LogLevel::info, "{} was in memory only, and begins empty", title(entry.name));
+  ASPEN_CO_CHECK(co_await found(cx, log_of(entry), entry.revision));
+  co_return Result<>();
 }
 
 rt::Task<Result<Host::Stored>> Host::list_files(rt::Cx& cx) {
@@ -51,12 +45,6 @@ rt::Task<Result<Host::Stored>> Host::list_files(rt::Cx& cx) {
   Stored stored;
   for (const auto& [id, names] : first_files_) stored[kFirstLogGroup + id] = Files::has_checkpoint(names);
   co_return stored;
-}
-
-rt::Task<Result<>> Host::erase_replica(rt::Cx& cx, raft::GroupId group, bool deleted) {
-  const uint64_t id = group - kFirstLogGroup;
-  while (kept_.contains(id) && !kept_.at(id).expired()) ASPEN_CO_CHECK(co_await cx.sleep(100 * kMillisecond));
-  co_return co_await replicas::Host::erase_replica(cx, group, deleted);
 }
 
 rt::Task<Result<>> Host::erase_files(rt::Cx& cx, raft::GroupId group, bool deleted) {
@@ -99,7 +87,7 @@ std::unique_ptr<module::Capture> Host::capture(uint64_t group) {
   const auto replica = std::static_pointer_cast<Replica>(replica_of(group));
   if (replica == nullptr) return capture_closed_log(*this, group);
   if (!replica->listing().durable || !(replica->end_as_leader() || replica->lacks_leader())) return nullptr;
-  return capture_log(replica, keep_files(replica->id()));
+  return capture_log(replica, replica->keep_files());
 }
 
 }  // namespace aspen::eventlog

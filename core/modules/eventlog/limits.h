@@ -65,8 +65,7 @@ inline constexpr uint64_t kScrubPages = 64;              // per period and node
 inline constexpr int kScrubStepsMax = 64;                // periods in a row for one log
 inline constexpr DurationNs kScrubPause = 10 * kSecond;  // between passes over a log
 
-// Quiet replicas take turns at their upkeep: so many of a member in each period.
-inline constexpr DurationNs kUpkeepPeriod = 200 * kMillisecond;
+// Quiet replicas take turns at their upkeep: so many of a member in each replicas::kUpkeepPeriod.
 inline constexpr size_t kUpkeepsMax = 64;
 
 // A retention limit of this or more means no limit. It fits a JavaScript number.

@@ -61,15 +61,15 @@ Result<Opening> open_files(std::unique_ptr<Files> files, const Entry& entry, boo
 }  // namespace
 
 Replica::Replica(Host& host, const replicas::Entry& entry)
-    : replicas::Replica(host, entry), host_(host), row_(row_of(entry)), group_id_(entry.group) {}
+    : replicas::Replica(host, entry), host_(host), log_(log_of(entry)) {}
 
 node::Group* Replica::group() {
-  node::Group* group = node_.groups()->find(group_id_);
+  node::Group* group = node_.groups()->find(entry_.group);
   return group != nullptr && &group->machine() == machine_ ? group : nullptr;
 }
 
 void Replica::on_update() {
-  row_ = row_of(entry_);
+  log_ = log_of(entry_);
   nudge();
 }
 
@@ -84,9 +84,7 @@ void Replica::nudge() {
 }
 
 std::optional<Mark> Replica::end_as_leader() {
-  node::Group* open = group();
-  if (open == nullptr || open->driver().failure() || !open->leads() || !open->driver().core().reigns())
-    return std::nullopt;
+  if (!leads()) return std::nullopt;
   return storage_->inspect([](const State& state) { return state.tail.end; });
 }
 
@@ -139,7 +137,6 @@ rt::Task<Result<>> Replica::serve(rt::Cx& cx, node::GroupSpec spec) {
     work_.notify_one();
     co_return Result<>();
   });
-  tasks.spawn("log upkeep", [this](rt::Cx& task) { return keep_up(task); });
   Result<> ended = co_await watch(cx);
   tasks.cancel({rt::CancelKind::user, "the replica is closing"});
   co_await tasks.close();
@@ -155,7 +152,7 @@ rt::Task<Result<>> Replica::serve(rt::Cx& cx, node::GroupSpec spec) {
 }
 
 rt::Task<Result<>> Replica::close(rt::Cx& cx) {
-  if (group() != nullptr) (void)co_await node_.groups()->close(cx, group_id_);
+  if (group() != nullptr) (void)co_await node_.groups()->close(cx, entry_.group);
   machine_ = nullptr;
   storage_ = nullptr;
   export_pin_ = nullptr;
@@ -166,7 +163,7 @@ rt::Task<Result<>> Replica::close(rt::Cx& cx) {
 
 rt::Task<Result<>> Replica::open(rt::Cx& cx, node::GroupSpec spec) {
   ASPEN_CO_CHECK(co_await host_.open_folder(cx));
-  const Entry entry = row_.entry;
+  const Entry entry = log_;
   const raft::PeerId self = node_.incarnation();
   const bool founder = entry_.founders.find(self) != nullptr;
   node::Groups& groups = *node_.groups();
@@ -220,7 +217,7 @@ void Replica::check_space() {
 
 rt::Task<Result<>> Replica::watch(rt::Cx& cx) {
   rt::Timer timer(cx.executor(), [this] { work_.notify_one(); });
-  const bool is_first = std::ranges::find(row_.entry.nodes, host_.self()) == row_.entry.nodes.begin();
+  const bool is_first = std::ranges::find(log_.nodes, host_.self()) == log_.nodes.begin();
   for (TimeNs opened_at = kNever;;) {
     if (opened_ && !*opened_) co_return *opened_;
     node::Group* open = group();
@@ -299,8 +296,8 @@ void Replica::report(module::Counters& counters) {
     const auto progress = status.progress.find(member->peer);
     return progress == status.progress.end() || progress->second.active;
   };
-  const std::vector<NodeId>& nodes = row_.entry.nodes;
-  const bool few = nodes.size() < row_.entry.settings.replicas && nodes.size() < host_.placer.candidates();
+  const std::vector<NodeId>& nodes = log_.nodes;
+  const bool few = nodes.size() < log_.settings.replicas && nodes.size() < host_.placer.candidates();
   if (few || !std::ranges::all_of(nodes, is_current)) ++counters["under_replicated"];
 }
 

@@ -16,9 +16,6 @@ namespace aspen::eventlog {
 
 class Host;
 
-// Requires: it is the entry of a log.
-Row row_of(const replicas::Entry& entry);
-
 class Replica final : public replicas::Replica {
  public:
   Replica(Host& host, const replicas::Entry& entry);
@@ -29,8 +26,7 @@ class Replica final : public replicas::Replica {
   // While its group is quiet a replica has no timers. This has it look at its disk and its duties once.
   void nudge();
 
-  const Row& row() const { return row_; }
-  uint64_t id() const { return row_.entry.id(); }
+  uint64_t id() const { return log_.id(); }
   bool is_sealed();
   bool wants_scrub(TimeNs now) { return now >= scrub_after_ && group() != nullptr; }
   void report(module::Counters& counters) override;
@@ -59,8 +55,8 @@ class Replica final : public replicas::Replica {
  private:
   // `storage_` may be used only while it is there.
   node::Group* group() override;
-  Durability durability() const { return row_.entry.first_settings.durability; }
-  const std::string& name() const { return row_.entry.name; }
+  Durability durability() const { return log_.first_settings.durability; }
+  const std::string& name() const { return log_.name; }
 
   rt::Task<Result<>> serve(rt::Cx& cx, node::GroupSpec spec) override;
   rt::Task<Result<>> close(rt::Cx& cx) override;
@@ -75,8 +71,8 @@ class Replica final : public replicas::Replica {
   void check_space();
 
   // In replica_upkeep.cc.
-  rt::Task<Result<>> keep_up(rt::Cx& cx);
-  rt::Task<Result<>> keep_up_once(rt::Cx& cx);
+  rt::Task<Result<>> keep_up(rt::Cx& cx) override;
+  rt::Task<Result<>> await_work(rt::Cx& cx) override;
   rt::Task<Result<>> repair(rt::Cx& cx, StoragePtr storage, uint64_t page);
   rt::Task<Result<>> apply_retention(rt::Cx& cx);
   rt::Task<Result<>> update_entry(rt::Cx& cx);
@@ -99,8 +95,7 @@ class Replica final : public replicas::Replica {
   rt::Task<Result<Reply>> remove(rt::Cx& cx, NodeId node);
 
   Host& host_;
-  Row row_;
-  const raft::GroupId group_id_;
+  Entry log_;
   uint64_t proposed_bytes_ = 0;
   bool changed_leader_ = false;  // once, after a power cut
 
@@ -112,7 +107,7 @@ class Replica final : public replicas::Replica {
   std::optional<Result<>> opened_;
 
   rt::Notify work_;     // for watch()
-  rt::Notify upkeep_;   // for keep_up()
+  rt::Notify upkeep_;   // for await_work()
   rt::Notify changed_;  // for readers at the end of the log
   TimeNs sync_due_ = kNever;
   TimeNs checkpoint_after_ = 0;

@@ -54,7 +54,7 @@ uint64_t start_of(const State& state, const Read& read) {
 }  // namespace
 
 Redirect Replica::redirect() {
-  Redirect elsewhere{row_.entry.nodes};
+  Redirect elsewhere{log_.nodes};
   node::Group* open = group();
   const std::string here =
       fmt::format("the replica of {} on member {}", title(name()), host_.self().short_string());
@@ -69,7 +69,7 @@ Redirect Replica::redirect() {
     elsewhere.reason = fmt::format(
         "no quorum: {} has no leader; start a majority of its {} replicas, not counting any that lost their "
         "data, or see `aspen doctor`",
-        title(name()), row_.entry.nodes.size());
+        title(name()), log_.nodes.size());
   }
   return elsewhere;
 }
@@ -83,7 +83,7 @@ Result<node::Group*> Replica::leading() {
 
 rt::Task<Result<Reply>> Replica::handle(rt::Cx& cx, const module::Caller& caller, const Request& request) {
   node::Group* open = group();
-  const bool alone = row_.entry.nodes == std::vector{host_.self()};
+  const bool alone = log_.nodes == std::vector{host_.self()};
   if (open == nullptr && failure_ && alone && failure_->code == Code::CORRUPT) {
     co_return fail(Code::CORRUPT,
                    "{} has no other replica, and cannot be opened: {}; restore a backup, or delete the log",
@@ -289,7 +289,7 @@ rt::Task<Result<Reply>> Replica::hand_over(rt::Cx& cx, NodeId except) {
         member.peer != open->peer() && progress != status.progress.end() && progress->second.active;
     if (!in_contact || member.node == except || member.role != raft::MemberRole::voter) continue;
     Awaited<node::NewLeader> answer;
-    open->transfer({.group = group_id_, .to = member.node}, answer.callback());
+    open->transfer({.group = entry_.group, .to = member.node}, answer.callback());
     if (co_await answer.get(cx)) co_return Data{};
     break;
   }

@@ -1,38 +1,26 @@
-// What a replica does in the background and needs other nodes for: repair, retention and placement.
+// What a replica does in the background and needs other nodes for: repair, retention and its entry.
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/modules/eventlog/host.h"
-#include "core/rt/timeout.h"
 
 namespace aspen::eventlog {
 namespace {
 
-constexpr DurationNs kUpkeepTime = 10 * kSecond;
 constexpr DurationNs kRepairPause = 2 * kSecond;  // after a page that could not be repaired
 constexpr DurationNs kPeerTime = kSecond;
 
 }  // namespace
 
-rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
-  while (group() == nullptr) ASPEN_CO_CHECK(co_await upkeep_.wait(cx));
-  for (;;) {
-    const Result<> done =
-        co_await rt::timeout(cx, kUpkeepTime, [this](rt::Cx& task) { return keep_up_once(task); });
-    if (!done)
-      log(LogLevel::debug, "the upkeep of {} is put off: {}", title(name()), done.error().to_string());
-    const TimeNs next = next_multiple(cx.now(), kUpkeepPeriod);
-    if (is_quiet() && !is_moving()) ASPEN_CO_CHECK(co_await upkeep_.wait(cx));
-    if (cx.now() < next) ASPEN_CO_CHECK(co_await cx.sleep_until(next));
-  }
+rt::Task<Result<>> Replica::await_work(rt::Cx& cx) {
+  co_return is_quiet() ? co_await upkeep_.wait(cx) : Result<>();
 }
 
-rt::Task<Result<>> Replica::keep_up_once(rt::Cx& cx) {
-  if (group() == nullptr) co_return Result<>();
+rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
   if (is_sealed()) co_return co_await host_.erase(cx, name(), id());
   if (durability() == Durability::memory && group()->driver().core().config().members.empty()) {
-    const Row row = row_;
+    const replicas::Entry entry = entry_;
     ASPEN_CO_TRY(const bool lost, co_await is_lost(cx));
-    co_return lost ? co_await host_.found_again(cx, row) : Result<>();
+    co_return lost ? co_await host_.take_over(cx, entry) : Result<>();
   }
   if (const StoragePtr storage = storage_;
       cx.now() >= repair_after_ && !ASPEN_MUTANT("eventlog-damage-not-repaired")) {
@@ -46,11 +34,10 @@ rt::Task<Result<>> Replica::keep_up_once(rt::Cx& cx) {
   }
   if (!leading()) {
     reported_size.reset();
-    co_return co_await keep_in_place(cx);  // which forgets a move that it had begun
+    co_return Result<>();
   }
   const Result<> retained = co_await apply_retention(cx);
   ASPEN_CO_CHECK(co_await update_entry(cx));
-  ASPEN_CO_CHECK(co_await keep_in_place(cx));
   if (end_as_leader()) ASPEN_CO_CHECK(co_await host_.admission.report_size(cx, *this));
   co_return retained;
 }
@@ -114,18 +101,17 @@ rt::Task<Result<>> Replica::apply_retention(rt::Cx& cx) {
 // Brings the entry in line with the log's settings.
 rt::Task<Result<>> Replica::update_entry(rt::Cx& cx) {
   ASPEN_CO_CHECK(leading());
-  const Row row = row_;
   const auto settings = [this] {
     return storage_->inspect([](const State& state) { return state.settings; });
   };
-  Entry entry = row.entry;
+  if (settings() == log_.settings && host_.placer.repair_unserved(host_, entry_) == log_.nodes)
+    co_return Result<>();
+  const uint64_t revision = entry_.revision;
+  ASPEN_CO_CHECK(co_await confirm(cx));
+  Entry entry = log_;
   entry.settings = settings();
   entry.nodes = host_.placer.repair_unserved(host_, entry_);
-  if (entry.nodes != row.entry.nodes || entry.settings != row.entry.settings) {
-    ASPEN_CO_CHECK(co_await confirm(cx));
-    if (entry.settings != settings()) co_return Result<>();
-    co_return co_await host_.publish(cx, row.revision, std::move(entry));
-  }
+  ASPEN_CO_CHECK(co_await host_.catalog.replace(cx, name(), revision, codec::encode(entry)));
   co_return Result<>();
 }
 
@@ -147,11 +133,15 @@ rt::Task<Result<uint64_t>> Replica::verify(rt::Cx& cx, uint64_t from) {
 
 // Whether so many replicas of a log in memory have restarted that the others can never elect a leader.
 rt::Task<Result<bool>> Replica::is_lost(rt::Cx& cx) {
-  const Entry entry = row_.entry;
+  const Entry entry = log_;
+  const auto was_removed = [this](const NodeId& node) {
+    return node_.roster().find(node) == nullptr &&
+           std::ranges::count(node_.roster().removed, node, &raft::RemovedMember::node) > 0;
+  };
   const Request probe = Probe{id()};
   std::map<NodeId, Standing> standings;
   for (const NodeId& node : entry.nodes) {
-    if (host_.was_removed(node)) continue;
+    if (was_removed(node)) continue;
     ASPEN_CO_TRY(standings[node],
                  expect<Standing>(co_await host_.links.ask(cx, node, entry.name, probe, kPeerTime)));
   }
@@ -170,7 +160,7 @@ rt::Task<Result<bool>> Replica::is_lost(rt::Cx& cx) {
       if (member.role != raft::MemberRole::voter) continue;
       const auto known = standings.find(member.node);
       const bool lives =
-          known != standings.end() ? known->second.peer == member.peer : !host_.was_removed(member.node);
+          known != standings.end() ? known->second.peer == member.peer : !was_removed(member.node);
       balance += lives ? 1 : -1;
     }
     if (balance > 0) co_return false;

@@ -1,7 +1,6 @@
 #include "core/modules/named_groups/kind.h"
 
-#include "core/module/exchange.h"
-#include "core/module/peer_table.h"
+#include "core/module/ask.h"
 #include "core/modules/named_groups/group_key.h"
 #include "core/modules/named_groups/protocol.h"
 
@@ -26,14 +25,11 @@ std::shared_ptr<replicas::Census> census_among(const replicas::Census& polled, c
 }  // namespace
 
 rt::Task<Result<>> Kind::poll(rt::Cx& cx, NodeId node, replicas::Census& into) {
-  ASPEN_CO_TRY(net::Connection * connection, co_await context_.peers.connect(cx, node));
-  if (connection->version(module::kGroupCall) < Poll::kSince) {
-    into.outdated.insert(node);
-    co_return Result<>();
-  }
-  ASPEN_CO_TRY(const Bytes bytes, co_await module::exchange(cx, *connection, module::kGroupCall,
-                                                            codec::encode(Poll{}), kPollTime));
-  ASPEN_CO_TRY(Polled reply, codec::decode<Polled>(bytes, "parts of named groups"));
+  const Result<Bytes> bytes = co_await module::ask(cx, context_.peers, node, module::kGroupCall, Poll::kSince,
+                                                   codec::encode(Poll{}), kPollTime);
+  if (!bytes && bytes.error().code == Code::UNSUPPORTED) into.outdated.insert(node);
+  ASPEN_CO_CHECK(bytes);
+  ASPEN_CO_TRY(Polled reply, codec::decode<Polled>(*bytes, "parts of named groups"));
   into.add(node, std::move(reply.parts), std::move(reply.faults));
   co_return Result<>();
 }
@@ -51,7 +47,7 @@ rt::Task<Result<std::vector<replicas::Object>>> Kind::objects(rt::Cx& cx,
     }
   }
   replicas::Census polled;
-  rt::Region polls(cx, {.deadline = cx.after(kPollTime)});
+  rt::Region polls(cx);
   for (const NodeId& node : nodes)
     polls.spawn("poll groups", [&, node](rt::Cx& task) { return poll(task, node, polled); });
   co_await polls.close();

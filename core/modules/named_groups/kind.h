@@ -12,13 +12,10 @@ namespace aspen::named_groups {
 class Kind final : public replicas::Kind {
  public:
   Kind(const module::Context& context, const mesh::Mesh& mesh)
-      : replicas::Kind("named group", "leave it on all its nodes, and found it again"),
+      : replicas::Kind("named group", "leave it on all its nodes, and found it again", nullptr),
         context_(context),
         mesh_(mesh) {}
 
-  rt::Task<Result<std::vector<replicas::Entry>>> list(rt::Cx& /*cx*/, bool /*stale*/) override {
-    co_return std::vector<replicas::Entry>();
-  }
   rt::Task<Result<std::vector<replicas::Object>>> objects(rt::Cx& cx,
                                                           std::shared_ptr<const replicas::Census> members,
                                                           bool stale, replicas::Targets& targets) override;

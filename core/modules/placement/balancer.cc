@@ -29,12 +29,13 @@ module::Counters Balancer::status() const {
 bool Balancer::is_in_charge() const {
   node::Replica* store = cluster_.node.replica();
   return store != nullptr && store->group().leads() && !store->driver().failure() &&
-         std::ranges::any_of(cluster_.kinds, [](const auto* kind) { return !kind->entries().empty(); });
+         std::ranges::any_of(cluster_.kinds,
+                             [](const auto* kind) { return !kind->catalog.entries().empty(); });
 }
 
 std::vector<uint64_t> Balancer::triggers() const {
   std::vector<uint64_t> all{pins_.revision()};
-  for (const replicas::Host* kind : cluster_.kinds) all.push_back(kind->mirror().revision());
+  for (const replicas::Host* kind : cluster_.kinds) all.push_back(kind->catalog.revision());
   for (const raft::Member& member : cluster_.node.roster().members)
     all.push_back(member.peer + static_cast<uint64_t>(cluster_.standing(member.node)));
   return all;
@@ -122,12 +123,12 @@ void Balancer::plan_kind(replicas::Host& kind, Roll roll, const Sightings& sight
     if (roll.outdated && member.health == Health::steady) member.health = Health::up;
   }
   for (const replicas::Host* any : cluster_.kinds) {
-    for (const auto& [name, entry] : any->entries()) reserve_space(roll, sightings, entry);
+    for (const auto& [name, entry] : any->catalog.entries()) reserve_space(roll, sightings, entry);
   }
   for (const auto& [other, entry] : actions.assignments) reserve_space(roll, sightings, entry);
   std::vector<const replicas::Entry*> entries;
   std::vector<Group> groups;
-  for (const auto& [name, entry] : kind.entries()) {
+  for (const auto& [name, entry] : kind.catalog.entries()) {
     entries.push_back(&entry);
     Group& group = groups.emplace_back(entry.group, entry.replicas, roll.add(entry.nodes, Standing::removed));
     if (const Bytes key = pins_key(kind.noun, entry.name); pins_.rows().contains(key)) {
@@ -169,7 +170,7 @@ void Balancer::plan_kind(replicas::Host& kind, Roll roll, const Sightings& sight
 rt::Task<Result<>> Balancer::carry_out(rt::Cx& cx, const Actions& actions) {
   const auto assign = [this](rt::Cx& task, replicas::Host& kind,
                              const replicas::Entry& entry) -> rt::Task<Result<>> {
-    ASPEN_CO_CHECK(co_await kind.assign(task, entry));
+    ASPEN_CO_CHECK(co_await kind.store(task, entry));
     std::string nodes;
     for (const NodeId& node : entry.nodes) nodes += " " + node.short_string();
     log(LogLevel::info, "{} '{}' is placed on{}", kind.noun, entry.name, nodes);

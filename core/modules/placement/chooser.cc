@@ -21,9 +21,9 @@ std::vector<Load> Chooser::loads_of(replicas::Host& kind, const Roll& roll) {
   const TimeNs now = cluster_.context.executor.now();
   const size_t expired =
       std::erase_if(tally.recent, [now](const auto& one) { return now - one.second.at > kRequestTime; });
-  if (expired > 0 || (tally.revision != kind.mirror().revision() && now >= tally.recount_at)) {
-    const auto entries = std::views::values(kind.entries());
-    tally.revision = kind.mirror().revision();
+  if (expired > 0 || (tally.revision != kind.catalog.revision() && now >= tally.recount_at)) {
+    const auto entries = std::views::values(kind.catalog.entries());
+    tally.revision = kind.catalog.revision();
     tally.recount_at = now + (kRecountPausePerGroup * std::ssize(entries));
     tally.loads.clear();
     for (const replicas::Entry& entry : entries) {

@@ -4,11 +4,10 @@
 
 #include "core/base/hash.h"
 #include "core/group/groups.h"
+#include "core/module/ask.h"
 #include "core/module/disk.h"
-#include "core/module/exchange.h"
 #include "core/module/peer_table.h"
 #include "core/modules/mesh/failure_domain.h"
-#include "core/rt/timeout.h"
 
 namespace aspen::placement {
 namespace {
@@ -47,21 +46,9 @@ uint64_t lag_of(const node::Group& group) {
 
 rt::Task<Result<Reply>> ask(rt::Cx& cx, module::PeerTable& peers, NodeId node, Request request,
                             DurationNs time) {
-  const auto attempt = [&](rt::Cx& task) -> rt::Task<Result<Bytes>> {
-    ASPEN_CO_TRY(net::Connection * connection, co_await peers.connect(task, node));
-    if (!connection->version(module::kPlacement)) {
-      co_return fail(Code::UNSUPPORTED, "member {} runs a release without placement; upgrade it",
-                     node.short_string());
-    }
-    co_return co_await module::exchange(task, *connection, module::kPlacement, codec::encode(request), time);
-  };
-  const Result<Bytes> bytes = co_await rt::timeout(cx, time, attempt);
-  if (!bytes && bytes.error().code == Code::UNSUPPORTED) co_return std::unexpected(bytes.error());
-  if (!bytes) {
-    co_return fail(Code::UNAVAILABLE, "member {} does not answer: {}", node.short_string(),
-                   bytes.error().message);
-  }
-  ASPEN_CO_TRY(Reply reply, codec::decode<Reply>(*bytes, "reply about placement"));
+  ASPEN_CO_TRY(const Bytes bytes,
+               co_await module::ask(cx, peers, node, module::kPlacement, 1, codec::encode(request), time));
+  ASPEN_CO_TRY(Reply reply, codec::decode<Reply>(bytes, "reply about placement"));
   if (const Failed* failed = std::get_if<Failed>(&reply)) co_return std::unexpected(failed->error);
   co_return reply;
 }

@@ -1,8 +1,7 @@
 #include "core/modules/placement/steering.h"
 
+#include "core/module/ask.h"
 #include "core/module/mirror.h"
-#include "core/module/roles.h"
-#include "core/rt/oneshot.h"
 
 namespace aspen::placement {
 namespace {
@@ -59,10 +58,7 @@ rt::Task<Result<>> audit(rt::Cx& cx, Cluster& cluster, const module::Caller& cal
   for (const NodeId& node : pins.nodes) detail += (detail.empty() ? "nodes " : " ") + node.short_string();
   if (pins.leader) detail += (detail.empty() ? "leader " : ", leader ") + pins.leader->short_string();
   module::AuditEvent event{request.kind + (detail.empty() ? "-unpin" : "-pin"), request.name, detail};
-  const auto noted = std::make_shared<rt::Oneshot<bool>>();
-  cluster.node.modules().get<module::Audit>().note(caller, std::move(event), [noted] { noted->set(true); });
-  ASPEN_CO_CHECK(co_await noted->recv(cx));
-  co_return Result<>();
+  return module::audit(cx, cluster.node.modules().get<module::Audit>(), caller, std::move(event));
 }
 
 // A leader of an earlier release refuses the area, in which there is nothing then.

@@ -190,8 +190,8 @@ rt::Task<Result<>> back_up_stores(rt::Cx& cx, Catalog& catalog, module::Backup& 
   if (!backup.complete() && !backup.stale()) {
     ASPEN_CO_TRY(const std::vector<Row> rows, co_await catalog.list(cx));
     for (const Row& row : rows) {
-      if (std::ranges::count(captured, row.entry.group()) == 0)
-        co_return fail(Code::UNAVAILABLE, "cannot back up {}: it has no quorum", title(row.entry.name));
+      if (std::ranges::count(captured, row.group) == 0)
+        co_return fail(Code::UNAVAILABLE, "cannot back up {}: it has no quorum", title(row.name));
     }
   }
   for (const uint64_t group : captured) {

@@ -1,6 +1,6 @@
 #include "core/modules/stores/host.h"
 
-#include "core/module/roles.h"
+#include "core/module/ask.h"
 #include "core/module/steps/step.h"
 #include "core/module/tasks.h"
 #include "core/modules/blob/store_pin.h"
@@ -17,12 +17,10 @@ Host::Host(const Ground& ground, Catalog& catalog, rt::Region& region)
     : replicas::Host(
           "store",
           "run `aspen store recover` if a replica is left; else restore a backup, or delete the store",
-          module::Area::store, ground.context, ground.node),
+          catalog, ground.context, ground.node),
       ground(ground),
-      catalog(catalog),
       region_(region) {
   start(region);
-  catalog.follow(region);
   region.spawn("store version", [this](rt::Cx& cx) { return follow_version(cx); });
   region.spawn("store pins", [this](rt::Cx& cx) { return sweeper_.run(cx); });
 }
@@ -114,9 +112,9 @@ rt::Task<Result<>> Host::create(rt::Cx& cx, const module::Caller& caller, const 
     ASPEN_CO_TRY(const std::vector<Row> rows, co_await catalog.list(cx));
     std::set<uint64_t> ranges;
     for (const Row& row : rows) {
-      ranges.insert(node::first_revision_of_store(row.entry.id));
-      if (row.entry.name != request.name) continue;
-      if (row.entry.request == request.request) co_return Result<>();
+      ranges.insert(node::first_revision_of_store(id_of(row)));
+      if (row.name != request.name) continue;
+      if (store_of(row).request == request.request) co_return Result<>();
       co_return fail(Code::ALREADY_EXISTS, "{} exists already", title(request.name));
     }
     if (rows.size() >= kStoresMax) {
@@ -148,27 +146,25 @@ rt::Task<Result<>> Host::create(rt::Cx& cx, const module::Caller& caller, const 
                      title(entry.name));
     }
     if (!reply.succeeded) continue;
-    co_return co_await audit(cx, caller,
-                             {"store-create", entry.name, fmt::format("{} replicas", entry.replicas)});
+    co_return co_await module::audit(
+        cx, audit_, caller, {"store-create", entry.name, fmt::format("{} replicas", entry.replicas)});
   }
 }
 
 rt::Task<Result<>> Host::set_replicas(rt::Cx& cx, const module::Caller& caller, const SetReplicas& request) {
-  for (bool stored = false; !stored;) {
-    ASPEN_CO_TRY(std::optional<Row> row, co_await catalog.find(cx, request.name));
-    if (!row || row->entry.id != request.id)
-      co_return fail(Code::NOT_FOUND, "{} was deleted", title(request.name));
-    if (std::exchange(row->entry.replicas, request.replicas) == request.replicas) co_return Result<>();
-    ASPEN_CO_TRY(stored, co_await catalog.replace(cx, row->revision, row->entry, ground.node.roster()));
-  }
-  co_return co_await audit(cx, caller,
-                           {"store-set", request.name, fmt::format("{} replicas", request.replicas)});
+  ASPEN_CO_TRY(std::optional<Row> row, co_await catalog.find(cx, request.name));
+  if (!row || id_of(*row) != request.id)
+    co_return fail(Code::NOT_FOUND, "{} was deleted", title(request.name));
+  if (std::exchange(row->replicas, request.replicas) == request.replicas) co_return Result<>();
+  ASPEN_CO_CHECK(co_await store(cx, *row));
+  co_return co_await module::audit(cx, audit_, caller,
+                                   {"store-set", request.name, fmt::format("{} replicas", request.replicas)});
 }
 
 rt::Task<Result<>> Host::erase(rt::Cx& cx, const module::Caller& caller, const Delete& request) {
   for (;;) {
     ASPEN_CO_TRY(const std::optional<Row> row, co_await catalog.find(cx, request.name));
-    if (!row || row->entry.id != request.id) co_return Result<>();
+    if (!row || id_of(*row) != request.id) co_return Result<>();
     const Bytes key = entry_key(request.name);
     kv::Transaction change{.compares = {kv::mod_revision_is(key, row->revision)},
                            .then = {{.kind = kv::Op::Kind::erase, .key = key}}};
@@ -179,20 +175,14 @@ rt::Task<Result<>> Host::erase(rt::Cx& cx, const module::Caller& caller, const D
     }
     module::SystemStore& store = *ground.context.store;
     kv::Transaction counted = change;
-    ASPEN_CO_CHECK(co_await keep_partition_count(cx, store, catalog, row->entry, counted));
+    ASPEN_CO_CHECK(co_await keep_partition_count(cx, store, catalog, store_of(*row), counted));
     Result<kv::WriteReply> reply = co_await store.write(cx, std::move(counted));
     if (!reply && reply.error().code == Code::UNSUPPORTED)
       reply = co_await store.write(cx, std::move(change));
     ASPEN_CO_CHECK(reply);
-    if (reply->succeeded) co_return co_await audit(cx, caller, {"store-delete", request.name});
+    if (reply->succeeded)
+      co_return co_await module::audit(cx, audit_, caller, {"store-delete", request.name});
   }
-}
-
-rt::Task<Result<>> Host::audit(rt::Cx& cx, const module::Caller& caller, module::AuditEvent event) {
-  const auto done = std::make_shared<rt::Oneshot<bool>>();
-  ground.node.modules().get<module::Audit>().note(caller, std::move(event), [done] { done->set(true); });
-  (void)co_await done->recv(cx);
-  co_return Result<>();
 }
 
 }  // namespace aspen::stores

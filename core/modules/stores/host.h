@@ -4,6 +4,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/roles.h"
 #include "core/modules/stores/replica.h"
 #include "core/replicas/host.h"
 
@@ -22,7 +23,7 @@ class Host final : public replicas::Host {
   // In kind.cc.
   bool shows(const crypto::Membership& who, const std::string& name) const override;
   bool owns(raft::GroupId group) const override { return node::is_named_store_group(group); }
-  rt::Task<Result<>> assign(rt::Cx& cx, replicas::Entry entry) override;
+  Bytes encode(const replicas::Entry& entry) const override;
   rt::Task<Result<>> recover(rt::Cx& cx, node::Groups& groups, replicas::Entry entry,
                              raft::Term term) override;
   std::unique_ptr<module::Capture> capture(uint64_t group) override;  // in backup.cc
@@ -39,10 +40,8 @@ class Host final : public replicas::Host {
   bool has_newest_version();
 
   const Ground& ground;
-  Catalog& catalog;
 
  private:
-  Result<replicas::Entry> decode(const kv::Record& row) const override;
   std::shared_ptr<replicas::Replica> make_replica(const replicas::Entry& entry) override;
   rt::Task<Result<Stored>> list_files(rt::Cx& cx) override;
   rt::Task<Result<>> erase_files(rt::Cx& cx, raft::GroupId group, bool deleted) override;
@@ -53,8 +52,8 @@ class Host final : public replicas::Host {
   rt::Task<Result<>> create(rt::Cx& cx, const module::Caller& caller, const Create& request);
   rt::Task<Result<>> set_replicas(rt::Cx& cx, const module::Caller& caller, const SetReplicas& request);
   rt::Task<Result<>> erase(rt::Cx& cx, const module::Caller& caller, const Delete& request);
-  rt::Task<Result<>> audit(rt::Cx& cx, const module::Caller& caller, module::AuditEvent event);
 
+  module::Audit& audit_ = node.modules().get<module::Audit>();
   PinSweeper sweeper_{*this};
   // Why the default store lacks the newest cluster version, when this member last asked.
   Result<> default_version_ = fail(Code::UNAVAILABLE, "the cluster version is being checked; try again");

@@ -4,25 +4,6 @@
 
 namespace aspen::stores {
 
-Entry store_of(const replicas::Entry& entry) {
-  return *codec::decode<Entry>(entry.row, "catalog entry of a store");
-}
-
-Result<replicas::Entry> Host::decode(const kv::Record& row) const {
-  ASPEN_TRY(const Entry entry, codec::decode<Entry>(row.value, "catalog entry of a store"));
-  ASPEN_TRY(raft::Config founders, raft::decode_config(entry.founders));
-  std::erase_if(founders.members,
-                [&](const raft::Member& one) { return !entry.may_found.contains(one.node); });
-  return replicas::Entry{.name = entry.name,
-                         .group = entry.group(),
-                         .replicas = entry.replicas,
-                         .nodes = entry.nodes,
-                         .founders = std::move(founders),
-                         .restored = entry.network != context.identity.network,
-                         .revision = row.mod_revision,
-                         .row = row.value};
-}
-
 std::shared_ptr<replicas::Replica> Host::make_replica(const replicas::Entry& entry) {
   return std::make_shared<Replica>(*this, entry);
 }
@@ -31,12 +12,12 @@ bool Host::shows(const crypto::Membership& who, const std::string& name) const {
   return crypto::may_use_store(who, name);
 }
 
-rt::Task<Result<>> Host::assign(rt::Cx& cx, replicas::Entry entry) {
+Bytes Host::encode(const replicas::Entry& entry) const {
   Entry changed = store_of(entry);
   changed.nodes = entry.nodes;
-  ASPEN_CO_TRY(const bool stored,
-               co_await catalog.replace(cx, entry.revision, std::move(changed), node.roster()));
-  co_return stored ? Result<>() : fail(Code::UNAVAILABLE, "the entry of {} has changed", title(entry.name));
+  changed.replicas = entry.replicas;
+  std::erase_if(changed.may_found, [&](const NodeId& one) { return entry.founders.find(one) == nullptr; });
+  return codec::encode(settled(std::move(changed), node.roster()));
 }
 
 // A store that the backup lacked does not begin empty.
@@ -44,7 +25,7 @@ rt::Task<Result<>> Host::take_over(rt::Cx& cx, replicas::Entry entry) {
   const module::Identity& self = context.identity;
   if (!holds(entry.group) || node.roster().find(self.id()) == nullptr) co_return Result<>();
   const Entry own = founded(store_of(entry), self.network, {self.id()}, node.roster());
-  ASPEN_CO_CHECK(co_await catalog.replace(cx, entry.revision, own, node.roster()));
+  ASPEN_CO_CHECK(co_await catalog.replace(cx, entry.name, entry.revision, codec::encode(own)));
   co_return Result<>();
 }
 
@@ -65,7 +46,7 @@ rt::Task<Result<>> Host::erase_files(rt::Cx& cx, raft::GroupId group, bool /*del
 }
 
 rt::Task<Result<>> Host::recover(rt::Cx& cx, node::Groups& groups, replicas::Entry entry, raft::Term term) {
-  Replica* replica = find(store_of(entry).id);
+  Replica* replica = find(id_of(entry));
   node::Group* group = groups.find(entry.group);
   if (replica == nullptr || group == nullptr)
     co_return co_await Kind::recover(cx, groups, std::move(entry), term);

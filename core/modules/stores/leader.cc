@@ -1,4 +1,4 @@
-// What the leader of a named store does in the background: it brings the group in line with the catalog, and
+// What the leader of a named store does in the background: it keeps the addresses in the catalog current, and
 // copies what its state machine has to know from the default store.
 #include "core/base/log.h"
 #include "core/module/author.h"
@@ -18,24 +18,18 @@ kv::RangeRequest area_range(module::Area area) {
 
 }  // namespace
 
-rt::Task<Result<>> Replica::lead(rt::Cx& cx) {
+rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
+  if (!leads()) {
+    revocations_ = 0;
+    co_return Result<>();
+  }
   ASPEN_CO_CHECK(watch_outbox());
   const Result<> revoked = co_await inherit_revocations(cx);
   const Result<> cordoned = co_await inherit_cordons(cx);
-  ASPEN_CO_CHECK(co_await update_addresses(cx));
-  ASPEN_CO_CHECK(co_await keep_in_place(cx));
+  const auto is_member = [this](const NodeId& one) { return node_.roster().find(one) != nullptr; };
+  if (settled(entry(), node_.roster()) != entry() && std::ranges::all_of(entry().nodes, is_member))
+    ASPEN_CO_CHECK(co_await host_.store(cx, entry_));
   co_return revoked ? cordoned : revoked;
-}
-
-rt::Task<Result<>> Replica::update_addresses(rt::Cx& cx) {
-  if (!leads()) co_return Result<>();
-  const raft::Config& members = host_.ground.node.roster();
-  Entry wanted = settled(entry(), members);
-  if (wanted != entry() &&
-      std::ranges::all_of(wanted.nodes, [&](const NodeId& node) { return members.find(node); })) {
-    ASPEN_CO_CHECK(co_await host_.catalog.replace(cx, entry_.revision, std::move(wanted), members));
-  }
-  co_return Result<>();
 }
 
 rt::Task<Result<>> Replica::propose(rt::Cx& cx, kv::Transaction transaction) {

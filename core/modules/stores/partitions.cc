@@ -56,7 +56,7 @@ rt::Task<Result<>> keep_partition_count(rt::Cx& cx, module::SystemStore& default
   const std::string set = deleted.name.substr(0, deleted.name.rfind('-'));
   ASPEN_CO_TRY(const std::vector<Row> rows, co_await catalog.list(cx));
   std::vector<StoreInfo> stores;
-  for (const Row& row : rows) stores.emplace_back(row.entry.name, row.entry.id);
+  for (const Row& row : rows) stores.emplace_back(row.name, id_of(row));
   Partitions found = partitions_among(stores, set);
   if (found.empty() || found.rbegin()->second != deleted.id) co_return Result<>();
 

@@ -103,7 +103,7 @@ rt::Task<Result<PinCursor>> read_cursor(rt::Cx& cx, module::SystemStore& default
     ASPEN_CO_TRY(cursor, codec::decode<PinCursor>(got.record->value, "cursor of pins"));
   } else {
     ASPEN_CO_TRY(const std::optional<Row> row, co_await catalog.find(cx, name.name));
-    cursor = {.store = row ? row->entry.id : 0};
+    cursor = {.store = row ? id_of(*row) : 0};
     compares.push_back(kv::mod_revision_is(entry_key(name.name), row ? row->revision : 0));
   }
   if (cursor.store == name.id && !cursor.deleted) co_return cursor;
@@ -184,12 +184,13 @@ rt::Task<Result<>> PinSweeper::run(rt::Cx& cx) {
 rt::Task<Result<>> PinSweeper::sweep_holds(rt::Cx& cx) {
   module::SystemStore& default_store = *host_.ground.context.store;
   const auto is_mine = [this](std::string_view store) {
-    const auto row = host_.catalog.rows().find(std::string(store));
-    if (row == host_.catalog.rows().end()) return leads_default_store();
-    Replica* replica = host_.find(row->second.entry.id);
+    const auto row = host_.catalog.entries().find(std::string(store));
+    if (row == host_.catalog.entries().end()) return leads_default_store();
+    Replica* replica = host_.find(id_of(row->second));
     return replica != nullptr && replica->leads();
   };
-  if (!host_.catalog.was_used() || (host_.by_group().empty() && !leads_default_store())) co_return Result<>();
+  if (host_.catalog.mirror().rows().empty() || (host_.by_group().empty() && !leads_default_store()))
+    co_return Result<>();
 
   std::set<BlobPin> found;
   std::map<std::string, std::vector<BlobPin>> old;
@@ -220,7 +221,7 @@ rt::Task<Result<>> PinSweeper::sweep_holds(rt::Cx& cx) {
     }));
     if (!row) {
       ASPEN_CO_CHECK(co_await unpin_all(cx, default_store, holds));
-    } else if (Replica* replica = host_.find(row->entry.id)) {
+    } else if (Replica* replica = host_.find(id_of(*row))) {
       replica->end_holds(std::move(holds), revision);
     }
   }
@@ -246,7 +247,7 @@ rt::Task<Result<>> PinSweeper::erase_logs(rt::Cx& cx, std::set<std::string, std:
 
 rt::Task<Result<>> PinSweeper::purge_deleted(rt::Cx& cx) {
   module::SystemStore& default_store = *host_.ground.context.store;
-  if (!host_.catalog.was_used()) co_return Result<>();
+  if (host_.catalog.mirror().rows().empty()) co_return Result<>();
   ASPEN_CO_TRY(const kv::RangeReply cursors,
                co_await module::read_span(cx, default_store,
                                           module::Span::prefix(module::Area::store_upkeep, {}), true));

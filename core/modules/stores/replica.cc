@@ -1,18 +1,14 @@
 #include "core/modules/stores/replica.h"
 
 #include "core/backup/replayed_state.h"
-#include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/module/roles.h"
 #include "core/module/series.h"
-#include "core/module/tasks.h"
 #include "core/modules/stores/host.h"
 
 namespace aspen::stores {
 namespace {
 
-constexpr DurationNs kWatchPeriod = 200 * kMillisecond;
-constexpr DurationNs kDutyTime = 5 * kSecond;
 constexpr uint32_t kFirstClusterVersion = 4;
 
 Result<> begin_from(kv::StateMachine& machine, kv::StateMachine& other, const raft::SnapshotMeta& meta) {
@@ -59,11 +55,6 @@ void Replica::on_update() {
 void Replica::restart_alone(raft::Term term) {
   alone_in_ = term;
   reopen();
-}
-
-bool Replica::leads() {
-  return serving_ && state_->group().leads() && state_->driver().core().reigns() &&
-         !state_->driver().failure() && !state_->driver().replacing();
 }
 
 rt::Task<Result<>> Replica::close(rt::Cx& cx) {
@@ -135,17 +126,10 @@ rt::Task<Result<>> Replica::serve(rt::Cx& cx, node::GroupSpec spec) {
   serving_ = true;
   failure_.reset();
 
-  while (!state_->driver().failure()) {
-    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kWatchPeriod)));
-    if (!leads()) revocations_ = 0;
-    if (!leads() && !damage()) continue;
-    const auto duties = [this](rt::Cx& task) { return leads() ? lead(task) : keep_in_place(task); };
-    if (const Result<> done = co_await module::within(cx, kDutyTime, duties); !done)
-      log(LogLevel::debug, "the upkeep of {} is put off: {}", title(entry().name), done.error().to_string());
-  }
-  // Callers go elsewhere meanwhile, and a backup's session ends by itself.
+  // After a failure, callers go elsewhere, and a backup's session ends by itself.
   const auto in_use = [](const std::weak_ptr<Captured>& one) { return !one.expired(); };
-  while (std::ranges::any_of(captures_, in_use)) ASPEN_CO_CHECK(co_await cx.sleep(kWatchPeriod));
+  while (!state_->driver().failure() || std::ranges::any_of(captures_, in_use))
+    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), replicas::kUpkeepPeriod)));
   co_return std::unexpected(*state_->driver().failure());
 }
 
@@ -175,13 +159,9 @@ rt::Task<Result<uint64_t>> Replica::verify(rt::Cx& cx, uint64_t from) {
 }
 
 rt::Task<Result<>> Replica::forbid_founding(rt::Cx& cx) {
-  while (entry().may_found.contains(context_.identity.id())) {
-    Entry next = entry();
-    next.may_found.erase(context_.identity.id());
-    ASPEN_CO_CHECK(co_await host_.catalog.replace(cx, entry_.revision, std::move(next), node_.roster()));
-    ASPEN_CO_CHECK(co_await confirm_entry(cx));
-  }
-  co_return Result<>();
+  replicas::Entry next = entry_;
+  const auto is_self = [this](const raft::Member& one) { return one.node == context_.identity.id(); };
+  co_return std::erase_if(next.founders.members, is_self) > 0 ? co_await host_.store(cx, next) : Result<>();
 }
 
 void Replica::accept(net::Stream& stream) {

@@ -12,9 +12,6 @@ namespace aspen::stores {
 
 class Host;
 
-// Requires: it is the entry of a store.
-Entry store_of(const replicas::Entry& entry);
-
 class Replica final : public replicas::Replica {
  public:
   Replica(Host& host, const replicas::Entry& entry);
@@ -27,7 +24,6 @@ class Replica final : public replicas::Replica {
   // Requires: access().
   void accept(net::Stream& stream);
   node::Group* group() override { return serving_ ? &state_->group() : nullptr; }
-  bool leads();
   uint64_t stored_bytes() override { return state_->machine().store().stored_bytes(); }
   uint64_t received_bytes() override { return state_ != nullptr ? state_->machine().received_bytes() : 0; }
   void report(module::Counters& counters) override;
@@ -53,8 +49,7 @@ class Replica final : public replicas::Replica {
   rt::Task<Result<>> release(rt::Cx& cx);
 
   // In leader.cc.
-  rt::Task<Result<>> lead(rt::Cx& cx);
-  rt::Task<Result<>> update_addresses(rt::Cx& cx);
+  rt::Task<Result<>> keep_up(rt::Cx& cx) override;
   rt::Task<Result<>> inherit_cordons(rt::Cx& cx);
   rt::Task<Result<>> inherit_revocations(rt::Cx& cx);
   Result<> watch_outbox();

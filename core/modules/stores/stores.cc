@@ -101,7 +101,7 @@ class StoresModule final : public Stores, public module::Belongings {
   rt::Task<Result<>> ask_leader(rt::Cx& cx, Request request);
 
   Ground ground_;
-  Catalog catalog_{ground_.context, [this] { on_catalog_changed(); }};
+  Catalog catalog_{ground_.context, module::Area::store, decode_store, [this] { on_catalog_changed(); }};
   std::optional<rt::Region> region_;
   std::optional<rt::Region> closing_;  // of views; never cancelled
   std::optional<Host> host_;
@@ -147,11 +147,11 @@ Result<> StoresModule::direct(net::Stream& stream, BytesView frame) {
 void StoresModule::on_catalog_changed() {
   for (const auto& [id, used] : used_) {
     if (catalog_.revision() < used.found_at) continue;
-    const auto row = catalog_.rows().find(used.access->name().name);
-    if (row == catalog_.rows().end() || row->second.entry.id != id) {
+    const auto row = catalog_.entries().find(used.access->name().name);
+    if (row == catalog_.entries().end() || id_of(row->second) != id) {
       end(id, true);
     } else if (!used.view->ended) {
-      used.access->follow(row->second.entry);
+      used.access->follow(store_of(row->second));
     }
   }
 }
@@ -273,7 +273,7 @@ rt::Task<Result<>> StoresModule::set_replicas(rt::Cx& cx, std::string name, uint
   ASPEN_CO_CHECK(ticket().require(crypto::Permission::admin, {}));
   ASPEN_CO_TRY(const std::optional<Row> row, co_await catalog_.find(cx, name));
   if (!row) co_return no_such_store(name);
-  co_return co_await ask_leader(cx, SetReplicas{name, row->entry.id, replicas});
+  co_return co_await ask_leader(cx, SetReplicas{name, id_of(*row), replicas});
 }
 
 rt::Task<Result<>> StoresModule::remove(rt::Cx& cx, std::string name) {
@@ -281,17 +281,17 @@ rt::Task<Result<>> StoresModule::remove(rt::Cx& cx, std::string name) {
   ASPEN_CO_CHECK(ticket().require(crypto::Permission::admin, {}));
   ASPEN_CO_TRY(const std::optional<Row> row, co_await catalog_.find(cx, name));
   if (!row) co_return fail(Code::NOT_FOUND, "there is no {}; `aspen store list` shows all", title(name));
-  ASPEN_CO_CHECK(co_await ask_leader(cx, Delete{name, row->entry.id}));
-  end(row->entry.id, true);
+  ASPEN_CO_CHECK(co_await ask_leader(cx, Delete{name, id_of(*row)}));
+  end(id_of(*row), true);
   co_return Result<>();
 }
 
 rt::Task<Result<std::vector<StoreInfo>>> StoresModule::list(rt::Cx& cx) {
   ASPEN_CO_TRY(const std::vector<Row> rows, co_await catalog_.list(cx));
   std::vector<StoreInfo> all;
-  for (const auto& [entry, revision] : rows) {
+  for (const Row& entry : rows) {
     if (!crypto::may_use_store(ticket(), entry.name)) continue;
-    StoreInfo& info = all.emplace_back(entry.name, entry.id, entry.replicas);
+    StoreInfo& info = all.emplace_back(entry.name, id_of(entry), entry.replicas);
     for (const NodeId& node : entry.nodes) info.nodes.push_back(node.to_string());
   }
   co_return all;
@@ -300,21 +300,25 @@ rt::Task<Result<std::vector<StoreInfo>>> StoresModule::list(rt::Cx& cx) {
 rt::Task<Result<std::shared_ptr<View>>> StoresModule::open(rt::Cx& cx, std::string name) {
   ASPEN_CO_CHECK(check_store_name(name));
   if (!crypto::may_use_store(ticket(), name)) co_return std::unexpected(crypto::store_denial(name));
-  ASPEN_CO_TRY(const std::optional<Row> row,
-               co_await catalog_.find_founded(cx, name, ground_.context.identity.network));
+  ASPEN_CO_TRY(std::optional<Row> row, co_await catalog_.find(cx, name));
+  // A store from a backup takes a moment to get its group in this network.
+  for (const TimeNs until = cx.after(kRequestTime); row && row->restored && cx.now() < until;) {
+    ASPEN_CO_CHECK(co_await cx.sleep(20 * kMillisecond));
+    ASPEN_CO_TRY(row, co_await catalog_.find(cx, name));
+  }
   if (!row) co_return no_such_store(name);
   if (stopped_) co_return fail(Code::SHUTDOWN, "the node is closing");
-  const auto [place, is_new] = used_.try_emplace(row->entry.id);
+  const auto [place, is_new] = used_.try_emplace(id_of(*row));
   if (!is_new) co_return place->second.view;
   const auto view = std::make_shared<View>();
-  place->second = {view, std::make_unique<Access>(ground_, row->entry, nullptr), row->revision};
+  place->second = {view, std::make_unique<Access>(ground_, store_of(*row), nullptr), row->revision};
   Access& access = *place->second.access;
-  view->id = row->entry.id;
+  view->id = id_of(*row);
   view->client = access.client();
   catalog_.follow(*region_);
   // Modules that are made for each store do not wait when they start.
   if (const Result<> started = co_await access.start(cx); !started) {
-    end(row->entry.id, false);
+    end(id_of(*row), false);
     co_return std::unexpected(started.error());
   }
   on_catalog_changed();
