@@ -113,7 +113,7 @@ std::string Checks::quorum() {
     add(Verdict::failure, nullptr,
         fmt::format("writes may fail: {} of {} voters can store data, {} needed", able, voters,
                     voters / 2 + 1),
-        "free space on the members' disks, or replace the disks");
+        "see the check `replication` for each member's cause");
   }
   return fmt::format("confirmed; it needs {} of {} voters", voters / 2 + 1, voters);
 }
@@ -135,6 +135,8 @@ std::string Checks::replication() {
     if (vitals.stopped) {
       add(Verdict::failure, &member, "has stopped: " + vitals.trouble,
           "run `aspen verify` on its directory, then restart or replace it");
+    } else if (vitals.trouble.starts_with("a second cluster")) {
+      add(Verdict::failure, &member, "reports that " + vitals.trouble, "keep the cluster that has your data");
     } else if (!vitals.trouble.empty()) {
       add(Verdict::failure, &member, "cannot store data: " + vitals.trouble,
           "free space on its disk, or replace the disk");

@@ -214,6 +214,8 @@ rt::Task<Result<>> MonitorDriver::log_quorum(rt::Cx& cx) {
       // Asks, because a connection outlives its peer's crash by seconds.
       ASPEN_CO_TRY(const Survey survey, co_await surveyor_.survey(cx, {Topic::presence}, kSecond));
       if (stopped_ || !host_->lacks_leader()) continue;
+      // A member that was removed loses its leader before it is told.
+      if (std::ranges::count(survey.members, context_.identity.id(), &MemberView::node) == 0) continue;
       if (!std::exchange(logged_at, cx.now())) ++quorum_losses_;
       log(LogLevel::error, "{} (no leader for {} s)", describe_lost_quorum(survey),
           (cx.now() - led_at) / kSecond);
