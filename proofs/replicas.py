@@ -120,9 +120,6 @@ def moves(g: Group, m: int) -> list[Action]:
     """The placement service lists nodes as it likes. The group's leader follows, and Raft commits."""
     listed, voter, leaving = g.flag("listed"), g.flag("voter"), g.flag("leaving")
 
-    def lasts(n: int) -> Formula:
-        return And(g.present(n), g.rule("drops counting on a leaving member", Not(leaving(n))))
-
     def with_it(n: int) -> Formula:
         return Or(voter(n), n == m)
 
@@ -135,14 +132,6 @@ def moves(g: Group, m: int) -> list[Action]:
         g.present(m),
         g.rule("promotes a leaving member", Not(leaving(m))),
     )
-    may_drop = And(
-        g.settled(),
-        voter(m),
-        Not(listed(m)),
-        every(lambda n: Implies(listed(n), voter(n))),
-        majority(but(voter, m), lasts),
-        g.rule("drops without verifying", some(both(but(voter, m), both(lasts, g.intact)))),
-    )
     is_out = And(Not(g.holds("next", m)), g.rule("discards before the removal commits", Not(voter(m))))
     has_source = some(both(voter, both(g.present, g.intact)))
     return [
@@ -151,9 +140,26 @@ def moves(g: Group, m: int) -> list[Action]:
         Action(f"{m} joins", And(may_join, Not(g.holds("joined", m))), setting(m, files=True, joined=True)),
         Action(f"copy to {m}", And(g.holds("joined", m), g.present(m), has_source), setting(m, has=True, rotten=False)),
         Action(f"propose to promote {m}", And(may_promote, majority(with_it, g.present)), setting(m, next=True)),
-        Action(f"propose to drop {m}", may_drop, setting(m, next=False)),
         Action(f"dismiss {m}", And(g.holds("joined", m), is_out), setting(m, joined=False, dismissed=True)),
         Action(f"{m} discards", g.holds("dismissed", m), setting(m, files=False, has=False, dismissed=False)),
+    ]
+
+
+def drops(g: Group) -> list[Action]:
+    """One change drops all voters that are not listed. In a swap it also promotes the listed learners."""
+    listed, voter, leaving = g.flag("listed"), g.flag("voter"), g.flag("leaving")
+
+    def lasts(m: int) -> Formula:
+        return And(g.present(m), g.rule("drops counting on a leaving member", Not(leaving(m))))
+
+    def after_swap(m: int) -> Formula:
+        return And(listed(m), Or(voter(m), And(g.holds("joined", m), g.present(m), Not(leaving(m)))))
+
+    kept = both(voter, listed)
+    verified = g.rule("drops without verifying", some(both(kept, both(lasts, g.intact))))
+    return [
+        Action(name, And(g.settled(), majority(voters, lasts), verified), {f"next{m}": voters(m) for m in MEMBERS})
+        for name, voters in (("propose to drop", kept), ("propose to swap", after_swap))
     ]
 
 
@@ -191,6 +197,7 @@ def actions(state: State, bug: str) -> list[Action]:
     return [
         Action("the change commits", committed, {f"voter{m}": g.holds("next", m) for m in MEMBERS}),
         Action("the change is lost", Not(g.settled()), {f"next{m}": g.holds("voter", m) for m in MEMBERS}),
+        *drops(g),
         *(action for m in MEMBERS for part in (moves, removals, failures) for action in part(g, m)),
     ]
 
