@@ -92,6 +92,25 @@ TEST(RocksStore, ARowThatWasReadBeforeAWriteIsNotKept) {
   store.reset();
 }
 
+TEST(RocksStore, VerifyingFindsDamageThatTheCacheHides) {
+  TestDir dir;
+  const std::unique_ptr<Store> store = open(dir.path("s"));
+  write_numbered(*store, 0, kFlushed);
+  EXPECT_GT(store->stored_bytes(), 0u);
+  ASSERT_TRUE(store->flush());
+  EXPECT_GT(store->stored_bytes(), 0u);
+  const auto verify = [&] {
+    Result<uint64_t> next = store->verify(0);
+    while (next && *next != 0) next = store->verify(*next);
+    return next ? Code::OK : next.error().code;
+  };
+  EXPECT_EQ(verify(), Code::OK);
+  for (const auto& file : std::filesystem::directory_iterator(dir.path("s"))) {
+    if (file.path().extension() == ".sst") std::fstream(file.path()).seekp(5) << "rot";
+  }
+  EXPECT_EQ(verify(), Code::CORRUPT);
+}
+
 // Run by the tests below in a process of its own: fills a store and waits to be killed.
 TEST(RocksChild, DISABLED_FillsAndWaits) {
   const char* path = std::getenv(kChildPath);

@@ -39,6 +39,15 @@ class ChecksTest : public testing::Test {
   Survey survey{.now = kNow};
 };
 
+TEST_F(ChecksTest, ADomainThatCannotGoIsAWarningUnlessItIsTheOnlyOne) {
+  const copies::DomainLoss east{"zone=east", {NodeId()}, {"store a has no other replica"}};
+  survey.domains = std::vector{east};
+  EXPECT_EQ(problems(), "");
+  survey.domains = std::vector{east, {"zone=west"}};
+  EXPECT_EQ(problems("domains"), "losing zone=east (1 of 3 members): store a has no other replica\n");
+  EXPECT_EQ(state(), HealthState::healthy);
+}
+
 TEST_F(ChecksTest, HealthFollowsTheQuorum) {
   EXPECT_EQ(problems(), "");
   EXPECT_EQ(state(), HealthState::healthy);

@@ -3,6 +3,7 @@
 
 #include <list>
 
+#include "core/modules/monitor/monitor.h"
 #include "core/modules/named_groups/group_key.h"
 #include "core/node/test_cluster.h"
 #include "core/node/test_notes.h"
@@ -67,6 +68,24 @@ TEST_F(NamedGroupTest, RestrictedClientsAndAMemberShareOneAndComeBackAtNewAddres
   for (TestNode* one : {&first, &second}) ASSERT_TRUE(open_group(*one, false));
   EXPECT_EQ(query(second), "abcdefghijklm");
   EXPECT_EQ(propose(first, "n"), "abcdefghijklmn");
+}
+
+TEST_F(NamedGroupTest, HealthNamesOneThatLacksAReplicaAndWaitsOnlyIfAMemberHoldsIt) {
+  using monitor::HealthState;
+  const auto reports = [this](HealthState state, const std::vector<std::string>& problems) {
+    return eventually([&] {
+      const auto health = member_.with<monitor::Monitor, monitor::Health>(
+          [](auto& monitor, rt::Cx& cx) { return monitor.health(cx); });
+      return health && health->state == state && health->problems == problems;
+    });
+  };
+  TestNode first = client("first"), second = client("second"), third = client("third");
+  for (TestNode* one : {&first, &second, &third}) ASSERT_TRUE(open_group(*one, true));
+  EXPECT_TRUE(reports(HealthState::healthy, {}));
+  third.close();
+  EXPECT_TRUE(reports(HealthState::healthy, {"clients' group team/notes has 2 of 3 replicas"}));
+  ASSERT_TRUE(open_group(member_, false));
+  EXPECT_TRUE(reports(HealthState::degraded, {"named group team/notes has 3 of 4 replicas"}));
 }
 
 TEST_F(NamedGroupTest, AWrongKeyAndOtherBadInputAreRefused) {
