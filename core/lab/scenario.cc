@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/lab/exploration/cancel_injection.h"
+#include "core/lab/operations/blow_step.h"
 #include "core/lab/operations/operator.h"
 #include "core/lab/operations/scaling.h"
 #include "core/lab/oracles/kv_check.h"
@@ -73,6 +74,7 @@ struct Scenario {
   // An operator takes as long as the steps need, with faults for `duration` of it (operations/operator.h).
   bool operates = false;
   bool scales = false;  // likewise (operations/scaling.h)
+  bool has_zones = false;
   // Instead of clients and faults: one cancel, at the point the seed chooses (cancel_injection.h).
   bool injects_cancel = false;
   // At the end, of what is left and what was recorded.
@@ -377,16 +379,12 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 80 * kMillisecond,
        .happens = damage_blobs,
-       .load = load<BlobLoad>},
+       .load = load<BlobLoad>,
+       .has_zones = true},
       {.info = {"store-pins", "a named store's transactions pin blobs; none is lost and no pin is left over"},
        .nodes = 4,
        .clients = 1,
        .duration = 40 * kSecond,
-       // Wipes and rot spare a majority of the default store only.
-       .faults =
-           only({Fault::partition, Fault::one_way, Fault::loss, Fault::latency, Fault::reset, Fault::pause,
-                 Fault::crash, Fault::power_cut, Fault::drift, Fault::wall_jump, Fault::slow_disk,
-                 Fault::failed_write, Fault::full_disk, Fault::buggify, Fault::cancel}),
        .cluster = {.client_machines = 2, .clients_fail = true},
        .pause_mean = 2 * kSecond,
        .script = writer,
@@ -507,14 +505,16 @@ const std::vector<Scenario>& table() {
                    .disk_bytes = operations::kDiskBytes},
        .pause_mean = 500 * kMillisecond,
        .script = writer,
-       .operates = true},
+       .operates = true,
+       .has_zones = true},
       {.info = {"scaling", "a cluster with named stores grows to twelve members and shrinks again"},
        .clients = 1,
        .duration = 12 * kSecond,
        .cluster = {.clients_fail = true, .log_entries_max = 100},
        .pause_mean = 500 * kMillisecond,
        .script = writer,
-       .scales = true},
+       .scales = true,
+       .has_zones = true},
       {.info = {"cancel-injection", "a client's work, cancelled at the suspension point that the seed says"},
        .faults = FaultSet::none(),
        .injects_cancel = true},
@@ -734,6 +734,7 @@ Result<RunReport> run_scenario(const RunOptions& options) {
   World world({.seed = site.seed,
                .recording = record ? Trace::Recording::on : Trace::Recording::off,
                .trace_lines_max = options.trace_lines_max});
+  if (found->has_zones) cluster_options.configure = std::bind_front(operations::give_zone, std::cref(world));
   RunReport report{.scenario = options.scenario, .seed = options.seed};
   {
     Cluster cluster(world, cluster_options);

@@ -9,7 +9,7 @@ namespace {
 
 constexpr DurationNs kCommandTime = 30 * kSecond;
 constexpr DurationNs kCommandPause = 500 * kMillisecond;
-constexpr DurationNs kInsistTime = 120 * kSecond;  // after the faults
+constexpr DurationNs kLastUserTime = 6 * kSecond;  // longer than any visit
 constexpr DurationNs kNoticeTime =
     100 * kMillisecond;  // until Cluster has ended a process that lost its disk
 
@@ -65,7 +65,34 @@ bool Console::await_health() {
   return healthy;
 }
 
-Result<> Console::attempt(Machine& machine, const VisitBody& command) {
+Machine* Console::any_voter() {
+  std::vector<Machine*> voters = cluster.machines();
+  std::erase_if(voters, [](Machine* one) { return one->engine() == nullptr || one->replica() == nullptr; });
+  return voters.empty() ? nullptr : voters[random.below(voters.size())];
+}
+
+bool Console::open_application() {
+  application.deploy();
+  if (!insist("liveness", "set up", [this](rt::Cx& cx, Visit at) { return application.set_up(cx, at); }))
+    return false;
+  application.set_open(true);
+  return true;
+}
+
+void Console::close_application() {
+  application.set_open(false);
+  const TimeNs quiet = world.now() + kLastUserTime;
+  if (await_health()) world.run_for(std::max<DurationNs>(quiet - world.now(), 0));
+}
+
+void Console::audit_application() {
+  const auto audit = [this, end = application.now()](rt::Cx& cx, Visit at) {
+    return application.audit(cx, at, end, end);
+  };
+  insist("nothing is lost", "the final state", audit, any_voter());
+}
+
+Result<> Console::attempt(Machine& machine, const VisitBody& command, DurationNs time) {
   const auto outcome = std::make_shared<std::optional<Result<>>>();
   const auto body = [command, outcome](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
     if (at.dead()) co_return Result<>();
@@ -73,7 +100,7 @@ Result<> Console::attempt(Machine& machine, const VisitBody& command) {
     if (!at.dead()) *outcome = std::move(done);
     co_return Result<>();
   };
-  if (visit(world, cluster, machine, Random(random.next()), kCommandTime, "command", body)) {
+  if (visit(world, cluster, machine, Random(random.next()), time, "command", body)) {
     const auto ended = [&, incarnation = machine.incarnation()] {
       return outcome->has_value() || machine.incarnation() != incarnation ||
              machine.state() == Machine::State::off;
@@ -84,19 +111,20 @@ Result<> Console::attempt(Machine& machine, const VisitBody& command) {
   return outcome->value_or(fail(Code::SHUTDOWN, "node {} is down", machine.index()));
 }
 
-bool Console::insist(const char* oracle, const std::string& what, const VisitBody& command,
-                     Machine* machine) {
+bool Console::insist(const char* oracle, const std::string& what, const VisitBody& command, Machine* machine,
+                     DurationNs patience) {
   std::string problem = "no node serves";
-  for (TimeNs until = world.now() + kInsistTime; !world.violation(); world.run_for(kCommandPause)) {
+  for (TimeNs until = world.now() + patience; !world.violation(); world.run_for(kCommandPause)) {
     const std::vector<Machine*> machines = cluster.machines();
     Machine& place = machine != nullptr ? *machine : *machines[random.below(machines.size())];
     world.note(place.index(), "operator", "{}", what);
-    const Result<> done = attempt(place, command);
+    const Result<> done =
+        attempt(place, command, std::clamp(until - world.now(), kCommandPause, kCommandTime));
     world.note(place.index(), "operator", "{}: {}", what, done ? "done" : done.error().to_string());
     if (done) return !world.violation();
     if (done.error().code != Code::SHUTDOWN) problem = done.error().to_string();
-    if (faulty_) until = world.now() + kInsistTime;
-    if (done.error().code == Code::INTERNAL || world.now() > until)
+    if (faulty_) until = world.now() + patience;
+    if (done.error().code == Code::INTERNAL || world.now() + kCommandPause > until)
       world.violate(oracle, fmt::format("{}: {}", what, problem));
   }
   return false;

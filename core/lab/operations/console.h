@@ -14,6 +14,7 @@
 namespace aspen::lab::operations {
 
 inline constexpr const char* kHealthIsTrue = "health is true";
+inline constexpr DurationNs kInsistTime = 120 * kSecond;
 
 class Console {
  public:
@@ -26,11 +27,20 @@ class Console {
   std::optional<size_t> any_expendable();
   // Waits as `aspen health --strict` would, and then checks that nothing lacks a copy.
   bool await_health();
+  // One that serves, or null.
+  Machine* any_voter();
+
+  // Deploys the application, sets it up and lets users in.
+  bool open_application();
+  // Waits for health, and for the last users.
+  void close_application();
+  // Requires: the cluster has settled.
+  void audit_application();
 
   // Runs `command` on `machine`, or each time on any node, until it succeeds. It is a violation of `oracle`
-  // if it fails with Code::INTERNAL, or still fails long after the faults. False after any violation.
+  // if it fails with Code::INTERNAL, or still fails `patience` after the faults. False after any violation.
   bool insist(const char* oracle, const std::string& what, const VisitBody& command,
-              Machine* machine = nullptr);
+              Machine* machine = nullptr, DurationNs patience = kInsistTime);
 
   World& world;
   Cluster& cluster;
@@ -39,7 +49,7 @@ class Console {
   DurationNs faults_mean = 0;  // the length of a period
 
  private:
-  Result<> attempt(Machine& machine, const VisitBody& command);
+  Result<> attempt(Machine& machine, const VisitBody& command, DurationNs time);
   void end_faults();
 
   FaultInjector& injector_;

@@ -110,6 +110,7 @@ bool fill_and_free(Console& console) {
     ASPEN_CO_CHECK(co_await module_at<blob::Blobs>(at).collect(cx, 0));
     ASPEN_CO_CHECK(co_await put_filler(cx, at, replicas));
     ASPEN_CO_CHECK(co_await append_filler(cx, at));
+    ASPEN_CO_CHECK(co_await free_blobs(cx, at));
     co_return co_await free_log(cx, at);
   };
   return console.insist(kFullDisk, "free", frees[0]) && console.insist(kFullDisk, "free", frees[1]) &&

@@ -19,15 +19,6 @@ NodeId id_of(Console& console, Machine& machine) {
   return machine.engine() != nullptr ? machine.engine()->id() : NodeId();
 }
 
-bool remove_node(Console& console, const Machine& machine, NodeId node, bool force) {
-  return console.insist(
-      kMembersChange, fmt::format("member remove {}", machine.index()),
-      [node, force](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
-        ASPEN_CO_CHECK(co_await module_at<copies::Copies>(at).remove_member(cx, node, force));
-        co_return Result<>();
-      });
-}
-
 struct OnlyCopy {
   bool is_log = false;
   std::string name = {};  // as messages give it
@@ -76,9 +67,21 @@ rt::Task<Result<>> give_up(rt::Cx& cx, Visit at, OnlyCopy lost) {
 
 }  // namespace
 
+bool remove_node(Console& console, const Machine& machine, NodeId node, bool force) {
+  return console.insist(
+      kMembersChange, fmt::format("member remove {}", machine.index()),
+      [node, force](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+        ASPEN_CO_CHECK(co_await module_at<copies::Copies>(at).remove_member(cx, node, force));
+        co_return Result<>();
+      });
+}
+
 bool add_member(Console& console) {
   console.begin_faults(console.any_expendable());
-  Machine& machine = console.cluster.add_member();
+  return await_join(console, console.cluster.add_member());
+}
+
+bool await_join(Console& console, Machine& machine) {
   console.world.note(machine.index(), "operator", "joins");
   if (console.world.run_until([&] { return machine.engine() != nullptr; },
                               kJoinTime + 2 * console.faults_mean))

@@ -16,4 +16,8 @@ bool remove_dead_member(Console& console, Machine& machine);
 // three copies.
 bool lose_only_copy(Console& console);
 
+// Parts of those, which start no faults and need no health.
+bool await_join(Console& console, Machine& machine);
+bool remove_node(Console& console, const Machine& machine, NodeId node, bool force);
+
 }  // namespace aspen::lab::operations

@@ -1,14 +1,10 @@
 #include "core/lab/operations/operator.h"
 
+#include "core/lab/operations/blow_step.h"
 #include "core/lab/operations/disk_step.h"
 #include "core/lab/operations/member_steps.h"
 
 namespace aspen::lab::operations {
-namespace {
-
-constexpr DurationNs kLastUserTime = 6 * kSecond;  // longer than any visit
-
-}  // namespace
 
 // Members leave in the order in which they joined, so in the end none of the first ones is left.
 std::vector<Operator::Step> Operator::plan_member_steps() {
@@ -56,25 +52,11 @@ void Operator::run(DurationNs faulty) {
   }
   console_.faults_mean = faulty / static_cast<DurationNs>(steps.size());
 
-  Application& application = console_.application;
-  application.deploy();
-  const auto set_up = [&application](rt::Cx& cx, Visit at) { return application.set_up(cx, at); };
-  if (!console_.insist("liveness", "set up", set_up)) return;
-  application.set_open(true);
+  if (!console_.open_application()) return;
   for (const Step& step : steps) {
-    if (!console_.await_health() || !step()) return;
+    if (!console_.await_health() || !step() || !strike_when_healthy(console_)) return;
   }
-  application.set_open(false);
-  const TimeNs quiet = console_.world.now() + kLastUserTime;
-  if (console_.await_health()) console_.world.run_for(std::max<DurationNs>(quiet - console_.world.now(), 0));
-}
-
-void Operator::audit() {
-  const Moment end = console_.application.now();
-  console_.insist(
-      "nothing is lost", "the final state",
-      [this, end](rt::Cx& cx, Visit at) { return console_.application.audit(cx, at, end, end); },
-      &console_.cluster.member(0));
+  console_.close_application();
 }
 
 void Operator::restore_backups() {

@@ -1,6 +1,7 @@
 // The `operations` scenario: an operator follows docs/operation.md while one application (application.h) uses
 // every capability. The cluster grows, shrinks and has every member replaced, is backed up, and has its disks
 // filled and freed. The operator waits for strict health before each step, and faults happen during each.
+// When health returns after a step, a member or a zone goes (blow_step.h).
 //
 // Oracles:
 //   "nothing is lost"        in the end each acknowledged item is there once, no refused or removed one is,
@@ -31,7 +32,7 @@ class Operator {
   // Takes all steps, with faults for about `faulty` in all.
   void run(DurationNs faulty);
   // Requires: the cluster has settled.
-  void audit();
+  void audit() { console_.audit_application(); }
   void restore_backups();
 
  private:

@@ -16,6 +16,12 @@ Items parse_items(BytesView text) {
   return items;
 }
 
+size_t voters_of(const Cluster& cluster) {
+  size_t voters = 0;
+  for (size_t i = 0; i < cluster.size(); ++i) voters += !cluster.is_data_member(i);
+  return voters;
+}
+
 Result<> check_voters(Cluster& cluster, raft::GroupId group, size_t wanted) {
   std::vector<const node::Group*> replicas;
   for (size_t i = 0; i < cluster.size(); ++i) {

@@ -29,6 +29,8 @@ struct Part {
   rt::Task<Result<Items>> (*audit)(rt::Cx&, Visit);
   // Looks into the members, and fails unless the items have all their copies.
   rt::Task<Result<>> (*check_copies)(rt::Cx&, Visit, Cluster&, Items) = nullptr;
+  // Whether adding the item waits until three members are up.
+  bool (*needs_three_members)(Item) = nullptr;
 };
 
 extern const Part kKeysPart, kBlobsPart, kLogPart, kCursorPart, kFoldPart, kQueuePart, kJobsPart,
@@ -40,6 +42,12 @@ inline constexpr std::array kParts{&kKeysPart,      &kBlobsPart, &kLogPart,     
 // Of each log and blob. With one copy, only an orderly removal keeps a member's data.
 inline uint32_t replicas_of(const World& world) {
   return world.seed() % 3 == 0 ? 1 : 3;
+}
+
+// One part for each kind of object that has three copies in this world.
+inline std::vector<const Part*> tripled_parts(const World& world) {
+  if (replicas_of(world) < 3) return {&kKeysPart, &kMachinePart};
+  return {&kKeysPart, &kMachinePart, &kStorePart, &kLogPart, &kBlobsPart};
 }
 
 // A put that names more copies than there are members is refused. The default of three is not.
@@ -62,6 +70,9 @@ rt::Task<Result<>> create_log(rt::Cx& cx, Visit at, std::string name);
 // One item per record, by offset.
 rt::Task<Result<Items>> read_log(rt::Cx& cx, Visit at, std::string name);
 rt::Task<Result<>> check_log_copies(rt::Cx& cx, Visit at, Cluster& cluster, std::string name);
+inline constexpr raft::GroupId kMachineGroup = 7;  // of kMachinePart
+// Of the default store.
+size_t voters_of(const Cluster& cluster);
 // Fails unless `wanted` members, or all of fewer, vote in the Raft group.
 Result<> check_voters(Cluster& cluster, raft::GroupId group, size_t wanted);
 

@@ -1,6 +1,7 @@
 #include "core/lab/operations/scaling.h"
 
 #include "core/kv/limits.h"
+#include "core/lab/operations/blow_step.h"
 #include "core/lab/operations/member_steps.h"
 #include "core/lab/oracles/kv_check.h"
 #include "core/lab/workloads/scripts.h"
@@ -25,6 +26,8 @@ void Scaling::run(DurationNs faulty) {
   const size_t voters = cluster.size();
   const size_t added = kScaledMembers - voters;
   console_.faults_mean = faulty / static_cast<DurationNs>(added + (added / kMembersPerStep));
+  console_.application.use_only_tripled_parts();
+  if (!console_.open_application()) return;
   for (size_t i = 0; i < kScaledStores; ++i) {
     const Store& store =
         stores_.emplace_back(fmt::format("store-{}", i), mixed_script(i, kScaledKeys), History());
@@ -44,18 +47,29 @@ void Scaling::run(DurationNs faulty) {
   }
   if (!await_health() || !await_spread(voters)) return;
   while (cluster.size() > voters && await_health()) {
-    if (!remove_member(console_, cluster.member(voters + console_.random.below(cluster.size() - voters))))
-      return;
+    size_t index = console_.random.below(cluster.size());
+    while (!cluster.is_data_member(index)) index = console_.random.below(cluster.size());
+    if (!remove_member(console_, cluster.member(index))) return;
   }
   open_ = false;
-  await_health();
+  console_.close_application();
+}
+
+// The histories tell whether anything was lost.
+rt::Task<Result<>> Scaling::probe(rt::Cx& cx, Visit at) {
+  for (Store& store : stores_) {
+    const WriteCall put{.ops = {{.key = "k0", .value = fmt::format("probe-{}", users_)}}};
+    Result<> used = co_await use(cx, at, store, GetCall{.key = "k0"});
+    if (used) used = co_await use(cx, at, store, put);
+    if (at.dead()) break;
+    if (!used) co_return fail(used.error().code, "{}: {}", store.name, used.error().message);
+  }
+  co_return Result<>();
 }
 
 bool Scaling::await_health() {
-  console_.await_calm();
-  const bool healthy = console_.insist(kHealthIsTrue, "health --strict", require_health);
-  console_.cluster.renew_ticket();
-  return healthy;
+  return strike_when_healthy(console_, [this](rt::Cx& cx, Visit at) { return probe(cx, at); }) &&
+         console_.await_health();
 }
 
 bool Scaling::await_spread(size_t voters) {
@@ -165,6 +179,7 @@ rt::Task<Result<>> Scaling::watch(rt::Cx& cx, Visit at, Store& store, uint64_t u
 
 void Scaling::audit() {
   World& world = console_.world;
+  console_.audit_application();
   for (Store& store : stores_) {
     const auto read_all = [&](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
       std::map<Bytes, Bytes> state;

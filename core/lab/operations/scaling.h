@@ -1,5 +1,6 @@
 // The `scaling` scenario: a cluster grows from its voters to twelve members and shrinks again, with faults
-// during each step, while users on all nodes work in several named stores and watch them.
+// during each step, while users on all nodes work in several named stores and watch them. The application
+// adds the other kinds of replicas. When health returns after a step, a member or a zone goes (blow_step.h).
 //
 // Oracles:
 //   "linearizability"  of each store's history, with a last read of everything
@@ -46,6 +47,8 @@ class Scaling {
   rt::Task<Result<>> use(rt::Cx& cx, Visit at, Store& store, Operation::Call call);
   rt::Task<Result<>> watch(rt::Cx& cx, Visit at, Store& store, uint64_t until);
   rt::Task<Result<>> read_for_watch(rt::Cx& cx, Visit at, Store& store, node::Router& router);
+  rt::Task<Result<>> probe(rt::Cx& cx, Visit at);
+  // Survives a blow, and is healthy again.
   bool await_health();
   bool await_spread(size_t voters);
   void check_watch(const Store& store);

@@ -13,7 +13,10 @@ namespace aspen::lab {
 
 class StorePinLoad final : public Load {
  public:
-  StorePinLoad(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {}
+  StorePinLoad(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {
+    // The named store may not have its replica back when the default store has.
+    cluster.expendable = world.random("expendable").below(cluster.size());
+  }
   void visit(Random& random) override;
   void stop() override { stopped_ = true; }
   void finish() override;

@@ -94,7 +94,8 @@ const Part kBlobsPart{.name = "blobs",
                       .add = add_blob,
                       .remove = remove_blob,
                       .audit = audit_blobs,
-                      .check_copies = check_blob_copies};
+                      .check_copies = check_blob_copies,
+                      .needs_three_members = is_coded};
 
 Bytes blob_content(const std::string& name, size_t size) {
   Bytes bytes(size, '\0');

@@ -1,15 +1,13 @@
-// An item is a command of a program's state machine, which every member opens.
+// An item is a command of a program's state machine, which every voter opens.
 #include "core/lab/operations/part.h"
 #include "core/lab/workloads/word_program.h"
 
 namespace aspen::lab::operations {
 namespace {
 
-constexpr raft::GroupId kMachineGroup = 7;
-
 rt::Task<Result<>> run_machine(rt::Cx& cx, Visit at) {
   node::Groups* groups = at.engine->groups();
-  if (groups == nullptr) co_return co_await cx.sleep_until(kNever);
+  if (at.engine->replica() == nullptr) co_return co_await cx.sleep_until(kNever);
   const auto program = std::make_shared<WordProgram>(*at.world, at.random);
   program->start();
   const node::ProgramGroup group{.id = kMachineGroup,
@@ -47,7 +45,7 @@ rt::Task<Result<Items>> audit_machine(rt::Cx& cx, Visit at) {
 
 // The program decides which members open a group, so health cannot wait for a new one. The operator does.
 rt::Task<Result<>> await_machines(rt::Cx&, Visit, Cluster& cluster, Items) {
-  const Result<> everywhere = check_voters(cluster, kMachineGroup, cluster.size());
+  const Result<> everywhere = check_voters(cluster, kMachineGroup, voters_of(cluster));
   co_return everywhere ? everywhere : fail(Code::UNAVAILABLE, "{}", everywhere.error().message);
 }
 
