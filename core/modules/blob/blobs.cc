@@ -122,9 +122,14 @@ class BlobModule final : public Blobs {
     const auto shared = std::make_shared<const Bytes>(std::move(data));
     Applied applied = Applied::NO;
     for (Retries retries(cx);;) {
+      const size_t full = parts_.members.count_full();
       const Result<Entry> entry = co_await upload(cx, shared, options);
       if (entry) co_return co_await complete(cx, *entry, code, options.channel);
       applied = std::max(applied, entry.error().applied);
+      // The failure domains may have led it to the only members that are full.
+      if (lacks_space(entry.error()) && parts_.members.domains().any_shared() &&
+          parts_.members.count_full() > full)
+        continue;
       Result<> again = co_await retries.after(cx, entry.error());
       if (!again) co_return std::unexpected(Error(again.error().code, applied, again.error().message));
     }

@@ -62,7 +62,7 @@ inline constexpr DurationNs kRepairAfter = 30 * kSecond;  // until a failed memb
 // After a start, or a catalog write of unknown outcome: a write that is under way may still list the file.
 inline constexpr DurationNs kUnlistedTime = 30 * kSecond;
 inline constexpr DurationNs kKeeperPeriod = 5 * kSecond;
-inline constexpr DurationNs kRefusalTime = 20 * kSecond;  // until a full member is offered a move again
+inline constexpr DurationNs kRefusalTime = 20 * kSecond;  // for which a full member is passed over
 inline constexpr DurationNs kSweepPeriodPerPage = 30 * kSecond;
 inline constexpr DurationNs kSweepPeriod = 600 * kSecond;  // at most; also the longest back-off
 inline constexpr DurationNs kCollectGrace = 86'400 * kSecond;

@@ -24,6 +24,10 @@ bool is_transient(const Error& error) {
   return error.retryable() || error.code == Code::SHUTDOWN || error.code == Code::CANCELLED;
 }
 
+bool lacks_space(const Error& error) {
+  return error.code == Code::QUOTA_EXCEEDED && error.message.contains("has no space for the blob");
+}
+
 rt::Task<Result<>> Retries::after(rt::Cx& cx, Error last) {
   if (!is_transient(last)) co_return std::unexpected(std::move(last));
   if (!cx.cancelled()) cause_ = "; last: " + last.message;
@@ -59,10 +63,24 @@ std::vector<NodeId> Members::candidates() {
   return nodes;
 }
 
+void Members::note_full(const NodeId& node) {
+  std::erase_if(full_until_, [this](const auto& one) { return !is_full(one.first); });
+  full_until_[node] = context_.executor.now() + kRefusalTime;
+}
+
+bool Members::is_full(const NodeId& node) const {
+  const auto found = full_until_.find(node);
+  return found != full_until_.end() && found->second > context_.executor.now();
+}
+
+size_t Members::count_full() const {
+  return std::ranges::count_if(full_until_, [this](const auto& one) { return is_full(one.first); });
+}
+
 void Members::choose(std::span<NodeId> candidates, const std::set<NodeId>& holders) const {
   const auto best = std::ranges::min_element(candidates, {}, [&](const NodeId& node) {
-    return std::pair(shunned(node),
-                     ASPEN_MUTANT("blob-put-ignores-domains") ? 0 : domains_.neighbours(node, holders));
+    return std::tuple(shunned(node), is_full(node),
+                      ASPEN_MUTANT("blob-put-ignores-domains") ? 0 : domains_.neighbours(node, holders));
   });
   std::rotate(candidates.begin(), best, best + 1);
 }

@@ -19,6 +19,8 @@ inline constexpr Pipe::Limits kPipeLimits{kWindowChunks, kChunkBytes};
 
 // Whether another member, or a later attempt, may succeed.
 bool is_transient(const Error& error);
+// Whether a member is full. A team's quota has the same code.
+bool lacks_space(const Error& error);
 
 // Paces the attempts of a call until its deadline, or for kRetryTime if it has none.
 class Retries {
@@ -50,6 +52,10 @@ class Members {
   rt::Task<Result<>> learn_domains(rt::Cx& cx);
   // As all(), for new copies. With shared domains, a rotation would favour the first member of each.
   std::vector<NodeId> candidates();
+  // A member that had no space for an upload is chosen late for kRefusalTime, even if its domain lacks a
+  // copy.
+  void note_full(const NodeId& node);
+  size_t count_full() const;
   // Moves the best one for a copy beside `holders` to the front. Requires: there is a candidate.
   void choose(std::span<NodeId> candidates, const std::set<NodeId>& holders) const;
 
@@ -79,6 +85,7 @@ class Members {
  private:
   rt::Task<Result<Bytes>> ask_any(rt::Cx& cx, Request request);
   rt::Task<Result<>> fetch_domains(rt::Cx& cx);
+  bool is_full(const NodeId& node) const;
   rt::Task<Result<Bytes>> ask_one(rt::Cx& cx, NodeId node, Request request);
 
   module::Context context_;
@@ -86,6 +93,7 @@ class Members {
   rt::Window asks_;
   rt::Window large_reads_;
   std::map<NodeId, TimeNs> shunned_until_;
+  std::map<NodeId, TimeNs> full_until_;
   std::map<NodeId, TimeNs> probes_due_;
   std::set<NodeId> redialing_;
   size_t rotation_;

@@ -132,6 +132,7 @@ rt::Task<Result<>> Writer::await_holders(rt::Cx& cx, size_t unanswered_max) {
       if (alive) continue;
       last_loss_ = alive.error();
       if (last_loss_.code == Code::CONNECTION_LOST) parts_.members.shun(holder.node);
+      if (lacks_space(last_loss_)) parts_.members.note_full(holder.node);
       holder.pipe.reset();
     }
     std::erase_if(holders_, [](const Holder& holder) { return holder.pipe == nullptr; });
