@@ -16,7 +16,7 @@ constexpr uint32_t kGeneratedClusters = 1000;
 class Placed {
  public:
   Placed(uint32_t seed, bool coded) : random_(seed) {
-    const size_t size = 3 + below(6);
+    const uint8_t size = 3 + below(6);
     const size_t zones = 1 + below(4);
     for (uint8_t i = 0; i < size; ++i) {
       names[NodeId{{i}}] = below(8) == 0 ? "" : std::to_string(below(zones));
