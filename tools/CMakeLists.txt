@@ -70,6 +70,8 @@ if(ASPEN_TESTS)
   aspen_long_test(lifetime_long ${lifetime})
   aspen_long_test(blob_2gib ${CMAKE_COMMAND} -E env BLOB_MIB=2048
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/blob_cli_test.py $<TARGET_FILE:aspen_command>)
+  aspen_long_test(blob_upgrade ${CMAKE_COMMAND} -E env PYTHONPATH=${CMAKE_SOURCE_DIR}/layers/support
+    ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/tests/blob_upgrade_long_test.py $<TARGET_FILE:aspen_command>)
   aspen_long_test(placement_balance ${CMAKE_COMMAND} -E env PLACEMENT_LONG=1
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/placement_cli_test.py $<TARGET_FILE:aspen_command> Balance)
   aspen_long_test(erasure_parity go -C ${CMAKE_SOURCE_DIR}/cross_lang_tests/reedsolomon run . -check parity.txt)
