@@ -432,6 +432,12 @@ rt::Task<Result<>> Group::wait_for_membership(rt::Cx& cx) {
       if (!wanted) wanted = core.commit();
       if (machine_.applied() >= *wanted) co_return Result<>();
     }
+    // It may have been dropped before it received the entry that added it.
+    if (id() != kStoreGroup && core.leader() == raft::kNobody && cx.now() - led_at_ >= kLonelyAfter &&
+        !ASPEN_MUTANT("replicas-learner-waits-for-ever")) {
+      led_at_ = cx.now();
+      announce();
+    }
     if (auto slept = co_await cx.sleep(poll_period(options_, cx.now() - began)); !slept) {
       co_return fail(slept.error().code, "{}, joined but not caught up: entry {} of {} is applied",
                      slept.error().message, machine_.applied(), core.commit());

@@ -70,6 +70,15 @@ void RaftTransport::unreachable(const NodeId& node) {
   if (member != nullptr) driver_->unreachable(member->peer);
 }
 
+// Replicas that a recovery has left out may still be a majority of their own, and elect a leader in a later
+// term.
+static bool is_dropped(raft::GroupId group, const raft::Core& core, raft::PeerId peer) {
+  return group != kStoreGroup && core.config().find(peer) == nullptr &&
+         core.committed_config().find(peer) == nullptr &&
+         std::ranges::count(core.committed_config().removed, peer, &raft::RemovedMember::peer) > 0 &&
+         !ASPEN_MUTANT("replicas-dropped-peer-is-heard");
+}
+
 Result<> RaftTransport::check_sender(const NodeId& node, raft::PeerId peer) {
   if (excludes && excludes(node)) {
     return fail(Code::UNSUPPORTED, "{} is older than the cluster version; upgrade it", node.short_string());
@@ -95,6 +104,7 @@ Result<> RaftTransport::check_sender(const NodeId& node, raft::PeerId peer) {
 }
 
 Result<> RaftTransport::receive(const NodeId& sender, raft::Message message) {
+  if (is_dropped(group_, driver_->core(), message.from)) return {};
   ASPEN_CHECK(check_sender(sender, message.from));
   // One for another peer is for what this node was before it lost its log.
   if (message.to == driver_->core().self()) driver_->step(std::move(message));
@@ -219,6 +229,8 @@ rt::Task<Result<>> RaftTransport::take(rt::Cx& cx, std::shared_ptr<FrameInbox> i
   if (offer.kind != raft::MessageKind::snapshot || !offer.snapshot || offer.to != driver_->core().self()) {
     co_return fail(Code::PROTOCOL, "a snapshot stream begins with an offer for its receiver");
   }
+  if (is_dropped(group_, driver_->core(), offer.from))
+    co_return fail(Code::UNAVAILABLE, "the sender was removed from the group");
   ASPEN_CO_CHECK(check_sender(sender, offer.from));
   auto incoming = driver_->receive_snapshot(offer);
   if (!incoming) co_return std::unexpected(incoming.error());

@@ -1,6 +1,7 @@
 // Each rule of the life cycle of replicas, against each kind. scripts/mutants.txt has a bug for each.
 #include "core/base/log.h"
 #include "core/lab/test_replicas.h"
+#include "core/modules/blob/blobs.h"
 #include "core/store/reserve.h"
 
 namespace aspen::lab {
@@ -47,6 +48,8 @@ TEST_P(ReplicaRules, ALostMajorityIsReportedAndRecoveredFromTheSurvivor) {
   const operations::Items kept = written;
   write(30);
   const uint64_t lost_revision = revision;
+  const auto follower = call(0, &eventlog::EventLogs::open_reader, kName, {.follow = true});
+  if (is("log")) EXPECT_EQ(call(0, &eventlog::EventLogs::next_records, *follower)->size(), written.size());
   stop(1);
   stop(2);
   start(3);
@@ -65,9 +68,29 @@ TEST_P(ReplicaRules, ALostMajorityIsReportedAndRecoveredFromTheSurvivor) {
   EXPECT_EQ(read(), written = kept);
   write(1);
   EXPECT_GE(revision, lost_revision);
+  for (int overtaken = 0; overtaken < 2 && is("log"); ++overtaken, write(50))
+    EXPECT_THAT(text_of(call(0, &eventlog::EventLogs::next_records, *follower)),
+                HasSubstr("has lost record 229"));
   place({0, 3, 4});
   EXPECT_TRUE(settles_on({0, 3, 4})) << problems();
   stop(3);
+  EXPECT_EQ(read(), written);
+}
+
+TEST_P(ReplicaRules, AMajorityThatReturnsAfterTheRecoveryIsIgnored) {
+  const auto at = [this](size_t i) { return cluster.member(i).address(); };
+  world.network().partition({at(1), at(2)}, {at(0), at(3), at(4)});
+  for (const size_t i : {1, 2}) ASSERT_EQ(text_of(remove(i, true)), "done");
+  ASSERT_EQ(text_of(recover()), "done");
+  const raft::Term term = replica_on(3)->driver().core().term();
+  world.network().heal();
+  world.network().partition({at(1), at(2)}, {at(0), at(4)});
+  world.run_for(20 * kSecond);
+  for (const size_t i : {1, 2}) {
+    EXPECT_LT(replica_on(i) != nullptr ? replica_on(i)->driver().core().term() : 0, term);
+    stop(i);
+  }
+  write(1);
   EXPECT_EQ(read(), written);
 }
 
@@ -112,6 +135,19 @@ TEST_P(ReplicaRules, TheCopyThatStaysIsVerified) {
   EXPECT_EQ(read(), written);
 }
 
+// A program's state is in memory, and is not scrubbed.
+using ScrubbedReplicas = ReplicaRules;
+INSTANTIATE_TEST_SUITE_P(Kinds, ScrubbedReplicas, testing::Values("log", "store"));
+
+TEST_P(ScrubbedReplicas, DamageOfTheOnlyCopyIsReportedBeforeAnyRead) {
+  place({1});
+  ASSERT_TRUE(settles_on({1})) << problems();
+  damage(1);
+  world.run_for(90 * kSecond);
+  EXPECT_EQ(health().state, monitor::HealthState::unhealthy);
+  EXPECT_THAT(problems(), testing::AllOf(HasSubstr(title()), HasSubstr("no intact copy")));
+}
+
 TEST_P(ReplicaRules, AReplicaGoesOnlyWhereItFits) {
   Disk& disk = cluster.member(4).disk();
   disk.capacity = 16U << 20;
@@ -131,6 +167,23 @@ TEST_P(ReplicaRules, ALeavingMemberBecomesNoVoter) {
   place({1, 2, 3, 4});
   EXPECT_FALSE(eventually([&] { return voters().contains(4); }, 10 * kSecond));
   EXPECT_NE(replica_on(4), nullptr);
+}
+
+TEST_P(ReplicaRules, ALearnerThatIsDroppedBeforeItHasAnythingHearsOfIt) {
+  const size_t first = *leader();
+  raft::PeerId learner = raft::kNobody;
+  each_step = [&] {
+    const raft::Member* added = replica_on(first)->driver().core().committed_config().find(ids[4]);
+    if (added == nullptr || learner != raft::kNobody) return;
+    learner = added->peer;
+    replica_on(first)->remove(ids[4], [](const auto&) {});
+  };
+  world.network().set_faults(cluster.member(first).address(), cluster.member(4).address(),
+                             {.latency = 100 * kMillisecond});
+  place({1, 2, 3, 4});
+  EXPECT_TRUE(eventually([&] {
+    return learner != raft::kNobody && (replica_on(4) == nullptr || replica_on(4)->peer() != learner);
+  }));
 }
 
 TEST_P(ReplicaRules, TheNumberOfReplicasChanges) {
@@ -168,6 +221,36 @@ TEST_P(ReplicaRules, DamagedFilesStayUntilTheGroupHasDroppedTheReplica) {
   EXPECT_EQ(read(), written);
 }
 
+// Objects that lose no Raft log on disk.
+using OtherCopies = ReplicaRules;
+
+TEST_P(OtherCopies, ALogInMemoryBeginsEmptyWhenItsMajorityIsRemoved) {
+  ASSERT_TRUE(call(0, &eventlog::EventLogs::erase, kName));
+  ASSERT_TRUE(call(0, &eventlog::EventLogs::configure, kName, {.durability = eventlog::Durability::memory}));
+  place({1, 2, 3});
+  ASSERT_TRUE(settles_on({1, 2, 3}));
+  for (const size_t i : {1, 2}) stop(i);
+  for (const size_t i : {1, 2}) ASSERT_EQ(text_of(remove(i)), "done");
+  EXPECT_TRUE(settles_on({0, 3, 4})) << problems();
+}
+
+TEST_P(OtherCopies, AMemberIsReadyOnlyWithItsBlobs) {
+  for (size_t i = 0; i < 40; ++i)
+    ASSERT_TRUE(call(0, &blob::Blobs::put, Bytes(100 + i, 'b'), {.replicas = 5, .pin = "kept"}));
+  ASSERT_TRUE(becomes_healthy());
+  Disk& disk = cluster.member(4).disk();
+  const size_t files = disk.files_in("node/blobs").size();
+  stop(4);
+  ASSERT_TRUE(disk.look()->remove("node/blobs"));
+  disk.crash(DiskCrash::process_kill);
+  disk.set_faults({.slowness = 300});
+  start(4);
+  EXPECT_THAT(text_of(call(4, &monitor::Monitor::ready)), HasSubstr("blob"));
+  for (int tries = 0; tries < 300 && !call(4, &monitor::Monitor::ready); ++tries) world.run_for(kSecond);
+  EXPECT_EQ(disk.files_in("node/blobs").size(), files);
+}
+
+INSTANTIATE_TEST_SUITE_P(Kinds, OtherCopies, testing::Values("log"));
 INSTANTIATE_TEST_SUITE_P(Kinds, ReplicaRules, testing::Values("log", "store", "group"),
                          [](const auto& kind) { return kind.param; });
 

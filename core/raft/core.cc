@@ -7,6 +7,7 @@
 #include "core/base/mutant.h"
 #include "core/raft/limits.h"
 #include "core/raft/quorum.h"
+#include "core/raft/sole_voter.h"
 
 namespace aspen::raft {
 namespace {
@@ -96,7 +97,7 @@ void Core::force_sole_voter(const Member& self, Term term, WallNs wall, TimeNs n
   wake(now);
   become_follower(term, kNobody);
   enter_term(term, options_.self);
-  append_local(EntryKind::config, encode(Config{.members = {self}}), wall);
+  append_local(EntryKind::config, encode(sole_voter_of(config(), self)), wall);
   set_state(Role::candidate, kNobody);
 }
 

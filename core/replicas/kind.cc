@@ -38,7 +38,8 @@ rt::Task<Result<>> Kind::recover(rt::Cx& /*cx*/, node::Groups& groups, Entry ent
 }
 
 std::string Kind::describe_gap(const Entry& /*entry*/, Recovery& outcome) {
-  return fmt::format("writes after {} may be missing", utc_text(outcome.time));
+  return fmt::format("writes after {} may be missing, and numbers that they gave out may be given again",
+                     utc_text(outcome.time));
 }
 
 std::vector<Kind*> kinds_of(const module::ModuleSet& modules) {

@@ -40,6 +40,7 @@ class Mover {
   const module::Context& context_;
   module::Host& node_;
   Entry entry_;
+  std::optional<Error> damage_;
 
  private:
   Step plan() const { return is_moving() ? next_step(leadership()) : Step(); }
@@ -51,7 +52,6 @@ class Mover {
   uint64_t verified_to_ = 0;
   TimeNs verdict_until_ = 0;  // the last verification counts
   uint64_t progress_ = 0;
-  std::optional<Error> damage_;
 };
 
 }  // namespace aspen::replicas

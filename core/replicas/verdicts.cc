@@ -69,6 +69,9 @@ Verdict judge_health(const Object& object) {
       return {Level::lost, "has no replica left"};
     return {Level::lost, "has lost its majority for good, with " + survivors(quorum)};
   }
+  const auto is_damaged = [](const auto& one) { return one.fault != nullptr && one.fault->damaged; };
+  if (can_return && std::ranges::all_of(quorum.voters, is_damaged))
+    return {Level::lost, "has no intact copy: " + describe(quorum.voters[0])};
   const size_t present = quorum.count(object.is_closed() ? Fitness::stopped : Fitness::behind);
   if (const size_t wanted = std::max(object.wanted(), quorum.voters.size()); present < wanted) {
     const Quorum::Voter* failed = first_failed(quorum);

@@ -19,7 +19,7 @@ struct Object {
   Entry entry;
   Quorum quorum;
   bool movable = true;     // its leader drops a member that is being removed
-  bool on_members = true;  // otherwise only clients hold it, and no operation on members waits for it
+  bool on_members = true;  // otherwise it is only reported, and no operation on members waits for it
 
   // The replicas that it should have, with these members.
   size_t wanted() const;

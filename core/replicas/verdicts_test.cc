@@ -53,6 +53,7 @@ TEST(Verdicts, AnObjectIsLostOnlyWhenNoMajorityCanReturn) {
                             {"rdd", unavailable, lacking},
                             {"rwx", lost, lost},
                             {"rx", lost, lost},
+                            {"d-", lost, lost},
                             {"w-", lost, lost},
                             {"x-", lost, lost}});
 }

@@ -47,6 +47,12 @@ std::set<NodeId> nodes_of(const raft::Config& config) {
   return nodes;
 }
 
+uint64_t received_bytes(const Hosting& hosting) {
+  uint64_t bytes = 0;
+  for (const module::Custodian* custodian : custodians(hosting)) bytes += custodian->received_bytes();
+  return bytes;
+}
+
 module::Shortfalls health_of(const Survey& survey) {
   module::Shortfalls all = merge_inspections(survey.inspections, false);
   // Older members hide their parts, and report on their logs themselves.
@@ -80,8 +86,8 @@ rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& call
   for (module::Custodian* custodian : custodians(hosting_)) {
     ASPEN_CO_TRY(module::Shortfalls found, co_await custodian->inspect(cx, departure, until));
     std::ranges::move(found, std::back_inserter(holdings.shortfalls));
-    holdings.received_bytes += custodian->received_bytes();
   }
+  holdings.received_bytes = received_bytes(hosting_);
   holdings.parts = replicas::parts_of(hosting_.groups());
   if (asker_.version_of(caller.node) >= kVersionWithFaults) holdings.faults = own_faults();
   co_return holdings;
@@ -190,6 +196,20 @@ rt::Task<Result<>> Inspector::check_caught_up(rt::Cx& cx, DurationNs patience) {
   };
   std::vector<std::string> waits =
       sentences_of(survey.findings(judge), "this member has not caught up with", 1);
+  // The copies that a replaced member had are made anywhere. Those that cannot be made must not keep it
+  // unready.
+  module::Shortfalls others = merge_inspections(survey.inspections, false);
+  uint64_t lacking = 0;
+  for (module::Shortfall& one : others) {
+    one.lost = {};
+    lacking += one.unchecked ? UINT32_MAX : one.lacking.count;
+  }
+  const uint64_t received = received_bytes(hosting_);
+  if (std::exchange(received_bytes_, received) < received || lacking < lacking_min_)
+    stalls_at_ = cx.after(kStallTime);
+  lacking_min_ = std::min(lacking_min_, lacking);
+  if (survey.census->complete() && cx.now() < stalls_at_)
+    std::ranges::move(sentences_of(others, "lack copies", 1), std::back_inserter(waits));
   if (!survey.census->answers.contains(context_.identity.id()))
     waits = {"this member's replicas were not checked in time"};
   caught_up_ = waits.empty() && survey.census->complete();
@@ -250,6 +270,7 @@ rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& call
     report.immovable = "the member does not answer";
   }
   std::set<NodeId> going;
+  for (const raft::RemovedMember& one : members.removed) going.insert(one.node);  // a named group may keep it
   for (const raft::Member& one : members.members) {
     if (one.node == request.node ||
         (hosting_.groups().is_leaving(one.node) && !census.answers.contains(one.node)))

@@ -49,7 +49,11 @@ class Inspector {
   Asker& asker_;
   module::Shortfalls last_;
   std::optional<TimeNs> checked_at_;
+  // Of check_caught_up().
   bool caught_up_ = false;
+  uint64_t lacking_min_ = UINT64_MAX;
+  uint64_t received_bytes_ = 0;
+  TimeNs stalls_at_ = 0;
 };
 
 }  // namespace aspen::copies

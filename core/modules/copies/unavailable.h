@@ -8,7 +8,7 @@ namespace aspen::copies {
 
 // Before "store" or "log": it takes no writes, because too few of its replicas run.
 inline constexpr std::string_view kUnavailable = "unavailable ";
-// A program's Raft group in which no member takes part.
+// A group by name that is only reported: no member holds it, or it has no quorum.
 inline constexpr std::string_view kClientGroup = "clients' group";
 
 inline std::string plain_kind(const std::string& kind) {

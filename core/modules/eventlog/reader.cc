@@ -6,6 +6,8 @@ namespace {
 // Between looks for a log that does not exist yet.
 constexpr DurationNs kMissingPauseMin = 10 * kMillisecond;
 constexpr DurationNs kMissingPauseMax = 200 * kMillisecond;
+// A log takes longer than this to lose its majority and to serve again.
+constexpr DurationNs kUnbrokenTime = kSecond;
 
 }  // namespace
 
@@ -27,6 +29,18 @@ rt::Task<Result<>> Reader::open(rt::Cx& cx) {
   co_return Result<>();
 }
 
+rt::Task<Result<>> Reader::check_last(rt::Cx& cx) {
+  const Read last{.id = read_.id, .offset = read_.offset - 1, .count_max = 1};
+  const Result<Events> found = expect<Events>(co_await router_.call(cx, name_, last));
+  if (!found) co_return found.error().code == Code::COMPACTED ? Result<>() : std::unexpected(found.error());
+  if (found->offset != last.offset || (!found->events.empty() && found->events[0].time == last_time_))
+    co_return Result<>();
+  co_return fail(Code::CORRUPT,
+                 "{} has lost record {}, which this reader had read, and uses its offset again; read again "
+                 "from an earlier offset or time",
+                 title(name_), last.offset);
+}
+
 rt::Task<Result<bool>> Reader::fetch(rt::Cx& cx) {
   Result<Events> reply = expect<Events>(co_await router_.call(cx, name_, read_));
   const Code code = reply ? Code::OK : reply.error().code;
@@ -42,6 +56,13 @@ rt::Task<Result<bool>> Reader::fetch(rt::Cx& cx) {
     co_return false;
   }
   if (!reply) co_return forward_error(std::move(reply));
+  const bool doubtful =
+      reply->events.empty() ? reply->end < read_.offset : cx.now() - last_read_at_ > kUnbrokenTime;
+  if (follow_ && last_time_ != 0 && doubtful) ASPEN_CO_CHECK(co_await check_last(cx));
+  if (!reply->events.empty()) {
+    last_time_ = reply->events.back().time;
+    last_read_at_ = cx.now();
+  }
   // An end that is not reached was taken back by a power cut (Durability::interval).
   if (!follow_ && (!end_ || reply->events.empty())) end_ = std::min(reply->end, end_.value_or(reply->end));
   if (read_.from == From::cursor) origins_.note(name_, read_.cursor, reply->id);

@@ -30,6 +30,8 @@ class Reader {
         wanted_id_(wanted_id) {}
   // Returns whether the log exists.
   rt::Task<Result<bool>> fetch(rt::Cx& cx);
+  // Errors: CORRUPT if a recovery or a power cut has taken back the last record that it read.
+  rt::Task<Result<>> check_last(rt::Cx& cx);
 
   Router& router_;
   CursorOrigins& origins_;
@@ -39,6 +41,8 @@ class Reader {
   // 0: any. The first request does not carry it, because only one without an id confirms the leader.
   uint64_t wanted_id_;
   std::optional<uint64_t> end_;  // without `follow`, once it is known
+  WallNs last_time_ = 0;         // of the record before the next one; 0: it has read none
+  TimeNs last_read_at_ = 0;
   std::vector<Record> fetched_;
 };
 

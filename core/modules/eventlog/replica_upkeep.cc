@@ -17,7 +17,9 @@ rt::Task<Result<>> Replica::await_work(rt::Cx& cx) {
 
 rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
   if (is_sealed()) co_return co_await host_.erase(cx, name(), id());
-  if (durability() == Durability::memory && group()->driver().core().config().members.empty()) {
+  const std::vector<raft::Member>& members = group()->driver().core().config().members;
+  const auto is_gone = [this](const raft::Member& one) { return node_.roster().find(one.node) == nullptr; };
+  if (!entry_.durable && (members.empty() || (lacks_leader() && std::ranges::any_of(members, is_gone)))) {
     const replicas::Entry entry = entry_;
     ASPEN_CO_TRY(const bool lost, co_await is_lost(cx));
     co_return lost ? co_await host_.take_over(cx, entry) : Result<>();
@@ -131,7 +133,8 @@ rt::Task<Result<uint64_t>> Replica::verify(rt::Cx& cx, uint64_t from) {
   co_return next;
 }
 
-// Whether so many replicas of a log in memory have restarted that the others can never elect a leader.
+// Whether so many replicas of a log in memory have restarted or were removed that the others can never elect
+// a leader.
 rt::Task<Result<bool>> Replica::is_lost(rt::Cx& cx) {
   const Entry entry = log_;
   const auto was_removed = [this](const NodeId& node) {

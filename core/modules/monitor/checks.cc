@@ -353,7 +353,7 @@ std::vector<std::string> problems_of_clients(const Survey& survey) {
   std::vector<std::string> lines;
   if (!survey.copies || !*survey.copies) return lines;
   for (const module::Shortfall& one : **survey.copies) {
-    if (one.kind == copies::kClientGroup) lines = module::describe(one.kind, one.lacking, "lack copies");
+    if (one.kind == copies::kClientGroup) lines = module::describe("named group", one.lacking, "lack copies");
   }
   for (std::string& line : lines) line = printable_message(line);
   return lines;

@@ -42,6 +42,11 @@ class MonitorDriver final : public Monitor {
     }
     co_return Result<>();
   }
+  // Health must not pass with a member that is about to be gone.
+  rt::Task<Result<>> prepare_stop(rt::Cx& /*cx*/) override {
+    stopped_ = true;
+    co_return Result<>();
+  }
   rt::Task<Result<>> stop(rt::Cx& /*cx*/) override {
     stopped_ = true;
     responder_.stop();

@@ -66,7 +66,7 @@ class NamedGroupsModule final : public NamedGroups {
   }
 
  private:
-  Holder::Ground ground() { return {context_, node_.platform(), mesh_, endpoint_, calls_}; }
+  Holder::Ground ground() { return {context_, node_.platform(), mesh_, endpoint_, calls_, node_}; }
   std::vector<Holder*> all() const;
   Result<> check(const std::string& name, const Bytes& key) const;
   Result<std::unique_ptr<journal::Directory>> open_folder(const std::string& suffix = "");

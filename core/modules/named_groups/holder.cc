@@ -119,6 +119,23 @@ bool Holder::makes_room(const NodeId& node) {
          (peer == nullptr || !peer->live());
 }
 
+// Only members know of removals, and the leader may be a client. A removed node that still runs stays.
+rt::Task<Result<>> Holder::drop_removed(rt::Cx& cx) {
+  const raft::Config& roster = ground_.node.roster();
+  for (const raft::RemovedMember& one : roster.removed) {
+    const mesh::Peer* peer = ground_.mesh.peer(one.node);
+    if (groups_.find(number_)->driver().core().config().find(one.node) == nullptr ||
+        roster.find(one.node) != nullptr || (peer != nullptr && peer->live()))
+      continue;
+    const node::Request request{.kind = node::RequestKind::remove_member,
+                                .body = encode(node::MemberRequest{number_, one.node})};
+    ASPEN_CO_CHECK(co_await rt::timeout(
+        cx, kDialPeriod, [&](rt::Cx& task) { return groups_.change(task, number_, request); }));
+    break;
+  }
+  co_return Result<>();
+}
+
 rt::Task<Result<>> Holder::keep(rt::Cx& cx, rt::Lane& lane) {
   rt::Region region(cx);
   region.spawn("named group", [this](rt::Cx& task) {
@@ -135,6 +152,7 @@ rt::Task<Result<>> Holder::keep(rt::Cx& cx, rt::Lane& lane) {
     for (const raft::Member& member : group->driver().core().config().members) {
       if (ground_.context.peers.find(member.node) == nullptr) (void)ground_.context.peers.dial(member.node);
     }
+    if (ground_.node.is_member()) (void)co_await drop_removed(cx);
   }
   co_await region.close();
   co_return cx.checkpoint();

@@ -7,6 +7,7 @@
 
 #include "core/group/groups.h"
 #include "core/group/member_access.h"
+#include "core/module/wiring.h"
 #include "core/modules/mesh/mesh.h"
 #include "core/modules/named_groups/group_key.h"
 #include "core/modules/named_groups/protocol.h"
@@ -22,6 +23,7 @@ class Holder final : private node::MemberAccess {
     mesh::Mesh& mesh;
     net::Endpoint* endpoint;
     rt::Semaphore& calls;
+    module::Host& node;
   };
   Holder(const Ground& ground, std::string name, const GroupKey& key, std::unique_ptr<node::LogHost> logs,
          std::string address);
@@ -47,6 +49,7 @@ class Holder final : private node::MemberAccess {
   rt::Task<node::Response> ask(rt::Cx& cx, NodeId node, node::Request request, bool* reached) override;
   Result<net::Stream*> open_link(net::Connection& connection, uint64_t subprotocol);
   bool makes_room(const NodeId& node);
+  rt::Task<Result<>> drop_removed(rt::Cx& cx);
   const NodeId& self() const { return ground_.context.identity.id(); }
 
   const Ground ground_;

@@ -61,7 +61,10 @@ rt::Task<Result<std::vector<replicas::Object>>> Kind::objects(rt::Cx& cx,
     if (!on_members) config = replicas::quorum_of(polled, entry).config;
     const auto census = census_among(polled, config, entry.group);
     if (census->answers.empty() || !census->outdated.empty()) continue;
-    all.push_back({census, entry, replicas::quorum_of(*census, entry, &targets), false, on_members});
+    const replicas::Quorum quorum = replicas::quorum_of(*census, entry, &targets);
+    // Without a quorum, no restart can stop it, and no operator can repair it.
+    all.push_back(
+        {census, entry, quorum, false, on_members && quorum.has_majority(replicas::Fitness::behind)});
   }
   co_return all;
 }

@@ -83,9 +83,25 @@ TEST_F(NamedGroupTest, HealthNamesOneThatLacksAReplicaAndWaitsOnlyIfAMemberHolds
   for (TestNode* one : {&first, &second, &third}) ASSERT_TRUE(open_group(*one, true));
   EXPECT_TRUE(reports(HealthState::healthy, {}));
   third.close();
-  EXPECT_TRUE(reports(HealthState::healthy, {"clients' group team/notes has 2 of 3 replicas"}));
+  EXPECT_TRUE(reports(HealthState::healthy, {"named group team/notes has 2 of 3 replicas"}));
   ASSERT_TRUE(open_group(member_, false));
   EXPECT_TRUE(reports(HealthState::degraded, {"named group team/notes has 3 of 4 replicas"}));
+  second.close();
+  EXPECT_TRUE(reports(HealthState::healthy, {"named group team/notes has 2 of 4 replicas, and no quorum"}));
+}
+
+TEST_F(NamedGroupTest, ARemovedMemberIsDroppedOnceItHasStopped) {
+  TestNode leader = client("first"), other = open(options(Mode::join, "other", member_.ticket({}).value()));
+  for (TestNode* one : {&leader, &member_, &other}) ASSERT_TRUE(open_group(*one, true));
+  ASSERT_TRUE(wait_for<bool>([&](auto done) {
+    member_.node->remove_member(kStoreGroup, *NodeId::parse(other.facts.id), 3 * kCallTimeout,
+                                std::move(done));
+  }));
+  other.close();
+  const auto count = [](named_groups::NamedGroups& groups, rt::Cx&) -> rt::Task<Result<size_t>> {
+    co_return groups.groups_of(kNumber)->status(kNumber)->config.members.size();
+  };
+  EXPECT_TRUE(eventually([&] { return leader.with<named_groups::NamedGroups, size_t>(count) == 2U; }));
 }
 
 TEST_F(NamedGroupTest, AWrongKeyAndOtherBadInputAreRefused) {

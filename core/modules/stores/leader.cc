@@ -19,6 +19,7 @@ kv::RangeRequest area_range(module::Area area) {
 }  // namespace
 
 rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
+  if (cx.now() >= scrub_after_) ASPEN_CO_CHECK(co_await scrub(cx));
   if (!leads()) {
     revocations_ = 0;
     co_return Result<>();

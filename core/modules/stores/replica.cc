@@ -5,6 +5,7 @@
 #include "core/module/roles.h"
 #include "core/module/series.h"
 #include "core/modules/stores/host.h"
+#include "core/raft/sole_voter.h"
 
 namespace aspen::stores {
 namespace {
@@ -34,12 +35,10 @@ Result<> begin_empty(kv::StateMachine& machine, const Entry& entry, raft::Config
 
 // As in a restore, the revision leaps. Otherwise the lost writes' revisions, lease ids and fencing tokens
 // would be given out again, and a watch would pass over the new ones.
-Result<> begin_alone(kv::StateMachine& machine, const raft::Durable& log, const raft::Member& self,
-                     raft::Term term) {
+Result<> begin_alone(kv::StateMachine& machine, const raft::Durable& log, const raft::SnapshotMeta& alone) {
   ASPEN_TRY(const auto whole, node::replay(machine.store().snapshot(), machine.extension(), log.entries));
   const uint64_t leap = ASPEN_MUTANT("store-recovery-repeats-revisions") ? 1 : kStoreRestoreLeap;
-  return begin_from(machine, *whole,
-                    {whole->applied() + leap, term, {.members = {self}}, whole->last_time()});
+  return begin_from(machine, *whole, {whole->applied() + leap, alone.term, alone.config, whole->last_time()});
 }
 
 }  // namespace
@@ -53,7 +52,9 @@ void Replica::on_update() {
 }
 
 void Replica::restart_alone(raft::Term term) {
-  alone_in_ = term;
+  const raft::Member self{open_group()->peer(), context_.identity.id(), node_.address(),
+                          raft::MemberRole::voter};
+  alone_ = {.term = term, .config = raft::sole_voter_of(open_group()->driver().core().config(), self)};
   reopen();
 }
 
@@ -73,8 +74,7 @@ rt::Task<Result<>> Replica::open(rt::Cx& cx, node::GroupSpec spec) {
   const raft::PeerId incarnation = node.incarnation();
   const bool founds =
       (ASPEN_MUTANT("store-founded-again") ? founders : entry_.founders).find(incarnation) != nullptr;
-  const raft::Term alone_in = std::exchange(alone_in_, 0);
-  raft::Member self{raft::kNobody, context_.identity.id(), node.address(), raft::MemberRole::voter};
+  const std::optional<raft::SnapshotMeta> alone = std::exchange(alone_, {});
   spec.log_entries_max = node.options().log_entries_max;
   spec.log_bytes_max = kStoreLogBytesMax;
   spec.first_peer = [=] { return founds ? incarnation : raft::kNobody; };
@@ -83,11 +83,9 @@ rt::Task<Result<>> Replica::open(rt::Cx& cx, node::GroupSpec spec) {
     ASPEN_TRY(auto rows, node.home()->open_store(first.id, host_.cache_bytes()));
     ASPEN_TRY(auto machine, kv::StateMachine::open(std::move(rows), &node.modules().schema().extension()));
     if (anew && !founds && machine->applied() > 0) return fail(Code::CORRUPT, "it has lost its journal");
-    if (alone_in != 0) {
-      raft::LogJournal& logs = node.logs()->writer().logs();
-      ASPEN_TRY(const raft::Durable log, logs.load(first.group()));
-      self.peer = *logs.peer(first.group());
-      ASPEN_CHECK(begin_alone(*machine, log, self, alone_in));
+    if (alone) {
+      ASPEN_TRY(const raft::Durable log, node.logs()->writer().logs().load(first.group()));
+      ASPEN_CHECK(begin_alone(*machine, log, *alone));
     }
     // A founder has a state if it was restored from a backup, or interrupted here.
     if (anew && founds && machine->applied() == 0) ASPEN_CHECK(begin_empty(*machine, first, founders));
@@ -156,6 +154,17 @@ rt::Task<Result<>> Replica::release(rt::Cx& cx) {
 rt::Task<Result<uint64_t>> Replica::verify(rt::Cx& cx, uint64_t from) {
   const store::Store& rows = state_->machine().store();
   co_return co_await host_.lanes().background->run(cx, [&rows, from] { return rows.verify(from); });
+}
+
+rt::Task<Result<>> Replica::scrub(rt::Cx& cx) {
+  const TimeNs began = cx.now();
+  const Result<uint64_t> next = co_await verify(cx, scrubbed_to_);
+  if (!next && next.error().code == Code::CORRUPT) damage_ = next.error();
+  scrubbed_to_ = next.value_or(0);
+  const DurationNs took = std::min(cx.now() - began, kSecond);  // it may have waited for the thread
+  scrub_after_ =
+      cx.after((took * kScrubShare * std::ssize(host_.by_group())) + (scrubbed_to_ == 0 ? kScrubPause : 0));
+  co_return cx.checkpoint();
 }
 
 rt::Task<Result<>> Replica::forbid_founding(rt::Cx& cx) {

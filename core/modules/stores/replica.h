@@ -27,7 +27,7 @@ class Replica final : public replicas::Replica {
   uint64_t stored_bytes() override { return state_->machine().store().stored_bytes(); }
   uint64_t received_bytes() override { return state_ != nullptr ? state_->machine().received_bytes() : 0; }
   void report(module::Counters& counters) override;
-  // Opens it again as the only voter, in that term, with all that its log has.
+  // Opens it again as the only voter, in that term, with all that its log has. Requires: its group is open.
   void restart_alone(raft::Term term);
   // As stores::end_holds, in the background. The next sweep finds what it leaves.
   void end_holds(std::vector<BlobPin> holds, uint64_t revision);
@@ -44,6 +44,7 @@ class Replica final : public replicas::Replica {
   rt::Task<Result<>> close(rt::Cx& cx) override;
   rt::Task<Result<>> forbid_founding(rt::Cx& cx) override;
   rt::Task<Result<uint64_t>> verify(rt::Cx& cx, uint64_t from) override;
+  rt::Task<Result<>> scrub(rt::Cx& cx);
   void on_update() override;
   rt::Task<Result<>> open(rt::Cx& cx, node::GroupSpec spec);
   rt::Task<Result<>> release(rt::Cx& cx);
@@ -58,7 +59,9 @@ class Replica final : public replicas::Replica {
 
   Host& host_;
   Entry store_;
-  raft::Term alone_in_ = 0;  // for the next opening
+  uint64_t scrubbed_to_ = 0;
+  TimeNs scrub_after_ = 0;
+  std::optional<raft::SnapshotMeta> alone_;  // for the next opening
 
   // Of one opening.
   bool serving_ = false;
