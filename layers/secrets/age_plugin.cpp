@@ -3,7 +3,6 @@
 // A recipient and its identity hold the same public facts, as lines: the prefix, VAULT/KEY and the vault's
 // fingerprint. A file has the stanza `aspen TAG`, whose body is the transit ciphertext.
 #include <iostream>
-#include <set>
 #include <sstream>
 
 #include "layers/secrets/bech32.hpp"
@@ -112,48 +111,85 @@ struct AgeKey {
   string store;  // empty: that of ASPEN_STORE
 };
 
-std::vector<AgeKey> keys_among(const std::vector<Stanza>& stanzas) {
-  std::vector<AgeKey> keys;
-  for (const Stanza& each : stanzas) {
-    if ((each.words[0] == "add-recipient" || each.words[0] == "add-identity") && each.words.size() == 2)
-      keys.push_back(AgeKey::parse(each.words[1]));
-  }
-  return keys;
+void report(AgePipe& pipe, const string& command, const aspen::Error& error) {
+  const string hint =
+      string_view(error.what()) == "cannot connect" ? "; export a valid ticket as ASPEN_TICKET" : "";
+  pipe.tell(command, layers::safe_message(error.what() + hint));
 }
 
-void wrap_file_keys(const Shell& shell, AgePipe& pipe, const std::vector<Stanza>& stanzas) {
-  const std::vector<AgeKey> keys = keys_among(stanzas);
-  size_t file = 0;
-  for (const Stanza& each : stanzas) {
-    if (each.words[0] != "wrap-file-key") continue;
-    for (const AgeKey& key : keys) {
-      const Json reply = key.call(shell, "encrypt", {{"plaintext", layers::to_base64(each.body)}});
-      pipe.tell("recipient-stanza " + std::to_string(file) + " aspen " + key.tag(),
-                reply.at("ciphertext").get<string>());
+// Visits the recipients and identities. Reports the first that is invalid or fails, and then returns false.
+bool for_each_key(AgePipe& pipe, const std::vector<Stanza>& stanzas,
+                  const std::function<void(const AgeKey&)>& visit) {
+  std::map<string, size_t> counts;
+  for (const auto& [words, body] : stanzas) {
+    if (words[0] != "add-recipient" && words[0] != "add-identity") continue;
+    const string kind = words[0].substr(words[0].find('-') + 1);
+    const size_t index = counts[kind]++;
+    try {
+      visit(AgeKey::parse(words.size() == 2 ? words[1] : ""));
+    } catch (const aspen::Error& error) {
+      report(pipe, "error " + kind + ' ' + std::to_string(index), error);
+      return false;
     }
-    ++file;
   }
+  return true;
 }
 
-// One key may fail where another works, so an error is reported only if no file was opened.
-void unwrap_file_keys(const Shell& shell, AgePipe& pipe, const std::vector<Stanza>& stanzas) {
-  std::set<string> opened;
-  std::optional<aspen::Error> failure;
-  for (const AgeKey& key : keys_among(stanzas)) {
-    for (const auto& [words, body] : stanzas) {
-      if (words.size() != 4 || words[0] != "recipient-stanza" || words[2] != "aspen" ||
-          words[3] != key.tag() || opened.contains(words[1]))
-        continue;
+// No stanza may be sent unless all recipients have succeeded.
+void wrap_file_keys(const Shell& shell, AgePipe& pipe, const std::vector<Stanza>& stanzas) {
+  std::vector<std::pair<string, string>> wrapped;
+  const auto wrap = [&](const AgeKey& key) {
+    size_t file = 0;
+    for (const Stanza& each : stanzas) {
+      if (each.words[0] != "wrap-file-key") continue;
+      const Json reply = key.call(shell, "encrypt", {{"plaintext", layers::to_base64(each.body)}});
+      wrapped.emplace_back("recipient-stanza " + std::to_string(file++) + " aspen " + key.tag(),
+                           reply.at("ciphertext").get<string>());
+    }
+  };
+  if (!for_each_key(pipe, stanzas, wrap)) return;
+  for (const auto& [head, body] : wrapped) pipe.tell(head, body);
+}
+
+// After an error, age does not try its other identities. So only a missing right is one, and any other
+// failure is a message. sops shows errors, but not messages.
+void unwrap_file_key(const Shell& shell, AgePipe& pipe, const std::vector<AgeKey>& keys, const string& file,
+                     const std::vector<Stanza>& header) {
+  for (size_t i = 0; i < header.size(); ++i) {
+    const auto& [words, body] = header[i];
+    if (words[0] == "aspen" && (words.size() != 2 || !body.starts_with("aspen:v")))
+      return pipe.tell("error stanza " + file + ' ' + std::to_string(i),
+                       "the file's aspen stanza is malformed");
+  }
+  std::optional<std::pair<size_t, aspen::Error>> denied;
+  for (const AgeKey& key : keys) {
+    for (size_t i = 0; i < header.size(); ++i) {
+      const auto& [words, body] = header[i];
+      if (words[0] != "aspen" || words[1] != key.tag()) continue;
       try {
-        pipe.tell("file-key " + words[1],
-                  stored_bytes(key.call(shell, "decrypt", {{"ciphertext", body}}).at("plaintext")));
-        opened.insert(words[1]);
+        return pipe.tell("file-key " + file,
+                         stored_bytes(key.call(shell, "decrypt", {{"ciphertext", body}}).at("plaintext")));
       } catch (const aspen::Error& error) {
-        failure = error;
+        if (error.code == Code::kPermissionDenied) {
+          denied.emplace(i, error);
+        } else {
+          report(pipe, "msg", error);
+        }
       }
     }
   }
-  if (failure && opened.empty()) throw *failure;
+  if (denied) report(pipe, "error stanza " + file + ' ' + std::to_string(denied->first), denied->second);
+}
+
+void unwrap_file_keys(const Shell& shell, AgePipe& pipe, const std::vector<Stanza>& stanzas) {
+  std::vector<AgeKey> keys;
+  if (!for_each_key(pipe, stanzas, [&](const AgeKey& key) { keys.push_back(key); })) return;
+  std::map<string, std::vector<Stanza>> headers;
+  for (const auto& [words, body] : stanzas) {
+    if (words[0] == "recipient-stanza" && words.size() > 2)
+      headers[words[1]].push_back({aspen::Strings(words.begin() + 2, words.end()), body});
+  }
+  for (const auto& [file, header] : headers) unwrap_file_key(shell, pipe, keys, file, header);
 }
 
 void run_age_plugin(Shell& shell) {
@@ -163,13 +199,7 @@ void run_age_plugin(Shell& shell) {
         "age runs this program; `aspen secret age-identity VAULT/KEY` makes an identity for it");
   AgePipe pipe;
   const std::vector<Stanza> stanzas = pipe.read_phase();
-  try {
-    (machine == "recipient-v1" ? wrap_file_keys : unwrap_file_keys)(shell, pipe, stanzas);
-  } catch (const aspen::Error& error) {
-    const string hint =
-        string_view(error.what()) == "cannot connect" ? "; export a valid ticket as ASPEN_TICKET" : "";
-    pipe.tell("error internal", layers::safe_message(error.what() + hint));
-  }
+  (machine == "recipient-v1" ? wrap_file_keys : unwrap_file_keys)(shell, pipe, stanzas);
   AgePipe::write("done", "");
 }
 

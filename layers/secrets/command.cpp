@@ -1,6 +1,7 @@
 #include "layers/secrets/command.hpp"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -20,6 +21,19 @@ constexpr const char* kExamples = R"(Examples:
   aspen secret put prod/db/password
   aspen secret exec --env PGPASSWORD=prod/db/password -- psql)";
 
+// Reads the rest of a paste, which the shell would otherwise run. True if it has more than line ends.
+bool drain_paste(termios settings) {
+  constexpr int kPauseMs = 300;
+  settings.c_lflag &= ~tcflag_t{ICANON};  // the last line may have no end
+  settings.c_cc[VMIN] = 1;
+  tcsetattr(STDIN_FILENO, TCSANOW, &settings);
+  bool more = false;
+  pollfd input{STDIN_FILENO, POLLIN, 0};
+  for (cc_t c = 0; poll(&input, 1, kPauseMs) > 0 && read(STDIN_FILENO, &c, 1) == 1;)
+    more |= c != '\n' && c != '\r' && c != '\0' && c != settings.c_cc[VEOF];
+  return more;
+}
+
 // One line from the terminal, without its echo.
 string ask_for_value() {
   static termios before;
@@ -33,12 +47,13 @@ string ask_for_value() {
   tcsetattr(STDIN_FILENO, TCSAFLUSH, &quiet);
   std::cerr << "value (one line, not shown): ";
   string line;
-  const bool entered = static_cast<bool>(std::getline(std::cin, line));
-  // Discards the rest of a paste, which the shell would otherwise run.
+  char last = 0;
+  while (read(STDIN_FILENO, &last, 1) == 1 && last != '\n') line += last;
+  const bool entered = last == '\n' || !line.empty(), more = drain_paste(quiet);
   tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
   std::signal(SIGINT, handler);
   if (!entered) throw aspen::UsageError("no value was entered");
-  if (line.size() >= 4095 || line.starts_with("-----BEGIN"))
+  if (more || line.size() >= 4095 || line.starts_with("-----BEGIN"))
     throw aspen::UsageError("give a long value, or one of several lines, as @FILE or through a pipe");
   return line;
 }

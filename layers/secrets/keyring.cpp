@@ -3,6 +3,7 @@
 #include <sstream>
 
 #include "layers/secrets/bech32.hpp"
+#include "layers/support/basics.hpp"
 
 namespace secrets {
 namespace {
@@ -46,6 +47,7 @@ string HolderKey::text() const {
 VaultRow::VaultRow(const Place& place, const std::optional<aspen::Entry>& entry) {
   if (!entry) fail(Code::kNotFound, place.title() + " does not exist; create it with `aspen secret init`");
   revision_ = entry->mod_revision;
+  create_revision_ = entry->create_revision;
   try {
     const Json document = layers::parse_json(entry->value);
     body_ = document.at("vault");
@@ -75,7 +77,7 @@ Keyring::Keyring(const Place& place) : vault_(place.name) {
 }
 
 Keyring::Keyring(const Place& place, const VaultRow& row, const HolderKey& key)
-    : vault_(place.name), epochs_(row.body_.at("epochs")) {
+    : vault_(place.name), create_revision_(row.create_revision_), epochs_(row.body_.at("epochs")) {
   if (!row.follows(key.fingerprint)) {
     fail(Code::kPermissionDenied,
          "the key does not belong to " + place.title() +
@@ -105,6 +107,20 @@ KeyPair Keyring::exchange_keys(uint32_t epoch) const {
   return exchange_pair(derive(roots_.at(epoch - 1), "exchange"));
 }
 
+string Keyring::successor_of(string_view material, uint32_t epoch) const {
+  return derive(derive(roots_.at(epoch - 1), "transit"), material);
+}
+
+uint64_t Keyring::version_floor(uint32_t epoch) const {
+  return epochs_.at(epoch - 1).value("version_floor", uint64_t{0});
+}
+
+uint64_t Keyring::version_floor_at(uint64_t revision) const {
+  // A restore raises the revision of a named store by 2^36, and that of the default store by 2^40.
+  constexpr uint64_t kRestoreGap = uint64_t{1} << 36U;
+  return revision < create_revision_ + kRestoreGap ? 0 : static_cast<uint64_t>(layers::unix_ms());
+}
+
 string Keyring::seal_row(string_view key, string_view plaintext) const {
   return number_bytes(epoch(), kEpochBytes) + seal(derive(roots_.back(), "rows"), plaintext, key);
 }
@@ -130,12 +146,13 @@ void Keyring::remove_holder(const string& name) {
   if (holders_.empty()) fail(Code::kInvalidArgument, "`" + name + "` is the last holder; add another first");
 }
 
-void Keyring::rotate() {
+void Keyring::rotate(uint64_t version_floor) {
   if (roots_.size() == kEpochsMax) fail(Code::kLimitExceeded, "a vault has at most 1,000 epochs");
   const string root = random_bytes(kKeyBytes), key = signing_keys(root).public_key;
   Json epoch{{"key", layers::to_base64(key)}};
   if (!roots_.empty())
     epoch["link"] = layers::to_base64(sign_with(signing_keys(roots_.back()).secret_key, kNextEpoch + key));
+  if (version_floor != 0) epoch["version_floor"] = version_floor;
   epochs_.push_back(std::move(epoch));
   roots_.push_back(root);
 }

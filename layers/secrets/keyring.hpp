@@ -42,6 +42,7 @@ class VaultRow {
   Json body_;
   aspen::Strings fingerprints_;
   uint64_t revision_ = 0;
+  uint64_t create_revision_ = 0;
 };
 
 class Keyring {
@@ -55,6 +56,12 @@ class Keyring {
   string fingerprint() const;
   // Requires: 1 <= epoch <= this->epoch().
   KeyPair exchange_keys(uint32_t epoch) const;
+  // What a transit key's material becomes in that epoch, and the lowest number of that version.
+  string successor_of(string_view material, uint32_t epoch) const;
+  uint64_t version_floor(uint32_t epoch) const;
+  // The lowest number for a version that is made at this revision. A restored vault cannot know which numbers
+  // were used after its backup, so it takes them from the clock. 0 if the vault was never restored.
+  uint64_t version_floor_at(uint64_t revision) const;
 
   // The key is associated data, so a row cannot be moved to another name or version.
   string seal_row(string_view key, string_view plaintext) const;
@@ -62,11 +69,12 @@ class Keyring {
 
   HolderKey add_holder(const string& name);
   void remove_holder(const string& name);
-  void rotate();
+  void rotate(uint64_t version_floor = 0);
   string row() const;
 
  private:
   string vault_;
+  uint64_t create_revision_ = 0;
   aspen::Strings roots_;
   Json epochs_ = Json::array();
   std::map<string, string> holders_;  // their public keys

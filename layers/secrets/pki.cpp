@@ -62,28 +62,47 @@ x509::Signer signer_of(const Json& ca) {
   return {ca.at("key"), ca.at("certificate")};
 }
 
-// A default lifetime is cut to the issuer's, and one that was asked for is not.
-x509::Profile new_profile(Request& request, x509::Names names, int64_t ttl, const Json* issuer) {
+// Narrows the profile to what verifies under the chain, or throws.
+void fit_to_chain(x509::Profile& profile, const x509::ChainLimits& limits) {
+  if (limits.begins > layers::unix_seconds()) fail(Code::kInvalidArgument, "the CA's chain is not valid yet");
+  profile.begins_min = limits.begins;
+  profile.server &= limits.server;
+  profile.client &= limits.client;
+  if (!profile.is_ca && !profile.server && !profile.client)
+    fail(Code::kPermissionDenied, "the extended key usage of the CA's chain does not allow the role's usage");
+  // OpenSSL checks the common name as a DNS name if there is no other, even if it is an IP address.
+  if (!profile.is_ca && profile.names.hosts.empty() &&
+      std::ranges::any_of(limits.names, &x509::NameConstraints::limits_hosts))
+    profile.names.common_name.clear();
+  for (const x509::NameConstraints& each : limits.names) each.check(profile.names);
+}
+
+// Completes the profile. A default lifetime is cut to the chain's, and one that was asked for is not.
+x509::Profile new_profile(Request& request, x509::Profile profile, int64_t ttl, const Json* issuer) {
+  const x509::ChainLimits limits =
+      issuer != nullptr ? x509::limits_of(issuer->at("chain")) : x509::ChainLimits();
+  const string title =
+      profile.names.common_name.empty() ? profile.names.hosts.at(0) : profile.names.common_name;
+  fit_to_chain(profile, limits);
   const int64_t now = layers::unix_seconds();
   int64_t expires = now + ttl;
-  if (const int64_t limit = issuer != nullptr ? issuer->at("expires").get<int64_t>() : expires;
-      expires > limit) {
-    if (limit <= now) fail(Code::kInvalidArgument, "the CA's certificate has expired");
+  if (const int64_t limit = limits.expires; expires > limit) {
+    if (limit <= now) fail(Code::kInvalidArgument, "a certificate of the CA's chain has expired");
     if (field<int64_t>(request.body, "ttl", 0) != 0) {
-      fail(Code::kInvalidArgument,
-           "the certificate would outlive its CA, which expires in " + std::to_string(limit - now) + " s");
+      fail(Code::kInvalidArgument, "the certificate would outlive its CA's chain, which expires in " +
+                                       std::to_string(limit - now) + " s");
     }
     expires = limit;
   }
-  x509::Profile profile{std::move(names), serial_start(expires), expires};
+  profile.expires = expires;
+  profile.serial = serial_start(expires);
   profile.serial += random_bytes(kSerialBytes - profile.serial.size());
   request.note("serial", layers::to_hex(profile.serial));
-  request.note("common_name", profile.names.common_name);
+  request.note("common_name", title);
   if (issuer != nullptr) {
     const string rows = rows_of("issued/", *issuer);
     erase_expired(request.view, rows, kExpiredErasedAtOnce);
-    request.view.put_uncached(rows + layers::to_hex(profile.serial),
-                              {{"common_name", profile.names.common_name}});
+    request.view.put_uncached(rows + layers::to_hex(profile.serial), {{"common_name", title}});
   }
   return profile;
 }
@@ -91,10 +110,11 @@ x509::Profile new_profile(Request& request, x509::Names names, int64_t ttl, cons
 Json store_ca(Request& request, Json ca, const string& chain) {
   if (!chain.empty()) {
     const x509::CaFacts facts = x509::read_ca_chain(chain, ca["key"]);
+    const x509::ChainLimits limits = x509::limits_of(facts.chain);
     ca.update(Json{{"certificate", facts.certificate},
                    {"chain", facts.chain},
-                   {"expires", facts.expires},
-                   {"signs_cas", facts.may_have_intermediates}});
+                   {"expires", limits.expires},
+                   {"signs_cas", limits.may_have_intermediates}});
   }
   request.view.put("ca/" + request.name, ca);
   ca.erase("key");
@@ -121,14 +141,14 @@ Json create_ca(Request& request) {
   if (!parent_name.empty()) {
     request.require(kManageCa, checked_name(parent_name));
     parent = certified_ca(request, parent_name);
-    if (!parent->at("signs_cas").get<bool>())
+    if (!x509::limits_of(parent->at("chain")).may_have_intermediates)
       fail(Code::kInvalidArgument, ca_title(request, parent_name) + " may not sign other CAs; use its root");
     if (parent->at("common_name") == common_name)
       fail(Code::kInvalidArgument, "an intermediate needs another common name than its parent");
   }
   const int64_t ttl = lifetime_field(request.body, "ttl", (parent ? 5 : 10) * kYearSeconds);
-  x509::Profile profile = new_profile(request, {common_name}, ttl, parent.get());
-  profile.is_ca = true;
+  const x509::Profile profile =
+      new_profile(request, {.names = {common_name}, .is_ca = true}, ttl, parent.get());
   ca["serial"] = layers::to_hex(profile.serial);
   const string certificate =
       x509::certify_key(profile, key, parent ? signer_of(*parent) : x509::Signer{key, ""});
@@ -195,12 +215,13 @@ Json issue_certificate(Request& request) {
     fail(Code::kPermissionDenied, "the role allows a lifetime of at most " + std::to_string(ttl_max) + " s");
 
   const auto csr = field<string>(request.body, "csr", "");
-  x509::Names names = csr.empty() ? x509::Names() : x509::read_request(csr);
+  x509::Names names = csr.empty() ? x509::Names() : requested_names(csr);
   names.common_name = field(request.body, "common_name", names.common_name);
   for (const string& name : field<aspen::Strings>(request.body, "alt_names", {})) add_name(names, name);
-  x509::Profile profile = new_profile(request, allowed_names(*role, std::move(names)), ttl, ca.get());
-  profile.server = role->at("usage") != "client";
-  profile.client = role->at("usage") != "server";
+  const x509::Profile wanted{.names = allowed_names(*role, std::move(names)),
+                             .server = role->at("usage") != "client",
+                             .client = role->at("usage") != "server"};
+  const x509::Profile profile = new_profile(request, wanted, ttl, ca.get());
 
   Json reply{
       {"chain", ca->at("chain")}, {"serial", layers::to_hex(profile.serial)}, {"expires", profile.expires}};

@@ -1,5 +1,10 @@
 // The subcommands for CAs, roles and certificates.
+#include <unistd.h>
+
+#include <iostream>
+
 #include "layers/secrets/command.hpp"
+#include "layers/secrets/x509.hpp"
 
 namespace secrets {
 namespace {
@@ -26,7 +31,13 @@ void request_certificate(Shell& shell) {
   if (!names.empty()) request = {{"common_name", names[0]}, {"alt_names", names}};
   if (!csr.empty()) request["csr"] = read_text(csr);
   std::optional<PrivateFile> file;
-  if (!key_file.empty()) file.emplace(key_file);
+  if (!key_file.empty() && access(key_file.c_str(), F_OK) == 0) {
+    std::cerr << "using the key in `" << layers::display(key_file)
+              << "`; remove that file to get a new key\n";
+    request["csr"] = x509::make_request(read_text(key_file), "renewal");  // `common_name` replaces this name
+  } else if (!key_file.empty()) {
+    file.emplace(key_file);
+  }
   Json reply = shell.call_on("issue", request);
   if (file) {
     file->write(reply["private_key"]);
@@ -109,7 +120,8 @@ void add_pki_commands(Shell& shell) {
       .add(root, "issue", "get a certificate, and print it with its chain", "VAULT/ROLE",
            [&] { request_certificate(shell); })
       .rest("NAME", shell.list("names"), "DNS names and IP addresses; the first is the common name")
-      .option("--key-out", "FILE", shell.text("key_out"), "a new file, for the private key")
+      .option("--key-out", "FILE", shell.text("key_out"),
+              "the private key's file; an existing key is used again")
       .option("--csr", "FILE", shell.text("csr_file"), "use the key and names of this request")
       .duration("--ttl", shell.seconds("ttl"), "its lifetime, instead of the role's usual one");
   shell.add(root, "certificates", "list a CA's unexpired certificates", "VAULT/CA",

@@ -10,6 +10,7 @@ namespace secrets {
 namespace {
 
 constexpr size_t kNamesMax = 100;
+constexpr size_t kCommonNameBytesMax = 64;
 constexpr int64_t kDaySeconds = 86400;
 
 std::optional<string> parse_address(const string& text) {
@@ -18,13 +19,6 @@ std::optional<string> parse_address(const string& text) {
   if (inet_pton(AF_INET, text.c_str(), bytes.data()) == 1) return bytes.substr(0, 4);
   if (inet_pton(AF_INET6, text.c_str(), bytes.data()) == 1) return bytes;
   return std::nullopt;
-}
-
-string address_text(const string& bytes) {
-  char text[INET6_ADDRSTRLEN] = "";
-  if (bytes.size() != 4 && bytes.size() != 16)
-    fail(Code::kInvalidArgument, "an IP address has 4 or 16 bytes");
-  return inet_ntop(bytes.size() == 4 ? AF_INET : AF_INET6, bytes.data(), text, sizeof text);
 }
 
 struct Network {
@@ -54,9 +48,8 @@ struct Network {
   size_t bits;
 };
 
-// In lower case.
-string checked_host(string_view text) {
-  string host = lower_case(text);
+bool is_host(string_view text) {
+  const string host = lower_case(text);
   bool valid = host.size() <= 253;
   for (size_t start = 0; valid && start <= host.size();) {
     const string label = host.substr(start, host.find('.', start) - start);
@@ -64,8 +57,14 @@ string checked_host(string_view text) {
             label.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == string::npos;
     start += label.size() + 1;
   }
-  if (!valid) fail(Code::kInvalidArgument, "`" + layers::display(text, 80) + "` is not a DNS name in ASCII");
-  return host;
+  return valid;
+}
+
+// In lower case.
+string checked_host(string_view text) {
+  if (!is_host(text))
+    fail(Code::kInvalidArgument, "`" + layers::display(text, 80) + "` is not a DNS name in ASCII");
+  return lower_case(text);
 }
 
 bool allows_host(const Json& role, const string& host) {
@@ -124,13 +123,23 @@ void add_name(x509::Names& names, const string& text) {
   (address ? names.addresses : names.hosts).push_back(address.value_or(text));
 }
 
+x509::Names requested_names(const string& csr) {
+  x509::Names names = x509::read_request(csr);
+  const string& title = names.common_name;
+  const bool is_name = is_host(title.substr(title.starts_with("*.") ? 2 : 0)) || parse_address(title);
+  if (!is_name && names.hosts.size() + names.addresses.size() > 0) names.common_name.clear();
+  return names;
+}
+
 x509::Names allowed_names(const Json& role, x509::Names names) {
   if (names.common_name.empty() && !names.hosts.empty()) names.common_name = names.hosts[0];
+  if (names.common_name.empty() && !names.addresses.empty())
+    names.common_name = x509::address_text(names.addresses[0]);
   names.common_name = lower_case(names.common_name);
-  if (names.common_name.empty() || names.common_name.size() > 64)
-    fail(Code::kInvalidArgument,
-         "a certificate needs a common name of at most 64 bytes; longer names can be further ones");
+  if (names.common_name.empty())
+    fail(Code::kInvalidArgument, "a certificate needs a DNS name or an IP address");
   add_name(names, names.common_name);
+  if (names.common_name.size() > kCommonNameBytesMax) names.common_name.clear();
   for (string& host : names.hosts) host = lower_case(host);
   sort_out_repeats(names.hosts);
   sort_out_repeats(names.addresses);
@@ -147,7 +156,7 @@ x509::Names allowed_names(const Json& role, x509::Names names) {
     const auto contains = [&](const Json& network) {
       return Network(network.get<string>()).contains(address);
     };
-    if (!std::ranges::any_of(role.at("networks"), contains)) refuse(address_text(address));
+    if (!std::ranges::any_of(role.at("networks"), contains)) refuse(x509::address_text(address));
   }
   return names;
 }

@@ -10,6 +10,8 @@ Json make_role(const Json& request);
 
 // Adds a DNS name or an IP address, as a user writes it.
 void add_name(x509::Names& names, const string& text);
+// The names of a CSR. A common name such as "Shop frontend" is left out if there are others.
+x509::Names requested_names(const string& csr);
 // Returns the names in lower case, with the common name among them. Throws kPermissionDenied for one that the
 // role does not allow, and kInvalidArgument for one that is not valid.
 x509::Names allowed_names(const Json& role, x509::Names names);

@@ -4,6 +4,10 @@
 //   key-version/NAME#ID#VERSION    {secret, hmac, public, epoch, created}
 //
 // Results are written aspen:vVERSION:BASE64.
+//
+// A removed holder may know every version from before the current epoch, so each epoch adds a version to each
+// encryption key. That version is implied: it is derived from the previous one and the epoch's root, and
+// stored at its first use. So a backup from before that use has it too.
 #include <charconv>
 
 #include "layers/secrets/operation.hpp"
@@ -48,23 +52,51 @@ Json new_key(const string& type) {
   return {{"id", new_id()}, {"type", type}, {"version", 0}, {"min_version", 1}};
 }
 
-KeyVersion add_version(Request& request, Json key) {
+// The versions that follow the last stored one, oldest first.
+std::vector<KeyVersion> implied_versions(Request& request, const Json& key) {
+  KeyVersion last{key.at("version"), nullptr};
+  if (key.at("type") != kCipherType || last.number == 0) return {};
+  last.row = request.view.get(version_rows(request, key) + padded(last.number));
+  if (!last.row) return {};
+  const Keyring& keyring = request.view.keyring();
+  std::vector<KeyVersion> implied;
+  for (uint32_t epoch = last.row->at("epoch").get<uint32_t>() + 1; epoch <= keyring.epoch(); ++epoch) {
+    Json row{{"epoch", epoch}, {"created", layers::unix_seconds()}};
+    for (const char* member : {"secret", "hmac"})
+      row[member] = layers::to_base64(keyring.successor_of(last.bytes(member), epoch));
+    last = {std::max(last.number + 1, keyring.version_floor(epoch)),
+            std::make_shared<const Json>(std::move(row))};
+    implied.push_back(last);
+  }
+  return implied;
+}
+
+// Returns the last. Requires: there is one.
+KeyVersion store_versions(Request& request, Json key, const std::vector<KeyVersion>& versions) {
+  for (const KeyVersion& each : versions)
+    request.view.put(version_rows(request, key) + padded(each.number), *each.row);
+  key["version"] = versions.back().number;
+  request.view.put("key/" + request.name, key);
+  request.note("new_version", versions.back().number);
+  return versions.back();
+}
+
+KeyVersion add_version(Request& request, const Json& key) {
   using layers::to_base64;
   Json row{{"secret", to_base64(random_bytes(kKeyBytes))},
            {"hmac", to_base64(random_bytes(kKeyBytes))},
-           {"epoch", request.view.epoch()},
+           {"epoch", request.view.keyring().epoch()},
            {"created", layers::unix_seconds()}};
   if (key["type"] == kSignerType) {
     const KeyPair pair = signing_pair(random_bytes(kKeyBytes));
     row["secret"] = to_base64(pair.secret_key);
     row["public"] = to_base64(pair.public_key);
   }
-  const uint64_t number = key["version"].get<uint64_t>() + 1;
-  key["version"] = number;
-  request.view.put("key/" + request.name, key);
-  request.view.put(version_rows(request, key) + padded(number), row);
-  request.note("new_version", number);
-  return {number, std::make_shared<const Json>(std::move(row))};
+  std::vector<KeyVersion> versions = implied_versions(request, key);
+  const uint64_t last = versions.empty() ? key.at("version").get<uint64_t>() : versions.back().number;
+  versions.push_back(
+      {std::max(last + 1, request.view.version_floor()), std::make_shared<const Json>(std::move(row))});
+  return store_versions(request, key, versions);
 }
 
 // 0 is the latest.
@@ -74,9 +106,16 @@ KeyVersion key_version(Request& request, const Json& key, uint64_t number) {
     fail(Code::kPermissionDenied, "version " + std::to_string(number) + " of " + key_title(request) +
                                       " is retired; its minimum version is " + std::to_string(oldest));
   }
-  Row row = request.view.get(version_rows(request, key) + padded(number));
-  if (!row) fail(Code::kNotFound, key_title(request) + " has no version " + std::to_string(number));
-  return {number, std::move(row)};
+  if (Row row = request.view.get(version_rows(request, key) + padded(number)))
+    return {number, std::move(row)};
+  for (const KeyVersion& each : implied_versions(request, key)) {
+    if (each.number == number) return each;
+  }
+  const bool restored = request.view.version_floor() != 0;
+  fail(Code::kNotFound,
+       key_title(request) + " has no version " + std::to_string(number) +
+           (restored ? "; if it was made after the backup that was restored, only a later backup has it"
+                     : ""));
 }
 
 // A caller that may create the key does so by using it.
@@ -89,9 +128,10 @@ KeyVersion version_to_use(Request& request, const char* type) {
 
 string encrypted(Request& request, string_view plaintext) {
   KeyVersion version = version_to_use(request, kCipherType);
-  // A holder that was removed may know every version from before the current epoch.
-  if (version.row->at("epoch") != request.view.epoch())
-    version = add_version(request, *existing_key(request));
+  if (version.row->at("epoch") < request.view.keyring().epoch()) {
+    const Row key = existing_key(request);
+    version = store_versions(request, *key, implied_versions(request, *key));
+  }
   request.note("version", version.number);
   return version.token(seal(version.bytes("secret"), plaintext, field<string>(request.body, "context", "")));
 }

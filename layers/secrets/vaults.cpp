@@ -30,6 +30,12 @@ bool replace_row(const VaultCall& request, const aspen::If& condition, const Key
       .succeeded;
 }
 
+void rotate_keyring(const VaultCall& request, Keyring& keyring) {
+  const aspen::Page page = request.call.wait(request.call.node.kv_range(
+      {.timeout = request.deadline.left(), .prefix = request.place().vault_key(), .keys_only = true}));
+  keyring.rotate(keyring.version_floor_at(page.revision));
+}
+
 Json change_keyring(const VaultCall& request, const char* operation, const string& name,
                     const std::function<Json(Keyring&)>& change) {
   const Place place = request.place();
@@ -95,14 +101,14 @@ Json remove_holder(const VaultCall& request) {
   const auto name = field<string>(request.body, "name");
   return change_keyring(request, "holder_remove", name, [&](Keyring& keyring) {
     keyring.remove_holder(name);
-    keyring.rotate();
+    rotate_keyring(request, keyring);
     return Json::object();
   });
 }
 
 Json rotate_vault(const VaultCall& request) {
-  return change_keyring(request, "rotate", "", [](Keyring& keyring) {
-    keyring.rotate();
+  return change_keyring(request, "rotate", "", [&](Keyring& keyring) {
+    rotate_keyring(request, keyring);
     return Json::object();
   });
 }

@@ -58,7 +58,8 @@ class View {
   View(const aspen::Node& node, const Place& place, Snapshot snapshot, const Deadline* deadline)
       : node_(node), place_(place), snapshot_(std::move(snapshot)), deadline_(deadline) {}
 
-  uint32_t epoch() const { return snapshot_.cache->keyring->epoch(); }
+  const Keyring& keyring() const { return *snapshot_.cache->keyring; }
+  uint64_t version_floor() const { return keyring().version_floor_at(snapshot_.revision); }
 
   Row get(const string& key);
   // Up to `limit` keys, without values. 0 is no limit.

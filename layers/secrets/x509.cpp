@@ -14,6 +14,7 @@ namespace {
 constexpr unsigned kChainCertificatesMax = 8;
 constexpr unsigned kRequestNamesMax = 100;
 constexpr size_t kPemBytesMax = size_t{64} << 10U;
+constexpr const char* kSerialNumberOid = "2.5.4.5";
 
 void must(int status, const char* what = "GnuTLS failed", Code code = Code::kInternal) {
   if (status < 0) fail(code, string(what) + ": " + gnutls_strerror(status));
@@ -69,7 +70,8 @@ std::optional<string> buffered(Write write) {
 PrivateKey load_key(const string& pem) {
   PrivateKey key;
   const gnutls_datum_t datum = datum_of(pem);
-  must(gnutls_privkey_import_x509_raw(key, &datum, GNUTLS_X509_FMT_PEM, nullptr, GNUTLS_PKCS_PLAIN));
+  must(gnutls_privkey_import_x509_raw(key, &datum, GNUTLS_X509_FMT_PEM, nullptr, GNUTLS_PKCS_PLAIN),
+       "that is not an unencrypted private key in PEM form", Code::kInvalidArgument);
   return key;
 }
 
@@ -133,11 +135,14 @@ string certify(const Profile& profile, const PublicKey& subject, const Signer& s
   const Names& names = profile.names;
   must(gnutls_x509_crt_set_version(made, 3));
   must(gnutls_x509_crt_set_serial(made, profile.serial.data(), profile.serial.size()));
-  must(gnutls_x509_crt_set_activation_time(made, layers::unix_seconds() - kBackdateSeconds));
+  must(gnutls_x509_crt_set_activation_time(
+      made, std::max(profile.begins_min, layers::unix_seconds() - kBackdateSeconds)));
   must(gnutls_x509_crt_set_expiration_time(made, profile.expires));
   must(gnutls_x509_crt_set_pubkey(made, subject));
-  must(gnutls_x509_crt_set_dn_by_oid(made, GNUTLS_OID_X520_COMMON_NAME, 0, names.common_name.data(),
-                                     static_cast<unsigned>(names.common_name.size())));
+  const bool named = !names.common_name.empty();
+  const string title = named ? names.common_name : layers::to_hex(profile.serial);
+  must(gnutls_x509_crt_set_dn_by_oid(made, named ? GNUTLS_OID_X520_COMMON_NAME : kSerialNumberOid, 0,
+                                     title.data(), static_cast<unsigned>(title.size())));
   const auto add_name = [&](gnutls_x509_subject_alt_name_t type, const string& name) {
     must(gnutls_x509_crt_set_subject_alt_name(made, type, name.data(), static_cast<unsigned>(name.size()),
                                               GNUTLS_FSAN_APPEND));
@@ -154,6 +159,81 @@ string certify(const Profile& profile, const PublicKey& subject, const Signer& s
   must(gnutls_x509_crt_privkey_sign(made, is_root ? made : issuer, load_key(signer.key), GNUTLS_DIG_SHA256,
                                     0));
   return pem_of(made);
+}
+
+std::vector<Certificate> load_chain(const string& chain) {
+  constexpr string_view kBegin = "-----BEGIN CERTIFICATE-----";
+  if (chain.size() > kPemBytesMax) fail(Code::kLimitExceeded, "a chain has at most 64 KiB");
+  std::vector<Certificate> all;
+  for (size_t at = chain.find(kBegin); at != string::npos; at = chain.find(kBegin, at + 1))
+    all.push_back(load_certificate(chain.substr(at)));
+  if (all.empty() || all.size() > kChainCertificatesMax)
+    fail(Code::kInvalidArgument, "a chain is 1 to 8 certificates in PEM form");
+  return all;
+}
+
+NameConstraints name_constraints(const Certificate& ca) {
+  const Owned<gnutls_x509_name_constraints_t, gnutls_x509_name_constraints_init,
+              gnutls_x509_name_constraints_deinit>
+      all;
+  const int status = gnutls_x509_crt_get_name_constraints(ca, all, 0, nullptr);
+  if (status == GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE) return {};
+  must(status, "the chain's name constraints cannot be read", Code::kInvalidArgument);
+  const auto subtrees = [&](auto get) {
+    Subtrees found;
+    gnutls_datum_t name{};
+    for (unsigned i = 0, type = 0; get(all, i, &type, &name) >= 0; ++i) {
+      const string bytes(name.data, name.data + name.size);
+      if (type == GNUTLS_SAN_DNSNAME) found.domains.push_back(bytes);
+      if (type == GNUTLS_SAN_IPADDRESS) found.networks.push_back(bytes);
+      if (type == GNUTLS_SAN_DN) found.subjects.push_back(bytes);
+    }
+    return found;
+  };
+  return {subtrees(gnutls_x509_name_constraints_get_permitted),
+          subtrees(gnutls_x509_name_constraints_get_excluded)};
+}
+
+// TLS libraries apply a CA's extended key usage to the certificates below it.
+bool allows_purpose(const Certificate& ca, string_view purpose) {
+  for (unsigned i = 0;; ++i) {
+    const auto oid = buffered([&](char* out, size_t* size) {
+      return gnutls_x509_crt_get_key_purpose_oid(ca, i, out, size, nullptr);
+    });
+    if (!oid) return i == 0;
+    if (oid->substr(0, oid->find('\0')) == purpose) return true;
+  }
+}
+
+void check_extensions(const Certificate& ca) {
+  if (unsigned usage = 0;
+      gnutls_x509_crt_get_key_usage(ca, &usage, nullptr) >= 0 && (usage & GNUTLS_KEY_KEY_CERT_SIGN) == 0)
+    fail(Code::kInvalidArgument, "a CA of the chain lacks the key usage keyCertSign");
+  // Those that a verifier recognizes (RFC 5280, 4.2), and CRL distribution points.
+  constexpr string_view kKnown[] = {"2.5.29.15", "2.5.29.17", "2.5.29.19", "2.5.29.30", "2.5.29.31",
+                                    "2.5.29.32", "2.5.29.33", "2.5.29.36", "2.5.29.37", "2.5.29.54"};
+  constexpr string_view kPolicyConstraints = "2.5.29.36";
+  for (unsigned i = 0, critical = 0;; ++i) {
+    const auto found = buffered([&](char* out, size_t* size) {
+      return gnutls_x509_crt_get_extension_info(ca, i, out, size, &critical);
+    });
+    if (!found) return;
+    const string oid = found->substr(0, found->find('\0'));
+    if (critical != 0 && std::ranges::count(kKnown, oid) == 0)
+      fail(Code::kInvalidArgument,
+           "the chain has the unknown critical extension " + oid + ", which verifiers refuse");
+    if (oid != kPolicyConstraints) continue;
+    const string fields =
+        allocated([&](gnutls_datum_t* out) { return gnutls_x509_crt_get_extension_data2(ca, i, out); });
+    if (fields.size() > 2 && fields[2] == '\x80')  // requireExplicitPolicy
+      fail(Code::kInvalidArgument,
+           "the chain requires a certificate policy, and this CA's certificates name none");
+  }
+}
+
+bool is_self_issued(const Certificate& ca) {
+  return allocated([&](gnutls_datum_t* out) { return gnutls_x509_crt_get_raw_dn(ca, out); }) ==
+         allocated([&](gnutls_datum_t* out) { return gnutls_x509_crt_get_raw_issuer_dn(ca, out); });
 }
 
 enum Tag : uint8_t {
@@ -201,7 +281,9 @@ string make_request(const string& key, const string& common_name) {
   must(gnutls_x509_crq_set_dn_by_oid(request, GNUTLS_OID_X520_COMMON_NAME, 0, common_name.data(),
                                      static_cast<unsigned>(common_name.size())));
   must(gnutls_x509_crq_set_pubkey(request, public_half(own)));
-  must(gnutls_x509_crq_privkey_sign(request, own, GNUTLS_DIG_SHA256, 0));
+  gnutls_digest_algorithm_t digest = GNUTLS_DIG_SHA256;
+  must(gnutls_pubkey_get_preferred_hash_algorithm(public_half(own), &digest, nullptr));
+  must(gnutls_x509_crq_privkey_sign(request, own, digest, 0));
   return allocated(
       [&](gnutls_datum_t* out) { return gnutls_x509_crq_export2(request, GNUTLS_X509_FMT_PEM, out); });
 }
@@ -210,11 +292,13 @@ Names read_request(const string& pem) {
   const SigningRequest request = load_request(pem);
   unsigned bits = 0;
   const int algorithm = gnutls_x509_crq_get_pk_algorithm(request, &bits);
-  if (!(algorithm == GNUTLS_PK_RSA && bits >= 2048 && bits <= 8192) &&
-      !(algorithm == GNUTLS_PK_ECDSA && bits >= 256) && algorithm != GNUTLS_PK_EDDSA_ED25519)
+  if (!((algorithm == GNUTLS_PK_RSA || algorithm == GNUTLS_PK_RSA_PSS) && bits >= 2048 && bits <= 8192) &&
+      !(algorithm == GNUTLS_PK_ECDSA && bits >= 256) && algorithm != GNUTLS_PK_EDDSA_ED25519 &&
+      algorithm != GNUTLS_PK_EDDSA_ED448)
     fail(Code::kInvalidArgument,
-         "a CSR's key must be RSA of 2,048 to 8,192 bits, ECDSA of 256 or more, or Ed25519");
-  must(gnutls_x509_crq_verify(request, 0), "the CSR's signature is not valid", Code::kInvalidArgument);
+         "a CSR's key must be RSA of 2,048 to 8,192 bits, ECDSA of 256 or more, Ed25519 or Ed448");
+  must(gnutls_x509_crq_verify(request, GNUTLS_VERIFY_ALLOW_SIGN_WITH_SHA1),
+       "the CSR's signature is not valid", Code::kInvalidArgument);
 
   Names names;
   names.common_name =
@@ -235,14 +319,7 @@ Names read_request(const string& pem) {
 }
 
 CaFacts read_ca_chain(const string& chain, const string& key) {
-  constexpr string_view kBegin = "-----BEGIN CERTIFICATE-----";
-  if (chain.size() > kPemBytesMax) fail(Code::kLimitExceeded, "a chain has at most 64 KiB");
-  std::vector<Certificate> all;
-  for (size_t at = chain.find(kBegin); at != string::npos; at = chain.find(kBegin, at + 1))
-    all.push_back(load_certificate(chain.substr(at)));
-  if (all.empty() || all.size() > kChainCertificatesMax)
-    fail(Code::kInvalidArgument, "a chain is 1 to 8 certificates in PEM form");
-
+  const std::vector<Certificate> all = load_chain(chain);
   const Certificate own;
   must(gnutls_x509_crt_set_pubkey(own, public_half(load_key(key))));
   if (key_id(own) != key_id(all[0]))
@@ -255,17 +332,42 @@ CaFacts read_ca_chain(const string& chain, const string& key) {
     fail(Code::kInvalidArgument, "the certificate needs CA:TRUE and the key usages keyCertSign and cRLSign");
   subject_key_id(all[0]);
 
-  CaFacts facts{pem_of(all[0]), "", gnutls_x509_crt_get_expiration_time(all[0]), path_length != 0};
+  CaFacts facts{pem_of(all[0]), ""};
   for (size_t i = 0; i < all.size(); ++i) {
     facts.chain += pem_of(all[i]);
     if (i == 0) continue;
     gnutls_x509_crt_t issuer = all[i];
     unsigned problems = 0;
-    must(gnutls_x509_crt_verify(all[i - 1], &issuer, 1, 0, &problems));
-    if (problems != 0)
+    // limits_of checks the extensions. GnuTLS refuses some valid chains that have name constraints.
+    constexpr unsigned kOnlyConstraints = GNUTLS_CERT_INVALID | GNUTLS_CERT_SIGNER_CONSTRAINTS_FAILURE;
+    must(gnutls_x509_crt_verify(all[i - 1], &issuer, 1, GNUTLS_VERIFY_IGNORE_UNKNOWN_CRIT_EXTENSIONS,
+                                &problems));
+    if (problems != 0 && problems != kOnlyConstraints)
       fail(Code::kInvalidArgument, "each certificate must be valid now, and signed by the next");
   }
   return facts;
+}
+
+ChainLimits limits_of(const string& chain) {
+  ChainLimits limits;
+  int below = 0;
+  for (const Certificate& ca : load_chain(chain)) {
+    check_extensions(ca);
+    limits.begins = std::max<int64_t>(limits.begins, gnutls_x509_crt_get_activation_time(ca));
+    limits.expires = std::min<int64_t>(limits.expires, gnutls_x509_crt_get_expiration_time(ca));
+    limits.server &= allows_purpose(ca, GNUTLS_KP_TLS_WWW_SERVER);
+    limits.client &= allows_purpose(ca, GNUTLS_KP_TLS_WWW_CLIENT);
+    limits.names.push_back(name_constraints(ca));
+    unsigned is_ca = 0;
+    if (int length = -1;
+        gnutls_x509_crt_get_basic_constraints(ca, nullptr, &is_ca, &length) >= 0 && length >= 0) {
+      if (length < below)
+        fail(Code::kInvalidArgument, "the chain is longer than the path length that one of its CAs allows");
+      limits.may_have_intermediates &= length > below;
+    }
+    below += is_self_issued(ca) ? 0 : 1;
+  }
+  return limits;
 }
 
 string certify_request(const Profile& profile, const string& request, const Signer& signer) {

@@ -3,6 +3,7 @@
 import base64
 import os
 import pty
+import select
 import signal
 import ssl
 import stat
@@ -54,17 +55,26 @@ class Command(VaultCase):
             self.assertIn(b"the new vault was dropped", done.stderr)
             self.assertEqual((done.returncode, v.ok("vaults"), (v.folder / "lost.key").exists()), (1, "v\n", False))
 
-    def test_a_terminal_does_not_show_the_value(self):
+    def type_value(self, keys: bytes) -> int:
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)
         self.addCleanup(os.close, theirs)
         command, environment = [ASPEN, "secret", "put", "v/typed"], self.cluster.environment()
-        with subprocess.Popen(command, stdin=theirs, stdout=theirs, stderr=theirs, env=environment):
+        with subprocess.Popen(command, stdin=theirs, stdout=theirs, stderr=theirs, env=environment) as put:
             shown = b""
             while b"not shown" not in shown:
                 shown += os.read(ours, 100)
-            os.write(ours, MARKER + b"\n")
+            os.write(ours, keys)
         self.assertNotIn(MARKER, os.read(ours, 1000))
+        self.assertEqual(select.select([theirs], [], [], 0)[0], [], "the shell would run the rest")
+        return put.returncode
+
+    def test_a_terminal_hides_the_value_and_takes_it_whole_or_not_at_all(self) -> None:
+        for ending in b"\n", b"\r\n", b"\n\x04", b"\x04\x04", b"x\x7f\n":
+            self.assertEqual(self.type_value(MARKER + ending), 0, ending)
+            self.assertEqual(self.vault.ok("get", "v/typed"), MARKER.decode())
+        for paste in b"a\nb\n", b"a\nb", b"\na\n", b"a\r\n\r\nb\x04", b"a" * 5000 + b"\n", b"\x04":
+            self.assertEqual(self.type_value(paste), 2, paste)
         self.assertEqual(self.vault.ok("get", "v/typed"), MARKER.decode())
 
     def test_exec(self):
@@ -149,7 +159,30 @@ class Command(VaultCase):
         v.tool_ok("age-keygen", "-o", "native")
         both = v.tool_ok("age", "-e", "-i", "native", "-i", "identity", stdin=b"both")
         self.assertEqual(v.tool_ok("age", "-d", "-i", "identity", stdin=both), b"both")
+        self.assertEqual(v.tool_ok("age", "-d", "-i", "identity", "-i", "native", stdin=both, ticket=""), b"both")
         v.fails("plug-in protocol", "age-plugin", "--age-plugin=identity-v1", stdin=b"junk\n")
+
+    def test_the_age_plugin_follows_its_specification(self) -> None:
+        v = self.vault
+        good, denied = (v.json("age-identity", name) for name in ("v/good", "v/denied"))
+        ticket = v.ticket("--encrypt", "good", "--decrypt", "good")
+
+        def replies(machine: str, *stanzas: str) -> list[str]:
+            script = "".join(f"-> {each}\n" for each in ("grease x\n", *stanzas, "done\n", *["ok\n"] * 4))
+            output = v.ok("age-plugin", f"--age-plugin={machine}-v1", stdin=script.encode(), ticket=ticket)
+            return [each[:-1] for each in output.split("-> ")[1:-1]]
+
+        recipient, identity = (f"add-{kind} {good[kind]}\n" for kind in ("recipient", "identity"))
+        wrap = "wrap-file-key\n" + "A" * 22
+        first, second = replies("recipient", wrap, recipient, wrap)
+        for machine, stanzas, expected in (
+            ("recipient", [recipient, f"add-recipient {denied['recipient']}\n", wrap], ["error recipient 1"]),
+            ("recipient", [recipient, "add-identity junk\n", wrap], ["error identity 0"]),
+            ("identity", [identity, "recipient-stanza 0 other\n", first, first, second], ["file-key 0", "file-key 1"]),
+            ("identity", [identity, "add-identity junk\n", first], ["error identity 1"]),
+            ("identity", [identity, first, "recipient-stanza 0 aspen\n", second], ["error stanza 0 1", "file-key 1"]),
+        ):
+            self.assertEqual([each.splitlines()[0] for each in replies(machine, *stanzas)], expected)
 
     def verify(self, root, cas, leaf, *options):
         v = self.vault
@@ -174,6 +207,12 @@ class Command(VaultCase):
         names = "-verify_hostname", "www.example.test", "-verify_ip", "10.127.0.1"
         self.assertEqual(self.verify(root, cas, leaf, *everything, *names), "leaf.pem: OK\n")
         self.handshake()
+        key = (v.folder / "leaf.key").read_text()
+        leaf = v.ok("issue", "v/web", "www.example.test", "10.127.0.1", "--key-out", v.folder / "leaf.key")
+        self.assertEqual(self.verify(root, cas, leaf, *everything, *names), "leaf.pem: OK\n")
+        self.assertEqual((v.folder / "leaf.key").read_text(), key)
+        self.handshake()
+        v.fails("not an unencrypted private key", "issue", "v/web", "example.test", "--key-out", v.key)
 
         serial = v.tool_ok("openssl", "x509", "-in", "leaf.pem", "-noout", "-serial").decode().strip()
         v.fails("no record", "revoke", "v/root", serial)
@@ -228,6 +267,12 @@ class Command(VaultCase):
         v.ok("role", "put", "v/hosts", "--ca", "sub", "--domain", "host.test")
         leaf = v.json("issue", "v/hosts", "host.test")
         self.assertEqual(self.verify(root.decode(), ["v/sub"], leaf["certificate"] + leaf["chain"]), "leaf.pem: OK\n")
+        v.ok("issue", "v/hosts", "host.test", "--key-out", v.folder / "own.key")
+        with (v.folder / "extensions").open("a") as extensions:
+            extensions.write("policyConstraints=critical,requireExplicitPolicy:0\n")
+        signed = v.tool_ok(*"openssl x509 -req -in ca.csr -CA offline.pem -CAkey own.key -extfile extensions".split())
+        v.fails("requires a certificate policy", "ca", "import", "v/sub", "-", stdin=signed + root)
+        v.ok("issue", "v/hosts", "--csr", "-", stdin=self.csr("/CN=host.test", "-sha1"))
 
 
 if __name__ == "__main__":

@@ -103,8 +103,12 @@ class Events(unittest.TestCase):
         again.fails("expected fingerprint", "get", "v/marked", "--fingerprint", fingerprint)
         again.ok("key", "create", "v/k")
         again.fails("was not made by", "decrypt", "v/k", sealed)
+        (again.folder / "identity").write_text(again.ok("age-identity", "v/k"))
+        again.tool_ok("age-keygen", "-o", "native")
+        both = again.tool_ok("age", "-e", "-i", "identity", "-i", "native", stdin=b"both")
         self.assertEqual(again.keeper.end(), 0)
         again.fails("`v` has no keeper", "get", "v/marked")
+        self.assertEqual(again.tool_ok("age", "-d", "-i", "identity", "-i", "native", stdin=both), b"both")
 
     def test_a_full_disk_refuses_reads_and_allows_what_frees_space(self):
         cluster = self.enterContext(Cluster(1, small_disk=True))
