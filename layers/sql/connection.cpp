@@ -1,5 +1,6 @@
 #include "layers/sql/connection.hpp"
 
+#include "layers/sql/joins.hpp"
 #include "layers/sql/scratch.hpp"
 #include "layers/sql/tokens.hpp"
 
@@ -67,6 +68,22 @@ void bind(sqlite3_stmt* statement, int number, const Cell& cell) {
     throw Error(Code::kLimitExceeded, "parameter " + std::to_string(number) + " is too large");
 }
 
+size_t count_in_plan(const Statement& statement, std::string_view text) {
+  size_t count = 0;
+  for (const std::string& line : statement.plan) {
+    for (size_t at = line.find(text); at != line.npos; at = line.find(text, at + 1)) ++count;
+  }
+  return count;
+}
+
+// Whether it indexes more joins, and pushes no fewer conditions down.
+bool is_better(const Statement& tried, const Statement& than) {
+  const auto indexed = [](const Statement& of) {
+    return count_in_plan(of, "hash join") + count_in_plan(of, "USING AUTOMATIC");
+  };
+  return indexed(tried) > indexed(than) && count_in_plan(tried, " ?") >= count_in_plan(than, " ?");
+}
+
 }  // namespace
 
 Parameters Statement::parameters_of(const Json& given) const {
@@ -120,6 +137,12 @@ Connection::Connection() : Host(own_routines()), plain_(open_database()), db_(op
     constexpr int kGivesSubtype = 0x1000000;  // SQLITE_RESULT_SUBTYPE, which older releases ignore
     sqlite3_create_function(db, name, count, SQLITE_UTF8 | SQLITE_DETERMINISTIC | kGivesSubtype,
                             &quadratics_.back(), call, nullptr, nullptr);
+  }
+  join_hint = [](sqlite3_context* context, int, sqlite3_value**) { sqlite3_result_int(context, 1); };
+  for (size_t i = 0; i < kJoinKeysMax; ++i) {
+    const std::string name = std::string(kJoinHint) + std::to_string(i);
+    sqlite3_create_function(db, name.c_str(), 2, SQLITE_UTF8 | SQLITE_DETERMINISTIC, nullptr, join_hint,
+                            nullptr, nullptr);
   }
   const auto authorizer = [](void* self, int action, const char* first, const char* second, const char*,
                              const char*) {
@@ -219,7 +242,12 @@ Prepared Connection::compile(const std::string& text) {
   sqlite3_stmt* made = nullptr;
   const char* tail = nullptr;
   refused_ = false;
+  const std::vector<Token> tokens = tokenize(text);
+  const auto is_row_list = [](const Token& a, const Token& b) { return a.text == ")" && b.text == "in"; };
+  planning_collates = has_any(tokens, {"collate"});
+  planning_row_lists = std::ranges::adjacent_find(tokens, is_row_list) != tokens.end();
   const int status = sqlite3_prepare_v2(db_.get(), text.c_str(), -1, &made, &tail);
+  planning_collates = planning_row_lists = true;  // in case SQLite prepares a statement again
   Prepared prepared(made);
   preparing_ = nullptr;
   if (status != SQLITE_OK) refuse(text, status);
@@ -256,6 +284,39 @@ void Connection::read_plan(Statement& statement) {
   }
 }
 
+void Connection::rewrite_joins(Statement& statement) {
+  const auto adopt = [&](const std::string& text) {
+    Statement tried;
+    tried.text = text;
+    try {
+      read_plan(tried);
+      if (!is_better(tried, statement)) return false;
+      statement.rewritten = compile(text);
+    } catch (const Error&) {
+      return false;
+    }
+    statement.plan = tried.plan, statement.scans = tried.scans, statement.loops = tried.loops;
+    return true;
+  };
+  const HintedJoins hinted = hint_joins(statement.text);
+  for (const std::string& key : hinted.keys) {
+    sqlite3_stmt* made = nullptr;
+    sqlite3_prepare_v2(plain_.get(), ("select" + key).c_str(), -1, &made, nullptr);
+    statement.join_keys.emplace_back(made);
+  }
+  const std::string& best = !hinted.keys.empty() && adopt(hinted.text) ? hinted.text : statement.text;
+  if (const std::string text = materialize_subqueries(best); text != best) adopt(text);
+}
+
+std::optional<size_t> Connection::hash_join_key(size_t number, const Cell& cell) {
+  if (number >= running_->join_keys.size() || !running_->join_keys[number]) return std::nullopt;
+  const std::unique_ptr<sqlite3_stmt, Closer<sqlite3_reset>> key(running_->join_keys[number].get());
+  sqlite3_clear_bindings(key.get());
+  bind(key.get(), 1, cell);
+  if (sqlite3_step(key.get()) != SQLITE_ROW) return std::nullopt;
+  return hash_of(sqlite3_column_value(key.get(), 0));
+}
+
 std::shared_ptr<const Statement> Connection::prepare(const std::string& text) {
   if (const auto found = statements_.find(text); found != statements_.end()) return found->second;
   if (text.size() > kTextBytesMax) {
@@ -279,13 +340,27 @@ std::shared_ptr<const Statement> Connection::prepare(const std::string& text) {
   for (const Token& token : tokenize(text))
     statement->values += token.text == "(" || token.text == "||" ? 1 : 0;
   read_plan(*statement);
+  if (statement->loops > 1 && !statement->reads_clock) rewrite_joins(*statement);
   statement->hides_memory |= statement->loops > kCountedLoopsMax;
   if (statements_.size() == kStatementsMax) statements_.clear();
   return statements_[text] = statement;
 }
 
 void Connection::run(const Statement& statement, const Parameters& parameters, Query& query, Sink& sink) {
-  sqlite3_stmt* prepared = statement.prepared.get();
+  running_ = &statement;
+  gave_rows_ = false;
+  try {
+    if (statement.rewritten)
+      return run_prepared(statement.rewritten.get(), statement, parameters, query, sink);
+  } catch (const Error& error) {
+    // A materialized subquery needs memory, and extracts fields from rows that the original may skip.
+    if (gave_rows_ || (error.code != Code::kInvalidArgument && error.code != Code::kLimitExceeded)) throw;
+  }
+  run_prepared(statement.prepared.get(), statement, parameters, query, sink);
+}
+
+void Connection::run_prepared(sqlite3_stmt* prepared, const Statement& statement,
+                              const Parameters& parameters, Query& query, Sink& sink) {
   const auto allowance =
       static_cast<int64_t>(std::min(query.budget.memory - 1, uint64_t{1} << 48U));  // 0 is no limit
   heap_allowance += allowance;
@@ -312,6 +387,7 @@ void Connection::run(const Statement& statement, const Parameters& parameters, Q
   while ((status = sqlite3_step(prepared)) == SQLITE_ROW) {
     for (size_t i = 0; i < row.size(); ++i)
       row[i] = cell_of(sqlite3_column_value(prepared, static_cast<int>(i)));
+    gave_rows_ = true;
     sink.row(row);
   }
   if (query.failure) std::rethrow_exception(query.failure);

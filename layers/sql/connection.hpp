@@ -23,6 +23,8 @@ struct Statement {
 
   std::string text;
   Prepared prepared;
+  Prepared rewritten;  // with faster joins (joins.hpp), or null
+  std::vector<Prepared> join_keys;
   Strings columns;
   Strings plan;               // for people
   std::vector<int> scans;     // the idxNum of each scan of a cluster's table
@@ -53,6 +55,10 @@ class Connection : private Host {
   Prepared compile(const std::string& text);
   [[noreturn]] void refuse(const std::string& text, int status) const;
   void read_plan(Statement& statement);
+  void rewrite_joins(Statement& statement);
+  std::optional<size_t> hash_join_key(size_t number, const Cell& cell) override;
+  void run_prepared(sqlite3_stmt* prepared, const Statement& statement, const Parameters& parameters,
+                    Query& query, Sink& sink);
   void check_budgets();
   void call_quadratic(Quadratic& function, sqlite3_context* context, std::span<sqlite3_value*> arguments);
 
@@ -61,6 +67,8 @@ class Connection : private Host {
   Database db_;
   std::map<std::string, std::shared_ptr<const Statement>> statements_;
   Statement* preparing_ = nullptr;
+  const Statement* running_ = nullptr;
+  bool gave_rows_ = false;
   std::optional<int64_t> heap_at_start_;  // of a statement that hides memory
   bool refused_ = false;
 };

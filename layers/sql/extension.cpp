@@ -2,35 +2,100 @@
 #include <cstdlib>
 
 #include "layers/sql/module.hpp"
+#include "layers/sql/tokens.hpp"
 
 namespace sql {
 namespace {
 
 class Extension : public Host {
  public:
-  using Host::Host;
+  Extension(const sqlite3_api_routines& routines, sqlite3* db) : Host(routines), db_(db) {}
+
+  // Of its own module, and of that module's empty table in `temp`.
+  std::string name() const { return "aspen_" + std::to_string(reinterpret_cast<uintptr_t>(this)); }
+  void end_transaction() { held_.reset(); }
 
   // Statements that overlap share one snapshot, as they share a read transaction in SQLite.
   std::shared_ptr<Query> query() override {
-    if (std::shared_ptr<Query> running = running_.lock()) return running;
-    if (!node_) connect("");
-    auto made = std::make_shared<Query>(*node_, access_, Budget{.memory = uint64_t{1} << 30U});
-    made->lineage_prefix = "sql/";
-    running_ = made;
-    return made;
+    std::shared_ptr<Query> query = running_.lock();
+    if (!query) {
+      if (!node_) connect("");
+      running_ = query = std::make_shared<Query>(*node_, access_, Budget{.memory = uint64_t{1} << 30U});
+      query->lineage_prefix = "sql/";
+    }
+    // SQLite reports the end of a transaction only to the tables that were written in it.
+    if (!held_ && api.get_autocommit(db_) == 0 && texts_of("delete from temp." + name())) held_ = query;
+    return query;
+  }
+
+  // A collation can also come from a table, a view or a trigger.
+  bool running_collates() override {
+    for (sqlite3_stmt* each = api.next_stmt(db_, nullptr); each != nullptr; each = api.next_stmt(db_, each)) {
+      const char* text = api.sql(each);
+      if (api.stmt_busy(each) != 0 && (text == nullptr || has_any(tokenize(text), {"collate"}))) return true;
+    }
+    const auto schemas = texts_of("select printf('\"%w\"', name) from pragma_database_list");
+    return !schemas || std::ranges::any_of(*schemas, [this](const std::string& schema) {
+      return texts_of("select name from " + schema + ".sqlite_master where instr(lower(sql), 'collate')") !=
+             Strings();
+    });
   }
 
   void connect(std::string_view ticket) {
     const char* store = std::getenv("ASPEN_STORE");  // NOLINT(concurrency-mt-unsafe): it is only read
     node_ = aspen::connect(ticket).get().store(store != nullptr ? store : "");
     access_ = Access::of(*node_);
+    held_.reset();
   }
 
  private:
+  // Runs a statement, and returns its first column. Nothing if it fails.
+  std::optional<Strings> texts_of(const std::string& statement) const {
+    Strings texts;
+    const auto add = [](void* to, int, char** row, char**) {
+      return static_cast<Strings*>(to)->emplace_back(row[0]), 0;
+    };
+    if (api.exec(db_, statement.c_str(), add, &texts, nullptr) != SQLITE_OK) return std::nullopt;
+    return texts;
+  }
+
+  sqlite3* const db_;
   std::optional<aspen::Node> node_;
   Access access_;
   std::weak_ptr<Query> running_;
+  std::shared_ptr<Query> held_;  // until the transaction ends
 };
+
+struct OwnerTable : sqlite3_vtab {
+  Extension& extension;
+};
+
+constexpr sqlite3_module make_owner() {
+  sqlite3_module module{};
+  module.xCreate =
+      module.xConnect = [](sqlite3* db, void* data, int, const char* const*, sqlite3_vtab** made, char**) {
+        auto& extension = *static_cast<Extension*>(data);
+        const int status = extension.api.declare_vtab(db, "create table x(unused)");
+        if (status == SQLITE_OK) *made = new OwnerTable{{}, extension};
+        return status;
+      };
+  module.xDestroy = module.xDisconnect = [](sqlite3_vtab* table) {
+    return delete static_cast<OwnerTable*>(table), SQLITE_OK;
+  };
+  module.xBestIndex = [](sqlite3_vtab*, sqlite3_index_info*) { return SQLITE_OK; };
+  module.xOpen = [](sqlite3_vtab*, sqlite3_vtab_cursor** made) {
+    return *made = new sqlite3_vtab_cursor{}, SQLITE_OK;
+  };
+  module.xClose = [](sqlite3_vtab_cursor* cursor) { return delete cursor, SQLITE_OK; };
+  module.xFilter = [](sqlite3_vtab_cursor*, int, const char*, int, sqlite3_value**) { return SQLITE_OK; };
+  module.xEof = [](sqlite3_vtab_cursor*) { return 1; };
+  module.xUpdate = [](sqlite3_vtab*, int, sqlite3_value**, sqlite3_int64*) { return SQLITE_READONLY; };
+  module.xBegin = [](sqlite3_vtab*) { return SQLITE_OK; };
+  module.xCommit = module.xRollback = [](sqlite3_vtab* table) {
+    return static_cast<OwnerTable*>(table)->extension.end_transaction(), SQLITE_OK;
+  };
+  return module;
+}
 
 void connect_function(Host& host, sqlite3_context* context, sqlite3_value** arguments) {
   try {
@@ -56,15 +121,15 @@ extern "C" __attribute__((visibility("default"))) int sqlite3_extension_init(
         api->mprintf("aspen's tables need SQLite 3.38 or newer, and only one copy of it may load them");
     return SQLITE_ERROR;
   }
-  // An empty module owns the extension. SQLite frees it when the connection closes, and never before, because
+  // A module owns the extension. SQLite frees it when the connection closes, and never before, because
   // each load has its own name.
-  sql::Host* host = new sql::Extension(*api);
-  static constexpr sqlite3_module kOwner{};
-  const std::string name = "aspen_" + std::to_string(reinterpret_cast<uintptr_t>(host));
+  auto* host = new sql::Extension(*api, db);
+  static constexpr sqlite3_module kOwner = sql::make_owner();
+  const std::string name = host->name();
   int status = api->create_module_v2(db, name.c_str(), &kOwner, host,
-                                     [](void* own) { delete static_cast<sql::Host*>(own); });
+                                     [](void* own) { delete static_cast<sql::Extension*>(own); });
   const auto connect = [](sqlite3_context* context, int, sqlite3_value** arguments) {
-    sql::connect_function(*static_cast<sql::Host*>(sql::loader.load()->user_data(context)), context,
+    sql::connect_function(*static_cast<sql::Extension*>(sql::loader.load()->user_data(context)), context,
                           arguments);
   };
   if (status == SQLITE_OK)
@@ -72,6 +137,10 @@ extern "C" __attribute__((visibility("default"))) int sqlite3_extension_init(
                                   nullptr, nullptr);
   if (status == SQLITE_OK) status = host->add_tables(db);
   if (status == SQLITE_OK) status = host->add_percentiles(db);
+  if (status ==
+      SQLITE_OK)  // if this fails, as under `pragma query_only`, each statement has its own snapshot
+    api->exec(db, ("create virtual table temp." + name + " using " + name).c_str(), nullptr, nullptr,
+              nullptr);
   return status == SQLITE_OK ? SQLITE_OK_LOAD_PERMANENTLY
                              : status;  // the engine's threads may outlive the connection
 }

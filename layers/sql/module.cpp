@@ -1,11 +1,15 @@
 #include "layers/sql/module.hpp"
 
+#include "layers/sql/joins.hpp"
+
 namespace sql {
 namespace {
 
 constexpr uint64_t kFirstMemoBytesMax = 1 << 20;
 constexpr size_t kScansSeenMax = 100'000, kUnfinishedMemosMax = 8, kMemoOverheadBytes = 128;
-constexpr char kLimitMark = 'n';
+constexpr size_t kIndexEntryBytes = 96;
+constexpr char kLimitMark = 'n', kFirstJoinMark = '0';
+constexpr int kListsReportedMax = 32;  // sqlite3_vtab_in knows only the first constraints
 
 struct Spelling {
   int constraint;
@@ -30,7 +34,7 @@ struct VirtualTable : sqlite3_vtab {
 class Planner {
  public:
   Planner(const VirtualTable& table, sqlite3_index_info& info)
-      : api_(table.host.api), table_(table.table), info_(info) {}
+      : api_(table.host.api), table_(table.table), info_(info), host_(table.host) {}
 
   int run() {
     bool argument_offered = false;
@@ -42,6 +46,7 @@ class Planner {
     const bool lookup = !table_.lookup.empty() && std::ranges::all_of(table_.lookup, [&](int column) {
       return equal_.contains(column);
     });
+    if (!lookup) push_join_keys();
     push_order();
     if (info_.nOrderBy == 0 || info_.orderByConsumed != 0) push_limit();
     const bool needs_value = table_.value_column < 0 || (info_.colUsed >> table_.value_column) % 2 != 0;
@@ -75,6 +80,12 @@ class Planner {
       return accepted->second.find(static_cast<char>(op)) != std::string::npos;
     };
     if (!accepts(spelling->op) || api_.stricmp(api_.vtab_collation(&info_, i), "binary") != 0) return;
+    const bool reported = i < kListsReportedMax && !host_.planning_row_lists;
+    const bool may_be_list = reported ? api_.vtab_in(&info_, i, -1) != 0 : spelling->op == Operator::kEqual;
+    // A list that is passed whole can still be ignored when the statement runs.
+    if (may_be_list && column != table_.argument &&
+        host_.planning_collates.value_or(!reported || !accepts(Operator::kIn)))
+      return;
     const bool list = accepts(Operator::kIn) && api_.vtab_in(&info_, i, 1) != 0;
     pass(i, column, static_cast<char>(list ? Operator::kIn : spelling->op));
     describe(name_of(column) + " " + (list ? "in" : spelling->text) + " ?");
@@ -83,6 +94,18 @@ class Planner {
         spelling->op == Operator::kEqual || spelling->op == Operator::kGlob || spelling->op == Operator::kLike
             ? 16
             : 4;
+  }
+
+  void push_join_keys() {
+    for (int i = 0; i < info_.nConstraint; ++i) {
+      const auto& hint = info_.aConstraint[i];
+      if (hint.usable == 0 || hint.iColumn < 0 || hint.op < SQLITE_INDEX_CONSTRAINT_FUNCTION) continue;
+      pass(i, hint.iColumn, static_cast<char>(kFirstJoinMark + hint.op - SQLITE_INDEX_CONSTRAINT_FUNCTION));
+      info_.idxNum |= kScanJoin;
+    }
+    if ((info_.idxNum & kScanJoin) == 0) return;
+    describe("hash join");
+    rows_ /= 256;
   }
 
   void push_order() {
@@ -113,6 +136,7 @@ class Planner {
   const sqlite3_api_routines& api_;
   const Table& table_;
   sqlite3_index_info& info_;
+  const Host& host_;
   std::string codes_, description_;
   std::map<int, bool> equal_;  // by column: whether it has a single value
   int64_t rows_ = table_.source == Source::kLive ? 1000 : 1'000'000;
@@ -134,16 +158,17 @@ class VirtualCursor : public sqlite3_vtab_cursor {
     recording_ = query_->slice == nullptr && (table_.source == Source::kLive || (flags & kScanLookup) == 0);
     if (recording_) take_memo(flags, pushdown);
     if (!resumed_) memo_.rest = table_.open(*query_, pushdown);
+    if (resumed_ && !probes_.empty()) find_matches();
     next();
   }
 
   void next() {
-    replaying_ = replayed_ < memo_.rows.size();
-    if (replaying_) {
-      std::string_view unread = std::string_view(memo_.rows).substr(replayed_);
-      row_.resize(table_.columns.size());
-      decode(unread, row_);
-      replayed_ = memo_.rows.size() - unread.size();
+    replaying_ = !matches_.empty() || replayed_ < memo_.rows.size();
+    if (!matches_.empty()) {
+      read_row(matches_.back());
+      matches_.pop_back();
+    } else if (replaying_) {
+      replayed_ = read_row(replayed_);
     } else if (memo_.rest && !memo_.rest->next()) {
       memo_.rest.reset();
     } else if (memo_.rest && recording_) {
@@ -172,6 +197,53 @@ class VirtualCursor : public sqlite3_vtab_cursor {
   Host& host;
 
  private:
+  // A hint of joins.hpp.
+  struct Probe {
+    size_t column, key;
+    std::optional<size_t> hash;
+  };
+
+  // Returns the offset of the memo's next row.
+  size_t read_row(size_t offset) {
+    std::string_view unread = std::string_view(memo_.rows).substr(offset);
+    row_.resize(table_.columns.size());
+    decode(unread, row_);
+    return memo_.rows.size() - unread.size();
+  }
+
+  std::optional<size_t> combined_hash(auto hash_of) const {
+    size_t all = 0;
+    for (const Probe& probe : probes_) {
+      const std::optional<size_t> hash = hash_of(probe);
+      if (!hash) return std::nullopt;
+      all = all * 31 + *hash;
+    }
+    return all;
+  }
+
+  // Indexes the recorded rows, as far as memory allows. Of these rows, only the matches are replayed.
+  void find_matches() {
+    const size_t reserve = signature_.size() + kMemoOverheadBytes;  // for leave_memo()
+    while (memo_.indexed < memo_.rows.size() && query_->try_charge(kIndexEntryBytes + reserve)) {
+      query_->release(reserve);
+      memo_.index_bytes += kIndexEntryBytes;
+      query_->check();
+      const size_t offset = std::exchange(memo_.indexed, read_row(memo_.indexed));
+      const auto of_row = [this](const Probe& probe) {
+        return host.hash_join_key(probe.key, row_[probe.column]);
+      };
+      memo_.index[combined_hash(of_row)].push_back(offset);
+    }
+    const std::optional<size_t> wanted = combined_hash([](const Probe& probe) { return probe.hash; });
+    if (!wanted) return;
+    for (const auto& found : {memo_.index.find(wanted), memo_.index.find(std::nullopt)}) {
+      if (found != memo_.index.end())
+        matches_.insert(matches_.end(), found->second.begin(), found->second.end());
+    }
+    std::ranges::sort(matches_, std::greater());
+    replayed_ = memo_.indexed;
+  }
+
   void admit() {
     query_->check();
     query_->read_live |= table_.source == Source::kLive;
@@ -184,7 +256,7 @@ class VirtualCursor : public sqlite3_vtab_cursor {
       throw Error(Code::kWrongKind, "a slice can be scanned only once");
   }
 
-  Pushdown pushdown_of(int flags, std::string_view codes, std::span<sqlite3_value*> arguments) const {
+  Pushdown pushdown_of(int flags, std::string_view codes, std::span<sqlite3_value*> arguments) {
     Pushdown pushdown{
         .conditions = {}, .reverse = (flags & kScanReverse) != 0, .needs_value = (flags & kScanValue) != 0};
     for (size_t i = 0; i < arguments.size(); ++i) {
@@ -193,8 +265,16 @@ class VirtualCursor : public sqlite3_vtab_cursor {
             static_cast<uint64_t>(std::clamp<int64_t>(host.api.value_int64(arguments[i]), 0, INT32_MAX));
         continue;
       }
+      if (const auto key = static_cast<size_t>(codes[2 * i + 1] - kFirstJoinMark); key < kJoinKeysMax) {
+        probes_.push_back({static_cast<size_t>(codes[2 * i] - '0'), key, std::nullopt});
+        if (host.api.value_type(arguments[i]) != SQLITE_BLOB)
+          probes_.back().hash = host.hash_of(arguments[i]);
+        continue;
+      }
       Condition condition{codes[2 * i] - '0', static_cast<Operator>(codes[2 * i + 1]), {}};
       if (condition.op == Operator::kIn) {
+        if (!collates_) collates_ = host.running_collates();
+        if (*collates_) continue;
         sqlite3_value* item = nullptr;
         int status = host.api.vtab_in_first(arguments[i], &item);
         for (; status == SQLITE_OK; status = host.api.vtab_in_next(arguments[i], &item))
@@ -210,6 +290,8 @@ class VirtualCursor : public sqlite3_vtab_cursor {
 
   void take_memo(int flags, const Pushdown& pushdown) {
     signature_ = table_.name + " " + std::to_string(flags);
+    for (const Probe& probe : probes_)
+      signature_ += {'#', static_cast<char>(probe.column), static_cast<char>(probe.key)};
     for (const Condition& condition : pushdown.conditions) {
       signature_ += {':', static_cast<char>(condition.column), static_cast<char>(condition.op)};
       for (const Value& value : condition.values) encode(signature_, value.cell());
@@ -244,9 +326,11 @@ class VirtualCursor : public sqlite3_vtab_cursor {
       query_->memos.emplace(signature_, std::move(memo_));
       query_->unfinished_memos += unfinished ? 1 : 0;
     } else {
-      query_->release(memo_.rows.size());
+      query_->release(memo_.rows.size() + memo_.index_bytes);
     }
     memo_ = {};
+    probes_.clear();
+    matches_.clear();
     replayed_ = 0;
     recording_ = resumed_ = replaying_ = false;
   }
@@ -258,6 +342,9 @@ class VirtualCursor : public sqlite3_vtab_cursor {
   size_t replayed_ = 0;  // bytes of the memo
   bool recording_ = false, repeated_ = false, resumed_ = false, replaying_ = false;
   std::vector<Cell> row_;
+  std::vector<Probe> probes_;
+  std::vector<size_t> matches_;  // offsets in the memo; the next is last
+  std::optional<bool> collates_;
 };
 
 template <class Function>
@@ -321,6 +408,12 @@ constexpr sqlite3_module make_module() {
     *id = own(cursor)->ended() ? 0 : own(cursor)->rowid();
     return SQLITE_OK;
   };
+  module.xFindFunction = [](sqlite3_vtab* table, int, const char* name, SqlFunction* function, void**) {
+    *function = static_cast<VirtualTable*>(table)->host.join_hint;
+    if (*function == nullptr || !std::string_view(name).starts_with(kJoinHint)) return 0;
+    return SQLITE_INDEX_CONSTRAINT_FUNCTION +
+           static_cast<int>(std::strtol(name + kJoinHint.size(), nullptr, 10));
+  };
   return module;
 }
 constexpr sqlite3_module kModule = make_module();
@@ -344,6 +437,18 @@ Cell Host::cell_of(sqlite3_value* value) const {
   const void* data = type == SQLITE_TEXT ? api.value_text(value) : api.value_blob(value);
   return {{static_cast<const char*>(data), static_cast<size_t>(api.value_bytes(value))},
           type == SQLITE_TEXT ? Type::kText : Type::kBlob};
+}
+
+size_t Host::hash_of(sqlite3_value* value) const {
+  const std::unique_ptr<sqlite3_value, void (*)(sqlite3_value*)> copy(api.value_dup(value), api.value_free);
+  if (!copy) throw std::bad_alloc();
+  const int type = api.value_numeric_type(copy.get());
+  if (type != SQLITE_INTEGER && type != SQLITE_FLOAT)
+    return std::hash<std::string_view>()(cell_of(copy.get()).bytes);
+  char digits[32];  // as many as SQLite keeps when it converts a real to text; adding 0.0 drops the sign of a
+                    // zero
+  return std::hash<std::string_view>()(
+      api.xsnprintf(sizeof digits, digits, "%.15g", api.value_double(copy.get()) + 0.0));
 }
 
 void Host::set_result(sqlite3_context* context, const Cell& cell) const {

@@ -84,6 +84,10 @@ class Cursor {
 struct Memo {
   std::string rows;
   std::unique_ptr<Cursor> rest;  // null at the end
+  // Offsets in `rows`, by the hash of their join key. A row whose key cannot be computed has no hash.
+  std::unordered_map<std::optional<size_t>, std::vector<size_t>> index;
+  size_t indexed = 0;      // bytes of `rows`
+  size_t index_bytes = 0;  // charged to the query
 };
 
 struct IndexEntry {

@@ -43,8 +43,8 @@ int write_scratch(sqlite3_file* file, const void* in, int amount, sqlite3_int64 
   const auto offset = static_cast<size_t>(at), count = static_cast<size_t>(amount);
   try {
     while (own.blocks.size() * kBlockBytes < offset + count) {
-      own.payer->charge(kBlockBytes);
       own.blocks.emplace_back(kBlockBytes, '\0');
+      own.payer->charge(kBlockBytes);
     }
   } catch (const std::exception&) {
     own.payer->failure = std::current_exception();

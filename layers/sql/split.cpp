@@ -10,12 +10,7 @@
 namespace sql {
 namespace {
 
-using Tokens = std::span<const Token>;
 constexpr size_t kSplitTokensMax = 2048;
-
-bool is_one_of(const std::string& word, std::initializer_list<std::string_view> words) {
-  return std::ranges::find(words, word) != words.end();
-}
 
 bool is_table_column(const std::string& word) {
   return is_one_of(word, {"key", "value", "create_revision", "mod_revision", "version", "lease", "log",
@@ -28,17 +23,6 @@ bool prevents_split(const Token& token) {
                    {"select", "distinct", "all", "over", "filter", "collate", "window", "union", "intersect",
                     "except", "values", "join", "group_concat", "string_agg", "median"}) ||
          token.text.starts_with("percentile") || token.text.find("_group_") != std::string::npos;
-}
-
-std::string text_of(Tokens tokens) {
-  std::string text;
-  bool attach = true;
-  for (const Token& token : tokens) {
-    if (!attach && token.text != ")" && token.text != "," && token.text != "(") text += ' ';
-    text += token.text;
-    attach = token.text == "(";
-  }
-  return text;
 }
 
 std::string comma_list(const std::vector<std::string>& items) {
@@ -95,7 +79,8 @@ class Splitter {
         "select " + comma_list(results) + " from aspen_partial" + clause(" group by ", comma_list(groups)) +
         clause(" having ", with_merged_calls(clauses["having"], true)) +
         clause(" order by ", comma_list(order)) + clause(" limit ", text_of(clauses["limit"]));
-    if (partial_.empty() || partial_.size() > kPartialColumnsMax) return std::nullopt;
+    if (partial_.empty() || partial_.size() > kPartialColumnsMax || builds_json(tokenize(merge)))
+      return std::nullopt;
     return Split{"select " + comma_list(partial_) + " from " + text_of(from) +
                      clause(" where ", text_of(clauses["where"])) +
                      clause(" group by ", comma_list(ordinals)),

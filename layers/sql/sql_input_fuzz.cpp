@@ -1,12 +1,15 @@
 // What a server and its callers take from each other: rows, and the text of queries.
 #include <cstdlib>
 
+#include "layers/sql/joins.hpp"
 #include "layers/sql/split.hpp"
 #include "layers/sql/value.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::string_view in(reinterpret_cast<const char*>(data), size);
   sql::split(in, {"a", "n"});
+  sql::hint_joins(in);
+  sql::materialize_subqueries(in);
   try {
     while (!in.empty()) {
       const sql::Cell cell = sql::decode(in);

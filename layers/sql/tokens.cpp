@@ -68,6 +68,33 @@ std::pair<Token::Kind, size_t> first_token(std::string_view text) {
 
 }  // namespace
 
+bool is_one_of(const std::string& word, std::initializer_list<std::string_view> words) {
+  return std::ranges::find(words, word) != words.end();
+}
+
+std::string text_of(Tokens tokens) {
+  std::string text;
+  bool attach = true;
+  for (const Token& token : tokens) {
+    if (!attach && token.text != ")" && token.text != "," && token.text != "(") text += ' ';
+    text += token.text;
+    attach = token.text == "(";
+  }
+  return text;
+}
+
+bool has_any(Tokens tokens, std::initializer_list<std::string_view> words) {
+  return std::ranges::any_of(tokens, [&](const Token& token) { return is_one_of(token.text, words); });
+}
+
+bool builds_json(Tokens tokens) {
+  return std::ranges::any_of(tokens, [](const Token& token) {
+    return token.text.starts_with("json") &&
+           !is_one_of(token.text, {"json_extract", "json_valid", "json_type", "json_array_length",
+                                   "json_each", "json_tree"});
+  });
+}
+
 std::string lower_case(std::string_view text) {
   std::string lower(text);
   for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;

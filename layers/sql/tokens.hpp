@@ -2,6 +2,7 @@
 // error.
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,8 +16,14 @@ struct Token {
   size_t end;        // the offset after it
   int depth;         // of parentheses; a pair has the depth of its surroundings
 };
+using Tokens = std::span<const Token>;
 
 std::vector<Token> tokenize(std::string_view text, size_t count_max = SIZE_MAX);
 std::string lower_case(std::string_view text);
+std::string text_of(Tokens tokens);
+bool is_one_of(const std::string& word, std::initializer_list<std::string_view> words);
+bool has_any(Tokens tokens, std::initializer_list<std::string_view> words);
+// Whether a function tells JSON from text. SQLite forgets that difference when it stores a value.
+bool builds_json(Tokens tokens);
 
 }  // namespace sql

@@ -1,5 +1,7 @@
 import asyncio
 import math
+import numbers
+from fractions import Fraction
 
 import aspen
 import pytest
@@ -37,6 +39,15 @@ def test_sql_takes_parameters_and_streams_typed_rows(node):
     assert len(list(node.sql(ENDLESS + " limit 20000"))) == 20000
     with pytest.raises(aspen.LimitExceeded, match="rows_max"):
         list(node.sql(ENDLESS, rows_max=200))
+
+
+def test_sql_takes_other_types_of_numbers(node):
+    @numbers.Integral.register  # as numpy does
+    class Int64:
+        def __int__(self):
+            return 2**62 + 1
+
+    assert repr(list(node.sql("select ?, ?", [Int64(), Fraction(1, 2)]))) == repr([(2**62 + 1, 0.5)])
 
 
 def test_a_cancelled_task_ends_its_query(tmp_path):

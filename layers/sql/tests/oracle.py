@@ -74,6 +74,7 @@ def fill(cluster: Cluster) -> sqlite3.Connection:
 
     plain = sqlite3.connect(":memory:", check_same_thread=False)
     plain.text_factory = text_of
+    plain.execute("pragma automatic_index = off")
     plain.execute(f"create table kv({COLUMNS})")
     plain.execute(f"create table kv_index(term, {COLUMNS}, name text)")
     plain.execute("create table records(log text, offset integer, time_ms integer, data)")
@@ -201,6 +202,7 @@ class Queries:
         calls = [f"{function}({number})" for function in ("sum", "avg", "min", "max", "total", "count")]
         calls += ["count(*)", "count(*)", f"max({name})", f"min({name})", f"count(distinct {number})"]
         calls += [f"max(count(*), 3) * 2 - sum({number})", f"cast(count({data}) as text)"]
+        calls += [f"json_object('m', max(json_array({number})))"]
         group = self.pick(name, f"substr({name}, 1, 2)", FIELD.format(data, "s"), f"typeof({data})")
         results = f"{self.pick(*calls)} as x, {self.pick(*calls)} y"
         source = f"from {table} a where {self.pick('1', *[self.where(condition, 'a')] * 2)}"
@@ -229,6 +231,51 @@ class Queries:
             )
         )
 
+    def collated(self) -> str:
+        source, column, texts = self.pick(
+            ("kv where", "key", ("a", "A", "a ", "k/1", "K/2 ", "user/1", "USER/2")),
+            ("records where", "log", ("APP/A", "app/c", "web ", "app/b")),
+            ("kv_index where name = 't' and", "term", ("A", "b", "a ", "AB", "7")),
+        )
+
+        def text() -> str:
+            return f"'{self.pick(*texts)}'{self.pick('', ' collate binary', ' collate nocase', ' collate rtrim')}"
+
+        def term() -> str:
+            equalities = f"{column} = {text()}", f"{text()} = {column}"
+            others = (
+                self.compare(column, text),
+                f"{column} in (select {text()})",
+                f"({column}, 1) {self.pick('=', '<', '>=')} ({text()}, 1)",
+                f"({column}, 1) in (select {text()}, 1)",
+            )
+            return str(self.pick(*equalities * 3, *others))
+
+        return f"select {column} from {source} ({' or '.join(term() for _ in range(self.pick(1, 2, 2, 3)))})"
+
+    def field_join(self) -> str:
+        def side(table: str) -> str:
+            name = self.pick("n", "n", "f", "t", "t", "s", "to")
+            field = self.pick(f"{table}.value ->> '{name}'", f"json_extract({table}.value, '$.{name}')")
+            field = f"iif(json_valid({table}.value), {field}, null)"
+            changed = f"cast({field} as {self.pick('text', 'integer')})", f"lower({field})", f"coalesce({field}, 1)"
+            return str(self.pick(*[field] * 5, *changed, f"{table}.key", f"{table}.version"))
+
+        on, more = (" = ".join(map(side, self.pick("ab", "ba"))) for _ in range(2))
+        around = "({})", "not {}", "{} = 0", "{} is null", "1 between 0 and {}", "{} and " + more, "{} or " + more
+        on = self.pick(*["{}"] * 6, *around, "{} and b.key < 'l'").format(on)
+        kind, few = self.pick("join", "left join", "cross join"), f"a.key glob '{self.pick('k/1', 'K', '[0-9a]')}*'"
+        one, two = f"select key, {side('a')} x from kv a where {few}", f"select key, {side('b')} x from kv b"
+        return str(
+            self.pick(
+                *[f"select a.key, b.key from kv a {kind} kv b on {on} where {few}{self.ending('1, 2')}"] * 3,
+                f"select a.key, b.key from kv a {kind} kv b on b.version > a.version where {few} and ({on})",
+                f"select count(*), count(c.key) from kv a, kv b {kind} kv c on c.key = 'k' and ({on}) where {few}",
+                f"select key from kv a where {few} and {self.pick('', 'not ')}exists (select 1 from kv b where {on})",
+                f"with p as ({one}) select p.key, q.key from p {kind} ({two}) q using (x)",
+            )
+        )
+
     def other(self) -> str:
         one, two = (f"select key, version from kv a where {self.where(self.on_keys, 'a')}" for _ in range(2))
         window = "sum(version) over (order by key rows 2 preceding), rank() over (partition by version order by key)"
@@ -243,7 +290,7 @@ class Queries:
 
     def next(self) -> str:
         kinds = self.scan, self.scan, self.log_scan, self.index_scan, self.aggregate, self.aggregate, self.join
-        return str(self.pick(*kinds, self.other)())
+        return str(self.pick(*kinds, self.other, self.collated, self.field_join)())
 
 
 def cell_of(cell: Any) -> Any:

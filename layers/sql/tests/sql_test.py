@@ -132,6 +132,57 @@ class Queries(Case):
             rows = self.rows(equal + less + "select term from kv_index('t') where term = 2", *options)
             self.assertEqual([term for (term,) in rows], [2, " 2.0", "2", "-1", 1, 2])
 
+    def test_a_join_on_fields_is_not_quadratic(self) -> None:
+        cluster = self.enterContext(Cluster(1))
+        load(cluster, "a/", 10_000)
+        load(cluster, "b/", 10_000)
+        cluster.ok("kv", "put", "c", "not JSON")
+        a, b, on = "a.key glob 'a/*'", "b.key glob 'b/*'", "a.value ->> 'n' = b.value ->> 'n'"
+        one, two = (f"(select value ->> 'n' as n from kv where key glob '{name}/*')" for name in "ab")
+        for query in (
+            f"select count(*) from kv a join kv b on {on} where {a} and {b}",
+            f"select count(*) from kv a, kv b where {a} and {b} and json_extract(a.value, '$.n') = b.value ->> 'n'",
+            f"select count(b.key) from kv a left join kv b on {b} and ({on}) where {a}",
+            f"select count(*) from kv a, kv b where {a} and b.key > 'b' and json_valid(b.value) and {on}",
+            f"select count(*) from kv a, kv b where {a} and {b} and cast(substr(a.key, 3) as int) = b.value ->> 'n'",
+            f"select count(*) from kv a where {a} and exists (select 1 from kv b where {b} and {on})",
+            f"with p as {one}, q as {two} select count(*) from p join q on p.n = q.n",
+            f"select count(*) from {one} left join {two} using (n)",
+        ):
+            with self.subTest(query):
+                self.assertRegex(cluster.ok("sql", f"explain {query}", "-o", "json"), "hash join|AUTOMATIC")
+                self.assertEqual(self.rows(query, "--timeout", "10s", cluster=cluster), [(10_000,)])
+        last = "(select value, value ->> 'n' as n from kv where key >= 'b/09990')"
+        valid = "json_valid(p.value) and json_valid(q.value)"
+        query = f"select count(*) from {last} p, {last} q where {valid} and p.n = q.n"
+        self.assertEqual(self.rows(query, cluster=cluster), [(10,)])
+        self.refused("not JSON", f"select count(*) from kv a, kv b where {a} and {on}", cluster=cluster)
+
+    def shell(self, *statements: str) -> list[str]:
+        env = self.cluster.environment()
+        if preload := env.get("ASPEN_HOST_PRELOAD"):
+            env |= {"LD_PRELOAD": preload, "ASAN_OPTIONS": env["ASAN_OPTIONS"] + ":detect_leaks=0"}
+        command = ["sqlite3", ":memory:", f".load {LIBRARY}", *statements]
+        return subprocess.check_output(command, text=True, env=env).split()
+
+    def test_the_extension_keeps_collations(self) -> None:
+        query = "select count(*) from kv where key = 'B/00001' collate nocase or key = 'B/00002' collate nocase"
+        plain = "select count(*) from kv where key in ('b/00001', 'B/00002')"
+        self.assertEqual(self.shell(plain, query, f"create temp view v as {query}", "select * from v"), ["1", "2", "2"])
+
+    def test_a_list_of_rows_keeps_its_collation(self) -> None:
+        query = "select count(*) from kv where (key, 1) in (select 'B/00001' collate nocase, 1) or key = 'b/00002'"
+        self.assertEqual(self.rows(query), [(2,)])
+        self.assertEqual(self.shell(query.replace("(key", "(+key")), ["2"])
+
+    def test_a_transaction_of_the_extension_has_one_snapshot(self) -> None:
+        self.addCleanup(self.cluster.ok, "kv", "delete", "changing")
+        put = ".system env -u LD_PRELOAD aspen kv put changing x >/dev/null"
+        read = "select version from kv where key = 'changing'"
+        twice = read, put, read
+        seen = self.shell(put, "begin", *twice, "commit", "begin immediate", *twice, "rollback", *twice, "begin", read)
+        self.assertEqual(seen, list("1122344"))
+
     def test_percentiles(self):
         numbers = "(select value ->> 'n' as n from kv where key glob 'b/*')"
         calls = "median(n), percentile(n, 25), percentile_cont(n, 1), percentile_disc(n, 0.5), median(null)"

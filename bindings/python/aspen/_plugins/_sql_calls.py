@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from json.encoder import encode_basestring
+from numbers import Integral, Real
 from typing import Any
 
 from .. import _native
@@ -43,6 +44,8 @@ def _tag(value: object) -> object:
         return value
     if isinstance(value, (bytes, bytearray, memoryview)):
         return {"blob": base64.b64encode(value).decode()}
+    if not isinstance(value, (int, float)) and isinstance(value, Real):  # such as numpy's
+        value = int(value) if isinstance(value, Integral) else float(value)
     if isinstance(value, int) and abs(value) >= 2**53:
         return {"integer": str(value)}
     if isinstance(value, float) and not math.isfinite(value):
