@@ -1,5 +1,6 @@
 // automerge-repo's storage on the documents layer. A Repo saves chunks and later replaces them with snapshots. Here each
-// is merged into the one stored document instead, so removing a chunk has nothing to do.
+// is merged into the one stored document instead, so removing a chunk changes nothing there. The adapter remembers a
+// Repo's chunks, because the Repo never saves them again, even if the document is deleted or restored from a backup.
 'use strict';
 
 const { knownOptions } = require('./operation.js');
@@ -21,6 +22,8 @@ class AspenStorageAdapter {
   #keyPrefix;
   #options;
   #started = false;
+  /** @type {Map<string, Map<string, Uint8Array>>} By document and path. */
+  #chunks = new Map();
 
   /**
    * @param {aspen.Node | aspen.Store} node
@@ -47,6 +50,13 @@ class AspenStorageAdapter {
   }
 
   /** @param {string[]} key */
+  #chunksOf([id]) {
+    const chunks = this.#chunks.get(id) ?? new Map();
+    this.#chunks.set(id, chunks);
+    return chunks;
+  }
+
+  /** @param {string[]} key */
   async load(key) {
     if (isChunk(key)) return this.#saved(key);
     const entry = await this.#node.kv.get(this.#path(key), this.#options);
@@ -66,7 +76,10 @@ class AspenStorageAdapter {
   /** @type {(key: string[], data: Uint8Array) => Promise<void>} */
   async save(key, data) {
     if (isChunk(key)) {
-      await this.#document(key).apply(data, this.#options);
+      const [document, chunks] = [this.#document(key), this.#chunksOf(key)];
+      const { waiting } = await document.apply(data, this.#options);
+      for (const earlier of waiting > 0 ? [...chunks.values()] : []) await document.apply(earlier, this.#options);
+      chunks.set(this.#path(key), data);
       return;
     }
     // The layer cannot claim its prefix once that has other keys, so it must have started first.
@@ -79,7 +92,8 @@ class AspenStorageAdapter {
 
   /** @param {string[]} key */
   async remove(key) {
-    if (!isChunk(key)) await this.#node.kv.delete(this.#path(key), this.#options);
+    if (isChunk(key)) this.#chunks.get(key[0])?.delete(this.#path(key));
+    else await this.#node.kv.delete(this.#path(key), this.#options);
   }
 
   /** @param {string[]} prefix */
@@ -92,12 +106,18 @@ class AspenStorageAdapter {
       data: new Uint8Array(value),
     }));
     const data = coversDocument(prefix) ? await this.#saved(prefix) : undefined;
-    return data ? [{ key: [prefix[0], 'snapshot', 'merged'], data }, ...chunks] : chunks;
+    if (!data) return chunks;
+    const key = [prefix[0], 'snapshot', 'merged'];
+    this.#chunksOf(key).set(this.#path(key), data);
+    return [{ key, data }, ...chunks];
   }
 
   /** @param {string[]} prefix */
   async removeRange(prefix) {
-    if (coversDocument(prefix)) await this.#document(prefix).delete(this.#options);
+    if (coversDocument(prefix)) {
+      await this.#document(prefix).delete(this.#options);
+      this.#chunks.delete(prefix[0]);
+    }
     await this.#node.kv.deleteRange({ prefix: this.#path(prefix) }, this.#options);
   }
 }

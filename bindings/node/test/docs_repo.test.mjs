@@ -59,6 +59,25 @@ test('Repos that share the storage merge into one document', async (t) => {
   await new Promise((resolve) => setTimeout(resolve, 200)); // a Repo saves once more, 100 ms after a change
 });
 
+test('a flushed edit is stored, also if the document was deleted meanwhile', async (t) => {
+  const node = await embedded(t);
+  const filler = randomBytes(4000).toString('hex'); // a Repo saves a small document whole
+  const ada = new Repo({ storage: new AspenStorageAdapter(node) });
+  const bob = new Repo({ storage: new AspenStorageAdapter(node), network: [new AspenSyncAdapter(node)] });
+  const { url } = ada.create({ filler });
+  await ada.flush();
+  for (const repo of [ada, bob]) {
+    const handle = await repo.find(url);
+    for (let n = 0; n < 3; ++n) {
+      if (n > 0) await stored(node, handle).delete();
+      handle.change((doc) => { doc.n = n; });
+      await (n < 2 ? repo.flush() : repo.shutdown());
+      assert.deepEqual(await stored(node, handle).json(), { filler, n });
+    }
+  }
+  await new Promise((resolve) => setTimeout(resolve, 200));
+});
+
 test('the cluster is a peer that follows other writers, survives a failure and reports a refusal', async (t) => {
   const node = await embedded(t);
   const errors = [];

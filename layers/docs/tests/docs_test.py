@@ -1,6 +1,7 @@
 """`aspen doc`, and documents through the eight events. The bindings' tests judge them with Automerge's libraries."""
 
 import json
+import random
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
@@ -38,6 +39,37 @@ class Documents(unittest.TestCase):
         ok("doc", "unset", "list", "/a/tasks/0")
         self.assertEqual(ok("doc", "get", "list", "--json"), '{"a":{"tasks":["é\\u001b\\u009b"]}}\n')
         self.assertEqual(self.cluster.json("doc", "list", "li"), [self.cluster.json("doc", "info", "list")])
+
+    def test_edits_of_a_long_text_merge(self) -> None:
+        chance, ok = random.Random(1), self.cluster.ok
+
+        def prose(words: int) -> str:
+            return " ".join("".join(chance.choices("abcdefghé🌳", k=5)) for _ in range(words))
+
+        numbered, varied = [f"Item {n} is open, as noted.\n" for n in range(1200)], [prose(5) for _ in range(1200)]
+        done = {n: numbered[n].replace("open", "DONE") for n in range(0, 1200, 2)}
+        for name, parts, edits in (
+            ("both-ends", numbered, {n: done[n] for n in (2, 1198)}),
+            ("every-other-line", numbered, done),
+            ("equal-lines", ["All is open, as noted.\n"] * 1200, dict.fromkeys(done, "All is DONE, as noted.\n")),
+            ("blocks-in-one-line", varied, {5: prose(900), 1190: "x"} | dict.fromkeys(range(700, 900), "")),
+            ("scattered", varied, {n: prose(chance.randrange(9)) for n in range(0, 1200, 20)}),
+        ):
+            other = {n: parts[n][:3] + "NEW" + parts[n][6:] for n in (31, 611, 1151)}
+            base, ours, theirs, both = (
+                "".join(changed.get(n, part) for n, part in enumerate(parts))
+                for changed in ({}, edits, other, edits | other)
+            )
+            with self.subTest(name):
+                ok("doc", "set", name, "/text", "--text", "-", stdin=base.encode())
+                ok("doc", "put", f"{name}-copy", "-", stdin=saved(self.cluster, name))
+                ok("doc", "set", name, "/text", "--text", "-", stdin=ours.encode())
+                ok("doc", "set", f"{name}-copy", "/text", "--text", "-", stdin=theirs.encode())
+                ok("doc", "put", name, "-", stdin=saved(self.cluster, f"{name}-copy"))
+                self.assertTrue(value(self.cluster, name)["text"] == both)
+        for text in prose(4000), "x":
+            ok("doc", "set", "scattered", "/text", "--text", "-", stdin=text.encode())
+            self.assertTrue(value(self.cluster, "scattered")["text"] == text)
 
     def test_bad_input_is_refused_with_its_cause(self):
         self.cluster.ok("doc", "set", "kept", "/list", "[1]")

@@ -8,7 +8,7 @@ use automerge::{ObjId, ObjType, Prop, ROOT, ReadDoc, ScalarValue, Value};
 
 use crate::chunk::Reader;
 use crate::document::Document;
-use crate::{Outcome, refused};
+use crate::{Outcome, diff, refused};
 
 /// The crate's comparison of two texts takes quadratic time.
 const COMPARED_BYTES_MAX: usize = 16 << 10;
@@ -82,14 +82,18 @@ impl Place {
             _ => self.put_object(edit, ObjType::Text)?,
         };
         let old = edit.text(&id)?;
-        if !old.is_empty() && old.len() + new.len() <= COMPARED_BYTES_MAX {
+        if old.is_empty() {
+            return Ok(edit.splice_text(&id, 0, 0, new)?);
+        }
+        if old.len() + new.len() <= COMPARED_BYTES_MAX {
             return Ok(edit.update_text(&id, new)?);
         }
         let (old, new): (Vec<char>, Vec<char>) = (old.chars().collect(), new.chars().collect());
-        let start = old.iter().zip(&new).take_while(|(a, b)| a == b).count();
-        let end = old[start..].iter().rev().zip(new[start..].iter().rev()).take_while(|(a, b)| a == b).count();
-        let inserted: String = new[start..new.len() - end].iter().collect();
-        Ok(edit.splice_text(&id, start, (old.len() - start - end) as isize, &inserted)?)
+        for splice in diff::splices(&old, &new).into_iter().rev() {
+            let inserted: String = new[splice.new].iter().collect();
+            edit.splice_text(&id, splice.old.start, splice.old.len() as isize, &inserted)?;
+        }
+        Ok(())
     }
 }
 

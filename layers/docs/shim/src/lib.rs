@@ -3,6 +3,7 @@
 //! No panic crosses the boundary. A failure after the document was touched marks it as spoiled, and its owner drops it.
 
 mod chunk;
+mod diff;
 mod document;
 mod edit;
 mod json;
