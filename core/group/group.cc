@@ -143,8 +143,10 @@ void Group::join(const NodeId& node, const JoinRequest& request, raft::Driver::R
   } else if (it->peer == peer) {
     it->address = request.address;
   } else {
-    log(LogLevel::warn, "{} lost its data and comes back as a new {}", node.short_string(),
-        request.data ? "data member" : "learner");
+    if (leads()) {
+      log(LogLevel::warn, "{} lost its data and comes back as a new {}", node.short_string(),
+          request.data ? "data member" : "learner");
+    }
     *it = {.peer = peer, .node = node, .address = request.address, .role = role};
   }
   driver_->change_members(std::move(members), std::move(done));

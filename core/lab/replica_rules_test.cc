@@ -234,6 +234,28 @@ TEST_P(OtherCopies, ALogInMemoryBeginsEmptyWhenItsMajorityIsRemoved) {
   EXPECT_TRUE(settles_on({0, 3, 4})) << problems();
 }
 
+TEST_P(OtherCopies, ALogInMemoryDoesNotWaitForAReplicaThatItDropped) {
+  ASSERT_TRUE(call(0, &eventlog::EventLogs::erase, kName));
+  ASSERT_TRUE(call(0, &eventlog::EventLogs::configure, kName, {.durability = eventlog::Durability::memory}));
+  place({1, 2, 3});
+  ASSERT_TRUE(settles_on({1, 2, 3}));
+  const auto delay = [this](DurationNs latency) {
+    for (const size_t i : {1, 2})
+      world.network().set_faults(cluster.member(i).address(), cluster.member(3).address(),
+                                 {.latency = latency});
+  };
+  delay(3600 * kSecond);
+  world.run_for(10 * kSecond);
+  place({1, 2});
+  ASSERT_TRUE(eventually([&] { return !replica_on(2)->driver().core().committed_config().find(ids[3]); }));
+  stop(1);
+  world.run_for(10 * kSecond);
+  delay(kMillisecond);
+  start(1);
+  EXPECT_TRUE(becomes_healthy()) << problems();
+  EXPECT_EQ(voters().size(), 2);
+}
+
 TEST_P(OtherCopies, AMemberIsReadyOnlyWithItsBlobs) {
   for (size_t i = 0; i < 40; ++i)
     ASSERT_TRUE(call(0, &blob::Blobs::put, Bytes(100 + i, 'b'), {.replicas = 5, .pin = "kept"}));

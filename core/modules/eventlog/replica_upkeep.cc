@@ -155,16 +155,24 @@ rt::Task<Result<bool>> Replica::is_lost(rt::Cx& cx) {
     if (!reply && node_.groups()->is_leaving(member.node)) co_return std::unexpected(reply.error());
     if (Result<Standing> standing = expect<Standing>(reply)) standings[member.node] = *std::move(standing);
   }
+  std::map<raft::PeerId, raft::Config> configs;
   for (const auto& [node, standing] : standings) {
     if (standing.config.empty()) continue;
-    ASPEN_CO_TRY(const raft::Config config, raft::decode_config(standing.config));
+    ASPEN_CO_TRY(configs[standing.peer], raft::decode_config(standing.config));
+  }
+  // A replica may not have heard that it was dropped. Those who have heard do not vote for it.
+  const auto has_dropped = [&configs](raft::PeerId voter, raft::PeerId candidate) {
+    return configs.contains(voter) && !ASPEN_MUTANT("replicas-dropped-one-may-lead") &&
+           std::ranges::count(configs.at(voter).removed, candidate, &raft::RemovedMember::peer) > 0;
+  };
+  for (const auto& [candidate, config] : configs) {
     int balance = 0;
     for (const raft::Member& member : config.members) {
       if (member.role != raft::MemberRole::voter) continue;
       const auto known = standings.find(member.node);
       const bool lives =
           known != standings.end() ? known->second.peer == member.peer : !was_removed(member.node);
-      balance += lives ? 1 : -1;
+      balance += lives && !has_dropped(member.peer, candidate) ? 1 : -1;
     }
     if (balance > 0) co_return false;
   }
