@@ -97,7 +97,9 @@ TEST(BlobEntry, ExpiredPinsDoNotCountTowardsTheLimit) {
 TEST(BlobPlan, NamesOneStep) {
   const auto step = [](std::set<NodeId> holders, bool has_file, bool hot = false) {
     const Entry entry{.digest = {}, .replicas = 2, .holders = std::move(holders), .pins = {{"p"}}};
-    return next_step(entry, {member(2), {member(1), member(2), member(3)}, 0, has_file, hot});
+    View view{member(2), {member(1), member(2), member(3)}, 0, has_file, hot};
+    view.staying = view.available;
+    return next_step(entry, view);
   };
   EXPECT_EQ(step({member(1), member(2)}, true), Step::none);
   EXPECT_EQ(step({member(1), member(2)}, false), Step::hold);

@@ -18,7 +18,9 @@ bool stays_whole(const Entry& entry, const View& view) {
 
 bool has_surplus_copy(const Entry& entry, const View& view) {
   if (!view.has_file || view.hot || !stays_whole(entry, view)) return false;
-  const std::set<NodeId> live = live_among(entry.holders, view);
+  std::set<NodeId> live = live_among(entry.holders, view);
+  if (!ASPEN_MUTANT("blob-counts-on-a-leaving-member"))
+    std::erase_if(live, [&](const NodeId& node) { return !view.staying.contains(node); });
   const size_t kept = std::max<size_t>(entry.replicas, 1);
   const auto is_unknown = [&](const NodeId& node) { return view.topology.unknown.contains(node); };
   if (live.size() <= kept || std::ranges::any_of(live, is_unknown)) return false;

@@ -141,6 +141,14 @@ TEST(BlobPlacement, NothingMovesWithoutAPinOrWhileAHolderIsOldDownOrUnknown) {
   }
 }
 
+TEST(BlobPlacement, TheCopyOfALeavingMemberMakesNoOtherSurplus) {
+  for (uint32_t seed = 0; seed < kGeneratedClusters; ++seed) {
+    Placed placed(seed, false);
+    placed.view.staying.erase(*placed.entry.holders.begin());
+    for (const NodeId& node : placed.view.staying) ASSERT_NE(placed.step_of(node), Step::leave) << seed;
+  }
+}
+
 TEST(BlobPlacement, NewShardsNeedNoMove) {
   for (uint32_t seed = 0; seed < kGeneratedClusters / 4; ++seed) {
     Placed placed(seed, true);
