@@ -276,9 +276,10 @@ TEST_F(BlobsTest, KeepsItsCopyWhileTheOtherHolderIsBeingRemoved) {
     static_cast<module::Module&>(modules.get<Blobs>()).custodian()->leave_until(other, kNever);
   });
   for (int i = 0; i < 3; ++i) EXPECT_TRUE(get(nodes_[1], hot));
-  EXPECT_TRUE(
-      eventually([&] { return counter(nodes_[0], "maintenance_failing") > 0 || !holds(nodes_[0], hot); }));
+  EXPECT_TRUE(eventually([&] { return holds(nodes_[1], hot); }));
+  std::this_thread::sleep_for(std::chrono::seconds(1));  // for the notice of the new copy
   EXPECT_TRUE(holds(nodes_[0], hot));
+  EXPECT_EQ(counter(nodes_[0], "maintenance_failing"), 0);
 }
 
 TEST_F(BlobsTest, AnExpiredPinGivesNoAccess) {
