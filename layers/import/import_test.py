@@ -44,6 +44,13 @@ class Import(Case):
         until(lambda: [entry["key"] for entry in self.stored("s/")] == ["s/empty", "s/old"])
         self.assertEqual(self.cluster.ok("kv", "get", "s/old").strip(), "theirs")
 
+    def test_small_values_overwrite_more_than_a_transaction_may_replace(self):
+        keys = [f"large/{number}" for number in range(10)]
+        for key in keys:
+            self.cluster.ok("kv", "put", key, "-", stdin=bytes(4 << 20))
+        report = self.json_of(self.load(page([(key.encode(), b"v") for key in keys]), "--overwrite"))
+        self.assertEqual((report["imported"], [entry["value"] for entry in self.stored("large/")]), (10, ["v"] * 10))
+
     def test_pages_may_overlap_by_a_key_and_come_from_windows(self):
         a, b, c = [(b"p/" + name, b"v") for name in (b"a", b"b", b"c")]
         dump = page([a, b], count=3, more=True) + "\r\n" + page([b, c], revision=12)

@@ -1,12 +1,14 @@
 #include "layers/import/writer.hpp"
 
 #include <deque>
+#include <span>
 
 namespace layers::etcd {
 namespace {
 
 constexpr size_t kBatchKeysMax = 1000;
-constexpr size_t kBatchBytesMax = 1 << 20;  // unless one key needs more
+constexpr size_t kBatchBytesMax = 1 << 20;      // unless one key needs more
+constexpr size_t kReplacedBytesMax = 16 << 20;  // half of what the store allows a transaction
 constexpr size_t kReadsInFlightMax = 32;
 constexpr int kAttemptsMax = 20;
 
@@ -28,15 +30,13 @@ void Writer::add(Record record) {
 }
 
 void Writer::flush() {
-  for (int attempt = 1; !pending_.empty() && !write(); ++attempt) {
-    if (attempt == kAttemptsMax)
+  for (int attempt = 1; !pending_.empty();) {
+    if (write()) continue;
+    if (attempt++ == kAttemptsMax)
       throw aspen::Error(aspen::Code::kUnavailable,
                          "another program keeps changing the keys; stop it and repeat");
     compare_with_store();
   }
-  for (const Pending& each : pending_) counts_.with_ttl += each.record.leased ? 1 : 0;
-  counts_.imported += pending_.size();
-  pending_.clear();
   pending_bytes_ = 0;
   lease_ = 0;
 }
@@ -47,20 +47,28 @@ void Writer::skip(const std::string& key, const std::string& reason) {
 }
 
 bool Writer::write() {
+  auto end = pending_.begin();
+  for (size_t replaced = 0; end != pending_.end() && replaced < kReplacedBytesMax; ++end)
+    replaced += end->replaced_bytes;
+  const std::span<const Pending> part(pending_.begin(), end);
   aspen::Batch batch;
-  for (const auto& [record, replaces] : pending_)
+  for (const auto& [record, replaces, bytes] : part)
     batch.check(record.key, replaces == 0 ? aspen::If::absent() : aspen::If::revision(replaces));
-  for (const auto& [record, replaces] : pending_) {
+  for (const auto& [record, replaces, bytes] : part) {
     if (record.leased && lease_ == 0)
       lease_ = node_.lease_grant(options_.lease_ttl, {.timeout = options_.timeout}).get().id;
     batch.put(record.key, record.value, record.leased ? lease_ : 0);
   }
   try {
-    return node_.kv_apply(batch, {.timeout = options_.timeout}).get().succeeded;
+    if (!node_.kv_apply(batch, {.timeout = options_.timeout}).get().succeeded) return false;
   } catch (const aspen::Error& error) {
     if (error.code != aspen::Code::kNotFound || std::exchange(lease_, 0) == 0) throw;
     return false;  // the lease expired
   }
+  for (const Pending& each : part) counts_.with_ttl += each.record.leased ? 1 : 0;
+  counts_.imported += part.size();
+  pending_.erase(pending_.begin(), end);
+  return true;
 }
 
 void Writer::compare_with_store() {
@@ -77,7 +85,8 @@ void Writer::compare_with_store() {
     } else if (stored && !options_.overwrite) {
       skip(each.record.key, "differs");
     } else {
-      left.push_back({std::move(each.record), stored ? stored->mod_revision : 0});
+      left.push_back(
+          {std::move(each.record), stored ? stored->mod_revision : 0, stored ? stored->value.size() : 0});
     }
   }
   pending_ = std::move(left);

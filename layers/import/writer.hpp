@@ -37,10 +37,11 @@ class Writer {
   struct Pending {
     Record record;
     uint64_t replaces = 0;  // the revision of the key in the store; 0: it is absent
+    size_t replaced_bytes = 0;
   };
 
   void skip(const std::string& key, const std::string& reason);
-  // False if a key or the lease has changed meanwhile.
+  // Writes the pending keys that fit one transaction. False if a key or the lease has changed meanwhile.
   bool write();
   void compare_with_store();
 
