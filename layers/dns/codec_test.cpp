@@ -34,7 +34,7 @@ struct Reply {
 
 Zone loaded_zone() {
   Zone zone(kApex);
-  zone.set_revision(1);
+  zone.set_serial(1);
   return zone;
 }
 
@@ -42,7 +42,7 @@ TEST(ZoneFile, ReadsEveryWayToWriteARecord) {
   const char* text =
       "a 1h30m A 10.0.0.2\r\n\tin 60 a 10.0.0.1 ; two\r\n  A 10.0.0.1\n"
       "b TXT x\n$ttl 7\n$ORIGIN sub\n@ MX ( 1 ; why\n Mail )\nC\\.d TXT \"a;\\\"\\200\" \"\"";
-  EXPECT_EQ(zone_file_text(parse_zone_file(text, kApex), kApex),
+  EXPECT_EQ(zone_file_text(parse_zone_file(text, kApex).records, kApex),
             "a.z. 60 IN A 10.0.0.1\na.z. 60 IN A 10.0.0.2\nb.z. 60 IN TXT \"x\"\n"
             "c\\046d.sub.z. 7 IN TXT \"a;\\\"\\200\" \"\"\nsub.z. 7 IN MX 1 mail.sub.z.\n");
 }
@@ -61,11 +61,19 @@ TEST(ZoneFile, ErrorsNameTheLineAndTheCause) {
       {"a TXT \"open", "quote"},
       {"a TXT ( open", "never closed"},
       {"a TXT \\256", "bad escape"},
-      {"a TXT " + std::string(256, 'x'), "split it"},
+      {"a HINFO x " + std::string(256, 'x'), "more than 255"},
       {"a CH TXT x", "class IN"},
-      {"a DNAME b", "not supported"},
+      {"a ALIAS b", "not supported"},
       {"a TYPE41 \\# 0", "not supported"},
-      {"a NS \\# 1 3f", "HOST"},
+      {"a NS \\# 1 3f", "too short"},
+      {"a HTTPS 1 . port=70000", "0 to 65535"},
+      {"a HTTPS 1 . port=1 port=2", "twice"},
+      {"a HTTPS 1 . mandatory=port", "missing"},
+      {"a DS 1 13 2 abc", "odd"},
+      {"a LOC 90 1 N 0 E 0", "a location"},
+      {"a DHCID ?", "base64"},
+      {"$GENERATE 1-2/0 a$ A 10.0.0.$", "empty"},
+      {"$GENERATE 0-2000000000 a$ TXT ${0,255}", "16 MiB"},
       {"$INCLUDE other.zone", "not supported"},
       {"ok CNAME b", "both a CNAME and other"},
       {"@ CNAME b", "own name"},

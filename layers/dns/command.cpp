@@ -19,6 +19,21 @@ constexpr const char* kExamples = R"(Examples:
   aspen dns import example.com example.com.zone
   aspen dns serve example.com --listen 127.0.0.1:8053)";
 
+// JSON carries only UTF-8. A file in another encoding keeps its bytes, as in other servers.
+std::string with_escaped_bytes(std::string_view bytes) {
+  std::string text;
+  for (bool escaped = false; const char byte : bytes) {
+    if (static_cast<uint8_t>(byte) < 128) {
+      text += byte;
+    } else {
+      if (escaped) text.pop_back();
+      append_escape(text, byte);
+    }
+    escaped = !escaped && byte == '\\';
+  }
+  return text;
+}
+
 class DnsCommand {
  public:
   explicit DnsCommand(aspen::PluginCommand& command)
@@ -33,7 +48,7 @@ class DnsCommand {
         .flag("--no-services", no_services_, "do not export the registry as NAME.service.ZONE");
     cli_.command("set", "replace the records of one name and type", [this] { return set(); })
         .argument("NAME", name_, "the whole name, such as www.example.com")
-        .argument("TYPE", type_, "A, AAAA, CNAME, TXT, SRV, MX, NS, PTR, SOA, CAA, NAPTR, SSHFP or TLSA")
+        .argument("TYPE", type_, "such as A, AAAA, CNAME, TXT, SRV, MX, NS, CAA or HTTPS")
         .rest("VALUE", values_, "one for each record, as in a zone file")
         .required()
         .option("--ttl", "TIME", ttl_, "how long resolvers may cache them (default 5m)")
@@ -123,12 +138,13 @@ class DnsCommand {
   }
 
   int import_zone() const {
-    const std::string text =
+    std::string text =
         layers::decode_text_file(layers::read_value(file_ == "-" ? file_ : "@" + file_, kZoneFileBytesMax));
-    if (!layers::is_utf8(text))
-      refuse("the zone file is not UTF-8; convert it, or write such bytes as \\DDD");
+    if (!layers::is_utf8(text)) text = with_escaped_bytes(text);
     const Json done = call("import", {{"zone", name_}, {"text", text}, {"replace", replace_}});
     if (!cli_.json()) {
+      for (const std::string& warning : done.value("warnings", aspen::Strings()))
+        std::cerr << "aspen dns: " << warning << '\n';
       std::cout << "record sets: " << done["written"] << " written, " << done["unchanged"] << " unchanged, "
                 << done["deleted"] << " deleted\n";
     }

@@ -13,16 +13,16 @@ void expect(bool holds) {
 dns::Zone example_zone() {
   std::string text =
       "@ NS n\n@ MX 1 n\nn A 10.0.0.1\n AAAA ::1\n*.w CNAME c\nc CNAME n\nl CNAME l\nx CNAME gone\n"
-      "d NS n.d\nn.d A 10.0.0.2\ns SRV 1 1 1 b\na.e.e PTR n\n";
+      "d NS n.d\nn.d A 10.0.0.2\ns SRV 1 1 1 b\na.e.e PTR n\nm DNAME m.m\n";
   for (int i = 0; i < 100; ++i)
     text += "b A 10.0.1." + std::to_string(i) + "\nr MX 1 h" + std::to_string(i) + "\n";
   dns::Zone zone(dns::parse_name("z"));
-  for (const auto& [name, sets] : dns::parse_zone_file(text, zone.apex())) {
+  for (const auto& [name, sets] : dns::parse_zone_file(text, zone.apex()).records) {
     const auto source =
         dns::first_label(name) == "r" ? dns::Zone::Source::kRegistry : dns::Zone::Source::kStore;
     for (const auto& [type, set] : sets) zone.put(source, name, set);
   }
-  zone.set_revision(1);
+  zone.set_serial(1);
   return zone;
 }
 

@@ -1,5 +1,7 @@
 #include "layers/dns/mirror.hpp"
 
+#include "layers/support/basics.hpp"
+
 namespace dns {
 namespace {
 
@@ -69,20 +71,29 @@ void Mirror::follow_zone(size_t index, const aspen::Cancellable& stop, const std
     if (stop.wait_cancelled(std::chrono::milliseconds(10))) return;
   }
   auto [entries, watch] = node_.kv_follow(rows_.prefix_of(apexes_[index]), stop.stop_token());
+  // The serial is the time, because a restore takes the revision back to that of its backup.
+  auto serial = static_cast<uint32_t>(layers::unix_seconds());
   {
     Zone zone(apexes_[index]);
     for (const aspen::Entry& entry : entries) apply(zone, entry, false);
-    zone.set_revision(watch.opened_at());
+    zone.set_serial(serial);
     const std::lock_guard lock(data_mutex_);
     if (service_prefix_) services_.publish_all(zone);
     std::swap(zones_[index], zone);
   }
-  for (loaded(); !stop.cancelled();) {
-    const aspen::WatchBatch batch = watch.next().get(stop.stop_token());
-    if (batch.events.empty()) continue;
-    const std::lock_guard lock(data_mutex_);
-    for (const aspen::WatchEvent& event : batch.events) apply(zones_[index], event.entry, event.deleted);
-    zones_[index].set_revision(batch.events.back().revision);
+  loaded();
+  // After a change within the second of the last one, the serial is behind until the next second.
+  for (bool behind = true; !stop.cancelled();) {
+    const auto next = watch.next();
+    for (bool arrived = false; !arrived;) {
+      arrived = !behind || next.wait_for(kRetryPause) || stop.cancelled();
+      const aspen::WatchBatch batch = arrived ? next.get(stop.stop_token()) : aspen::WatchBatch();
+      const std::lock_guard lock(data_mutex_);
+      for (const aspen::WatchEvent& event : batch.events) apply(zones_[index], event.entry, event.deleted);
+      const auto now = static_cast<uint32_t>(layers::unix_seconds());
+      behind = now <= serial;
+      zones_[index].set_serial(serial = std::max(serial, now));
+    }
   }
 }
 

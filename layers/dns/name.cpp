@@ -10,8 +10,10 @@ bool is_plain(char letter) {
 
 }  // namespace
 
-Name parse_name(std::string_view text, NameView origin) {
-  if (text == "@") return Name(origin);
+Name parse_name(std::string_view text, Origin origin) {
+  if (text == "@") return Name(origin.value_or(kRoot));
+  if (origin && text.ends_with(".@") && !text.ends_with("\\.@"))
+    text.remove_suffix(2);  // as GoDaddy writes it
   if (text == ".") return Name(kRoot);
   const auto bad = [&](const std::string& why) { refuse("the name " + cited(text) + " " + why); };
   Name name;
@@ -20,7 +22,7 @@ Name parse_name(std::string_view text, NameView origin) {
     while (at < text.size() && text[at] != '.') {
       const char letter = lower(text[at]);
       if (static_cast<uint8_t>(letter) > 127) bad("is not ASCII; write it in Punycode (xn--)");
-      if (!is_plain(letter) && letter != '\\' && letter != '/' && letter != '+')
+      if (!is_plain(letter) && letter != '\\' && letter != '/' && letter != '+' && (!origin || letter <= ' '))
         bad("has the character " + cited({&letter, 1}) + "; use letters, digits, - and _, or an escape");
       label += lower(letter == '\\' ? take_escape(text, at) : text[at++]);
     }
@@ -28,7 +30,7 @@ Name parse_name(std::string_view text, NameView origin) {
     if (label.size() > kLabelBytesMax) bad("has a label of more than 63 bytes");
     name += static_cast<char>(label.size()) + label;
     if (at + 1 < text.size()) continue;
-    name += at == text.size() ? origin : kRoot;
+    name += at == text.size() ? origin.value_or(kRoot) : kRoot;
     if (name.size() > kNameBytesMax) bad("has more than 255 bytes");
     return name;
   }

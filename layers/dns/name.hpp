@@ -2,19 +2,23 @@
 // Equal names are then equal strings, and each ancestor is a suffix.
 #pragma once
 
+#include <optional>
+
 #include "layers/dns/tokens.hpp"
 
 namespace dns {
 
 using Name = std::string;
 using NameView = std::string_view;
+using Origin = std::optional<NameView>;  // none outside zone files
 
 inline constexpr size_t kNameBytesMax = 255;
 inline constexpr size_t kLabelBytesMax = 63;
 inline constexpr NameView kRoot("\0", 1);
 
-// A name without a final dot is relative to `origin`, and @ is `origin` itself.
-Name parse_name(std::string_view text, NameView origin = kRoot);
+// A name without a final dot is relative to `origin`, and @ is `origin` itself. Without an origin, unusual
+// characters need an escape.
+Name parse_name(std::string_view text, Origin origin = {});
 // With a final dot. Everything but letters, digits and -_* is escaped.
 std::string name_text(NameView name);
 

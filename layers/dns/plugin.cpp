@@ -64,12 +64,13 @@ class Dns {
   aspen::Body import_zone(aspen::PluginCall& call) const {
     const Json request = layers::request_of(call);
     const Name zone = name_field(request, "zone");
-    const Records records = parse_zone_file(field<std::string>(request, "text"), zone);
-    if (records.empty())
+    ZoneFile file = parse_zone_file(field<std::string>(request, "text"), zone);
+    if (file.records.empty())
       refuse("the zone file has no records; `aspen dns delete --recursive` empties a zone");
-    const Imported done = rows_.write_zone(call, zone, records, field(request, "replace", false));
-    return layers::json_reply(
-        {{"written", done.written}, {"unchanged", done.unchanged}, {"deleted", done.deleted}});
+    const Imported done = rows_.write_zone(call, zone, file, field(request, "replace", false));
+    Json reply{{"written", done.written}, {"unchanged", done.unchanged}, {"deleted", done.deleted}};
+    if (!file.warnings.empty()) reply["warnings"] = file.warnings;
+    return layers::json_reply(reply);
   }
 
   aspen::Body export_zone(aspen::PluginCall& call) const {
@@ -78,6 +79,7 @@ class Dns {
     if (records.empty())
       throw aspen::Error(aspen::Code::kNotFound, "the zone " + name_text(zone) + " has no records");
     records[zone].try_emplace(Type::kSoa, default_soa(zone));
+    records[zone].try_emplace(Type::kNs, default_servers(records[zone][Type::kSoa]));
     return layers::json_reply({{"text", zone_file_text(records, zone)}});
   }
 

@@ -1,26 +1,20 @@
 #include "layers/dns/record.hpp"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 #include <array>
+#include <aspen/error.hpp>
 
 namespace dns {
 namespace {
 
-constexpr size_t kStringBytesMax = 255;
-constexpr std::string_view kHexDigits = "0123456789abcdef";
-
-// `fields` has a letter for each field:
-//   4, 6     an address            b, s, l  a number of 1, 2 or 4 bytes    t  seconds, in 4 bytes
-//   n        a name                c, w     a string with its length, quoted or not
-//   r        a string to the end   C, X     all further words, as strings or as hexadecimal
+// `fields` has a letter of field.hpp for each field.
 struct Syntax {
   uint16_t type;
   std::string_view name, fields, usage;
 };
 
-constexpr std::array<Syntax, 13> kSyntaxes = {{
+constexpr size_t kStoredByName = 14;  // the first of kSyntaxes
+constexpr auto kSyntaxes = std::to_array<Syntax>({
     {1, "A", "4", "ADDRESS"},
     {2, "NS", "n", "HOST"},
     {5, "CNAME", "n", "NAME"},
@@ -34,110 +28,59 @@ constexpr std::array<Syntax, 13> kSyntaxes = {{
     {44, "SSHFP", "bbX", "ALGORITHM TYPE HEX"},
     {52, "TLSA", "bbbX", "USAGE SELECTOR TYPE HEX"},
     {257, "CAA", "bwr", "FLAGS TAG VALUE"},
-}};
+    {39, "DNAME", "n", "NAME"},
+    {7, "MB", "n", "HOST"},
+    {8, "MG", "n", "MAILBOX"},
+    {9, "MR", "n", "MAILBOX"},
+    {13, "HINFO", "cc", "CPU SYSTEM"},
+    {14, "MINFO", "nn", "MAILBOX MAILBOX"},
+    {17, "RP", "nn", "MAILBOX NAME"},
+    {18, "AFSDB", "sn", "SUBTYPE HOST"},
+    {21, "RT", "sn", "PREFERENCE HOST"},
+    {25, "KEY", "sbaB", "FLAGS PROTOCOL ALGORITHM BASE64"},
+    {29, "LOC", "L", "LATITUDE LONGITUDE ALTITUDE"},
+    {36, "KX", "sn", "PREFERENCE HOST"},
+    {37, "CERT", "ksaB", "TYPE TAG ALGORITHM BASE64"},
+    {43, "DS", "sabX", "TAG ALGORITHM TYPE HEX"},
+    {48, "DNSKEY", "sbaB", "FLAGS PROTOCOL ALGORITHM BASE64"},
+    {49, "DHCID", "B", "BASE64"},
+    {53, "SMIMEA", "bbbX", "USAGE SELECTOR TYPE HEX"},
+    {59, "CDS", "sabX", "TAG ALGORITHM TYPE HEX"},
+    {60, "CDNSKEY", "sbaB", "FLAGS PROTOCOL ALGORITHM BASE64"},
+    {61, "OPENPGPKEY", "B", "BASE64"},
+    {63, "ZONEMD", "lbbX", "SERIAL SCHEME ALGORITHM HEX"},
+    {64, "SVCB", "snP", "PRIORITY HOST [KEY=VALUE]..."},
+    {65, "HTTPS", "snP", "PRIORITY HOST [KEY=VALUE]..."},
+    {99, "SPF", "C", "TEXT"},
+    {256, "URI", "ssr", "PRIORITY WEIGHT URI"},
+});
 
 const Syntax* syntax_of(Type type) {
   const auto found = std::ranges::find(kSyntaxes, static_cast<uint16_t>(type), &Syntax::type);
   return found == kSyntaxes.end() ? nullptr : &*found;
 }
 
-size_t number_size(char field) {
-  return field == 'b' ? 1 : field == 's' ? 2 : 4;
+bool is_stored_by_name(Type type) {
+  const Syntax* syntax = syntax_of(type);
+  return syntax != nullptr && syntax < kSyntaxes.data() + kStoredByName;
 }
 
-std::string counted(std::string_view bytes) {
-  if (bytes.size() > kStringBytesMax) refuse("a string has more than 255 bytes; split it into several");
-  return static_cast<char>(bytes.size()) + std::string(bytes);
+std::string generic_type_text(Type type) {
+  return "TYPE" + std::to_string(static_cast<uint16_t>(type));
 }
 
-std::string parse_hex(std::span<const Token> words) {
-  std::string bytes;
-  bool half = false;
-  for (const Token& word : words) {
-    if (word.text.empty()) refuse("an empty string is not hexadecimal");
-    for (const char letter : word.text) {
-      const size_t digit = kHexDigits.find(lower(letter));
-      if (digit == kHexDigits.npos) refuse(cited(word.text) + " is not hexadecimal");
-      if (!half) bytes += '\0';
-      bytes.back() = static_cast<char>(static_cast<uint8_t>(bytes.back()) * 16U + digit);
-      half = !half;
-    }
+std::string generic_text(std::string_view data) {
+  return "\\# " + std::to_string(data.size()) + (data.empty() ? "" : " ") + hex_text(data);
+}
+
+std::string fields_text(const Syntax& syntax, std::string_view data) {
+  std::string text;
+  for (const char field : syntax.fields) {
+    if (field != 'P' || !data.empty()) text += ' ' + field_text(field, data);
   }
-  if (half) refuse("the number of hexadecimal digits is odd");
-  return bytes;
-}
-
-std::string parse_field(char field, std::string_view text, NameView origin) {
-  switch (field) {
-    case '4':
-    case '6': {
-      std::string address(field == '4' ? 4 : 16, 0);
-      if (text.find('\0') != text.npos ||
-          inet_pton(field == '4' ? AF_INET : AF_INET6, std::string(text).c_str(), address.data()) != 1)
-        refuse(cited(text) + " is not an IPv" + field + " address");
-      return address;
-    }
-    case 'n':
-      return parse_name(text, origin);
-    case 't':
-      return number_bytes(parse_seconds(text, UINT32_MAX), 4);
-    case 'w':
-      if (text.empty() || !std::ranges::all_of(text, [](char c) {
-            return is_digit(c) || (lower(c) >= 'a' && lower(c) <= 'z');
-          }))
-        refuse("the tag " + cited(text) + " must have only letters and digits");
-      return counted(text);
-    case 'c':
-    case 'C':
-      return counted(unescaped(text));
-    case 'r':
-      return unescaped(text);
-    default:
-      return number_bytes(parse_number(text, UINT32_MAX >> (32 - 8 * number_size(field))),
-                          number_size(field));
-  }
-}
-
-std::string in_quotes(std::string_view bytes) {
-  std::string text = "\"";
-  for (const char byte : bytes) {
-    if (byte == '"' || byte == '\\') text += '\\';
-    if (byte >= ' ' && byte <= '~') {
-      text += byte;
-    } else {
-      append_escape(text, byte);
-    }
-  }
-  return text + '"';
-}
-
-// Removes the field from `data`.
-std::string field_text(char field, std::string_view& data) {
-  const auto take = [&](size_t size) {
-    const std::string_view taken = data.substr(0, size);
-    data.remove_prefix(size);
-    return taken;
-  };
-  switch (field) {
-    case '4':
-    case '6': {
-      std::array<char, INET6_ADDRSTRLEN> text{};
-      return inet_ntop(field == '4' ? AF_INET : AF_INET6, take(data.size()).data(), text.data(), text.size());
-    }
-    case 'n':
-      return name_text(take(leading_name(data).size()));
-    case 'w':
-      return std::string(take(read_number(take(1))));
-    case 'c':
-    case 'C':
-      return in_quotes(take(read_number(take(1))));
-    case 'r':
-      return in_quotes(take(data.size()));
-    case 'X':
-      return hex_text(take(data.size()));
-    default:
-      return std::to_string(read_number(take(number_size(field))));
-  }
+  while (!data.empty() && syntax.fields == "C") text += ' ' + field_text('C', data);
+  if (!data.empty()) refuse("the data is too long for its type");
+  return text.substr(1);
 }
 
 }  // namespace
@@ -150,7 +93,7 @@ void RecordSet::sort() {
 void RecordSet::check() {
   sort();
   if (values.empty()) refuse("give at least one value");
-  if (values.size() > 1 && (type == Type::kCname || type == Type::kSoa))
+  if (values.size() > 1 && (type == Type::kCname || type == Type::kDname || type == Type::kSoa))
     refuse("a name can have only one " + type_text(type));
   size_t bytes = 0;
   for (const std::string& value : values) bytes += kRecordOverheadBytes + value.size();
@@ -171,53 +114,54 @@ Type parse_type(std::string_view text) {
   }
   if (text.size() > 4 && same_word(text.substr(0, 4), "TYPE")) {
     const uint32_t number = parse_number(text.substr(4), UINT16_MAX);
-    // These would need their own processing: DNAME, OPT, RRSIG, NSEC, NSEC3, and the types of questions.
-    constexpr std::array<uint32_t, 6> kSpecial = {0, 39, 41, 46, 47, 50};
+    // These would need their own processing: OPT, RRSIG, NSEC, NSEC3, and the types of questions.
+    constexpr std::array<uint32_t, 5> kSpecial = {0, 41, 46, 47, 50};
     if (std::ranges::count(kSpecial, number) == 0 && (number < 128 || number > 255))
       return static_cast<Type>(number);
   }
-  std::string known;
-  for (const Syntax& syntax : kSyntaxes) known += std::string(syntax.name) + ", ";
-  refuse("the type " + cited(text) + " is not supported; use " + known + "or TYPEnnn");
+  if (same_word(text, "ALIAS") || same_word(text, "ANAME") || same_word(text, "AWS"))
+    refuse("a provider's alias is not supported; write its A and AAAA records, or a CNAME");
+  refuse("the type " + cited(text) + " is not supported; write a rare type as `TYPEnnn \\# LENGTH HEX`");
 }
 
 std::string type_text(Type type) {
   const Syntax* syntax = syntax_of(type);
-  return syntax ? std::string(syntax->name) : "TYPE" + std::to_string(static_cast<uint16_t>(type));
+  return syntax ? std::string(syntax->name) : generic_type_text(type);
 }
 
-std::string parse_value(Type type, std::span<const Token> words, NameView origin) {
+std::string stored_type_text(Type type) {
+  return is_stored_by_name(type) ? type_text(type) : generic_type_text(type);
+}
+
+std::string parse_value(Type type, Words words, Origin origin) {
   const Syntax* syntax = syntax_of(type);
   const bool generic = !words.empty() && words[0].text == "\\#" && !words[0].quoted;  // RFC 3597
   const auto misused = [&] {
     refuse("one " + type_text(type) + " value has the form `" +
            std::string(syntax ? syntax->usage : "\\# LENGTH HEX") + "`");
   };
-  if (!syntax) {
+  if (!syntax || generic) {
     if (!generic || words.size() < 2) misused();
-    std::string data = parse_hex(words.subspan(2));
+    const std::string data = parse_last_field('X', words.subspan(2));
     if (data.size() != parse_number(words[1].text, UINT16_MAX)) misused();
-    return data;
+    return syntax && is_stored_by_name(type) ? parse_value(type, fields_text(*syntax, data)) : data;
   }
   const std::string_view fields = syntax->fields;
-  const bool open_ended = fields.ends_with('C') || fields.ends_with('X');
-  if (generic || words.size() < fields.size() || (words.size() > fields.size() && !open_ended)) misused();
+  const bool open_ended = lower(fields.back()) != fields.back();
+  if (words.size() < fields.size() - (fields.ends_with('P') ? 1 : 0) ||
+      (words.size() > fields.size() && !open_ended))
+    misused();
   std::string data;
-  for (size_t i = 0; i < words.size(); ++i) {
-    const char field = fields[std::min(i, fields.size() - 1)];
-    if (field == 'X') return data + parse_hex(words.subspan(i));
-    data += parse_field(field, words[i].text, origin);
+  for (size_t i = 0; i < fields.size(); ++i) {
+    data += open_ended && i + 1 == fields.size() ? parse_last_field(fields[i], words.subspan(i))
+                                                 : parse_field(fields[i], words[i].text, origin);
   }
   return data;
 }
 
 std::string parse_value(Type type, std::string_view text) {
-  if (type == Type::kTxt && !text.starts_with('"')) {
-    std::string data;
-    for (size_t at = 0; at == 0 || at < text.size(); at += kStringBytesMax)
-      data += counted(text.substr(at, kStringBytesMax));
-    return data;
-  }
+  if ((type == Type::kTxt || (type == Type::kSpf && !text.starts_with("\\#"))) && !text.starts_with('"'))
+    return counted_parts(text);
   Tokenizer tokenizer(text);
   const std::vector<Token> words = tokenizer.entry();
   if (!tokenizer.done()) refuse("the value " + cited(text) + " has several lines");
@@ -226,16 +170,23 @@ std::string parse_value(Type type, std::string_view text) {
     refuse("the value " + cited(text) + " has a ; outside quotes");
   if (std::ranges::any_of(words, [](const Token& word) { return word.text == "@" && !word.quoted; }))
     refuse("only a zone file has @; write the whole name");
-  return parse_value(type, words, kRoot);
+  return parse_value(type, words, Origin());
 }
 
 std::string value_text(Type type, std::string_view data) {
   const Syntax* syntax = syntax_of(type);
-  if (!syntax) return "\\# " + std::to_string(data.size()) + (data.empty() ? "" : " ") + hex_text(data);
-  std::string text;
-  for (const char field : syntax->fields) text += ' ' + field_text(field, data);
-  while (!data.empty()) text += ' ' + field_text('C', data);
-  return text.substr(1);
+  if (!syntax) return generic_text(data);
+  try {
+    // Data that was given as hexadecimal may not fit its type.
+    const std::string text = fields_text(*syntax, data);
+    return is_stored_by_name(type) || parse_value(type, text) == data ? text : generic_text(data);
+  } catch (const aspen::Error&) {
+    return generic_text(data);
+  }
+}
+
+std::string stored_value_text(Type type, std::string_view data) {
+  return is_stored_by_name(type) ? value_text(type, data) : generic_text(data);
 }
 
 RecordSet default_soa(NameView zone) {
@@ -244,19 +195,14 @@ RecordSet default_soa(NameView zone) {
   return {Type::kSoa, kTtlDefault, {parse_value(Type::kSoa, host + " " + mailbox + " 0 1h 10m 1w 5")}};
 }
 
+RecordSet default_servers(const RecordSet& soa) {
+  return {Type::kNs, soa.ttl, {Name(leading_name(soa.values.front()))}};
+}
+
 NameView host_of(Type type, std::string_view data) {
   if (type == Type::kNs) return data;
   if (type == Type::kMx) return data.substr(2);
   return type == Type::kSrv ? data.substr(6) : NameView();
-}
-
-std::string hex_text(std::string_view bytes) {
-  std::string text;
-  for (const char byte : bytes) {
-    text += kHexDigits[static_cast<uint8_t>(byte) / 16];
-    text += kHexDigits[static_cast<uint8_t>(byte) % 16];
-  }
-  return text;
 }
 
 }  // namespace dns

@@ -5,7 +5,7 @@
 #include <map>
 #include <span>
 
-#include "layers/dns/name.hpp"
+#include "layers/dns/field.hpp"
 
 namespace dns {
 
@@ -19,8 +19,10 @@ enum class Type : uint16_t {
   kTxt = 16,
   kAaaa = 28,
   kSrv = 33,
+  kDname = 39,
   kOpt = 41,
   kDs = 43,
+  kSpf = 99,
   kIxfr = 251,
   kAxfr = 252,
   kAny = 255,
@@ -53,26 +55,19 @@ void check_alias(NameView name, const std::map<Type, RecordSet>& sets);
 Type parse_type(std::string_view text);
 std::string type_text(Type type);
 
-std::string parse_value(Type type, std::span<const Token> words, NameView origin);
+std::string parse_value(Type type, Words words, Origin origin);
 // A value on its own. Its names are absolute, and a TXT that does not begin with a quote is taken literally.
 std::string parse_value(Type type, std::string_view text);
 std::string value_text(Type type, std::string_view data);
+// As in the store, where types that release 3eb62b6 did not know have the forms of RFC 3597.
+std::string stored_type_text(Type type);
+std::string stored_value_text(Type type, std::string_view data);
 
 // The SOA of a zone that stores none.
 RecordSet default_soa(NameView zone);
+// The NS of a zone that stores none: the host that its SOA names.
+RecordSet default_servers(const RecordSet& soa);
 // The host that an NS, MX or SRV value names; otherwise empty.
 NameView host_of(Type type, std::string_view data);
-
-inline uint32_t read_number(std::string_view bytes) {
-  uint32_t number = 0;
-  for (const char byte : bytes) number = number << 8U | static_cast<uint8_t>(byte);
-  return number;
-}
-inline std::string number_bytes(uint32_t number, size_t size) {
-  std::string bytes(size, 0);
-  for (; size > 0; number >>= 8U) bytes[--size] = static_cast<char>(number);
-  return bytes;
-}
-std::string hex_text(std::string_view bytes);
 
 }  // namespace dns

@@ -17,14 +17,25 @@ aspen::KvOptions in_time(const aspen::PluginCall& call) {
 
 std::string row_value(const RecordSet& set) {
   aspen::Strings values;
-  for (const std::string& value : set.values) values.push_back(value_text(set.type, value));
+  for (const std::string& value : set.values) values.push_back(stored_value_text(set.type, value));
   return layers::json_text({{"ttl", set.ttl}, {"values", values}});
+}
+
+// Release 3eb62b6 cannot read a DNAME.
+void check_version(aspen::PluginCall& call, Type type) {
+  if (type != Type::kDname) return;
+  const layers::Json status = layers::parse_json(call.wait(call.node.status()));
+  // A sole member raises the cluster's version only when the engine needs it.
+  const layers::Json& members = status.at("members");
+  const uint64_t own = members.size() == 1 ? layers::field<uint64_t>(members[0], "version", 0) : 0;
+  if (std::max(own, layers::field<uint64_t>(status, "cluster_version", 0)) < 5)
+    refuse("a DNAME needs cluster version 5; upgrade all members");
 }
 
 // The zones below `zone`.
 class Subzones {
  public:
-  Subzones(const std::vector<Row>& rows, NameView zone) {
+  Subzones(const std::vector<Row>& rows, NameView zone) : zone_(zone) {
     for (const Row& row : rows) {
       if (row.set.type == Type::kSoa && row.name != zone) apexes_.insert(row.name);
     }
@@ -37,10 +48,33 @@ class Subzones {
     }
     return found;
   }
+  // Whether the set belongs to a zone below, or to the one above. A zone's DS is its parent's.
+  bool is_foreign(NameView name, Type type) const {
+    if (type != Type::kDs || name == kRoot) return !around(name).empty();
+    return name == zone_ || !around(parent(name)).empty();
+  }
 
  private:
+  NameView zone_;
   std::set<NameView> apexes_;
 };
+
+void drop_foreign_sets(ZoneFile& file, const Subzones& subzones, const std::vector<Row>& stored) {
+  for (const Row& row : stored) {  // those that say what is stored need no warning
+    const auto sets = file.records.find(row.name);
+    if (sets != file.records.end() && subzones.is_foreign(row.name, row.set.type))
+      std::erase_if(sets->second, [&](const auto& one) { return one.second == row.set; });
+  }
+  for (auto& [name, sets] : file.records) {
+    std::erase_if(sets, [&](const auto& one) {
+      if (!subzones.is_foreign(name, one.first)) return false;
+      file.warn("skipped: " + name_text(name) + ' ' + type_text(one.first) +
+                " belongs to another zone; change it with `aspen dns set`");
+      return true;
+    });
+  }
+  std::erase_if(file.records, [](const auto& one) { return one.second.empty(); });
+}
 
 // Changes in as few transactions as the store's limits allow.
 class Batches {
@@ -113,6 +147,7 @@ Row Rows::decode(const aspen::Entry& entry) const {
 }
 
 uint64_t Rows::put(aspen::PluginCall& call, const Row& row) const {
+  check_version(call, row.set.type);
   for (;;) {
     aspen::Transaction txn = call.node.txn_new();
     std::map<Type, RecordSet> sets = {{row.set.type, {}}};
@@ -121,7 +156,7 @@ uint64_t Rows::put(aspen::PluginCall& call, const Row& row) const {
     others.timeout = in_time(call).timeout;
     for (const aspen::Entry& entry : call.wait(txn.range(others)).entries) {
       const std::string type = entry.key.substr(prefix_of(row.name).size());
-      if (type != type_text(row.set.type)) sets[type == "CNAME" ? Type::kCname : Type::kAny];
+      if (type != stored_type_text(row.set.type)) sets[type == "CNAME" ? Type::kCname : Type::kAny];
     }
     check_alias(row.name, sets);
     txn.put(key_of(row.name, row.set.type), row_value(row.set), row.lease);
@@ -155,10 +190,14 @@ std::vector<Row> Rows::list(aspen::PluginCall& call, NameView name) const {
   return rows;
 }
 
-Imported Rows::write_zone(aspen::PluginCall& call, NameView zone, const Records& records,
-                          bool replace) const {
+Imported Rows::write_zone(aspen::PluginCall& call, NameView zone, ZoneFile& file, bool replace) const {
   const std::vector<Row> before = list(call, zone);
   const Subzones subzones(before, zone);
+  drop_foreign_sets(file, subzones, before);
+  const Records& records = file.records;
+  bool has_soa = records.contains(Name(zone)) && records.at(Name(zone)).contains(Type::kSoa);
+  if (std::ranges::any_of(records, [](const auto& one) { return one.second.contains(Type::kDname); }))
+    check_version(call, Type::kDname);
   std::set<std::string> unchanged;
   aspen::Strings obsolete;
   for (const Row& row : before) {
@@ -166,14 +205,20 @@ Imported Rows::write_zone(aspen::PluginCall& call, NameView zone, const Records&
     if (sets != records.end() && sets->second.contains(row.set.type)) {
       if (row.lease == 0 && sets->second.at(row.set.type) == row.set)
         unchanged.insert(key_of(row.name, row.set.type));
-    } else if (replace && row.lease == 0 && subzones.around(row.name).empty()) {
+    } else if (row.name == zone && (row.set.type == Type::kSoa || row.set.type == Type::kNs)) {
+      has_soa |= row.set.type == Type::kSoa;  // the NS may be the parent's delegation
+    } else if (replace && row.lease == 0 && !subzones.is_foreign(row.name, row.set.type)) {
       obsolete.push_back(key_of(row.name, row.set.type));
+    } else if (row.name == zone) {
+      check_alias(zone, {{row.set.type, {}}, {Type::kSoa, {}}});
     } else if (sets != records.end()) {
       check_alias(row.name, {{row.set.type, {}}, {sets->second.begin()->first, {}}});
     }
   }
   Imported imported{.unchanged = unchanged.size(), .deleted = obsolete.size()};
   Batches batches(call);
+  // An SOA marks the zone's border for the imports of its parent.
+  if (!has_soa) batches.add(key_of(zone, Type::kSoa), row_value(default_soa(zone)));
   for (const auto& [name, sets] : records) {
     for (const auto& [type, set] : sets) {
       if (unchanged.contains(key_of(name, type))) continue;
@@ -198,7 +243,8 @@ Records Rows::read_zone(aspen::PluginCall& call, NameView zone) const {
     const NameView subzone = subzones.around(row.name);
     const Type type = row.set.type;
     const bool glue = (type == Type::kA || type == Type::kAaaa) && servers.contains(row.name);
-    if (row.lease == 0 && (subzone.empty() || glue || (type == Type::kNs && row.name == subzone)))
+    if (row.lease == 0 &&
+        (!subzones.is_foreign(row.name, type) || glue || (type == Type::kNs && row.name == subzone)))
       records[row.name][type] = row.set;
   }
   return records;

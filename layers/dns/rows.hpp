@@ -7,7 +7,7 @@
 
 #include <aspen/plugin.hpp>
 
-#include "layers/dns/record.hpp"
+#include "layers/dns/zone_file.hpp"
 
 namespace dns {
 
@@ -27,7 +27,7 @@ class Rows {
 
   // Of the keys of `name` and all names below it.
   std::string prefix_of(NameView name) const;
-  std::string key_of(NameView name, Type type) const { return prefix_of(name) + type_text(type); }
+  std::string key_of(NameView name, Type type) const { return prefix_of(name) + stored_type_text(type); }
   bool is_marker(std::string_view key) const { return key.substr(prefix_.size()) == ".plugin"; }
   // Both refuse what this layer would not have written. The first gives a set without values.
   Row decode_key(std::string_view key) const;
@@ -40,8 +40,9 @@ class Rows {
   // The rows at and below `name`, at one revision. An invalid row is an error that names its key.
   std::vector<Row> list(aspen::PluginCall& call, NameView name) const;
 
-  // With `replace`, also deletes what `read_zone` would give and `records` lack.
-  Imported write_zone(aspen::PluginCall& call, NameView zone, const Records& records, bool replace) const;
+  // With `replace`, also deletes what `read_zone` would give and the file lacks. Removes from the file, with
+  // a warning, what belongs to another zone.
+  Imported write_zone(aspen::PluginCall& call, NameView zone, ZoneFile& file, bool replace) const;
   // Without leased records. Of a zone below, which has its own SOA, it has only the NS records and their
   // glue.
   Records read_zone(aspen::PluginCall& call, NameView zone) const;

@@ -96,7 +96,7 @@ Records Services::records_of(const std::string& service, const Endpoints& endpoi
   if (endpoints.empty()) return records;
   const Name name = parse_name(service + ".service", apex);
   const auto set_of = [&](const Name& owner, Type type) -> RecordSet& {
-    return records[owner].try_emplace(type, RecordSet{type, kTtl}).first->second;
+    return records[owner].try_emplace(type, RecordSet{type, Zone::kServiceTtl}).first->second;
   };
   RecordSet& locations = set_of(name, Type::kSrv);
   for (const auto& [address, target] : endpoints) {

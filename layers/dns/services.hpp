@@ -21,7 +21,6 @@ struct Target {
 
 class Services {
  public:
-  static constexpr uint32_t kTtl = 5;
   // Leaves space for ADDRESS.SERVICE.service, the longest name.
   static constexpr size_t kApexBytesMax = kNameBytesMax - 33 - 64 - 8;
 

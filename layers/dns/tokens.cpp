@@ -35,27 +35,27 @@ std::string cited(std::string_view text) {
 
 std::vector<Token> Tokenizer::entry() {
   std::vector<Token> words;
-  bool open = false;
+  int open = 0;
   while (!done()) {
     const char letter = text_[at_];
     if (is_line_end(letter)) {
       at_ += text_.substr(at_).starts_with("\r\n") ? 2 : 1;
       ++line_;
-      if (!open) break;
+      if (open == 0) break;
     } else if (letter == ' ' || letter == '\t') {
       ++at_;
     } else if (letter == ';') {
       while (!done() && !is_line_end(text_[at_])) ++at_;
     } else if (letter == '(' || letter == ')') {
-      if (open == (letter == '(')) refuse("the parentheses do not match");
-      open = !open;
+      open += letter == '(' ? 1 : -1;
+      if (open < 0) refuse("the parentheses do not match");
       ++at_;
     } else {
       if (words.size() == kEntryWordsMax) refuse("a record has too many words");
       words.push_back(word());
     }
   }
-  if (open) refuse("a `(` is never closed");
+  if (open > 0) refuse("a `(` is never closed");
   return words;
 }
 

@@ -31,11 +31,20 @@ Zone::Match Zone::find(NameView name) const {
     std::ranges::copy(encloser, wildcard.begin() + 2);
     match.node = exact({wildcard.data(), encloser.size() + 2});
   }
-  for (NameView above = encloser; above.size() > apex_.size(); above = parent(above)) {
+  for (NameView above = encloser;; above = parent(above)) {
     if (above.size() < encloser.size()) node = exact(above);
-    if (node->find(Type::kNs)) match.delegation = node, match.delegated = above;
+    if (const RecordSet* target = node->find(Type::kDname); target && above.size() < name.size())
+      match = {.redirection = target, .redirected = above};
+    if (above.size() == apex_.size()) return match;
+    if (node->find(Type::kNs)) match = {.node = match.node, .delegation = node, .delegated = above};
   }
-  return match;
+}
+
+bool Zone::is_service(NameView name) const {
+  if (name == apex_) return false;
+  while (parent(name).size() > apex_.size()) name = parent(name);
+  const Node* top = exact(name);
+  return top && !top->registered.empty();
 }
 
 Zone::Node& Zone::ensure(NameView name) {
@@ -70,13 +79,14 @@ void Zone::erase(Source source, NameView name, Type type) {
   }
 }
 
-void Zone::set_revision(uint64_t revision) {
+void Zone::set_serial(uint32_t serial) {
   const RecordSet* stored = exact(apex_)->find(Type::kSoa);
   soa_ = stored ? *stored : default_soa(apex_);
+  const RecordSet* servers = exact(apex_)->find(Type::kNs);
+  servers_ = servers ? *servers : default_servers(soa_);
   std::string& data = soa_.values.front();
   const size_t serial_at = data.size() - 20;
-  if (read_number(data.substr(serial_at, 4)) == 0)
-    data.replace(serial_at, 4, number_bytes(static_cast<uint32_t>(revision), 4));
+  if (read_number(data.substr(serial_at, 4)) == 0) data.replace(serial_at, 4, number_bytes(serial, 4));
 }
 
 }  // namespace dns

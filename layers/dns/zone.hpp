@@ -13,6 +13,7 @@ namespace dns {
 class Zone {
  public:
   static constexpr size_t kNamesMax = 1'000'000;
+  static constexpr uint32_t kServiceTtl = 5;
 
   enum class Source { kStore, kRegistry };
 
@@ -30,6 +31,8 @@ class Zone {
     const Node* delegation =
         nullptr;           // the highest node below the apex that has NS, if the name is within one
     NameView delegated{};  // its name
+    const RecordSet* redirection = nullptr;  // a DNAME above the name, unless that is delegated
+    NameView redirected{};                   // its name
   };
 
   explicit Zone(NameView apex);
@@ -38,12 +41,15 @@ class Zone {
   // Requires: `name` is within the zone.
   Match find(NameView name) const;
   const RecordSet& soa() const { return soa_; }
+  const RecordSet& servers() const { return servers_; }
+  // Whether the registry could give this name records. Requires: it is within the zone.
+  bool is_service(NameView name) const;
 
   // Both require that `name` is within the zone. False if the zone has too many names to add this one.
   bool put(Source source, NameView name, RecordSet set);
   void erase(Source source, NameView name, Type type);
   // Call it after the store's changes. It marks the zone as loaded, and is the serial unless the SOA has one.
-  void set_revision(uint64_t revision);
+  void set_serial(uint32_t serial);
   bool loaded() const { return !soa_.values.empty(); }
 
  private:
@@ -55,7 +61,7 @@ class Zone {
   Node& ensure(NameView name);
 
   Name apex_;
-  RecordSet soa_;
+  RecordSet soa_, servers_;
   std::unordered_map<Name, Node, Hash, std::equal_to<>> nodes_;
 };
 

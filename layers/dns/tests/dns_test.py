@@ -77,7 +77,7 @@ class Dns(unittest.TestCase):
         before = serial()
         self.dns("set", "WWW.a.example.test", "a", "192.0.2.1", "192.0.2.2", "--ttl", "1m")
         self.becomes("www.a.example.test A +tcp", "192.0.2.1", "192.0.2.2")
-        self.assertGreater(serial(), before)
+        until(lambda: serial() > before)
         reply = self.server.ask("wWw.A.exAmple.teSt A")
         self.assertEqual((reply.question, reply.flags), (";wWw.A.exAmple.teSt. IN A", "qr aa rd"))
         self.assertEqual(reply.answer[0], "wWw.A.exAmple.teSt. 60 IN A 192.0.2.1")
@@ -128,9 +128,29 @@ class Dns(unittest.TestCase):
         self.refused("no records", "import", "b.test", "-", "--replace")
         self.assertEqual(imported("b.test", b"a A 10.0.0.1\nb CNAME a", "--replace"), [1, 1, 1])
         exported = [" ".join(line.split()[::3][:2]) for line in self.dns("export", "b.test").splitlines()]
-        expected = ["b.test. SOA", "a.b.test. A", "b.b.test. CNAME", "ns.sub.b.test. A", "sub.b.test. NS"]
+        expected = ["b.test. SOA", "b.test. NS", "a.b.test. A", "b.b.test. CNAME", "ns.sub.b.test. A", "sub.b.test. NS"]
         self.assertEqual(exported, expected)
-        self.assertEqual(self.cluster.json("dns", "delete", "-r", "b.test"), {"deleted": 7})
+        self.assertEqual(self.cluster.json("dns", "delete", "-r", "b.test"), {"deleted": 8})
+
+    def test_imports_of_a_parent_and_its_child_leave_each_other_alone(self):
+        self.dns("import", "eu.p.test", "-", stdin=b"@ NS ns\nns A 10.0.0.1\nwww A 10.0.0.2")
+        child = self.dns("export", "eu.p.test")
+        parent = b"eu NS old.eu\n DS 1 13 2 abcd\nns.eu A 10.0.0.9"
+        self.assertEqual(len(self.cluster.json("dns", "import", "p.test", "-", "--replace", stdin=parent)["warnings"]), 2)
+        self.assertEqual(self.dns("export", "eu.p.test"), child)
+        self.dns("import", "eu.p.test", "-", "--replace", stdin=b"ns A 10.0.0.1")
+        self.assertRegex(self.dns("export", "p.test"), "NS ns.eu.p.test.\n.* DS 1 13 2 abcd")
+        self.assertIn(r"\\# 6 00010d02abcd", self.cluster.ok("kv", "get", "dns/test/p/eu/TYPE43"))
+
+    def test_aliases_lead_to_other_served_zones_and_a_missing_service_is_cached_briefly(self):
+        self.dns("import", "one.test", "-", stdin=b"$TTL 1d\n@ SOA ns me 1 1 1 1 1h\nwww A 10.0.0.1")
+        self.dns("import", "two.test", "-", stdin=b"www CNAME www.one.test.\ndb CNAME db.service.one.test.")
+        server = Server(self.cluster, "one.test", "two.test")
+        self.addCleanup(server.program.kill)
+        self.assertEqual(server.ask("www.two.test A").values, ["10.0.0.1", "www.one.test."])
+        self.assertEqual(server.ask("one.test NS").values, ["ns.one.test."])
+        for name, ttl in ("db.two", 5), ("_db._tcp.service.one", 5), ("service.one", 5), ("db.one", 3600):
+            self.assertRegex(server.ask(f"{name}.test A").authority[0], f"^one.test. {ttl} IN SOA")
 
     def test_a_zone_may_exceed_a_transaction_and_a_page(self):
         self.dns("import", "big.test", "-", stdin="".join(f"h{i:05} A 10.0.0.1\n" for i in range(10_050)).encode())

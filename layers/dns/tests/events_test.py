@@ -41,7 +41,13 @@ class Events(unittest.TestCase):
         cluster.ok("dns", "set", "old.z.test", "A", "10.0.0.1")
         reader = cluster.restricted("kv-read:dns/.plugin", "kv-read:dns/test/z/")
         server = Server(cluster, "z.test", "--no-services", ticket=reader)
-        self.assertEqual(Server(cluster.restored(), "z.test").ask("old.z.test A").values, ["10.0.0.1"])
+        restored = cluster.restored()
+        for number in range(20):
+            set_and_wait(cluster, server, f"10.0.1.{number}")
+        serial = int(server.ask("z.test SOA").values[0].split()[2])
+        successor = Server(restored, "z.test")
+        self.assertEqual(successor.ask("old.z.test A").values, ["10.0.0.1"])
+        until(lambda: int(successor.ask("z.test SOA").values[0].split()[2]) > serial)
 
         cluster.ok("dns", "delete", "--recursive", "z.test")
         set_and_wait(cluster, server, "10.0.0.2")

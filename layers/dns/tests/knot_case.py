@@ -45,6 +45,7 @@ def generate_zone(rng: random.Random) -> tuple[str, list[str]]:
     lines = ["$TTL 1h", f"@ {rng.choice([30, 900])} IN SOA ns hostmaster 7 1h 10m 1w 60", " NS ns", "ns A 192.0.2.53"]
     lines += [f"chain{i} CNAME chain{i + 1}" for i in range(9)] + ["chain9 A 192.0.2.9"]
     lines += [f"loop{i} CNAME loop{(i + 1) % 3}" for i in range(3)] + ["self CNAME self"]
+    lines += ["moved DNAME a", "away DNAME elsewhere.example."]
     for name in names:
         kinds = rng.sample([kind for kind in TYPES if kind not in ("CNAME", "NS")] + ["A", "AAAA"], 3)
         kinds = rng.choices([kinds, ["CNAME"], kinds if name.startswith("*") else ["NS"]], [12, 5, 1])[0]
@@ -52,7 +53,7 @@ def generate_zone(rng: random.Random) -> tuple[str, list[str]]:
             ttl = rng.choice(["", "0", "60", "1d2h IN"])
             count = 1 if kind == "CNAME" else rng.choice([1, 1, 2, 3, 50 if kind in ("A", "AAAA") else 4])
             lines += [f"{name} {ttl} {kind} {value(kind)}" for _ in range(count)]
-    return "\n".join(lines) + "\n", [*names, *(f"chain{i}" for i in range(9)), "loop0", "self"]
+    return "\n".join(lines) + "\n", [*names, *(f"chain{i}" for i in range(9)), "loop0", "self", "b.moved", "away"]
 
 
 def generate_query(rng: random.Random, zone: str, names: list[str]) -> str:
