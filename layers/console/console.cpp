@@ -87,8 +87,8 @@ int serve(const aspen::PluginCommand& command, Arguments arguments, bool json) {
   settings.token = arguments.token_file.empty() ? layers::random_hex(24) : token_in(arguments.token_file);
   if (!settings.key.empty()) layers::read_file(settings.key, 1 << 16);
   const std::unique_ptr<layers::HttpServer> server = bound_server(arguments.listen);
-  if (!arguments.listen.empty())
-    settings.hosts.push_back(arguments.listen.substr(0, arguments.listen.rfind(':')));
+  settings.listen_host =
+      arguments.listen.empty() ? "localhost" : arguments.listen.substr(0, arguments.listen.rfind(':'));
 
   const aspen::Node node = command.connect();
   settings.store = node.store_name();
@@ -136,7 +136,8 @@ int ui(aspen::PluginCommand& command) {
       .option("--key", "FILE", settings.key, "the SSH key that signs reviews and comments in the forge")
       .option("--author", "NAME", settings.author, "the name on them; default: $USER")
       .option("--token-file", "FILE", arguments.token_file, "use this token instead of a new one")
-      .option("--allow-host", "NAME", settings.hosts, "also answer under this name; repeatable")
+      .option("--allow-host", "NAME", settings.hosts,
+              "also answer under this name, such as a proxy's; repeatable")
       .option("--allow-origin", "ORIGIN", settings.origins, "let this site's pages use the API; repeatable")
       .action([&] { return serve(command, arguments, cli.json()); });
   return cli.run();

@@ -110,17 +110,20 @@ Json delete_key(const Request& r) {
 }
 
 // Only the last event of a revision has an id, so a reconnecting EventSource misses none.
+// While the prefix is quiet, the id follows the store, so that it is not compacted.
 EventSource watch_keys(const Request& r) {
   const auto watch = std::make_shared<aspen::Watch>(
       r.wait(r.node.watch_open({.timeout = r.timeout,
                                 .prefix = r.bytes("prefix"),
-                                .revision = r.has("after") ? r.number("after") + 1 : 0})));
+                                .revision = r.has("after") ? r.number("after") + 1 : 0,
+                                .progress = 1s})));
   const auto next = std::make_shared<std::optional<aspen::Op<aspen::WatchBatch>>>();
   return [watch, next, opened = false]() mutable -> std::optional<std::string> {
     if (!std::exchange(opened, true)) return "id: " + std::to_string(watch->opened_at()) + "\n\n";
     if (!*next) next->emplace(watch->next());
     if (!(*next)->wait_for(kTick)) return "";
-    const std::vector<aspen::WatchEvent> events = std::exchange(*next, std::nullopt)->get().events;
+    const auto [events, revision] = std::exchange(*next, std::nullopt)->get();
+    if (events.empty()) return "id: " + std::to_string(revision) + "\n\n";
     std::string text;
     for (size_t i = 0; i < events.size(); ++i) {
       const aspen::WatchEvent& event = events[i];

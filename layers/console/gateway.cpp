@@ -25,8 +25,28 @@ constexpr const char* kContentPolicy =
     "'self'; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
 
+// A proxy either removes its own path, or names it.
+std::string own_path(const layers::HttpRequest& request) {
+  std::string prefix = request.header("x-forwarded-prefix");
+  if (!prefix.ends_with('/')) prefix += '/';
+  const bool kept = request.path.starts_with(prefix) && !request.path.starts_with(kApiPath);
+  return kept ? request.path.substr(prefix.size() - 1) : request.path;
+}
+
 bool is_api(const layers::HttpRequest& request) {
-  return request.path.starts_with("/api/") || request.path == "/api";
+  return (own_path(request) + '/').starts_with("/api/");
+}
+
+std::string host_in(const std::string& authority) {
+  return authority.ends_with(']') ? authority : authority.substr(0, authority.rfind(':'));
+}
+
+// The page's links lead from the view at `path` to the files, under whatever path a proxy adds.
+std::string with_relative_links(std::string page, const std::string& path) {
+  std::string root = ".";
+  for (auto depth = std::ranges::count(path, '/'); depth > 1; --depth) root += "/..";
+  for (size_t at = 0; (at = page.find("\"/assets/", at)) != page.npos;) page.insert(++at, root);
+  return page;
 }
 
 bool same_secret(const std::string& given, const std::string& secret) {
@@ -127,6 +147,15 @@ layers::HttpResponse json_response(unsigned status, const Json& document) {
   return response;
 }
 
+// An EventSource gives up after an error status, so one that resumes gets a passing failure as an event.
+// Requires: an exception is being handled.
+layers::HttpResponse failure_response(const layers::HttpRequest& request) {
+  const auto [status, failure] = current_failure();
+  if (request.headers.contains("last-event-id") && (status == 429 || status == 503 || status == 504))
+    return {200, {{"Content-Type", "text/event-stream"}}, event_text("failure", failure)};
+  return json_response(status, failure);
+}
+
 Json given_parameters(const layers::HttpRequest& request) {
   Json given = Json::object();
   for (const auto& [name, value] : request.query) {
@@ -163,23 +192,30 @@ Gateway::Gateway(Settings settings, Clients& clients, std::stop_token stop)
 void Gateway::check_source(const layers::HttpRequest& request) const {
   // Any port will do, because a tunnel changes it.
   const std::string authority = request.header("host"), origin = request.header("origin");
-  const std::string host = authority.ends_with(']') ? authority : authority.substr(0, authority.rfind(':'));
-  if (!is_among(host, {"localhost", "127.0.0.1", "[::1]", request.local_host}) &&
+  const std::string host = host_in(authority);
+  if (!is_among(host, {"localhost", "127.0.0.1", "[::1]", request.local_host, settings_.listen_host}) &&
       !is_among(host, settings_.hosts)) {
     throw Refusal(403, "FORBIDDEN_HOST",
                   "the host `" + layers::display(host, 80) + "` is not this console's; see --allow-host");
   }
-  if (!origin.empty() && !is_among(origin, {"http://" + authority, "https://" + authority}) &&
-      !is_among(origin, settings_.origins)) {
+  // The page's script loads from anywhere, so that it can show this refusal.
+  if (origin.empty() || own_path(request).starts_with("/assets/")) return;
+  const bool is_web = origin.starts_with("http://") || origin.starts_with("https://");
+  if (!is_among(origin, {"http://" + authority, "https://" + authority}) &&
+      !is_among(origin, settings_.origins) &&
+      !(is_web && is_among(host_in(origin.substr(origin.find('/') + 2)), settings_.hosts))) {
     throw Refusal(403, "FORBIDDEN_ORIGIN",
-                  "the origin `" + layers::display(origin, 80) + "` is refused; see --allow-origin");
+                  "the origin `" + layers::display(origin, 80) +
+                      "` is refused; name a proxy with --allow-host, or another site with --allow-origin");
   }
 }
 
 std::shared_ptr<const Client> Gateway::ticket_holder(const layers::HttpRequest& request) {
   const std::string header = request.header("authorization");
-  std::string given = query_text(request, "token");
-  if (!header.empty()) given = strncasecmp(header.c_str(), "Bearer ", 7) == 0 ? header.substr(7) : "";
+  // Any other scheme is meant for a proxy.
+  std::string given =
+      strncasecmp(header.c_str(), "Bearer ", 7) == 0 ? header.substr(7) : request.header("aspen-token");
+  if (given.empty()) given = query_text(request, "token");
   if (same_secret(given, settings_.token)) return nullptr;
   if (strncasecmp(given.c_str(), "aspen1", 6) == 0) return clients_.of_ticket(given);
   throw Refusal(
@@ -189,7 +225,8 @@ std::shared_ptr<const Client> Gateway::ticket_holder(const layers::HttpRequest& 
 }
 
 const Route& Gateway::route_of(const layers::HttpRequest& request) const {
-  const std::string name = request.path.starts_with(kApiPath) ? request.path.substr(kApiPath.size()) : "";
+  const std::string path = own_path(request),
+                    name = path.starts_with(kApiPath) ? path.substr(kApiPath.size()) : "";
   const auto route = std::ranges::find(routes_, name, &Route::name);
   if (route == routes_.end())
     throw Refusal(404, "NO_ROUTE", "there is no such route; /api/v1/routes lists them");
@@ -218,8 +255,7 @@ std::optional<layers::HttpResponse> Gateway::screen(const layers::HttpRequest& r
     }
     return std::nullopt;
   } catch (...) {
-    const auto [status, failure] = current_failure();
-    return with_headers(request, json_response(status, failure));
+    return with_headers(request, failure_response(request));
   }
 }
 
@@ -228,8 +264,7 @@ layers::HttpResponse Gateway::answer(const layers::HttpRequest& request) {
     if (request.method == "OPTIONS") return with_headers(request, {204});
     return with_headers(request, is_api(request) ? api(request) : page(request));
   } catch (...) {
-    const auto [status, failure] = current_failure();
-    return with_headers(request, json_response(status, failure));
+    return with_headers(request, failure_response(request));
   }
 }
 
@@ -237,13 +272,15 @@ layers::HttpResponse Gateway::answer(const layers::HttpRequest& request) {
 layers::HttpResponse Gateway::page(const layers::HttpRequest& request) {
   if (same_secret(query_text(request, "launch"), launch_code_) && !launched_.exchange(true))
     return {303, {{"Location", "/?token=" + settings_.token}}};
+  const std::string path = own_path(request);
   const ConsoleAsset* found = console_assets;
   for (const ConsoleAsset* asset = console_assets; asset->path != nullptr; ++asset) {
-    if (request.path == asset->path) found = asset;
+    if (path == asset->path) found = asset;
   }
   layers::HttpResponse response{
       200, {{"Content-Type", found->type}}, {found->data, found->data + found->size}};
-  if (request.path.starts_with("/assets/") && found != console_assets)  // their names have a hash
+  if (found == console_assets) response.body = with_relative_links(std::move(response.body), path);
+  if (path.starts_with("/assets/") && found != console_assets)  // their names have a hash
     response.headers["Cache-Control"] = "max-age=31536000, immutable";
   return response;
 }
@@ -312,10 +349,11 @@ layers::HttpResponse Gateway::with_headers(const layers::HttpRequest& request,
                            {"Referrer-Policy", "same-origin"},
                            {"X-Content-Type-Options", "nosniff"}});
   if (const std::string origin = request.header("origin"); is_among(origin, settings_.origins)) {
-    response.headers.insert({{"Access-Control-Allow-Origin", origin},
-                             {"Access-Control-Allow-Headers", "Authorization, Content-Type, Last-Event-ID"},
-                             {"Access-Control-Max-Age", "600"},
-                             {"Vary", "Origin"}});
+    response.headers.insert(
+        {{"Access-Control-Allow-Origin", origin},
+         {"Access-Control-Allow-Headers", "Aspen-Token, Authorization, Content-Type, Last-Event-ID"},
+         {"Access-Control-Max-Age", "600"},
+         {"Vary", "Origin"}});
   }
   return response;
 }

@@ -1,8 +1,8 @@
 // Decides who may ask, and answers with the page or with a route of the API.
 //
 // The Host header must name this server, which defeats DNS rebinding. The Origin header, if there is one,
-// must be this server or an allowed origin. Credentials are never cookies, so another site cannot make a
-// browser send them.
+// must be this server, an allowed host or an allowed origin. Credentials are never cookies, so another site
+// cannot make a browser send them.
 //
 // Thread safety: full.
 #pragma once

@@ -26,6 +26,7 @@ struct Settings {
   bool read_only = false;
   std::string key;     // the SSH key that signs reviews and comments
   std::string author;  // the name on them
+  std::string listen_host;
   aspen::Strings hosts, origins;
   std::map<std::string, aspen::Headers> layers;  // the settings of the plug-ins that routes load
 };

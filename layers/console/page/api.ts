@@ -14,12 +14,15 @@ export class ApiError extends Error {
   }
 }
 
+// The path under which a proxy serves the console, without a final slash. This script is in its /assets/.
+export const base = new URL('..', import.meta.url).pathname.slice(0, -1);
+
 // Unlike a cookie, this storage is not shared with other ports of the host.
-export const credential = new Store(localStorage.getItem('token') ?? '');
+export const credential = new Store(localStorage.getItem(`token${base}`) ?? '');
 export const refused = new Store(false);
 
 export function signIn(token: string): void {
-  localStorage.setItem('token', token);
+  localStorage.setItem(`token${base}`, token);
   refused.set(false);
   credential.set(token);
 }
@@ -33,13 +36,18 @@ export function queryString(parameters: Parameters): string {
 export const chosenStore = (): string | null => new URL(location.href).searchParams.get('store');
 
 async function send(route: string, body: object, signal?: AbortSignal): Promise<Response> {
-  const headers = { Authorization: `Bearer ${credential.value}`, 'Content-Type': 'application/json' };
+  // Authorization is left to a proxy's basic authentication.
+  const headers = { 'Aspen-Token': credential.value, 'Content-Type': 'application/json' };
   const text = JSON.stringify({ ...body, store: chosenStore() });
-  const response = await fetch(`/api/v1/${route}`, { method: 'POST', headers, body: text, signal }).catch(
+  const response = await fetch(`${location.origin}${base}/api/v1/${route}`, { method: 'POST', headers, body: text, signal }).catch(
     () => Promise.reject(new ApiError('OFFLINE', 'The console does not answer.', true)),
   );
   if (response.ok) return response;
-  const { error } = await response.json().catch(() => ({ error: { code: 'HTTP', message: response.statusText } }));
+  const { error } = await response.json().catch(() => ({}));
+  if (!error?.code) {
+    const offline = response.status >= 502;
+    throw new ApiError(offline ? 'OFFLINE' : 'HTTP', `A proxy answered with status ${response.status}.`, offline);
+  }
   if (response.status === 401) refused.set(true);
   throw new ApiError(error.code, error.message, error.maybe_applied);
 }

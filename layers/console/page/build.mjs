@@ -26,7 +26,6 @@ const { outputFiles } = createRequire(`${modules}/`)('esbuild').buildSync({
   loader: { '.woff2': 'file', '.svg': 'file' },
   entryNames: '[name]-[hash]',
   outdir: '/assets',
-  publicPath: '/assets',
   format: 'esm',
   target: 'es2022',
   legalComments: 'none',

@@ -2,8 +2,8 @@
 import { type ComponentType, render } from 'preact';
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Overlays, session } from './action';
-import { chosenStore, credential, refused, signIn } from './api';
-import icon from './icon.svg';
+import { base, chosenStore, credential, refused, signIn } from './api';
+import iconFile from './icon.svg';
 import { metrics, sampleMetrics } from './metrics';
 import { Card, Empty, Form, View } from './parts';
 import { ONCE, useQuery } from './query';
@@ -74,6 +74,7 @@ const SECTIONS: Record<string, Section[]> = {
 };
 const SCREENS = new Map(Object.values(SECTIONS).flatMap((all) => all.flatMap(([, views]) => Object.entries(views))));
 
+const icon = new URL(iconFile, import.meta.url).pathname;
 const darkSystem = matchMedia('(prefers-color-scheme: dark)');
 
 function applyTheme(): void {
@@ -104,7 +105,7 @@ function Stores({ url }: { url: URL }) {
   const listed = useQuery('stores/list', {}, 10_000).data?.items ?? [];
   const names = [...new Set(['', store, ...listed.map(({ name }) => name)])].sort();
   const views = Object.values(SECTIONS).flat().find(([, all]) => url.pathname in all)?.[1] ?? { '/': Overview };
-  const choose = (chosen: string): void => navigate(`${Object.keys(views)[0]}?${new URLSearchParams({ store: chosen })}`);
+  const choose = (chosen: string): void => navigate(`${base}${Object.keys(views)[0]}?${new URLSearchParams({ store: chosen })}`);
   if (!node) return null;
   return (
     <select class="stores" aria-label="Store" value={store} onChange={(event) => choose(event.currentTarget.value)}>
@@ -137,7 +138,7 @@ function Sidebar({ url }: { url: URL }) {
       </nav>
       <footer>
         <Theme />
-        <a href="/licenses.txt" target="_blank">Licenses</a>
+        <a href={`${base}/licenses.txt`} target="_blank">Licenses</a>
       </footer>
     </aside>
   );
@@ -201,6 +202,7 @@ function App() {
   return token && !wrong ? <Console key={JSON.stringify([token, chosenStore()])} /> : <SignIn wrong={wrong} />;
 }
 
+document.querySelector<HTMLLinkElement>('link[rel=icon]')!.href = icon; // a browser reads it again in each view
 applyTheme();
 darkSystem.addEventListener('change', applyTheme);
 const given = place.value.searchParams.get('token');

@@ -7,7 +7,7 @@ import { Store } from './store';
 export const ONCE = 0;
 const PAUSE_FACTOR = 5; // a slow read waits this many times its duration, so the page cannot keep a cluster busy
 const PAUSE_MS_MAX = 30_000;
-const PASSING = ['OFFLINE', 'UNAVAILABLE', 'DEADLINE_EXCEEDED', 'CONNECTION_LOST', 'NOT_LEADER', 'OVERLOADED'];
+export const PASSING = ['OFFLINE', 'UNAVAILABLE', 'DEADLINE_EXCEEDED', 'CONNECTION_LOST', 'NOT_LEADER', 'OVERLOADED'];
 
 const wakeUps = new Store(0);
 // Repeats all reads now, as after an action.

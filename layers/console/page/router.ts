@@ -1,11 +1,14 @@
 // Every view has a URL. Names go into the query string, where no character has a special meaning.
-import { chosenStore, type Parameters, queryString } from './api';
+import { base, chosenStore, type Parameters, queryString } from './api';
 import { Store } from './store';
 
 // Each value is a text, and an absent one is empty.
 export type Search = Readonly<Record<string, string>>;
 
-export const place = new Store(new URL(location.href));
+// The page's URL without the base.
+const here = (): URL => new URL(location.origin + location.pathname.slice(base.length) + location.search + location.hash);
+
+export const place = new Store(here());
 
 // A link stays in the chosen store, unless it names one.
 function inStore(link: string): string {
@@ -15,7 +18,7 @@ function inStore(link: string): string {
   return url.pathname + url.search + url.hash;
 }
 
-export const href = (path: string, parameters: Parameters = {}): string => inStore(path + queryString(parameters));
+export const href = (path: string, parameters: Parameters = {}): string => inStore(base + path + queryString(parameters));
 
 // The current URL with some parameters changed.
 export const hrefWith = (changes: Parameters): string =>
@@ -23,12 +26,12 @@ export const hrefWith = (changes: Parameters): string =>
 
 export function navigate(url: string, replace = false): void {
   history[replace ? 'replaceState' : 'pushState'](null, '', inStore(url));
-  place.set(new URL(location.href));
+  place.set(here());
 }
 
 export const searchOf = (url: URL): Search => new Proxy({}, { get: (_, name) => url.searchParams.get(String(name)) ?? '' });
 
-addEventListener('popstate', () => place.set(new URL(location.href)));
+addEventListener('popstate', () => place.set(here()));
 addEventListener('click', (event) => {
   const link = (event.target as Element).closest('a');
   if (!link || link.target || link.origin !== location.origin) return;

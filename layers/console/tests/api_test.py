@@ -283,6 +283,15 @@ class Api(unittest.TestCase):
         for one in values:
             self.assertNotIn(value.encode(), one.get("text", "").encode() + base64.b64decode(one.get("base64", "")))
 
+    def test_a_quiet_watch_resumes_after_a_compaction(self):
+        with self.console.open("GET", "/api/v1/keys/watch?prefix=quiet/") as stream:
+            revision = max(self.console.post("keys/put", key="busy", text="x")["revision"] for _ in range(3))
+            last = until(lambda: (line := stream.readline())[:3] == b"id:" and int(line[3:]) >= revision and line[4:-1])
+        self.cluster.ok("kv", "compact", revision)
+        self.console.post("keys/put", key="quiet/a", text="x")
+        with self.console.events("keys/watch", {"Last-Event-ID": last}, prefix="quiet/") as events:
+            self.assertEqual(next(events)["data"]["key"], "quiet/a")
+
     def test_streams_are_limited_and_do_not_delay_the_end(self):
         console = Console(self.cluster)
         for _ in range(64):

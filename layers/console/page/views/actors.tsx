@@ -22,7 +22,7 @@ function LetterActions({ name }: { name: string }) {
 
 export function ActorDeadLetters({ search: { after } }: { search: Search }) {
   return (
-    <View title="Dead letters" above={[['Actors', '/actors']]}>
+    <View title="Dead letters" above={[['Actors', href('/actors')]]}>
       <Card>
         <List
           query={useQuery('actors/dead', { after })}
@@ -46,7 +46,7 @@ export function Actors({ search: { prefix, after, host } }: { search: Search }) 
   const hasLetters = Boolean(useQuery('actors/dead', { limit: 1 }).data?.items.length);
   return (
     <View title="Actors">
-      {hasLetters && <div class="notice bad"><span class="message">Told calls or timers have failed. <Name text="Dead letters" to="/actors/dead" /></span></div>}
+      {hasLetters && <div class="notice bad"><span class="message">Told calls or timers have failed. <Name text="Dead letters" to={href('/actors/dead')} /></span></div>}
       <Hosts hosts={useQuery('hosts/list').data?.items} chosen={host} />
       <Card title={host ? `On ${short(host)}` : 'On all hosts'} tools={<HostFilter host={host} />}>
         <List
@@ -68,7 +68,7 @@ export function Actors({ search: { prefix, after, host } }: { search: Search }) 
 
 export function Actor({ search: { kind, id } }: { search: Search }) {
   return (
-    <View title={`${kind}/${id}`} above={[['Actors', '/actors'], [kind, href('/actors', { prefix: kind + '/' })]]}>
+    <View title={`${kind}/${id}`} above={[['Actors', href('/actors')], [kind, href('/actors', { prefix: kind + '/' })]]}>
       <Loaded query={useQuery('actors/get', { kind, id })}>
         {(actor) => (
           <>

@@ -168,7 +168,7 @@ export function Daemon({ search: { name } }: { search: Search }) {
   return (
     <View
       title={name}
-      above={[['Daemons', '/daemons']]}
+      above={[['Daemons', href('/daemons')]]}
       state={query.data && <Phase phase={query.data.phase} />}
       actions={query.data && <DaemonAction daemon={query.data} hosts={hosts} />}
     >

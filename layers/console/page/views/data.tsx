@@ -11,7 +11,7 @@ const BLOB_PREVIEW_BYTES = 16 << 10;
 // Links to the folders that hold a key.
 function folders(key: string): [string, string][] {
   const names = key.split('/').slice(0, -1);
-  return [['Keys', '/keys'], ...names.map((name, i): [string, string] => [name, href('/keys', { prefix: names.slice(0, i + 1).join('/') + '/' })])];
+  return [['Keys', href('/keys')], ...names.map((name, i): [string, string] => [name, href('/keys', { prefix: names.slice(0, i + 1).join('/') + '/' })])];
 }
 
 export function Keys({ search: { prefix, prefix_base64, after } }: { search: Search }) {
@@ -87,7 +87,7 @@ export function Logs({ search: { prefix, after } }: { search: Search }) {
 
 export function Log({ search: { name, id, from } }: { search: Search }) {
   return (
-    <View title={name} above={[['Logs', '/logs']]}>
+    <View title={name} above={[['Logs', href('/logs')]]}>
       <Loaded query={useQuery('logs/read', { name, id, from: from ? Number(from) : null, limit: RECORDS_SHOWN }, 1000)}>
         {({ items, log, cursors }) => {
           const first = items[0]?.offset ?? log.first;
@@ -149,7 +149,7 @@ export function Blobs({ search: { after } }: { search: Search }) {
 
 export function Blob({ search: { digest } }: { search: Search }) {
   return (
-    <View title={`Blob ${short(digest)}`} above={[['Blobs', '/blobs']]}>
+    <View title={`Blob ${short(digest)}`} above={[['Blobs', href('/blobs')]]}>
       <Loaded query={useQuery('blobs/read', { digest, length: BLOB_PREVIEW_BYTES }, ONCE)}>
         {(blob) => (
           <>

@@ -16,7 +16,7 @@ type RepoProps = { repo: string; tab: keyof typeof TABS; title?: string; state?:
 
 // With a title it shows one thing of the tab.
 export function RepoView({ repo, tab, title, children, ...head }: RepoProps) {
-  const above: [string, string][] = [['Repositories', '/repos']];
+  const above: [string, string][] = [['Repositories', href('/repos')]];
   if (title) above.push([repo, href('/repo', { repo })], [tab, href(TABS[tab], { repo })]);
   return (
     <View title={title ?? repo} above={above} {...head}>

@@ -175,7 +175,7 @@ export function Job({ search: { id, after } }: { search: Search }) {
   return (
     <View
       title={id}
-      above={[['Jobs', '/jobs'], [kind, href('/jobs', { kind })]]}
+      above={[['Jobs', href('/jobs')], [kind, href('/jobs', { kind })]]}
       state={query.data && <Badge state={query.data.state} />}
       actions={query.data && <Actions job={query.data} />}
     >

@@ -70,7 +70,7 @@ export function Jobs({ search }: { search: Search }) {
     hrefWith({ state: one === 'all' ? '' : one, after: '' }),
   ]);
   return (
-    <View title={search.kind || 'Jobs'} above={search.kind ? [['Jobs', '/jobs']] : []}>
+    <View title={search.kind || 'Jobs'} above={search.kind ? [['Jobs', href('/jobs')]] : []}>
       <Kinds search={search} />
       <Card title="Newest jobs" tools={<Tabs small tabs={tabs} current={search.state || 'all'} />}>
         <List

@@ -5,11 +5,12 @@ import { type ApiError, events, post } from '../api';
 import { clock, compact, count, duration, plural, visible } from '../format';
 import { metrics } from '../metrics';
 import { Badge, Card, Count, Empty, Failure, Form, Id, Loaded, Name, Preview, Table, View, Whole } from '../parts';
-import { useQuery } from '../query';
+import { PASSING, useQuery } from '../query';
 import type { Message, Value } from '../replies';
 import { href, navigate, type Search } from '../router';
 
 const TAIL_ROWS = 200;
+const TAIL_RETRY_MS = 2000;
 const TAIL_PERIOD_MS = 200;
 
 function CallForm({ target }: { target: string }) {
@@ -93,10 +94,17 @@ function useTail(pattern: string, paused: boolean): Tailed {
         tail = { rows: [...rows, ...tail.rows].slice(0, TAIL_ROWS), received: tail.received + batch.length, missed, live: true };
       }
     };
-    follow().catch((error) => (tail = { ...tail, live: false, error }));
+    let retry = 0;
+    const stayConnected = (): Promise<void> =>
+      follow().catch((error: ApiError) => {
+        tail = { ...tail, live: false, error };
+        if (PASSING.includes(error.code) && !stop.signal.aborted) retry = setTimeout(stayConnected, TAIL_RETRY_MS);
+      });
+    void stayConnected();
     return () => {
       stop.abort();
       clearInterval(timer);
+      clearTimeout(retry);
     };
   }, [paused]);
   return shown;

@@ -7,6 +7,7 @@ import { metrics, sum } from '../metrics';
 import { Badge, Card, Count, Dash, Empty, Failure, Id, Line, Loaded, Name, Table, View } from '../parts';
 import { useQuery } from '../query';
 import type { Member, Path, Peer } from '../replies';
+import { href } from '../router';
 import { PEERS_DRAWN_MAX, roleOf, Topology } from './topology';
 
 const PEERS_LISTED_MAX = 100;
@@ -28,11 +29,11 @@ function Tiles({ members }: { members?: Member[] }) {
   const up = members?.filter((member) => member.reachable !== false).length;
   return (
     <div class="tiles">
-      <Tile label="Members up" value={members && `${up} of ${members.length}`} to="/" alarm={up !== members?.length} />
-      <Tile label="Daemons" value={total('daemon_running')} to="/daemons" />
-      <Tile label="Ready jobs" value={total('jobs_ready')} to="/jobs?state=ready" />
-      <Tile label="Failed jobs" value={total('jobs_failed_retained')} to="/jobs?state=failed" alarm />
-      <Tile label="Dead letters" value={total('queues_dead')} to="/queues" alarm />
+      <Tile label="Members up" value={members && `${up} of ${members.length}`} to={href('/')} alarm={up !== members?.length} />
+      <Tile label="Daemons" value={total('daemon_running')} to={href('/daemons')} />
+      <Tile label="Ready jobs" value={total('jobs_ready')} to={href('/jobs', { state: 'ready' })} />
+      <Tile label="Failed jobs" value={total('jobs_failed_retained')} to={href('/jobs', { state: 'failed' })} alarm />
+      <Tile label="Dead letters" value={total('queues_dead')} to={href('/queues')} alarm />
     </div>
   );
 }

@@ -51,7 +51,7 @@ export function Queue({ search: { name, dead, after } }: { search: Search }) {
     ? [['Reason', (item) => <Line text={item.reason} />, 'half'], ['', ({ id }) => <DeadActions name={name} id={id} />, 'tools']]
     : [['Key', (item) => <Name text={item.key} />, 'extra'], ['State', (item) => <Badge state={item.state} />]];
   return (
-    <View title={name} above={[['Queues', '/queues']]} actions={dead && Boolean(query.data?.dead) && <DeadActions name={name} />}>
+    <View title={name} above={[['Queues', href('/queues')]]} actions={dead && Boolean(query.data?.dead) && <DeadActions name={name} />}>
       <Loaded query={query}>
         {(queue) => (
           <>
