@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <aspen/plugin.hpp>
 #include <charconv>
 #include <cstring>
@@ -27,7 +28,16 @@ std::pair<std::string, std::string> local_address(int socket) {
 }
 
 int socket_of(MHD_Connection* connection) {
-  return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+  const auto* info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+  return info != nullptr ? info->connect_fd : -1;
+}
+
+// libmicrohttpd counts the time in a callback as the client's silence. Setting a timeout anew restarts it.
+void restart_timeout(MHD_Connection* connection) {
+  const auto* info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_TIMEOUT);
+  if (info == nullptr) return;
+  for (const unsigned seconds : {0U, info->connection_timeout})
+    MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT, seconds);
 }
 
 HttpRequest read_head(MHD_Connection* connection, const char* method, const char* path) {
@@ -51,42 +61,50 @@ HttpRequest read_head(MHD_Connection* connection, const char* method, const char
 }
 
 struct StreamedBody {
-  int socket;  // watched for the client's end, unless the body has an end of its own
+  MHD_Connection* connection;
+  bool sized;  // otherwise it lasts until the client leaves
   std::string part;
   std::function<std::optional<std::string>()> more;
   size_t sent = 0;
 
-  ssize_t read(char* buffer, size_t capacity) {
+  ssize_t read(char* buffer, size_t capacity) try {
     while (sent == part.size()) {
-      pollfd client{socket, POLLRDHUP, 0};
+      pollfd client{sized ? -1 : socket_of(connection), POLLRDHUP, 0};
       std::optional<std::string> next = poll(&client, 1, 0) > 0 ? std::nullopt : more();
-      if (!next) return MHD_CONTENT_READER_END_OF_STREAM;
+      restart_timeout(connection);
+      if (!next) return sized ? MHD_CONTENT_READER_END_WITH_ERROR : MHD_CONTENT_READER_END_OF_STREAM;
       part = *std::move(next), sent = 0;
     }
     const size_t size = part.copy(buffer, capacity, sent);
     sent += size;
     return static_cast<ssize_t>(size);
+  } catch (...) {
+    return MHD_CONTENT_READER_END_WITH_ERROR;
   }
 };
 
 MHD_Result send_response(MHD_Connection* connection, HttpResponse answer) {
   MHD_Response* response = nullptr;
   if (answer.more) {
+    auto* streamed =
+        new StreamedBody{connection, answer.size.has_value(), std::move(answer.body), std::move(answer.more)};
     response = MHD_create_response_from_callback(
         answer.size.value_or(MHD_SIZE_UNKNOWN), answer.size ? 1 << 20 : 32 << 10,
         [](void* body, uint64_t, char* buffer, size_t size) {
           return static_cast<StreamedBody*>(body)->read(buffer, size);
         },
-        new StreamedBody{answer.size ? -1 : socket_of(connection), std::move(answer.body),
-                         std::move(answer.more)},
-        [](void* body) { delete static_cast<StreamedBody*>(body); });
+        streamed, [](void* body) { delete static_cast<StreamedBody*>(body); });
+    if (response == nullptr) delete streamed;
   } else {
     response = MHD_create_response_from_buffer(answer.body.size(), answer.body.data(), MHD_RESPMEM_MUST_COPY);
   }
   if (response == nullptr) return MHD_NO;
-  for (const auto& [name, value] : answer.headers)
-    MHD_add_response_header(response, name.c_str(), value.c_str());
-  const MHD_Result queued = MHD_queue_response(connection, answer.status, response);
+  const bool complete = std::ranges::all_of(answer.headers, [&](const auto& header) {
+    const auto& [name, value] = header;
+    return value.empty() || MHD_add_response_header(response, name.c_str(), value.c_str()) == MHD_YES;
+  });
+  restart_timeout(connection);
+  const MHD_Result queued = complete ? MHD_queue_response(connection, answer.status, response) : MHD_NO;
   MHD_destroy_response(response);
   return queued;
 }
@@ -98,7 +116,7 @@ struct Exchange {
 
 // libmicrohttpd calls it for the head, for each part of the body, and at the end.
 MHD_Result on_request(void* target, MHD_Connection* connection, const char* path, const char* method,
-                      const char*, const char* part, size_t* part_size, void** state) {
+                      const char*, const char* part, size_t* part_size, void** state) try {
   auto& handler = *static_cast<HttpHandler*>(target);
   const bool is_head = *state == nullptr;
   if (is_head) *state = new Exchange{read_head(connection, method, path)};
@@ -107,18 +125,22 @@ MHD_Result on_request(void* target, MHD_Connection* connection, const char* path
     if (std::optional<HttpResponse> refusal = handler.screen(request))
       return send_response(connection, *std::move(refusal));
     upload = handler.upload(request);
+    restart_timeout(connection);
     return MHD_YES;
   }
   if (*part_size == 0) return send_response(connection, upload ? upload->finish() : handler.answer(request));
   const std::string_view bytes(part, std::exchange(*part_size, 0));
   if (upload) {
     upload->receive(bytes);
+    restart_timeout(connection);
     return MHD_YES;
   }
   // A chunked body states no length, and no response can be sent while it arrives.
   if (request.body.size() + bytes.size() > kHttpBodyBytesMax) return MHD_NO;
   request.body.append(bytes);
   return MHD_YES;
+} catch (...) {
+  return MHD_NO;  // no exception may pass through C
 }
 
 void on_completed(void*, MHD_Connection*, void** state, MHD_RequestTerminationCode) {
@@ -160,11 +182,14 @@ HttpServer::~HttpServer() {
 }
 
 void HttpServer::start(HttpHandler& handler, HttpLimits limits) {
+  // libmicrohttpd closes it. Given -1, it would listen on all addresses.
+  const int listening = fcntl(socket_.get(), F_DUPFD_CLOEXEC, 0);
+  if (listening < 0)
+    throw aspen::Error(aspen::Code::kIo, "cannot serve " + authority_ + ": " + std::strerror(errno));
   daemon_ = MHD_start_daemon(MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_ITC, 0,
-                             nullptr, nullptr, on_request, &handler, MHD_OPTION_LISTEN_SOCKET,
-                             fcntl(socket_.get(), F_DUPFD_CLOEXEC, 0), MHD_OPTION_CONNECTION_LIMIT,
-                             limits.connections, MHD_OPTION_CONNECTION_TIMEOUT, limits.idle_seconds,
-                             MHD_OPTION_CONNECTION_MEMORY_LIMIT, limits.buffer_bytes,
+                             nullptr, nullptr, on_request, &handler, MHD_OPTION_LISTEN_SOCKET, listening,
+                             MHD_OPTION_CONNECTION_LIMIT, limits.connections, MHD_OPTION_CONNECTION_TIMEOUT,
+                             limits.idle_seconds, MHD_OPTION_CONNECTION_MEMORY_LIMIT, limits.buffer_bytes,
                              MHD_OPTION_NOTIFY_COMPLETED, on_completed, nullptr, MHD_OPTION_END);
   if (daemon_ == nullptr)
     throw aspen::Error(aspen::Code::kIo, "cannot start the HTTP server on " + authority_);
