@@ -1,5 +1,6 @@
 // A line editor for one text that several people share. README.md shows a session.
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import { Repo, splice } from '@automerge/automerge-repo';
 import * as aspen from 'aspen';
@@ -17,6 +18,11 @@ const handle = url ? await repo.find(url) : repo.create({ text: '' });
 async function store() {
   const data = await repo.export(handle.url);
   if (data) await node.docs.open(`repo/${handle.documentId}`).apply(data);
+}
+
+async function goOffline() {
+  repo.networkSubsystem.disconnect();
+  do await sleep(1); while (repo.peers.length > 0); // the adapter takes the edits so far with it
 }
 
 function show() {
@@ -38,7 +44,7 @@ console.log(handle.url);
 show();
 handle.on('change', show);
 for await (const line of createInterface({ input: process.stdin })) {
-  if (line === '/offline') repo.networkSubsystem.disconnect();
+  if (line === '/offline') await goOffline();
   else if (line === '/online') repo.networkSubsystem.reconnect();
   else edit(line);
 }

@@ -1,7 +1,11 @@
 // The cluster as a peer of a Repo. The documents layer answers its sync messages, and a watch tells when to send more.
 'use strict';
 
+const { setImmediate: nextTurn } = require('node:timers/promises');
+
 const { Adapter } = require('./automerge_network.js');
+const { UnsentEdits } = require('./automerge_unsent.js');
+const { beforeClose } = require('./before_close.js');
 const { nameInStore } = require('./same_store.js');
 
 /** @import * as aspen from './index.js' */
@@ -21,10 +25,22 @@ const REFUSALS = ['BAD_REQUEST', 'LIMIT_EXCEEDED', 'PERMISSION_DENIED', 'INVALID
 const CALLS_MAX = 16;
 const CALL_MS = 60_000;
 
+/** @type {(adapter: Adapter) => string} */
+const clusterPeerId = ({ store, node, prefix }) => nameInStore(store, `aspen:${node.id}:${prefix}`);
+
+/** @type {Set<AspenSyncAdapter>} Those whose Repo has no storage, and may have edits that the cluster lacks. */
+const unsettled = new Set();
+process.on('exit', () => {
+  if (unsettled.size === 0) return;
+  process.stderr.write('aspen/automerge: edits may be lost, because flush() does nothing in a Repo without storage; ' +
+    'add AspenStorageAdapter, or await node.close() before the exit\n');
+});
+
 class SyncLink {
   #adapter;
   #stop;
   #peerId;
+  #turn;
   #announced = false;
   /** @type {Map<string, Exchange>} */
   #exchanges = new Map();
@@ -35,14 +51,17 @@ class SyncLink {
   /**
    * @param {Adapter} adapter
    * @param {AbortController} stop
+   * @param {Promise<unknown>} turn Resolves when nothing else speaks as this peer.
    */
-  constructor(adapter, stop) {
+  constructor(adapter, stop, turn) {
+    this.#turn = turn;
     this.#adapter = adapter;
     this.#stop = stop;
-    this.#peerId = nameInStore(adapter.store, `aspen:${adapter.node.id}:${adapter.prefix}`);
+    this.#peerId = clusterPeerId(adapter);
   }
 
   async run() {
+    await this.#turn;
     const { store, prefix } = this.#adapter;
     const options = { load: true, signal: this.#stop.signal };
     /** @type {AsyncIterable<any>} */
@@ -128,12 +147,70 @@ class SyncLink {
 }
 
 class AspenSyncAdapter extends Adapter {
+  /** @type {UnsentEdits | undefined} */
+  #unsent;
+  /** @type {Promise<unknown>} */
+  #collected = Promise.resolve();
+  #stored = Promise.resolve();
+  #hasOnlyCopy = false; // it is connected to a Repo without storage
+  #settle = async () => {
+    await nextTurn(); // a new Repo connects its adapters a moment later
+    this.disconnect();
+    return this.#stored;
+  };
+
   /**
    * @param {aspen.Node | aspen.Store} store
    * @param {AdapterOptions} [options]
    */
   constructor(store, options) {
-    super(store, options, (adapter, stop) => new SyncLink(adapter, stop));
+    super(store, options, (adapter, stop) => new SyncLink(adapter, stop, this.#collected));
+    beforeClose(this.node).add(this.#settle);
+  }
+
+  /** @type {(peerId: string, peerMetadata?: object) => void} */
+  connect(peerId, peerMetadata) {
+    super.connect(peerId, peerMetadata);
+    this.#hasOnlyCopy = 'storageId' in this.peerMetadata && this.peerMetadata.storageId === undefined;
+    if (this.#hasOnlyCopy) {
+      unsettled.add(this);
+      beforeClose(this.node).add(this.#settle);
+    } else {
+      beforeClose(this.node).delete(this.#settle);
+    }
+  }
+
+  /** @param {RepoMessage} message */
+  send(message) {
+    if (this.#unsent) this.#unsent.inbox.push(message);
+    else super.send(message);
+  }
+
+  disconnect() {
+    super.disconnect();
+    if (!this.#hasOnlyCopy) return;
+    this.#hasOnlyCopy = false;
+    const collected = this.#collected = this.#collected.then(() => {
+      this.#unsent = new UnsentEdits();
+      return this.#unsent.collect(this, clusterPeerId(this)).finally(() => { this.#unsent = undefined; });
+    });
+    const stored = this.#stored = this.#stored.then(async () => {
+      await this.#store(await collected).catch(this.report);
+      if (this.#hasOnlyCopy || this.#stored !== stored) return;
+      unsettled.delete(this);
+      beforeClose(this.node).delete(this.#settle);
+    });
+  }
+
+  /** @param {Map<string, Buffer[]>} unsent */
+  async #store(unsent) {
+    for (const [id, messages] of unsent) {
+      const request = { name: this.prefix + id, messages: messages.map((message) => message.toString('base64')) };
+      await this.store.plugins.call('docs.sync', request, { load: true, timeoutMs: CALL_MS }).catch((error) => {
+        if (!REFUSALS.includes(error.code)) throw error;
+        this.report(error);
+      });
+    }
   }
 }
 

@@ -3,6 +3,7 @@
 const api = require('./api_gen.js');
 const native = require('./native.js');
 const { bytes, text, nanoseconds, checkOptions, count, run, runOn } = require('./call.js');
+const { beforeClose } = require('./before_close.js');
 const channels = require('./channel.js');
 const typedStreams = require('./typed_stream.js');
 const { openBus } = require('./bus.js');
@@ -337,6 +338,7 @@ class Node extends Stored {
     if (this.#hasServed) await drainServices(this.#owner);
     const hosts = this.#stores.owners().filter((owner) => owner.hostsDaemons);
     if (hosts.length > 0) await Promise.all(hosts.map(handOver));
+    for (const step of [...beforeClose(this)]) await step();
     this.#owner.closed = true;
     for (const close of this.#owner.closers ?? []) close();
     try {

@@ -78,6 +78,26 @@ test('a flushed edit is stored, also if the document was deleted meanwhile', asy
   await new Promise((resolve) => setTimeout(resolve, 200));
 });
 
+test('a Repo without storage leaves no edit unsent when it shuts down or its node closes', async (t) => {
+  const { nodes: [node], ticket } = await network(t, 1);
+  for (const synced of [false, true]) {
+    for (const ending of ['shutdown', 'close', 'shutdown and close']) {
+      const client = closing(t, await aspen.connect(ticket));
+      const repo = new Repo({ network: [new AspenSyncAdapter(client, { onError: assert.ifError })] });
+      const handles = [repo.create({ n: 1 }), repo.create({ n: 1 })];
+      if (synced) await until(async () => (await valueOf(node, handles[1])).n, 'the documents');
+      for (const n of [2, 3]) for (const handle of handles) handle.change((doc) => { doc.n = n; });
+      await repo.flush();
+      if (ending.includes('shutdown')) await repo.shutdown();
+      if (ending.includes('close')) await client.close();
+      for (const handle of handles) {
+        if (ending === 'shutdown') await until(async () => (await valueOf(node, handle)).n === 3, 'the edit');
+        assert.deepEqual(await valueOf(node, handle), { n: 3 }, `${ending}, ${synced}`);
+      }
+    }
+  }
+});
+
 test('the cluster is a peer that follows other writers, survives a failure and reports a refusal', async (t) => {
   const node = await embedded(t);
   const errors = [];
