@@ -340,7 +340,7 @@ std::shared_ptr<const Statement> Connection::prepare(const std::string& text) {
   for (const Token& token : tokenize(text))
     statement->values += token.text == "(" || token.text == "||" ? 1 : 0;
   read_plan(*statement);
-  if (statement->loops > 1 && !statement->reads_clock) rewrite_joins(*statement);
+  if (statement->loops > 1) rewrite_joins(*statement);
   statement->hides_memory |= statement->loops > kCountedLoopsMax;
   if (statements_.size() == kStatementsMax) statements_.clear();
   return statements_[text] = statement;
@@ -390,7 +390,13 @@ void Connection::run_prepared(sqlite3_stmt* prepared, const Statement& statement
     gave_rows_ = true;
     sink.row(row);
   }
-  if (query.failure) std::rethrow_exception(query.failure);
+  try {
+    if (query.failure) std::rethrow_exception(query.failure);
+  } catch (const Error& error) {
+    if (error.code != Code::kDeadlineExceeded || count_in_plan(statement, "RIGHT-JOIN") == 0) throw;
+    throw Error(error.code, error.what() + std::string("; SQLite builds no index for a right or full join of "
+                                                       "subqueries, so write it with left joins"));
+  }
   if (status == SQLITE_DONE) return;
   if (status == SQLITE_TOOBIG || status == SQLITE_NOMEM) {
     throw Error(Code::kLimitExceeded, "a value or a row exceeds " + std::to_string(value_bytes_max) +

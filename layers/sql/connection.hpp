@@ -51,6 +51,7 @@ class Connection : private Host {
   };
 
   std::shared_ptr<Query> query() override;
+  std::string running_text() override { return running_->text; }
   int authorize(int action, std::string_view first, std::string_view second);
   Prepared compile(const std::string& text);
   [[noreturn]] void refuse(const std::string& text, int status) const;

@@ -28,17 +28,26 @@ class Extension : public Host {
     return query;
   }
 
-  // A collation can also come from a table, a view or a trigger.
-  bool running_collates() override {
+  std::string running_text() override {
+    std::string text;
     for (sqlite3_stmt* each = api.next_stmt(db_, nullptr); each != nullptr; each = api.next_stmt(db_, each)) {
-      const char* text = api.sql(each);
-      if (api.stmt_busy(each) != 0 && (text == nullptr || has_any(tokenize(text), {"collate"}))) return true;
+      if (api.stmt_busy(each) != 0 && api.sql(each) != nullptr) text += lower_case(api.sql(each)) + "\n;";
     }
-    const auto schemas = texts_of("select printf('\"%w\"', name) from pragma_database_list");
-    return !schemas || std::ranges::any_of(*schemas, [this](const std::string& schema) {
-      return texts_of("select name from " + schema + ".sqlite_master where instr(lower(sql), 'collate')") !=
-             Strings();
-    });
+    // A name with a quote is spelled otherwise in a statement, so it counts as used.
+    Strings objects;  // each a name and a definition
+    for (const std::string& schema : catalog("select printf('\"%w\"', name) from pragma_database_list")) {
+      std::ranges::move(
+          catalog("select iif(tbl_name glob '*[\"`'']*', '', lower(tbl_name)), lower(sql) from " + schema +
+                  ".sqlite_master where sql not null"),
+          std::back_inserter(objects));
+    }
+    for (size_t size = 0; std::exchange(size, text.size()) != text.size();) {
+      for (size_t i = 0; i < objects.size(); i += 2) {
+        if (!objects[i + 1].empty() && text.find(objects[i]) != text.npos)
+          text += std::exchange(objects[i + 1], "") + "\n;";
+      }
+    }
+    return text;
   }
 
   void connect(std::string_view ticket) {
@@ -49,11 +58,18 @@ class Extension : public Host {
   }
 
  private:
-  // Runs a statement, and returns its first column. Nothing if it fails.
+  // An authorizer may hide the schema, which then counts as having a collation.
+  Strings catalog(const std::string& statement) const {
+    return texts_of(statement).value_or(Strings{"", "collate"});
+  }
+
+  // Runs a statement, and returns its cells. Nothing if it fails.
   std::optional<Strings> texts_of(const std::string& statement) const {
     Strings texts;
-    const auto add = [](void* to, int, char** row, char**) {
-      return static_cast<Strings*>(to)->emplace_back(row[0]), 0;
+    const auto add = [](void* to, int count, char** row, char**) {
+      for (int i = 0; i < count; ++i)
+        static_cast<Strings*>(to)->emplace_back(row[i] != nullptr ? row[i] : "");
+      return 0;
     };
     if (api.exec(db_, statement.c_str(), add, &texts, nullptr) != SQLITE_OK) return std::nullopt;
     return texts;

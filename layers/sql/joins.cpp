@@ -23,10 +23,6 @@ std::string with_insertions(std::string_view text, const Insertions& insertions)
   return result.append(text.substr(copied));
 }
 
-bool extracts_fields(Tokens tokens) {
-  return has_any(tokens, {"->>", "->", "json_extract"});
-}
-
 // The tokens before the first of `words` outside parentheses, or before an unmatched parenthesis.
 Tokens up_to(Tokens tokens, std::initializer_list<std::string_view> words) {
   const auto ends = [&](const Token& token) {
@@ -61,12 +57,19 @@ std::optional<JoinKey> join_key_of(Tokens side) {
       key.column = text_of(column);
       key.expression += " ?1";
       i += column.size() - 1;
+    } else if (side[i].text == "collate") {
+      ++i;  // the hash suits every collation
     } else if (side[i].kind == Token::Kind::kLiteral ||
-               is_one_of(side[i].text, {"(",       ")",        ",",      "->",           "->>",
-                                        "||",      "+",        "-",      "json_extract", "json_valid",
-                                        "iif",     "coalesce", "ifnull", "null",         "lower",
-                                        "upper",   "substr",   "cast",   "as",           "int",
-                                        "integer", "real",     "text"})) {
+               is_one_of(side[i].text, {"(",          ")",      ",",
+                                        "->",         "->>",    "||",
+                                        "+",          "-",      "json_extract",
+                                        "json_valid", "iif",    "coalesce",
+                                        "ifnull",     "null",   "lower",
+                                        "upper",      "substr", "cast",
+                                        "as",         "int",    "integer",
+                                        "real",       "text",   "*",
+                                        "/",          "%",      "abs",
+                                        "round",      "length", "nullif"})) {
       key.expression += ' ' + side[i].text;
     } else {
       return std::nullopt;
@@ -91,24 +94,25 @@ class Hinter {
  public:
   HintedJoins run(std::string_view text, Tokens tokens) {
     std::map<int, bool> is_left_join;  // the last at each depth
+    const bool has_right_join = has_any(tokens, {"right", "full"});
     for (size_t i = 1; i < tokens.size(); ++i) {
       const Token &token = tokens[i], &before = tokens[i - 1];
       if (token.text == "join")
-        is_left_join[token.depth] = is_one_of(before.text, {"left", "outer", "natural"});
-      if (token.text != "on" && token.text != "where") continue;
+        is_left_join[token.depth] = has_right_join || is_one_of(before.text, {"left", "outer", "natural"});
+      if (token.text != "on" && (token.text != "where" || has_right_join)) continue;
       only_table_ = token.text == "on" && is_left_join[token.depth] ? before.text + " ." : "";
       read_condition(up_to(tokens.subspan(i + 1),
-                           {",", ";", "join", "left", "inner", "cross", "natural", "where", "group", "having",
-                            "window", "order", "limit", "union", "intersect", "except"}));
+                           {",", ";", "join", "left", "right", "full", "inner", "cross", "natural", "where",
+                            "group", "having", "window", "order", "limit", "union", "intersect", "except"}));
     }
     return {with_insertions(text, hints_), keys_};
   }
 
  private:
   void read_condition(Tokens rest) {
-    if (has_outermost(rest, {"or", "case", "select", "values", ","})) return;
+    if (has_outermost(rest, {"case", "select", "values", ","})) return;
     for (bool is_bound = false; !rest.empty();) {
-      const Tokens term = up_to(rest, {"and"});
+      const Tokens term = up_to(rest, {"and", "or"});
       if (!is_bound) read_term(term);
       is_bound = has_outermost(term, {"between"});
       rest = rest.subspan(std::min(rest.size(), term.size() + 1));
@@ -118,28 +122,32 @@ class Hinter {
   void read_term(Tokens term) {
     if (term.size() > 2 && term[0].text == "(" && up_to(term, {")"}).size() == term.size() - 1)
       return read_condition(term.subspan(1, term.size() - 2));
-    const Tokens left = up_to(term, {"=", "=="}),
+    const Tokens left = up_to(term, {"=", "==", "is"}),
                  right = term.subspan(std::min(term.size(), left.size() + 1));
-    if (right.empty() || !extracts_fields(term) || has_any(term, {"select"}) ||
-        has_outermost(right, {"=", "=="}) ||
-        has_outermost(term, {"not", "is", "in", "like", "glob", "regexp", "match", "between", "isnull",
+    if (right.empty() || !extracts_fields(term) || has_any(term, {"select", "random", "randomblob"}) ||
+        has_outermost(right, {"=", "==", "is"}) ||
+        has_outermost(term, {"not", "distinct", "in", "like", "glob", "regexp", "match", "between", "isnull",
                              "notnull", "!=", "<>"}))
       return;
-    hints_[term.back().end] += hint_for(left, right);
-    hints_[term.back().end] += hint_for(right, left);
+    const bool matches_null = term[left.size()].text == "is";
+    hints_[term.back().end] += hint_for(left, right, matches_null);
+    hints_[term.back().end] += hint_for(right, left, matches_null);
   }
 
-  std::string hint_for(Tokens side, Tokens other) {
+  std::string hint_for(Tokens side, Tokens other, bool matches_null) {
     const std::optional<JoinKey> key = join_key_of(side);
     if (!key || !key->column.starts_with(only_table_) || keys_.size() == kJoinKeysMax ||
         !has_any(other, {".", "key", "value", "data"}))
       return "";
     keys_.push_back(key->expression);
+    // Any rare value keeps the rows that lack the field from being paired with each other.
+    const std::string wanted =
+        matches_null ? guarded_side(other) : "ifnull(" + guarded_side(other) + ", 'no field')";
     return " and " + std::string(kJoinHint) + std::to_string(keys_.size() - 1) + '(' + key->column + ", " +
-           guarded_side(other) + ") ";
+           wanted + ") ";
   }
 
-  std::string only_table_;  // the ON of a left join removes no row of the other tables
+  std::string only_table_;  // the ON of an outer join removes no row of the other tables
   Insertions hints_;
   std::vector<std::string> keys_;
 };
@@ -148,7 +156,7 @@ class Hinter {
 
 HintedJoins hint_joins(std::string_view text) {
   const std::vector<Token> tokens = tokenize(text);
-  return has_any(tokens, {"collate", "right", "full"}) ? HintedJoins() : Hinter().run(text, tokens);
+  return Hinter().run(text, tokens);
 }
 
 std::string materialize_subqueries(std::string_view text) {

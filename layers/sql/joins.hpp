@@ -9,6 +9,9 @@ namespace sql {
 
 inline constexpr size_t kJoinKeysMax = 16;
 inline constexpr std::string_view kJoinHint = "aspen_join_";
+inline constexpr const char* kJoinRemedy =
+    "extract each table's fields in `with t as materialized (select ...)`, and join those on `=`; write an "
+    "`or` or a full join as a union";
 
 // A hint follows each equality that joins on a field:
 //

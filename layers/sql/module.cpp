@@ -1,6 +1,7 @@
 #include "layers/sql/module.hpp"
 
 #include "layers/sql/joins.hpp"
+#include "layers/sql/tokens.hpp"
 
 namespace sql {
 namespace {
@@ -8,6 +9,7 @@ namespace {
 constexpr uint64_t kFirstMemoBytesMax = 1 << 20;
 constexpr size_t kScansSeenMax = 100'000, kUnfinishedMemosMax = 8, kMemoOverheadBytes = 128;
 constexpr size_t kIndexEntryBytes = 96;
+constexpr uint64_t kRescansMax = 500, kRescannedRowsMax = 10'000'000;  // a join on fields may exceed one
 constexpr char kLimitMark = 'n', kFirstJoinMark = '0';
 constexpr int kListsReportedMax = 32;  // sqlite3_vtab_in knows only the first constraints
 
@@ -87,6 +89,10 @@ class Planner {
         host_.planning_collates.value_or(!reported || !accepts(Operator::kIn)))
       return;
     const bool list = accepts(Operator::kIn) && api_.vtab_in(&info_, i, 1) != 0;
+    if (sqlite3_value* constant = nullptr; !host_.planning_collates.has_value() && !list &&
+                                           spelling->op == Operator::kEqual && column != table_.argument &&
+                                           api_.vtab_rhs_value(&info_, i, &constant) != SQLITE_OK)
+      info_.idxNum |= kScanMaybeRowList;
     pass(i, column, static_cast<char>(list ? Operator::kIn : spelling->op));
     describe(name_of(column) + " " + (list ? "in" : spelling->text) + " ?");
     if (spelling->op == Operator::kEqual) equal_[column] |= !list;
@@ -148,21 +154,35 @@ class Planner {
 class VirtualCursor : public sqlite3_vtab_cursor {
  public:
   explicit VirtualCursor(const VirtualTable& of)
-      : sqlite3_vtab_cursor{}, host(of.host), table_(of.table), query_(host.query()) {}
-  ~VirtualCursor() { leave_memo(); }
+      : sqlite3_vtab_cursor{}, host(of.host), table_(of.table), query_(host.query()) {
+    if (host.open_cursors++ == 0) host.rescans = {};
+  }
+  ~VirtualCursor() {
+    leave_memo();
+    --host.open_cursors;
+  }
 
   void filter(int flags, std::string_view codes, std::span<sqlite3_value*> arguments) {
     leave_memo();
     admit();
+    if ((flags & kScanMaybeRowList) != 0 && unplanned().collates && unplanned().has_row_list) {
+      throw Error(
+          Code::kUnsupported,
+          "SQLite hides the collation of `(a, b) in (...)` from an extension; write `(+a, +b) in (...)`");
+    }
     const Pushdown pushdown = pushdown_of(flags, codes, arguments);
     recording_ = query_->slice == nullptr && (table_.source == Source::kLive || (flags & kScanLookup) == 0);
     if (recording_) take_memo(flags, pushdown);
+    rescanning_ = recording_ && repeated_;
+    if (rescanning_) count_rescan();
     if (!resumed_) memo_.rest = table_.open(*query_, pushdown);
     if (resumed_ && !probes_.empty()) find_matches();
     next();
   }
 
   void next() {
+    host.rescans.rows +=
+        rescanning_ && matches_.empty() && (memo_.rest || replayed_ < memo_.rows.size()) ? 1 : 0;
     replaying_ = !matches_.empty() || replayed_ < memo_.rows.size();
     if (!matches_.empty()) {
       read_row(matches_.back());
@@ -202,6 +222,28 @@ class VirtualCursor : public sqlite3_vtab_cursor {
     size_t column, key;
     std::optional<size_t> hash;
   };
+
+  // What the statement has that the host could not tell the planner.
+  struct Unplanned {
+    bool collates = false, has_row_list = false;
+  };
+
+  const Unplanned& unplanned() {
+    if (unplanned_) return *unplanned_;
+    const std::vector<Token> tokens = tokenize(host.planning_collates.has_value() ? "" : host.running_text());
+    return unplanned_.emplace(Unplanned{has_any(tokens, {"collate"}), has_row_list(tokens)});
+  }
+
+  void count_rescan() {
+    auto& [scans, rows, allowed] = host.rescans;
+    if (++scans <= kRescansMax || rows <= kRescannedRowsMax || allowed) return;
+    allowed = !extracts_fields(tokenize(host.running_text()));
+    if (allowed) return;
+    throw Error(
+        Code::kUnsupported,
+        std::string("a join with JSON fields has no index, and has compared 10,000,000 pairs of rows; ") +
+            kJoinRemedy);
+  }
 
   // Returns the offset of the memo's next row.
   size_t read_row(size_t offset) {
@@ -273,8 +315,7 @@ class VirtualCursor : public sqlite3_vtab_cursor {
       }
       Condition condition{codes[2 * i] - '0', static_cast<Operator>(codes[2 * i + 1]), {}};
       if (condition.op == Operator::kIn) {
-        if (!collates_) collates_ = host.running_collates();
-        if (*collates_) continue;
+        if (unplanned().collates) continue;
         sqlite3_value* item = nullptr;
         int status = host.api.vtab_in_first(arguments[i], &item);
         for (; status == SQLITE_OK; status = host.api.vtab_in_next(arguments[i], &item))
@@ -340,11 +381,11 @@ class VirtualCursor : public sqlite3_vtab_cursor {
   std::string signature_;
   Memo memo_;
   size_t replayed_ = 0;  // bytes of the memo
-  bool recording_ = false, repeated_ = false, resumed_ = false, replaying_ = false;
+  bool recording_ = false, repeated_ = false, resumed_ = false, replaying_ = false, rescanning_ = false;
   std::vector<Cell> row_;
   std::vector<Probe> probes_;
   std::vector<size_t> matches_;  // offsets in the memo; the next is last
-  std::optional<bool> collates_;
+  std::optional<Unplanned> unplanned_;
 };
 
 template <class Function>
@@ -443,8 +484,11 @@ size_t Host::hash_of(sqlite3_value* value) const {
   const std::unique_ptr<sqlite3_value, void (*)(sqlite3_value*)> copy(api.value_dup(value), api.value_free);
   if (!copy) throw std::bad_alloc();
   const int type = api.value_numeric_type(copy.get());
-  if (type != SQLITE_INTEGER && type != SQLITE_FLOAT)
-    return std::hash<std::string_view>()(cell_of(copy.get()).bytes);
+  if (type != SQLITE_INTEGER && type != SQLITE_FLOAT) {
+    std::string_view text = cell_of(copy.get()).bytes;
+    text = text.substr(0, text.find('\0'));
+    return std::hash<std::string>()(lower_case(text.substr(0, text.find_last_not_of(' ') + 1)));
+  }
   char digits[32];  // as many as SQLite keeps when it converts a real to text; adding 0.0 drops the sign of a
                     // zero
   return std::hash<std::string_view>()(

@@ -13,7 +13,7 @@ namespace sql {
 
 // The bits of a scan's idxNum, which a query plan shows.
 inline constexpr int kScanOwn = 256, kScanLookup = 1, kScanReverse = 2, kScanValue = 4, kScanStore = 8,
-                     kScanLog = 16, kScanJoin = 32;
+                     kScanLog = 16, kScanJoin = 32, kScanMaybeRowList = 64;
 
 using SqlFunction = void (*)(sqlite3_context*, int, sqlite3_value**);
 
@@ -24,8 +24,8 @@ class Host {
   virtual ~Host() = default;
   // The query that a new cursor belongs to.
   virtual std::shared_ptr<Query> query() = 0;
-  // Whether a running statement may use a collation that `planning_collates` did not tell of.
-  virtual bool running_collates() { return false; }
+  // The running statements, with the definitions of the tables, views and triggers that they may use.
+  virtual std::string running_text() = 0;
   // The hash of a join key (joins.hpp) for a column's cell, or nothing if it cannot be computed.
   virtual std::optional<size_t> hash_join_key(size_t /*number*/, const Cell& /*cell*/) {
     return std::nullopt;
@@ -35,7 +35,7 @@ class Host {
   int add_tables(sqlite3* db);
   int add_percentiles(sqlite3* db);
   Cell cell_of(sqlite3_value* value) const;
-  // The same for all values that are equal under some affinity, such as 5, 5.0 and '05'.
+  // The same for all values that are equal under some affinity or built-in collation, such as 5 and '05'.
   size_t hash_of(sqlite3_value* value) const;
   void set_result(sqlite3_context* context, const Cell& cell) const;
 
@@ -47,6 +47,13 @@ class Host {
   std::optional<bool> planning_collates;
   // Whether it may have `(a, b) in ...`, which SQLite reports as plain equalities.
   bool planning_row_lists = false;
+
+  // What joins without an index have read again, since the last time that no cursor was open.
+  struct Rescans {
+    uint64_t scans = 0, rows = 0;
+    bool allowed = false;
+  } rescans;
+  size_t open_cursors = 0;
 
   struct Binding {
     Host& host;

@@ -87,6 +87,37 @@ bool has_any(Tokens tokens, std::initializer_list<std::string_view> words) {
   return std::ranges::any_of(tokens, [&](const Token& token) { return is_one_of(token.text, words); });
 }
 
+bool extracts_fields(Tokens tokens) {
+  return has_any(tokens, {"->>", "->", "json_extract"});
+}
+
+bool has_row_list(Tokens tokens) {
+  struct Group {
+    bool is_call = false, has_comma = false, has_column = false;
+  };
+  std::vector<Group> open;
+  for (size_t i = 1; i + 1 < tokens.size(); ++i) {
+    const Token &before = tokens[i - 1], &token = tokens[i], &next = tokens[i + 1];
+    if (token.text == "(") {
+      open.push_back(
+          {before.kind == Token::Kind::kWord &&
+           !is_one_of(before.text, {"where", "on", "having", "and", "or", "select", "distinct", "all"})});
+    }
+    if (open.empty()) continue;
+    if (token.text == "(" || token.text == ",") {
+      open.back().has_comma |= token.text == ",";
+      open.back().has_column |= next.text != "+" && next.kind != Token::Kind::kLiteral;
+    } else if (token.text == ")") {
+      const Group closed = open.back();
+      open.pop_back();
+      if (closed.is_call || !closed.has_comma || !closed.has_column) continue;
+      if (next.text == "in") return true;
+      if (next.text == ")" && !open.empty()) open.back().has_comma = true;
+    }
+  }
+  return false;
+}
+
 bool builds_json(Tokens tokens) {
   return std::ranges::any_of(tokens, [](const Token& token) {
     return token.text.starts_with("json") &&

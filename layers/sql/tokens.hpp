@@ -23,6 +23,9 @@ std::string lower_case(std::string_view text);
 std::string text_of(Tokens tokens);
 bool is_one_of(const std::string& word, std::initializer_list<std::string_view> words);
 bool has_any(Tokens tokens, std::initializer_list<std::string_view> words);
+bool extracts_fields(Tokens tokens);
+// Whether they have `(a, b) in ...` with a part that may be a bare column.
+bool has_row_list(Tokens tokens);
 // Whether a function tells JSON from text. SQLite forgets that difference when it stores a value.
 bool builds_json(Tokens tokens);
 

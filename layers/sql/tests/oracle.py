@@ -259,16 +259,20 @@ class Queries:
             field = self.pick(f"{table}.value ->> '{name}'", f"json_extract({table}.value, '$.{name}')")
             field = f"iif(json_valid({table}.value), {field}, null)"
             changed = f"cast({field} as {self.pick('text', 'integer')})", f"lower({field})", f"coalesce({field}, 1)"
-            return str(self.pick(*[field] * 5, *changed, f"{table}.key", f"{table}.version"))
+            collated = f"upper({field}) collate nocase", f"({field}) || ' ' collate rtrim"
+            return str(self.pick(*[field] * 5, *changed, *collated, f"{table}.key", f"{table}.version"))
 
-        on, more = (" = ".join(map(side, self.pick("ab", "ba"))) for _ in range(2))
+        on, more = (self.pick(" = ", " = ", " is ").join(map(side, self.pick("ab", "ba"))) for _ in range(2))
         around = "({})", "not {}", "{} = 0", "{} is null", "1 between 0 and {}", "{} and " + more, "{} or " + more
-        on = self.pick(*["{}"] * 6, *around, "{} and b.key < 'l'").format(on)
-        kind, few = self.pick("join", "left join", "cross join"), f"a.key glob '{self.pick('k/1', 'K', '[0-9a]')}*'"
+        on = self.pick(*["{}"] * 6, *around, *around[-2:], "{} and b.key < 'l'").format(on)
+        kind = self.pick("join", "left join", "cross join")
+        outer, few = self.pick("right join", "full outer join"), f"a.key glob '{self.pick('k/1', 'K', '[0-9a]')}*'"
         one, two = f"select key, {side('a')} x from kv a where {few}", f"select key, {side('b')} x from kv b"
         return str(
             self.pick(
                 *[f"select a.key, b.key from kv a {kind} kv b on {on} where {few}{self.ending('1, 2')}"] * 3,
+                f"select a.key, b.key from (select * from kv a where {few}) a {outer} kv b on {on}",
+                f"select a.key, b.key from kv a {outer} kv b on {few} and ({on}) where b.key is null or b.key < 'l'",
                 f"select a.key, b.key from kv a {kind} kv b on b.version > a.version where {few} and ({on})",
                 f"select count(*), count(c.key) from kv a, kv b {kind} kv c on c.key = 'k' and ({on}) where {few}",
                 f"select key from kv a where {few} and {self.pick('', 'not ')}exists (select 1 from kv b where {on})",

@@ -138,6 +138,7 @@ class Queries(Case):
         load(cluster, "b/", 10_000)
         cluster.ok("kv", "put", "c", "not JSON")
         a, b, on = "a.key glob 'a/*'", "b.key glob 'b/*'", "a.value ->> 'n' = b.value ->> 'n'"
+        ranged = "b.key >= 'b/' and b.key < 'b0'"
         one, two = (f"(select value ->> 'n' as n from kv where key glob '{name}/*')" for name in "ab")
         for query in (
             f"select count(*) from kv a join kv b on {on} where {a} and {b}",
@@ -146,12 +147,19 @@ class Queries(Case):
             f"select count(*) from kv a, kv b where {a} and b.key > 'b' and json_valid(b.value) and {on}",
             f"select count(*) from kv a, kv b where {a} and {b} and cast(substr(a.key, 3) as int) = b.value ->> 'n'",
             f"select count(*) from kv a where {a} and exists (select 1 from kv b where {b} and {on})",
+            f"select count(*) from kv a, kv b where {a} and {b} and {on} collate nocase and date() > '2000'",
+            f"select count(*) from kv a, kv b where {a} and {b} and {on.replace('=', 'is')}",
+            f"select count(*) from kv a, kv b where {a} and {ranged} and ({on} or a.value ->> 'x' = b.value ->> 'y')",
+            f"select count(*) from kv a left join kv b on {b} and a.value ->> 'x' = b.value ->> 'y' where {a}",
+            f"select count(a.key) from (select * from kv a where {a}) a right join kv b on {b} and {on}",
             f"with p as {one}, q as {two} select count(*) from p join q on p.n = q.n",
             f"select count(*) from {one} left join {two} using (n)",
         ):
             with self.subTest(query):
                 self.assertRegex(cluster.ok("sql", f"explain {query}", "-o", "json"), "hash join|AUTOMATIC")
                 self.assertEqual(self.rows(query, "--timeout", "10s", cluster=cluster), [(10_000,)])
+        query = f"select count(*) from {one} full join {two} using (n)"
+        self.refused("with left joins", query, "--timeout", "300ms", cluster=cluster)
         last = "(select value, value ->> 'n' as n from kv where key >= 'b/09990')"
         valid = "json_valid(p.value) and json_valid(q.value)"
         query = f"select count(*) from {last} p, {last} q where {valid} and p.n = q.n"
@@ -163,7 +171,19 @@ class Queries(Case):
         if preload := env.get("ASPEN_HOST_PRELOAD"):
             env |= {"LD_PRELOAD": preload, "ASAN_OPTIONS": env["ASAN_OPTIONS"] + ":detect_leaks=0"}
         command = ["sqlite3", ":memory:", f".load {LIBRARY}", *statements]
-        return subprocess.check_output(command, text=True, env=env).split()
+        return subprocess.check_output(command, text=True, env=env, stderr=subprocess.PIPE).split()
+
+    def refused_in_shell(self, cause: str, *statements: str) -> None:
+        with self.assertRaises(subprocess.CalledProcessError) as caught:
+            self.shell(*statements)
+        self.assertIn(cause, caught.exception.stderr)
+
+    def test_a_large_join_on_fields_without_an_index_is_refused(self) -> None:
+        rows = "(select version, value ->> 'n' as n from kv where key glob 'b/*')"
+        many = "with recursive a(n) as (select 0 union all select n + 1 from a limit 100000)"
+        join = "select count(*) > 0 from a cross join b on b.version > a.n and a.n = b.n"
+        self.refused_in_shell("as materialized", f"{many}, b as {rows} {join}")
+        self.assertEqual(self.shell(f"{many}, b as materialized {rows} {join}"), ["1"])
 
     def test_the_extension_keeps_collations(self) -> None:
         query = "select count(*) from kv where key = 'B/00001' collate nocase or key = 'B/00002' collate nocase"
@@ -174,6 +194,11 @@ class Queries(Case):
         query = "select count(*) from kv where (key, 1) in (select 'B/00001' collate nocase, 1) or key = 'b/00002'"
         self.assertEqual(self.rows(query), [(2,)])
         self.assertEqual(self.shell(query.replace("(key", "(+key")), ["2"])
+        table = "create table names(y collate nocase); insert into names values ('B/00001')"
+        view = "create view listed as select count(*) from kv where (key, 1) in (select y, 1 from names)"
+        self.refused_in_shell("(+a, +b)", query)
+        self.refused_in_shell("(+a, +b)", table, view, "select * from listed")
+        self.assertEqual(self.shell(table, view, query.replace(" collate nocase", "")), ["1"])
 
     def test_a_transaction_of_the_extension_has_one_snapshot(self) -> None:
         self.addCleanup(self.cluster.ok, "kv", "delete", "changing")
