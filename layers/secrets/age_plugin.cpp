@@ -35,7 +35,7 @@ class AgePipe {
       body += word = line();
     } while (word.size() == kStanzaColumns);
     const std::optional<string> bytes = from_bare_base64(body);
-    if (!bytes || stanza.words.empty()) broken();
+    if (!bytes || word.size() > kStanzaColumns || stanza.words.empty()) broken();
     stanza.body = *bytes;
     return stanza;
   }

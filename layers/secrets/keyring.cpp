@@ -72,17 +72,24 @@ aspen::Strings VaultRow::holders() const {
   return names;
 }
 
-Keyring::Keyring(const Place& place) : vault_(place.name) {
-  rotate();
+string home_of(const aspen::Node& node, const Deadline& deadline) {
+  const Json status = layers::parse_json(node.status({.timeout = deadline.left()}).get());
+  return status.at("network_id").get<string>() + '/' + node.store_name();
 }
 
-Keyring::Keyring(const Place& place, const VaultRow& row, const HolderKey& key)
+Keyring::Keyring(const Place& place, const string& home) : vault_(place.name) {
+  rotate();
+  epochs_[0]["home"] = home;
+}
+
+Keyring::Keyring(const Place& place, const VaultRow& row, const HolderKey& key, const string& home)
     : vault_(place.name), create_revision_(row.create_revision_), epochs_(row.body_.at("epochs")) {
   if (!row.follows(key.fingerprint)) {
     fail(Code::kPermissionDenied,
          "the key does not belong to " + place.title() +
              ": it is another vault's, or was made after the backup that was restored");
   }
+  copied_ = *epochs_[0].emplace("home", home).first != home;
   const KeyPair own = exchange_pair(key.seed);
   std::optional<string> root;
   for (const auto& holder : row.body_.at("holders").items()) {
@@ -107,6 +114,10 @@ KeyPair Keyring::exchange_keys(uint32_t epoch) const {
   return exchange_pair(derive(roots_.at(epoch - 1), "exchange"));
 }
 
+string Keyring::first_material(const string& name, uint64_t number, uint32_t epoch) const {
+  return derive(derive(roots_.at(epoch - 1), "first version"), name + '#' + std::to_string(number));
+}
+
 string Keyring::successor_of(string_view material, uint32_t epoch) const {
   return derive(derive(roots_.at(epoch - 1), "transit"), material);
 }
@@ -118,7 +129,7 @@ uint64_t Keyring::version_floor(uint32_t epoch) const {
 uint64_t Keyring::version_floor_at(uint64_t revision) const {
   // A restore raises the revision of a named store by 2^36, and that of the default store by 2^40.
   constexpr uint64_t kRestoreGap = uint64_t{1} << 36U;
-  return revision < create_revision_ + kRestoreGap ? 0 : static_cast<uint64_t>(layers::unix_ms());
+  return !copied_ && revision < create_revision_ + kRestoreGap ? 0 : static_cast<uint64_t>(layers::unix_ms());
 }
 
 string Keyring::seal_row(string_view key, string_view plaintext) const {

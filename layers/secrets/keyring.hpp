@@ -45,22 +45,27 @@ class VaultRow {
   uint64_t create_revision_ = 0;
 };
 
+// Names the node's cluster and store, so that a vault notices when a mirror has copied it elsewhere.
+string home_of(const aspen::Node& node, const Deadline& deadline);
+
 class Keyring {
  public:
   // A new one, without holders.
-  explicit Keyring(const Place& place);
+  explicit Keyring(const Place& place, const string& home = "");
   // Throws kPermissionDenied if the key does not open it.
-  Keyring(const Place& place, const VaultRow& row, const HolderKey& key);
+  Keyring(const Place& place, const VaultRow& row, const HolderKey& key, const string& home = "");
 
   uint32_t epoch() const { return static_cast<uint32_t>(roots_.size()); }
   string fingerprint() const;
   // Requires: 1 <= epoch <= this->epoch().
   KeyPair exchange_keys(uint32_t epoch) const;
+  // The material of an encryption key's first version, if it is created in that epoch with that number.
+  string first_material(const string& name, uint64_t number, uint32_t epoch) const;
   // What a transit key's material becomes in that epoch, and the lowest number of that version.
   string successor_of(string_view material, uint32_t epoch) const;
   uint64_t version_floor(uint32_t epoch) const;
   // The lowest number for a version that is made at this revision. A restored vault cannot know which numbers
-  // were used after its backup, so it takes them from the clock. 0 if the vault was never restored.
+  // were used after its backup, so it takes them from the clock. 0 if the vault was never restored or copied.
   uint64_t version_floor_at(uint64_t revision) const;
 
   // The key is associated data, so a row cannot be moved to another name or version.
@@ -75,6 +80,7 @@ class Keyring {
  private:
   string vault_;
   uint64_t create_revision_ = 0;
+  bool copied_ = false;
   aspen::Strings roots_;
   Json epochs_ = Json::array();
   std::map<string, string> holders_;  // their public keys

@@ -3,7 +3,10 @@
 namespace secrets {
 
 OpenedVault::OpenedVault(aspen::Node node, Place place, HolderKey key, const Deadline& deadline)
-    : node_(std::move(node)), place_(std::move(place)), key_(std::move(key)) {
+    : node_(std::move(node)),
+      place_(std::move(place)),
+      home_(home_of(node_, deadline)),
+      key_(std::move(key)) {
   snapshot(deadline);
 }
 
@@ -38,7 +41,7 @@ std::shared_ptr<const Keyring> OpenedVault::open_keyring(uint64_t revision, cons
     const VaultRow row(place_, entry);
     if (latest_.cache && !row.follows(key_.fingerprint))
       fail(Code::kWrongPeer, place_.title() + " was replaced by another, or by an older copy of itself");
-    auto keyring = std::make_shared<const Keyring>(place_, row, key_);
+    auto keyring = std::make_shared<const Keyring>(place_, row, key_, home_);
     key_.fingerprint = row.fingerprint();
     return keyring;
   } catch (const aspen::Error& error) {

@@ -26,6 +26,7 @@ class OpenedVault {
 
   const aspen::Node node_;
   const Place place_;
+  const string home_;
   std::mutex mutex_;
   HolderKey key_;  // its fingerprint moves on to the latest epoch
   Snapshot latest_;

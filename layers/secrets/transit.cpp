@@ -1,13 +1,17 @@
 // Transit: encryption, signatures and HMACs with keys that stay in the keeper.
 //
-//   key/NAME                       {id, type, version, min_version}
+//   key/NAME                       {id, type, version, min_version, removed_up_to}
 //   key-version/NAME#ID#VERSION    {secret, hmac, public, epoch, created}
+//   key-used/NAME                  {version}: the highest under this name; it outlasts the key
 //
 // Results are written aspen:vVERSION:BASE64.
 //
 // A removed holder may know every version from before the current epoch, so each epoch adds a version to each
 // encryption key. That version is implied: it is derived from the previous one and the epoch's root, and
 // stored at its first use. So a backup from before that use has it too.
+//
+// An encryption key's first version is derived from its name, its number and the epoch's root. So a backup
+// from before the key's creation opens its ciphertexts, unless key-used/NAME shows that it was removed.
 #include <charconv>
 
 #include "layers/secrets/operation.hpp"
@@ -48,8 +52,15 @@ Row existing_key(Request& request, const char* type = nullptr) {
   return key;
 }
 
-Json new_key(const string& type) {
-  return {{"id", new_id()}, {"type", type}, {"version", 0}, {"min_version", 1}};
+uint64_t highest_used(Request& request) {
+  const Row used = request.view.get("key-used/" + request.name);
+  return used ? used->at("version").get<uint64_t>() : 0;
+}
+
+Json new_key(Request& request, const string& type) {
+  Json key{{"id", new_id()}, {"type", type}, {"version", 0}, {"min_version", 1}};
+  if (const uint64_t used = highest_used(request)) key["removed_up_to"] = used;
+  return key;
 }
 
 // The versions that follow the last stored one, oldest first.
@@ -77,6 +88,7 @@ KeyVersion store_versions(Request& request, Json key, const std::vector<KeyVersi
     request.view.put(version_rows(request, key) + padded(each.number), *each.row);
   key["version"] = versions.back().number;
   request.view.put("key/" + request.name, key);
+  request.view.put("key-used/" + request.name, {{"version", versions.back().number}});
   request.note("new_version", versions.back().number);
   return versions.back();
 }
@@ -94,8 +106,13 @@ KeyVersion add_version(Request& request, const Json& key) {
   }
   std::vector<KeyVersion> versions = implied_versions(request, key);
   const uint64_t last = versions.empty() ? key.at("version").get<uint64_t>() : versions.back().number;
-  versions.push_back(
-      {std::max(last + 1, request.view.version_floor()), std::make_shared<const Json>(std::move(row))});
+  uint64_t number = std::max(last + 1, request.view.version_floor());
+  // The removed key may have implied versions, which a restore would bring into use.
+  if (last == 0 && key.contains("removed_up_to"))
+    number = std::max<uint64_t>(key["removed_up_to"].get<uint64_t>() + 1, layers::unix_ms());
+  if (last == 0 && key["type"] == kCipherType)
+    row["secret"] = to_base64(request.view.keyring().first_material(request.name, number, row["epoch"]));
+  versions.push_back({number, std::make_shared<const Json>(std::move(row))});
   return store_versions(request, key, versions);
 }
 
@@ -111,6 +128,10 @@ KeyVersion key_version(Request& request, const Json& key, uint64_t number) {
   for (const KeyVersion& each : implied_versions(request, key)) {
     if (each.number == number) return each;
   }
+  if (number <= key.value("removed_up_to", uint64_t{0})) {
+    fail(Code::kNotFound, key_title(request) + " was removed and created again, and so has no version " +
+                              std::to_string(number));
+  }
   const bool restored = request.view.version_floor() != 0;
   fail(Code::kNotFound,
        key_title(request) + " has no version " + std::to_string(number) +
@@ -122,7 +143,7 @@ KeyVersion key_version(Request& request, const Json& key, uint64_t number) {
 KeyVersion version_to_use(Request& request, const char* type) {
   const auto number = field<uint64_t>(request.body, "version", 0);
   if (number == 0 && !request.view.get("key/" + request.name) && request.allows(kManageKey, request.name))
-    return add_version(request, new_key(type != nullptr ? type : kCipherType));
+    return add_version(request, new_key(request, type != nullptr ? type : kCipherType));
   return key_version(request, *existing_key(request, type), number);
 }
 
@@ -137,7 +158,7 @@ string encrypted(Request& request, string_view plaintext) {
 }
 
 // The version that made the request's `member`, and its bytes.
-std::pair<KeyVersion, string> read_token(Request& request, const string& member, const char* type) {
+std::pair<uint64_t, string> read_token(const Request& request, const string& member) {
   const auto text = field<string>(request.body, member);
   const size_t colon = text.find(':', kTokenStart.size());
   uint64_t number = 0;
@@ -147,14 +168,40 @@ std::pair<KeyVersion, string> read_token(Request& request, const string& member,
     bytes = layers::from_base64(string_view(text).substr(colon + 1));
   if (!bytes || number == 0)
     fail(Code::kInvalidArgument, "the " + member + " must have the form aspen:v1:BASE64");
-  return {key_version(request, *existing_key(request, type), number), *std::move(bytes)};
+  return {number, *std::move(bytes)};
+}
+
+// Opens a ciphertext of a key that was created after the backup that this vault comes from.
+std::optional<string> unseal_with_lost_key(Request& request, uint64_t number, string_view sealed,
+                                           string_view context) {
+  const Row key = request.view.get("key/" + request.name);
+  if (key ? number <= key->value("removed_up_to", uint64_t{0}) || number < key->at("min_version")
+          : number <= highest_used(request))
+    return std::nullopt;
+  const Keyring& keyring = request.view.keyring();
+  for (uint32_t epoch = keyring.epoch(); epoch > 0; --epoch) {
+    if (auto plaintext = unseal(keyring.first_material(request.name, number, epoch), sealed, context))
+      return plaintext;
+    // A removed holder knows the earlier roots. They count only for what precedes a restored vault's
+    // rotation.
+    if (number >= keyring.version_floor(epoch)) break;
+  }
+  return std::nullopt;
 }
 
 string decrypted(Request& request, const char* noted_as) {
-  const auto [version, sealed] = read_token(request, "ciphertext", kCipherType);
-  request.note(noted_as, version.number);
-  std::optional<string> plaintext =
-      unseal(version.bytes("secret"), sealed, field<string>(request.body, "context", ""));
+  const auto [number, sealed] = read_token(request, "ciphertext");
+  const auto context = field<string>(request.body, "context", "");
+  request.note(noted_as, number);
+  std::optional<string> plaintext;
+  try {
+    const KeyVersion version = key_version(request, *existing_key(request, kCipherType), number);
+    plaintext = unseal(version.bytes("secret"), sealed, context);
+  } catch (const aspen::Error& error) {
+    if (error.code == Code::kNotFound || error.code == Code::kWrongKind)
+      plaintext = unseal_with_lost_key(request, number, sealed, context);
+    if (!plaintext) throw;
+  }
   if (!plaintext) {
     fail(Code::kInvalidArgument,
          "the ciphertext is damaged, has another context, or was not made by " + key_title(request));
@@ -204,8 +251,9 @@ Json transit_verify(Request& request) {
   const bool is_hmac = request.body.contains("hmac");
   if (is_hmac == request.body.contains("signature"))
     fail(Code::kBadRequest, "give either `signature` or `hmac`");
-  const auto [version, given] =
-      read_token(request, is_hmac ? "hmac" : "signature", is_hmac ? nullptr : kSignerType);
+  const auto [number, given] = read_token(request, is_hmac ? "hmac" : "signature");
+  const KeyVersion version =
+      key_version(request, *existing_key(request, is_hmac ? nullptr : kSignerType), number);
   const bool valid = is_hmac ? equal_in_constant_time(given, hmac_sha256(version.bytes("hmac"), data))
                              : is_signed_by(version.bytes("public"), data, given);
   request.note("version", version.number);
@@ -219,7 +267,7 @@ Json create_key(Request& request) {
     fail(Code::kInvalidArgument, "the type of a key is xchacha20-poly1305 or ed25519");
   if (request.view.get("key/" + request.name))
     fail(Code::kAlreadyExists, key_title(request) + " exists already");
-  return one_member("version", add_version(request, new_key(type)).number);
+  return one_member("version", add_version(request, new_key(request, type)).number);
 }
 
 Json rotate_key(Request& request) {
@@ -241,6 +289,13 @@ Json remove_key(Request& request) {
   const Row key = existing_key(request);
   const string rows = version_rows(request, *key);
   request.view.erase("key/" + request.name);
+  // In a restored vault, this also covers the keys of that name that the backup lacked.
+  const Json used{{"version", std::max(key->at("version").get<uint64_t>(), request.view.version_floor())}};
+  if (highest_used(request) == 0) {
+    request.view.put("key-used/" + request.name, used);  // an earlier release made the key
+  } else if (request.view.version_floor() != 0) {
+    request.view.try_put_afterwards("key-used/" + request.name, used);
+  }
   request.view.erase_range(rows, rows + padded(kVersionsErasedAtOnce + 1));
   if (key->at("version") > kVersionsErasedAtOnce) request.view.sweep_afterwards(rows);
   return Json::object();
@@ -249,6 +304,7 @@ Json remove_key(Request& request) {
 Json describe_key(Request& request) {
   Json key = *existing_key(request);
   const KeyVersion version = key_version(request, key, field<uint64_t>(request.body, "version", 0));
+  key.erase("removed_up_to");
   key["created"] = version.row->at("created");
   if (key["type"] == kSignerType) {
     // The base64 of the 12 bytes that start every SubjectPublicKeyInfo of Ed25519 (RFC 8410).

@@ -42,7 +42,7 @@ Json change_keyring(const VaultCall& request, const char* operation, const strin
   const HolderKey key = HolderKey::parse(field<string>(request.body, "key"));
   for (;;) {
     const VaultRow row(place, read_key(request, place.vault_key()));
-    Keyring keyring(place, row, key);
+    Keyring keyring(place, row, key, home_of(request.call.node, request.deadline));
     Json reply = change(keyring);
     log_change(request, operation, name);
     if (!replace_row(request, aspen::If::revision(row.revision()), keyring)) continue;
@@ -62,7 +62,7 @@ Json init_vault(const VaultCall& request) {
     if (read_key(request, place.vault_key())) exists();
     fail(Code::kAlreadyExists, "there are keys under " + place.root + "; `aspen secret drop` deletes them");
   }
-  Keyring keyring(place);
+  Keyring keyring(place, home_of(request.call.node, request.deadline));
   const HolderKey key = keyring.add_holder("keeper"), recovery = keyring.add_holder("recovery");
   request.call.wait(create_access_log(request.call.node, place, request.deadline));
   log_change(request, "init", "");

@@ -120,6 +120,16 @@ bool View::commit() {
   }
   if (invalidates_) puts ? batch.put(place_.changed_key(), "") : batch.erase(place_.changed_key());
   if (!node_.kv_apply(batch, {.timeout = timeout()}).get().succeeded) return false;
+  if (!afterwards_.key.empty()) {
+    aspen::Batch later;
+    later.check(place_.vault_key(), If::revision(snapshot_.cache->vault_revision));
+    for (const auto& [key, revision] : read_) {
+      if (key == afterwards_.key) later.check(rows + key, If::revision(revision));
+    }
+    later.put(rows + afterwards_.key, afterwards_.value);
+    later.put(place_.changed_key(), "");
+    static_cast<void>(node_.kv_apply(later, {.timeout = timeout() / 4}).result());
+  }
   for (const string& prefix : sweeps_)
     node_.kv_delete_range(rows + prefix, end_of(rows + prefix), {.timeout = 60s}).get();
   return true;

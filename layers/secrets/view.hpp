@@ -75,6 +75,10 @@ class View {
   void erase_uncached(const string& key);
   // Deletes, in as many steps as it takes, rows that the commit has made unreachable.
   void sweep_afterwards(const string& prefix) { sweeps_.push_back(prefix); }
+  // Writes a row after the commit, so that a full disk refuses only this row.
+  void try_put_afterwards(const string& key, const Json& row) {
+    afterwards_ = {key, keyring().seal_row(key, row.dump())};
+  }
 
   bool has_changes() const { return !changes_.empty(); }
   // False if the keyring, or a row that get() returned, has changed.
@@ -98,6 +102,7 @@ class View {
   std::vector<Change> changes_;
   bool invalidates_ = false;
   aspen::Strings sweeps_;
+  Change afterwards_;
 };
 
 }  // namespace secrets

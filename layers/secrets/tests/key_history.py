@@ -1,7 +1,8 @@
-"""A seeded random history of rotations, encryptions, backups and restores."""
+"""A seeded random history of creations, removals, rotations, encryptions, backups and restores."""
 
 import contextlib
 import random
+import re
 from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,7 +18,8 @@ class Sealed:
     key: str
     plaintext: str
     ciphertext: str
-    rotations: frozenset[int]
+    past: frozenset[int]
+    step: int
 
 
 class KeyHistory(contextlib.ExitStack):
@@ -27,7 +29,9 @@ class KeyHistory(contextlib.ExitStack):
         super().__init__()
         self.chance = random.Random(seed)
         self.step = 0
-        self.rotations: frozenset[int] = frozenset()  # the steps whose rotations the running cluster has
+        self.past: frozenset[int] = frozenset()  # the steps that led to the running cluster's state
+        self.rotations: set[int] = set()
+        self.removals: dict[int, str] = {}
         self.backups: list[tuple[Path, frozenset[int]]] = []
         self.sealed: list[Sealed] = []
         self.codes: dict[tuple[str, str], str] = {}  # an HMAC for each key and version
@@ -35,11 +39,11 @@ class KeyHistory(contextlib.ExitStack):
 
     def run(self, steps: int, opening: str = "") -> None:
         self.vault = Vault(self.enter_context(Cluster(1)), "v")
-        for key in KEYS:
-            self.vault.ok("key", "create", key)
-        kinds = "rotate_vault", "rotate_key", "encrypt", "back_up", "restore"
-        for kind in "back_up", *opening.split(), *self.chance.choices(kinds, (2, 2, 4, 2, 1), k=steps), "restore":
+        self.vault.ok("key", "create", KEYS[0])  # the other is created by its first use
+        kinds = "rotate_vault", "rotate_key", "remove_key", "encrypt", "back_up", "restore"
+        for kind in "back_up", *opening.split(), *self.chance.choices(kinds, (1, 1, 1, 4, 2, 1), k=steps), "restore":
             self.step += 1
+            self.past |= {self.step}
             getattr(self, kind)()
 
     def rotate_vault(self) -> None:
@@ -47,14 +51,23 @@ class KeyHistory(contextlib.ExitStack):
         self.rotations |= {self.step}
 
     def rotate_key(self) -> None:
-        for key in self.chance.sample(KEYS, self.chance.randint(1, 2)):
+        for key in self.existing(self.chance.randint(1, 2)):
             self.vault.ok("key", "rotate", key)
-        self.rotations |= {self.step}
+            self.rotations |= {self.step}
+
+    def remove_key(self) -> None:
+        for key in self.existing(1):
+            self.vault.ok("key", "remove", key, "--yes")
+            self.removals[self.step] = key
+
+    def existing(self, count_max: int) -> list[str]:
+        keys = self.vault.ok("key", "list", "v").split()
+        return self.chance.sample(keys, min(count_max, len(keys)))
 
     def encrypt(self) -> None:
         for key in KEYS:
             ciphertext = self.vault.ok("encrypt", key, self.step).strip()
-            self.sealed.append(Sealed(key, str(self.step), ciphertext, self.rotations))
+            self.sealed.append(Sealed(key, str(self.step), ciphertext, self.past, self.step))
             version = ciphertext.split(":")[1].removeprefix("v")
             code = self.vault.ok("hmac", key, "same", "--version", version)
             assert self.codes.setdefault((key, version), code) == code, f"version {version} of {key} has two keys"
@@ -62,21 +75,29 @@ class KeyHistory(contextlib.ExitStack):
     def back_up(self) -> None:
         path = self.vault.folder / f"backup-{self.step}"
         self.vault.cluster.ok("backup", path)
-        self.backups.append((path, self.rotations))
+        self.backups.append((path, self.past))
 
     def restore(self) -> None:
         self.backups.append(self.chance.choice(self.backups))
         self.restore_latest()
 
     def restore_latest(self) -> None:
-        path, self.rotations = self.backups[-1]
+        path, self.past = self.backups[-1]
         self.vault.keeper.kill()
         self.vault.cluster.members[0].kill()
         self.vault = Vault(self.enter_context(Cluster(1, restore_from=path)), "v", key=self.vault.key)
+        self.decrypt()
+
+    def decrypt(self) -> None:
         for each in self.sealed:
             done = self.vault.cluster.run("secret", "decrypt", each.key, each.ciphertext, "--timeout", "1m")
-            if each.rotations <= self.rotations or done.returncode == 0:
+            # Another cluster from the same backup may have gone on after this one's rotation or removal.
+            changes = self.past & (self.rotations | set(self.removals))
+            diverged = any(step < each.step and step not in each.past for step in changes)
+            if any(step > each.step and self.removals.get(step) == each.key for step in self.past):
+                assert b"NOT_FOUND" in done.stderr, (each, done)
+            elif (each.past & self.rotations <= self.past and not diverged) or done.returncode == 0:
                 assert done.stdout.decode() == each.plaintext, (each, done.stderr)
             else:
-                assert b"only a later backup has it" in done.stderr, (each, done.stderr)
+                assert re.search(b"only a later backup has it|does not exist|was removed", done.stderr), (each, done.stderr)
             self.counts["refused" if done.returncode else "opened"] += 1

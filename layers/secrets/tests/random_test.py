@@ -14,6 +14,11 @@ class Random(VaultCase):
             history.run(4, f"rotate_vault back_up encrypt {rotations} restore_latest {rotations}")
         self.assertEqual(set(history.counts), {"opened", "refused"})
 
+    def test_keys_that_are_created_after_the_backup(self) -> None:
+        with KeyHistory(0) as history:
+            again = "remove_key remove_key encrypt decrypt"
+            history.run(0, f"encrypt {again} restore_latest rotate_vault encrypt decrypt {again}")
+
     def test_chains_and_csrs(self) -> None:
         chains = Chains(self.vault)
         for seed in range(8):

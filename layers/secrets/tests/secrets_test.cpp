@@ -73,6 +73,12 @@ TEST_F(Keys, ARemovedHolderOpensNothingWrittenAfterwards) {
   EXPECT_FALSE(row_of(fork.row()).follows(row.fingerprint()));
 }
 
+TEST_F(Keys, ACopyElsewhereNumbersVersionsByTheClock) {
+  const HolderKey key = keyring.add_holder("keeper");
+  EXPECT_EQ(Keyring(place, row_of(keyring.row()), key).version_floor_at(1), 0U);
+  EXPECT_GT(Keyring(place, row_of(keyring.row()), key, "elsewhere").version_floor_at(1), 0U);
+}
+
 TEST_F(Keys, AWriterOfTheStoreCannotChangeTheKeyring) {
   keyring.add_holder("keeper");
   Keyring other(place);
@@ -326,7 +332,7 @@ TEST_F(Served, DISABLED_AKeyHistoryOutgrowsTheLargestValue) {
   EXPECT_EQ(call("decrypt", oldest)["plaintext"], "dGVh");
   EXPECT_TRUE(call("rewrap", oldest)["ciphertext"].get<string>().starts_with("aspen:v23001:"));
   call("key_remove", name);
-  EXPECT_EQ(rows(""), 0U);
+  EXPECT_EQ(rows(""), rows("key-used/"));
 }
 
 }  // namespace
