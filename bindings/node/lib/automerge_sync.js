@@ -149,8 +149,8 @@ class SyncLink {
 class AspenSyncAdapter extends Adapter {
   /** @type {UnsentEdits | undefined} */
   #unsent;
-  /** @type {Promise<unknown>} */
-  #collected = Promise.resolve();
+  /** @type {Promise<Map<string, Buffer[]>>} */
+  #collected = Promise.resolve(new Map());
   #stored = Promise.resolve();
   #hasOnlyCopy = false; // it is connected to a Repo without storage
   #settle = async () => {
