@@ -45,7 +45,7 @@ void Changes::insert(uint64_t offset, std::string_view data) {
 void Changes::truncate(uint64_t size) {
   movable_ = false;
   cut_ = std::min(cut_, size);
-  truncated_size_ = size;
+  size_min_ = size;
   while (!extents_.empty() && end_of(*extents_.rbegin()) > size) {
     auto& [offset, data] = *extents_.rbegin();
     const uint64_t kept = size - std::min(size, offset);
@@ -53,6 +53,17 @@ void Changes::truncate(uint64_t size) {
     data.resize(kept);
     if (kept == 0) extents_.erase(std::prev(extents_.end()));
   }
+}
+
+void Changes::extend(uint64_t size) {
+  movable_ = false;
+  size_min_ = std::max(size_min_, size);
+}
+
+void Changes::drop_appended(uint64_t count) {
+  if (count == 0) return;
+  bytes_ -= count;
+  if (extents_.begin()->second.erase(0, count).empty()) extents_.clear();
 }
 
 void Changes::rebase(uint64_t stored_size) {
@@ -63,8 +74,8 @@ void Changes::rebase(uint64_t stored_size) {
 }
 
 uint64_t Changes::size(uint64_t stored_size) const {
-  return std::max(cut_ == kNoCut ? stored_size : truncated_size_,
-                  extents_.empty() ? 0 : end_of(*extents_.rbegin()));
+  return std::max(
+      {cut_ == kNoCut ? stored_size : 0, size_min_, extents_.empty() ? 0 : end_of(*extents_.rbegin())});
 }
 
 void Changes::overlay(uint64_t offset, std::span<char> bytes) const {

@@ -21,12 +21,18 @@ class Changes {
   // A write at the end of the file. As long as there are only these, rebase() moves them.
   void append(uint64_t stored_size, std::string_view data);
   void truncate(uint64_t size);
+  // Makes the file at least this long.
+  void extend(uint64_t size);
   // The stored file has a new size.
   void rebase(uint64_t stored_size);
-  // A commit may or may not have stored the changes. Moving them now could store them twice.
-  void fix_offsets() { movable_ = false; }
+  // The first appended bytes have turned out to be stored. Requires: count <= appended().size().
+  void drop_appended(uint64_t count);
 
-  bool empty() const { return extents_.empty() && cut_ == kNoCut; }
+  bool empty() const { return extents_.empty() && cut_ == kNoCut && size_min_ == 0; }
+  // The bytes that rebase() moves.
+  std::string_view appended() const {
+    return movable_ && !extents_.empty() ? extents_.begin()->second : std::string_view();
+  }
   uint64_t size(uint64_t stored_size) const;
   // Stored bytes from this offset on are discarded.
   uint64_t cut() const { return cut_; }
@@ -44,7 +50,7 @@ class Changes {
   Extents extents_;
   uint64_t bytes_ = 0;
   uint64_t cut_ = kNoCut;
-  uint64_t truncated_size_ = 0;
+  uint64_t size_min_ = 0;
   bool movable_ = true;
 };
 

@@ -1,8 +1,10 @@
 // What the kernel asks of a mount. Operations throw Errno or aspen::Error, and run concurrently.
 #pragma once
 
+#include <fcntl.h>
 #include <sys/stat.h>
 
+#include "layers/fuse/lock_set.hpp"
 #include "layers/fuse/store.hpp"
 
 namespace layers::fuse {
@@ -11,8 +13,11 @@ using InodeId = uint64_t;
 inline constexpr InodeId kRoot = 1;
 inline constexpr size_t kNameBytesMax = 255;
 inline constexpr uint64_t kUnstoredBytesMax = 256 << 20;  // of a mount
+inline constexpr unsigned kLockWaitersMax = 256;
 
 using Stat = struct stat;
+// Whether the caller no longer waits for its request.
+using Interrupted = std::function<bool()>;
 
 struct Caller {
   uid_t uid;
@@ -46,7 +51,12 @@ struct DirectoryEntry {
 
 // An open file.
 struct Handle {
+  uint64_t number() const { return reinterpret_cast<uint64_t>(this); }
+  bool writes() const { return (flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY; }
+
   int flags{};
+  std::atomic<bool> has_written{};
+  uint64_t losses_reported{};                // of the file's abandoned writes
   bool keep_cache{};                         // set by open: the kernel's cached pages are still valid
   std::atomic<uint64_t> read_end{};          // of the previous read
   std::shared_ptr<const std::string> value;  // of a key, as this handle reads it
@@ -61,12 +71,19 @@ struct Bytes {
   std::string_view view;
 };
 
+struct KernelCache {
+  std::function<void(InodeId)> drop_attributes;
+  // Also drops the pages from an offset on, and first writes those that a mapping has changed. It waits for
+  // other requests, so the caller must hold nothing that a read or a write needs.
+  std::function<void(InodeId, uint64_t)> drop_pages;
+};
+
 class FileSystem {
  public:
   virtual ~FileSystem() = default;
 
-  // Whether the kernel may cache names and attributes for a second, and file contents.
-  virtual bool cacheable() const = 0;
+  // A volume has its own locks, and lets the kernel cache file contents, and attributes for a second.
+  virtual bool is_volume() const = 0;
   // For messages.
   virtual std::string describe(InodeId id) = 0;
 
@@ -82,20 +99,42 @@ class FileSystem {
   virtual Stat link(InodeId, const Place&) { throw Errno(EPERM); }
   virtual std::string link_target(InodeId) { throw Errno(EINVAL); }
   virtual void remove(const Place& place, bool directory) = 0;
-  virtual void rename(const Place& from, const Place& to, bool replace) = 0;
+  // In a volume, these return what they have moved.
+  virtual InodeId rename(const Place& from, const Place& to, bool replace) = 0;
+  virtual std::pair<InodeId, InodeId> exchange(const Place&, const Place&) { throw Errno(EINVAL); }
+
+  // After ENOSYS the kernel answers EOPNOTSUPP itself. Without a value, set_xattr removes.
+  virtual std::string get_xattr(InodeId, const std::string&) { throw Errno(ENOSYS); }
+  virtual aspen::Strings list_xattrs(InodeId) { throw Errno(ENOSYS); }
+  virtual void set_xattr(InodeId, const std::string&, std::optional<std::string_view>, int) {
+    throw Errno(ENOSYS);
+  }
+
+  virtual std::optional<FileLock> test_lock(const FileLock&) { throw Errno(ENOLCK); }
+  // It waits only if it can be interrupted.
+  virtual void set_lock(const FileLock&, const Interrupted&) { throw Errno(ENOLCK); }
+  // The process with this lock owner has closed a descriptor.
+  virtual void end_locks(InodeId, const Handle&, uint64_t) {}
 
   virtual void open(const Caller& caller, InodeId id, Handle& handle) = 0;
   virtual Bytes read(InodeId id, Handle& handle, uint64_t offset, size_t size) = 0;
   // Without an offset, it appends.
-  virtual void write(InodeId id, std::optional<uint64_t> offset, std::string_view data) = 0;
+  virtual void write(const Caller& caller, InodeId id, const Handle& handle, std::optional<uint64_t> offset,
+                     std::string_view data) = 0;
+  // Makes the file at least this long.
+  virtual void extend(InodeId id, uint64_t size) = 0;
   // Stores a file's changes. After a failure they are kept, so each later sync tries again.
-  virtual void sync(InodeId id) = 0;
-  virtual void release(InodeId id) = 0;
+  virtual void sync(InodeId id, Handle& handle) = 0;
+  virtual void release(InodeId id, const Handle& handle) = 0;
 
   // Once a second.
   virtual void maintain() {}
+  // A signal is about to end the mount. Requests are still served.
+  virtual void prepare_to_stop() {}
   // After the last request. False if changes could not be stored.
   virtual bool finish() = 0;
+
+  KernelCache kernel;  // set before the first request
 };
 
 inline constexpr int64_t kSecondNs = 1'000'000'000;

@@ -44,11 +44,31 @@ std::map<uint64_t, WrittenSpan> spans_by_chunk(const Changes& changes) {
 
 }  // namespace
 
-void Inode::start_new(const Place& place, const Attributes& attributes, bool replace) {
-  new_place_ = place;
+void Inode::created(const Attributes& attributes, uint64_t revision) {
   row_ = attributes;
-  replace_ = replace;
+  revision_ = revision;
+  read_at_ = Clock::now();
   chunks_.emplace();
+}
+
+std::string Inode::describe() const {
+  return id == kRoot ? "the root directory" : "`" + name + "` (inode " + std::to_string(id) + ")";
+}
+
+// All commits in doubt compared one revision, so the version that followed it tells which one was applied.
+void Inode::settle_appends(const aspen::Entry& row) {
+  if (in_doubt_.empty() || row.mod_revision == revision_) return;
+  const std::optional<std::string> next =
+      in_doubt_.contains(row.value) ? row.value : volume_.store.value_after(row.key, revision_);
+  if (!next) {
+    warn("cannot tell whether an append to " + describe() +
+         " was stored before its timeout; it is not repeated");
+    return abandon_changes();
+  }
+  if (const auto applied = in_doubt_.find(*next); applied != in_doubt_.end())
+    changes_.drop_appended(applied->second);
+  in_doubt_.clear();
+  if (!dirty()) discard_changes();
 }
 
 void Inode::load(bool with_chunks) {
@@ -56,35 +76,37 @@ void Inode::load(bool with_chunks) {
   const std::string key = layout.inode(id), time_key = layout.time(id);
   const Clock::time_point began = Clock::now();
   std::optional<Attributes> row;
-  uint64_t revision = 0;
+  aspen::Entry stored;
   int64_t entries_changed_ns = 0;
   Chunks chunks;
   volume_.store.scan({.start = key, .end = with_chunks ? prefix_end(key) : key + "/"},
                      [&](const aspen::Entry& entry) {
                        if (entry.key == key) {
-                         row = Attributes::decode(entry), revision = entry.mod_revision;
+                         row = Attributes::decode(entry), stored = entry;
                        } else if (entry.key == time_key) {
                          entries_changed_ns = static_cast<int64_t>(decode_number(entry));
                        } else {
                          chunks.emplace(Layout::last_number(entry.key), Chunk::decode(entry));
                        }
                      });
-  if (row && row->content_version != row_.content_version) {
-    if (!with_chunks && opens_ != 0) return load(true);
+  const bool changed = row && row->content_version != row_.content_version;
+  if (changed && !with_chunks && (opens_ != 0 || dirty())) return load(true);
+  if (row) settle_appends(stored);
+  if (changed) {
     chunks_.reset();
-    changed_elsewhere_ = true;
+    changed_elsewhere_ = stale_pages_ = true;
+    content_revision_ = stored.mod_revision;
+    if (dirty()) written_ns_ = now_ns();  // or storing the changes would set the time back
   }
   read_at_ = began;
-  gone_ = !row && !new_place_;
+  gone_ = !row;
   if (!row) return;
-  new_place_.reset();  // a commit that timed out has been applied
-  row_ = std::move(*row), revision_ = revision, entries_changed_ns_ = entries_changed_ns;
+  row_ = std::move(*row), revision_ = stored.mod_revision, entries_changed_ns_ = entries_changed_ns;
   changes_.rebase(row_.size);
   if (with_chunks) chunks_ = std::move(chunks);
 }
 
 void Inode::refresh(bool with_chunks) {
-  if (new_place_) return;
   if (!with_chunks || chunks_) load(false);
   if (with_chunks && !chunks_) load(true);
 }
@@ -129,14 +151,34 @@ void Inode::discard_changes() {
   written_chunks_.clear();
   written_ns_ = 0;
   failed_ = false;
-  new_place_.reset();
+  in_doubt_.clear();
   account();
 }
 
-void Inode::close() {
-  if (opens_ != 0 && --opens_ != 0) return;
-  if (dirty()) changed_elsewhere_ = true, expire();  // the kernel's pages have the discarded bytes
+void Inode::abandon_changes() {
+  if (dirty()) {
+    ++losses_;
+    changed_elsewhere_ = stale_pages_ = true;  // the kernel's pages have the discarded bytes
+    expire();
+  }
   discard_changes();
+}
+
+bool Inode::abandon_if_fenced() {
+  if (!dirty() || held || fence_losses_ == volume_.fence.losses()) return false;
+  abandon_changes();
+  return true;
+}
+
+bool Inode::take_stale_pages() {
+  abandon_if_fenced();
+  changed_elsewhere_ = false;
+  return std::exchange(stale_pages_, false);
+}
+
+void Inode::close() {
+  if (--opens_ != 0) return;
+  abandon_changes();
   if (Clock::now() > keep_chunks_until) chunks_.reset();
 }
 
@@ -169,6 +211,13 @@ Bytes Inode::read_chunks(uint64_t offset, uint64_t size) {
 }
 
 Bytes Inode::read(uint64_t offset, uint64_t size, bool sequential) {
+  abandon_if_fenced();
+  try {
+    if (!changes_.appended().empty() && offset + size > row_.size && !gone_) store_changes();
+  } catch (const aspen::Error& error) {
+    if (!is_out_of_space(error) || offset >= row_.size) throw;
+    size = std::min(size, row_.size - offset);
+  }
   if (sequential) {
     const uint64_t index = offset / kChunkBytes, last = index + std::min(kChunksReadAhead, offset >> 20);
     // The kernel has the chunk before by now. Reusing its memory saves the page faults of new memory.
@@ -179,38 +228,67 @@ Bytes Inode::read(uint64_t offset, uint64_t size, bool sequential) {
       volume_.blobs.prefetch(each->second);
   }
   for (;;) {
+    volume_.fence.require_held(id, content_revision_);
+    if (const uint64_t end = changes_.size(row_.size); offset + size > end)
+      read_end_ = std::min(end, read_end_.value_or(end));
     try {
       return read_chunks(offset, size);
     } catch (const aspen::Error& error) {
       if (!is_unpinned(error)) throw;
       const uint64_t version = row_.content_version;
       refresh();
+      if (gone_ && error.code == aspen::Code::kPermissionDenied)
+        throw Errno(ESTALE, "another mount has removed it; to keep open files, the ticket needs kv-write:" +
+                                volume_.layout.locks_home());
       if (gone_) throw Errno(ESTALE, "another mount has removed it");
       if (row_.content_version == version) throw;
     }
   }
 }
 
+void Inode::note_change() {
+  if (!dirty()) dirty_since = Clock::now(), fence_losses_ = volume_.fence.losses();
+  volume_.fence.require_none_lost();
+  written_ns_ = now_ns();
+  failed_ = false;
+}
+
 void Inode::write(std::optional<uint64_t> offset, std::string_view data) {
+  abandon_if_fenced();
+  const bool appending = !changes_.appended().empty();
+  if (full() || (dirty() && appending == offset.has_value())) commit();
   const uint64_t at = offset.value_or(changes_.size(row_.size));
   if (at + data.size() > kFileBytesMax) throw Errno(EFBIG);
+  note_change();
   if (offset) {
     changes_.write(at, data);
   } else {
     changes_.append(row_.size, data);
   }
   written_chunks_.insert({at / kChunkBytes, (at + data.size()) / kChunkBytes});
-  written_ns_ = now_ns();
-  failed_ = false;
   account();
 }
 
-void Inode::truncate(uint64_t size) {
+void Inode::resize(uint64_t size, bool may_shrink, const Edit& edit) {
   if (size > kFileBytesMax) throw Errno(EFBIG);
-  changes_.truncate(size);
-  written_ns_ = now_ns();
-  failed_ = false;
-  account();
+  abandon_if_fenced();
+  if (!changes_.appended().empty() && (size != 0 || !in_doubt_.empty())) commit();
+  Changes before = changes_;
+  note_change();
+  if (may_shrink) {
+    changes_.truncate(size);
+  } else {
+    changes_.extend(size);
+  }
+  try {
+    commit(edit);
+  } catch (...) {
+    if (dirty()) changes_ = std::move(before);
+    changes_.rebase(row_.size);
+    if (!dirty()) discard_changes();
+    expire();
+    throw;
+  }
 }
 
 bool Inode::full() const {
@@ -267,29 +345,11 @@ Inode::Chunks Inode::changed_chunks(Uploads& uploads) {
   return changed;
 }
 
-// The first attempt assumes that the name is free, which saves a read. False after a conflict.
-bool Inode::claim_name(Update& update, bool first) {
-  if (first) {
-    update.batch.check(volume_.layout.entry(*new_place_), aspen::If::absent());
-  } else if (const std::optional<Link> taken = update.link(*new_place_)) {
-    if (!replace_) throw Errno(EEXIST);
-    const std::optional<Attributes> other = update.inode(taken->id);
-    if (!other || taken->id == id) return false;
-    if (!S_ISREG(other->mode) || (other->uid != row_.uid && row_.uid != 0))
-      throw Errno(EEXIST,
-                  "another mount has created this name meanwhile, for another user or as another type");
-    update.drop_link(taken->id, *other, 0);
-  }
-  update.set_entry(*new_place_, Link{id, row_.mode & S_IFMT});
-  if (row_.directory()) update.add_links(new_place_->directory, 1);
-  return true;
-}
-
 bool Inode::store(Update& update, Attributes next, Chunks changed) {
   const Layout& layout = volume_.layout;
   const std::string data_pin = volume_.store.node.name_in_store(layout.data_pin());
   const std::string upload_pin = volume_.store.node.name_in_store(layout.upload_pin());
-  update.batch.check(layout.inode(id), new_place_ ? aspen::If::absent() : aspen::If::revision(revision_));
+  update.batch.check(layout.inode(id), aspen::If::revision(revision_));
   for (const auto& [index, chunk] : changed) {
     const auto before = chunks_->find(index);
     const std::string old_digest = before == chunks_->end() ? "" : before->second.digest;
@@ -306,9 +366,17 @@ bool Inode::store(Update& update, Attributes next, Chunks changed) {
   }
   if (!changes_.empty()) ++next.content_version;
   update.put(id, next);
-  const uint64_t revision = update.commit();
+  if (abandon_if_fenced())
+    throw Errno(EIO, "its unstored writes were dropped, because this mount lost a lock");
+  uint64_t revision = 0;
+  try {
+    revision = update.commit();
+  } catch (const aspen::Error& error) {
+    if (error.applied == aspen::Applied::kMaybe && !changes_.appended().empty())
+      in_doubt_[next.encode()] = changes_.appended().size();
+    throw;
+  }
   if (revision == 0) return false;
-  if (new_place_) read_at_ = Clock::now();
   row_ = std::move(next), revision_ = revision;
   for (auto& [index, chunk] : changed) {
     if (chunk.size() == 0) {
@@ -332,13 +400,13 @@ bool Inode::shorten() {
     if (dropped.size() < kDroppedChunksMax) break;
     Attributes next = row_;
     next.size = dropped.begin()->first * kChunkBytes;
-    Update update(volume_.store, volume_.layout);
+    Update update(volume_);
     if (!store(update, std::move(next), std::move(dropped))) return false;
   }
   return true;
 }
 
-bool Inode::attempt(const Edit& edit, Uploads& uploads, bool first) {
+bool Inode::attempt(const Edit& edit, Uploads& uploads) {
   if (gone_) throw Errno(ESTALE, dirty() ? "it was removed while it was open" : "");
   if (!shorten()) return false;
   Attributes next = attributes();
@@ -348,16 +416,10 @@ bool Inode::attempt(const Edit& edit, Uploads& uploads, bool first) {
   const int64_t mtime_ns = next.mtime_ns;
   if (edit) edit(next);
   Chunks changed = changed_chunks(uploads);
-  Update update(volume_.store, volume_.layout);
-  if (new_place_ && !claim_name(update, first)) return false;
+  Update update(volume_);
   const bool new_time = next.directory() && next.mtime_ns != mtime_ns;
   if (new_time) update.batch.erase(volume_.layout.time(id));
-  try {
-    if (!store(update, std::move(next), std::move(changed))) return false;
-  } catch (const aspen::Error& error) {
-    if (error.applied == aspen::Applied::kMaybe) changes_.fix_offsets();
-    throw;
-  }
+  if (!store(update, std::move(next), std::move(changed))) return false;
   if (new_time) entries_changed_ns_ = 0;
   discard_changes();
   return true;
@@ -369,10 +431,10 @@ void Inode::commit(const Edit& edit) {
   failed_ = true;
   volume_.store.retry([&] {
     const uint64_t size = row_.size, version = row_.content_version;
-    if (!first) load(false);
+    if (!std::exchange(first, false)) load(false);
     if (row_.size != size) uploads.clear();  // appends have moved
     try {
-      return attempt(edit, uploads, std::exchange(first, false));
+      return attempt(edit, uploads);
     } catch (const aspen::Error& error) {
       // An upload was swept, or another mount has replaced a chunk that was to be rewritten.
       if (!is_unpinned(error)) throw;
@@ -385,13 +447,9 @@ void Inode::commit(const Edit& edit) {
   });
 }
 
-void Inode::edit(const Edit& edit) {
-  if (!new_place_) return commit(edit);
-  row_ = attributes();
-  edit(row_);
-  row_.size = 0;
-  written_ns_ = 0;
-  failed_ = false;
+void Inode::store_changes() {
+  abandon_if_fenced();
+  if (dirty() && !held) commit();
 }
 
 }  // namespace layers::fuse

@@ -2,25 +2,17 @@
 // changes. A commit stores attributes, chunks and pins in one batch, which compares the inode's row. After a
 // conflict it reads the other mount's version and applies the changes to that.
 //
-// Invariant: while the file is open, the chunks and the attributes are of one revision.
+// Invariants: while the file is open, the chunks and the attributes are of one revision. Between calls, the
+// changes are either appends or writes at offsets, and never a truncation.
 // Thread safety: callers hold `mutex`.
 #pragma once
 
 #include <set>
 
-#include "layers/fuse/blob_cache.hpp"
 #include "layers/fuse/changes.hpp"
 #include "layers/fuse/update.hpp"
 
 namespace layers::fuse {
-
-// What the inodes of a mount share.
-struct VolumeContext {
-  Store& store;
-  const Layout layout;
-  BlobCache blobs{store};
-  std::atomic<uint64_t> unstored_bytes{};
-};
 
 class Inode {
  public:
@@ -28,19 +20,19 @@ class Inode {
 
   Inode(VolumeContext& volume, InodeId number) : id(number), volume_(volume) {}
 
-  // Makes it a new inode. Its first commit stores it at `place`; with `replace`, also over a file that
-  // another mount has created there meanwhile.
-  void start_new(const Place& place, const Attributes& attributes, bool replace);
-  // Where a new inode is to be stored.
-  const std::optional<Place>& new_place() const { return new_place_; }
+  // This mount has just stored it as a new inode.
+  void created(const Attributes& attributes, uint64_t revision);
+  std::string describe() const;
 
   // Reads the stored version. If there is none, it keeps the last one and is gone().
   void refresh(bool with_chunks = false);
   void refresh_if_old();
   void expire() { read_at_ = {}; }
   bool gone() const { return gone_; }
-  // This mount has changed the directory's entries.
-  void touch(int64_t time_ns) { entries_changed_ns_ = time_ns; }
+  // Whether `row`, or its absence, is what it last read.
+  bool is_version(const std::optional<aspen::Entry>& row) const {
+    return row ? row->mod_revision == revision_ : gone_;
+  }
   Attributes attributes() const;
   Stat stat() const;
 
@@ -52,25 +44,33 @@ class Inode {
   bool has_chunks() const { return chunks_.has_value(); }
   // Whether another mount has changed the contents since the previous call.
   bool take_changed() { return std::exchange(changed_elsewhere_, false); }
+  // The same for a caller that drops the kernel's pages itself, which an open leaves until after its reply.
+  bool take_stale_pages();
+  // Where a read has met the end of the file since the previous call. The kernel pads that page with zeros.
+  std::optional<uint64_t> take_read_end() { return std::exchange(read_end_, std::nullopt); }
 
-  // These three require that it is open.
+  // These three require has_chunks(). Appends get their offset when they are stored, so a read that reaches
+  // them stores them first.
   Bytes read(uint64_t offset, uint64_t size, bool sequential);
   void write(std::optional<uint64_t> offset, std::string_view data);
-  void truncate(uint64_t size);
+  // Commits at once, because a later commit would cut what other mounts have written by then.
+  void resize(uint64_t size, bool may_shrink, const Edit& edit = {});
 
-  bool dirty() const { return new_place_ || !changes_.empty(); }
-  // The changes must be committed before the next write.
-  bool full() const;
+  bool dirty() const { return !changes_.empty(); }
   // The last commit failed, and nothing has changed since.
   bool failed() const { return failed_; }
-  // Changes the attributes; of a new inode, without a commit.
-  void edit(const Edit& edit);
   void commit(const Edit& edit = {});
+  // Commits if it is dirty. Nobody can open an orphan, so its changes need not be durable.
+  void store_changes();
+  // Drops writes that must no longer be stored, and counts that in losses().
+  void abandon_changes();
+  uint64_t losses() const { return losses_; }
 
   const InodeId id;
   std::mutex mutex;
-  std::set<std::string> entry_keys;  // the names under which the kernel may have cached it
-  bool held{};                       // it is an orphan under this mount's lease
+  std::mutex kernel_mutex;  // taken before `mutex`, and held until stale pages are dropped
+  std::string name;         // the last one that this mount has used
+  bool held{};              // it is an orphan under this mount's lease
   Clock::time_point dirty_since{};
   Clock::time_point keep_chunks_until{};
 
@@ -80,30 +80,37 @@ class Inode {
   using Uploads = std::map<uint64_t, std::pair<Chunk, Chunk>>;
 
   void load(bool with_chunks);
+  void settle_appends(const aspen::Entry& row);
+  bool abandon_if_fenced();
+  void note_change();
+  bool full() const;
   void account();
   void discard_changes();
   Chunk base_chunk(uint64_t index) const;
   Bytes read_chunks(uint64_t offset, uint64_t size);
   void copy_chunk(const Chunk& chunk, uint64_t offset, std::span<char> bytes);
   Chunks changed_chunks(Uploads& uploads);
-  bool claim_name(Update& update, bool first);
   bool shorten();
-  bool attempt(const Edit& edit, Uploads& uploads, bool first);
+  bool attempt(const Edit& edit, Uploads& uploads);
   bool store(Update& update, Attributes next, Chunks changed);
 
   VolumeContext& volume_;
   Attributes row_;
-  uint64_t revision_ = 0;
+  uint64_t revision_ = 0, content_revision_ = 0;
   int64_t entries_changed_ns_ = 0;
   std::optional<Chunks> chunks_;
   Clock::time_point read_at_{};
-  std::optional<Place> new_place_;
+  std::optional<uint64_t> read_end_;
+  // The rows of commits on `revision_` that timed out, with the number of bytes that each appends.
+  std::map<std::string, uint64_t> in_doubt_;
+  uint64_t fence_losses_ = 0;  // when it became dirty
+  uint64_t losses_ = 0;
   Changes changes_;
   std::set<uint64_t> written_chunks_;
   int64_t written_ns_ = 0;
   uint64_t accounted_bytes_ = 0;
   uint64_t opens_ = 0;
-  bool replace_ = false, gone_ = false, changed_elsewhere_ = false, failed_ = false;
+  bool gone_ = false, stale_pages_ = false, changed_elsewhere_ = false, failed_ = false;
 };
 
 }  // namespace layers::fuse

@@ -1,4 +1,4 @@
-// The inodes that the kernel knows, with indexes of those that are open or not stored yet.
+// The inodes that the kernel knows, with an index of those that are open.
 //
 // Thread safety: full. It never locks an inode, so it may be called with one locked.
 #pragma once
@@ -34,29 +34,6 @@ class InodeTable {
     return found == known_.end() ? nullptr : found->second.inode;
   }
 
-  // A file that is open at `place` and not stored yet; without an inode, it no longer is.
-  void set_new(const Place& place, Pointer inode) {
-    const std::lock_guard lock(mutex_);
-    if (inode) {
-      new_[{place.directory, place.name}] = std::move(inode);
-    } else {
-      new_.erase({place.directory, place.name});
-    }
-  }
-  Pointer new_at(const Place& place) {
-    const std::lock_guard lock(mutex_);
-    const auto found = new_.find({place.directory, place.name});
-    return found == new_.end() ? nullptr : found->second;
-  }
-  std::map<std::string, Pointer> new_in(InodeId directory) {
-    const std::lock_guard lock(mutex_);
-    std::map<std::string, Pointer> found;
-    for (auto each = new_.lower_bound({directory, ""}); each != new_.end() && each->first.first == directory;
-         ++each)
-      found.emplace(each->first.second, each->second);
-    return found;
-  }
-
   void set_open(const Pointer& inode, bool open) {
     const std::lock_guard lock(mutex_);
     if (open) {
@@ -79,8 +56,22 @@ class InodeTable {
   VolumeContext& volume_;
   std::mutex mutex_;
   std::unordered_map<InodeId, Known> known_;
-  std::map<std::pair<InodeId, std::string>, Pointer> new_;
   std::set<Pointer> open_;
+};
+
+// An inode, locked.
+class LockedInode {
+ public:
+  explicit LockedInode(InodeTable::Pointer inode) : pointer(std::move(inode)) {
+    if (!pointer) throw Errno(ESTALE);
+    lock_ = std::unique_lock(pointer->mutex);
+  }
+  Inode* operator->() const { return pointer.get(); }
+
+  const InodeTable::Pointer pointer;
+
+ private:
+  std::unique_lock<std::mutex> lock_;
 };
 
 }  // namespace layers::fuse

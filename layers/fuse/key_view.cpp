@@ -29,6 +29,7 @@ struct KeyNode {
   int64_t seen_ns = now_ns();                // when it last changed, as far as this mount knows
   std::shared_ptr<const std::string> value;  // while it is open
   Changes changes;
+  std::set<std::pair<uint64_t, uint64_t>> in_doubt;  // the sizes and offsets of appends that timed out
   bool removed{};
   bool failed{};  // a sync has reported that the changes are not stored
 };
@@ -41,7 +42,7 @@ class KeyView final : public FileSystem {
     refer(prefix, true);
   }
 
-  bool cacheable() const override { return false; }
+  bool is_volume() const override { return false; }
 
   std::string describe(InodeId id) override {
     const std::lock_guard lock(mutex_);
@@ -148,7 +149,7 @@ class KeyView final : public FileSystem {
     keep(place.directory);
   }
 
-  void rename(const Place& from, const Place& to, bool replace) override {
+  InodeId rename(const Place& from, const Place& to, bool replace) override {
     const std::lock_guard lock(mutex_);
     const std::string source = key_of(from), target = key_of(to);
     if (!part_of(from.name)->beside_directory && is_directory(source + '/')) {
@@ -157,6 +158,7 @@ class KeyView final : public FileSystem {
       rename_file(source, target, replace);
     }
     keep(from.directory);
+    return 0;
   }
 
   void open(const Caller&, InodeId id, Handle& handle) override {
@@ -170,25 +172,30 @@ class KeyView final : public FileSystem {
       if (--node.opens == 0) node.value.reset();
       throw;
     }
-    handle.value = node.value;
+    handle.value = snapshot(node);
   }
 
-  // A handle reads one version to its end. Reading from the start again gives the newest.
+  // A handle reads one version to its end, until it writes. Reading from the start again gives the newest.
   Bytes read(InodeId id, Handle& handle, uint64_t offset, size_t size) override {
     const std::lock_guard lock(mutex_);
     KeyNode& node = nodes_.at(id);
     const bool again = handle.read_end.exchange(offset + size) != 0 && offset == 0;
     if (again && !node.removed) reload(node);
-    if (again || (handle.flags & O_ACCMODE) != O_RDONLY) handle.value = node.value;
-    const uint64_t end = std::min(offset + size, node.changes.size(handle.value->size()));
+    if (!handle.has_written) {
+      if (again) handle.value = snapshot(node);
+      return {handle.value,
+              std::string_view(*handle.value).substr(std::min(offset, handle.value->size()), size)};
+    }
+    const uint64_t end = std::min(offset + size, node.changes.size(node.value->size()));
     if (offset >= end) return {};
-    std::string data = offset < handle.value->size() ? handle.value->substr(offset, size) : "";
+    std::string data = offset < node.value->size() ? node.value->substr(offset, size) : "";
     data.resize(end - offset);
     node.changes.overlay(offset, data);
     return Bytes::of(std::move(data));
   }
 
-  void write(InodeId id, std::optional<uint64_t> offset, std::string_view data) override {
+  void write(const Caller&, InodeId id, const Handle&, std::optional<uint64_t> offset,
+             std::string_view data) override {
     const std::lock_guard lock(mutex_);
     KeyNode& node = nodes_.at(id);
     if (offset.value_or(node.changes.size(node.stored_size)) + data.size() > kValueBytesMax) {
@@ -205,12 +212,18 @@ class KeyView final : public FileSystem {
     node.seen_ns = now_ns();
   }
 
-  void sync(InodeId id) override {
+  void extend(InodeId id, uint64_t size) override {
+    const std::lock_guard lock(mutex_);
+    if (size > kValueBytesMax) throw Errno(EFBIG);
+    nodes_.at(id).changes.extend(size);
+  }
+
+  void sync(InodeId id, Handle&) override {
     const std::lock_guard lock(mutex_);
     store(nodes_.at(id));
   }
 
-  void release(InodeId id) override {
+  void release(InodeId id, const Handle&) override {
     const std::lock_guard lock(mutex_);
     if (KeyNode& node = nodes_.at(id); --node.opens == 0) close(node);
   }
@@ -273,8 +286,28 @@ class KeyView final : public FileSystem {
     if (entry.mod_revision != node.revision) node.seen_ns = now_ns();
     node.revision = entry.mod_revision;
     node.stored_size = entry.value.size();
+    settle_appends(node, entry.value);
     node.changes.rebase(node.stored_size);
     if (node.opens != 0) node.value = std::make_shared<std::string>(std::move(entry.value));
+  }
+
+  static std::shared_ptr<const std::string> snapshot(const KeyNode& node) {
+    if (node.changes.empty()) return node.value;
+    auto value = std::make_shared<std::string>(*node.value);
+    value->resize(node.changes.size(value->size()));
+    node.changes.overlay(0, *value);
+    return value;
+  }
+
+  // An append that timed out counts as stored if `value` has its bytes at its offset.
+  static void settle_appends(KeyNode& node, std::string_view value) {
+    uint64_t stored = 0;
+    for (const auto& [size, offset] : node.in_doubt) {
+      if (offset + size <= value.size() && node.changes.appended().starts_with(value.substr(offset, size)))
+        stored = size;
+    }
+    node.changes.drop_appended(stored);
+    if (stored != 0) node.in_doubt.clear();
   }
 
   bool reload(KeyNode& node) {
@@ -303,6 +336,7 @@ class KeyView final : public FileSystem {
       std::optional<aspen::Entry> base = whole ? std::nullopt : store_.get(node.path);
       if (!whole && !base && node.revision != 0) throw Errno(ESTALE, "it was deleted while it was open");
       std::string value = base ? std::move(base->value) : "";
+      settle_appends(node, value);
       node.changes.rebase(value.size());
       if (node.changes.size(value.size()) > kValueBytesMax) throw Errno(EFBIG, "a value has at most 4 MiB");
       value.resize(node.changes.size(value.size()));
@@ -314,11 +348,13 @@ class KeyView final : public FileSystem {
       try {
         put = store_.apply(batch.put(node.path, value));
       } catch (const aspen::Error& error) {
-        if (error.applied == aspen::Applied::kMaybe) node.changes.fix_offsets();
+        const uint64_t appended = node.changes.appended().size();
+        if (error.applied == aspen::Applied::kMaybe) node.in_doubt.emplace(appended, value.size() - appended);
         throw;
       }
       if (!put.succeeded) return false;
       node.changes = {};
+      node.in_doubt.clear();
       node.revision = put.revision;
       adopt(node, {.key = {}, .value = std::move(value), .mod_revision = put.revision});
       return true;
@@ -327,7 +363,9 @@ class KeyView final : public FileSystem {
   }
 
   void close(KeyNode& node) {
-    const auto discard = [&] { node.changes = {}, node.value.reset(), node.failed = false; };
+    const auto discard = [&] {
+      node.changes = {}, node.in_doubt.clear(), node.value.reset(), node.failed = false;
+    };
     try {
       if (!node.failed) store(node);
     } catch (...) {

@@ -95,6 +95,37 @@ Link Link::decode(const aspen::Entry& row) {
   return link;
 }
 
+std::string encode_locks(const LockSet& locks) {
+  std::string bytes;
+  for (const FileLock& lock : locks) {
+    for (const uint64_t field :
+         std::initializer_list<uint64_t>{lock.type, lock.bsd, lock.closing, lock.start, lock.end, lock.owner,
+                                         lock.pid, lock.waiting_since_ns})
+      bytes += encode_number(field);
+  }
+  return bytes;
+}
+
+void decode_locks(const aspen::Entry& row, LockSet& locks) {
+  FileLock lock{.file = Layout::last_number(row.key.substr(0, row.key.rfind('/'))),
+                .mount = Layout::last_number(row.key)};
+  for (RowReader reader(row); !reader.rest().empty(); locks.push_back(lock)) {
+    const uint64_t type = reader.number(), bsd = reader.number(), closing = reader.number();
+    for (uint64_t* field : {&lock.start, &lock.end, &lock.owner, &lock.pid, &lock.waiting_since_ns})
+      *field = reader.number();
+    reader.require((type == FileLock::kShared || type == FileLock::kExclusive) && bsd <= 1 && closing <= 1 &&
+                   lock.start < lock.end);
+    lock.type = static_cast<FileLock::Type>(type);
+    lock.bsd = bsd != 0;
+    lock.closing = closing != 0;
+  }
+}
+
+uint64_t random_id() {
+  std::random_device random;
+  return uint64_t{random()} << 32 | random();
+}
+
 bool Layout::is_chunk(std::string_view key) const {
   key.remove_prefix(std::min(key.size(), home_.size() + kDigits));
   return key.starts_with("/i/") && key.size() == 3 + kDigits + 1 + kDigits;

@@ -1,5 +1,5 @@
 // The keys and values of a volume, format 1. Numbers are 16 hex digits in keys, and 8 bytes, little-endian,
-// in values. The key PREFIX/NAME/volume holds a random id, and all other rows are under PREFIX/NAME/ID/:
+// in values. The key PREFIX/NAME/volume holds a random id, and the files are under PREFIX/NAME/ID/:
 //
 //   n               the next free inode number
 //   i/INODE         Attributes
@@ -7,8 +7,17 @@
 //                   creates in one directory do not conflict.
 //   i/INODE/INDEX   a Chunk. Bytes of the file that no chunk has are zeros.
 //   e/INODE/NAME    a Link
-//   o/INODE         an orphan: an inode without links, whose rows are still to be deleted
+//   o/INODE         an orphan: an inode without links, whose rows are still to be deleted. It is empty, or
+//   has
+//                   the time at which a sweep first found it without its hold.
 //   h/INODE         under the lease of the mount that has this orphan open
+//   x/INODE/NAME    an extended attribute
+//
+// What mounts tell each other is under PREFIX/NAME/volume-locks/ID/, which a reader's ticket can be given:
+//
+//   m/MOUNT         under the lease of a mount that uses locks
+//   l/INODE/MOUNT   its FileLocks
+//   r/INODE/MOUNT   under the lease of a mount that has the file open, and needs its pins
 //
 // Invariant: a blob has the volume's data pin exactly while a chunk row names it, because both change in one
 // batch. Each blob ends in random bytes, so no two rows name the same one.
@@ -57,6 +66,11 @@ struct Link {
   static Link decode(const aspen::Entry& row);
 };
 
+std::string encode_locks(const LockSet& locks);
+// Appends to `locks`.
+void decode_locks(const aspen::Entry& row, LockSet& locks);
+
+uint64_t random_id();
 std::string encode_number(uint64_t number);
 uint64_t decode_number(const aspen::Entry& row);
 
@@ -81,6 +95,15 @@ class Layout {
   }
   std::string orphan(InodeId id) const { return orphans() + digits(id); }
   std::string hold(InodeId id) const { return root_ + "h/" + digits(id); }
+  std::string xattrs() const { return root_ + "x/"; }
+  std::string xattrs(InodeId id) const { return xattrs() + digits(id) + "/"; }
+  std::string locks_home() const { return home_ + "volume-locks/"; }
+  std::string mount(uint64_t mount) const { return locks_home() + id_ + "/m/" + digits(mount); }
+  std::string locks() const { return locks_home() + id_ + "/l/"; }
+  std::string locks(InodeId id) const { return locks() + digits(id) + "/"; }
+  std::string lock(InodeId id, uint64_t mount) const { return locks(id) + digits(mount); }
+  std::string readers(InodeId id) const { return locks_home() + id_ + "/r/" + digits(id) + "/"; }
+  std::string reader(InodeId id, uint64_t mount) const { return readers(id) + digits(mount); }
   std::string data_pin() const { return home_ + "data"; }
   std::string upload_pin() const { return home_ + "upload"; }
 

@@ -1,98 +1,50 @@
 #include "layers/fuse/session.hpp"
 
-#define FUSE_USE_VERSION 312
-#include <fuse3/fuse_lowlevel.h>
-#include <signal.h>
 #include <unistd.h>
 
 #include <cstring>
 #include <filesystem>
-#include <mutex>
-#include <unordered_map>
+
+#include "layers/fuse/request.hpp"
+#include "layers/fuse/stop_signals.hpp"
 
 namespace layers::fuse {
 namespace {
 
-constexpr unsigned kRequestThreadsMax = 64;
+constexpr unsigned kRequestThreadsMax = kLockWaitersMax + 64;
 constexpr uint64_t kBlockBytes = 4096;
-constexpr uint64_t kNominalCapacityBytes = uint64_t{1} << 40;
+constexpr off_t kUncheckedAllocationBytes = 1 << 20;
 
-// Owns what the kernel has open, which it does not release if a signal ends the session.
-class OpenHandles {
- public:
-  uint64_t add(std::shared_ptr<void> handle) {
-    const auto number = reinterpret_cast<uint64_t>(handle.get());
-    const std::scoped_lock lock(mutex_);
-    handles_.emplace(number, std::move(handle));
-    return number;
-  }
-  void remove(uint64_t number) {
-    const std::scoped_lock lock(mutex_);
-    handles_.erase(number);
-  }
-
- private:
-  std::mutex mutex_;
-  std::unordered_map<uint64_t, std::shared_ptr<void>> handles_;
-};
-
-struct Mount {
-  FileSystem& files;
-  Store& store;
-  const MountOptions& options;
-  fuse_session* session = nullptr;
-  OpenHandles handles = {};
-};
 using Listing = std::vector<DirectoryEntry>;
 
-Mount& mount_of(fuse_req_t request) {
-  return *static_cast<Mount*>(fuse_req_userdata(request));
-}
-
-template <class T>
-T* handle_of(const fuse_file_info* info) {
-  return reinterpret_cast<T*>(info->fh);  // NOLINT(performance-no-int-to-ptr)
-}
-
-Caller caller_of(fuse_req_t request) {
-  const fuse_ctx* context = fuse_req_ctx(request);
-  return {context->uid, context->gid, context->pid};
-}
-
-Place place_of(InodeId directory, const char* name) {
+Place place_of(NodeId directory, const char* name) {
   if (std::strlen(name) > kNameBytesMax) throw Errno(ENAMETOOLONG);
-  return {directory, name};
+  return {inode_of(directory), name};
 }
 
 double cache_seconds(const FileSystem& files) {
-  return files.cacheable() ? 1 : 0;
-}
-
-// `body` replies, or throws. The request is about the inode `id`, or about a name in it.
-template <class Body>
-void answer(fuse_req_t request, const char* verb, InodeId id, const char* name, Body body) {
-  FileSystem& files = mount_of(request).files;
-  try {
-    body(files);
-  } catch (...) {
-    fuse_reply_err(request, report_failure([&] {
-                     return std::string("cannot ") + verb + " " +
-                            (name ? "`" + std::string(name) + "` in " : "") + files.describe(id);
-                   }));
-  }
+  return files.is_volume() ? 1 : 0;
 }
 
 fuse_entry_param entry_of(const FileSystem& files, const Stat& stat) {
   fuse_entry_param entry{};
   entry.ino = stat.st_ino;
   entry.attr = stat;
-  entry.attr_timeout = entry.entry_timeout = cache_seconds(files);
+  entry.attr_timeout = cache_seconds(files);
   return entry;
 }
 
-void reply_entry(fuse_req_t request, FileSystem& files, const Stat& stat) {
-  const fuse_entry_param entry = entry_of(files, stat);
-  if (fuse_reply_entry(request, &entry) != 0) files.forget(stat.st_ino, 1);
+void forget_node(Mount& mount, NodeId node, uint64_t references) {
+  mount.directories.forget(node, references);
+  mount.files.forget(inode_of(node), references);
+}
+
+void reply_entry(fuse_req_t request, NodeId parent, const Stat& stat) {
+  Mount& mount = mount_of(request);  // a reply frees the request
+  fuse_entry_param entry = entry_of(mount.files, stat);
+  if (mount.files.is_volume() && S_ISDIR(stat.st_mode))
+    entry.ino = mount.directories.refer(stat.st_ino, parent);
+  if (fuse_reply_entry(request, &entry) != 0) forget_node(mount, entry.ino, 1);
 }
 
 void reply_attributes(fuse_req_t request, const FileSystem& files, const Stat& stat) {
@@ -102,7 +54,7 @@ void reply_attributes(fuse_req_t request, const FileSystem& files, const Stat& s
 void on_lookup(fuse_req_t request, fuse_ino_t directory, const char* name) {
   answer(request, "look up", directory, name, [&](FileSystem& files) {
     if (const std::optional<Stat> found = files.lookup(caller_of(request), place_of(directory, name))) {
-      reply_entry(request, files, *found);
+      reply_entry(request, directory, *found);
     } else {
       fuse_reply_err(request, ENOENT);
     }
@@ -110,13 +62,13 @@ void on_lookup(fuse_req_t request, fuse_ino_t directory, const char* name) {
 }
 
 void on_forget(fuse_req_t request, fuse_ino_t id, uint64_t references) {
-  mount_of(request).files.forget(id, references);
+  forget_node(mount_of(request), id, references);
   fuse_reply_none(request);
 }
 
 void on_getattr(fuse_req_t request, fuse_ino_t id, fuse_file_info*) {
   answer(request, "stat", id, nullptr,
-         [&](FileSystem& files) { reply_attributes(request, files, files.attributes(id)); });
+         [&](FileSystem& files) { reply_attributes(request, files, files.attributes(inode_of(id))); });
 }
 
 int64_t to_ns(const timespec& time) {
@@ -128,38 +80,45 @@ void on_setattr(fuse_req_t request, fuse_ino_t id, Stat* stat, int given, fuse_f
   answer(request, "change", id, nullptr, [&](FileSystem& files) {
     AttributeChange change;
     change.by_descriptor = info != nullptr;
+    if (info && given & FUSE_SET_ATTR_SIZE) handle_of<Handle>(info)->has_written = true;
     if (given & FUSE_SET_ATTR_MODE) change.mode = stat->st_mode & ALLPERMS;
     if (given & FUSE_SET_ATTR_UID) change.uid = stat->st_uid;
     if (given & FUSE_SET_ATTR_GID) change.gid = stat->st_gid;
     if (given & FUSE_SET_ATTR_SIZE) change.size = stat->st_size;
     if (given & FUSE_SET_ATTR_ATIME)
       change.atime_ns = given & FUSE_SET_ATTR_ATIME_NOW ? now_ns() : to_ns(stat->st_atim);
-    if (given & FUSE_SET_ATTR_MTIME && !change.size)
+    if (given & FUSE_SET_ATTR_MTIME)
       change.mtime_ns = given & FUSE_SET_ATTR_MTIME_NOW ? now_ns() : to_ns(stat->st_mtim);
-    reply_attributes(request, files, files.change(id, change));
+    reply_attributes(request, files, files.change(inode_of(id), change));
   });
 }
 
-void on_fallocate(fuse_req_t request, fuse_ino_t id, int mode, off_t offset, off_t length, fuse_file_info*) {
+void on_fallocate(fuse_req_t request, fuse_ino_t id, int mode, off_t offset, off_t length,
+                  fuse_file_info* info) {
   answer(request, "extend", id, nullptr, [&](FileSystem& files) {
     if (mode != 0) throw Errno(EOPNOTSUPP);
-    AttributeChange change;
-    change.by_descriptor = true;
-    change.size = offset + length;
-    if (files.attributes(id).st_size < offset + length) files.change(id, change);
+    // Space cannot be reserved. After a refusal glibc would write zeros, which can replace another mount's
+    // bytes.
+    const off_t growth = std::min(length, offset + length - files.attributes(id).st_size);
+    if (growth > kUncheckedAllocationBytes &&
+        std::cmp_greater(growth, mount_of(request).space.measure().free_blob_bytes))
+      throw Errno(ENOSPC);
+    handle_of<Handle>(info)->has_written = true;
+    files.extend(id, offset + length);
     fuse_reply_err(request, 0);
   });
 }
 
 void make_file(fuse_req_t request, fuse_ino_t directory, const char* name, const NewFile& file) {
   answer(request, "create", directory, name, [&](FileSystem& files) {
-    reply_entry(request, files, files.make(caller_of(request), place_of(directory, name), file));
+    reply_entry(request, directory, files.make(caller_of(request), place_of(directory, name), file));
   });
 }
 
 void on_link(fuse_req_t request, fuse_ino_t id, fuse_ino_t directory, const char* name) {
-  answer(request, "link", directory, name,
-         [&](FileSystem& files) { reply_entry(request, files, files.link(id, place_of(directory, name))); });
+  answer(request, "link", directory, name, [&](FileSystem& files) {
+    reply_entry(request, directory, files.link(id, place_of(directory, name)));
+  });
 }
 
 void on_readlink(fuse_req_t request, fuse_ino_t id) {
@@ -178,8 +137,17 @@ void on_remove(fuse_req_t request, fuse_ino_t directory, const char* name) {
 void on_rename(fuse_req_t request, fuse_ino_t directory, const char* name, fuse_ino_t new_directory,
                const char* new_name, unsigned flags) {
   answer(request, "rename", directory, name, [&](FileSystem& files) {
-    if (flags != 0 && flags != RENAME_NOREPLACE) throw Errno(EINVAL);
-    files.rename(place_of(directory, name), place_of(new_directory, new_name), flags == 0);
+    const Place from = place_of(directory, name), to = place_of(new_directory, new_name);
+    DirectoryNodes& nodes = mount_of(request).directories;
+    if (flags == RENAME_EXCHANGE) {
+      const auto [first, second] = files.exchange(from, to);
+      nodes.moved(first, directory, new_directory);
+      nodes.moved(second, new_directory, directory);
+    } else if (flags == 0 || flags == RENAME_NOREPLACE) {
+      nodes.moved(files.rename(from, to, flags == 0), directory, new_directory);
+    } else {
+      throw Errno(EINVAL);
+    }
     fuse_reply_err(request, 0);
   });
 }
@@ -190,21 +158,25 @@ std::unique_ptr<Handle> new_handle(const fuse_file_info* info) {
   return handle;
 }
 
+// The page cache would split an append at the end of a page, and keep it at an offset that may be wrong.
+bool bypasses_cache(const FileSystem& files, const Handle& handle) {
+  return !files.is_volume() || (handle.writes() && handle.flags & O_APPEND);
+}
+
 void hand_over(Mount& mount, std::unique_ptr<Handle> handle, fuse_file_info* info) {
-  info->direct_io = !mount.files.cacheable();
+  info->direct_io = bypasses_cache(mount.files, *handle);
   info->keep_cache = handle->keep_cache;
-  info->noflush = (handle->flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY;
   info->fh = mount.handles.add(std::move(handle));
 }
 
 void close_handle(Mount& mount, InodeId id, const fuse_file_info* info) {
   FileSystem& files = mount.files;
-  mount.handles.remove(info->fh);
   try {
-    files.release(id);
+    files.release(id, *handle_of<Handle>(info));
   } catch (...) {
     report_failure([&] { return "cannot close " + files.describe(id); });
   }
+  mount.handles.remove(info->fh);
 }
 
 void on_open(fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
@@ -213,8 +185,6 @@ void on_open(fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
     std::unique_ptr<Handle> handle = new_handle(info);
     files.open(caller_of(request), id, *handle);
     hand_over(mount, std::move(handle), info);
-    // Otherwise the kernel would keep a size from before the open for up to a second.
-    if (files.cacheable()) fuse_lowlevel_notify_inval_inode(mount.session, id, -1, 0);
     if (fuse_reply_open(request, info) != 0) close_handle(mount, id, info);
   });
 }
@@ -245,14 +215,34 @@ void on_write(fuse_req_t request, fuse_ino_t id, const char* data, size_t size, 
   answer(request, "write", id, nullptr, [&](FileSystem& files) {
     // The kernel's offset of an append comes from its cached size.
     const bool append = (info->flags & O_APPEND) != 0 && !info->writepage;
-    files.write(id, append ? std::nullopt : std::optional<uint64_t>(offset), {data, size});
+    Handle& handle = *handle_of<Handle>(info);
+    handle.has_written = true;
+    files.write(caller_of(request), id, handle, append ? std::nullopt : std::optional<uint64_t>(offset),
+                {data, size});
+    // The kernel sends no fsync after a write that bypasses its cache.
+    if (info->flags & O_DSYNC && bypasses_cache(files, handle)) files.sync(id, handle);
     fuse_reply_write(request, size);
   });
 }
 
-void on_sync(fuse_req_t request, fuse_ino_t id) {
+void on_fsync(fuse_req_t request, fuse_ino_t id, int, fuse_file_info* info) {
   answer(request, "store", id, nullptr, [&](FileSystem& files) {
-    files.sync(id);
+    files.sync(id, *handle_of<Handle>(info));
+    fuse_reply_err(request, 0);
+  });
+}
+
+void on_flush(fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
+  answer(request, "store", id, nullptr, [&](FileSystem& files) {
+    Handle& handle = *handle_of<Handle>(info);
+    std::exception_ptr failure;
+    try {
+      if (handle.writes()) files.sync(id, handle);
+    } catch (...) {
+      failure = std::current_exception();
+    }
+    files.end_locks(id, handle, info->lock_owner);
+    if (failure) std::rethrow_exception(failure);
     fuse_reply_err(request, 0);
   });
 }
@@ -271,7 +261,7 @@ void on_opendir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
 void on_readdir(fuse_req_t request, fuse_ino_t id, size_t size, off_t offset, fuse_file_info* info) {
   answer(request, "list", id, nullptr, [&](FileSystem& files) {
     Listing& listing = *handle_of<Listing>(info);
-    if (offset == 0 || listing.empty()) listing = files.list(id);
+    if (offset == 0 || listing.empty()) listing = files.list(inode_of(id));
     std::string reply(size, '\0');
     size_t used = 0;
     for (size_t i = offset; i < listing.size(); ++i) {
@@ -292,28 +282,19 @@ void on_releasedir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   fuse_reply_err(request, 0);
 }
 
-// Shows the quota with the least free space among those that cover the mount.
 void on_statfs(fuse_req_t request, fuse_ino_t) {
   answer(request, "measure", kRoot, nullptr, [&](FileSystem&) {
-    const Mount& mount = mount_of(request);
-    uint64_t capacity = kNominalCapacityBytes, free = capacity;
-    for (const aspen::Quota& quota : mount.store.wait(mount.store.node.quota_list(mount.store.options()))) {
-      if (quota.bytes_max == 0 || !mount.options.prefix.starts_with(quota.prefix)) continue;
-      uint64_t used = 0;
-      for (const auto& kind : quota.use) used += kind.second;
-      const uint64_t left = quota.bytes_max - std::min(quota.bytes_max, std::max(used, quota.bytes));
-      if (left < free) capacity = quota.bytes_max, free = left;
-    }
+    const Space space = mount_of(request).space.measure();
     struct statvfs figures = {};
     figures.f_bsize = figures.f_frsize = kBlockBytes;
-    figures.f_blocks = capacity / kBlockBytes;
-    figures.f_bfree = figures.f_bavail = free / kBlockBytes;
+    figures.f_blocks = space.size_bytes / kBlockBytes;
+    figures.f_bfree = figures.f_bavail = space.free_bytes / kBlockBytes;
     figures.f_namemax = kNameBytesMax;
     fuse_reply_statfs(request, &figures);
   });
 }
 
-fuse_lowlevel_ops operations() {
+fuse_lowlevel_ops operations(const FileSystem& files) {
   fuse_lowlevel_ops on{};
   // The kernel then clears the set-user-ID bit itself when a file is written.
   on.init = [](void*, fuse_conn_info* connection) { connection->want &= ~FUSE_CAP_HANDLE_KILLPRIV; };
@@ -340,22 +321,20 @@ fuse_lowlevel_ops operations() {
   on.create = on_create;
   on.read = on_read;
   on.write = on_write;
-  on.flush = [](fuse_req_t request, fuse_ino_t id, fuse_file_info*) { on_sync(request, id); };
-  on.fsync =
-      on.fsyncdir = [](fuse_req_t request, fuse_ino_t id, int, fuse_file_info*) { on_sync(request, id); };
+  on.flush = on_flush;
+  on.fsync = on_fsync;
   on.release = on_release;
   on.opendir = on_opendir;
   on.readdir = on_readdir;
   on.releasedir = on_releasedir;
   on.statfs = on_statfs;
+  add_xattr_requests(on);
+  if (files.is_volume()) add_lock_requests(on);
   return on;
 }
 
 void maintain_until_stopped(const std::stop_token& stop, FileSystem& files) {
-  sigset_t all;
-  sigfillset(&all);
-  pthread_sigmask(SIG_BLOCK, &all,
-                  nullptr);  // libfuse's loop ends only if a signal interrupts its own thread
+  block_signals();
   while (!aspen::Cancellable(stop).wait_cancelled(1s)) files.maintain();
 }
 
@@ -389,7 +368,7 @@ bool serve(FileSystem& files, Store& store, const MountOptions& options,
   if (options.allow_other) flags += ",allow_other";
   char* words[] = {program.data(), flags.data()};
   fuse_args arguments = FUSE_ARGS_INIT(2, words);
-  const fuse_lowlevel_ops handlers = operations();
+  const fuse_lowlevel_ops handlers = operations(files);
   Mount mount{files, store, options};
   const std::unique_ptr<fuse_session, void (*)(fuse_session*)> session(
       fuse_session_new(&arguments, &handlers, sizeof handlers, &mount), [](fuse_session* ended) {
@@ -405,9 +384,16 @@ bool serve(FileSystem& files, Store& store, const MountOptions& options,
                        "cannot mount on `" + options.directory +
                            "`; mounting needs CAP_SYS_ADMIN, or fusermount3 of the package fuse3");
   }
-  mounted();
+  files.kernel = {
+      .drop_attributes = [&](InodeId id) { fuse_lowlevel_notify_inval_inode(mount.session, id, -1, 0); },
+      .drop_pages =
+          [&](InodeId id, uint64_t from) {
+            fuse_lowlevel_notify_inval_inode(mount.session, id, static_cast<off_t>(from), 0);
+          }};
   int status = 0;
   {
+    const StopSignals signals([&] { files.prepare_to_stop(); });
+    mounted();
     const std::jthread maintenance(maintain_until_stopped, std::ref(files));
     fuse_loop_config* config = fuse_loop_cfg_create();
     fuse_loop_cfg_set_max_threads(config, kRequestThreadsMax);

@@ -78,7 +78,7 @@ aspen::Page Store::range(aspen::RangeOptions range) {
   return wait(node.kv_range(range));
 }
 
-void Store::scan(aspen::RangeOptions range, const std::function<void(aspen::Entry&)>& visit) {
+uint64_t Store::scan(aspen::RangeOptions range, const std::function<void(aspen::Entry&)>& visit) {
   for (bool more = true; more;) {
     aspen::Page page = this->range(range);
     for (aspen::Entry& entry : page.entries) visit(entry);
@@ -86,6 +86,18 @@ void Store::scan(aspen::RangeOptions range, const std::function<void(aspen::Entr
     range.continuation = page.continuation;
     more = page.more;
   }
+  return range.revision;
+}
+
+std::optional<std::string> Store::value_after(const std::string& key, uint64_t revision) {
+  try {
+    aspen::Watch watch =
+        wait(node.watch_open({.timeout = options().timeout, .key = key, .revision = revision + 1}));
+    if (const std::optional<aspen::WatchEvent> event = watch.read(timeout)) return event->entry.value;
+  } catch (const aspen::Error& error) {
+    if (error.code != aspen::Code::kCompacted) throw;
+  }
+  return std::nullopt;
 }
 
 bool Store::any(const std::string& prefix) {

@@ -46,8 +46,11 @@ class Store {
   }
   std::optional<aspen::Entry> get(std::string_view key) { return wait(start_get(key)); }
   aspen::Page range(aspen::RangeOptions range);
-  // All pages, at one revision.
-  void scan(aspen::RangeOptions range, const std::function<void(aspen::Entry&)>& visit);
+  // All pages, at one revision, which it returns.
+  uint64_t scan(aspen::RangeOptions range, const std::function<void(aspen::Entry&)>& visit);
+  // The first value that a key got after `revision`, or nothing if that history is compacted.
+  // Requires: the key has changed since.
+  std::optional<std::string> value_after(const std::string& key, uint64_t revision);
   bool any(const std::string& prefix);
   aspen::Outcome apply(const aspen::Batch& batch) { return wait(node.kv_apply(batch, options())); }
   // Likewise, but reports a full disk within about a second. While `batch` waits, it sends `probe`, which

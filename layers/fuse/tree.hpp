@@ -1,4 +1,4 @@
-// The changes of a volume's names that involve inodes which exist. Each is one batch.
+// The changes of a volume's names. Each is one batch.
 //
 // Thread safety: full.
 #pragma once
@@ -10,25 +10,22 @@ namespace layers::fuse {
 class Tree {
  public:
   Tree(VolumeContext& volume, InodeTable& inodes) : volume_(volume), inodes_(inodes) {}
-  Tree(const Tree&) = delete;
-  // Ends the lease, so that a sweep frees the files that are still held.
-  ~Tree();
 
+  // Stores a new inode, and returns its revision.
+  uint64_t create(InodeId id, const Attributes& attributes, const Place& place);
   void link(InodeId id, const Place& place);
   void remove(const Place& place, bool directory);
-  void rename(const Place& from, const Place& to, bool replace);
+  InodeId rename(const Place& from, const Place& to, bool replace);
+  std::pair<InodeId, InodeId> exchange(const Place& first, const Place& second);
 
  private:
-  uint64_t lease();
+  bool move(Update& update, const Link& link, const Place& from, const Place& to);
   bool commit_dropping(Update& update, const Place& place, const Link& link, bool directory, bool hold);
   void require_outside(Update& update, InodeId moved, InodeId directory);
-  void changed(InodeId id, const Place* old_name = nullptr, const Place* new_name = nullptr);
+  void changed(InodeId id, const Place* new_name = nullptr);
 
   VolumeContext& volume_;
   InodeTable& inodes_;
-  std::mutex lease_mutex_;
-  uint64_t lease_ = 0;
-  std::optional<aspen::Op<>> renewal_;
 };
 
 }  // namespace layers::fuse

@@ -4,9 +4,14 @@
 
 namespace layers::fuse {
 
-Update::Update(Store& store, const Layout& layout, bool frugal)
-    : store_(store), layout_(layout), frugal_(frugal) {
-  batch.check(layout.volume(), aspen::If::value(layout.id()));
+Update::Update(VolumeContext& volume, bool frugal)
+    : store_(volume.store),
+      layout_(volume.layout),
+      fence_(volume.fence),
+      token_(fence_.token_if_locked()),
+      frugal_(frugal) {
+  batch.check(layout_.volume(), aspen::If::value(layout_.id()));
+  if (token_ != 0) batch.check(fence_.key, aspen::If::revision(token_));
 }
 
 std::optional<aspen::Entry> Update::read(const std::string& key) {
@@ -63,6 +68,7 @@ bool Update::drop_link(InodeId id, Attributes attributes, uint64_t lease) {
     batch.put(layout_.orphan(id), "").put(layout_.hold(id), "", lease);
   } else if (attributes.large == 0) {
     batch.erase(key).erase(attributes.directory() ? layout_.time(id) : layout_.chunk(id, 0));
+    batch.erase_range(layout_.xattrs(id), prefix_end(layout_.xattrs(id)));
   } else {
     batch.erase(key);
     if (!frugal_) batch.put(layout_.orphan(id), "");
@@ -71,15 +77,23 @@ bool Update::drop_link(InodeId id, Attributes attributes, uint64_t lease) {
   return false;
 }
 
-uint64_t Update::commit() {
+aspen::Outcome Update::apply() {
   const std::string key = layout_.volume();  // its value is never empty
-  const aspen::Outcome outcome =
-      waits_for_space
-          ? store_.apply(batch)
-          : store_.apply_unless_full(batch, aspen::Batch().check(key, aspen::If::value("")).put(key, ""));
+  try {
+    if (waits_for_space) return store_.apply(batch);
+    return store_.apply_unless_full(batch, aspen::Batch().check(key, aspen::If::value("")).put(key, ""));
+  } catch (const aspen::Error& error) {
+    if (error.applied == aspen::Applied::kMaybe && !is_out_of_space(error)) fence_.retire(token_);
+    throw;
+  }
+}
+
+uint64_t Update::commit() {
+  const aspen::Outcome outcome = apply();
   if (outcome.succeeded && !frugal_) store_.note_free_space();
   if (outcome.succeeded) return outcome.revision;
   if (outcome.failed_condition == 0) throw Errno(ESTALE, "the volume was deleted");
+  if (outcome.failed_condition == 1) fence_.retire(token_);
   for (const InodeId directory : directories_) {
     if (!store_.get(layout_.inode(directory))) throw Errno(ENOENT, "another mount has removed the directory");
   }

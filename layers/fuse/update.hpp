@@ -1,15 +1,15 @@
-// One attempt at an atomic change of a volume. It commits only if the volume still exists and the rows that
-// it read are unchanged.
+// One attempt at an atomic change of a volume. It commits only if the volume still exists, the rows that
+// it read are unchanged, and the mount still has its file locks.
 #pragma once
 
-#include "layers/fuse/rows.hpp"
+#include "layers/fuse/context.hpp"
 
 namespace layers::fuse {
 
 class Update {
  public:
   // A `frugal` update leaves out every put that it can, so that a full disk or quota accepts a removal.
-  Update(Store& store, const Layout& layout, bool frugal = false);
+  explicit Update(VolumeContext& volume, bool frugal = false);
 
   std::optional<aspen::Entry> read(const std::string& key);
   std::optional<Link> link(const Place& place);
@@ -33,8 +33,12 @@ class Update {
   const int64_t time_ns = now_ns();
 
  private:
+  aspen::Outcome apply();
+
   Store& store_;
   const Layout& layout_;
+  Fence& fence_;
+  const uint64_t token_;
   const bool frugal_;
   std::vector<InodeId> directories_;  // whose entries change
 };

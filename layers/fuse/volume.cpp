@@ -2,8 +2,10 @@
 
 #include <fcntl.h>
 
+#include "layers/fuse/locking.hpp"
 #include "layers/fuse/tree.hpp"
 #include "layers/fuse/volumes.hpp"
+#include "layers/fuse/xattrs.hpp"
 
 namespace layers::fuse {
 namespace {
@@ -12,21 +14,15 @@ constexpr uint64_t kNumbersPerBlock = 4096;
 constexpr uint64_t kSequentialGapBytes = 1 << 20;  // the kernel's read-ahead requests arrive out of order
 constexpr Clock::duration kWriteBackAfter = 2s;
 constexpr Clock::duration kSweepInterval = 60s;
+constexpr Clock::duration kAbandonedAfter = 24h;  // until then, a silent mount may only be paused
 
-// An inode, locked.
-class LockedInode {
- public:
-  explicit LockedInode(InodeTable::Pointer inode) : pointer(std::move(inode)) {
-    if (!pointer) throw Errno(ESTALE);
-    lock_ = std::unique_lock(pointer->mutex);
+void logging(const char* failure, const std::function<void()>& work) {
+  try {
+    work();
+  } catch (...) {
+    report_failure([&] { return failure; });
   }
-  Inode* operator->() const { return pointer.get(); }
-
-  const InodeTable::Pointer pointer;
-
- private:
-  std::unique_lock<std::mutex> lock_;
-};
+}
 
 // Lock order: a file, then its directory.
 class Volume final : public FileSystem {
@@ -36,21 +32,14 @@ class Volume final : public FileSystem {
     attributes(kRoot);
   }
 
-  bool cacheable() const override { return true; }
+  bool is_volume() const override { return true; }
 
   std::string describe(InodeId id) override {
-    if (id == kRoot) return "the root directory";
-    std::string number = "inode " + std::to_string(id);
     const InodeTable::Pointer inode = inodes_.find(id);
-    if (!inode) return number;
-    const LockedInode locked(inode);
-    if (inode->entry_keys.empty()) return number;
-    const std::string& key = *inode->entry_keys.begin();
-    return "`" + key.substr(key.rfind('/') + 1) + "` (" + number + ")";
+    return inode ? LockedInode(inode)->describe() : "inode " + std::to_string(id);
   }
 
   std::optional<Stat> lookup(const Caller& caller, const Place& place) override {
-    const std::string key = volume_.layout.entry(place);
     const bool reopening = note_lookup(caller, 0);
     std::optional<Stat> found;
     InodeId missing = 0;
@@ -59,10 +48,14 @@ class Volume final : public FileSystem {
       if (id == 0) return true;
       if (id == missing) throw Errno(EIO, "its inode " + std::to_string(id) + " is missing; remove the name");
       found = with_reference(id, [&](const LockedInode& inode) -> std::optional<Stat> {
-        inode->refresh(reopening);
+        if (inode->attributes().directory()) {
+          inode->refresh_if_old();
+        } else {
+          inode->refresh(reopening);
+        }
         if (inode->gone()) return std::nullopt;
         if (reopening) inode->keep_chunks_until = Clock::now() + 1s;
-        inode->entry_keys.insert(key);
+        inode->name = place.name;
         return inode->stat();
       });
       missing = id;
@@ -84,136 +77,156 @@ class Volume final : public FileSystem {
 
   Stat change(InodeId id, const AttributeChange& change) override {
     const LockedInode inode(inodes_.find(id));
-    if (change.size && change.by_descriptor) {
-      mark_dirty(inode)->truncate(*change.size);
-    } else if (change.size) {
-      truncate_now(inode, *change.size);
-    }
-    if (change.size && !change.mode) return inode->stat();
-    inode->refresh_if_old();
-    inode->edit([&](Attributes& attributes) {
+    const auto edit = [&](Attributes& attributes) {
       if (change.mode) attributes.mode = (attributes.mode & S_IFMT) | *change.mode;
       attributes.uid = change.uid.value_or(attributes.uid);
       attributes.gid = change.gid.value_or(attributes.gid);
       attributes.atime_ns = change.atime_ns.value_or(attributes.atime_ns);
       attributes.mtime_ns = change.mtime_ns.value_or(attributes.mtime_ns);
       attributes.ctime_ns = now_ns();
-    });
+    };
+    if (change.size) {
+      truncate(inode, *change.size, edit);
+    } else {
+      if (inode->attributes().directory()) inode->expire();  // no commit compares the time of its entries
+      inode->refresh_if_old();
+      inode->commit(edit);
+    }
     return inode->stat();
   }
 
   std::vector<DirectoryEntry> list(InodeId directory) override {
+    LockedInode(inodes_.find(directory))->refresh_if_old();
     const InodeId parent = LockedInode(inodes_.find(directory))->attributes().parent;
     std::vector<DirectoryEntry> entries{{".", directory, S_IFDIR}, {"..", parent, S_IFDIR}};
-    const std::map<std::string, InodeTable::Pointer> unstored = inodes_.new_in(directory);
-    for (const auto& [name, inode] : unstored) entries.push_back({name, inode->id, S_IFREG});
     const std::string prefix = volume_.layout.entry({directory, ""});
     volume_.store.scan({.prefix = prefix}, [&](const aspen::Entry& row) {
       const Link link = Link::decode(row);
-      if (std::string name = row.key.substr(prefix.size()); !unstored.contains(name))
-        entries.push_back({std::move(name), link.id, static_cast<mode_t>(link.type)});
+      entries.push_back({row.key.substr(prefix.size()), link.id, static_cast<mode_t>(link.type)});
     });
     return entries;
   }
 
   Stat make(const Caller& caller, const Place& place, const NewFile& file) override {
     return *with_reference(next_number(), [&](const LockedInode& inode) {
-      start_new(inode, caller, place, file, false);
-      commit(inode);
-      inode->close();
+      const Attributes made = new_attributes(caller, place, file);
+      inode->created(made, tree_.create(inode->id, made, place));
+      inode->name = place.name;
       return inode->stat();
     });
   }
 
-  // A create that would overwrite the file anyway needs no commit of its own: the first sync stores the name
-  // with the contents.
   Stat create(const Caller& caller, const Place& place, mode_t mode, Handle& handle) override {
-    const bool deferred =
-        (handle.flags & (O_TRUNC | O_EXCL)) == O_TRUNC && (handle.flags & O_ACCMODE) != O_RDONLY;
-    return *with_reference(next_number(), [&](const LockedInode& inode) {
-      start_new(inode, caller, place, {.mode = mode}, deferred);
-      if (deferred) {
-        inode->dirty_since = Clock::now();
-        inodes_.set_new(place, inode.pointer);
-        touch(place.directory, false);
-      } else {
-        try {
-          commit(inode);
-        } catch (const Errno& error) {
-          // After ESTALE the kernel looks the name up again, and checks the permissions of what it finds.
-          if (error.number == EEXIST && (handle.flags & O_EXCL) == 0) throw Errno(ESTALE);
-          throw;
-        }
-      }
+    try {
+      const Stat stat = make(caller, place, {.mode = mode});
+      const LockedInode inode(inodes_.find(stat.st_ino));
+      if (!inode->has_chunks()) inode->refresh(true);
       add_open(inode);
-      return inode->stat();
-    });
+      return stat;
+    } catch (const Errno& error) {
+      if (error.number == EEXIST && (handle.flags & O_EXCL) == 0) reopen(caller);
+      throw;
+    }
   }
 
   Stat link(InodeId id, const Place& place) override {
-    sync(id);
+    LockedInode(inodes_.find(id))->store_changes();
     tree_.link(id, place);
     return *with_reference(id, [](const LockedInode& inode) { return inode->refresh(), inode->stat(); });
   }
 
   std::string link_target(InodeId id) override { return LockedInode(inodes_.find(id))->attributes().target; }
 
-  void remove(const Place& place, bool directory) override {
-    store_new(place);
-    tree_.remove(place, directory);
+  void remove(const Place& place, bool directory) override { tree_.remove(place, directory); }
+
+  InodeId rename(const Place& from, const Place& to, bool replace) override {
+    store_before_rename(from);
+    return tree_.rename(from, to, replace);
   }
 
-  // The contents are stored first, so that no mount sees the new name with a part of them.
-  void rename(const Place& from, const Place& to, bool replace) override {
-    const std::string key = volume_.layout.entry(from);
-    for (const InodeTable::Pointer& each : inodes_.open()) {
-      const LockedInode inode(each);
-      if (inode->dirty() && inode->entry_keys.contains(key)) commit(inode);
-    }
-    store_new(to);
-    tree_.rename(from, to, replace);
+  std::pair<InodeId, InodeId> exchange(const Place& first, const Place& second) override {
+    store_before_rename(first);
+    store_before_rename(second);
+    return tree_.exchange(first, second);
+  }
+
+  std::string get_xattr(InodeId id, const std::string& name) override {
+    return read_xattr(volume_, id, name);
+  }
+
+  aspen::Strings list_xattrs(InodeId id) override { return xattr_names(volume_, id); }
+
+  void set_xattr(InodeId id, const std::string& name, std::optional<std::string_view> value,
+                 int flags) override {
+    write_xattr(volume_, id, name, value, flags);
+    LockedInode(inodes_.find(id))->expire();
+  }
+
+  std::optional<FileLock> test_lock(const FileLock& wanted) override { return locking_.test(wanted); }
+
+  void set_lock(const FileLock& wanted, const Interrupted& interrupted) override {
+    locking_.set(wanted, interrupted);
+  }
+
+  void end_locks(InodeId id, const Handle& handle, uint64_t owner) override {
+    locking_.close(id, handle.number(), owner);
   }
 
   void open(const Caller& caller, InodeId id, Handle& handle) override {
     const LockedInode inode(inodes_.find(id));
-    const bool reading = (handle.flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY;
-    if (take_reopening(caller) == id) {
-      if (!reading || !inode->has_chunks()) inode->refresh(true);
-      if (!inode->has_chunks()) throw Errno(ESTALE);
-    } else if (!revalidate(inode)) {
-      const std::lock_guard lock(reopening_mutex_);
-      reopening_[caller.pid] = {0, Clock::now()};
-      throw Errno(ESTALE);
+    const bool again = take_reopening(caller) == id;
+    try {
+      if ((handle.flags & O_TRUNC) == 0) keep_pins(inode);
+      if (!again || handle.writes() || !inode->has_chunks()) inode->refresh(true);
+      if (!again && inode->gone()) reopen(caller);
+      if (handle.flags & O_TRUNC) truncate(inode, 0, privileges_dropped(caller, inode));
+      add_open(inode);
+    } catch (...) {
+      if (inode->opens() == 0) end_holds(id);
+      throw;
     }
+    handle.losses_reported = inode->losses();
     handle.keep_cache = !inode->take_changed();
-    if (handle.flags & O_TRUNC && caller.uid != 0) drop_privileges(inode);
-    add_open(inode);
-    if (handle.flags & O_TRUNC) mark_dirty(inode)->truncate(0);
+    if (!handle.keep_cache) kernel.drop_attributes(id);
   }
 
   Bytes read(InodeId id, Handle& handle, uint64_t offset, size_t size) override {
     const uint64_t previous = handle.read_end.exchange(offset + size);
     const bool sequential =
         previous != 0 && std::max(previous, offset) - std::min(previous, offset) < kSequentialGapBytes;
-    return LockedInode(inodes_.find(id))->read(offset, size, sequential);
-  }
-
-  void write(InodeId id, std::optional<uint64_t> offset, std::string_view data) override {
     const LockedInode inode(inodes_.find(id));
-    if (inode->full()) commit(inode);
-    mark_dirty(inode)->write(offset, data);
+    keep_pins(inode);
+    return inode->read(offset, size, sequential);
   }
 
-  void sync(InodeId id) override {
-    for (const auto& unstored : inodes_.new_in(id)) store_changes(LockedInode(unstored.second));
-    store_changes(LockedInode(inodes_.find(id)));
+  void write(const Caller& caller, InodeId id, const Handle& handle, std::optional<uint64_t> offset,
+             std::string_view data) override {
+    std::optional<uint64_t> padded_page;
+    {
+      const LockedInode inode(inodes_.find(id));
+      const bool direct = (handle.flags & O_APPEND) != 0;
+      if (const Inode::Edit edit = direct ? privileges_dropped(caller, inode) : nullptr) inode->commit(edit);
+      inode->write(offset, data);
+      if (direct && !offset) padded_page = inode->take_read_end();
+    }
+    if (padded_page) kernel.drop_pages(id, *padded_page);
   }
 
-  void release(InodeId id) override {
+  void extend(InodeId id, uint64_t size) override { LockedInode(inodes_.find(id))->resize(size, false); }
+
+  void sync(InodeId id, Handle& handle) override {
+    const LockedInode inode(inodes_.find(id));
+    inode->store_changes();
+    if (std::exchange(handle.losses_reported, inode->losses()) != inode->losses())
+      throw Errno(EIO, "earlier writes were dropped, for the cause that was logged then");
+  }
+
+  void release(InodeId id, const Handle& handle) override {
+    locking_.release(id, handle.number());
     const LockedInode inode(inodes_.find(id));
     // Writes through a mapping can come after the last close.
     try {
-      if (inode->opens() == 1 && !inode->failed()) store_changes(inode);
+      if (inode->opens() == 1 && !inode->failed()) inode->store_changes();
     } catch (...) {
       remove_open(inode);
       throw;
@@ -222,6 +235,8 @@ class Volume final : public FileSystem {
   }
 
   void maintain() override {
+    logging("cannot keep the file locks", [&] { locking_.maintain(); });
+    logging("cannot keep removed files that are open", [&] { volume_.holds.maintain(); });
     store_open_files(kWriteBackAfter);
     {
       const std::lock_guard lock(reopening_mutex_);
@@ -231,14 +246,25 @@ class Volume final : public FileSystem {
     }
     if (read_only_ || Clock::now() < next_sweep_) return;
     next_sweep_ = Clock::now() + kSweepInterval;
-    try {
-      sweep_orphans(volume_.store, volume_.layout);
-    } catch (...) {
-      report_failure([] { return "cannot sweep removed files"; });
-    }
+    logging("cannot sweep removed files",
+            [&] { sweep_orphans(volume_.store, volume_.layout, kAbandonedAfter); });
+    if (Clock::now() < next_lock_sweep_) return;
+    next_lock_sweep_ = Clock::now() + kAbandonedAfter;
+    logging("cannot sweep locks", [&] { sweep_locks(volume_.store, volume_.layout); });
   }
 
-  bool finish() override { return store_open_files({}); }
+  void prepare_to_stop() override {
+    for (const InodeTable::Pointer& inode : inodes_.open()) kernel.drop_pages(inode->id, 0);
+  }
+
+  bool finish() override {
+    const bool stored = store_open_files({});
+    for (const InodeTable::Pointer& inode : inodes_.open()) {
+      locking_.drop_all(inode->id);
+      logging("cannot free a removed file", [&] { end_holds(inode->id); });
+    }
+    return stored;
+  }
 
  private:
   // The kernel repeats an open once after ESTALE, with new lookups. The second open takes what they found, or
@@ -261,24 +287,13 @@ class Volume final : public FileSystem {
     return reopening ? reopening.mapped().found : 0;
   }
 
-  // Reads the file, and returns false if a name that the kernel has cached no longer leads to it.
-  bool revalidate(const LockedInode& inode) {
-    if (inode->new_place()) return true;
-    std::vector<aspen::Op<std::optional<aspen::Entry>>> reads;
-    if (inode->entry_keys.size() > 64) return inode->entry_keys.clear(), false;
-    for (const std::string& key : inode->entry_keys) reads.push_back(volume_.store.start_get(key));
-    inode->refresh(true);
-    bool valid = !inode->gone();
-    for (const auto& read : reads) {
-      const std::optional<aspen::Entry> row = volume_.store.wait(read);
-      valid = valid && row && Link::decode(*row).id == inode->id;
-    }
-    if (!valid) inode->entry_keys.clear();
-    return valid;
+  [[noreturn]] void reopen(const Caller& caller) {
+    const std::lock_guard lock(reopening_mutex_);
+    reopening_[caller.pid] = {0, Clock::now()};
+    throw Errno(ESTALE);
   }
 
   InodeId resolve(const Place& place) {
-    if (const InodeTable::Pointer unstored = inodes_.new_at(place)) return unstored->id;
     const std::optional<aspen::Entry> row = volume_.store.get(volume_.layout.entry(place));
     return row ? Link::decode(*row).id : 0;
   }
@@ -302,7 +317,7 @@ class Volume final : public FileSystem {
     if (next_number_ != numbers_end_) return next_number_++;
     InodeId first = 0;
     volume_.store.retry([&] {
-      Update update(volume_.store, volume_.layout);
+      Update update(volume_);
       const std::optional<aspen::Entry> row = update.read(volume_.layout.counter());
       if (!row) throw Errno(ESTALE, "the volume was deleted");
       first = decode_number(*row);
@@ -313,8 +328,7 @@ class Volume final : public FileSystem {
     return first;
   }
 
-  void start_new(const LockedInode& inode, const Caller& caller, const Place& place, const NewFile& file,
-                 bool replace) {
+  Attributes new_attributes(const Caller& caller, const Place& place, const NewFile& file) {
     const Stat parent = attributes(place.directory);
     if (parent.st_nlink == 0) throw Errno(ENOENT);
     Attributes made{.mode = file.mode,
@@ -328,41 +342,13 @@ class Volume final : public FileSystem {
     if (parent.st_mode & S_ISGID) made.gid = parent.st_gid;
     if (made.directory())
       made.links = 2, made.parent = place.directory, made.mode |= parent.st_mode & S_ISGID;
-    inode->start_new(place, made, replace);
-    inode->entry_keys.insert(volume_.layout.entry(place));
+    return made;
   }
 
-  void touch(InodeId directory, bool links_changed) {
-    const InodeTable::Pointer found = inodes_.find(directory);
-    if (!found) return;
-    const LockedInode inode(found);
-    inode->touch(now_ns());
-    if (links_changed) inode->expire();
-  }
-
-  void commit(const LockedInode& inode) {
-    const std::optional<Place> place = inode->new_place();
-    const auto stored = [&] {
-      if (!place || inode->new_place()) return;
-      inodes_.set_new(*place, nullptr);
-      touch(place->directory, inode->attributes().directory());
-    };
-    try {
-      inode->commit();
-    } catch (...) {
-      stored();
-      throw;
-    }
-    stored();
-  }
-
-  // Nobody can open an orphan, so its changes need not be durable.
-  void store_changes(const LockedInode& inode) {
-    if (inode->dirty() && !inode->held) commit(inode);
-  }
-
-  void store_new(const Place& place) {
-    if (const InodeTable::Pointer unstored = inodes_.new_at(place)) store_changes(LockedInode(unstored));
+  // Otherwise another mount could see the new name with a part of the contents.
+  void store_before_rename(const Place& place) {
+    if (volume_.unstored_bytes == 0) return;
+    if (const InodeTable::Pointer inode = inodes_.find(resolve(place))) LockedInode(inode)->store_changes();
   }
 
   bool store_open_files(Clock::duration age) {
@@ -370,7 +356,8 @@ class Volume final : public FileSystem {
     for (const InodeTable::Pointer& each : inodes_.open()) {
       try {
         const LockedInode inode(each);
-        if (Clock::now() - inode->dirty_since >= age || age == Clock::duration::zero()) store_changes(inode);
+        if (Clock::now() - inode->dirty_since >= age || age == Clock::duration::zero())
+          inode->store_changes();
       } catch (...) {
         report_failure([&] { return "cannot store " + describe(each->id); });
         LockedInode(each)->dirty_since = Clock::now() + volume_.store.timeout;
@@ -380,50 +367,48 @@ class Volume final : public FileSystem {
     return stored;
   }
 
-  static const LockedInode& mark_dirty(const LockedInode& inode) {
-    if (!inode->dirty()) inode->dirty_since = Clock::now();
-    return inode;
-  }
-
-  void truncate_now(const LockedInode& inode, uint64_t size) {
-    inode->refresh(true);
+  static void truncate(const LockedInode& inode, uint64_t size, const Inode::Edit& edit) {
+    if (!inode->has_chunks()) inode->refresh(true);
     if (inode->gone()) throw Errno(ESTALE);
-    add_open(inode);
-    try {
-      inode->truncate(size);
-      commit(inode);
-    } catch (...) {
-      remove_open(inode);
-      throw;
-    }
-    remove_open(inode);
+    inode->resize(size, true, edit);
   }
 
-  // The kernel leaves this to the file system when an open truncates.
-  static void drop_privileges(const LockedInode& inode) {
+  // The kernel leaves this to the file system when an open truncates, and when a write bypasses its cache.
+  static Inode::Edit privileges_dropped(const Caller& caller, const LockedInode& inode) {
     const uint64_t mode = inode->attributes().mode,
                    bits = mode & (mode & S_IXGRP ? S_ISUID | S_ISGID : S_ISUID);
-    if (bits != 0) inode->edit([bits](Attributes& attributes) { attributes.mode &= ~bits; });
+    if (bits == 0 || caller.uid == 0) return nullptr;
+    return [bits](Attributes& attributes) { attributes.mode &= ~bits; };
+  }
+
+  void keep_pins(const LockedInode& inode) {
+    if (inode->attributes().large != 0) volume_.holds.add_reader(inode->id);
+  }
+
+  void end_holds(InodeId id) {
+    if (volume_.holds.release(id) && !read_only_) purge_orphan(volume_.store, volume_.layout, id);
   }
 
   void add_open(const LockedInode& inode) {
+    if (!inode->has_chunks()) throw Errno(ESTALE);
     inode->open();
     inodes_.set_open(inode.pointer, true);
   }
 
   void remove_open(const LockedInode& inode) {
-    if (inode->opens() == 1 && inode->new_place()) inodes_.set_new(*inode->new_place(), nullptr);
     inode->close();
     if (inode->opens() != 0) return;
     inodes_.set_open(inode.pointer, false);
-    if (std::exchange(inode->held, false)) purge_orphan(volume_.store, volume_.layout, inode->id);
+    inode->held = false;
+    end_holds(inode->id);
   }
 
   VolumeContext volume_;
   InodeTable inodes_{volume_};
   Tree tree_{volume_, inodes_};
+  Locking locking_{volume_, inodes_, kernel};
   const bool read_only_;
-  Clock::time_point next_sweep_{};
+  Clock::time_point next_sweep_{}, next_lock_sweep_ = Clock::now() + kAbandonedAfter;
   std::mutex numbers_mutex_;
   InodeId next_number_ = 0, numbers_end_ = 0;
   std::mutex reopening_mutex_;

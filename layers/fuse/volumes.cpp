@@ -56,6 +56,22 @@ std::set<std::pair<std::string, std::string>> volume_pins(Store& store, const La
   return pins;
 }
 
+// Deletes an orphan's inode, after which its mount cannot hold it again.
+bool claim_orphan(Store& store, const Layout& layout, const aspen::Entry& orphan,
+                  std::chrono::nanoseconds grace) {
+  const InodeId id = Layout::last_number(orphan.key);
+  if (store.get(layout.hold(id))) return false;
+  if (!store.get(layout.inode(id))) return true;
+  aspen::Batch batch;
+  batch.check(orphan.key, aspen::If::revision(orphan.mod_revision));
+  if (grace != 0s && orphan.value.empty()) {
+    store.apply(batch.put(orphan.key, encode_number(now_ns())));
+    return false;
+  }
+  if (grace != 0s && static_cast<int64_t>(decode_number(orphan)) > now_ns() - grace.count()) return false;
+  return store.apply(batch.erase(layout.inode(id))).succeeded;
+}
+
 }  // namespace
 
 std::string volume_home(const std::string& prefix, const std::string& name) {
@@ -77,8 +93,7 @@ std::optional<Layout> find_volume(Store& store, const std::string& home) {
 }
 
 Layout create_volume(Store& store, const std::string& home) {
-  std::random_device random;
-  const Layout layout(home, Layout::digits(uint64_t{random()} << 32 | random()));
+  const Layout layout(home, Layout::digits(random_id()));
   Attributes root{.mode = S_IFDIR | 0755, .uid = geteuid(), .gid = getegid(), .links = 2, .parent = kRoot};
   root.atime_ns = root.mtime_ns = root.ctime_ns = now_ns();
   aspen::Batch batch;
@@ -111,26 +126,46 @@ aspen::Strings list_volumes(Store& store, const std::string& prefix) {
 bool delete_volume(Store& store, const std::string& home) {
   const Layout none(home, "");
   const bool existed = store.wait(store.node.kv_delete(none.volume(), store.options())).existed;
+  purge_range(store, none, none.locks_home(), prefix_end(none.locks_home()));
   // Ids are hex digits, so this range leaves out the row of a volume that is created meanwhile.
   return purge_range(store, none, home, none.volume()) || existed;
 }
 
-void purge_orphan(Store& store, const Layout& layout, InodeId id) {
+bool purge_orphan(Store& store, const Layout& layout, InodeId id) {
+  aspen::Batch batch;
+  batch.erase(layout.hold(id));
+  if (store.any(layout.readers(id))) {
+    store.apply(batch.erase(layout.inode(id)));
+    return false;
+  }
   purge_range(store, layout, layout.inode(id), prefix_end(layout.inode(id)));
-  store.apply(aspen::Batch().erase(layout.orphan(id)).erase(layout.hold(id)));
+  store.apply(batch.erase(layout.orphan(id)).erase_range(layout.xattrs(id), prefix_end(layout.xattrs(id))));
+  return true;
 }
 
-uint64_t sweep_orphans(Store& store, const Layout& layout) {
-  std::vector<InodeId> orphans;
-  store.scan({.prefix = layout.orphans()},
-             [&](const aspen::Entry& row) { orphans.push_back(Layout::last_number(row.key)); });
-  std::erase_if(orphans, [&](InodeId id) { return store.get(layout.hold(id)).has_value(); });
-  for (const InodeId id : orphans) purge_orphan(store, layout, id);
-  return orphans.size();
+uint64_t sweep_orphans(Store& store, const Layout& layout, std::chrono::nanoseconds grace) {
+  std::vector<aspen::Entry> orphans;
+  store.scan({.prefix = layout.orphans()}, [&](const aspen::Entry& row) { orphans.push_back(row); });
+  return std::ranges::count_if(orphans, [&](const aspen::Entry& row) {
+    return claim_orphan(store, layout, row, grace) &&
+           purge_orphan(store, layout, Layout::last_number(row.key));
+  });
+}
+
+bool erase_dead_locks(Store& store, const Layout& layout, const std::string& key) {
+  const std::string mount = layout.mount(Layout::last_number(key));
+  return !store.get(mount) &&
+         store.apply(aspen::Batch().check(mount, aspen::If::absent()).erase(key)).succeeded;
+}
+
+void sweep_locks(Store& store, const Layout& layout) {
+  store.scan({.prefix = layout.locks(), .keys_only = true},
+             [&](const aspen::Entry& row) { erase_dead_locks(store, layout, row.key); });
 }
 
 Swept sweep_volume(Store& store, const Layout& layout) {
-  Swept swept{.files = sweep_orphans(store, layout)};
+  Swept swept{.files = sweep_orphans(store, layout, 0s)};
+  sweep_locks(store, layout);
   // What an interrupted deletion has left of an earlier volume of this name.
   purge_range(store, layout, layout.home(), layout.root());
   purge_range(store, layout, prefix_end(layout.root()), layout.volume());
@@ -140,15 +175,18 @@ Swept sweep_volume(Store& store, const Layout& layout) {
   std::set<std::pair<std::string, std::string>> leaked = volume_pins(store, layout);
   const std::string data_pin = store.node.name_in_store(layout.data_pin());
   std::set<InodeId> without_inode;
+  // A release without extended attributes leaves them behind when it removes a file.
+  store.scan({.prefix = layout.xattrs(), .keys_only = true}, [&](const aspen::Entry& row) {
+    without_inode.insert(Layout::last_number(row.key.substr(0, layout.xattrs(kRoot).size() - 1)));
+  });
   std::string inode_key = "none";
   store.scan({.prefix = layout.inodes()}, [&](const aspen::Entry& row) {
     const std::string owner = row.key.substr(0, layout.inode(kRoot).size());
-    if (row.key == owner) inode_key = owner;
+    if (row.key == owner) inode_key = owner, without_inode.erase(Layout::last_number(owner));
     if (owner != inode_key) without_inode.insert(Layout::last_number(owner));
     if (layout.is_chunk(row.key)) leaked.erase({Chunk::decode(row).digest, data_pin});
   });
-  for (const InodeId id : without_inode) purge_orphan(store, layout, id);
-  swept.files += without_inode.size();
+  for (const InodeId id : without_inode) swept.files += purge_orphan(store, layout, id) ? 1 : 0;
   for (const auto& [digest, pin] : leaked) {
     if (!store.apply(aspen::Batch().check(layout.volume(), aspen::If::value(layout.id())).unpin(digest, pin))
              .succeeded)

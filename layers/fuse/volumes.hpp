@@ -15,10 +15,14 @@ aspen::Strings list_volumes(Store& store, const std::string& prefix);
 // False if there was nothing to delete.
 bool delete_volume(Store& store, const std::string& home);
 
-// Deletes the rows and pins of an inode without links.
-void purge_orphan(Store& store, const Layout& layout, InodeId id);
-// Purges the orphans that no mount holds, and returns their number.
-uint64_t sweep_orphans(Store& store, const Layout& layout);
+// Deletes the rows and pins of an inode without links. False if its chunks stay for a mount that reads them.
+bool purge_orphan(Store& store, const Layout& layout, InodeId id);
+// Purges the orphans that no mount holds, and returns their number. One whose mount may only be paused is
+// kept for `grace`.
+uint64_t sweep_orphans(Store& store, const Layout& layout, std::chrono::nanoseconds grace);
+// Deletes a row of locks, unless its mount's lease is alive.
+bool erase_dead_locks(Store& store, const Layout& layout, const std::string& key);
+void sweep_locks(Store& store, const Layout& layout);
 
 struct Swept {
   uint64_t files{};

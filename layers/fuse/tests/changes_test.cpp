@@ -28,6 +28,8 @@ TEST(Changes, MatchAStringUnderRandomEdits) {
         changes.truncate(at), model.resize(at);
       } else if (kind == 1) {
         changes.append(stored.size(), data), model += data;
+      } else if (kind == 2) {
+        changes.extend(at), model.resize(std::max(model.size(), at));
       } else {
         changes.write(at, data);
         model.resize(std::max(model.size(), at + data.size()));
@@ -38,15 +40,15 @@ TEST(Changes, MatchAStringUnderRandomEdits) {
   }
 }
 
-TEST(Changes, OnlyAppendsThatWereNeverSentFollowTheEnd) {
+TEST(Changes, AppendsFollowTheEnd) {
   Changes changes;
   changes.append(1, "x");
   changes.append(1, "y");
   changes.rebase(3);
   EXPECT_EQ(applied(changes, "abc"), "abcxy");
-  changes.fix_offsets();
+  changes.drop_appended(1);
   changes.rebase(5);
-  EXPECT_EQ(applied(changes, "abcxy"), "abcxy");
+  EXPECT_EQ(applied(changes, "abcxd"), "abcxdy");
 }
 
 TEST(KeyName, EveryPartHasOneValidName) {

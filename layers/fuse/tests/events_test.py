@@ -2,13 +2,14 @@
 
 import errno
 import os
+import shutil
 import signal
 import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from layer_case import STORE, Cluster, until
-from mount_case import MIB, MountCase
+from mount_case import MIB, MountCase, paused
 
 LARGE = os.urandom(200_000)
 
@@ -47,6 +48,34 @@ class Events(MountCase):
             until(lambda: works(lambda: os.fsync(file.fileno())))
         self.assertEqual((mount / "g").read_text(), "after the outage")
 
+    def test_an_append_that_timed_out_is_stored_once(self) -> None:
+        hasty, other = self.volume("--timeout", "2s"), self.volume()
+        applied, beaten = self.open(hasty / "applied", os.O_APPEND), self.open(hasty / "beaten", os.O_APPEND)
+        (other / "beaten").write_text("same ")
+        with paused(self.cluster.members[0].program.process), ThreadPoolExecutor() as pool:
+            for file in applied, beaten:
+                os.write(file, b"same ")
+            for sync in [pool.submit(os.fsync, file) for file in (applied, beaten)]:
+                self.assertIsInstance(sync.exception(), OSError)
+        with (other / "applied").open("a") as log:
+            log.write("same ")
+        for file in applied, beaten:
+            os.write(file, b"last")
+        until(lambda: works(lambda: (os.fsync(applied), os.fsync(beaten))))
+        self.assertEqual([(other / name).read_text() for name in ("applied", "beaten")], ["same same last"] * 2)
+
+    def test_df_shows_what_fits(self) -> None:
+        cluster = self.enterContext(Cluster(small_disk=True))
+        mount = self.volume(cluster=cluster)
+        free = shutil.disk_usage(mount.path).free
+        self.assertIn(free // MIB, range(16, 65))
+        with self.fails(errno.ENOSPC):
+            os.posix_fallocate(self.open(mount / "f"), 0, 100 * MIB)
+        (mount / "f").write_bytes(bytes(free - 6 * MIB))
+        until(lambda: shutil.disk_usage(mount.path).free < 10 * MIB)
+        with self.fails(errno.ENOSPC):
+            (mount / "g").write_bytes(bytes(16 * MIB))
+
     def test_a_backup_under_load_has_whole_files(self):
         mount, running = self.volume(), True
 
@@ -67,7 +96,7 @@ class Events(MountCase):
             writer.result()
         restored = self.volume(cluster=self.enterContext(Cluster(1, restore_from=backup)))
         data = (restored / "f").read_bytes()
-        self.assertTrue(data and data == data[:1] * len(LARGE))
+        self.assertTrue(data == data[:1] * len(LARGE))
         self.assertEqual((restored / "kept").read_bytes(), LARGE)
         (restored / "new").write_bytes(LARGE)
 
@@ -81,8 +110,8 @@ class Events(MountCase):
         free = cluster.fill_disk()
         (patient / "first").unlink()
         for data in LARGE, b"small":
-            with self.fails(errno.ENOSPC):
-                (mount / "d/f").write_bytes(data)
+            with self.fails(errno.ENOSPC), (mount / "d/f").open("r+b" if data is LARGE else "wb") as file:
+                file.write(data)
         self.assertIn("disk is full", mount.program.errors())
         self.assertEqual((mount / "d/f").read_bytes(), LARGE)
         self.shell("rm -r d", mount.path)

@@ -60,6 +60,17 @@ class KeyView(MountCase):
             appender.write(b"c")
         self.assertEqual((mount / "k").read_bytes(), b"b" * 12 + b"c")
 
+    def test_a_writer_on_the_same_mount_does_not_disturb_a_reader(self) -> None:
+        mount = self.view()
+        for mode in "rb", "r+b":
+            self.put("k", b"a" * 10)
+            with (mount / "k").open(mode, 0) as reader:
+                seen = reader.read(3)
+                with (mount / "k").open("wb", 0) as writer:
+                    writer.write(b"b" * 12)
+                    seen += reader.read(3)
+                self.assertEqual(seen + reader.read(), b"a" * 10)
+
     def test_a_value_that_is_too_large_leaves_the_old_one(self):
         self.put("k", b"old")
         mount = self.view()

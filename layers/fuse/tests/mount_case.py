@@ -8,11 +8,22 @@ import subprocess
 import tempfile
 import threading
 import unittest
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from layer_case import SECONDS_MAX, STORE, Cluster
 
 MIB = 1 << 20
+
+
+@contextlib.contextmanager
+def paused(process: subprocess.Popen[bytes]) -> Iterator[None]:
+    process.send_signal(signal.SIGSTOP)
+    os.waitpid(process.pid, os.WUNTRACED)  # until then, its other threads still run
+    try:
+        yield
+    finally:
+        process.send_signal(signal.SIGCONT)
 
 
 class Mount:
@@ -79,6 +90,41 @@ class MountCase(unittest.TestCase):
 
     def keys(self, prefix):
         return [item["key"] for item in self.cluster.json("kv", "list", "--prefix", prefix, "--keys-only")["entries"]]
+
+    def open(self, path: Path, flags: int = 0) -> int:
+        """A descriptor that is closed after the test, even if its mount has ended."""
+        descriptor = os.open(path, os.O_RDWR | os.O_CREAT | flags)
+        self.addCleanup(os.closerange, descriptor, descriptor + 1)
+        return descriptor
+
+    def leases(self, kind: str) -> set[str]:
+        """Those of one kind of this volume's rows."""
+        rows = self.cluster.json("kv", "list", "--prefix", f"fuse/{self.name}/", "--keys-only")["entries"]
+        return {str(row["lease"]) for row in rows if f"/{kind}/" in row["key"]}
+
+    def lock_leases(self) -> set[str]:
+        return self.leases("m")
+
+    def expire(self, leases: set[str]) -> None:
+        for lease in leases:
+            self.cluster.run("lease", "revoke", lease)
+
+    @contextlib.contextmanager
+    def expiring_in_pause(
+        self, mount: Mount, leases: set[str], before: Callable[[], object], then: str = "true"
+    ) -> Iterator[None]:
+        """Stops a mount for the block, ends its leases and runs the shell command `then`."""
+        # The shell starts first, because a new process closes the files that it inherits, which needs the mount.
+        script = f'echo; read -r; for lease; do aspen lease revoke "$lease"; done; {then}'
+        command, pipe = ["bash", "-ec", script, "bash", *leases], subprocess.PIPE
+        with subprocess.Popen(command, stdin=pipe, stdout=pipe, env=self.cluster.environment()) as shell:
+            assert shell.stdout
+            shell.stdout.readline()
+            before()
+            with paused(mount.program.process):
+                shell.communicate(b"\n")
+                self.assertEqual(shell.returncode, 0)
+                yield
 
     def pins(self, cluster=None):
         """Those of this test's volume."""

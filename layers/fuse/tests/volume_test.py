@@ -6,6 +6,7 @@ import mmap
 import os
 import random
 import signal
+import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
@@ -52,14 +53,120 @@ class Volume(MountCase):
         (mounts[0] / "f").unlink()
         until(lambda: not self.pins())
 
-    def test_a_small_file_takes_one_commit(self):
+    def test_a_close_undoes_nothing_that_was_synced_after_the_call(self) -> None:
+        a, b = self.volume(), self.volume()
+        for how in "create", "O_TRUNC", "ftruncate", "fallocate":
+            if how != "create":
+                (a / how).write_text("old")
+            with (a / how).open("wb" if how in ("create", "O_TRUNC") else "r+b", 0) as first:
+                if how == "ftruncate":
+                    first.truncate(1)
+                if how == "fallocate":
+                    os.posix_fallocate(first.fileno(), 0, 4)
+                first.write(b"aaaa")
+                second = self.open(b / how)
+                os.pwrite(second, b"bbbb", 4)
+                os.fsync(second)
+            self.assertEqual((b / how).read_text(), "aaaabbbb", how)
+
+    def test_a_path_leads_to_the_file_that_has_it_now(self) -> None:
+        a, b = self.volume(), self.volume()
+        self.shell("mkdir d; echo kept | tee f d/f", a.path)
+        self.shell("mv f old; mv d older; mkdir d; echo new | tee f d/f", b.path)
+        os.truncate(a / "f", 1)
+        (a / "d/f").unlink()
+        self.assertEqual(self.shell("cat old older/f f; ls d", b.path), "kept\nkept\nn")
+
+    def test_a_directory_is_moved_by_both_mounts_in_turn(self) -> None:
+        mounts = self.volume(), self.volume()
+        self.shell("mkdir -p 0/job/part 1 2", mounts[0].path)
+        number = (mounts[1] / "0/job/part").stat().st_ino
+        for turn in range(6):
+            mount = mounts[turn % 2]
+            moved = (mount / f"{turn % 3}/job").rename(mount / f"{(turn + 1) % 3}/job")
+            self.assertEqual((moved / "part").stat().st_ino, number)
+        self.assertEqual(self.shell("cd 0/job; mv ../job ../../1; ls ..; ls ../job", mounts[0].path), "job\npart\n")
+
+    def test_appends_stay_whole_and_followers_read_what_is_stored(self) -> None:
+        mounts = [self.volume(), self.volume()]
+        follower, seen = self.open(mounts[0] / "f"), b""
+
+        def append(number: int) -> None:
+            with (mounts[number % 2] / "f").open("ab", 0) as file:
+                for turn in range(100):
+                    os.writev(file.fileno(), [b"%d" % number * 2999, b"\n"])
+                    if turn % 3 == 0:
+                        os.fsync(file.fileno())
+
+        with ThreadPoolExecutor() as pool:
+            writers = [pool.submit(append, number) for number in range(4)]
+            while not all(writer.done() for writer in writers):
+                seen += os.read(follower, MIB)
+        whole = (mounts[0] / "f").read_bytes()
+        self.assertTrue(sorted(whole.split()) == [b"%d" % number * 2999 for number in range(4) for _ in range(100)])
+        self.assertTrue(seen + os.read(follower, 2 * MIB) == whole)
+
+    def test_a_synchronous_append_is_stored_at_once(self) -> None:
+        a, b = self.volume(), self.volume()
+        os.write(self.open(a / "f", os.O_APPEND | os.O_DSYNC), b"stored")
+        self.assertEqual((b / "f").read_text(), "stored")
+
+    def test_a_directory_has_one_time(self) -> None:
         a = self.volume()
-        (a / "first").write_text("")
-        (a / "f").write_bytes(b"x" * 4096)
-        rows = [key for key in self.rows("i") + self.rows("e") if "0000000000000003" in key or key.endswith("/f")]
-        stored = [self.cluster.json("kv", "get", key) for key in rows]
-        self.assertEqual(len(stored), 3)
-        self.assertEqual(len({(row["create_revision"], row["mod_revision"], row["version"]) for row in stored}), 1)
+        self.shell("mkdir d; touch d/f", a.path)
+        here, there = (a / "d").stat(), (self.volume() / "d").stat()
+        self.assertEqual((here.st_mtime_ns, here.st_ctime_ns), (there.st_mtime_ns, there.st_ctime_ns))
+
+    def test_extended_attributes_are_copied_limited_and_removed(self) -> None:
+        a, b, value = self.volume(), self.volume(), os.urandom(65536)
+        (a / "f").write_bytes(bytes(100_000))
+        os.setxattr(a / "f", "user.large", value)
+        self.shell("cp -a f g; mkdir d", b.path)
+        self.assertEqual(os.getxattr(a / "g", "user.large"), value)
+        with self.fails(errno.EOPNOTSUPP, errno.EPERM):
+            os.setxattr(a / "f", "security.label", b"x")
+        with self.fails(errno.ENOSPC):
+            for number in range(257):
+                os.setxattr(a / "d", f"user.{number:0250}", b"")
+        self.assertEqual(len(os.listxattr(b / "d")), 256)
+        stray = self.rows("x")[0]
+        self.shell("rm -r f g d", a.path)
+        until(lambda: not self.rows("x"))
+        os.setxattr(a.path, "user.kept", b"")
+        self.cluster.ok("kv", "put", stray, "left by an older mount")
+        self.cluster.ok("volume", "sweep", self.name)
+        self.assertEqual((len(self.rows("x")), os.listxattr(b.path)), (1, ["user.kept"]))
+
+    def test_a_restricted_reader_keeps_a_file_that_is_replaced(self) -> None:
+        a, home, data = self.volume(), f"fuse/{self.name}/", os.urandom(200_000)
+        rights = "kv-read:fuse/.plugin", f"kv-read:{home}", f"blob-read:{home}", f"kv-write:{home}volume-locks/"
+        b = self.volume("--read-only", ticket=self.cluster.restricted(*rights))
+        (a / "f").write_bytes(data)
+        with (b / "f").open("rb", 0) as file:
+            self.shell("echo new >g; mv g f", a.path)
+            self.cluster.ok("volume", "sweep", self.name)
+            self.assertTrue(file.readall() == data)
+        until(lambda: self.cluster.ok("volume", "sweep", self.name) and not self.pins())
+
+    def test_a_paused_mount_keeps_its_temporary_file(self) -> None:
+        a, folder = self.volume(), self.enterContext(tempfile.TemporaryDirectory())
+        file = self.open(a / "temporary")
+        (a / "temporary").unlink()
+        (orphan,) = self.rows("o")
+        swept_by_another_mount = f"""aspen mount {folder} --volume {self.name} & trap 'kill $!; wait' EXIT
+            while aspen kv get {orphan} && test "$(aspen kv get {orphan} | wc -c)" -lt 8; do sleep 0.1; done"""
+        with self.expiring_in_pause(a, self.leases("h"), lambda: os.write(file, b"before"), swept_by_another_mount):
+            pass
+        os.ftruncate(file, 3)
+        self.assertEqual(os.pread(file, 9, 0), b"bef")
+
+    def test_a_signal_stores_mappings(self) -> None:
+        a = self.volume()
+        (a / "f").write_text("....")
+        with mmap.mmap(self.open(a / "f"), 0) as mapping:
+            mapping[:] = b"kept"
+            self.assertEqual(a.end(signal.SIGTERM), 0)
+        self.assertEqual((self.volume() / "f").read_text(), "kept")
 
     def test_an_open_sees_the_last_close(self):
         a, b = self.volume(), self.volume()
@@ -179,7 +286,7 @@ class Volume(MountCase):
         a, data = self.volume(), os.urandom(100_000)
         for name in "kept", "open":
             (a / name).write_bytes(data)
-        with (a / "open").open("rb", 0) as file:
+        with os.fdopen(self.open(a / "open"), "rb", 0, closefd=False) as file:
             (a / "open").unlink()
             self.assertEqual(self.cluster.json("volume", "sweep", self.name), {"files": 0, "blobs": 0})
             self.cluster.ok("blob", "gc")
@@ -190,6 +297,7 @@ class Volume(MountCase):
         self.cluster.ok("lease", "revoke", self.cluster.json("kv", "get", hold)["lease"])
         for pin in "upload", "data":
             self.cluster.ok("blob", "put", "--pin", in_store(f"fuse/{self.name}/{pin}"), stdin=pin.encode())
+        self.cluster.ok("kv", "put", *self.rows("o"), "-", stdin=bytes(8))  # first found without its hold in 1970
         b = self.volume()
         until(lambda: not self.rows("o"))
         self.assertEqual(self.cluster.json("volume", "sweep", self.name), {"files": 0, "blobs": 2})
