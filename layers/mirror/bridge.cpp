@@ -4,6 +4,7 @@
 #include <list>
 #include <set>
 
+#include "layers/mirror/feed.hpp"
 #include "layers/mirror/pull.hpp"
 
 namespace mirror {
@@ -158,12 +159,10 @@ class Proxy {
   std::list<Running> calls_;
 };
 
-// Returns how many messages were lost.
-uint64_t publish_again(const Pull& pull, const Border& border, std::vector<aspen::ChannelMessage> messages) {
+void publish_again(const Pull& pull, const Border& border, std::vector<aspen::ChannelMessage> messages) {
   uint64_t lost = 0;
   for (aspen::ChannelMessage& message : messages) {
     lost += message.missed;
-    pull.term.progress.received(message.data.size());
     if (!border.cross(message.headers, pull.source_id(), pull.own_id)) continue;
     try {
       pull.catalog.wait(
@@ -173,7 +172,7 @@ uint64_t publish_again(const Pull& pull, const Border& border, std::vector<aspen
       ++lost;
     }
   }
-  return lost;
+  pull.term.progress.update([&](Status& status) { status.dropped += lost; });
 }
 
 void take_beats(Pull& pull) {
@@ -181,22 +180,74 @@ void take_beats(Pull& pull) {
   while (pull.peek() != nullptr) pull.receive().expect("beat");
 }
 
+class Listener {
+ public:
+  // A slow link must not hold up the source's publishers.
+  Listener(const Catalog& source, const string& pattern)
+      : subscription_(source.wait(source.node.channel_subscribe(
+            pattern, {.overflow = aspen::Overflow::kDropOldest, .skip_retained = true}))) {}
+
+  std::vector<aspen::ChannelMessage> take() {
+    if (!next_) next_ = subscription_.next({.timeout = aspen::kForever, .count_max = 256});
+    if (!next_->wait_for(kFeedPatience)) return {};
+    std::vector<aspen::ChannelMessage> messages = next_->get();
+    next_.reset();
+    if (messages.empty()) throw Error(Code::kUnavailable, "the subscription has ended");
+    return messages;
+  }
+
+ private:
+  const aspen::Subscription subscription_;
+  std::optional<aspen::Op<std::vector<aspen::ChannelMessage>>> next_;
+};
+
+bool matches_pattern(string_view channel, string_view pattern) {
+  for (; !pattern.empty(); pattern.remove_prefix(1)) {
+    if (pattern[0] != '*' && pattern[0] != '>' && !channel.starts_with(pattern[0])) return false;
+    const size_t matched = pattern[0] == '>' ? channel.size() : pattern[0] == '*' ? channel.find('/') : 1;
+    channel.remove_prefix(std::min(matched, channel.size()));
+  }
+  return channel.empty();
+}
+
+// A ticket can allow a subscription only by prefix. With any other pattern, the source's runner subscribes.
+void pull_channel_from_feed(Pull& pull, const Border& border) {
+  pull.open({{"messages", true}});
+  const layers::StoredName pattern = layers::StoredName::of(pull.definition.source);
+  for (;;) {
+    const Message batch = pull.receive_data();
+    for (Decoder in(batch.expect("messages").body); !in.done();) {
+      aspen::ChannelMessage message = take_published(in);
+      const layers::StoredName channel = layers::StoredName::of(message.channel);
+      if (channel.store != pattern.store || !matches_pattern(channel.name, pattern.name)) continue;
+      publish_again(pull, border, {std::move(message)});
+    }
+  }
+}
+
 }  // namespace
 
+void feed_channel(Feed& feed) {
+  Listener listener(feed.catalog, feed.subject.name);
+  feed.start(Json::object(), [] { return 0; });
+  for (;; feed.reached(feed.mark(), 0)) {
+    feed.check();
+    Message batch{{{"type", "messages"}}};
+    for (const aspen::ChannelMessage& message : listener.take()) put_published(batch.body, message);
+    if (!batch.body.empty()) feed.send(batch);
+  }
+}
+
 void pull_channel(Pull& pull) {
-  pull.open(Json::object());
   const Border border(pull.catalog);
-  // A slow link must not hold up the source's publishers.
-  const aspen::Subscription subscription = pull.catalog.wait(pull.remote.channel_subscribe(
-      pull.definition.source, {.overflow = aspen::Overflow::kDropOldest, .skip_retained = true}));
-  const aspen::ReceiveOptions options{.timeout = aspen::kForever, .count_max = 256};
-  for (auto next = subscription.next(options);; take_beats(pull)) {
-    if (!next.wait_for(250ms)) continue;
-    std::vector<aspen::ChannelMessage> messages = next.get();
-    if (messages.empty()) throw Error(Code::kUnavailable, "the subscription has ended");
-    const uint64_t lost = publish_again(pull, border, std::move(messages));
-    pull.term.progress.update([&](Status& status) { status.dropped += lost; });
-    next = subscription.next(options);
+  const Catalog source{pull.remote, "", "", pull.catalog.stop};
+  if (!source.allows(source.to_read({"channel", pull.definition.source}).front()))
+    return pull_channel_from_feed(pull, border);
+  pull.open(Json::object());
+  for (Listener listener(source, pull.definition.source);; take_beats(pull)) {
+    std::vector<aspen::ChannelMessage> messages = listener.take();
+    for (const aspen::ChannelMessage& message : messages) pull.term.progress.received(message.data.size());
+    publish_again(pull, border, std::move(messages));
   }
 }
 

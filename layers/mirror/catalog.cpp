@@ -35,6 +35,26 @@ Status Catalog::status(const string& name) const {
   return row ? layers::parse_json(row->value).get<Status>() : Status{};
 }
 
+Json Catalog::state(const string& name, const string& row) const {
+  const std::optional<aspen::Entry> found = get(state_key(name, row));
+  return found ? layers::parse_json(found->value) : Json::object();
+}
+
+Json Catalog::position_of_copy(const string& name) const {
+  const Json position = state(name, "position");
+  return position.empty() || position.contains("staging") ? state(name, "former") : position;
+}
+
+uint64_t Catalog::cluster_version() const {
+  const Json status = Json::parse(wait(node.status())), members = status.value("members", Json::array());
+  // A sole member raises the cluster's version only when the engine needs it.
+  const uint64_t version =
+      std::max(layers::field<uint64_t>(status, "cluster_version", 0),
+               members.size() == 1 ? layers::field<uint64_t>(members[0], "version", 0) : 0);
+  if (version == 0) throw Error(Code::kUnavailable, "no member has reported the cluster's version");
+  return version;
+}
+
 string Catalog::standing(const string& id) const {
   const std::optional<aspen::Entry> row = get(cluster_key(id));
   return row ? row->value : "";
@@ -60,10 +80,13 @@ Permissions Catalog::to_read(const Subject& subject, const string& store) const 
   Permissions all;
   if (subject.has_keys()) all.push_back({"kv-read", subject.name, store});
   if (subject.has_pins()) all.push_back({"blob-read", subject.name, subject.in_store() ? store : ""});
-  if (subject.kind == "log") all.push_back({"log-read", named.name, named.store});
+  if (subject.kind == "log") all.push_back({"log-read", named.name, named.store, named.name});
   if (subject.kind == "docs") all.push_back({"kv-read", docs_prefix + subject.name, store});
-  if (subject.kind == "channel") all.push_back({"subscribe", literal_start(named.name), named.store});
-  if (subject.kind == "service") all.push_back({"call", named.name, named.store});
+  if (subject.kind == "channel") {
+    const string start = literal_start(named.name);
+    all.push_back({"subscribe", start, named.store, named.name == start + ">" ? "" : named.name});
+  }
+  if (subject.kind == "service") all.push_back({"call", named.name, named.store, named.name});
   return all;
 }
 
@@ -79,13 +102,14 @@ Permissions Catalog::to_write(const Subject& subject) const {
   return all;
 }
 
+bool Catalog::allows(const Permission& needed) const {
+  const auto covers = [&](const aspen::AllowedPrefix& own) { return needed.prefix.starts_with(own.prefix); };
+  return std::ranges::any_of(wait(node.ticket_prefixes(needed.in_store())), covers);
+}
+
 void Catalog::require(const Permissions& permissions) const {
   for (const Permission& needed : permissions) {
-    const auto covers = [&](const aspen::AllowedPrefix& own) {
-      return needed.prefix.starts_with(own.prefix);
-    };
-    if (std::ranges::none_of(wait(node.ticket_prefixes(needed.in_store())), covers))
-      throw Error(Code::kPermissionDenied, "the ticket lacks " + ticked(needed.entry()));
+    if (!allows(needed)) throw Error(Code::kPermissionDenied, "the ticket lacks " + ticked(needed.entry()));
   }
 }
 

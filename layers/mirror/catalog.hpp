@@ -6,7 +6,8 @@
 //   status/NAME               a Status, which the mirror's runner rewrites every second
 //   secret/key                the seed of the cluster's key
 //   secret/mirrors/NAME/      `ticket` of the source, and the `peers` that were last known there
-//   state/NAME/               `origin` and `position`; by kind also pins/, seals/ or docs/
+//   state/NAME/               `origin` and `position`; the `former` position after a resync; `replace` until
+//                             local data is replaced; and the rows of the mirror's kind
 //
 // Invariant: a runner's writes are fenced by the lock PREFIX NAME, and compare the Definition's revision.
 // Thread safety: full.
@@ -42,13 +43,14 @@ struct Definition {
   string origin_name;
   Strings dht_bootstrap;
   int64_t added_ms = 0;
-  bool protects = false;  // whether it has asked the store to refuse others' writes of its keys
-  uint64_t revision = 0;  // of its row
+  bool protects = false;   // whether it has asked the store to refuse others' writes of its keys
+  bool promoting = false;  // no runner may write it any more
+  uint64_t revision = 0;   // of its row
 
   Subject subject(const string& of) const { return {kind == "repo" || kind == "ci" ? "bundle" : kind, of}; }
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Definition, name, kind, source, into, origin, origin_name,
-                                                dht_bootstrap, added_ms, protects)
+                                                dht_bootstrap, added_ms, protects, promoting)
 
 // Times are Unix milliseconds by the runner's clock; 0 is never.
 struct Status {
@@ -59,6 +61,7 @@ struct Status {
   int64_t written_ms = 0;
   int64_t contact_ms = 0;
   int64_t synced_ms = 0;  // the mirror has all that its origin had then
+  int64_t ticket_expires_ms = 0;
   uint64_t position = 0;
   uint64_t behind = 0;  // records, blobs or documents that are known to be missing
   uint64_t shift = 0;   // of a log: the origin's offset of the local offset 0
@@ -70,12 +73,16 @@ struct Status {
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Status, state, cause, runner, path, written_ms, contact_ms,
                                                 synced_ms, position, behind, shift, received_bytes,
-                                                comparisons, repairs, dropped)
+                                                comparisons, repairs, dropped, ticket_expires_ms)
 
 // A permission on a prefix, in a store or with an empty `store` on the node's names.
 struct Permission {
   string name, prefix, store;
+  // The one log, service or channel pattern that is meant, if `prefix` also covers others.
+  string only{};
 
+  // The least that a ticket needs. Names have no spaces, so no other name starts with this prefix.
+  Permission exact() const { return {name, only.empty() ? prefix : only + " ", store}; }
   // For ticket_prefixes and Call::allows.
   string in_store() const { return layers::StoredName{name, store}.marked(); }
   // As in a ticket.
@@ -116,6 +123,11 @@ struct Catalog {
   // Throws kNotFound.
   Definition definition(const string& name) const;
   Status status(const string& name) const;
+  // A JSON row under state/NAME/, or an empty object.
+  Json state(const string& name, const string& row) const;
+  // The position that describes the local data, also while a resync has not replaced that.
+  Json position_of_copy(const string& name) const;
+  uint64_t cluster_version() const;
   // `trusted`, `blocked` or empty.
   string standing(const string& id) const;
   string network() const;
@@ -126,6 +138,7 @@ struct Catalog {
   Permissions to_read(const Subject& subject) const { return to_read(subject, node.store_name()); }
   Permissions to_read(const Subject& subject, const string& store) const;
   Permissions to_write(const Subject& subject) const;
+  bool allows(const Permission& needed) const;
   // Throws kPermissionDenied unless this node's ticket has them.
   void require(const Permissions& permissions) const;
   // Throws kInvalidArgument for an unknown kind, a bad name, or keys that include the layer's own.
@@ -134,5 +147,9 @@ struct Catalog {
 
 // The store whose runners a ticket of `aspen mirror ticket` calls. For any other ticket, the default store.
 string store_of_ticket(const Json& facts);
+// 0 is never.
+inline int64_t expiry_of_ticket_ms(const Json& facts) {
+  return layers::field<int64_t>(facts, "not_after_unix_ns", 0) / 1'000'000;
+}
 
 }  // namespace mirror

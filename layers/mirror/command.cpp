@@ -3,6 +3,7 @@
 #include <iostream>
 
 #include "layers/mirror/report.hpp"
+#include "layers/support/basics.hpp"
 #include "layers/support/cli.hpp"
 
 namespace mirror {
@@ -71,6 +72,9 @@ void print_mirrors(const Json& mirrors) {
   for (const Json& each : mirrors) {
     if (const string cause = text(each, "cause"); !cause.empty())
       std::cout << layers::display(text(each, "name") + ": " + cause) << '\n';
+    if (const int64_t left_ms = each.at("ticket_expires_ms").get<int64_t>() - layers::unix_ms(); left_ms > 0)
+      std::cout << layers::display(text(each, "name")) << ": its ticket expires in " << age_text(left_ms)
+                << '\n';
   }
 }
 
@@ -95,7 +99,7 @@ class MirrorCommand {
         .required();
     declare_kinds(add);
     add.option("--into", "NAME", into_, "the local prefix or name (default: the source's)")
-        .flag("--replace", replace_, "replace the keys or the log that are there")
+        .flag("--replace", replace_, "replace the local data, once the source's has arrived")
         .option("--origin-name", "NAME", origin_name_,
                 "the origin's prefix or name, if the source has another");
     declare_source(add);
@@ -108,9 +112,12 @@ class MirrorCommand {
               "follow an origin that was restored or recreated; replaces the local data");
     declare_source(resume);
 
-    cli_.command("remove", "end a mirror, and keep its data",
-                 [this] { return say("remove", {{"name", name_}}, name_ + " is removed"); })
+    cli_.command("remove", "end a mirror, and keep its data", [this] { return end_mirror("remove"); })
         .argument("NAME", name_, "of the mirror");
+    cli_.command("promote", "make a mirror's copy the origin, with its offsets, cursors and expiries",
+                 [this] { return end_mirror("promote"); })
+        .argument("NAME", name_, "of the mirror")
+        .flag("--force", force_, "do not wait for the source, and accept an incomplete copy");
     cli_.command("run", "serve other clusters, and pull this one's mirrors", [this] { return run_mirrors(); })
         .flag("--no-serve", no_serve_, "only pull")
         .flag("--no-pull", no_pull_, "only serve");
@@ -216,6 +223,21 @@ class MirrorCommand {
     return say("resume", request, name_ + " is resumed");
   }
 
+  int end_mirror(const string& method) const {
+    const Json reply = call(method, {{"name", name_}, {"force", force_}}, 10min);
+    if (cli_.json()) {
+      layers::print_json(reply);
+      return 0;
+    }
+    std::cout << layers::display(name_) << " is " << method << "d\n";
+    if (!reply.value("caught_up", true))
+      std::cout << "it may lack what its origin wrote in the last " << age_text(reply.at("lag_ms")) << '\n';
+    if (reply.contains("end")) std::cout << "the next record gets the offset " << reply.at("end") << '\n';
+    for (const string& warning : reply.at("warnings").get<Strings>())
+      std::cerr << "warning: " << layers::display(warning) << '\n';
+    return 0;
+  }
+
   int make_ticket() const {
     return print_field(
         "ticket",
@@ -301,7 +323,7 @@ class MirrorCommand {
   std::map<string, Strings> kinds_;
   Strings dht_;
   Duration valid_{}, lag_max_ = kLagMax;
-  bool replace_ = false, resync_ = false, renew_ = false, no_serve_ = false, no_pull_ = false;
+  bool replace_ = false, force_ = false, resync_ = false, renew_ = false, no_serve_ = false, no_pull_ = false;
 };
 
 }  // namespace

@@ -51,6 +51,14 @@ class ChildStop {
   std::stop_callback<std::function<void()>> link_;
 };
 
+// Waits for the operation. False if it fails with kNotFound.
+template <class T>
+bool if_found(const aspen::Op<T>& op) {
+  const aspen::Result<T> result = op.result();
+  if (!result && result.error().code != Code::kNotFound) throw result.error();
+  return static_cast<bool>(result);
+}
+
 inline uint64_t number(const Json& object, const char* name) {
   return layers::field<uint64_t>(object, name);
 }

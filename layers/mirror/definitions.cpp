@@ -1,5 +1,7 @@
 #include "layers/mirror/definitions.hpp"
 
+#include "layers/mirror/log_swap.hpp"
+#include "layers/mirror/report.hpp"
 #include "layers/support/basics.hpp"
 
 namespace mirror {
@@ -25,7 +27,8 @@ string checked_ticket(const Catalog& catalog, const string& ticket, const Defini
     const auto covers = [&](const string& entry) {
       const auto [has, store] = layers::StoredName::of(entry);
       return (store.empty() || store == needed.store) &&
-             (needed.name + ":" + needed.prefix).starts_with(has.find(':') == has.npos ? has + ":" : has);
+             (needed.name + ":" + needed.exact().prefix)
+                 .starts_with(has.find(':') == has.npos ? has + ":" : has);
     };
     if (std::ranges::none_of(facts.at("allow").get<Strings>(), covers))
       throw invalid("the source's ticket lacks " + ticked(needed.entry()) +
@@ -44,21 +47,7 @@ string trusted_origin(const Catalog& catalog, const Definition& definition, cons
 }
 
 bool may_protect(const Catalog& catalog, const Definition& definition) {
-  const auto covers = [&](const aspen::AllowedPrefix& own) {
-    return definition.into.starts_with(own.prefix);
-  };
-  return definition.subject("").has_keys() &&
-         std::ranges::any_of(catalog.wait(catalog.node.ticket_prefixes(catalog.node.name_in_store("admin"))),
-                             covers);
-}
-
-// Below cluster version 4 there are no protections, and the mirror only undoes others' writes.
-void protect(const Catalog& catalog, const Definition& definition, bool on) {
-  try {
-    catalog.wait(catalog.node.kv_protect(definition.into, on ? catalog.prefix + definition.name : ""));
-  } catch (const Error& error) {
-    if (error.code != Code::kUnsupported) throw;
-  }
+  return definition.subject("").has_keys() && catalog.allows(catalog.permission("admin", definition.into));
 }
 
 Definition parse_definition(const Catalog& catalog, const Json& request) {
@@ -103,22 +92,11 @@ void check_others(const std::vector<Definition>& others, const Definition& made)
   if (others.size() >= kMirrorsMax) throw Error(Code::kLimitExceeded, "a cluster has at most 64 mirrors");
 }
 
-bool log_exists(const Catalog& catalog, const string& name) {
-  const aspen::Result<aspen::LogInfo> info = catalog.node.event_log_get(name).result();
-  if (!info && info.error().code != Code::kNotFound) throw info.error();
-  return static_cast<bool>(info);
-}
-
-void delete_log(const Catalog& catalog, const Definition& definition) {
-  if (definition.kind == "log" && log_exists(catalog, definition.into))
-    catalog.wait(catalog.node.event_log_delete(definition.into));
-}
-
 void check_unused(const Catalog& catalog, const Definition& made) {
   const bool used =
       made.subject("").has_keys()
           ? !catalog.wait(catalog.node.kv_range({.prefix = made.into, .limit = 1})).entries.empty()
-          : made.kind == "log" && log_exists(catalog, made.into);
+          : made.kind == "log" && if_found(catalog.node.event_log_get(made.into));
   if (!used) return;
   throw Error(Code::kAlreadyExists,
               ticked(made.into) +
@@ -138,11 +116,42 @@ void start_owner(const Catalog& catalog, const Definition& made) {
   catalog.wait(catalog.node.plugin_unload(alias));
 }
 
-void delete_rows(const Catalog& catalog, const string& prefix) {
-  catalog.wait(catalog.node.kv_delete_range(prefix, layers::prefix_end(prefix)));
+// Nothing is deleted here: the runner replaces the local data when it has the source's.
+void forget_origin(const Catalog& catalog, const Definition& definition, aspen::Batch& batch) {
+  const string& name = definition.name;
+  const auto key = [&](const char* row) { return catalog.state_key(name, row); };
+  if (definition.kind == "log") {
+    const std::optional<aspen::Entry> inherited = catalog.get(key("inherited"));  // a swap writes it first
+    batch.check(key("inherited"),
+                inherited ? aspen::If::revision(inherited->mod_revision) : aspen::If::absent());
+    if (stage_of(catalog.state(name, "position")) == Stage::kSwapping)
+      throw Error(Code::kUnavailable,
+                  "the local log is being replaced; let a runner finish that, and try again");
+    batch.put(key("replace"), "");
+  }
+  // A document that the new origin lacks was not deleted there, and may have been written here.
+  for (const char* rows : {"seals/", "docs/"}) {
+    delete_rows(catalog, key(rows));
+    batch.erase_range(key(rows), layers::prefix_end(key(rows)));
+  }
+  batch.put(key("former"), catalog.position_of_copy(name).dump());
+  batch.erase(key("origin")).erase(key("position")).erase(key("merging"));
 }
 
 }  // namespace
+
+// Below cluster version 4 there are no protections, and the mirror only undoes others' writes.
+void protect(const Catalog& catalog, const Definition& definition, bool on) {
+  try {
+    catalog.wait(catalog.node.kv_protect(definition.into, on ? catalog.prefix + definition.name : ""));
+  } catch (const Error& error) {
+    if (error.code != Code::kUnsupported) throw;
+  }
+}
+
+void delete_rows(const Catalog& catalog, const string& prefix) {
+  catalog.wait(catalog.node.kv_delete_range(prefix, layers::prefix_end(prefix)));
+}
 
 string cluster_id(string id) {
   for (char& each : id) each = static_cast<char>(std::tolower(static_cast<unsigned char>(each)));
@@ -157,7 +166,8 @@ void add_mirror(const Catalog& catalog, const Json& request) {
   catalog.require({catalog.permission("kv-write", catalog.definition_key(made.name))});
   catalog.require(catalog.to_write(made.subject(made.into)));
   check_others(catalog.definitions(), made);
-  layers::field(request, "replace", false) ? delete_log(catalog, made) : check_unused(catalog, made);
+  const bool replaces = layers::field(request, "replace", false);
+  if (!replaces) check_unused(catalog, made);
   start_owner(catalog, made);
   delete_rows(catalog, catalog.state_key(made.name, ""));  // of a removal that was interrupted
   catalog.node.transact([&](aspen::Transaction& txn) {
@@ -167,6 +177,7 @@ void add_mirror(const Catalog& catalog, const Json& request) {
     check_others(others, made);
     txn.put(catalog.definition_key(made.name), Json(made).dump());
     txn.put(catalog.secret_key(made.name, "ticket"), ticket);
+    if (replaces) txn.put(catalog.state_key(made.name, "replace"), "");
   });
   if (made.protects) protect(catalog, made, true);
 }
@@ -176,46 +187,31 @@ void resume_mirror(const Catalog& catalog, const Json& request) {
   const string& name = definition.name;
   catalog.require({catalog.permission("kv-write", catalog.definition_key(name))});
   catalog.require(catalog.to_write(definition.subject(definition.into)));
+  if (definition.promoting)
+    throw invalid("the mirror is being promoted; run `aspen mirror promote " + name + "`");
+  Status status = catalog.status(name);
+  const bool had_expiry = status.ticket_expires_ms != 0;
   aspen::Batch batch;
   batch.check(catalog.definition_key(name), aspen::If::revision(definition.revision));
+  if (layers::field(request, "resync", false)) forget_origin(catalog, definition, batch);
   if (const string origin = text(request, "origin"); !origin.empty())
     definition.origin = trusted_origin(catalog, definition, origin);
   definition.dht_bootstrap = layers::field(request, "dht_bootstrap", definition.dht_bootstrap);
   if (const string ticket = text(request, "ticket"); !ticket.empty()) {
     batch.put(catalog.secret_key(name, "ticket"), checked_ticket(catalog, ticket, definition));
     batch.erase(catalog.secret_key(name, "peers"));
+    status.ticket_expires_ms = expiry_of_ticket_ms(Json::parse(catalog.wait(aspen::ticket_inspect(ticket))));
   }
   const bool protects = may_protect(catalog, definition);
   definition.protects |= protects;
-  Status status = catalog.status(name);
   status.state = "connecting";
   status.cause.clear();
-  if (layers::field(request, "resync", false)) {
-    delete_log(catalog, definition);
-    // A document that the new origin lacks was not deleted there, and may have been written here.
-    for (const char* rows : {"seals/", "docs/"}) {
-      const string prefix = catalog.state_key(name, rows);
-      delete_rows(catalog, prefix);
-      batch.erase_range(prefix, layers::prefix_end(prefix));
-    }
-    batch.erase(catalog.state_key(name, "origin")).erase(catalog.state_key(name, "position"));
-  }
   batch.put(catalog.definition_key(name), Json(definition).dump())
       .put(catalog.status_key(name), layers::json_text(status));
   if (!catalog.wait(catalog.node.kv_apply(batch)).succeeded)
     throw Error(Code::kFenced, "the mirror " + ticked(name) + " was changed meanwhile; try again");
+  if (had_expiry) announce_expiry(catalog, name, status.ticket_expires_ms);
   if (protects) protect(catalog, definition, true);
-}
-
-void remove_mirror(const Catalog& catalog, const string& name) {
-  const Definition definition = catalog.definition(name);
-  catalog.require({catalog.permission("kv-write", catalog.definition_key(name))});
-  if (definition.protects) protect(catalog, definition, false);
-  aspen::Batch batch;
-  batch.erase(catalog.definition_key(name)).erase(catalog.status_key(name));
-  batch.erase(catalog.secret_key(name, "ticket")).erase(catalog.secret_key(name, "peers"));
-  catalog.wait(catalog.node.kv_apply(batch));
-  delete_rows(catalog, catalog.state_key(name, ""));
 }
 
 string make_ticket(const Catalog& catalog, const Json& request) {
@@ -229,7 +225,9 @@ string make_ticket(const Catalog& catalog, const Json& request) {
       if (needed.name == "kv-read" && overlap(needed.prefix, catalog.prefix))
         throw invalid(ticked(needed.prefix) + " overlaps " + ticked(catalog.prefix) +
                       ", which holds the cluster's secret key");
-      allow.push_back(needed.entry());
+      // Until version 5, runners of a release that knows only prefixes may be put back.
+      const bool exact = !needed.only.empty() && catalog.cluster_version() >= 5;
+      allow.push_back((exact ? needed.exact() : needed).entry());
     }
   }
   if (allow.size() == 1) throw invalid("name something to export, such as --prefix shared/");

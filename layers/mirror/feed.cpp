@@ -1,5 +1,6 @@
 #include "layers/mirror/feed.hpp"
 
+#include "layers/mirror/owner.hpp"
 #include "layers/support/basics.hpp"
 
 namespace mirror {
@@ -11,6 +12,8 @@ void run_feed(Feed& feed) {
   if (feed.subject.has_keys() || feed.subject.has_pins()) return feed_set(feed);
   if (feed.subject.kind == "log") return feed_log(feed);
   if (feed.subject.kind == "docs") return feed_docs(feed);
+  if (feed.subject.kind == "channel" && feed.request.header.value("messages", false))
+    return feed_channel(feed);
   // Messages and calls travel directly, so the feed only confirms the contact.
   feed.start(Json::object(), [] { return 0; });
   for (;; rest(kFeedPatience, feed.catalog.stop)) {
@@ -56,7 +59,8 @@ Feed::Feed(const Catalog& of, aspen::Call& call, aspen::Parts& parts)
     throw Halt(string("the source's runner cannot serve it: ") + error.what());
   }
   for (const Permission& needed : catalog.to_read(subject)) {
-    if (!call.allows(needed.in_store(), needed.prefix))
+    if (!call.allows(needed.in_store(), needed.prefix) &&
+        !call.allows(needed.in_store(), needed.exact().prefix))
       throw Halt("the source's ticket lacks " + ticked(needed.entry()));
   }
   if (!subject.relayable() && subject.kind != "service") return;
@@ -103,6 +107,8 @@ void Feed::beat(const std::function<uint64_t()>& target) {
     time_ms = own.synced_ms;
     header["upstream"] = own.cause;
   }
+  if (owner_.is_null()) owner_ = find_owner(catalog, subject);
+  if (!owner_.is_null()) header["owner"] = owner_;
   const uint64_t head = target();
   header["head"] = head;
   if (const std::lock_guard lock(mutex_); !mark_ && time_ms != 0) mark_ = {head, time_ms};

@@ -59,6 +59,7 @@ class Feed {
   std::optional<Definition> relayed;  // the local mirror that the subject is
 
  private:
+  Json owner_;  // of the beats' thread
   std::mutex sending_;
   std::mutex mutex_;  // for the next two
   std::optional<Mark> mark_;
@@ -70,6 +71,7 @@ class Feed {
 void feed_set(Feed& feed);
 void feed_log(Feed& feed);
 void feed_docs(Feed& feed);
+void feed_channel(Feed& feed);
 
 // Provides the service that other clusters' mirrors call.
 aspen::Server serve_feeds(const Catalog& catalog, aspen::PluginMetric open_feeds);

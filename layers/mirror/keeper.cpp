@@ -2,7 +2,9 @@
 #include <filesystem>
 #include <fstream>
 
+#include "layers/mirror/log_swap.hpp"
 #include "layers/mirror/pull.hpp"
+#include "layers/mirror/report.hpp"
 #include "layers/mirror/runner.hpp"
 #include "layers/support/basics.hpp"
 
@@ -90,13 +92,15 @@ class Keeper {
     });
   }
 
-  aspen::Node connect() const {
+  aspen::Node connect() {
     const Definition& definition = term_.definition;
     const string advice = "; pass a new one to `aspen mirror resume " + definition.name + " --from`";
     const string ticket = secret("ticket");
     if (ticket.empty()) throw Halt("the source's ticket is missing" + advice);
     try {
-      const string store = store_of_ticket(Json::parse(term_.catalog.wait(aspen::ticket_inspect(ticket))));
+      const Json facts = Json::parse(term_.catalog.wait(aspen::ticket_inspect(ticket)));
+      term_.progress.update([&](Status& status) { status.ticket_expires_ms = expiry_of_ticket_ms(facts); });
+      const string store = store_of_ticket(facts);
       const aspen::Node node = term_.catalog.wait(
           aspen::connect(ticket, {.open_timeout = definition.dht_bootstrap.empty() ? 5s : 60s,
                                   .dht_bootstrap = definition.dht_bootstrap,
@@ -122,6 +126,7 @@ class Keeper {
     const Subject subject = term_.definition.subject(term_.definition.into);
     term_.catalog.check(subject);
     term_.catalog.require(term_.catalog.to_write(subject));
+    finish_swap(term_);
     const aspen::Node remote = connect();
     const auto follow = subject.kind == "log"       ? pull_log
                         : subject.kind == "docs"    ? pull_docs
@@ -163,9 +168,26 @@ class Keeper {
     try {
       term_.commit(batch);
       peers_.saved = peers;
+      tell_health(status);
     } catch (const Error& error) {
       if (error.code == Code::kFenced) stop_.request();  // otherwise the next one may succeed
     }
+  }
+
+  // An expired ticket stops the mirror, which the method `health` reports.
+  void tell_health(const Status& status) {
+    const int64_t expires_ms = status.ticket_expires_ms > status.written_ms ? status.ticket_expires_ms : 0;
+    if (status.ticket_expires_ms == 0 || expires_ms == told_ms_ || Clock::now() < tell_at_) return;
+    const Catalog catalog = term_.catalog.until({});
+    const string& name = term_.definition.name;
+    if (announce_expiry(catalog, name, expires_ms)) {
+      told_ms_ = expires_ms;
+    } else {
+      tell_at_ = Clock::now() + 1min;
+    }
+    // A report has no fence, and must not outlast its mirror or its ticket.
+    const std::optional<aspen::Entry> row = catalog.get(catalog.definition_key(name));
+    if (!row || row->mod_revision != term_.definition.revision) announce_expiry(catalog, name, 0);
   }
 
   ChildStop stop_;
@@ -173,6 +195,8 @@ class Keeper {
   const Announce& announce_;
   Term term_;
   PeersFile peers_;
+  int64_t told_ms_ = -1;
+  Clock::time_point tell_at_;
 };
 
 }  // namespace

@@ -69,7 +69,7 @@ class LogOrigin {
   void follow() {
     const aspen::LogReader reader =
         catalog_.wait(catalog_.node.event_log_read(name_, {.offset = end_, .follow = true, .log_id = id_}));
-    for (auto next = reader.next({aspen::kForever});; feed_.reached(feed_.mark(), end_)) {
+    for (auto next = reader.next({aspen::kForever});; confirm()) {
       feed_.check();
       string body;
       if (next.wait_for(kFeedPatience)) {
@@ -84,6 +84,28 @@ class LogOrigin {
       if (!body.empty() || sealed_first_ != std::min(first_->load(), end_))
         feed_.send({{{"type", "records"}, {"seal", seal()}}, std::move(body)});
     }
+  }
+
+  // Also while the mirror is behind, since it may be promoted then.
+  void confirm() {
+    const std::optional<Feed::Mark> mark = feed_.mark();
+    if (mark && (end_ >= mark->target || Clock::now() >= cursors_due_)) send_cursors();
+    feed_.reached(mark, end_);
+  }
+
+  void send_cursors() {
+    if (!feed_.request.header.contains("cursors")) return;
+    cursors_due_ = Clock::now() + 1s;
+    const Cursors cursors = cursors_of(catalog_, name_);
+    const aspen::LogInfo info = inspect(catalog_, name_);
+    if (info.id != id_) throw Error(Code::kNotFound, "the log was recreated");
+    const string body = layers::json_text({{"cursors", cursors},
+                                           {"age_max_ns", info.age_max.count()},
+                                           {"records_max", info.records_max},
+                                           {"bytes_max", info.bytes_max}});
+    if (std::exchange(cursors_, body) == body) return;
+    const Json sealed = feed_.seal({{"log", id_}, {"start", start_}, {"cursors", hex_of(digest_of({body}))}});
+    feed_.send({{{"type", "cursors"}, {"seal", sealed}}, body});
   }
 
   Json seal() {
@@ -102,6 +124,8 @@ class LogOrigin {
   const std::shared_ptr<std::atomic<uint64_t>> first_ = std::make_shared<std::atomic<uint64_t>>();
   uint64_t id_ = 0, start_ = 0, end_ = 0, time_ns_ = 0, sealed_first_ = 0;
   Digest hash_{};
+  string cursors_;
+  Clock::time_point cursors_due_;
 };
 
 class LogRelay {
@@ -125,7 +149,7 @@ class LogRelay {
                    {"seal", position.at("seal")}}});
     }
     send_up_to(position);
-    for (;; feed_.reached(feed_.mark(), sent_)) {
+    for (;; confirm()) {
       feed_.check();
       const std::vector<aspen::WatchEvent> events = positions.take(kFeedPatience);
       if (std::ranges::any_of(events, &aspen::WatchEvent::deleted)) throw Reset();
@@ -137,9 +161,19 @@ class LogRelay {
   static Json sealed_position(const Catalog& catalog, const string& key) {
     const std::optional<aspen::Entry> row = catalog.get(key);
     Json position = row ? layers::parse_json(row->value) : Json::object();
-    if (!position.contains("seal"))
+    if (!position.contains("seal") || position.contains("staging"))
       throw Error(Code::kUnavailable, "the source's own mirror is still syncing");
     return position;
+  }
+
+  void confirm() {
+    const std::optional<Feed::Mark> mark = feed_.mark();
+    if (mark && feed_.request.header.contains("cursors")) {
+      const Json row = catalog_.state(local_.name, "cursors");
+      if (std::exchange(cursors_, row) != row && !row.empty())
+        feed_.send({{{"type", "cursors"}, {"seal", row.at("seal")}}, text(row, "body")});
+    }
+    feed_.reached(mark, sent_);
   }
 
   void send_up_to(const Json& position) {
@@ -157,7 +191,7 @@ class LogRelay {
 
   void send(const Json& position, const Json& seal, uint64_t end) {
     string body;
-    read_mirrored(catalog_, local_, position, sent_, end,
+    read_mirrored(catalog_, local_.into, position, sent_, end,
                   [&](uint64_t, const string& record) { put_bytes(body, record); });
     feed_.send({{{"type", "records"}, {"seal", seal}}, std::move(body)});
     sent_ = end;
@@ -168,6 +202,7 @@ class LogRelay {
   const Definition& local_;
   const string key_;
   uint64_t sent_ = 0;
+  Json cursors_;
 };
 
 }  // namespace

@@ -3,24 +3,27 @@
 // Records are verified, then appended at their expected offsets, and then the position is written. So the
 // log's own end decides what is appended next. After a crash in between, the records that the source sends
 // again are compared instead.
-#include "layers/mirror/log.hpp"
+#include "layers/mirror/log_swap.hpp"
 #include "layers/mirror/pull.hpp"
 
 namespace mirror {
 namespace {
 
 constexpr uint64_t kMilestoneBytes = 256 << 10;
-constexpr size_t kAppendRecordsMax = 16'384;
-constexpr size_t kAppendBytesMax = 4 * kMiB;
 
 class LogMirror {
  public:
   explicit LogMirror(Pull& pull)
-      : pull_(pull), catalog_(pull.catalog), name_(pull.definition.into), position_(pull.position) {}
+      : pull_(pull),
+        catalog_(pull.catalog),
+        staging_(catalog_.get(pull.term.key("replace")).has_value()),
+        name_(staging_ ? staging_log(pull.definition) : pull.definition.into),
+        position_(pull.position) {}
 
   void run() {
     Json request = Json::object();
     if (!position_.empty()) request = {{"offset", at("end")}, {"seal", position_.value("seal", Json())}};
+    request["cursors"] = true;
     const Json hello = pull_.open(request);
     pull_.syncing();
     if (position_.empty()) begin(pull_.receive_data().expect("begin").header);
@@ -29,8 +32,11 @@ class LogMirror {
     if (stored_ < at("end")) throw halt("the local log has lost records");
     trim_log();
     for (uint64_t head = 0;;) {
+      if (staging_ && pull_.catches_up()) replace_local_log();
       Message message = pull_.receive();
-      if (!message.is("beat")) {
+      if (message.is("cursors")) {
+        take_cursors(message);
+      } else if (!message.is("beat")) {
         apply(std::move(message));
       } else if (message.header.contains("head")) {
         head = number(message.header, "head");
@@ -55,10 +61,8 @@ class LogMirror {
   }
 
   aspen::LogInfo inspect() const {
-    const aspen::Result<aspen::LogInfo> info = catalog_.node.event_log_get(name_).result();
-    if (info ? info->id != at("log") : info.error().code == Code::kNotFound)
-      throw halt("the local log " + ticked(name_) + " was deleted");
-    if (info->leader.empty()) throw Error(Code::kUnavailable, "the local log has no leader");
+    const std::optional<aspen::LogInfo> info = find_log(catalog_, name_);
+    if (!info || info->id != at("log")) throw halt("the local log " + ticked(name_) + " was deleted");
     return *info;
   }
 
@@ -67,11 +71,22 @@ class LogMirror {
     const Json statement = pull_.accept(header.at("seal"));
     const uint64_t offset = number(header, "offset");
     if (offset > number(statement, "first")) throw Halt("refused: the source withholds the oldest records");
-    const aspen::LogInfo log = catalog_.wait(catalog_.node.event_log_configure(name_));
-    if (log.end != 0) throw foreign_records();
+    if (const std::optional<aspen::LogInfo> old = find_log(catalog_, name_); old && old->end != 0) {
+      if (!staging_ && old->first != old->end) throw foreign_records();
+      delete_log(catalog_, name_);  // of an attempt that was interrupted
+    }
+    const aspen::LogInfo log = start_log(catalog_, name_, staging_ ? 0 : offset);
+    if (log.first != log.end) throw foreign_records();
     const string hash = text(header, "hash");
-    position_ = {{"end", offset},   {"hash", hash},  {"base", offset}, {"base_hash", hash},
-                 {"shift", offset}, {"log", log.id}, {"unsealed", 0},  {"chain", chain_of(statement)}};
+    position_ = {{"end", offset},
+                 {"hash", hash},
+                 {"base", offset},
+                 {"base_hash", hash},
+                 {"shift", offset - log.first},
+                 {"log", log.id},
+                 {"unsealed", 0},
+                 {"chain", chain_of(statement)}};
+    if (staging_) position_["staging"] = true;
     if (number(statement, "end") == offset && text(statement, "hash") == hash)
       position_["seal"] = header.at("seal");
     aspen::Batch batch = pull_.batch();
@@ -83,6 +98,23 @@ class LogMirror {
     if (chain_of(statement) != position_.at("chain"))
       throw halt("the origin's log was recreated, or the source has copied it anew");
     return statement;
+  }
+
+  void take_cursors(const Message& message) {
+    if (text(accept(message.header.at("seal")), "cursors") != hex_of(digest_of({message.body})))
+      throw Halt("refused: the source's cursors do not match the signature of their origin");
+    cursors_ = Json{{"seal", message.header.at("seal")}, {"body", message.body}}.dump();
+    if (!staging_) pull_.term.commit(pull_.batch().put(pull_.term.key("cursors"), cursors_));
+  }
+
+  [[noreturn]] void replace_local_log() {
+    if (!position_.contains("seal")) throw Halt("refused: the source withholds the records");
+    aspen::Batch batch = pull_.batch();
+    cursors_.empty() ? batch.erase(pull_.term.key("cursors"))
+                     : batch.put(pull_.term.key("cursors"), cursors_);
+    begin_swap(pull_, batch);
+    finish_swap(pull_.term);
+    throw Reset();
   }
 
   void apply(Message message) {
@@ -103,11 +135,13 @@ class LogMirror {
                  " on do not match the signature of their origin, " + text(statement, "origin"));
     }
     Decoder in(message.body);
-    read_mirrored(catalog_, pull_.definition, position_, begin, std::min(end, stored_),
+    read_mirrored(catalog_, name_, position_, begin, std::min(end, stored_),
                   [&](uint64_t, const string& record) {
                     if (record != in.bytes()) throw foreign_records();
                   });
-    append(in);
+    LogAppender appender(catalog_, name_, at("log"), stored_ - at("shift"));
+    for (; !in.done(); ++stored_) appender.add(in.bytes());
+    appender.finish();
 
     aspen::Batch batch = pull_.batch();
     position_.update({{"seal", message.header.at("seal")},
@@ -125,30 +159,6 @@ class LogMirror {
     if (trims) trim_log();
   }
 
-  void append(Decoder in) {
-    std::vector<aspen::Op<aspen::LogAppended>> appends;
-    Strings records;
-    size_t bytes = 0;
-    const auto flush = [&] {
-      appends.push_back(catalog_.node.event_log_append(
-          name_, records,
-          {.conditional = true, .expected_offset = stored_ - at("shift"), .log_id = at("log")}));
-      stored_ += records.size();
-      records.clear();
-      bytes = 0;
-    };
-    while (!in.done()) {
-      const string_view record = in.bytes();
-      if (!records.empty() &&
-          (records.size() == kAppendRecordsMax || bytes + record.size() > kAppendBytesMax))
-        flush();
-      records.emplace_back(record);
-      bytes += record.size();
-    }
-    if (!records.empty()) flush();
-    for (const auto& each : appends) catalog_.wait(each);
-  }
-
   string milestone(uint64_t end) const { return milestone_key(catalog_, pull_.definition.name, end); }
 
   // Computes the chain's value at the new first record, for mirrors that start from this one.
@@ -162,7 +172,7 @@ class LogMirror {
       from = number(statement, "end");
       hash = digest_from_hex(text(statement, "hash"));
     }
-    read_mirrored(catalog_, pull_.definition, position_, from, first,
+    read_mirrored(catalog_, name_, position_, from, first,
                   [&](uint64_t offset, const string& record) { hash = hash_record(hash, offset, record); });
     position_.update({{"base", first}, {"base_hash", hex_of(hash)}});
   }
@@ -175,8 +185,10 @@ class LogMirror {
 
   Pull& pull_;
   const Catalog& catalog_;
+  const bool staging_;
   const string name_;
   Json& position_;
+  string cursors_;       // their row
   uint64_t stored_ = 0;  // the end of the local log
 };
 

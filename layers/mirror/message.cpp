@@ -41,6 +41,24 @@ Change take_change(Decoder& in) {
   return change;
 }
 
+void put_published(string& out, const aspen::ChannelMessage& message) {
+  put_bytes(out, message.channel);
+  put_bytes(out, message.data);
+  put_varint(out, message.missed);
+  put_varint(out, message.headers.size());
+  for (const auto& [name, value] : message.headers) put_change(out, {name, value});
+}
+
+aspen::ChannelMessage take_published(Decoder& in) {
+  aspen::ChannelMessage message{
+      .channel = string(in.bytes()), .data = string(in.bytes()), .missed = in.varint()};
+  for (uint64_t count = in.varint(); count > 0; --count) {
+    const Change header = take_change(in);
+    message.headers[string(header.key)] = header.value.value_or("");
+  }
+  return message;
+}
+
 const Message& Message::expect(string_view type) const {
   if (is(type)) return *this;
   throw Error(Code::kProtocol, "got the message " + ticked(text(header, "type")) + ", not " + ticked(type));

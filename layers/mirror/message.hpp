@@ -36,6 +36,10 @@ struct Change {
 void put_change(string& out, const Change& change);
 Change take_change(Decoder& in);
 
+// Only the channel, data, headers and `missed`.
+void put_published(string& out, const aspen::ChannelMessage& message);
+aspen::ChannelMessage take_published(Decoder& in);
+
 struct Message {
   Json header;
   string body{};

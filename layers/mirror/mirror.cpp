@@ -3,6 +3,7 @@
 
 #include "layers/mirror/command.hpp"
 #include "layers/mirror/definitions.hpp"
+#include "layers/mirror/ending.hpp"
 #include "layers/mirror/report.hpp"
 #include "layers/mirror/runner.hpp"
 #include "layers/support/basics.hpp"
@@ -47,8 +48,11 @@ Json resume_method(const Catalog& catalog, const Json& request) {
 }
 
 Json remove_method(const Catalog& catalog, const Json& request) {
-  remove_mirror(catalog, text(request, "name"));
-  return {{"removed", text(request, "name")}};
+  return remove_mirror(catalog, text(request, "name"));
+}
+
+Json promote_method(const Catalog& catalog, const Json& request) {
+  return promote_mirror(catalog, text(request, "name"), layers::field(request, "force", false));
 }
 
 Json ticket_method(const Catalog& catalog, const Json& request) {
@@ -124,6 +128,7 @@ aspen::Plugin<Mirrors> describe_plugin() {
       .method("add", Mirrors::method(add_method), "define a mirror")
       .method("resume", Mirrors::method(resume_method), "restart a mirror, with a new ticket or origin")
       .method("remove", Mirrors::method(remove_method), "end a mirror, and keep its data")
+      .method("promote", Mirrors::method(promote_method), "make a mirror's copy the origin")
       .method("list", Mirrors::method(list_method), "the mirrors, with their lag and last contact")
       .method("health", Mirrors::method(health_method), "the mirrors' problems")
       .method("wait", Mirrors::method(wait_method), "wait until a mirror has caught up or stopped")

@@ -1,5 +1,6 @@
 #include "layers/mirror/pull.hpp"
 
+#include "layers/mirror/owner.hpp"
 #include "layers/mirror/snapshot.hpp"
 #include "layers/support/basics.hpp"
 
@@ -190,6 +191,11 @@ const Message* Pull::peek() {
   return inbox_.front();
 }
 
+bool Pull::catches_up() {
+  while (inbox_.front() == nullptr) fill(1s);
+  return inbox_.front()->is("beat") && inbox_.front()->header.contains("age_ms");
+}
+
 Message Pull::receive() {
   while (inbox_.front() == nullptr) fill(1s);
   Message message = inbox_.take();
@@ -207,6 +213,10 @@ Message Pull::receive_data() {
 
 void Pull::record(const Json& beat) {
   if (beat.contains("upstream")) upstream_ = layers::display(text(beat, "upstream"), 500);
+  if (beat.contains("owner") && !owner_claimed_) {
+    problem = claim_for_owner(term, beat.at("owner"));
+    owner_claimed_ = problem.empty();
+  }
   if (!beat.contains("age_ms")) return;
   // From its arrival, because the message may have waited in the inbox.
   const int64_t age_ms = std::clamp<int64_t>(layers::field<int64_t>(beat, "age_ms"), 0, layers::unix_ms()) +

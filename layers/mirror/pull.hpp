@@ -57,6 +57,8 @@ class Pull {
   // Also returns beats, having recorded them: so commit what came before. Throws Reset if the source asks.
   Message receive();
   Message receive_data();
+  // Waits for the next message. True if that is the beat after which the mirror counts as caught up.
+  bool catches_up();
   // The next message, if it has arrived.
   const Message* peek();
   // Returns the seal's statement. Throws Halt unless the expected origin has signed it for this subject.
@@ -98,6 +100,7 @@ class Pull {
   Strings path_;
   string origin_;  // its id and network, once checked
   string upstream_;
+  bool owner_claimed_ = false;
   uint64_t position_revision_ = 0;
 };
 

@@ -16,6 +16,11 @@ Report::Report(Definition of, Status last, int64_t now_ms)
   };
   lag_ms = since(status.synced_ms);
   silence_ms = since(status.contact_ms);
+  if (definition.promoting) {
+    status.state = "stopped";
+    status.cause = "its promotion has not finished; run `aspen mirror promote " + definition.name + "`";
+    return;
+  }
   if (status.written_ms != 0 && since(status.written_ms) <= kRunnerSilenceMaxMs) return;
   status.state = "waiting";
   status.runner.clear();
@@ -48,6 +53,20 @@ std::vector<Report> report_all(const Catalog& catalog) {
   for (const Definition& each : catalog.definitions())
     reports.emplace_back(each, statuses[each.name], layers::unix_ms());
   return reports;
+}
+
+bool announce_expiry(const Catalog& catalog, const string& name, int64_t expires_ms) {
+  const string key = catalog.definition_key(name);
+  const string remedy =
+      "make another at the source, and pass it to `aspen mirror resume " + name + " --from`";
+  const aspen::Op<> told = expires_ms == 0
+                               ? catalog.node.health_retire(key, {.timeout = 3s})
+                               : catalog.node.health_report(key, {.timeout = 3s,
+                                                                  .title = "the ticket of mirror " + name,
+                                                                  .remedy = remedy,
+                                                                  .expires_ms = expires_ms});
+  const aspen::Result<> result = told.result();
+  return result || result.error().code == Code::kNotFound;
 }
 
 string age_text(int64_t ms) {

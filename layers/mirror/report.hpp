@@ -22,6 +22,8 @@ struct Report {
 };
 
 std::vector<Report> report_all(const Catalog& catalog);
+// Tells the cluster's health when the mirror's ticket expires, or with 0 takes that back. False if it fails.
+bool announce_expiry(const Catalog& catalog, const string& name, int64_t expires_ms);
 // Such as 1.5s, 4m or 3d.
 string age_text(int64_t ms);
 

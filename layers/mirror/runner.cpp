@@ -65,7 +65,7 @@ class Runner {
     for (auto& [name, worker] : ended) worker.thread.request_stop();
     ended.clear();
     for (const Definition& each : definitions) {
-      if (workers_.contains(each.name)) continue;
+      if (each.promoting || workers_.contains(each.name)) continue;
       const auto work = [this, each](std::stop_token stop) {
         keep_mirror(catalog_.until(std::move(stop)), each, [this](const Json& event) {
           const std::lock_guard lock(mutex_);

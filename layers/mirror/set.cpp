@@ -15,13 +15,6 @@ uint64_t current_revision(const Catalog& catalog) {
       .revision;
 }
 
-void scan_area(const Catalog& catalog, const Area& area, uint64_t revision, Snapshot& into) {
-  for (const aspen::Entry& row : catalog.node.kv_scan({.prefix = area.prefix, .revision = revision})) {
-    check_stop(catalog.stop);
-    into.add(area.entry_key(row.key), row.value);
-  }
-}
-
 std::optional<string> pin_within(const Catalog& catalog, const Subject& subject, const string& pin) {
   auto [name, store] = layers::StoredName::of(pin);
   // A named store makes a pin after its commit. Until then a hold stands for it, so no key precedes its blob.
@@ -30,12 +23,17 @@ std::optional<string> pin_within(const Catalog& catalog, const Subject& subject,
   return name.substr(subject.name.size());
 }
 
-std::set<string> list_pins(const Catalog& catalog, const Subject& subject) {
-  std::set<string> pins;
+Pins list_pins(const Catalog& catalog, const Subject& subject) {
+  Pins pins;
   const auto page = [&](const string& after) { return catalog.wait(catalog.node.blob_list(after)); };
   for (const aspen::BlobInfo& blob : aspen::Listing<aspen::BlobInfo>(&aspen::BlobInfo::digest, page)) {
-    for (const string& pin : blob.pins) {
-      if (const auto rest = pin_within(catalog, subject, pin)) pins.insert(kPinTag + blob.digest + *rest);
+    for (size_t i = 0; i < blob.pins.size(); ++i) {
+      const std::optional<string> rest = pin_within(catalog, subject, blob.pins[i]);
+      if (!rest) continue;
+      // The pin that a hold stands for may be permanent.
+      const bool hold = !catalog.store_of(subject).empty() && blob.pins[i].find("@hold=") != string::npos;
+      const auto pin = pins.emplace(kPinTag + blob.digest + *rest, std::stoll(blob.pin_expiries.at(i))).first;
+      if (hold) pin->second = 0;
     }
   }
   return pins;

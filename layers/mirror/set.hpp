@@ -30,11 +30,18 @@ struct Area {
 // Of a mirror, in the order of their tags. It records its pins as rows, which have revisions and watches.
 std::vector<Area> areas_of(const Catalog& catalog, const Definition& definition);
 uint64_t current_revision(const Catalog& catalog);
-void scan_area(const Catalog& catalog, const Area& area, uint64_t revision, Snapshot& into);
+template <class Visit>
+void scan_area(const Catalog& catalog, const Area& area, uint64_t revision, Visit visit) {
+  for (const aspen::Entry& row : catalog.node.kv_scan({.prefix = area.prefix, .revision = revision})) {
+    check_stop(catalog.stop);
+    visit(area.entry_key(row.key), row);
+  }
+}
 // What follows the subject's prefix in the name of a pin. Nothing if the pin is not one of the subject's.
 std::optional<string> pin_within(const Catalog& catalog, const Subject& subject, const string& pin);
-// The entries' keys of the subject's pins.
-std::set<string> list_pins(const Catalog& catalog, const Subject& subject);
+// The entries' keys of the subject's pins, and when each expires in Unix milliseconds; 0 is never.
+using Pins = std::map<string, int64_t>;
+Pins list_pins(const Catalog& catalog, const Subject& subject);
 
 // A watch that can be polled.
 class Tail {

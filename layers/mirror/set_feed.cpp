@@ -2,6 +2,7 @@
 #include <semaphore>
 
 #include "layers/mirror/comparison.hpp"
+#include "layers/mirror/expiries.hpp"
 #include "layers/mirror/feed.hpp"
 #include "layers/mirror/set.hpp"
 
@@ -74,7 +75,11 @@ class Outbox {
 
 class SetOrigin {
  public:
-  explicit SetOrigin(Feed& feed) : feed_(feed), catalog_(feed.catalog), keys_{kKeyTag, feed.subject.name} {}
+  explicit SetOrigin(Feed& feed)
+      : feed_(feed),
+        catalog_(feed.catalog),
+        keys_{kKeyTag, feed.subject.name},
+        expiries_(catalog_, feed.request.header.contains("expiries")) {}
 
   void run() {
     // The mirror keeps the hash's state, and the seal proves it. Pins have no history to resume from.
@@ -85,6 +90,7 @@ class SetOrigin {
     if (resumed) {
       hash_ = SetHash(feed_.request.body);
       revision_ = number(*last, "revision");
+      if (expiries_.active() && text(*last, "expiries") != SetHash().hex()) find_leases();
     } else {
       compare();
     }
@@ -93,13 +99,27 @@ class SetOrigin {
   }
 
  private:
+  void find_leases() {
+    for (const aspen::Entry& row : catalog_.node.kv_scan(
+             {.prefix = keys_.prefix, .keys_only = true, .revision = revision_}, catalog_.stop))
+      expiries_.move_key(row.key.substr(keys_.prefix.size()), 0, row.lease);
+  }
+
   void compare() {
     const SnapshotTurn turn(feed_);
     Snapshot snapshot(salt_of(feed_), true);
     revision_ = current_revision(catalog_);
     if (feed_.subject.has_pins()) pins_ = list_pins(catalog_, feed_.subject);
-    for (const string& pin : pins_) snapshot.add(pin, "");
-    if (feed_.subject.has_keys()) scan_area(catalog_, keys_, revision_, snapshot);
+    for (const auto& [pin, expires_ms] : pins_) {
+      snapshot.add(pin, "");
+      expiries_.set_pin(pin, expires_ms);
+    }
+    if (feed_.subject.has_keys()) {
+      scan_area(catalog_, keys_, revision_, [&](string_view key, const aspen::Entry& row) {
+        snapshot.add(key, row.value);
+        expiries_.move_key(key.substr(1), 0, row.lease);
+      });
+    }
     snapshot.finish();
     hash_ = snapshot.hash();
     send_differences(feed_, snapshot);
@@ -129,7 +149,8 @@ class SetOrigin {
       // After the keys, so that the pins include every blob that those name.
       if (feed_.subject.has_pins() && (mark || !outbox_.empty())) add_pins();
       const Duration listing = Clock::now() - began;
-      if (!outbox_.empty() || Clock::now() - sealed_at_ > kIdleSealPeriod) send_seal();
+      if (mark) expiries_.find_renewals();
+      if (!outbox_.empty() || expiries_.changed() || Clock::now() - sealed_at_ > kIdleSealPeriod) send_seal();
       feed_.reached(mark, revision_);
       if (feed_.subject.has_pins()) rest(4 * listing, catalog_.stop);
     }
@@ -144,24 +165,31 @@ class SetOrigin {
     const string key = keys_.entry_key(event.entry.key);
     if (event.previous) hash_.remove(hash_entry(key, event.previous->value));
     if (!event.deleted) hash_.add(hash_entry(key, event.entry.value));
+    expiries_.move_key(string_view(key).substr(1), event.previous ? event.previous->lease : 0,
+                       event.deleted ? 0 : event.entry.lease);
     outbox_.add(keys_, event);
   }
 
   void add_pins() {
-    std::set<string> now = list_pins(catalog_, feed_.subject);
-    for (const string& pin : now) {
+    Pins now = list_pins(catalog_, feed_.subject);
+    for (const auto& [pin, expires_ms] : now) {
+      expiries_.set_pin(pin, expires_ms);
       if (pins_.erase(pin) == 1) continue;
       hash_.add(hash_entry(pin, ""));
       outbox_.add({pin, ""});
     }
-    for (const string& pin : std::exchange(pins_, std::move(now))) {
+    for (const auto& [pin, expires_ms] : std::exchange(pins_, std::move(now))) {
+      expiries_.set_pin(pin, 0);
       hash_.remove(hash_entry(pin, ""));
       outbox_.add({pin, std::nullopt});
     }
   }
 
   void send_seal() {
-    outbox_.send(feed_, feed_.seal({{"revision", revision_}, {"hash", hash_.hex()}}), revision_);
+    for (const auto& [key, value] : expiries_.take_updates()) outbox_.add({key, value});
+    Json statement{{"revision", revision_}, {"hash", hash_.hex()}};
+    if (expiries_.active()) statement["expiries"] = expiries_.hash();
+    outbox_.send(feed_, feed_.seal(std::move(statement)), revision_);
     sealed_at_ = Clock::now();
   }
 
@@ -170,7 +198,8 @@ class SetOrigin {
   const Area keys_;
   SetHash hash_;
   uint64_t revision_ = 0;
-  std::set<string> pins_;
+  Pins pins_;
+  ExpiryTable expiries_;
   Outbox outbox_;
   Clock::time_point sealed_at_;
 };
@@ -182,7 +211,9 @@ class SetRelay {
       : feed_(feed),
         catalog_(feed.catalog),
         areas_(areas_of(catalog_, local)),
-        position_key_(catalog_.state_key(local.name, "position")) {}
+        position_key_(catalog_.state_key(local.name, "position")) {
+    if (feed.request.header.contains("expiries")) areas_.push_back(expiry_area(catalog_, local));
+  }
 
   void run() {
     const Json& request = feed_.request.header;
@@ -192,12 +223,19 @@ class SetRelay {
       return row ? row->mod_revision : UINT64_MAX;
     });
     cursor_ = resumed ? number(request, "cursor") : compare();
+    if (resumed) add_expiries(cursor_);
     follow();
   }
 
  private:
   static Json seal_of(const aspen::Entry& position) {
     return layers::parse_json(position.value).value("seal", Json());
+  }
+
+  void add_expiries(uint64_t revision) {
+    if (areas_.back().tag != kExpiryTag) return;
+    scan_area(catalog_, areas_.back(), revision,
+              [&](string_view key, const aspen::Entry& row) { outbox_.add({key, row.value}); });
   }
 
   uint64_t compare() {
@@ -207,7 +245,12 @@ class SetRelay {
     if (!position || seal_of(*position).is_null())
       throw Error(Code::kUnavailable, "the source's own mirror is still syncing");
     Snapshot snapshot(salt_of(feed_), true);
-    for (const Area& area : areas_) scan_area(catalog_, area, revision, snapshot);
+    for (const Area& area : areas_) {
+      if (area.tag == kExpiryTag) continue;
+      scan_area(catalog_, area, revision,
+                [&](string_view key, const aspen::Entry& row) { snapshot.add(key, row.value); });
+    }
+    add_expiries(revision);
     snapshot.finish();
     send_differences(feed_, snapshot);
     outbox_.send(feed_, seal_of(*position), revision);
@@ -228,8 +271,15 @@ class SetRelay {
       feed_.check();
       for (const aspen::WatchEvent& position : positions.take(kFeedPatience)) {
         if (position.deleted) throw Reset();
-        for (size_t i = 0; i < areas_.size(); ++i) collect(areas_[i], tails[i], events[i], position.revision);
-        const Json seal = seal_of(position.entry);
+        const Json fields = layers::parse_json(position.entry.value);
+        for (size_t i = 0; i < areas_.size(); ++i) {
+          while (tails[i].ready() && events[i].empty())
+            std::ranges::move(tails[i].take(0s), std::back_inserter(events[i]));
+          // Waiting for an idle watch would delay every change.
+          if (areas_[i].tag != kExpiryTag || fields.value("wrote_expiries", false))
+            collect(areas_[i], tails[i], events[i], position.revision);
+        }
+        const Json seal = fields.value("seal", Json());
         if (!seal.is_null()) outbox_.send(feed_, seal, cursor_ = position.revision);
       }
     }
@@ -246,7 +296,7 @@ class SetRelay {
 
   Feed& feed_;
   const Catalog& catalog_;
-  const std::vector<Area> areas_;
+  std::vector<Area> areas_;
   const string position_key_;
   uint64_t cursor_ = 0;
   Outbox outbox_;

@@ -1,5 +1,7 @@
 #include "layers/mirror/set_writer.hpp"
 
+#include "layers/mirror/expiries.hpp"
+
 namespace mirror {
 namespace {
 
@@ -20,6 +22,8 @@ SetWriter::SetWriter(Pull& pull)
       areas_(areas_of(catalog_, pull.definition)) {}
 
 string SetWriter::row_of(string_view key) const {
+  if (key.starts_with(kExpiryTag))
+    return expiry_area(catalog_, pull_.definition).prefix + string(key.substr(1));
   for (const Area& area : areas_) {
     if (key.starts_with(area.tag) && (area.tag != kPinTag || is_hex_digest(digest_in(key))))
       return area.prefix + string(key.substr(1));
@@ -42,7 +46,9 @@ bool SetWriter::pins_apart() const {
 
 void SetWriter::apply_apart(Writes writes, bool pinning) const {
   std::map<string_view, bool> wanted;
-  for (const auto& [key, value] : writes) wanted[key] = value.has_value();
+  for (const auto& [key, value] : writes) {
+    if (key[0] == kPinTag) wanted[key] = value.has_value();
+  }
   for (const auto& [key, pinned] : wanted) {
     if (pinned && pinning) catalog_.wait(catalog_.node.blob_pin(digest_in(key), pin_name(key)));
     if (pinned || pinning) continue;
@@ -70,6 +76,11 @@ void SetWriter::check() {
   own_.erase(own_.begin(), guard_ ? own_.upper_bound(guard_->revision()) : own_.end());
 }
 
+void SetWriter::prefetch(const Strings& pins) {
+  fetch_blobs(pins);
+  prefetched_ = {pins.begin(), pins.end()};
+}
+
 void SetWriter::add(const Change& change) {
   const size_t bytes = row_of(change.key).size() + change.value.value_or("").size() + 16;
   if (writes_.size() + pins_ >= kBatchOperationsMax || pins_ == kBatchPinsMax ||
@@ -83,7 +94,8 @@ void SetWriter::add(const Change& change) {
 void SetWriter::flush(const Json& position) {
   Strings pins;
   for (const Write& write : writes_) {
-    if (write.key[0] == kPinTag && write.value) pins.push_back(write.key);
+    if (write.key[0] == kPinTag && write.value && prefetched_.erase(write.key) == 0)
+      pins.push_back(write.key);
   }
   fetch_blobs(pins);
   commit(writes_, position);
@@ -99,6 +111,8 @@ void SetWriter::commit(Writes writes, const Json& position) {
     value ? batch.pin(digest_in(key), pin_name(key)) : batch.unpin(digest_in(key), pin_name(key));
   }
   pull_.position.update(position);
+  pull_.position["wrote_expiries"] =
+      std::ranges::any_of(writes, [](const Write& write) { return write.key[0] == kExpiryTag; });
   pull_.position.update({{"checked", guard_ ? guard_->revision() : 0}, {"own", own_}});
   if (pins_apart()) apply_apart(writes, false);
   try {
@@ -115,7 +129,7 @@ void SetWriter::commit(Writes writes, const Json& position) {
 
 void SetWriter::restore_pins() {
   if (areas_.front().tag != kPinTag) return;
-  const std::set<string> present = list_pins(catalog_, subject_);
+  const Pins present = list_pins(catalog_, subject_);
   for (const aspen::Entry& row : catalog_.node.kv_scan({.prefix = areas_.front().prefix})) {
     const string key = areas_.front().entry_key(row.key);
     if (present.contains(key)) continue;
@@ -127,6 +141,19 @@ void SetWriter::restore_pins() {
     }
     pull_.term.progress.update([](Status& status) { ++status.repairs; });
   }
+}
+
+void SetWriter::drop_other_pins() const {
+  if (!catalog_.get(pull_.term.key("replace"))) return;
+  if (subject_.has_pins()) {
+    Pins others = list_pins(catalog_, subject_);
+    scan_area(catalog_, areas_.front(), 0,
+              [&](const string& key, const aspen::Entry&) { others.erase(key); });
+    pull_.term.commit(pull_.batch().put(pull_.term.key("replace"), ""));  // they were listed under the fence
+    for (const auto& [key, expires_ms] : others)
+      if_found(catalog_.node.blob_unpin(digest_in(key), pin_name(key)));
+  }
+  pull_.term.commit(pull_.batch().erase(pull_.term.key("replace")));
 }
 
 // Fetches all that it can before it reports a failure, so a later attempt has only the rest to do.

@@ -1,7 +1,7 @@
 // Writes a set's changes into the local store, and notices the writes of others.
 //
-// The position is {seal, hash, revision, cursor, cursor_network, checked, own}. Changes that do not fit one
-// transaction take several, and the position has no seal until the last.
+// The position is {seal, hash, revision, cursor, cursor_network, checked, own, wrote_expiries}. Changes that
+// do not fit one transaction take several, and the position has no seal until the last.
 //
 // Invariant: a position with a seal describes the rows at its revision, apart from the writes of others.
 #pragma once
@@ -27,11 +27,15 @@ class SetWriter {
   // Throws Reset after a foreign write.
   void check();
 
+  // Copies the blobs of these pins now, so that writing needs nothing from the source.
+  void prefetch(const Strings& pins);
   void add(const Change& change);
   // Commits what was added, with these fields of the position.
   void flush(const Json& position);
   // Pins again what others have unpinned.
   void restore_pins();
+  // For --replace: removes the local pins that the source lacks.
+  void drop_other_pins() const;
 
  private:
   struct Write {
@@ -54,6 +58,7 @@ class SetWriter {
   std::vector<Write> writes_;
   size_t bytes_ = 0;
   size_t pins_ = 0;
+  std::set<string> prefetched_;
   std::optional<Tail> guard_;
   std::set<uint64_t> own_;
 };

@@ -48,6 +48,10 @@ TEST_F(MirroredService, PassesCallsStreamsAndErrorsButNotInALoop) {
                                for (const aspen::RpcBody& part : parts) call.send(part.data + part.data);
                              }}});
   b.import(a);
+  const aspen::Server admin = a.node.serve("shop-admin", {{"echo", [](const string& data) { return data; }}});
+  const aspen::Node holder =
+      aspen::connect(b.node.kv_get("mirror/secret/mirrors/shop/ticket").get().value().value).get();
+  EXPECT_EQ(holder.rpc_call("shop-admin.echo", "").result().error().code, Code::kPermissionDenied);
   EXPECT_EQ(
       b.node.rpc_call("shop.greet", "Ada", {}, {.timeout = 1min, .headers = {{"word", "hi "}}}).get().data,
       "hi Ada");
