@@ -1,6 +1,7 @@
 #include "layers/secrets/keeper.hpp"
 
 #include "layers/secrets/bundle.hpp"
+#include "layers/secrets/health.hpp"
 
 namespace secrets {
 namespace {
@@ -83,7 +84,8 @@ struct Keeper::Call {
   string record(const string& keeper, const aspen::Result<string>& outcome, const string& notes) const {
     return string(R"({"operation":")") + (operation != nullptr ? operation->name : "unknown") +
            R"(","name":")" + name + R"(","result":")" + (outcome ? "OK" : outcome.error().name()) + '"' +
-           notes + R"(,"caller":")" + rpc->caller + R"(","keeper":")" + keeper + "\"}";
+           notes + R"(,"caller":")" + rpc->caller + R"(","ticket":)" + ticket + R"(,"keeper":")" + keeper +
+           "\"}";
   }
   bool is(Traits trait) const { return operation != nullptr && operation->is(trait); }
 
@@ -92,6 +94,7 @@ struct Keeper::Call {
   const Operation* operation = nullptr;
   Json body{};
   string name{};
+  string ticket = "null";  // its id, as JSON
   std::optional<aspen::Error> refusal{};
   std::shared_ptr<const Rights> rights{};
 };
@@ -125,6 +128,8 @@ bool Keeper::has_ended() {
 void Keeper::run() {
   aspen::Error reason(Code::kShutdown, "the keeper was stopped");
   try {
+    const std::jthread reporter(
+        [this](const std::stop_token& stop) { report_keeper(stop, node_, place_, vault_); });
     for (;;) {
       const auto next = service_.next();
       // An idle keeper also notices that its key was removed.
@@ -225,11 +230,14 @@ void Keeper::find_rights(Calls& calls) {
   using Asked = aspen::Op<std::vector<aspen::AllowedPrefix>>;
   struct Caller {
     Asked read, write;
+    aspen::Op<string> ticket;
+    string ticket_json{};
     std::shared_ptr<const Rights> rights{};
   };
   const auto ask = [this](const Call& call) {
     return Caller{service_.caller_prefixes(call.rpc->id, place_.in_store("kv-read")),
-                  service_.caller_prefixes(call.rpc->id, place_.in_store("kv-write"))};
+                  service_.caller_prefixes(call.rpc->id, place_.in_store("kv-write")),
+                  service_.caller_ticket(call.rpc->id)};
   };
   std::map<string_view, Caller> callers;
   for (const auto& call : calls) {
@@ -238,11 +246,15 @@ void Keeper::find_rights(Calls& calls) {
   for (const auto& call : calls) {
     Caller& caller = callers.at(call->rpc->caller);
     // The call that was asked about may have ended, unlike this one.
-    if (!caller.rights && (!caller.read.result() || !caller.write.result())) caller = ask(*call);
+    if (!caller.rights && (!caller.read.result() || !caller.write.result() || !caller.ticket.result()))
+      caller = ask(*call);
     try {
-      if (!caller.rights)
+      if (!caller.rights) {
+        caller.ticket_json = Json(caller.ticket.get()).dump();
         caller.rights =
             std::make_shared<Rights>(Rights{texts_of(caller.read.get()), texts_of(caller.write.get())});
+      }
+      call->ticket = caller.ticket_json;
       call->rights = caller.rights;
     } catch (const aspen::Error& error) {
       call->refusal = error;
@@ -287,7 +299,11 @@ aspen::Result<string> Keeper::complete(Call& call, Snapshot snapshot) {
       if (!reply || !view.has_changes()) return reply;
       std::optional<aspen::Error> failure;
       try {
-        if (view.commit()) return reply;
+        if (view.commit()) {
+          if (string_view(call.operation->name).starts_with("ca_"))
+            report_ca(node_, place_, vault_, call.name);
+          return reply;
+        }
       } catch (const aspen::Error& error) {
         failure = error;
       }

@@ -2,6 +2,7 @@
 
 #include "layers/secrets/access_log.hpp"
 #include "layers/secrets/client.hpp"
+#include "layers/secrets/health.hpp"
 
 namespace secrets {
 namespace {
@@ -18,8 +19,11 @@ std::optional<string> first_key(const VaultCall& request, const string& start, c
 
 void log_change(const VaultCall& request, const char* operation, const string& name,
                 bool deferrable = false) {
-  const Json record{
-      {"operation", operation}, {"name", name}, {"result", "OK"}, {"caller", request.call.node.id()}};
+  const Json record{{"operation", operation},
+                    {"name", name},
+                    {"result", "OK"},
+                    {"caller", request.call.node.id()},
+                    {"ticket", request.call.wait(request.call.node.ticket_own_id())}};
   AccessLog(request.call.node, request.place().log()).append(record.dump(), deferrable);
 }
 
@@ -67,6 +71,7 @@ Json init_vault(const VaultCall& request) {
   request.call.wait(create_access_log(request.call.node, place, request.deadline));
   log_change(request, "init", "");
   if (!replace_row(request, aspen::If::absent(), keyring)) exists();
+  report_vault(request.call.node, place, false);
   return {{"key", key.text()}, {"recovery_key", recovery.text()}, {"fingerprint", keyring.fingerprint()}};
 }
 
@@ -121,6 +126,7 @@ Json drop_vault(const VaultCall& request) {
   log_change(request, "drop", "", true);
   const aspen::Node& node = request.call.node;
   request.call.wait(node.kv_delete(place.vault_key(), {.timeout = request.deadline.left()}));
+  retire_vault(node, place);
   request.call.wait(
       node.kv_delete_range(place.root, end_of(place.root), {.timeout = request.deadline.left()}));
   return Json::object();

@@ -117,6 +117,9 @@ class Command(VaultCase):
                 ("decrypt", "shared", "PERMISSION_DENIED"),
             ],
         )
+        (logged,) = {one["ticket"] for one in v.accesses()[before:]}
+        for named, used in (logged, ticket), (v.accesses()[0]["ticket"], self.cluster.ticket):
+            self.assertTrue(named and named in self.cluster.ok("ticket", "inspect", used), named)
         v.fails("PERMISSION_DENIED", "get", "v/team/a", ticket=self.cluster.restricted("kv-read"))
         v.fails("a keeper's ticket needs", "serve", "v", "--key-file", v.key, ticket=ticket)
 

@@ -131,6 +131,27 @@ class Events(unittest.TestCase):
         deferred = [one["operation"] for one in v.accesses() if "deferred_at" in one]
         self.assertEqual(deferred, ["list", "destroy", "remove", "key_remove"])
 
+    def test_health_names_a_missing_keeper_and_an_expiring_ca(self):
+        cluster = self.enterContext(Cluster(1))
+        v = Vault(cluster, "v")
+
+        def names(*expected):
+            findings = "vault v has no keeper", "CA v/a expires", "CA v/b expires"
+            until(lambda: tuple(f in cluster.run("doctor").stdout.decode() for f in findings) == expected)
+
+        for name in "ab":
+            v.ok("ca", "create", f"v/{name}", "--common-name", name, "--ttl", "1h")
+        names(False, True, True)
+        v.ok("ca", "remove", "v/a", "--yes")
+        v.keeper.end()
+        cluster.ok("health", "--retire", "secrets/v/ca/b")
+        names(True, False, False)
+        keeper = v.serve()
+        names(False, False, True)
+        v.ok("drop", "v", "--yes")
+        until(lambda: not keeper.running())
+        names(False, False, False)
+
 
 if __name__ == "__main__":
     unittest.main()

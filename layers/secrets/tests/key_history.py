@@ -99,5 +99,5 @@ class KeyHistory(contextlib.ExitStack):
             elif (each.past & self.rotations <= self.past and not diverged) or done.returncode == 0:
                 assert done.stdout.decode() == each.plaintext, (each, done.stderr)
             else:
-                assert re.search(b"only a later backup has it|does not exist|was removed", done.stderr), (each, done.stderr)
+                assert re.search(b"only a later backup has it|does not exist|was removed", done.stderr), (each, done)
             self.counts["refused" if done.returncode else "opened"] += 1
