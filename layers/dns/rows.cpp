@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "layers/dns/health.hpp"
 #include "layers/support/json.hpp"
 
 namespace dns {
@@ -173,6 +174,7 @@ uint64_t Rows::erase(aspen::PluginCall& call, NameView name, std::optional<Type>
   if (recursive) {
     keys.start = keys.end = prefix_of(name);
     ++keys.end.back();
+    retire_zones(call.node, *this, name);
   }
   return call.wait(call.node.kv_delete_range(keys.start, keys.end, in_time(call))).deleted;
 }
@@ -228,6 +230,7 @@ Imported Rows::write_zone(aspen::PluginCall& call, NameView zone, ZoneFile& file
   }
   for (const std::string& key : obsolete) batches.add(key, "");
   batches.flush();
+  if (before.empty()) report_zone(call.node, *this, zone, false);
   return imported;
 }
 

@@ -1,5 +1,6 @@
 #include "layers/dns/serving.hpp"
 
+#include "layers/dns/health.hpp"
 #include "layers/dns/listener.hpp"
 #include "layers/dns/mirror.hpp"
 #include "layers/support/json.hpp"
@@ -43,6 +44,8 @@ void serve_zones(aspen::PluginCall& call, const Rows& rows) {
 
   // A client joins the mesh when it first uses it, and `aspen metrics` asks only the nodes of the mesh.
   const auto joining = call.node.mesh_peers();
+
+  const std::jthread reporter(report_server, call.node, rows, zones);
 
   auto confirmed = std::chrono::steady_clock::now();
   bool ready = false, stale = false;

@@ -136,7 +136,8 @@ class Dns(unittest.TestCase):
         self.dns("import", "eu.p.test", "-", stdin=b"@ NS ns\nns A 10.0.0.1\nwww A 10.0.0.2")
         child = self.dns("export", "eu.p.test")
         parent = b"eu NS old.eu\n DS 1 13 2 abcd\nns.eu A 10.0.0.9"
-        self.assertEqual(len(self.cluster.json("dns", "import", "p.test", "-", "--replace", stdin=parent)["warnings"]), 2)
+        done = self.cluster.json("dns", "import", "p.test", "-", "--replace", stdin=parent)
+        self.assertEqual(len(done["warnings"]), 2)
         self.assertEqual(self.dns("export", "eu.p.test"), child)
         self.dns("import", "eu.p.test", "-", "--replace", stdin=b"ns A 10.0.0.1")
         self.assertRegex(self.dns("export", "p.test"), "NS ns.eu.p.test.\n.* DS 1 13 2 abcd")

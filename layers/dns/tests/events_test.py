@@ -70,6 +70,21 @@ class Events(unittest.TestCase):
         self.assertEqual(server.program.process.returncode, 1)
         self.assertIn("revoked", server.program.errors())
 
+    def test_health_names_a_zone_without_a_server(self):
+        cluster = self.enterContext(Cluster(1))
+
+        def named():
+            return b"zone z.test. has no DNS server" in cluster.run("doctor").stdout
+
+        cluster.ok("dns", "import", "z.test", "-", stdin=b"www A 10.0.0.1")
+        until(named)
+        server = Server(cluster, "z.test", "--no-services", ticket=cluster.restricted("kv-read:dns/"))
+        until(lambda: not named())
+        server.program.end()
+        until(named)
+        cluster.ok("dns", "delete", "--recursive", "test")
+        self.assertFalse(named())
+
     def test_a_full_disk_stops_only_additions(self):
         cluster = self.enterContext(Cluster(small_disk=True))
         cluster.ok("dns", "set", "www.z.test", "A", "10.0.0.1")
