@@ -37,24 +37,14 @@ class Deletions:
         """The `stopped` clusters pull nothing meanwhile."""
         for site in stopped:
             self.pullers[site].end()
-        stories = {
-            name: self.story(name, stopped) for name in map(str, range(documents))
-        }
+        stories = {name: self.story(name, stopped) for name in map(str, range(documents))}
         for site in stopped:
             self.pullers[site] = site.runner("--no-serve")
         self.settle()
         for name, (story, fields) in stories.items():
-            assert (found := self.fields(self.sites[0], name)) == fields, (
-                name,
-                story,
-                len(stopped),
-                found,
-                fields,
-            )
+            assert (found := self.fields(self.sites[0], name)) == fields, (name, story, len(stopped), found, fields)
             self.model[name] = fields
-        assert self.sites[0].documents("t/").keys() == {
-            name for name, fields in self.model.items() if fields
-        }
+        assert self.sites[0].documents("t/").keys() == {name for name, fields in self.model.items() if fields}
 
     def story(self, name: str, stopped: tuple[Site, ...]) -> tuple[list[str], set[str]]:
         """Returns the steps, and the fields that the document must end with."""
@@ -63,9 +53,7 @@ class Deletions:
         if len(stopped) == 2 and self.random.random() < 0.5:
             site.run("doc", "remove", f"t/{name}")
             return ["an edit beside a deletion"], fields | {self.edit(other, name)}
-        steps = self.random.choices(
-            ["edit", "edit", "delete"], k=self.random.randint(1, 3)
-        )
+        steps = self.random.choices(["edit", "edit", "delete"], k=self.random.randint(1, 3))
         if site not in stopped and self.random.random() < 0.5:
             fields.add(self.edit(other, name))
             until(lambda: self.fields(site, name) == fields)

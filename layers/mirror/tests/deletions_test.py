@@ -22,9 +22,7 @@ class Sample(unittest.TestCase):
         b.ok("doc", "remove", "t/1")
         b.runner()
         b.synced("d")
-        self.assertEqual(
-            (a.documents("t/").keys(), b.documents("t/")), ({"1"}, a.documents("t/"))
-        )
+        self.assertEqual((a.documents("t/").keys(), b.documents("t/")), ({"1"}, a.documents("t/")))
 
     def test_mutual_mirrors_converge(self) -> None:
         with Site() as a, Site() as b:

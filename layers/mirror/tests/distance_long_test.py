@@ -23,11 +23,7 @@ from namespaces import ip, isolate  # noqa: E402
 
 def link_bytes():
     """In both directions, with the IP headers."""
-    line = next(
-        each
-        for each in Path("/proc/net/dev").read_text().splitlines()
-        if each.split()[0] == "far:"
-    )
+    line = next(each for each in Path("/proc/net/dev").read_text().splitlines() if each.split()[0] == "far:")
     return int(line.split()[1]) + int(line.split()[9])
 
 
@@ -35,11 +31,7 @@ class Distance(unittest.TestCase):
     def setUp(self):
         isolate()
         self.trial = self.enterContext(Trial(seconds=0))
-        self.far = tuple(
-            Link(round_trip_ms=30, loss=0.01).connect(
-                self.trial, str(Path(ASPEN).parent)
-            )
-        )
+        self.far = tuple(Link(round_trip_ms=30, loss=0.01).connect(self.trial, str(Path(ASPEN).parent)))
 
     def near_site(self, size=1):
         return self.enterContext(Site(size, host=NEAR))
@@ -56,33 +48,18 @@ class Distance(unittest.TestCase):
         runners = {site: [site.runner(), site.runner()] for site in sites}
         c.ok("mirror", "trust", a.id)
         a.append("log", ["first"])
-        mirrors = (
-            ("keys", "--prefix", "k/"),
-            ("log", "--event-log", "log"),
-            ("blobs", "--blobs", "b/"),
-        )
+        mirrors = ("keys", "--prefix", "k/"), ("log", "--event-log", "log"), ("blobs", "--blobs", "b/")
         for name, kind, of in mirrors:
             b.mirror(name, a, kind, of), c.mirror(name, b, kind, of, "--origin", a.id)
         done, dice = threading.Event(), random.Random(1)
 
         def load():
             while not done.wait(0.1):
-                steps = [
-                    {
-                        "put": f"k/{dice.randrange(500)}",
-                        "value": dice.randbytes(50).hex(),
-                    }
-                    for _ in range(20)
-                ]
+                steps = [{"put": f"k/{dice.randrange(500)}", "value": dice.randbytes(50).hex()} for _ in range(20)]
                 steps += [{"delete": f"k/{dice.randrange(500)}"} for _ in range(5)]
                 a.run("kv", "txn", json.dumps({"then": steps}))
                 a.run("kv", "put", f"k/brief/{dice.random()}", "x", "--ttl", "2s")
-                a.run(
-                    "log",
-                    "append",
-                    "log",
-                    stdin=b"".join(b"%f\n" % dice.random() for _ in range(50)),
-                )
+                a.run("log", "append", "log", stdin=b"".join(b"%f\n" % dice.random() for _ in range(50)))
                 if dice.random() < 0.2:
                     a.run("blob", "put", "--pin", "b/x", stdin=dice.randbytes(50_000))
 
@@ -97,28 +74,13 @@ class Distance(unittest.TestCase):
                 time.sleep(2)
                 self.partition(True)
                 for far_end in b, c:
-                    until(
-                        lambda far_end=far_end: (
-                            far_end.report("keys")["last_contact_ms"] > 3000
-                        )
-                    )
+                    until(lambda far_end=far_end: far_end.report("keys")["last_contact_ms"] > 3000)
                 until(lambda: b"the last contact" in c.run("mirror", "health").stdout)
                 # Each cluster works on alone, and nothing crosses the link.
-                (
-                    a.write({f"k/apart/{number}": "x"}),
-                    a.append("log", [f"apart {number}"]),
-                )
-                a.ok(
-                    "blob",
-                    "put",
-                    "--pin",
-                    f"b/apart/{number}",
-                    stdin=b"apart %d" % number,
-                )
+                a.write({f"k/apart/{number}": "x"}), a.append("log", [f"apart {number}"])
+                a.ok("blob", "put", "--pin", f"b/apart/{number}", stdin=b"apart %d" % number)
                 b.write({"own": str(number)}), c.write({"own": str(number)})
-                self.assertEqual(
-                    (b.keys(f"k/apart/{number}"), c.keys(f"k/apart/{number}")), ({}, {})
-                )
+                self.assertEqual((b.keys(f"k/apart/{number}"), c.keys(f"k/apart/{number}")), ({}, {}))
                 if site is not c:
                     site.forget_history()
                 self.partition(False)
@@ -131,10 +93,7 @@ class Distance(unittest.TestCase):
         until(lambda: not a.keys("k/brief/"))
 
         def content(site):
-            pins = {
-                each["digest"]: each["pins"]
-                for each in site.json("blob", "list")["blobs"]
-            }
+            pins = {each["digest"]: each["pins"] for each in site.json("blob", "list")["blobs"]}
             return site.keys("k/"), site.records("log"), pins
 
         for name, _, _ in mirrors:
@@ -150,9 +109,7 @@ class Distance(unittest.TestCase):
         self.assertEqual(puller.end(signal.SIGTERM), 0)
         b.ok("kv", "protect", "k/", "")
         revision = b.write({"k/forged": "x"})
-        position = json.loads(b.ok("kv", "get", "mirror/state/keys/position")) | {
-            "checked": revision
-        }
+        position = json.loads(b.ok("kv", "get", "mirror/state/keys/position")) | {"checked": revision}
         b.write({"mirror/state/keys/position": json.dumps(position)})
         b.runner("--no-serve")
         a.write({"k/next": "x"})
@@ -162,10 +119,7 @@ class Distance(unittest.TestCase):
     def test_an_outage_with_one_percent_of_a_million_keys_changed(self):
         count, dice = 1_000_000, random.Random(1)
         a, b = self.near_site(), self.far_site()
-        data = {
-            f"k/{dice.randbytes(8).hex()}": dice.randbytes(50).hex()
-            for _ in range(count)
-        }
+        data = {f"k/{dice.randbytes(8).hex()}": dice.randbytes(50).hex() for _ in range(count)}
         size = sum(len(key) + len(value) for key, value in data.items())
 
         def write(rows):
@@ -181,33 +135,18 @@ class Distance(unittest.TestCase):
         compared = b.report("m")["comparisons"]
 
         chosen = dice.sample(list(data), 9000)
-        changes = {
-            key: dice.randbytes(50).hex() for key in chosen[:8000]
-        } | dict.fromkeys(chosen[8000:])
-        changes |= {
-            f"k/{dice.randbytes(8).hex()}": dice.randbytes(50).hex()
-            for _ in range(1000)
-        }
+        changes = {key: dice.randbytes(50).hex() for key in chosen[:8000]} | dict.fromkeys(chosen[8000:])
+        changes |= {f"k/{dice.randbytes(8).hex()}": dice.randbytes(50).hex() for _ in range(1000)}
         write(list(changes.items()))
         a.forget_history()
         before, began = link_bytes(), time.monotonic()
         b.runner()
-        until(
-            lambda: (
-                (now := b.report("m"))["comparisons"] > compared
-                and now["state"] == "following"
-            ),
-            1200,
-        )
+        until(lambda: (now := b.report("m"))["comparisons"] > compared and now["state"] == "following", 1200)
         moved, seconds = link_bytes() - before, time.monotonic() - began
-        print(
-            f"\n{moved:,} bytes on the link for {size:,} of data: {moved / size:.2%}, in {seconds:.0f} s"
-        )
+        print(f"\n{moved:,} bytes on the link for {size:,} of data: {moved / size:.2%}, in {seconds:.0f} s")
         self.assertLess(moved, size * 0.05)
 
-        data = {
-            key: value for key, value in (data | changes).items() if value is not None
-        }
+        data = {key: value for key, value in (data | changes).items() if value is not None}
         for digit in "0123456789abcdef":
             for key, value in b.keys(f"k/{digit}").items():
                 self.assertEqual(data.pop(f"k/{digit}{key}"), value)
@@ -218,10 +157,7 @@ class Distance(unittest.TestCase):
         ip("link add lan up type veth peer name wire\nlink set wire up")
         self.addCleanup(ip, "link delete lan")
         ip("\n".join(f"address add 11.0.0.{host}/24 dev lan" for host in (2, 3, 4)))
-        script, dht = (
-            ROOT / "cross_lang_tests/live/programs/dht_peer.cjs",
-            "11.0.0.2:6881",
-        )
+        script, dht = ROOT / "cross_lang_tests/live/programs/dht_peer.cjs", "11.0.0.2:6881"
         self.trial.start(["node", str(script), str(ROOT / "build/counterparts")]).read()
         a, b = self.enterContext(Site(host="11.0.0.3")), self.enterContext(Site())
         ticket = a.export("--prefix", "k/")

@@ -19,10 +19,7 @@ class Events(unittest.TestCase):
         a.revoke(ticket)
         b.until("m", "stopped", "the source has revoked the ticket")
         self.assertIn(b"revoked", b.run("mirror", "health").stdout)
-        self.assertRegex(
-            b.ok("health", "--strict"),
-            r"^degraded\n  .*mirror m is stopped, with a lag of .* contact",
-        )
+        self.assertRegex(b.ok("health", "--strict"), r"^degraded\n  .*mirror m is stopped, with a lag of .* contact")
         self.assertIn("mirror m is stopped", b.run("doctor").stdout.decode())
         a.write({"k/after": "the backup"})
         self.assertEqual(len(b.keys("k/")), 100)
@@ -59,14 +56,7 @@ class Events(unittest.TestCase):
         a.synced("d"), b.synced("d")
         restored = self.enterContext(Site(restore_from=a.folder / "backup"))
         restored.runner()
-        b.ok(
-            "mirror",
-            "resume",
-            "d",
-            "--from",
-            restored.export("--docs", "t/"),
-            "--resync",
-        )
+        b.ok("mirror", "resume", "d", "--from", restored.export("--docs", "t/"), "--resync")
         b.synced("d")
         self.assertEqual(b.ok("doc", "get", "t/own", "--json"), '{"n":2}\n')
 
@@ -86,12 +76,7 @@ class Events(unittest.TestCase):
         ticket = b.mirror("m", a, "--prefix", "k/")
         b.synced("m")
         a.replace_member()
-        until(
-            lambda: (
-                a.members[0].listen
-                in b.run("kv", "get", "mirror/secret/mirrors/m/peers").stdout.decode()
-            )
-        )
+        until(lambda: a.members[0].listen in b.run("kv", "get", "mirror/secret/mirrors/m/peers").stdout.decode())
         a.revoke(ticket)
         b.until("m", "stopped", "the source has revoked the ticket")
 

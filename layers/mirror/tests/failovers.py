@@ -29,11 +29,7 @@ class State:
 
     @classmethod
     def of(cls, site: Site) -> "State":
-        log = (
-            site.log("orders"),
-            site.json("log", "info", "orders")["end"],
-            site.cursors("orders"),
-        )
+        log = (site.log("orders"), site.json("log", "info", "orders")["end"], site.cursors("orders"))
         return cls(site.keys("app/"), site.expiries("app/"), site.pins("app/"), *log)
 
 
@@ -49,17 +45,10 @@ class Failovers:
         self.follow()
 
     def run(self, rounds: int) -> None:
-        endings = [
-            self.fail_over,
-            self.switch_over,
-            self.fail_over,
-            self.fail_over_in_a_resync,
-        ]
+        endings = [self.fail_over, self.switch_over, self.fail_over, self.fail_over_in_a_resync]
         try:
             for number in range(rounds):
-                for step in self.random.choices(
-                    [self.write, self.sync, self.outage], [4, 1, 1], k=3
-                ):
+                for step in self.random.choices([self.write, self.sync, self.outage], [4, 1, 1], k=3):
                     self.trace.append(step.__name__)
                     step()
                 ending = endings[number] if number < 2 else self.random.choice(endings)
@@ -70,27 +59,13 @@ class Failovers:
             raise
 
     def write(self) -> None:
-        kinds = (
-            "put",
-            "expiring",
-            "delete",
-            "pin",
-            "unpin",
-            "append",
-            "append",
-            "cursor",
-            "trim",
-        )
+        kinds = ("put", "expiring", "delete", "pin", "unpin", "append", "append", "cursor", "trim")
         for kind in self.random.sample(kinds, 6):
             self.history.append(copy.deepcopy(self.history[-1]))
             self.change(kind, self.history[-1])
 
     def change(self, kind: str, state: State) -> None:
-        site, key, value = (
-            self.origin,
-            self.random.choice("abcdef"),
-            self.random.randbytes(4).hex(),
-        )
+        site, key, value = (self.origin, self.random.choice("abcdef"), self.random.randbytes(4).hex())
         self.trace.append(f"{kind} {key}")
         if kind in ("put", "expiring", "delete"):
             value = self.random.choice([value, state.keys.pop(key, value)])
@@ -117,37 +92,22 @@ class Failovers:
             state.log[state.end] = value
             state.end += 1
         elif kind == "cursor":
-            state.cursors[key] = self.random.randint(
-                min(state.log, default=state.end), state.end
-            )
+            state.cursors[key] = self.random.randint(min(state.log, default=state.end), state.end)
             site.ok("log", "cursor", "orders", key, state.cursors[key])
         elif kind == "trim":
-            before = self.random.randint(
-                1, self.history[0].end
-            )  # a trim of uncopied records stops a mirror
+            before = self.random.randint(1, self.history[0].end)  # a trim of uncopied records stops a mirror
             site.ok("log", "trim", "orders", before)
-            state.log = {
-                offset: record
-                for offset, record in state.log.items()
-                if offset >= before
-            }
+            state.log = {offset: record for offset, record in state.log.items() if offset >= before}
 
     def on_both(self, verb: str, *options: str) -> list[Any]:
         with ThreadPoolExecutor() as pool:
-            return list(
-                pool.map(
-                    lambda name: self.standby.json("mirror", verb, name, *options),
-                    MIRRORS,
-                )
-            )
+            return list(pool.map(lambda name: self.standby.json("mirror", verb, name, *options), MIRRORS))
 
     def sync(self) -> None:
         self.on_both("wait", "--timeout", "100s")
         del self.history[:-1]
         found, model = State.of(self.standby), self.history[0]
-        assert found == dataclasses.replace(
-            model, expiries={}, cursors=found.cursors
-        ), (found, model)
+        assert found == dataclasses.replace(model, expiries={}, cursors=found.cursors), (found, model)
 
     def outage(self) -> None:
         site = self.random.choice([self.origin, self.standby])
@@ -172,10 +132,7 @@ class Failovers:
         self.sync()
 
     def switch_over(self) -> None:
-        if (
-            any(self.standby.report(name)["cause"] for name in MIRRORS)
-            or "outage" in self.trace[-30:]
-        ):
+        if any(self.standby.report(name)["cause"] for name in MIRRORS) or "outage" in self.trace[-30:]:
             self.sync()
         self.write()
         del self.history[:-1]
@@ -211,44 +168,21 @@ class Failovers:
 
     def check(self, found: State) -> None:
         def has_keys(state: State) -> bool:
-            same = (
-                state.keys == found.keys
-                and state.expiries.keys() == found.expiries.keys()
-            )
-            return same and all(
-                abs(end - found.expiries[key]) < SLACK_SECONDS
-                for key, end in state.expiries.items()
-            )
+            same = state.keys == found.keys and state.expiries.keys() == found.expiries.keys()
+            return same and all(abs(end - found.expiries[key]) < SLACK_SECONDS for key, end in state.expiries.items())
 
         def has_cursors(state: State) -> bool:
-            return all(
-                found.cursors.get(name) == min(offset, found.end)
-                for name, offset in state.cursors.items()
-            )
+            return all(found.cursors.get(name) == min(offset, found.end) for name, offset in state.cursors.items())
 
         oldest, newest = self.history[0], self.history[-1]
-        records = {
-            offset: record
-            for state in self.history
-            for offset, record in state.log.items()
-        }
+        records = {offset: record for state in self.history for offset, record in state.log.items()}
         holds = {
             "keys": any(map(has_keys, self.history)),
-            "pins": any(
-                has_keys(state) and state.pins & newest.pins <= found.pins
-                for state in self.history
-            ),
-            "no other pins": found.pins
-            <= {pin for state in self.history for pin in state.pins},
-            "blobs": all(
-                self.origin.ok("blob", "get", self.digests[pin]) == pin
-                for pin in found.pins
-            ),
-            "offsets": oldest.end <= found.end <= newest.end
-            and found.log.items() <= records.items(),
-            "records": all(
-                offset in found.log for offset in newest.log if offset < found.end
-            ),
+            "pins": any(has_keys(state) and state.pins & newest.pins <= found.pins for state in self.history),
+            "no other pins": found.pins <= {pin for state in self.history for pin in state.pins},
+            "blobs": all(self.origin.ok("blob", "get", self.digests[pin]) == pin for pin in found.pins),
+            "offsets": oldest.end <= found.end <= newest.end and found.log.items() <= records.items(),
+            "records": all(offset in found.log for offset in newest.log if offset < found.end),
             "cursors": any(map(has_cursors, self.history)),
         }
         assert all(holds.values()), (holds, found, oldest, newest)

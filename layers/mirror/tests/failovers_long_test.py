@@ -15,9 +15,7 @@ def run(seed: int) -> None:
 class Full(unittest.TestCase):
     def test_nothing_that_was_mirrored_is_lost(self) -> None:
         with ThreadPoolExecutor(4) as pool:
-            for seed, sequence in [
-                (seed, pool.submit(run, seed)) for seed in range(2, 10)
-            ]:
+            for seed, sequence in [(seed, pool.submit(run, seed)) for seed in range(2, 10)]:
                 with self.subTest(seed=seed):
                     sequence.result()
 

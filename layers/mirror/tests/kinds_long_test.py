@@ -43,21 +43,12 @@ class Kinds(ChainCase):
         with copy.open("r+b") as file:
             file.write(bytes(100))
         self.chain("blobs", "--blobs", "models/")
-        self.assertEqual(
-            b.until("blobs", "retrying", f"cannot copy the blob {digest}")["behind"], 1
-        )
+        self.assertEqual(b.until("blobs", "retrying", f"cannot copy the blob {digest}")["behind"], 1)
         self.stop_middle()
         self.start_middle()
         a.ok("blob", "put", "--pin", "models/big", stdin=big)
         until(lambda: c.run("blob", "get", digest).stdout == big)
-        self.assertEqual(
-            [
-                each["pins"]
-                for each in c.json("blob", "list")["blobs"]
-                if each["size"] == 7
-            ],
-            [],
-        )
+        self.assertEqual([each["pins"] for each in c.json("blob", "list")["blobs"] if each["size"] == 7], [])
         until(lambda: c.report("blobs")["position"])
         a.ok("blob", "unpin", digest, "models/big")
         until(lambda: "models/big" not in c.ok("blob", "list", digest, "-o", "json"))
@@ -67,17 +58,8 @@ class Kinds(ChainCase):
         work = a.folder / "work"
 
         def git(site, *words):
-            command = [
-                "git",
-                "-c",
-                "user.name=A",
-                "-c",
-                "user.email=a@example.org",
-                *map(str, words),
-            ]
-            return subprocess.run(
-                command, env=site.environment(), capture_output=True, text=True
-            ).stdout.strip()
+            command = ["git", "-c", "user.name=A", "-c", "user.email=a@example.org", *map(str, words)]
+            return subprocess.run(command, env=site.environment(), capture_output=True, text=True).stdout.strip()
 
         def push(message):
             git(a, "-C", work, "commit", "--allow-empty", "-m", message)
@@ -91,26 +73,19 @@ class Kinds(ChainCase):
         push("first")
         push("second")
         git(c, "clone", "aspen://hello", c.folder / "clone")
-        self.assertEqual(
-            git(c, "-C", c.folder / "clone", "log", "--format=%s"), "second\nfirst"
-        )
+        self.assertEqual(git(c, "-C", c.folder / "clone", "log", "--format=%s"), "second\nfirst")
 
     def test_a_ring_of_channels_delivers_each_message_once(self):
         sites = self.a, self.b, self.c
         for source, site in zip(sites, sites[1:] + sites[:1], strict=True):
-            site.mirror(
-                "news", source, "--channel", "news/>" if site is self.b else "news/*"
-            )
+            site.mirror("news", source, "--channel", "news/>" if site is self.b else "news/*")
         listeners = [site.start("sub", "news/>", "-o", "json") for site in sites]
         for site, listener in zip(sites, listeners, strict=True):
             site.until("news", "following")
             until(listener.errors)  # it says that it has subscribed
         for number, site in enumerate([*sites, self.a]):
             site.ok("pub", "news/today", number)
-            self.assertEqual(
-                [json.loads(each.line())["data"] for each in listeners],
-                [str(number)] * 3,
-            )
+            self.assertEqual([json.loads(each.line())["data"] for each in listeners], [str(number)] * 3)
 
     def test_trust_blocks_and_loops(self):
         a, b, c = self.a, self.b, self.c

@@ -62,10 +62,7 @@ ROWS = {
         "aspen dns set mail.z.test A 192.0.2.2",
     ),
     "docs": Row(
-        ["--docs t/"],
-        "aspen doc set t/1 /tea 1",
-        "aspen doc get t/1 --json | grep tea",
-        "aspen doc set t/1 /n 2",
+        ["--docs t/"], "aspen doc set t/1 /tea 1", "aspen doc get t/1 --json | grep tea", "aspen doc set t/1 /n 2"
     ),
     "forge": Row(
         ["--repo r"],
@@ -79,9 +76,7 @@ ROWS = {
         "aspen volume list; serve mount m --volume v --read-only; cmp data m/file",
         "serve mount m --volume v; echo more | tee -a data m/file m/new",
     ),
-    "notes": Row(
-        ["--prefix notes/"], "aspen jot tea", "aspen jot | grep tea", "aspen jot milk"
-    ),
+    "notes": Row(["--prefix notes/"], "aspen jot tea", "aspen jot | grep tea", "aspen jot milk"),
     "secrets": Row(
         ["--prefix secrets/v/"],
         f"""aspen secret init v --key-file key; {KEEPER}; printf tea | aspen secret put v/a
@@ -102,30 +97,21 @@ WITHOUT_DATA = {"console", "import", "mirror", "support"}
 def shell(site: Site, script: str, folder: str) -> None:
     command, pipe = ["bash", "-ec", PRELUDE + script], subprocess.PIPE
     with subprocess.Popen(
-        command,
-        cwd=folder,
-        env=site.environment(),
-        stdout=pipe,
-        stderr=subprocess.STDOUT,
-        process_group=0,
+        command, cwd=folder, env=site.environment(), stdout=pipe, stderr=subprocess.STDOUT, process_group=0
     ) as process:
         try:
             output = process.communicate(timeout=SECONDS_MAX)[0]
         except subprocess.TimeoutExpired:
             os.killpg(process.pid, signal.SIGTERM)
             output = process.communicate()[0]
-    assert process.returncode == 0, (
-        f"{script}\n{output[-2000:].decode(errors='replace')}"
-    )
+    assert process.returncode == 0, f"{script}\n{output[-2000:].decode(errors='replace')}"
 
 
 def check_layer(layer: str, origin: Site, copy: Site) -> None:
     if layer == "fuse" and not os.access("/dev/fuse", os.W_OK):
         raise unittest.SkipTest("needs /dev/fuse")
     row, folder = ROWS[layer], tempfile.mkdtemp(dir=origin.folder)
-    mirrors = {
-        f"{layer}{number}": what.split() for number, what in enumerate(row.mirrors)
-    }
+    mirrors = {f"{layer}{number}": what.split() for number, what in enumerate(row.mirrors)}
     for name, what in mirrors.items():
         copy.mirror(name, origin, *what)
     shell(origin, row.fill, folder)
@@ -133,8 +119,6 @@ def check_layer(layer: str, origin: Site, copy: Site) -> None:
         assert not (problem := copy.synced(name)["problem"]), problem
     shell(copy, row.read, folder)
     for name in mirrors:
-        assert not (warnings := copy.json("mirror", "promote", name)["warnings"]), (
-            warnings
-        )
+        assert not (warnings := copy.json("mirror", "promote", name)["warnings"]), warnings
     for script in row.write, row.read:
         shell(copy, script, folder)

@@ -9,10 +9,7 @@ from sites import Site
 
 class Layers(unittest.TestCase):
     def test_every_layer_has_a_row(self) -> None:
-        folders = {
-            each.parent.name
-            for each in Path(__file__).resolve().parents[2].glob("*/*.cpp")
-        }
+        folders = {each.parent.name for each in Path(__file__).resolve().parents[2].glob("*/*.cpp")}
         self.assertEqual(folders, ROWS.keys() | WITHOUT_DATA)
 
     def test_a_layer_can_use_its_copy_or_the_mirror_says_why_not(self) -> None:

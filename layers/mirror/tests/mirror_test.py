@@ -12,9 +12,7 @@ LIBRARIES = Path(ASPEN).parents[1] / "lib"
 
 
 class Chain(ChainCase):
-    def test_keys_arrive_with_deletions_and_expiries_and_other_writes_are_refused_or_undone(
-        self,
-    ):
+    def test_keys_arrive_with_deletions_and_expiries_and_other_writes_are_refused_or_undone(self):
         a, b, c = self.a, self.b, self.c
         a.write({"k/1": "one", "k/2": "", "k/": "bare", "other": "private"})
         self.chain("keys", "--prefix", "k/")
@@ -28,10 +26,7 @@ class Chain(ChainCase):
         expected = {"2": "two", "": "bare"}
         until(lambda: a.keys("k/") == c.keys("k/") == c.keys("from-a/") == expected)
         self.assertEqual(c.keys("other"), {})
-        self.assertEqual(
-            (b.report("keys")["comparisons"], c.report("keys")["path"]),
-            (1, [a.id, b.id]),
-        )
+        self.assertEqual((b.report("keys")["comparisons"], c.report("keys")["path"]), (1, [a.id, b.id]))
 
         for words in ("put", "k/2", "mine"), ("remove", "--prefix", "k"):
             self.assertIn(b"read-only", c.run("kv", *words).stderr)
@@ -42,17 +37,9 @@ class Chain(ChainCase):
         until(lambda: c.keys("k/") == expected and c.report("keys")["repairs"] == 1)
 
         self.assertEqual(c.synced("keys")["problem"], "")
-        self.assertRegex(
-            c.ok("mirror", "list"),
-            rf"keys +keys +k/ +{a.id[:8]} +following +[\d.]+s +0 +[\d.]+s ago",
-        )
-        self.assertIn(
-            'aspen_mirror_lag_seconds{mirror="keys"} ',
-            c.ok("mirror", "list", "-o", "prometheus"),
-        )
-        self.assertRegex(
-            c.ok("metrics"), r"aspen_plugins_mirror_last_contact_max_seconds\{"
-        )
+        self.assertRegex(c.ok("mirror", "list"), rf"keys +keys +k/ +{a.id[:8]} +following +[\d.]+s +0 +[\d.]+s ago")
+        self.assertIn('aspen_mirror_lag_seconds{mirror="keys"} ', c.ok("mirror", "list", "-o", "prometheus"))
+        self.assertRegex(c.ok("metrics"), r"aspen_plugins_mirror_last_contact_max_seconds\{")
         self.assertEqual(c.run("mirror", "health", "--lag-max", "1ms").returncode, 1)
 
     def test_outages_transfer_only_the_differences(self):
@@ -63,9 +50,7 @@ class Chain(ChainCase):
         for long, comparisons in (False, 1), (True, 2):
             self.stop_middle()
             before = b.report("outage")["received_bytes"]
-            a.write(
-                {f"o/000{comparisons}": None, "o/1000": str(long), f"o/new{long}": "x"}
-            )
+            a.write({f"o/000{comparisons}": None, "o/1000": str(long), f"o/new{long}": "x"})
             if long:
                 a.forget_history()
             self.start_middle()
@@ -87,9 +72,7 @@ class Chain(ChainCase):
         b.ok("log", "remove", "t-log")
         b.append("t-log", ["forged"])
         key = "mirror/state/t-log/position"
-        position = json.loads(b.ok("kv", "get", key)) | {
-            "log": b.json("log", "info", "t-log")["id"]
-        }
+        position = json.loads(b.ok("kv", "get", key)) | {"log": b.json("log", "info", "t-log")["id"]}
         b.write({key: json.dumps(position)})
 
         c.mirror("t", b, "--prefix", "t/", "--origin", a.id)
@@ -101,10 +84,7 @@ class Chain(ChainCase):
         c.until("t-log", "stopped", "do not match the signature of their origin")
         c.until("unnamed", "stopped", f"the source mirrors it from the cluster {a.id}")
         c.until("posing", "stopped", f"signed by the cluster {b.id}")
-        self.assertEqual(
-            (c.keys("t/"), c.keys("u/"), c.keys("own/"), c.records("t-log")),
-            ({}, {}, {}, []),
-        )
+        self.assertEqual((c.keys("t/"), c.keys("u/"), c.keys("own/"), c.records("t-log")), ({}, {}, {}, []))
         self.assertEqual(c.run("mirror", "wait", "t").returncode, 3)
 
         self.start_middle()
@@ -112,9 +92,7 @@ class Chain(ChainCase):
         c.ok("mirror", "resume", "t")
         until(lambda: c.keys("t/") == {"price": "10"})
 
-    @unittest.skipUnless(
-        (LIBRARIES / "aspen-docs.so").exists(), "the documents layer is not built"
-    )
+    @unittest.skipUnless((LIBRARIES / "aspen-docs.so").exists(), "the documents layer is not built")
     def test_edits_in_two_clusters_at_once_converge(self):
         a, b = self.a, self.b
 
@@ -132,12 +110,8 @@ class Chain(ChainCase):
             site.ok("doc", "set", "team/plan", "/title", f'"{who}"')
         a.mirror("docs", b, "--docs", "team/")
         self.start_middle()
-        until(
-            lambda: value(a) == value(b) and value(a).keys() == {"title", "ada", "bob"}
-        )
-        self.assertEqual(
-            *(site.json("doc", "info", "team/plan")["heads"] for site in (a, b))
-        )
+        until(lambda: value(a) == value(b) and value(a).keys() == {"title", "ada", "bob"})
+        self.assertEqual(*(site.json("doc", "info", "team/plan")["heads"] for site in (a, b)))
         self.assertIsNone(value(b, "private"))
         a.synced("docs")
         a.ok("docs", "delete", '{"name": "team/plan"}')
@@ -152,34 +126,14 @@ class Chain(ChainCase):
         b.write({key: b.ok("kv", "get", key).replace("open/", "closed/")})
         b.until("narrow", "stopped", "the source's ticket lacks `kv-read:closed/")
         self.assertEqual(b.keys("closed/"), {})
-        viewer = b.restricted(
-            "kv-read:mirror/.plugin", "kv-read:mirror/config/", "kv-read:mirror/status/"
-        )
+        viewer = b.restricted("kv-read:mirror/.plugin", "kv-read:mirror/config/", "kv-read:mirror/status/")
         self.assertNotIn("aspen1", b.ok("mirror", "list", "-o", "json", ticket=viewer))
-        self.assertIn(
-            b"PERMISSION_DENIED",
-            b.run("mirror", "remove", "narrow", "-o", "json", ticket=viewer).stderr,
-        )
+        self.assertIn(b"PERMISSION_DENIED", b.run("mirror", "remove", "narrow", "-o", "json", ticket=viewer).stderr)
 
     def test_a_team_without_admin_adds_and_removes_a_mirror(self):
         a, b = self.a, self.b
-        team = b.restricted(
-            *(
-                f"kv-{verb}:{prefix}"
-                for verb in ("read", "write")
-                for prefix in ("mirror/", "w/")
-            )
-        )
-        b.ok(
-            "mirror",
-            "add",
-            "w",
-            "--from",
-            a.export("--prefix", "w/"),
-            "--prefix",
-            "w/",
-            ticket=team,
-        )
+        team = b.restricted(*(f"kv-{verb}:{prefix}" for verb in ("read", "write") for prefix in ("mirror/", "w/")))
+        b.ok("mirror", "add", "w", "--from", a.export("--prefix", "w/"), "--prefix", "w/", ticket=team)
         b.ok("mirror", "remove", "w", ticket=team)
         b.mirror("w", a, "--prefix", "w/")
         self.assertIn(b"admin", b.run("mirror", "remove", "w", ticket=team).stderr)
@@ -202,10 +156,7 @@ class Chain(ChainCase):
         ):
             done = b.run("mirror", "add", *words, "--from", ticket)
             self.assertIn(cause, done.stderr.decode())
-        self.assertIn(
-            b"own",
-            b.run("mirror", "add", "y", "--from", b.ticket, "--prefix", "y/").stderr,
-        )
+        self.assertIn(b"own", b.run("mirror", "add", "y", "--from", b.ticket, "--prefix", "y/").stderr)
         self.assertIn(b"secret key", a.run("mirror", "ticket", "--prefix", "m").stderr)
         self.assertEqual(b.keys("used/"), {"1": "kept"})
 

@@ -29,9 +29,7 @@ class Operation(unittest.TestCase):
         first.process.send_signal(signal.SIGCONT)
         second.kill()
         a.write({"k/1": "4"}), a.append("log", ["4"])
-        self.assertEqual(
-            (b.synced("m")["comparisons"], b.synced("log")["position"]), (1, 4)
-        )
+        self.assertEqual((b.synced("m")["comparisons"], b.synced("log")["position"]), (1, 4))
         self.assertEqual((b.keys("k/"), b.records("log")), ({"1": "4"}, list("1234")))
         first.kill()
         b.until("m", "waiting", "no runner")
@@ -54,10 +52,7 @@ class Operation(unittest.TestCase):
         a.write({"k/2": "2"}), a.append("log", ["2"])
         restored.runner()
         restored.synced("m"), restored.synced("log")
-        self.assertEqual(
-            (restored.keys("k/"), restored.records("log")),
-            ({"1": "1", "2": "2"}, ["1", "2"]),
-        )
+        self.assertEqual((restored.keys("k/"), restored.records("log")), ({"1": "1", "2": "2"}, ["1", "2"]))
         self.assertIn(b"read-only", restored.run("kv", "put", "k/1", "mine").stderr)
 
     def test_a_full_disk_and_a_quota_hold_it_up_and_lose_nothing(self):
@@ -92,25 +87,14 @@ class Operation(unittest.TestCase):
             b.mirror(name, a, kind, of), c.mirror(name, b, kind, of, "--origin", a.id)
             c.synced(name)
         for number in range(10):
-            a.ok(
-                "kv",
-                "put",
-                f"k/big/{number}",
-                "-",
-                stdin=bytes([65 + number]) * (4 << 20),
-            )
+            a.ok("kv", "put", f"k/big/{number}", "-", stdin=bytes([65 + number]) * (4 << 20))
         for part in range(3):
             a.write({f"k/small/{part}/{n}": "v" for n in range(3000)})
         a.ok("log", "append", "log", "-", stdin=b"x" * (4 << 20))
         a.append("log", ["y"] * 40_000)
         c.synced("m"), c.synced("log")
-        self.assertTrue(
-            c.keys("k/") == a.keys("k/") and c.records("log") == a.records("log")
-        )
-        (
-            a.ok("kv", "remove", "--prefix", "k/small/"),
-            a.ok("kv", "remove", "--prefix", "k/big/"),
-        )
+        self.assertTrue(c.keys("k/") == a.keys("k/") and c.records("log") == a.records("log"))
+        a.ok("kv", "remove", "--prefix", "k/small/"), a.ok("kv", "remove", "--prefix", "k/big/")
         c.synced("m")
         self.assertEqual(c.keys("k/"), {})
 
@@ -142,14 +126,7 @@ class Operation(unittest.TestCase):
         b.mirror("ci", a, "--ci", "app")
         script = "git init && git add . && git -c user.name=A -c user.email=a@example.org commit -m x"
         script += " && git push aspen://app HEAD:refs/heads/main"
-        subprocess.run(
-            script,
-            shell=True,
-            cwd=work,
-            env=a.environment(),
-            check=True,
-            capture_output=True,
-        )
+        subprocess.run(script, shell=True, cwd=work, env=a.environment(), check=True, capture_output=True)
         a.ok("ci", "wait", "app", 1, "--timeout", "100s")
         b.synced("ci")
         self.assertEqual(b.ok("ci", "artifact", "app", 1, "build", "out"), "built\n")

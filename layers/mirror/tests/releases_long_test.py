@@ -5,11 +5,7 @@ import unittest
 from sites import Site
 from stores_upgrade_long_test import old_command
 
-MIRRORS = {
-    "keys": ("--prefix", "k/"),
-    "log": ("--event-log", "log"),
-    "docs": ("--docs", "t/"),
-}
+MIRRORS = {"keys": ("--prefix", "k/"), "log": ("--event-log", "log"), "docs": ("--docs", "t/")}
 
 
 class OldSite(Site):
@@ -27,22 +23,13 @@ class Releases(unittest.TestCase):
             origin.ok("kv", "put", f"k/{value}", value, "--ttl", "1h")
             origin.append("log", [value])
             origin.ok("doc", "set", "t/1", "/n", value)
-            ticket = origin.restricted(
-                "call:mirror/source", "kv-read:k/", "log-read:log", "kv-read:docs/t/"
-            )
+            ticket = origin.restricted("call:mirror/source", "kv-read:k/", "log-read:log", "kv-read:docs/t/")
             for name, what in MIRRORS.items():
                 copy.ok("mirror", "add", name, "--from", ticket, *what, "--replace")
                 copy.synced(name)
-            self.assertEqual(
-                *(
-                    (site.keys("k/"), site.log("log"), site.documents("t/"))
-                    for site in (old, new)
-                )
-            )
+            self.assertEqual(*((site.keys("k/"), site.log("log"), site.documents("t/")) for site in (old, new)))
             if copy is new:
-                self.assertIn(
-                    b"now permanent", new.run("mirror", "promote", "keys").stderr
-                )
+                self.assertIn(b"now permanent", new.run("mirror", "promote", "keys").stderr)
                 self.assertIn(b"no cursors", new.run("mirror", "promote", "log").stderr)
 
 
