@@ -21,8 +21,8 @@ class Gaps {
 
   bool empty() const { return ranges_.empty(); }
   size_t size() const { return ranges_.size(); }
-  // There are no rows in it; it has an end. Of more than kMax another one is forgotten.
-  void add(KeyRange range);
+  // There are no rows in it; it has an end. Of more than kMax, another one that saves few marks is forgotten.
+  void add(KeyRange range, size_t marks = 0);
   // There may be this one from now on.
   void put(BytesView key);
   // The range that has the key; null: there may be rows. Borrowed until the next change.
@@ -33,7 +33,12 @@ class Gaps {
   const KeyRange* before(BytesView key) const;
 
  private:
-  std::vector<KeyRange> ranges_;  // by key, apart from each other
+  struct Gap : KeyRange {
+    size_t marks;  // an estimate, which decays because merges of files remove them
+  };
+  void forget_lightest();
+
+  std::vector<Gap> ranges_;  // by key, apart from each other
 };
 
 // An iterator over `rows` that goes on behind `gaps` and tells `found` of new ones. When it has passed over
@@ -44,21 +49,24 @@ class GapIterator final : public Iterator {
   // Beyond `marks_max` so many rows are still reached: a row may have marks behind it that have to be passed
   // over each time, and who asks again is to get further than that row.
   static constexpr int kLongMovesMin = 6;
-  using Found = std::function<void(KeyRange)>;
+  // `rows` should stop after so many marks, so that a move can leave out the gaps on its way.
+  static constexpr size_t kStride = 256;
+  using Found = std::function<void(KeyRange, size_t marks)>;
 
-  // `passed` counts the marks that `rows` passes over.
+  // `passed` counts the marks that `rows` passes over. `rows` may miss what is outside `range`.
   GapIterator(std::unique_ptr<Iterator> rows, std::function<size_t()> passed, size_t marks_max,
-              std::shared_ptr<const Gaps> gaps, Found found)
+              std::shared_ptr<const Gaps> gaps, Found found, KeyRange range = {})
       : rows_(std::move(rows)),
         passed_(std::move(passed)),
         marks_max_(marks_max),
         began_(passed_()),
         gaps_(std::move(gaps)),
-        found_(std::move(found)) {}
+        found_(std::move(found)),
+        range_(std::move(range)) {}
 
   void seek(BytesView key) override;
   void seek_for_prev(BytesView key) override;
-  void seek_to_last() override { rows_->seek_to_last(); }
+  void seek_to_last() override;
   bool valid() const override { return !stopped_at_ && rows_->valid(); }
   void next() override;
   void prev() override;
@@ -68,9 +76,12 @@ class GapIterator final : public Iterator {
   std::optional<Bytes> stopped_at() const override { return stopped_at_; }
 
  private:
-  // Where the move since `before` marks were passed over has led, if that is worth remembering. It always is
-  // when it stopped: the next one is to get further.
-  std::optional<Bytes> came_far(size_t before);
+  void jump(BytesView key, bool forward);
+  // Completes the move that began when `before` marks were passed over. Returns whether it is worth
+  // remembering. It always is when it stopped: the next one is to get further.
+  bool came_far(size_t before, bool forward);
+  // There are no rows between that bound and where the move has led.
+  void report(Bytes from, size_t before, bool forward);
   // What was passed over so far counts no more.
   void rest();
 
@@ -80,6 +91,7 @@ class GapIterator final : public Iterator {
   size_t began_;  // what was passed over then
   const std::shared_ptr<const Gaps> gaps_;
   const Found found_;
+  const KeyRange range_;
   Bytes left_;          // the key that next() or prev() leaves
   int long_moves_ = 0;  // beyond marks_max_
   std::optional<Bytes> stopped_at_;

@@ -66,11 +66,12 @@ class GappyRows {
       passed_ += *passed - std::exchange(before, *passed);
       return *passed;
     };
-    return std::make_unique<GapIterator>(std::move(rows), count, SIZE_MAX, gaps_, [this](KeyRange gap) {
-      auto more = std::make_shared<Gaps>(*gaps_);
-      more->add(std::move(gap));
-      gaps_ = std::move(more);
-    });
+    return std::make_unique<GapIterator>(std::move(rows), count, SIZE_MAX, gaps_,
+                                         [this](KeyRange gap, size_t) {
+                                           auto more = std::make_shared<Gaps>(*gaps_);
+                                           more->add(std::move(gap));
+                                           gaps_ = std::move(more);
+                                         });
   }
   static Bytes key(int number) { return fmt::format("{:05}", number); }
   void put(int number) {

@@ -10,12 +10,14 @@ namespace {
 // The two in step: on the way up both stand at or after the position, on the way down at or before it.
 class LayeredIterator final : public Iterator {
  public:
-  LayeredIterator(Layer above, std::unique_ptr<Iterator> below, size_t* passed, size_t marks_max)
+  LayeredIterator(Layer above, std::unique_ptr<Iterator> below, size_t* passed, size_t marks_max,
+                  KeyRange range)
       : erased_(std::move(above.erased)),
         above_(std::move(above.rows)),
         below_(std::move(below)),
         passed_(passed),
-        marks_max_(marks_max) {}
+        marks_max_(marks_max),
+        range_(std::move(range)) {}
 
   void seek(BytesView key) override {
     forward_ = true;
@@ -86,6 +88,9 @@ class LayeredIterator final : public Iterator {
     const int order = above_.row().key().compare(key);
     return order != 0 && (order < 0) == forward_;
   }
+  bool is_beyond_range(BytesView key) const {
+    return forward_ ? !range_.end.empty() && key >= range_.end : key < range_.start;
+  }
   void stop(std::optional<Bytes> key) {
     at_ = At::nothing;
     stopped_at_ = std::move(key);
@@ -120,6 +125,7 @@ class LayeredIterator final : public Iterator {
         at_ = At::above;
         return;
       }
+      if (is_beyond_range(above_.row().key())) return stop(std::nullopt);
       if (marks == marks_max_) return stop(Bytes(above_.row().key()));
       move_above();
       if (passed_ != nullptr) ++*passed_;
@@ -131,6 +137,7 @@ class LayeredIterator final : public Iterator {
   const std::unique_ptr<Iterator> below_;
   size_t* const passed_;
   const size_t marks_max_;
+  const KeyRange range_;
   std::optional<Bytes> stopped_at_;
   bool forward_ = true;
   bool below_ended_ = false;
@@ -160,9 +167,9 @@ bool Layer::hides(BytesView key) const {
 }
 
 std::unique_ptr<Iterator> iterate_over(Layer above, std::unique_ptr<Iterator> below, size_t* passed,
-                                       size_t marks_max) {
+                                       size_t marks_max, const KeyRange& range) {
   if (above.empty()) return below;
-  return std::make_unique<LayeredIterator>(std::move(above), std::move(below), passed, marks_max);
+  return std::make_unique<LayeredIterator>(std::move(above), std::move(below), passed, marks_max, range);
 }
 
 }  // namespace aspen::store

@@ -14,12 +14,6 @@
 
 namespace aspen::store {
 
-struct KeyRange {
-  Bytes start;
-  Bytes end;  // empty: no upper end
-  bool contains(BytesView key) const { return key >= start && (end.empty() || key < end); }
-};
-
 struct Layer {
   Tree rows;
   std::vector<KeyRange> erased = {};  // below the rows; few
@@ -30,8 +24,9 @@ struct Layer {
 };
 
 // `passed`, which outlives the iterator, counts the rows that it passes over because they say that there is
-// none. After `marks_max` of them in one move it stops (Iterator::stopped_at).
+// none. After `marks_max` of them in one move it stops (Iterator::stopped_at). It ends where it leaves
+// `range`.
 std::unique_ptr<Iterator> iterate_over(Layer above, std::unique_ptr<Iterator> below, size_t* passed = nullptr,
-                                       size_t marks_max = SIZE_MAX);
+                                       size_t marks_max = SIZE_MAX, const KeyRange& range = {});
 
 }  // namespace aspen::store

@@ -136,8 +136,9 @@ namespace {
 
 class RocksIterator : public Iterator {
  public:
-  RocksIterator(std::unique_ptr<rocksdb::Iterator> iterator, const std::string& path)
-      : iterator_(std::move(iterator)), path_(path) {}
+  RocksIterator(rocksdb::DB& db, const rocksdb::ReadOptions& options, const std::string& path,
+                KeyRange range = {})
+      : range_(std::move(range)), iterator_(db.NewIterator(bounded(options))), path_(path) {}
 
   void seek(BytesView key) override { iterator_->Seek(slice(key)); }
   void seek_for_prev(BytesView key) override { iterator_->SeekForPrev(slice(key)); }
@@ -159,7 +160,17 @@ class RocksIterator : public Iterator {
     return key;
   }
 
+ protected:
+  rocksdb::ReadOptions bounded(rocksdb::ReadOptions options) const {
+    if (!lower_.empty()) options.iterate_lower_bound = &lower_;
+    if (!upper_.empty()) options.iterate_upper_bound = &upper_;
+    return options;
+  }
+
  private:
+  const KeyRange range_;
+  const rocksdb::Slice lower_ = slice(range_.start);
+  const rocksdb::Slice upper_ = slice(range_.end);
   std::unique_ptr<rocksdb::Iterator> iterator_;
   const std::string& path_;  // the store's
 };
@@ -171,11 +182,11 @@ class RocksIterator : public Iterator {
 // boundary, and would then skip the uncached rows silently.
 class CachedIterator final : public RocksIterator {
  public:
-  CachedIterator(rocksdb::DB& db, rocksdb::ReadOptions options, const std::string& path)
-      : RocksIterator(std::unique_ptr<rocksdb::Iterator>(db.NewIterator(options)), path) {
+  CachedIterator(rocksdb::DB& db, rocksdb::ReadOptions options, const std::string& path, KeyRange range)
+      : RocksIterator(db, options, path, std::move(range)) {
     options.read_tier = rocksdb::kBlockCacheTier;
     options.max_skippable_internal_keys = 1;
-    hint_.reset(db.NewIterator(options));
+    hint_.reset(db.NewIterator(bounded(options)));
     enable_perf_counts();
   }
 
@@ -243,8 +254,7 @@ class RocksSnapshot final : public Reader {
   std::unique_ptr<Iterator> iterate() const override {
     rocksdb::ReadOptions options = options_;
     options.fill_cache = false;  // a copy of everything would push out what is in use
-    return std::make_unique<RocksIterator>(std::unique_ptr<rocksdb::Iterator>(db_.NewIterator(options)),
-                                           path_);
+    return std::make_unique<RocksIterator>(db_, options, path_);
   }
 
  private:
@@ -327,7 +337,7 @@ class RocksReader final : public Reader {
   RocksReader(std::unique_ptr<rocksdb::DB> db, const std::string& path) : db_(std::move(db)), path_(path) {}
   Result<RowPtr> find(BytesView key) const override { return read(*db_, {}, key, path_); }
   std::unique_ptr<Iterator> iterate() const override {
-    return std::make_unique<RocksIterator>(std::unique_ptr<rocksdb::Iterator>(db_->NewIterator({})), path_);
+    return std::make_unique<RocksIterator>(*db_, rocksdb::ReadOptions(), path_);
   }
 
  private:
@@ -432,12 +442,11 @@ std::vector<RowPtr> RocksFiles::find_all(std::span<const Bytes> keys) const {
   return rows;
 }
 
-std::unique_ptr<Iterator> RocksFiles::iterate_within(size_t marks_max, Tier tier) const {
+std::unique_ptr<Iterator> RocksFiles::scan(const KeyRange& range, size_t marks_max, Tier tier) const {
   rocksdb::ReadOptions options;
-  if (marks_max != SIZE_MAX) options.max_skippable_internal_keys = marks_max;
-  if (tier != Tier::disk) return std::make_unique<CachedIterator>(*db_, options, path_);
-  return std::make_unique<RocksIterator>(std::unique_ptr<rocksdb::Iterator>(db_->NewIterator(options)),
-                                         path_);
+  options.max_skippable_internal_keys = marks_max;
+  if (tier != Tier::disk) return std::make_unique<CachedIterator>(*db_, options, path_, range);
+  return std::make_unique<RocksIterator>(*db_, options, path_, range);
 }
 
 std::unique_ptr<Reader> RocksFiles::snapshot() const {
@@ -497,6 +506,10 @@ Result<> RocksFiles::add_file(const Layer& layer) {
     const Row& row = at.row();
     // One that goes may have an older one in the files.
     const bool goes = row.erased() || (obsolete && obsolete(row.key(), row.value()));
+    // Most rows of jobs and queues come and go within one layer. The file must overlap its companion.
+    std::string unused;
+    if (goes && row.key() != first && row.key() != last && !db_->KeyMayExist({}, slice(row.key()), &unused))
+      continue;
     erased_rows += goes ? 1 : 0;
     ASPEN_CHECK(check(goes ? file.Delete(slice(row.key())) : file.Put(slice(row.key()), slice(row.value()))));
   }

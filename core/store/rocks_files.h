@@ -43,7 +43,7 @@ class RocksFiles {
   // With `cached` and `resident`, a read that needs the disk fails with UNAVAILABLE (Store::cached).
   enum class Tier : uint8_t { disk, resident, cached };
   Result<RowPtr> find(BytesView key, Tier tier) const;
-  std::unique_ptr<Iterator> iterate_within(size_t marks_max, Tier tier) const;
+  std::unique_ptr<Iterator> scan(const KeyRange& range, size_t marks_max, Tier tier) const;
   // In order: a row for each key that could be read, an erased one if it is absent. Requires: sorted keys.
   std::vector<RowPtr> find_all(std::span<const Bytes> keys) const;
   std::unique_ptr<Reader> snapshot() const;

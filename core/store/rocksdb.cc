@@ -47,8 +47,9 @@ std::optional<RowPtr> find_in(const Layers& layers, BytesView key) {
 }
 
 std::unique_ptr<Iterator> iterate_over(const Layers& layers, std::unique_ptr<Iterator> files,
-                                       size_t* passed = nullptr, size_t marks_max = SIZE_MAX) {
-  for (const Layer& layer : layers) files = iterate_over(layer, std::move(files), passed, marks_max);
+                                       size_t* passed = nullptr, size_t marks_max = SIZE_MAX,
+                                       const KeyRange& range = {}) {
+  for (const Layer& layer : layers) files = iterate_over(layer, std::move(files), passed, marks_max, range);
   return files;
 }
 
@@ -102,8 +103,8 @@ class RocksStore final : public Store {
 
   Result<RowPtr> find(BytesView key) const override { return direct_.find(key); }
   std::unique_ptr<Iterator> iterate() const override { return direct_.iterate(); }
-  std::unique_ptr<Iterator> iterate_within(size_t marks_max) const override {
-    return direct_.iterate_within(marks_max);
+  std::unique_ptr<Iterator> scan(const KeyRange& range, size_t marks_max) const override {
+    return direct_.scan(range, marks_max);
   }
   const Reader* cached() const override { return &cached_; }
   const Reader* resident() const override { return &resident_; }
@@ -196,9 +197,9 @@ class RocksStore final : public Store {
     View(const RocksStore& store, Tier tier, Prefetched fetched)
         : store_(store), tier_(tier), fetched_(std::move(fetched)) {}
     Result<RowPtr> find(BytesView key) const override { return store_.find_row(key, tier_, fetched_); }
-    std::unique_ptr<Iterator> iterate() const override { return iterate_within(SIZE_MAX); }
-    std::unique_ptr<Iterator> iterate_within(size_t marks_max) const override {
-      return store_.iterate_rows(marks_max, tier_);
+    std::unique_ptr<Iterator> iterate() const override { return scan({}, SIZE_MAX); }
+    std::unique_ptr<Iterator> scan(const KeyRange& range, size_t marks_max) const override {
+      return store_.iterate_rows(range, marks_max, tier_);
     }
 
    private:
@@ -232,13 +233,17 @@ class RocksStore final : public Store {
     if (latest || ASPEN_MUTANT("store-cache-keeps-old-row")) cache_->put(row);
   }
 
-  std::unique_ptr<Iterator> iterate_rows(size_t marks_max, Tier tier) const {
+  std::unique_ptr<Iterator> iterate_rows(KeyRange range, size_t marks_max, Tier tier) const {
+    if (!range.end.empty() && range.end <= range.start) range.end = range.start + '\0';
+    if (ASPEN_MUTANT("store-scan-without-bounds")) range = {};
+    const size_t stride = std::min(marks_max, GapIterator::kStride);
     const auto lock = lock_first();
     auto passed = std::make_shared<size_t>(0);
-    auto rows = iterate_over(layers_, files_->iterate_within(marks_max, tier), passed.get(), marks_max);
+    auto rows = iterate_over(layers_, files_->scan(range, stride, tier), passed.get(), stride, range);
     return std::make_unique<GapIterator>(
         std::move(rows), RocksFiles::count_passed(passed), marks_max, gaps_,
-        [this, as_of = writes_](KeyRange gap) { remember(std::move(gap), as_of); });
+        [this, as_of = writes_](KeyRange gap, size_t marks) { remember(std::move(gap), marks, as_of); },
+        std::move(range));
   }
 
   int64_t spare() const {
@@ -264,11 +269,11 @@ class RocksStore final : public Store {
   }
 
   // Who has found it may have looked at a state that is no more.
-  void remember(KeyRange gap, uint64_t as_of) const {
+  void remember(KeyRange gap, size_t marks, uint64_t as_of) const {
     const auto lock = lock_first();
     if (as_of != writes_) return;
     auto more = std::make_shared<Gaps>(*gaps_);
-    more->add(std::move(gap));
+    more->add(std::move(gap), marks);
     gaps_ = std::move(more);
   }
 

@@ -234,7 +234,7 @@ TEST_F(Rocks, WhoStopsAmongErasedRowsAndAsksAgainSeesWhatThereIs) {
     std::vector<Bytes> found;
     for (int tries = 0; tries < 1000; ++tries) {
       found.clear();
-      auto it = store->iterate_within(kPatience);
+      auto it = store->scan({}, kPatience);
       back ? it->seek_for_prev(from) : it->seek(from);
       for (; it->valid() && found.size() < 2; back ? it->prev() : it->next()) found.emplace_back(it->key());
       EXPECT_TRUE(it->status());

@@ -8,4 +8,12 @@ Result<std::optional<Bytes>> Reader::get(BytesView key) const {
   return Bytes(row->value());
 }
 
+std::unique_ptr<Iterator> Reader::iterate_range(Bytes start, Bytes end) const {
+  return scan({std::move(start), std::move(end)}, SIZE_MAX);
+}
+
+std::unique_ptr<Iterator> Reader::iterate_prefix(const Bytes& prefix) const {
+  return iterate_range(prefix, prefix_end(prefix));
+}
+
 }  // namespace aspen::store

@@ -33,6 +33,12 @@ inline constexpr size_t kPrefetchBytesMax = 32u << 20;
 
 enum class Sync : uint8_t { no, yes };
 
+struct KeyRange {
+  Bytes start;
+  Bytes end;  // empty: no upper end
+  bool contains(BytesView key) const { return key >= start && (end.empty() || key < end); }
+};
+
 // Changes that become visible together or not at all, applied in order.
 class Batch {
  public:
@@ -79,7 +85,7 @@ class Iterator {
   virtual BytesView key() const = 0;  // borrowed until the cursor moves
   virtual BytesView value() const = 0;
   virtual Result<> status() const = 0;
-  // Not at an end, but tired (Reader::iterate_within): there are no rows on the way to this key. To go on,
+  // Not at an end, but tired (Reader::scan): there are no rows on the way to this key. To go on,
   // seek it.
   virtual std::optional<Bytes> stopped_at() const { return std::nullopt; }
 };
@@ -93,10 +99,13 @@ class Reader {
   // A copy of the row's value.
   Result<std::optional<Bytes>> get(BytesView key) const;
   virtual std::unique_ptr<Iterator> iterate() const = 0;
-  // One that may stop, invalid, when it has passed over so many marks of erased rows.
-  virtual std::unique_ptr<Iterator> iterate_within([[maybe_unused]] size_t marks_max) const {
+  // One that does no work outside the range, where it may miss rows. It may stop, invalid, when it has passed
+  // over so many marks of erased rows.
+  virtual std::unique_ptr<Iterator> scan(const KeyRange& /*range*/, size_t /*marks_max*/) const {
     return iterate();
   }
+  std::unique_ptr<Iterator> iterate_range(Bytes start, Bytes end) const;
+  std::unique_ptr<Iterator> iterate_prefix(const Bytes& prefix) const;
 };
 
 class Store : public Reader {
