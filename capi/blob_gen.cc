@@ -25,6 +25,7 @@ void export_blob_info(capi::RecordStore& store, const aspen::blob::Info& from, a
   store.set(from.location, to.location);
   store.set(from.code, to.code);
   store.set(from.shard_holders, to.shard_holders, to.shard_holders_count);
+  store.set(from.pin_expiries, to.pin_expiries, to.pin_expiries_count);
 }
 
 void export_blobs_collected(capi::RecordStore& store, const aspen::blob::Collected& from,

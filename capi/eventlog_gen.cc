@@ -182,7 +182,8 @@ int32_t aspen_event_log_configure(aspen_node_t* node, const char* name,
                                   .sync_interval = in.duration("sync_interval_ns", given.sync_interval_ns),
                                   .age_max = in.duration("age_max_ns", given.age_max_ns),
                                   .records_max = given.records_max,
-                                  .bytes_max = given.bytes_max}},
+                                  .bytes_max = given.bytes_max,
+                                  .first_offset = given.first_offset}},
                    &export_log_info);
 }
 

@@ -26,15 +26,26 @@ namespace kv = aspen::kv;
 using aspen::node::Node;
 using State = std::shared_ptr<aspen::capi::OpState>;
 
-int32_t aspen_lease_grant(aspen_node_t* node, int64_t ttl_ns, const aspen_call_options_t* options,
-                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+static int32_t grant_lease(aspen_node_t* node, int64_t ttl_ns, bool for_put,
+                           const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                           aspen_op_t** op) {
   aspen_call_options_t copied;
   auto state = begin(node, options, &copied, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  return submit_command(node, {.kind = kv::Command::Kind::lease_grant, .ttl = ttl_ns}, copied, state,
-                        [ttl_ns](const kv::DoneReply& reply, OpResult& result) {
+  return submit_command(node, {.kind = kv::Command::Kind::lease_grant, .ttl = ttl_ns, .for_put = for_put},
+                        copied, state, [ttl_ns](const kv::DoneReply& reply, OpResult& result) {
                           result.leases = {{reply.result, ttl_ns, ttl_ns, 0}};
                         });
+}
+
+int32_t aspen_lease_grant(aspen_node_t* node, int64_t ttl_ns, const aspen_call_options_t* options,
+                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  return grant_lease(node, ttl_ns, false, options, queue, tag, op);
+}
+
+int32_t aspen_lease_grant_for_put(aspen_node_t* node, int64_t ttl_ns, const aspen_call_options_t* options,
+                                  aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  return grant_lease(node, ttl_ns, true, options, queue, tag, op);
 }
 
 int32_t aspen_lease_revoke(aspen_node_t* node, uint64_t lease, const aspen_call_options_t* options,

@@ -292,6 +292,13 @@ int32_t aspen_ticket_prefixes(aspen_node_t* node, const char* permission, const 
                    &export_allowed_prefix);
 }
 
+int32_t aspen_ticket_own_id(aspen_node_t* node, const aspen_rpc_options_t* options, aspen_cq_t* queue,
+                            uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "ticket_own_id", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::rpc::Rpc::own_ticket, std::tuple{}, capi::Plain{});
+}
+
 int32_t aspen_rpc_serve(aspen_node_t* node, const char* name, const char* const* methods,
                         size_t methods_count, const aspen_serve_options_t* options, aspen_cq_t* queue,
                         uint64_t tag, aspen_op_t** op) {
@@ -329,6 +336,15 @@ int32_t aspen_service_caller_prefixes(aspen_service_t* service, uint64_t call, c
   return in.submit(&aspen::rpc::Rpc::caller_prefixes,
                    std::tuple{in.handle_id(), call, in.text("permission", permission)},
                    &export_allowed_prefix);
+}
+
+int32_t aspen_service_caller_ticket(aspen_service_t* service, uint64_t call,
+                                    const aspen_rpc_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op) {
+  capi::ModuleCall in({.name = "service_caller_ticket", .read_only = true, .essential = true}, service, queue,
+                      tag, op);
+  in.options(options);
+  return in.submit(&aspen::rpc::Rpc::caller_ticket, std::tuple{in.handle_id(), call}, capi::Plain{});
 }
 
 int32_t aspen_service_send(aspen_service_t* service, uint64_t call, const void* part, size_t part_size,

@@ -238,7 +238,7 @@ Json spell(const kv::Transaction& transaction) {
 
 Json spell(const kv::Command& command) {
   using enum kv::Command::Kind;
-  Json out{{"kind", number(kv::encoded_kind(command.kind, command.keyspace))}};
+  Json out{{"kind", number(command.for_put ? 34 : kv::encoded_kind(command.kind, command.keyspace))}};
   if (command.kind != open_session) out["session"] = number(command.session);
   if (command.owner != NodeId()) out["owner"] = hex(command.owner.view());
   if (command.share != kMembersShare) out["share"] = number(command.share);
@@ -255,6 +255,12 @@ Json spell(const kv::Command& command) {
     out.update({{"lease", number(command.leases.at(0))}, {"prefix", hex(command.prefix)}});
   }
   if (command.kind == leases_expire) out["leases"] = each(command.leases, number);
+  if (command.kind == leases_checkpoint) {
+    const auto end = [](const kv::LeaseEnd& one) {
+      return Json{{"lease", number(one.id)}, {"ends", number(one.ends)}};
+    };
+    out.update({{"time", number(command.checkpoint.time)}, {"ends", each(command.checkpoint.leases, end)}});
+  }
   if (command.kind == quota_set) {
     out.update({{"prefix", hex(command.prefix)},
                 {"bytes_max", number(command.bytes_max)},
@@ -568,7 +574,12 @@ Result<Json> spell_row(BytesView key, BytesView value) {
                   {"granted", time_of(row.granted)},    {"keys", number(row.keys)},
                   {"key_bytes", number(row.key_bytes)}, {"prefix", hex(row.prefix)}};
       if (row.value_bytes != 0) out["value_bytes"] = number(row.value_bytes);
+      if (row.for_put || row.ends != 0) out.update({{"for_put", row.for_put}, {"ends", number(row.ends)}});
       return out;
+    }
+    case kv::layout::RowKind::lease_time: {
+      ASPEN_TRY(const DurationNs time, kv::layout::decode_lease_time(value));
+      return Json{{"lease_time", number(time)}};
     }
     case kv::layout::RowKind::attachment:
       return Json{{"attached_to", number(name.number)}, {"key", hex(name.key)}};

@@ -68,6 +68,42 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "The ticket of {{ $labels.node_id }} expires within a week. Restart it with a new one."}
+      - alert: AspenClientTicketExpiring
+        expr: min without (instance, node_id) (aspen_net_client_ticket_expiry_timestamp_seconds) - time() < 7 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "A client uses {{ $labels.ticket }}, which expires within a week. Give it a new one."}
+      - alert: AspenObjectExpiring
+        expr: >-
+          min without (instance, node_id) (aspen_reports_expiry_timestamp_seconds
+            or aspen_stores_reports_expiry_timestamp_seconds) - time() < 7 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.object }} expires within a week. Run aspen doctor."}
+      - alert: AspenLayerProblem
+        expr: max without (instance, node_id) (aspen_reports_problem or aspen_stores_reports_problem) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.object }} has no server, or another problem. Run aspen doctor."}
+      - alert: AspenLimitNear
+        expr: max without (instance, node_id) (aspen_limit_used_percent{limit!="disk"}) >= 80
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }}% of the limit {{ $labels.limit }} is used. Run aspen doctor."}
+      - alert: AspenOldBacklog
+        expr: >-
+          max without (instance, node_id) (aspen_queues_oldest_age_seconds or aspen_stores_queues_oldest_age_seconds
+            or aspen_jobs_oldest_age_seconds or aspen_stores_jobs_oldest_age_seconds) > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Work in {{ $labels.queue }}{{ $labels.kind }} has waited over an hour. Add workers."}
+      - alert: AspenRetentionCutShort
+        expr: >-
+          min without (instance, node_id) (aspen_jobs_results_kept_seconds or aspen_stores_jobs_results_kept_seconds
+            or aspen_jobs_large_results_kept_seconds or aspen_stores_jobs_large_results_kept_seconds)
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Results of {{ $labels.kind }} go early for lack of space. Run aspen doctor."}
       - alert: AspenMessagesMissed
         expr: rate(aspen_channels_missed_total[5m]) > 0
         for: 10m

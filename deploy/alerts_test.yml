@@ -23,6 +23,12 @@ tests:
       - {series: 'aspen_disk_trouble', values: '0x20 1x20'}
       - {series: 'aspen_jobs_failed_retained', values: '0x20 1x20'}
       - {series: 'aspen_jobs_without_worker', values: '0x20 1x20'}
+      - {series: 'aspen_jobs_oldest_age_seconds', values: '5x20 4000x20'}
+      - {series: 'aspen_jobs_results_kept_seconds', values: '_x21 600x20'}
+      - {series: 'aspen_limit_used_percent{limit="leases"}', values: '79x20 80x20'}
+      - {series: 'aspen_net_client_ticket_expiry_timestamp_seconds', values: '606100x41'}
+      - {series: 'aspen_reports_expiry_timestamp_seconds', values: '606100x41'}
+      - {series: 'aspen_reports_problem', values: '_x21 1x20'}
       - {series: 'aspen_node_ticket_expiry_timestamp_seconds', values: '606100x41'}
       - {series: 'aspen_queues_dead', values: '0x20 1x20'}
       - {series: 'aspen_raft_has_leader', values: '1x20 0x20'}
@@ -35,7 +41,7 @@ tests:
       - {series: 'up{job="aspen",instance="a"}', values: '1x20 0x20'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 20m, exp_samples: []}
-      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 22}]}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 28}]}
   # Only named stores go wrong, each in one way.
   - interval: 1m
     input_series:

@@ -22,6 +22,7 @@ type apiBlobInfo struct {
 	location     string
 	code         string
 	shardHolders []string
+	pinExpiries  []string
 }
 
 func apiCopyBlobInfo(from *C.aspen_blob_info_t, texts *apiTexts) apiBlobInfo {
@@ -34,6 +35,7 @@ func apiCopyBlobInfo(from *C.aspen_blob_info_t, texts *apiTexts) apiBlobInfo {
 		texts.get(1, from.location),
 		texts.get(2, from.code),
 		apiStrings(from.shard_holders, from.shard_holders_count),
+		apiStrings(from.pin_expiries, from.pin_expiries_count),
 	}
 }
 

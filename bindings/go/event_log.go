@@ -187,7 +187,7 @@ func toEventLogInfo(i apiLogInfo) EventLogInfo {
 // Configure creates the log, or changes the given settings.
 func (l *EventLog) Configure(ctx context.Context, s EventLogSettings) (EventLogInfo, error) {
 	info, err := apiEventLogConfigure(ctx, l.node, l.name, s.Replicas, int32(s.Durability), s.SyncInterval, s.AgeMax,
-		s.RecordsMax, s.BytesMax)
+		s.RecordsMax, s.BytesMax, 0)
 	return toEventLogInfo(info), err
 }
 

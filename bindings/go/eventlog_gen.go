@@ -216,7 +216,7 @@ func apiLogReaderNext(ctx context.Context, handle *apiLogReader) (result []apiLo
 }
 
 // apiEventLogConfigure creates a log, or changes the settings that are not 0.
-func apiEventLogConfigure(ctx context.Context, node *Node, name string, replicas uint32, durability int32, syncInterval time.Duration, ageMax time.Duration, recordsMax uint64, bytesMax uint64) (result apiLogInfo, err error) {
+func apiEventLogConfigure(ctx context.Context, node *Node, name string, replicas uint32, durability int32, syncInterval time.Duration, ageMax time.Duration, recordsMax uint64, bytesMax uint64, firstOffset uint64) (result apiLogInfo, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -226,6 +226,7 @@ func apiEventLogConfigure(ctx context.Context, node *Node, name string, replicas
 	cAgeMaxNs := C.int64_t(ageMax)
 	cRecordsMax := C.uint64_t(recordsMax)
 	cBytesMax := C.uint64_t(bytesMax)
+	cFirstOffset := C.uint64_t(firstOffset)
 	options := C.aspen_event_log_configure_options_t{struct_size: C.sizeof_aspen_event_log_configure_options_t, timeout_ns: timeout(ctx)}
 	options.replicas = cReplicas
 	options.durability = cDurability
@@ -233,6 +234,7 @@ func apiEventLogConfigure(ctx context.Context, node *Node, name string, replicas
 	options.age_max_ns = cAgeMaxNs
 	options.records_max = cRecordsMax
 	options.bytes_max = cBytesMax
+	options.first_offset = cFirstOffset
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_event_log_configure(node.pointer, cName, &options, queue, tag, op)
 	})

@@ -40,7 +40,14 @@ type LeaseInfo struct {
 
 // Grant makes a lease of this time. Errors: ErrInvalidArgument (the time), ErrLimitExceeded (too many leases).
 func (kv *KV) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
+	return kv.grant(ctx, ttl, false)
+}
+
+func (kv *KV) grant(ctx context.Context, ttl time.Duration, forPut bool) (*Lease, error) {
 	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		if forPut {
+			return C.aspen_lease_grant_for_put(kv.node.pointer, C.int64_t(ttl), c.options(ctx), c.queue, c.tag, &c.op)
+		}
 		return C.aspen_lease_grant(kv.node.pointer, C.int64_t(ttl), c.options(ctx), c.queue, c.tag, &c.op)
 	}))
 	if err != nil {
@@ -52,7 +59,7 @@ func (kv *KV) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
 
 // PutWithTTL writes a key that is deleted after ttl, and returns the write's revision. Each call uses a new lease.
 func (kv *KV) PutWithTTL(ctx context.Context, key, value []byte, ttl time.Duration) (uint64, error) {
-	lease, err := kv.Grant(ctx, ttl)
+	lease, err := kv.grant(ctx, ttl, true)
 	if err != nil {
 		return 0, err
 	}

@@ -432,6 +432,24 @@ func apiTicketPrefixes(ctx context.Context, node *Node, permission string) (resu
 	return apiRecords(items, count, apiCopyAllowedPrefix), nil
 }
 
+// apiTicketOwnId returns the id of this node's ticket, as the audit log shows it. It is empty for the
+// founder, and uses no network.
+func apiTicketOwnId(ctx context.Context, node *Node) (result []byte, err error) {
+	var in apiInputs
+	defer in.release(node)
+	options := C.aspen_rpc_options_t{struct_size: C.sizeof_aspen_rpc_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_ticket_own_id(node.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_reply(op.result.op, &count)
+	return apiBytes(unsafe.Pointer(items), count), nil
+}
+
 // apiRpcServe makes this node a provider of the service `name`.
 func apiRpcServe(ctx context.Context, node *Node, name string, methods []string, concurrencyMax uint32, queueMax uint32, grace time.Duration) (result *apiService, err error) {
 	var in apiInputs
@@ -512,6 +530,25 @@ func apiServiceCallerPrefixes(ctx context.Context, handle *apiService, call uint
 	var count C.size_t
 	items := C.aspen_op_allowed_prefix_list(op.result.op, &count)
 	return apiRecords(items, count, apiCopyAllowedPrefix), nil
+}
+
+// apiServiceCallerTicket returns the id of the caller's verified ticket. Completes with CANCELLED once
+// the call has ended.
+func apiServiceCallerTicket(ctx context.Context, handle *apiService, call uint64) (result []byte, err error) {
+	var in apiInputs
+	defer in.release(handle)
+	cCall := C.uint64_t(call)
+	options := C.aspen_rpc_options_t{struct_size: C.sizeof_aspen_rpc_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_service_caller_ticket(handle.pointer, cCall, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_reply(op.result.op, &count)
+	return apiBytes(unsafe.Pointer(items), count), nil
 }
 
 // apiServiceSend sends one part of a streamed reply. Completes when the caller has credit for more, or

@@ -708,8 +708,8 @@ ASPEN_API const char* aspen_op_quota_use(const aspen_op_t* op, size_t index, siz
  *   aspen_lease_keep(node, lease, queue, tag, &kept);              the engine renews it from now on
  *
  * The leader counts the time, on its monotonic clock. A lease does not run out before its time has passed
- * since it was granted, since the latest keep-alive that succeeded was called, and since the leader came to
- * lead: a new one begins with full leases. What holds the leader up (a pause, a disk that stalls, no
+ * since it was granted, and since the latest keep-alive that succeeded was called. A new leader goes on
+ * from the last checkpoint of the time. What holds the leader up (a pause, a disk that stalls, no
  * majority) makes leases last longer, never shorter. So do writes that each take more than a fifth of the
  * shortest lease there is. Else its keys go within about 0.1 s and the time of two writes.
  *
@@ -727,6 +727,10 @@ typedef struct aspen_lease {
  * INVALID_ARGUMENT, LIMIT_EXCEEDED when there are too many leases. */
 ASPEN_API int32_t aspen_lease_grant(aspen_node_t* node, int64_t ttl_ns, const aspen_call_options_t* options,
                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+/* The same for a key with a TTL: the lease also ends when its last key is deleted, or is put without it. */
+ASPEN_API int32_t aspen_lease_grant_for_put(aspen_node_t* node, int64_t ttl_ns,
+                                            const aspen_call_options_t* options, aspen_cq_t* queue,
+                                            uint64_t tag, aspen_op_t** op);
 /* Deletes its keys and the lease, now. Errors: NOT_FOUND. */
 ASPEN_API int32_t aspen_lease_revoke(aspen_node_t* node, uint64_t lease, const aspen_call_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
@@ -1750,6 +1754,8 @@ typedef struct aspen_blob_info {
   const char* code;                 /* its erasure code, such as 4+2; empty for full copies */
   const char* const* shard_holders; /* node ids; the members that have a shard */
   size_t shard_holders_count;
+  const char* const* pin_expiries; /* for each pin, Unix milliseconds in decimal; 0: never */
+  size_t pin_expiries_count;
 } aspen_blob_info_t;
 ASPEN_API const aspen_blob_info_t* aspen_op_blob_info(const aspen_op_t* op);
 ASPEN_API const aspen_blob_info_t* const* aspen_op_blob_info_list(const aspen_op_t* op, size_t* count);
@@ -3164,6 +3170,7 @@ typedef struct aspen_event_log_configure_options {
   int64_t age_max_ns;       /* retention; 100 years or more removes the limit */
   uint64_t records_max;     /* retention; ASPEN_LIMIT_EVENT_LOG_UNLIMITED has the value for none */
   uint64_t bytes_max;       /* retention; likewise */
+  uint64_t first_offset;    /* of the first record, as in a copy; FENCED if the log has had records */
 } aspen_event_log_configure_options_t;
 ASPEN_API void aspen_event_log_configure_options_init(aspen_event_log_configure_options_t* options,
                                                       size_t struct_size);
@@ -5579,6 +5586,41 @@ ASPEN_API int32_t aspen_mesh_ping(aspen_node_t* node, const char* peer,
 ASPEN_API int32_t aspen_mesh_nat(aspen_node_t* node, const aspen_mesh_path_options_t* options,
                                  aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
+/* ---- Reports to health ------------------------------------------------------------------------------ */
+
+/* A layer or program tells health about its objects. An object's name is a key or a prefix of its data,
+ * which decides the permissions. A report stays until it is replaced or retired. */
+
+typedef struct aspen_health_report_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;  /* 0: the default */
+  const char* title;   /* such as `vault prod`; empty: the name. Each text has at most 512 bytes */
+  const char* server;  /* what it needs, such as `keeper`; it is named while no node serves it */
+  const char* problem; /* continues a sentence that begins with the title; empty: none */
+  const char* remedy;
+  int64_t expires_ms; /* Unix time; it is named from a week before; 0: never */
+  uint8_t serves;     /* this node does, until it closes or reports otherwise */
+} aspen_health_report_options_t;
+ASPEN_API void aspen_health_report_options_init(aspen_health_report_options_t* options, size_t struct_size);
+
+/* Stores the report on an object, if it has changed. That needs kv-write on `name`. With only kv-read,
+ * `serves` is all that takes effect. Errors: UNSUPPORTED, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_health_report(aspen_node_t* node, const char* name,
+                                      const aspen_health_report_options_t* options, aspen_cq_t* queue,
+                                      uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_health_retire_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_health_retire_options_t;
+ASPEN_API void aspen_health_retire_options_init(aspen_health_retire_options_t* options, size_t struct_size);
+
+/* Deletes the report on an object, but none of its data. It needs kv-write on `name`, or admin. Errors:
+ * NOT_FOUND, UNSUPPORTED. */
+ASPEN_API int32_t aspen_health_retire(aspen_node_t* node, const char* name,
+                                      const aspen_health_retire_options_t* options, aspen_cq_t* queue,
+                                      uint64_t tag, aspen_op_t** op);
+
 /* ---- Revocation ------------------------------------------------------------------------------------- */
 
 /* Ends the access of a ticket or a node for good. Every operation but the wait needs the admin
@@ -5839,6 +5881,11 @@ ASPEN_API int32_t aspen_ticket_prefixes(aspen_node_t* node, const char* permissi
                                         const aspen_rpc_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                         aspen_op_t** op);
 
+/* Returns the id of this node's ticket, as the audit log shows it. It is empty for the founder, and uses
+ * no network. Result: aspen_op_reply. */
+ASPEN_API int32_t aspen_ticket_own_id(aspen_node_t* node, const aspen_rpc_options_t* options,
+                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
 typedef struct aspen_serve_options {
   uint32_t struct_size;
   int64_t timeout_ns;       /* 0: the default */
@@ -5871,6 +5918,12 @@ ASPEN_API int32_t aspen_service_receive(aspen_service_t* service, uint64_t call,
 ASPEN_API int32_t aspen_service_caller_prefixes(aspen_service_t* service, uint64_t call,
                                                 const char* permission, const aspen_rpc_options_t* options,
                                                 aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Returns the id of the caller's verified ticket. Completes with CANCELLED once the call has ended.
+ * Result: aspen_op_reply. */
+ASPEN_API int32_t aspen_service_caller_ticket(aspen_service_t* service, uint64_t call,
+                                              const aspen_rpc_options_t* options, aspen_cq_t* queue,
+                                              uint64_t tag, aspen_op_t** op);
 
 /* Sends one part of a streamed reply. Completes when the caller has credit for more, or with CANCELLED
  * once the call has ended. `encoding`: ASPEN_ENCODING_*. Errors: LIMIT_EXCEEDED. */

@@ -16,7 +16,7 @@ bool Membership::allows(Permission permission, BytesView name) const {
   return std::ranges::any_of(allow, [&](const Allow& entry) {
     if (entry.permission != permission) return false;
     const StoredName prefix = split_entry(entry);
-    return name.starts_with(prefix.name) &&
+    return covers_name(permission, prefix.name, name) &&
            (prefix.store.empty() || (prefix.store == store && is_on_keys(permission)));
   });
 }

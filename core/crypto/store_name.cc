@@ -65,9 +65,14 @@ std::vector<Bytes> prefixes_in_store(const Membership& who, Permission permissio
   return prefixes;
 }
 
+bool covers_name(Permission permission, BytesView prefix, BytesView name) {
+  return name.starts_with(prefix) || (permission == Permission::call && !name.empty() &&
+                                      prefix.ends_with(' ') && prefix.substr(0, prefix.size() - 1) == name);
+}
+
 bool allows_in_store(const Membership& who, Permission permission, StoredName name) {
   return std::ranges::any_of(prefixes_in_store(who, permission, name.store),
-                             [&](const Bytes& prefix) { return name.name.starts_with(prefix); });
+                             [&](const Bytes& prefix) { return covers_name(permission, prefix, name.name); });
 }
 
 Membership inside_store(Membership who, std::string_view store) {

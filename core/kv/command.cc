@@ -12,16 +12,19 @@ namespace {
 
 using Kind = Command::Kind;
 
+constexpr uint64_t kGrantForPut = 34;  // the encoded kind of such a lease_grant
+
 bool is_numbered(Kind kind) {
   return kind != Kind::open_session && kind != Kind::close_session;
 }
 
 bool is_command_kind(uint64_t encoded) {
-  for (Kind kind : {Kind::write, Kind::lease_grant, Kind::lease_revoke, Kind::leases_expire}) {
+  for (Kind kind :
+       {Kind::write, Kind::lease_grant, Kind::lease_revoke, Kind::leases_expire, Kind::leases_checkpoint}) {
     if (encoded == encoded_kind(kind, Keyspace::system)) return true;
   }
   return (encoded != 0 && encoded <= static_cast<uint64_t>(Kind::quota_step)) ||
-         encoded == static_cast<uint64_t>(Kind::raise_version);
+         (encoded >= static_cast<uint64_t>(Kind::raise_version) && encoded <= kGrantForPut);
 }
 
 // The last field: nothing for 0.
@@ -76,6 +79,14 @@ void encode_body(wire::Writer& writer, const Command& command) {
       writer.u64(command.leases.size());
       for (LeaseId lease : command.leases) writer.u64(lease);
       return encode_forgets(writer, command);
+    case Kind::leases_checkpoint:
+      writer.u64(static_cast<uint64_t>(command.checkpoint.time));
+      writer.u64(command.checkpoint.leases.size());
+      for (const LeaseEnd& lease : command.checkpoint.leases) {
+        writer.u64(lease.id);
+        writer.u64(static_cast<uint64_t>(lease.ends));
+      }
+      return;
     case Kind::quota_set:
       writer.bytes(command.prefix);
       writer.u64(command.bytes_max);
@@ -135,6 +146,12 @@ void decode_body(wire::Reader& reader, Command& command) {
       }
       command.forgets = decode_forgets(reader);
       return;
+    case Kind::leases_checkpoint:
+      command.checkpoint.time = static_cast<DurationNs>(reader.u64_max(kLeaseTimeMax, "lease time"));
+      command.checkpoint.leases.resize(reader.count(limits::kLeasesExpireMax, "leases"));
+      for (LeaseEnd& lease : command.checkpoint.leases)
+        lease = {reader.u64(), static_cast<DurationNs>(reader.u64_max(kLeaseTimeMax, "end of a lease"))};
+      return;
     case Kind::quota_set:
       command.prefix = reader.bytes(limits::kKeyBytesMax, "prefix");
       command.bytes_max = reader.u64();
@@ -180,6 +197,7 @@ bool adds_data(const Transaction& transaction) {
 }  // namespace
 
 uint32_t version_needed(const Command& command) {
+  if (command.for_put || command.kind == Kind::leases_checkpoint) return kClusterVersionAgeing;
   if (command.covers_all || command.objects_bytes_max != 0) return kClusterVersionTeams;
   if (is_step_lease(command.prefix, command.keyspace) || !steps_of(command.transaction).empty()) {
     return kClusterVersionSteps;
@@ -200,7 +218,7 @@ bool may_forget(const Command& command) {
 
 Bytes encode(const Command& command) {
   wire::Writer writer;
-  writer.begin(encoded_kind(command.kind, command.keyspace));
+  writer.begin(command.for_put ? kGrantForPut : encoded_kind(command.kind, command.keyspace));
   if (command.kind != Kind::open_session) writer.u64(command.session);
   if (is_numbered(command.kind)) {
     writer.u64(command.session == 0 ? 0 : command.sequence);
@@ -219,7 +237,8 @@ Result<Command> decode_command(BytesView bytes) {
     reader.refuse(fmt::format("unknown command {}", kind));
     kind = static_cast<uint64_t>(Kind::open_session);
   }
-  command.kind = static_cast<Kind>(kind & ~kSystemKindBit);
+  command.for_put = kind == kGrantForPut;
+  command.kind = command.for_put ? Kind::lease_grant : static_cast<Kind>(kind & ~kSystemKindBit);
   command.keyspace = keyspace_of_kind(kind);
   if (command.kind != Kind::open_session) command.session = reader.u64();
   if (is_numbered(command.kind)) {
@@ -265,6 +284,7 @@ Result<> validate(const Command& command) {
     case Kind::index_step:
     case Kind::quota_step:
     case Kind::raise_version:
+    case Kind::leases_checkpoint:
       return {};
   }
   return {};

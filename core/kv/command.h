@@ -38,9 +38,10 @@ struct Command {
     quota_set = 8,
     index_create = 9,
     index_drop = 10,
-    index_step = 11,     // of the leader: some more of the index that is to be built, or erased
-    quota_step = 12,     // of the leader: some more of the keys of a quota that is to be counted
-    raise_version = 32,  // from the leader: all members can apply `cluster_version`
+    index_step = 11,         // of the leader: some more of the index that is to be built, or erased
+    quota_step = 12,         // of the leader: some more of the keys of a quota that is to be counted
+    raise_version = 32,      // from the leader: all members can apply `cluster_version`
+    leases_checkpoint = 33,  // from the leader
   } kind = Kind::write;
   SessionId session = 0;  // 0: none, and a command that arrives twice happens twice
   uint64_t sequence = 0;  // this and the next are 0 without a session, and of open and close
@@ -74,8 +75,12 @@ struct Command {
   // Likewise, for a lease_grant by a ticket with several prefixes: an attached key has one of them.
   std::vector<Bytes> prefixes = {};
   bool covers_all = false;  // of a quota_set: it counts all kinds of data
-  // Of a write with steps, said by the leader when all objects together are near this limit. 0: none applies.
+  // Of a write with steps, said by the leader when all objects together have about half of this limit. 0:
+  // none applies.
   uint64_t objects_bytes_max = 0;
+  bool for_put =
+      false;  // of a lease_grant in the users' keyspace: the lease ends when its last key leaves it
+  LeaseCheckpoint checkpoint = {};
 
   bool operator==(const Command&) const = default;
 };

@@ -6,6 +6,12 @@
 namespace aspen::kv {
 namespace {
 
+std::unique_ptr<store::Iterator> iterate_history(const store::Reader& rows, layout::Generation generation,
+                                                 BytesView key) {
+  return rows.iterate_range(layout::history_key(generation, key, 0),
+                            layout::history_key(generation, key, UINT64_MAX));
+}
+
 // The row of the highest mod revision that is not above this one, if it was right then.
 Result<std::optional<Record>> past_record(store::Iterator& it, layout::Generation generation, BytesView key,
                                           uint64_t revision) {
@@ -50,7 +56,7 @@ Result<std::optional<Record>> record_at(const store::Reader& rows, layout::Gener
     ASPEN_TRY(RecordView record, layout::decode_record(*row));
     if (record.mod_revision <= revision) return record.copy();
   }
-  std::unique_ptr<store::Iterator> it = rows.iterate();
+  std::unique_ptr<store::Iterator> it = iterate_history(rows, generation, key);
   return past_record(*it, generation, key, revision);
 }
 
@@ -69,7 +75,7 @@ Result<Record> record_put_at(const store::Reader& rows, layout::Generation gener
 
 Result<bool> superseded_since(const store::Reader& rows, layout::Generation generation, BytesView key,
                               uint64_t revision) {
-  std::unique_ptr<store::Iterator> it = rows.iterate();
+  std::unique_ptr<store::Iterator> it = iterate_history(rows, generation, key);
   it->seek_for_prev(layout::history_key(generation, key, UINT64_MAX));  // the latest tells
   if (!it->valid() || it->key() < layout::history_key(generation, key, 0)) {
     ASPEN_CHECK(it->status());
@@ -85,8 +91,7 @@ RecordsAt::RecordsAt(const store::Reader& rows, layout::Generation generation, c
       reverse_(request.reverse),
       keys_only_(request.keys_only),
       revision_(request.revision),
-      keys_max_(patience.keys_max),
-      now_(rows.iterate_within(patience.marks_max)) {
+      keys_max_(patience.keys_max) {
   auto place = [this](store::Iterator& it, const Bytes& start, const Bytes& end) {
     if (!reverse_) return it.seek(start);
     it.seek_for_prev(end);
@@ -95,12 +100,13 @@ RecordsAt::RecordsAt(const store::Reader& rows, layout::Generation generation, c
   const Bytes records = layout::records_prefix(generation);
   now_start_ = records + request.start;
   now_end_ = request.end.empty() ? prefix_end(records) : records + request.end;
+  now_ = rows.scan({now_start_, now_end_}, patience.marks_max);
   place(*now_, now_start_, now_end_);
   if (revision_ == 0) return;
-  past_ = rows.iterate_within(patience.marks_max);
   past_start_ = layout::history_bound(generation, request.start);
   past_end_ = request.end.empty() ? prefix_end(layout::rows_prefix(generation, layout::RowKind::history))
                                   : layout::history_bound(generation, request.end);
+  past_ = rows.scan({past_start_, past_end_}, patience.marks_max);
   place(*past_, past_start_, past_end_);
 }
 
@@ -143,6 +149,7 @@ Result<bool> RecordsAt::next(KeyRecord& entry) {
 }
 
 Result<bool> RecordsAt::newest(KeyRecord& entry) {
+  if (std::exchange(taken_, false)) reverse_ ? now_->prev() : now_->next();
   if (!within(*now_, now_start_, now_end_)) {
     ASPEN_CHECK(check_end(*now_, now_start_, now_end_));
     return false;
@@ -154,7 +161,7 @@ Result<bool> RecordsAt::newest(KeyRecord& entry) {
   value.assign(keys_only_ ? BytesView() : record.value);
   entry.record = {std::move(value), record.create_revision, record.mod_revision, record.version,
                   record.lease};
-  reverse_ ? now_->prev() : now_->next();
+  taken_ = true;
   return true;
 }
 

@@ -58,6 +58,7 @@ class RecordsAt {
   const uint64_t revision_;
   const size_t keys_max_;
   bool tired_ = false;
+  bool taken_ = false;  // the record at `now_`; the way to the next one may be long
   size_t bytes_read_ = 0;
   std::unique_ptr<store::Iterator> now_;
   Bytes now_start_, now_end_;
@@ -76,7 +77,7 @@ Result<> each_superseded(const store::Reader& rows, layout::Generation generatio
                          BytesView end, uint64_t revision, uint64_t compacted, See see) {
   const Bytes last = end.empty() ? prefix_end(layout::rows_prefix(generation, layout::RowKind::history))
                                  : layout::history_bound(generation, end);
-  std::unique_ptr<store::Iterator> it = rows.iterate();
+  std::unique_ptr<store::Iterator> it = rows.iterate_range(layout::history_bound(generation, start), last);
   it->seek(layout::history_bound(generation, start));
   while (it->valid() && it->key() < last) {
     ASPEN_TRY(layout::RowName name, layout::parse_row_name(it->key().substr(layout::kGenerationBytes)));

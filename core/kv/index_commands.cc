@@ -53,7 +53,7 @@ Result<> erase_some(Revision& revision, Indexes& indexes, Index index, size_t ro
   std::vector<Bytes> entries;
   bool more = false;
   {
-    std::unique_ptr<store::Iterator> it = revision.rows().iterate();
+    std::unique_ptr<store::Iterator> it = revision.rows().iterate_prefix(prefix);
     for (it->seek(prefix + index.cursor); it->valid() && it->key().starts_with(prefix); it->next()) {
       more = entries.size() >= rows_max;
       if (more) index.cursor = it->key().substr(prefix.size(), kCursorBytesMax);

@@ -39,7 +39,7 @@ Result<IndexScanReply> scan_index(const store::Reader& rows, uint32_t generation
   const Bytes prefix = layout::index_entry_key(generation, index.id, {});
   const Bytes start = prefix + request.start;
   const Bytes end = request.end.empty() ? prefix_end(prefix) : prefix + request.end;
-  std::unique_ptr<store::Iterator> it = rows.iterate_within(marks_max);
+  std::unique_ptr<store::Iterator> it = rows.scan({start, end}, marks_max);
   if (request.reverse) {
     it->seek_for_prev(end);
     if (it->valid() && it->key() >= end) it->prev();

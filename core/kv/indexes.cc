@@ -37,7 +37,7 @@ Bytes encode(const Index& index) {
 Result<Indexes> Indexes::load(const store::Reader& reader, uint32_t generation) {
   Indexes indexes;
   const Bytes prefix = layout::rows_prefix(generation, layout::RowKind::index);
-  std::unique_ptr<store::Iterator> it = reader.iterate();
+  std::unique_ptr<store::Iterator> it = reader.iterate_prefix(prefix);
   for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
     ASPEN_TRY(layout::RowName name, layout::parse_row_name(it->key().substr(layout::kGenerationBytes)));
     ASPEN_TRY(layout::IndexRow row, layout::decode_index(it->value()));

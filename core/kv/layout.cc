@@ -180,8 +180,8 @@ Result<RowName> parse_row_name(BytesView key) {
   if (key.empty()) return fail(Code::CORRUPT, "stored row without a kind");
   RowName name;
   name.kind = static_cast<RowKind>(key[0]);
-  for (RowKind kind :
-       {RowKind::record, RowKind::history, RowKind::changes, RowKind::lease, RowKind::attachment}) {
+  for (RowKind kind : {RowKind::record, RowKind::history, RowKind::changes, RowKind::lease,
+                       RowKind::attachment, RowKind::lease_time}) {
     if (static_cast<uint8_t>(key[0]) != encoded_kind(kind, Keyspace::system)) continue;
     name.kind = kind;
     name.keyspace = Keyspace::system;
@@ -189,6 +189,7 @@ Result<RowName> parse_row_name(BytesView key) {
   BytesView rest = key.substr(1);
   switch (name.kind) {
     case RowKind::progress:
+    case RowKind::lease_time:
       if (rest.empty()) return name;
       break;
     case RowKind::record:
@@ -286,6 +287,11 @@ Bytes encode(const ChangeRow& changes) {
 
 Bytes encode(const LeaseRow& lease) {
   wire::Writer writer;
+  if (lease.for_put || lease.ends != 0) {
+    writer.i64(0);
+    writer.boolean(lease.for_put);
+    writer.u64(static_cast<uint64_t>(lease.ends));
+  }
   writer.i64(lease.ttl);
   writer.i64(lease.granted);
   writer.u64(lease.keys);
@@ -427,6 +433,13 @@ Result<LeaseRow> decode_lease(BytesView bytes) {
   wire::Reader reader(bytes);
   LeaseRow lease;
   lease.ttl = reader.i64();
+  if (lease.ttl == 0) {
+    lease.for_put = reader.boolean();
+    lease.ends = static_cast<DurationNs>(reader.u64_max(kLeaseTimeMax, "end of a lease"));
+    lease.ttl = reader.i64();
+    if (!lease.for_put && lease.ends == 0)
+      reader.refuse("a lease in the second form that needs only the first");
+  }
   lease.granted = reader.i64();
   lease.keys = reader.u64_max(limits::kLeaseKeysMax, "keys of a lease");
   lease.key_bytes = reader.u64_max(limits::kLeaseKeyBytesMax, "bytes of a lease's keys");
@@ -439,6 +452,13 @@ Result<LeaseRow> decode_lease(BytesView bytes) {
   lease.prefixes = decode_prefixes(reader);
   ASPEN_CHECK(finish_row(reader, "lease"));
   return lease;
+}
+
+Result<DurationNs> decode_lease_time(BytesView bytes) {
+  wire::Reader reader(bytes);
+  const uint64_t time = reader.u64_max(kLeaseTimeMax, "lease time");
+  ASPEN_CHECK(finish_row(reader, "lease time"));
+  return static_cast<DurationNs>(time);
 }
 
 Result<QuotaRow> decode_quota(BytesView bytes) {

@@ -11,6 +11,7 @@
 //   generation, 0x07, prefix           quota: its limits, what they are used by, how far that is counted
 //   generation, 0x08, index            index: its name, prefix, extractor, how far it is built
 //   generation, 0x09, index, entry     index entry: nothing; `entry` is the tuple of the value and the key
+//   generation, 0x0a                   lease time of the last checkpoint (lease_clock.h), in both keyspaces
 //   generation, 0x40 + kind, ...       records, history, changes, leases, attachments of the system keyspace
 //   generation, 0xff                   how far the restore of that generation has come (unfinished_restore.h)
 //
@@ -36,6 +37,8 @@
 //
 // Version 8 has the same rows; its log may hold steps (extension.h), and that of version 9 pins of blobs.
 // In version 9 a quota may cover all kinds of data.
+//
+// From cluster version 5 on there is lease time, and a second form of a lease's row, which begins with 0.
 //
 // A session has several rows. One apply() writes one of them, however many of the session's commands it
 // carried out: the replies it gave, and when the session was last used and what it has acknowledged, of
@@ -69,7 +72,8 @@ enum class RowKind : uint8_t {
   attachment = 6,
   quota = 7,
   index = 8,
-  index_entry = 9
+  index_entry = 9,
+  lease_time = 10
 };
 
 // The rows of one keyspace in one generation. A plain number converts to the users' keyspace.
@@ -117,6 +121,8 @@ struct LeaseRow {
   uint64_t value_bytes = 0;  // not of all that were put before format 6
   Share share = kMembersShare;
   std::vector<Bytes> prefixes = {};  // as Command::prefixes
+  bool for_put = false;              // as Command::for_put
+  DurationNs ends = 0;               // as LeaseEnd::ends
 };
 
 struct QuotaRow {
@@ -222,6 +228,7 @@ Result<RecordView> decode_record(BytesView bytes);
 Result<HistoryRow> decode_history(BytesView bytes);
 Result<ChangeRow> decode_changes(BytesView bytes);
 Result<LeaseRow> decode_lease(BytesView bytes);
+Result<DurationNs> decode_lease_time(BytesView bytes);
 Result<QuotaRow> decode_quota(BytesView bytes);
 Result<IndexRow> decode_index(BytesView bytes);
 

@@ -48,6 +48,11 @@ void LeaseClock::lead(TimeNs now) {
   }
 }
 
+void LeaseClock::shorten(LeaseId id, DurationNs left) {
+  State& lease = leases_.at(id);
+  schedule(id, lease, std::min(lease.ends, elapsed_ + left));
+}
+
 void LeaseClock::follow() {
   leading_ = false;
   by_end_.clear();

@@ -8,14 +8,16 @@
 // one before, at most `tick_max`, and nothing while proposals do not commit. A lease ends at a point of lease
 // time, so ageing all of them is one addition.
 //
-//   clock.lead(now);                                    // every lease is full again
+// The next leader goes on from the last checkpoint (lease_checkpoints.h).
+//
+//   clock.lead(now);                                    // every lease is full again, until shorten()
 //   auto arrived = clock.arrival(now);                  // a keep-alive came; confirm by ReadIndex, then:
 //   clock.keep_alive(id, arrived);                      // it lasts its ttl from the arrival on
 //   clock.tick(now, committing);
 //   for (LeaseId id : clock.take_due(100)) ...          // propose, and tell removed() or not_expired()
 //
-// Invariants: a lease becomes due no earlier than its ttl after its latest grant, confirmed keep-alive or
-// change of leader, by the clock that calls tick(); it is taken once until not_expired() gives it back.
+// Invariants: a lease becomes due no earlier than its ttl after its latest grant or confirmed keep-alive,
+// by the clock that calls tick(); it is taken once until not_expired() gives it back.
 // Thread safety: none; owned by the engine thread.
 #pragma once
 
@@ -39,6 +41,7 @@ class LeaseClock {
   struct Lease {
     LeaseId id;
     DurationNs ttl;
+    DurationNs ends = 0;  // as LeaseEnd::ends
   };
   // The state was replaced: these are all the leases now.
   void replace(const std::vector<Lease>& leases, TimeNs now);
@@ -49,6 +52,10 @@ class LeaseClock {
   void lead(TimeNs now);
   void follow();
   bool leading() const { return leading_; }
+  // Gives the lease so much time from the last tick on, if that is less than it has. Requires: leading().
+  void shorten(LeaseId id, DurationNs left);
+  // Lease time at the last tick.
+  DurationNs elapsed() const { return elapsed_; }
 
   // `committing`: what this leader proposes commits, or it has nothing to commit.
   void tick(TimeNs now, bool committing);

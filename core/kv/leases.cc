@@ -25,21 +25,21 @@ Result<Lease> find_lease(const store::Reader& rows, layout::Generation generatio
   if (!row) return fail(Code::NOT_FOUND, "lease {} does not exist", id);
   ASPEN_TRY(layout::LeaseRow lease, layout::decode_lease(*row));
   return Lease{
-      id,         lease.ttl, lease.granted, lease.keys, std::move(lease.prefix), std::move(lease.prefixes),
-      lease.share};
+      id,          lease.ttl, lease.granted, lease.keys, std::move(lease.prefix), std::move(lease.prefixes),
+      lease.share, lease.ends};
 }
 
 Result<std::vector<Lease>> list_leases(const store::Reader& rows, layout::Generation generation,
                                        LeaseId after, size_t limit) {
   std::vector<Lease> leases;
   const Bytes prefix = layout::rows_prefix(generation, layout::RowKind::lease);
-  std::unique_ptr<store::Iterator> it = rows.iterate();
+  std::unique_ptr<store::Iterator> it = rows.iterate_prefix(prefix);
   it->seek(layout::lease_key(generation, after) + '\0');
   for (; it->valid() && it->key().starts_with(prefix) && leases.size() < limit; it->next()) {
     ASPEN_TRY(layout::RowName name, layout::parse_row_name(it->key().substr(layout::kGenerationBytes)));
     ASPEN_TRY(layout::LeaseRow lease, layout::decode_lease(it->value()));
     leases.push_back({name.number, lease.ttl, lease.granted, lease.keys, std::move(lease.prefix),
-                      std::move(lease.prefixes), lease.share});
+                      std::move(lease.prefixes), lease.share, lease.ends});
   }
   ASPEN_CHECK(it->status());
   return leases;
@@ -50,7 +50,7 @@ Result<std::vector<Bytes>> keys_of_lease(const store::Reader& rows, layout::Gene
   std::vector<Bytes> keys;
   size_t bytes = 0;
   const Bytes prefix = layout::attachment_key(generation, id, {});
-  std::unique_ptr<store::Iterator> it = rows.iterate();
+  std::unique_ptr<store::Iterator> it = rows.iterate_prefix(prefix);
   for (it->seek(prefix + page.start); it->valid() && it->key().starts_with(prefix); it->next()) {
     BytesView key = it->key().substr(prefix.size());
     bytes += key.size();
@@ -64,7 +64,7 @@ Result<std::vector<Bytes>> keys_of_lease(const store::Reader& rows, layout::Gene
 Result<ShareCounts> count_leases(const store::Reader& rows, layout::Generation generation) {
   ShareCounts count;
   const Bytes prefix = layout::rows_prefix(generation, layout::RowKind::lease);
-  std::unique_ptr<store::Iterator> it = rows.iterate();
+  std::unique_ptr<store::Iterator> it = rows.iterate_prefix(prefix);
   for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
     ASPEN_TRY(layout::LeaseRow lease, layout::decode_lease(it->value()));
     count.add(lease.share);
@@ -102,6 +102,27 @@ Result<uint64_t> expire_leases(Revision& revision, const std::vector<LeaseId>& i
     ++gone;
   }
   return gone;
+}
+
+Result<> store_checkpoint(Revision& revision, const LeaseCheckpoint& checkpoint) {
+  for (const LeaseEnd& end : checkpoint.leases) {
+    const Bytes key = layout::lease_key(revision.generation(), end.id);
+    ASPEN_TRY(const std::optional<Bytes> row, revision.rows().get(key));
+    if (!row) continue;
+    ASPEN_TRY(layout::LeaseRow lease, layout::decode_lease(*row));
+    lease.ends = end.ends;
+    revision.rows().put(key, encode(lease));
+  }
+  wire::Writer time;
+  time.u64(static_cast<uint64_t>(checkpoint.time));
+  revision.rows().put(layout::rows_prefix(revision.generation(), layout::RowKind::lease_time), time.take());
+  return {};
+}
+
+Result<DurationNs> stored_lease_time(const store::Reader& rows, layout::Generation generation) {
+  ASPEN_TRY(const std::optional<Bytes> row,
+            rows.get(layout::rows_prefix(generation, layout::RowKind::lease_time)));
+  return row ? layout::decode_lease_time(*row) : DurationNs{0};
 }
 
 }  // namespace aspen::kv

@@ -21,6 +21,7 @@ struct Lease {
   Bytes prefix = {};                 // of the keys that can be
   std::vector<Bytes> prefixes = {};  // as Command::prefixes
   Share share = kMembersShare;
+  DurationNs ends = 0;  // as LeaseEnd::ends
 
   bool operator==(const Lease&) const = default;
 };
@@ -47,5 +48,10 @@ Result<uint64_t> revoke_lease(Revision& revision, LeaseId id, BytesView prefix);
 // The same for each, and those that do not exist count as gone; as many as one revision may change. Says how
 // many, from the first on.
 Result<uint64_t> expire_leases(Revision& revision, const std::vector<LeaseId>& ids);
+
+// Leases that no longer exist are left out.
+Result<> store_checkpoint(Revision& revision, const LeaseCheckpoint& checkpoint);
+// Of the last checkpoint; 0 before the first.
+Result<DurationNs> stored_lease_time(const store::Reader& rows, layout::Generation generation);
 
 }  // namespace aspen::kv

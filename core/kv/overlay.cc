@@ -17,6 +17,10 @@ std::unique_ptr<store::Iterator> Overlay::iterate() const {
   return store::iterate_over({changes_}, before_.iterate());
 }
 
+std::unique_ptr<store::Iterator> Overlay::scan(const store::KeyRange& range, size_t /*marks_max*/) const {
+  return store::iterate_over({changes_}, before_.scan(range, SIZE_MAX), nullptr, SIZE_MAX, range);
+}
+
 void Overlay::change(store::RowPtr row) {
   store::RowPtr before = changes_.put(row);
   undo_.push_back({std::move(row), std::move(before)});

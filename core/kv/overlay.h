@@ -25,6 +25,8 @@ class Overlay final : public store::Reader {
 
   Result<store::RowPtr> find(BytesView key) const override;
   std::unique_ptr<store::Iterator> iterate() const override;
+  // It never stops, so that all replicas see the same.
+  std::unique_ptr<store::Iterator> scan(const store::KeyRange& range, size_t marks_max) const override;
 
   void put(BytesView key, BytesView value) { change(store::Row::make(key, value)); }
   void erase(BytesView key) { change(store::Row::make_erased(key)); }

@@ -50,7 +50,7 @@ Result<> Quota::check_bytes(int64_t more, Refusal refusal) const {
 Result<Quotas> Quotas::load(const store::Reader& reader, uint32_t generation) {
   Quotas quotas;
   const Bytes prefix = layout::rows_prefix(generation, layout::RowKind::quota);
-  std::unique_ptr<store::Iterator> it = reader.iterate();
+  std::unique_ptr<store::Iterator> it = reader.iterate_prefix(prefix);
   for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
     ASPEN_TRY(layout::QuotaRow row, layout::decode_quota(it->value()));
     Bytes name(it->key().substr(prefix.size()));

@@ -47,7 +47,7 @@ Result<> for_each_record(const store::Reader& rows, layout::Generation generatio
                          BytesView end, Each each) {
   const Bytes prefix = layout::records_prefix(generation);
   const Bytes last = end.empty() ? prefix_end(prefix) : Bytes(prefix).append(end);
-  std::unique_ptr<store::Iterator> it = rows.iterate();
+  std::unique_ptr<store::Iterator> it = rows.iterate_range(Bytes(prefix).append(start), last);
   for (it->seek(Bytes(prefix).append(start)); it->valid() && it->key() < last; it->next()) {
     ASPEN_TRY(RecordView record, layout::decode_record(it->value()));
     ASPEN_TRY(bool on, each(it->key().substr(layout::kRecordsPrefixBytes), record));

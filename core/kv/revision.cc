@@ -222,6 +222,8 @@ Result<> Revision::finish_leases(const Totals& totals) {
           id, limits::kLeaseKeysMax, limits::kLeaseKeyBytesMax, limits::kLeaseValueBytesMax);
     }
     rows_.put(layout::lease_key(generation_, id), encode(lease));
+    if (lease.for_put && lease.keys == 0 && !ASPEN_MUTANT("kv-replaced-lease-stays"))
+      end_lease(id, lease.share);
   }
   for (const auto& [id, share] : ended_leases_) rows_.erase(layout::lease_key(generation_, id));
   return {};

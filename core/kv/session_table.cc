@@ -64,7 +64,7 @@ layout::SessionRow Session::merged() const {
 Result<SessionTable> SessionTable::load(const store::Reader& reader, uint32_t generation) {
   SessionTable table(generation);
   const Bytes prefix = layout::sessions_prefix(generation);
-  std::unique_ptr<store::Iterator> it = reader.iterate();
+  std::unique_ptr<store::Iterator> it = reader.iterate_prefix(prefix);
   for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
     ASPEN_TRY(layout::RowName name, layout::parse_row_name(it->key().substr(layout::kGenerationBytes)));
     ASPEN_TRY(layout::SessionRow row, layout::decode_session(it->value()));

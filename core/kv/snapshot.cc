@@ -64,6 +64,9 @@ Result<> check_row(BytesView key, BytesView value, uint64_t& compacted) {
     case layout::RowKind::lease:
       ASPEN_CHECK(layout::decode_lease(value));
       return {};
+    case layout::RowKind::lease_time:
+      ASPEN_CHECK(layout::decode_lease_time(value));
+      return {};
     case layout::RowKind::quota:
       ASPEN_CHECK(layout::decode_quota(value));
       return {};

@@ -55,6 +55,8 @@ Result<> SnapshotScan::add_row(BytesView key, BytesView value) {
       missing_.emplace(name.number, lease.keys);
       break;
     }
+    case layout::RowKind::lease_time:
+      break;
     case layout::RowKind::attachment:
       return add_attachment(name.number);
     case layout::RowKind::quota:

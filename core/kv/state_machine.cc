@@ -432,6 +432,9 @@ Result<Bytes> StateMachine::carry_out(const Command& command, WallNs now, Revisi
       ASPEN_TRY(done.result, expire_leases(revision, command.leases));
       return encode(done);
     }
+    case Command::Kind::leases_checkpoint:
+      ASPEN_CHECK(store_checkpoint(revision, command.checkpoint));
+      return encode(done);
     case Command::Kind::quota_set: {
       ASPEN_TRY(done.result, set_quota(revision, quotas_, command, extension_));
       return encode(done);
@@ -478,7 +481,8 @@ Result<uint64_t> StateMachine::grant_lease(const Command& command, WallNs now, R
                         .granted = now,
                         .prefix = command.prefix,
                         .share = command.share,
-                        .prefixes = command.prefixes});
+                        .prefixes = command.prefixes,
+                        .for_put = command.for_put});
   return revision.index();
 }
 
@@ -565,7 +569,7 @@ Result<Changes> StateMachine::changes(uint64_t from, size_t bytes_max, bool with
   const uint64_t before = from == 0 ? 0 : from - 1;
   Changes found{before, std::max<uint64_t>(before, applied())};
   const Bytes prefix = layout::rows_prefix({generation_, keyspace}, layout::RowKind::changes);
-  std::unique_ptr<store::Iterator> it = store_->iterate();
+  std::unique_ptr<store::Iterator> it = store_->iterate_prefix(prefix);
   size_t bytes = 0;
   for (it->seek(layout::changes_key({generation_, keyspace}, from));
        it->valid() && it->key().starts_with(prefix); it->next()) {

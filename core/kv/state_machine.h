@@ -120,6 +120,7 @@ class StateMachine final : public raft::StateMachine {
   Result<std::vector<Lease>> leases(LeaseId after, size_t limit, Keyspace keyspace = Keyspace::user) const {
     return list_leases(*store_, {generation_, keyspace}, after, limit);
   }
+  const ShareCounts& lease_counts(Keyspace keyspace) const { return leases_[keyspace]; }
   // Whose the session is, all zero: anybody's; nullopt: it is not open.
   std::optional<NodeId> session_owner(SessionId id) const { return sessions_.owner(id); }
   std::vector<Quota> quotas() const { return quotas_.all(); }
@@ -144,9 +145,10 @@ class StateMachine final : public raft::StateMachine {
   Result<std::unique_ptr<raft::SnapshotSource>> snapshot() override;
   Result<std::unique_ptr<raft::SnapshotSink>> restore(const raft::SnapshotMeta& meta) override;
   // The same for a store that begins with the state of another one, at meta.index, which is not before what
-  // the snapshot stands for: between the two nothing happened. Records, leases (with their full time), quotas
-  // and indexes are taken over. Sessions are not: their clients belong to the other store, and a command that
-  // is sent again in a session that is unknown is refused. What was before meta.index counts as compacted.
+  // the snapshot stands for: between the two nothing happened. Records, leases (as of their checkpoint),
+  // quotas and indexes are taken over. Sessions are not: their clients belong to the other store, and a
+  // command that is sent again in a session that is unknown is refused. What was before meta.index counts as
+  // compacted.
   Result<std::unique_ptr<raft::SnapshotSink>> begin_with(const raft::SnapshotMeta& meta);
   std::optional<raft::SnapshotMeta> restored() const override { return restored_; }
   Result<Bytes> fingerprint() override;

@@ -16,6 +16,22 @@ using SessionId = uint64_t;
 // The log index of the command that granted the lease; 0: none.
 using LeaseId = uint64_t;
 
+inline constexpr DurationNs kLeaseTimeMax = INT64_MAX / 2;
+// When a lease ends, as far as the next leader knows (lease_clock.h).
+struct LeaseEnd {
+  static constexpr DurationNs kRenewed = 1;
+  LeaseId id = 0;
+  DurationNs ends = 0;  // in lease time. With 0 or kRenewed, the next leader gives it all its time.
+
+  bool operator==(const LeaseEnd&) const = default;
+};
+struct LeaseCheckpoint {
+  DurationNs time = 0;  // lease time
+  std::vector<LeaseEnd> leases = {};
+
+  bool operator==(const LeaseCheckpoint&) const = default;
+};
+
 // Users' keys, or the engine's own (core/module/system_store.h). Each keyspace has its own records, history
 // and leases; they share revisions, sessions and compaction.
 enum class Keyspace : uint8_t { user = 0, system = 1 };
@@ -60,6 +76,7 @@ inline constexpr uint32_t kClusterVersionSteps = 3;
 inline constexpr uint32_t kClusterVersionTeams =
     4;  // quotas of all kinds of data; the authors of stored work
 inline constexpr uint32_t kClusterVersionOrderedRuns = 5;  // workflows with an ordered log
+inline constexpr uint32_t kClusterVersionAgeing = 5;       // lease checkpoints; retention by the capacity
 inline constexpr uint32_t kClusterVersionMax = 5;          // the newest that this build can apply
 constexpr uint32_t version_needed(Keyspace keyspace) {
   return keyspace == Keyspace::system ? kClusterVersionSystemKeyspace : kClusterVersionFirst;

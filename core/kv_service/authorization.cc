@@ -59,6 +59,7 @@ constexpr PermissionRow kPermissions[] = {
     {kv::Command::Kind::index_create, kv::Keyspace::user, Need::admin},
     {kv::Command::Kind::index_drop, kv::Keyspace::user, Need::admin},
     {kv::Command::Kind::leases_expire, kv::Keyspace::user, Need::leader},
+    {kv::Command::Kind::leases_checkpoint, kv::Keyspace::user, Need::leader},
     {kv::Command::Kind::index_step, kv::Keyspace::user, Need::leader},
     {kv::Command::Kind::quota_step, kv::Keyspace::user, Need::leader},
     {kv::Command::Kind::raise_version, kv::Keyspace::user, Need::leader},
@@ -72,6 +73,7 @@ constexpr PermissionRow kPermissions[] = {
     {kv::Command::Kind::lease_grant, kv::Keyspace::system, Need::lessee},
     {kv::Command::Kind::lease_revoke, kv::Keyspace::system, Need::lessee},
     {kv::Command::Kind::leases_expire, kv::Keyspace::system, Need::leader},
+    {kv::Command::Kind::leases_checkpoint, kv::Keyspace::system, Need::leader},
 };
 
 enum class KeyUse : uint8_t { read, write, remove };

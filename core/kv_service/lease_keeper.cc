@@ -14,17 +14,25 @@ Error not_leading() {
 
 }  // namespace
 
-// Also notices a leadership that was lost and won again in between: the leases are full then.
+// Also notices a leadership that was lost and won again in between.
 void LeaseKeeper::follow_role(TimeNs now) {
   const std::optional<raft::Term> reign = host_.reign();
   if (clock_.leading() && reign != term_ && !(reign && ASPEN_MUTANT("node-lease-terms-mixed"))) {
     clock_.follow();
-    expiring_ = false;
+    checkpoints_.reset();
+    expiring_ = checkpointing_ = false;
     answer_waiting();
   }
   if (!reign || clock_.leading()) return;
-  clock_.replace(host_.leases(), now);
+  const std::vector<kv::LeaseClock::Lease> leases = host_.leases();
+  const DurationNs stored = host_.lease_time();
+  clock_.replace(leases, now);
   clock_.lead(now);
+  checkpoints_.emplace(stored, clock_.elapsed());
+  for (const kv::LeaseClock::Lease& lease : leases) {
+    if (lease.ends > kv::LeaseEnd::kRenewed) clock_.shorten(lease.id, lease.ends - stored);
+    watch(lease, now);
+  }
   term_ = *reign;
   ++reign_;
   round_last_ = 0;
@@ -45,11 +53,38 @@ void LeaseKeeper::tick(TimeNs now) {
   if (!clock_.leading()) return;
   clock_.tick(now, round_counts(now) || ASPEN_MUTANT("node-lease-ages-unapplied"));
   if (!expiring_) expire();
+  checkpoint();
 }
 
 // A follower hears of all leases when it begins to lead.
 void LeaseKeeper::granted(kv::LeaseId id, DurationNs ttl, TimeNs now) {
-  if (clock_.leading()) clock_.added(id, ttl, now);
+  if (!clock_.leading()) return;
+  clock_.added(id, ttl, now);
+  watch({id, ttl}, now);
+}
+
+void LeaseKeeper::removed(kv::LeaseId id) {
+  clock_.removed(id);
+  if (checkpoints_) checkpoints_->removed(id);
+}
+
+void LeaseKeeper::watch(kv::LeaseClock::Lease lease, TimeNs now) {
+  if (all_renewed_) lease.ends = std::max(lease.ends, kv::LeaseEnd::kRenewed);
+  checkpoints_->added(lease, clock_.arrival(now));
+}
+
+// After a failure the same one is proposed again.
+void LeaseKeeper::checkpoint() {
+  if (checkpointing_ || !checkpoints_->is_due(clock_.elapsed()) || !host_.may_checkpoint()) return;
+  checkpointing_ = true;
+  auto done = [this, alive = std::weak_ptr<bool>(alive_), reign = reign_](const Result<>& result) {
+    if (alive.expired() || reign != reign_ || !clock_.leading()) return;
+    checkpointing_ = false;
+    if (!result) return;
+    checkpoints_->stored();
+    answer_waiting();
+  };
+  host_.checkpoint(checkpoints_->take(clock_.elapsed()), std::move(done));
 }
 
 void LeaseKeeper::expire() {
@@ -66,7 +101,7 @@ void LeaseKeeper::expire() {
 
 void LeaseKeeper::expired(uint64_t reign, const std::vector<kv::LeaseId>& ids, const Result<>& result) {
   if (reign != reign_ || !clock_.leading()) return;
-  // It may be applied yet: then this member leads no more, and whoever does has full leases.
+  // It may be applied yet: then this member leads no more.
   if (!result && result.error().applied == Applied::MAYBE) return;
   expiring_ = false;
   // Those that are gone are unknown to the clock by now.
@@ -94,11 +129,13 @@ void LeaseKeeper::keep_alive(std::vector<kv::LeaseId> ids, TimeNs now, Kept done
 void LeaseKeeper::confirmed(Waiting waiting) {
   using KeepAlive = kv::LeaseClock::KeepAlive;
   std::vector<DurationNs> ttls;
+  bool waits = false;
   for (kv::LeaseId id : waiting.ids) {
     KeepAlive kept = clock_.keep_alive(id, waiting.arrived);
-    if (kept == KeepAlive::expiring) return waiting_.push_back(std::move(waiting));
+    waits |= kept == KeepAlive::expiring || !checkpoints_->renewed(id, waiting.arrived);
     ttls.push_back(kept == KeepAlive::done ? clock_.ttl(id) : 0);
   }
+  if (waits) return waiting_.push_back(std::move(waiting));
   waiting.done(std::move(ttls));
 }
 

@@ -2,8 +2,10 @@
 // that have run out, and answers keep-alives.
 //
 // A keep-alive counts from its arrival, and only if this member was still the leader after it (one round of
-// ReadIndex for all that wait): another leader elected since begins with full leases, so none can have ended
-// meanwhile. One for a lease whose expiry is on its way waits until that is applied, or refused. While
+// ReadIndex for all that wait): another leader elected since gives it all its time, unless a checkpoint
+// has its end. Then the keep-alive waits until that is withdrawn (kv/lease_checkpoints.h).
+//
+// One for a lease whose expiry is on its way waits until that is applied, or refused. While
 // one waits to be confirmed, no lease ends that it may have come in time for.
 //
 // A keep-alive is confirmed only once what was committed before it is applied, and its holder may send no
@@ -24,7 +26,7 @@
 #include <set>
 #include <vector>
 
-#include "core/kv/lease_clock.h"
+#include "core/kv/lease_checkpoints.h"
 #include "core/raft/types.h"
 
 namespace aspen::node {
@@ -41,6 +43,11 @@ class LeaseHost {
   // Puts the command in the log. Errors say whether it may still be applied.
   using Proposed = std::move_only_function<void(Result<>)>;
   virtual void expire(std::vector<kv::LeaseId> ids, Proposed done) = 0;
+  // Of the last checkpoint.
+  virtual DurationNs lease_time() const = 0;
+  // False while the cluster's version has none.
+  virtual bool may_checkpoint() = 0;
+  virtual void checkpoint(kv::LeaseCheckpoint checkpoint, Proposed done) = 0;
   // Calls back when this member has turned out to lead still, and has applied what was committed before.
   using Confirmed = std::move_only_function<void(Result<>)>;
   virtual void confirm(Confirmed ready) = 0;
@@ -51,13 +58,13 @@ class LeaseKeeper {
   static constexpr DurationNs kTickPeriod = 50 * kMillisecond;
   static constexpr DurationNs kTickMax = 250 * kMillisecond;
 
-  // `host` outlives it.
-  explicit LeaseKeeper(LeaseHost& host)
-      : host_(host), clock_(kTickMax), alive_(std::make_shared<bool>(true)) {}
+  // `host` outlives it. With `all_renewed`, each lease has a holder that keeps it alive.
+  explicit LeaseKeeper(LeaseHost& host, bool all_renewed = false)
+      : host_(host), all_renewed_(all_renewed), clock_(kTickMax), alive_(std::make_shared<bool>(true)) {}
 
   void tick(TimeNs now);
   void granted(kv::LeaseId id, DurationNs ttl, TimeNs now);
-  void removed(kv::LeaseId id) { clock_.removed(id); }
+  void removed(kv::LeaseId id);
 
   // What each lease was granted for, from the keep-alive's arrival on; 0: there is no such lease (any more).
   // Errors: NOT_LEADER; those of confirm(); SHUTDOWN.
@@ -75,15 +82,20 @@ class LeaseKeeper {
   void follow_role(TimeNs now);
   bool round_counts(TimeNs now);
   void expire();
+  void checkpoint();
+  void watch(kv::LeaseClock::Lease lease, TimeNs now);
   void expired(uint64_t reign, const std::vector<kv::LeaseId>& ids, const Result<>& result);
   void confirmed(Waiting waiting);
   void answer_waiting();
 
   LeaseHost& host_;
+  const bool all_renewed_;
   kv::LeaseClock clock_;
-  raft::Term term_ = 0;         // in which this member leads
-  uint64_t reign_ = 0;          // counts the times it began to
-  raft::Index round_last_ = 0;  // the round ends when this is applied
+  std::optional<kv::LeaseCheckpoints> checkpoints_;  // while it leads
+  bool checkpointing_ = false;                       // a proposal is on its way
+  raft::Term term_ = 0;                              // in which this member leads
+  uint64_t reign_ = 0;                               // counts the times it began to
+  raft::Index round_last_ = 0;                       // the round ends when this is applied
   TimeNs round_began_ = 0;
   std::multiset<kv::LeaseClock::Arrival> unconfirmed_;
   bool expiring_ = false;         // a proposal is on its way

@@ -17,6 +17,9 @@ struct FakeHost final : LeaseHost {
   std::vector<kv::LeaseClock::Lease> leases() const override { return known; }
   void expire(Ids ids, Proposed done) override { proposed.emplace_back(std::move(ids), std::move(done)); }
   void confirm(Confirmed ready) override { confirming.push_back(std::move(ready)); }
+  DurationNs lease_time() const override { return 0; }
+  bool may_checkpoint() override { return false; }
+  void checkpoint(kv::LeaseCheckpoint, Proposed) override { FAIL(); }
 
   std::optional<raft::Term> term = 5;
   raft::Index last = 10;

@@ -51,8 +51,10 @@ void Replica::attach(rt::Executor& executor, Group& group, GroupLinks& links) {
   machine_ = &static_cast<kv::StateMachine&>(group.machine());
   driver().prefetch_on(*lanes_.prefetch);
   for (kv::Keyspace keyspace : kv::kKeyspaces) {
-    leases_[keyspace].emplace(executor, driver(), *machine_, keyspace,
-                              [this](const kv::Command& command) { return forgets(command); });
+    leases_[keyspace].emplace(
+        executor, driver(), *machine_, keyspace,
+        [this](const kv::Command& command) { return forgets(command); },
+        [this] { return version_->require(kv::kClusterVersionAgeing).has_value(); });
   }
   version_.emplace(group, links, *machine_);
 }
@@ -100,6 +102,7 @@ void Replica::keep_history(TimeNs now) {
 
 Result<uint64_t> Replica::objects_bytes_max(const kv::Command& command) {
   constexpr uint64_t kInFlightBytes = uint64_t{256} << 20;  // that earlier proposals may still add
+  constexpr uint64_t kCrowdedCapacityMin = uint64_t{2} << 30;
   if (kv::version_needed(command) < kv::kClusterVersionSteps || kv::steps_of(command.transaction).empty() ||
       driver().replacing())
     return 0;
@@ -109,8 +112,13 @@ Result<uint64_t> Replica::objects_bytes_max(const kv::Command& command) {
     objects_bytes_ = row.record ? coord::from_sortable(row.record->value) : 0;
     objects_bytes_at_ = row.revision;
   }
-  const uint64_t capacity = options_.object_capacity_bytes;
-  if (objects_bytes_ + kInFlightBytes < std::min(capacity, coord::kAllObjectsBytesMax)) return 0;
+  // A sole member raises the version only on demand, and the older limits on finished jobs are near.
+  if (objects_bytes_ >= kInFlightBytes) (void)version_->require(kv::kClusterVersionAgeing);
+  uint64_t capacity = options_.object_capacity_bytes;
+  // Jobs keep their results by this figure, so it must not promise room that other data has taken.
+  if (const std::optional<uint64_t> room = driver().little_room())
+    capacity = std::min(capacity, std::max(objects_bytes_ + *room + kInFlightBytes, kCrowdedCapacityMin));
+  if (objects_bytes_ + kInFlightBytes < std::min(capacity / 2, coord::kAllObjectsBytesMax)) return 0;
   const Result<> supported = version_->require(kv::kClusterVersionTeams);
   if (!supported && supported.error().code == Code::UNSUPPORTED) return 0;
   ASPEN_CHECK(supported);

@@ -7,13 +7,14 @@
 namespace aspen::node {
 
 ReplicaLeases::ReplicaLeases(rt::Executor& executor, raft::Driver& driver, kv::StateMachine& machine,
-                             kv::Keyspace keyspace, Forgets forgets)
+                             kv::Keyspace keyspace, Forgets forgets, std::function<bool()> may_checkpoint)
     : executor_(executor),
       driver_(driver),
       machine_(machine),
       keyspace_(keyspace),
       forgets_(std::move(forgets)),
-      keeper_(*this) {
+      may_checkpoint_(std::move(may_checkpoint)),
+      keeper_(*this, keyspace == kv::Keyspace::system) {
   auto listener = [this](const std::vector<kv::StateMachine::LeaseNews>& news) {
     for (const auto& [id, ttl] : news) {
       if (ttl == 0) {
@@ -58,7 +59,7 @@ std::vector<kv::LeaseClock::Lease> ReplicaLeases::leases() const {
   for (const kv::Lease& lease : *found) {
     DurationNs ttl = lease.ttl;
     if (ASPEN_MUTANT("node-lease-counts-from-grant")) ttl -= executor_.env().wall_now() - lease.granted;
-    leases.push_back({lease.id, ttl});
+    leases.push_back({lease.id, ttl, lease.ends});
   }
   return leases;
 }
@@ -68,6 +69,23 @@ void ReplicaLeases::expire(std::vector<kv::LeaseId> ids, Proposed done) {
   kv::Command command{
       .kind = kv::Command::Kind::leases_expire, .leases = std::move(ids), .keyspace = keyspace_};
   command.forgets = forgets_(command);
+  propose(command, std::move(done));
+}
+
+DurationNs ReplicaLeases::lease_time() const {
+  const Result<DurationNs> time = kv::stored_lease_time(machine_.store(), machine_.generation(keyspace_));
+  if (!time) driver_.storage_failed(time.error());
+  return time.value_or(0);
+}
+
+void ReplicaLeases::checkpoint(kv::LeaseCheckpoint checkpoint, Proposed done) {
+  propose({.kind = kv::Command::Kind::leases_checkpoint,
+           .keyspace = keyspace_,
+           .checkpoint = std::move(checkpoint)},
+          std::move(done));
+}
+
+void ReplicaLeases::propose(const kv::Command& command, Proposed done) {
   auto answer = [done = std::move(done)](Result<Bytes> reply) mutable {
     if (!reply) return done(std::unexpected(std::move(reply).error()));
     auto expired = kv::decode_done_reply(*reply);

@@ -15,7 +15,7 @@ class ReplicaLeases final : LeaseHost {
   using Forgets = std::function<bool(const kv::Command&)>;
   // Both outlive it; it takes the machine's news of leases.
   ReplicaLeases(rt::Executor& executor, raft::Driver& driver, kv::StateMachine& machine,
-                kv::Keyspace keyspace, Forgets forgets);
+                kv::Keyspace keyspace, Forgets forgets, std::function<bool()> may_checkpoint);
   ~ReplicaLeases();
 
   // Lets time run; until cancelled.
@@ -32,6 +32,10 @@ class ReplicaLeases final : LeaseHost {
   raft::Index last_index() const override { return driver_.core().last_index(); }
   std::vector<kv::LeaseClock::Lease> leases() const override;
   void expire(std::vector<kv::LeaseId> ids, Proposed done) override;
+  DurationNs lease_time() const override;
+  bool may_checkpoint() override { return may_checkpoint_(); }
+  void checkpoint(kv::LeaseCheckpoint checkpoint, Proposed done) override;
+  void propose(const kv::Command& command, Proposed done);
 
   // Not the turn's time, which may be older than a keep-alive that came in it.
   TimeNs now() const { return executor_.env().now(); }
@@ -41,6 +45,7 @@ class ReplicaLeases final : LeaseHost {
   kv::StateMachine& machine_;
   const kv::Keyspace keyspace_;
   const Forgets forgets_;
+  const std::function<bool()> may_checkpoint_;
   LeaseKeeper keeper_;
 };
 

@@ -528,7 +528,12 @@ rt::Task<Result<kv::WriteReply>> Router::write(rt::Cx& cx, kv::Command command) 
 }
 
 rt::Task<Result<kv::DoneReply>> Router::run(rt::Cx& cx, kv::Command command) {
-  return in_session(cx, std::move(command), kv::decode_done_reply);
+  if (command.for_put) {
+    Result<kv::DoneReply> granted = co_await in_session(cx, command, kv::decode_done_reply);
+    if (granted || granted.error().code != Code::UNSUPPORTED) co_return granted;
+    command.for_put = false;  // an older cluster keeps the lease for all its time
+  }
+  co_return co_await in_session(cx, std::move(command), kv::decode_done_reply);
 }
 
 rt::Task<Result<LeasesKept>> Router::keep_alive(rt::Cx& cx, std::vector<kv::LeaseId> ids,

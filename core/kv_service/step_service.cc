@@ -140,7 +140,9 @@ void StepService::propose_lingering() {
 }
 
 void StepService::propose_own(kv::Op step, std::move_only_function<void(bool)> done) {
-  const kv::Command command{.transaction = {.then = {std::move(step)}}, .keyspace = kv::Keyspace::system};
+  kv::Command command{.transaction = {.then = {std::move(step)}}, .keyspace = kv::Keyspace::system};
+  if (replica_.machine().cluster_version() >= kv::kClusterVersionAgeing)
+    command.objects_bytes_max = replica_.objects_bytes_max(command).value_or(0);
   auto on_reply = [alive = std::weak_ptr(alive_),
                    done = std::move(done)](const Result<Bytes>& reply) mutable {
     if (!alive.expired()) done(reply && kv::decode_write_reply(*reply));
@@ -166,6 +168,19 @@ void StepService::tick_when_due() {
   });
 }
 
+void StepService::delete_empty_objects() {
+  constexpr DurationNs kPeriod = 250 * kMillisecond;
+  if (executor_.now() < next_look_ || !leads() ||
+      replica_.machine().cluster_version() < kv::kClusterVersionAgeing)
+    return;
+  next_look_ = executor_.now() + kPeriod;
+  const Result<std::vector<kv::Op>> deletions = empty_objects_.next();
+  if (!deletions || deletions->empty()) return;
+  next_look_ = kNever;
+  propose_own({.kind = kv::Op::Kind::transaction, .nested = {{.then = *deletions}}},
+              [this](bool /*applied*/) { next_look_ = 0; });
+}
+
 rt::Task<Result<>> StepService::run(rt::Cx& cx) {
   replica_.driver().use_log_clock();
   replica_.machine().on_signals([this](const std::vector<Bytes>& keys) {
@@ -180,6 +195,7 @@ rt::Task<Result<>> StepService::run(rt::Cx& cx) {
     for (const Bytes& key : over) answer(key);
     recall_unconfirmed();
     tick_when_due();
+    delete_empty_objects();
   }
   replica_.machine().on_signals(nullptr);
   alive_.reset();

@@ -12,6 +12,7 @@
 #pragma once
 
 #include "core/kv_service/authorization.h"
+#include "core/kv_service/empty_objects.h"
 #include "core/kv_service/replica.h"
 
 namespace aspen::node {
@@ -59,6 +60,7 @@ class StepService {
   void propose_lingering();
   void propose_own(kv::Op step, std::move_only_function<void(bool applied)> done);
   void tick_when_due();
+  void delete_empty_objects();
 
   rt::Executor& executor_;
   Replica& replica_;
@@ -68,6 +70,8 @@ class StepService {
   std::vector<std::pair<Bytes, Answer>> lingering_;
   rt::Timer linger_{executor_, [this] { propose_lingering(); }};
   bool ticking_ = false;
+  EmptyObjects empty_objects_{replica_};
+  TimeNs next_look_ = 0;  // at those
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

@@ -237,23 +237,54 @@ TEST_P(OtherCopies, ALogInMemoryBeginsEmptyWhenItsMajorityIsRemoved) {
 TEST_P(OtherCopies, ALogInMemoryDoesNotWaitForAReplicaThatItDropped) {
   ASSERT_TRUE(call(0, &eventlog::EventLogs::erase, kName));
   ASSERT_TRUE(call(0, &eventlog::EventLogs::configure, kName, {.durability = eventlog::Durability::memory}));
-  place({1, 2, 3});
-  ASSERT_TRUE(settles_on({1, 2, 3}));
-  const auto delay = [this](DurationNs latency) {
-    for (const size_t i : {1, 2})
+  const Members staying{0, 1, 2, 4};
+  place({0, 1, 2, 3, 4});
+  ASSERT_TRUE(settles_on({0, 1, 2, 3, 4}));
+  const auto delay = [&](DurationNs latency) {
+    for (const size_t i : staying)
       world.network().set_faults(cluster.member(i).address(), cluster.member(3).address(),
                                  {.latency = latency});
   };
   delay(3600 * kSecond);
   world.run_for(10 * kSecond);
-  place({1, 2});
+  place(staying);
   ASSERT_TRUE(eventually([&] { return !replica_on(2)->driver().core().committed_config().find(ids[3]); }));
-  stop(1);
+  for (const size_t i : {1, 4}) stop(i);
   world.run_for(10 * kSecond);
   delay(kMillisecond);
-  start(1);
-  EXPECT_TRUE(becomes_healthy()) << problems();
-  EXPECT_EQ(voters().size(), 2);
+  for (const size_t i : {1, 4}) start(i);
+  EXPECT_TRUE(settles_on(staying)) << problems();
+}
+
+TEST_P(OtherCopies, ALogInMemoryWithTwoReplicasOutlastsARollingRestart) {
+  ASSERT_TRUE(call(0, &eventlog::EventLogs::erase, kName));
+  ASSERT_TRUE(call(0, &eventlog::EventLogs::configure, kName, {.durability = eventlog::Durability::memory}));
+  written.clear();
+  place({1, 2});
+  for (const size_t i : {1, 2, 2, 1}) {
+    ASSERT_TRUE(settles_on({1, 2})) << problems();
+    write(3);
+    stop(i);
+    world.run_for(written.size() % 2 * 20 * kSecond);
+    start(i);
+  }
+  ASSERT_TRUE(settles_on({1, 2})) << problems();
+  EXPECT_EQ(read(), written);
+}
+
+TEST_P(OtherCopies, AFullMemberCollectsUnpinnedBlobsButNoneThatIsOpen) {
+  for (size_t i = 0; i < cluster.size(); ++i)
+    ASSERT_TRUE(call(i, &blob::Blobs::configure, {.capacity_bytes = 40'000}));
+  uint64_t reader = 0;
+  for (char content = 'a'; content < 'z'; ++content) {
+    const Result<blob::Info> put =
+        call(0, &blob::Blobs::put, Bytes(10'000, content), {.replicas = 5, .pin = "p"});
+    ASSERT_TRUE(put) << put.error().message;
+    if (content == 'a') reader = call(1, &blob::Blobs::open, put->digest).value();
+    ASSERT_TRUE(call(0, &blob::Blobs::unpin, put->digest, "p"));
+  }
+  world.run_for(60 * kSecond);
+  EXPECT_EQ(call(1, &blob::Blobs::read, reader, 0, 10'000).value_or(""), Bytes(10'000, 'a'));
 }
 
 TEST_P(OtherCopies, AMemberIsReadyOnlyWithItsBlobs) {

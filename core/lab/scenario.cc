@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/lab/exploration/cancel_injection.h"
+#include "core/lab/operations/ageing/ageing.h"
 #include "core/lab/operations/blow_step.h"
 #include "core/lab/operations/operator.h"
 #include "core/lab/operations/scaling.h"
@@ -74,6 +75,7 @@ struct Scenario {
   // An operator takes as long as the steps need, with faults for `duration` of it (operations/operator.h).
   bool operates = false;
   bool scales = false;  // likewise (operations/scaling.h)
+  bool ages = false;    // a week for each second of `duration` (operations/ageing/ageing.h)
   bool has_zones = false;
   // Instead of clients and faults: one cancel, at the point the seed chooses (cancel_injection.h).
   bool injects_cancel = false;
@@ -515,6 +517,14 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .scales = true,
        .has_zones = true},
+      {.info = {"ageing", "every capability, with weekly restarts; a virtual minute counts as 60 weeks"},
+       .clients = 1,
+       .duration = 3 * kSecond,
+       .faults = only({Fault::power_cut}),
+       .cluster = {.clients_fail = true, .log_entries_max = 1000, .configure = operations::scale_limits_down},
+       .pause_mean = 5 * kSecond,
+       .script = writer,
+       .ages = true},
       {.info = {"cancel-injection", "a client's work, cancelled at the suspension point that the seed says"},
        .faults = FaultSet::none(),
        .injects_cancel = true},
@@ -653,7 +663,9 @@ uint64_t run(World& world, Cluster& cluster, const Scenario& scenario, const Run
   std::optional<operations::Scaling> scaling;
   if (scenario.operates) op.emplace(world, cluster, injector).run(duration);
   if (scenario.scales) scaling.emplace(world, cluster, injector).run(duration);
-  if (!op && !scaling) world.run_for(duration);
+  if (scenario.ages)
+    operations::age_cluster(world, cluster, injector, std::max<size_t>(duration / kSecond, 1));
+  if (!op && !scaling && !scenario.ages) world.run_for(duration);
   injector.stop();
   if (load) load->stop();
   if (!world.violation() && cluster.settle()) {

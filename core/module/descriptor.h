@@ -23,6 +23,17 @@ struct Metric {
   std::string_view name, help;
 };
 
+// A limit that stops some service when it is reached. `aspen doctor` and the metric limit_used_percent show
+// its use, which is `gauge` or the rows of `area`, out of `most`. Otherwise status() has it (usage.h).
+struct Limit {
+  std::string_view name;
+  std::string_view what;  // plural, as in "90% of the limit on leases"
+  std::string_view remedy;
+  uint64_t most = 0;
+  std::string_view gauge = {};  // a key of the module's status()
+  std::optional<Area> area = {};
+};
+
 // A view of a constant array, whose type may be incomplete here.
 template <typename T>
 struct Rows {
@@ -46,6 +57,7 @@ struct Descriptor {
   Rows<AreaRule> areas = {};
   Rows<coord::StepKind> steps = {};
   Rows<Metric> metrics = {};
+  Rows<Limit> limits = {};
   // If the store refers to objects in the module's part of a backup.
   std::unique_ptr<References> (*references)() = nullptr;
   // If the module has files in a member's directory, which `aspen verify` checks (verifier.h).

@@ -55,9 +55,9 @@ rt::Task<Result<std::vector<Entry>>> Catalog::list(rt::Cx& cx, bool stale) {
 }
 
 rt::Task<Result<std::optional<Entry>>> Catalog::replace(rt::Cx& cx, std::string name, uint64_t revision,
-                                                        Bytes row) {
-  kv::Transaction change{.compares = {kv::mod_revision_is(key_of(name), revision)},
-                         .then = {{.key = key_of(name), .value = row}}};
+                                                        Bytes row, std::vector<kv::Op> also) {
+  also.push_back({.key = key_of(name), .value = row});
+  kv::Transaction change{.compares = {kv::mod_revision_is(key_of(name), revision)}, .then = std::move(also)};
   ASPEN_CO_TRY(const kv::WriteReply reply, co_await context_.store->write(cx, std::move(change)));
   if (!reply.succeeded) co_return co_await find(cx, name);
   const kv::Record stored{.value = std::move(row), .mod_revision = reply.revision};

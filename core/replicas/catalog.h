@@ -31,7 +31,8 @@ class Catalog {
   rt::Task<Result<std::optional<Entry>>> find(rt::Cx& cx, std::string name);
   rt::Task<Result<std::vector<Entry>>> list(rt::Cx& cx, bool stale = false);
   // Stores the row unless it has changed since `revision` (0: did not exist). Returns it as it is afterwards.
-  rt::Task<Result<std::optional<Entry>>> replace(rt::Cx& cx, std::string name, uint64_t revision, Bytes row);
+  rt::Task<Result<std::optional<Entry>>> replace(rt::Cx& cx, std::string name, uint64_t revision, Bytes row,
+                                                 std::vector<kv::Op> also = {});
 
   // Gets whatever is read or written. `entry` is null if there was none at `revision`.
   std::function<void(const std::string& name, const Entry* entry, uint64_t revision)> on_entry;

@@ -90,6 +90,9 @@ class Placer {
   // For a group's leader: the nodes that it should store in the entry. They are the entry's own, unless the
   // default store's leader is too old to run the service and the group needs repair.
   virtual std::vector<NodeId> repair_unserved(Host& kind, const Entry& entry) = 0;
+  // The writes that keep an object's pins when it goes from the first group to the second.
+  virtual rt::Task<Result<std::vector<kv::Op>>> pass_pins(rt::Cx& cx, Host& kind, std::string name,
+                                                          std::pair<raft::GroupId, raft::GroupId> groups) = 0;
   // How many members may take replicas.
   virtual size_t candidates() const = 0;
 };

@@ -26,6 +26,7 @@ def eventlog() -> Row:
     guarded: Row = {"message": 11, "id": 5, "write": {k: v for k, v in write(append).items() if k != "message"}}
     requests: dict[str, Row] = {
         "append": write(append),
+        "begin at an offset": write({"message": 5, "offset": 300}),
         "cursor, trim and configure": write(
             {"message": 2, "name": "billing", "offset": None}, {"message": 3, "before": 1}, {"message": 4} | settings
         ),

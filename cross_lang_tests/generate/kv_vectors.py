@@ -70,6 +70,8 @@ COMMAND_BODIES = {
     11: rows_max,
     12: rows_max,
     32: lambda row: varint(row["cluster_version"]),
+    33: lambda row: varint(row["time"]) + listed(row["ends"], lambda one: varint(one["lease"]) + varint(one["ends"])),
+    34: lambda row: signed(row["ttl"]) + text(row["prefix"]),
 }
 
 
@@ -281,6 +283,9 @@ LISTED = {"id": 200, "row": {"name": b"i", "prefix": b"k", "extractor": b"value"
 KV_VALID = [
     ("command", "a step", write([{"kind": 9, "key": b"name", "value": b"opaque"}])),
     ("command", "raise the cluster version", numbered(32, cluster_version=2)),
+    ("command", "a checkpoint of leases", numbered(33, time=10**9, ends=[{"lease": 7, "ends": 10**10}])),
+    ("command", "a checkpoint of system leases", numbered(97, time=0, ends=[{"lease": 7, "ends": 1}])),
+    ("command", "a lease for a put", numbered(34, ttl=10**9, prefix=b"")),
     ("command", "system write", write([PUT], [ABSENT], 300, 7, 5) | {"kind": 66}),
     ("command", "system lease grant", numbered(69, ttl=10**9, prefix=b"p")),
     ("command", "system lease revoke", numbered(70, lease=300, prefix=b"")),
@@ -372,6 +377,7 @@ KV_INVALID = [
     ("command", "kind 13", message(13, b""), "kind"),
     ("command", "system compact", numbered(68, revision=1), "kind"),
     ("command", "an unknown cluster version", numbered(32, cluster_version=6), "limit"),
+    ("command", "a lease time out of range", numbered(33, time=2**62, ends=[]), "limit"),
     ("command", "an index's name over the limit", CREATE | {"name": b"n" * 256}, "limit"),
     ("command", "an extractor over the limit", CREATE | {"extractor": b"e" * 1025}, "limit"),
     ("command", "a field too many in index_step", message(11, bytes(3) + b"\1\0"), "left_over"),
@@ -502,8 +508,12 @@ def snapshot_row(row):
         return b"\4" + big(row["changes"]), listed(row["items"], change_item)
     if "lease" in row:
         value = signed(row["ttl"]) + signed(row["granted"]) + varint(row["keys"]) + varint(row["key_bytes"])
+        if "ends" in row:
+            value = signed(0) + varint(int(row["for_put"])) + varint(row["ends"]) + value
         values = varint(row["value_bytes"]) if "value_bytes" in row else b""
         return b"\5" + big(row["lease"]), value + text(row["prefix"]) + values
+    if "lease_time" in row:
+        return b"\x0a", varint(row["lease_time"])
     if "attached_to" in row:
         return b"\6" + big(row["attached_to"]) + row["key"], b""
     if "quota" in row:
@@ -598,11 +608,13 @@ def snapshots():
     long_key.append({"entry_of": 200, "entry": b"\2" + b"v" * 1022 + b"\0\1" + b"\0\xff" * 4096 + b"\0"})
     system = [PROGRESS | {"cluster_version": 2}, RECORDS[0]]
     system += [{"system": row} for row in (*RECORDS, HISTORY[0], CHANGES[0], *LEASES)]
+    aged = [PROGRESS | {"cluster_version": 5}, LEASES[1] | {"for_put": True, "ends": 10**10}, {"lease_time": 10**9}]
     whole = [
         ("nothing yet", 0, fresh, bodies(pairs(fresh))),
         ("rows of every kind", 300, ROWS, bodies(rows)),
         ("the longest key", 300, long_key, bodies(pairs(long_key))),
         ("the system keyspace", 300, system, bodies(pairs(system))),
+        ("a checkpoint of leases", 300, aged, bodies(pairs(aged))),
     ]
     # No engine cuts so early, but every one reads it.
     cut = ("cut into three", 300, ROWS, bodies(rows[:1], rows[1:6], rows[6:]))

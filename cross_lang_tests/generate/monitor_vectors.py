@@ -13,11 +13,13 @@ def monitor() -> Row:
     vitals |= {"degraded_logs": Some(1)}
     sample = {"name": "channels_sent_total", "label": "channel", "label_value": "news", "value": 7}
     report: Row = {"message": 2, "release": "0.1.0", "received_at": NOW, "sent_at": NOW + 1, "ticket_expiry": 0}
+    row: Row = {"message": 1, "title": "vault prod", "server": "keeper", "problem": "", "remedy": "", "expires_ms": 0}
     return {
         "valid": [
             valid("frame", "ask", {"message": 1, "topic": 2, "wait": 10**9}),
             valid("frame", "member", report | {"vitals": Some(vitals), "samples": []}),
             valid("frame", "client", report | {"vitals": None, "samples": [sample]}),
+            valid("row", "report", row),
         ],
         "invalid": [
             invalid("frame", "topic 4", {"message": 1, "topic": 4, "wait": 0}, "out of range"),

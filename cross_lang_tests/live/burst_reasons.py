@@ -41,7 +41,9 @@ REASONS = {
     "reads or sets what the node knows of itself and its peers": """
         connection_watch_next connection_watch_open mesh_explain mesh_find mesh_peers mesh_set_capabilities
         mesh_watch_next mesh_watch_open producer_consumers service_caller_prefixes ticket_prefixes
+        service_caller_ticket ticket_own_id
     """,
+    "changes one row of at most 3 KiB": "health_report health_retire",
     "its data stays in the calling process": "sign",
     "runs in the calling process, where a plug-in uses the other operations as in the row sql_queries": "plugin_call",
     "moves states as the row daemon_states does": """

@@ -400,6 +400,10 @@ def quota_options(d: Decoder) -> Row:
     return row
 
 
+def lease_end(d: Decoder) -> Row:
+    return {"lease": d.u64(), "ends": d.limited(2**62 - 1)}
+
+
 COMMANDS: Dict[int, Callable[[Decoder], Row]] = {
     1: owner,
     2: numbered(lambda d: {"transaction": transaction(d), **write_options(d)}),
@@ -414,8 +418,10 @@ COMMANDS: Dict[int, Callable[[Decoder], Row]] = {
     11: numbered(rows_max),
     12: numbered(rows_max),
     32: numbered(lambda d: {"cluster_version": d.limited(5)}),
+    33: numbered(lambda d: {"time": d.limited(2**62 - 1), "ends": items(d, 4096, lease_end)}),
 }
-COMMANDS.update({64 + kind: COMMANDS[kind] for kind in (2, 5, 6, 7)})
+COMMANDS[34] = COMMANDS[5]
+COMMANDS.update({64 + kind: COMMANDS[kind] for kind in (2, 5, 6, 7, 33)})
 
 
 def command(d: Decoder) -> Row:
@@ -699,7 +705,11 @@ def changes_row(rest: bytes, d: Decoder, compacted: int) -> Row:
 
 
 def lease_row(rest: bytes, d: Decoder) -> Row:
-    row = fields(d, ttl="i64", granted="i64")
+    row = fields(d, ttl="i64")
+    if int(row["ttl"]) == 0:
+        row = {"for_put": d.boolean(), "ends": d.limited(2**62 - 1), **fields(d, ttl="i64")}
+        require(row["for_put"] or row["ends"] != 0)
+    row.update(fields(d, granted="i64"))
     row = {"lease": number(rest), **row, "keys": d.limited(10_000), "key_bytes": d.limited(8_388_608)}
     row["prefix"] = d.value(KEY)
     if d.position < d.end:
@@ -737,7 +747,7 @@ def number(rest: bytes) -> int:
 
 
 def snapshot_row(key: bytes, value: bytes, compacted: int) -> Row:
-    if key and key[0] - 64 in (1, 3, 4, 5, 6):
+    if key and key[0] - 64 in (1, 3, 4, 5, 6, 10):
         return {"system": snapshot_row(bytes([key[0] - 64]) + key[1:], value, compacted)}
     decoder = Decoder(value)
     row: Row
@@ -761,6 +771,8 @@ def snapshot_row(key: bytes, value: bytes, compacted: int) -> Row:
         row = {"index": number(key[1:]), **index_row(decoder)}
     elif key[:1] == b"\x09":
         row = index_entry_row(key[1:])
+    elif key == b"\x0a":
+        row = {"lease_time": decoder.limited(2**62 - 1)}
     elif key[:1] == b"\1" and 1 < len(key) <= 4097:
         row = {"key": key[1:], "record": record(decoder)}
     else:

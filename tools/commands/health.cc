@@ -14,12 +14,14 @@ constexpr const char* kHealthHelp =
 
 Examples:
   aspen health
-  aspen health --strict && systemctl restart aspen)";
+  aspen health --strict && systemctl restart aspen
+  aspen health --retire secrets/old/)";
 
 constexpr const char* kDoctorHelp =
     R"(Checks the quorum, reachability, replication, copies, daemons, jobs, dead letters and quotas of all stores,
 the paths between members and their MTU, clock skew, sync latency, free space, versions and ticket expiry.
-It says what the loss of each failure domain would cost. Each problem comes with a remedy.
+It says how much of each limit is used, how long results last, and what the loss of each failure domain
+would cost. Each problem comes with a remedy.
 Exits with 1 if a check fails. It changes nothing.
 
 Examples:
@@ -42,7 +44,8 @@ std::string silence(const Failure& failure) {
   return "no member that the ticket names is reachable: " + safe_message(failure.message);
 }
 
-Result<int> check_health(const Common& common, bool strict) {
+Result<int> check_health(Common common, bool strict) {
+  common.store.clear();  // the check covers all stores
   constexpr const char* kStates[] = {"healthy", "degraded", "unhealthy"};
   MeshClient client(common);
   const Result<Op> op = client.run(Kind::READ, aspen_health_check, client.options(aspen_health_options_init));
@@ -66,6 +69,15 @@ Result<int> check_health(const Common& common, bool strict) {
   }
   if (passes) return kExitOk;
   return fail_hint(ASPEN_UNAVAILABLE, problems.front(), "`aspen doctor` suggests remedies");
+}
+
+Result<int> retire_object(const Common& common, const std::string& name) {
+  MeshClient client(common);
+  const Result<Op> op = client.run(Kind::WRITE, aspen_health_retire,
+                                   client.options(aspen_health_retire_options_init), name.c_str());
+  if (!op) return std::unexpected(op.error());
+  if (common.format == Format::JSON) print_json({{"retired", name}});
+  return kExitOk;
 }
 
 Result<int> run_doctor(const Common& common, bool strict) {
@@ -145,12 +157,18 @@ void add_health(Program& program) {
   struct Arguments {
     bool strict = false, members = false;
     std::string node;
+    std::optional<std::string> retire;
   };
   auto given = std::make_shared<Arguments>();
-  CLI::App* health =
-      program.command(program.root(), "health", "check that the cluster works", kHealthHelp,
-                      [&program, given] { return check_health(program.common(), given->strict); });
+  CLI::App* health = program.command(program.root(), "health", "check that the cluster works", kHealthHelp,
+                                     [&program, given] {
+                                       return given->retire ? retire_object(program.common(), *given->retire)
+                                                            : check_health(program.common(), given->strict);
+                                     });
   health->add_flag("--strict", given->strict, "also exit with 1 if a member needs attention");
+  health->add_option("--retire", given->retire, "stop naming this object of a layer; its data stays")
+      ->option_text("NAME")
+      ->excludes("--strict");
   CLI::App* doctor =
       program.command(program.root(), "doctor", "find problems and suggest remedies", kDoctorHelp,
                       [&program, given] { return run_doctor(program.common(), given->strict); });
@@ -161,6 +179,8 @@ void add_health(Program& program) {
   metrics->add_option("--node", given->node, "only this node")->option_text("NODE_ID");
   metrics->add_flag("--members", given->members, "only the members")->excludes("--node")->option_text(" ");
   for (CLI::App* command : {health, doctor, metrics}) program.add_network(command);
+  program.add_store(health);
+  health->get_option("--store")->needs("--retire");
 }
 
 }  // namespace aspen::tools

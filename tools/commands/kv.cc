@@ -126,7 +126,7 @@ Result<uint64_t> lease_for_put(const Node& node, const KeyArguments& arguments, 
   if (arguments.ttl_ns == 0) return arguments.lease;
   const aspen_call_options_t options = call_options(deadline);
   Result<Op> granted = call(Kind::WRITE, [&](aspen_op_t** out) {
-    return aspen_lease_grant(node.get(), arguments.ttl_ns, &options, nullptr, 0, out);
+    return aspen_lease_grant_for_put(node.get(), arguments.ttl_ns, &options, nullptr, 0, out);
   });
   if (granted) return aspen_op_lease(granted->get());
   granted.error().maybe_applied = false;  // the key was not written

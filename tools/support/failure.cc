@@ -23,6 +23,8 @@ std::string usual_hint(const Failure& failure) {
   if (failure.code == ASPEN_DEADLINE_EXCEEDED && refused) {
     return "the cluster is overloaded; retry later or raise --timeout";
   }
+  // A layer whose own server is missing names the remedy in its message.
+  if (failure.message.find("; start one with `") != std::string::npos) return "";
   switch (failure.code) {
     case ASPEN_LIMIT_EXCEEDED:
       return "`aspen version -o json` lists the limits";

@@ -311,6 +311,8 @@ export interface BlobInfo {
   code: string;
   /** the members that have a shard */
   shardHolders: string[];
+  /** for each pin, Unix milliseconds in decimal; 0: never */
+  pinExpiries: string[];
 }
 
 /** What a garbage collection deleted. */
@@ -1383,7 +1385,7 @@ export function logReaderNext(
 
 /** Creates a log, or changes the settings that are not 0. */
 export function eventLogConfigure(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, replicas: number, durability: number, syncIntervalNs: number, ageMaxNs: number, recordsMax: bigint, bytesMax: bigint,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, replicas: number, durability: number, syncIntervalNs: number, ageMaxNs: number, recordsMax: bigint, bytesMax: bigint, firstOffset: bigint,
 ): Promise<LogInfo>;
 
 /** Reports a log's extent, settings and replicas. */
@@ -3198,6 +3200,17 @@ export function meshNat(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<NatStatus>;
 
+/** Stores the report on an object, if it has changed. That needs kv-write on `name`. With only kv-read,
+ * `serves` is all that takes effect. */
+export function healthReport(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, title: string, server: string, problem: string, remedy: string, expiresMs: bigint, serves: boolean,
+): Promise<void>;
+
+/** Deletes the report on an object, but none of its data. It needs kv-write on `name`, or admin. */
+export function healthRetire(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<void>;
+
 /** A revoked ticket or node. */
 export interface Revocation {
   /** a ticket id (ticket-...) or a node id */
@@ -3393,6 +3406,12 @@ export function ticketPrefixes(
   node: NodeHandle, tag: number, timeoutNs: number, permission: string,
 ): Promise<AllowedPrefix[]>;
 
+/** Returns the id of this node's ticket, as the audit log shows it. It is empty for the founder, and uses
+ * no network. */
+export function ticketOwnId(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<Buffer>;
+
 /** Makes this node a provider of the service `name`. */
 export function rpcServe(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, methods: readonly string[], concurrencyMax: number, queueMax: number, graceNs: number,
@@ -3415,6 +3434,11 @@ export function serviceReceive(
 export function serviceCallerPrefixes(
   service: ServiceHandle, tag: number, timeoutNs: number, call: bigint, permission: string,
 ): Promise<AllowedPrefix[]>;
+
+/** Returns the id of the caller's verified ticket. Completes with CANCELLED once the call has ended. */
+export function serviceCallerTicket(
+  service: ServiceHandle, tag: number, timeoutNs: number, call: bigint,
+): Promise<Buffer>;
 
 /** Sends one part of a streamed reply. Completes when the caller has credit for more, or with CANCELLED
  * once the call has ended. */

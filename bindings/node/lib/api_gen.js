@@ -217,7 +217,7 @@ exports.kvProtect = native.kvProtect;
 /** @param {unknown[]} flat */
 function readBlobInfo(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 8) {
+  for (let at = 0; at < flat.length; at += 9) {
     records.push({
       digest: flat[at + 0],
       size: flat[at + 1],
@@ -227,6 +227,7 @@ function readBlobInfo(flat) {
       location: flat[at + 5],
       code: flat[at + 6],
       shardHolders: flat[at + 7],
+      pinExpiries: flat[at + 8],
     });
   }
   return records[0];
@@ -235,7 +236,7 @@ function readBlobInfo(flat) {
 /** @param {unknown[]} flat */
 function readBlobInfoList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 8) {
+  for (let at = 0; at < flat.length; at += 9) {
     records.push({
       digest: flat[at + 0],
       size: flat[at + 1],
@@ -245,6 +246,7 @@ function readBlobInfoList(flat) {
       location: flat[at + 5],
       code: flat[at + 6],
       shardHolders: flat[at + 7],
+      pinExpiries: flat[at + 8],
     });
   }
   return records;
@@ -2235,6 +2237,9 @@ exports.meshPing = (...args) => native.meshPing(...args).then(readPing);
 /** @param {unknown[]} args */
 exports.meshNat = (...args) => native.meshNat(...args).then(readNatStatus);
 
+exports.healthReport = native.healthReport;
+exports.healthRetire = native.healthRetire;
+
 /** @param {unknown[]} flat */
 function readRevocation(flat) {
   const records = [];
@@ -2407,6 +2412,7 @@ exports.rpcStreamNext = (...args) => native.rpcStreamNext(...args).then(readRpcB
 exports.rpcServices = (...args) => native.rpcServices(...args).then(readServiceInfoList);
 /** @param {unknown[]} args */
 exports.ticketPrefixes = (...args) => native.ticketPrefixes(...args).then(readAllowedPrefixList);
+exports.ticketOwnId = native.ticketOwnId;
 exports.rpcServe = native.rpcServe;
 /** @param {unknown[]} args */
 exports.serviceNext = (...args) => native.serviceNext(...args).then(readRpcRequestList);
@@ -2414,6 +2420,7 @@ exports.serviceNext = (...args) => native.serviceNext(...args).then(readRpcReque
 exports.serviceReceive = (...args) => native.serviceReceive(...args).then(readRpcBodyList);
 /** @param {unknown[]} args */
 exports.serviceCallerPrefixes = (...args) => native.serviceCallerPrefixes(...args).then(readAllowedPrefixList);
+exports.serviceCallerTicket = native.serviceCallerTicket;
 exports.serviceSend = native.serviceSend;
 exports.serviceReply = native.serviceReply;
 exports.serviceFinish = native.serviceFinish;

@@ -13,8 +13,8 @@ const PUT_BYTES = 8 * CHUNK_BYTES;  // more is sent through a writer
 const READ_BYTES = 64 * CHUNK_BYTES;
 
 /** @type {(info: api.BlobInfo) => aspen.BlobInfo} */
-const toInfo = (info) =>
-  ({ ...info, size: Number(info.size), location: info.location || null, code: info.code || null });
+const toInfo = ({ digest, size, replicas, holders, pins, location, code, shardHolders }) =>
+  ({ digest, size: Number(size), replicas, holders, pins, location: location || null, code: code || null, shardHolders });
 
 /** @type {(value: number, what: string) => number} */
 function byteCount(value, what) {

@@ -118,7 +118,7 @@ class EventLog {
     return toInfo(await invoke(api.eventLogConfigure, this.#owner.handle, call, this.name,
       count32(replicas, 'replicas'), DURABILITIES.indexOf(durability), nanoseconds(syncIntervalMs, 'syncIntervalMs'),
       nanoseconds(ageMaxMs === null ? UNLIMITED_MS : ageMaxMs, 'ageMaxMs'), retained(recordsMax, 'recordsMax'),
-      retained(bytesMax, 'bytesMax')));
+      retained(bytesMax, 'bytesMax'), 0n));
   }
 
   /** @type {aspen.EventLog['info']} */

@@ -38,7 +38,7 @@ class KV {
 
   async #putExpiring(key, value, { lease: given, ttlMs, previous, fence, timeoutMs, signal }) {
     if (given !== undefined) throw new TypeError('put takes lease or ttlMs, not both');
-    const lease = await this.grant(ttlMs, { timeoutMs, signal });
+    const lease = await grant(this.#handle, ttlMs, { timeoutMs, signal }, true);
     try {
       return await this.put(key, value, { lease, previous, fence, timeoutMs, signal });
     } catch (error) {

@@ -94,10 +94,11 @@ if (Symbol.asyncDispose) {
   });
 }
 
-async function grant(handle, ttlMs, options) {
+async function grant(handle, ttlMs, options, forPut = false) {
   if (ttlMs === undefined) throw new TypeError('ttlMs must be a number of milliseconds');
   const ttlNs = nanoseconds(ttlMs, 'ttlMs');
-  const [flat] = await runOn(handle, options, (...call) => native.leaseGrant(...call, ttlNs));
+  const start = forPut ? native.leaseGrantForPut : native.leaseGrant;
+  const [flat] = await runOn(handle, options, (...call) => start(...call, ttlNs));
   return new Lease(handle, leaseAt(flat, 0).id);
 }
 

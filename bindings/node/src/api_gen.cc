@@ -531,6 +531,7 @@ void flatten_blob_info(FlatArray& to, const aspen_blob_info_t& from) {
   to.add(from.location);
   to.add(from.code);
   to.add(from.shard_holders, from.shard_holders_count);
+  to.add(from.pin_expiries, from.pin_expiries_count);
 }
 
 void flatten_blobs_collected(FlatArray& to, const aspen_blobs_collected_t& from) {
@@ -2417,6 +2418,7 @@ Napi::Value event_log_configure(Info info) {
   const auto c_age_max_ns = in.number<int64_t>("ageMaxNs");
   const auto c_records_max = in.bigint("recordsMax");
   const auto c_bytes_max = in.bigint("bytesMax");
+  const auto c_first_offset = in.bigint("firstOffset");
   if (!in.valid()) return in.throw_error();
   aspen_event_log_configure_options_t options;
   aspen_event_log_configure_options_init(&options, sizeof options);
@@ -2427,6 +2429,7 @@ Napi::Value event_log_configure(Info info) {
   options.age_max_ns = c_age_max_ns;
   options.records_max = c_records_max;
   options.bytes_max = c_bytes_max;
+  options.first_offset = c_first_offset;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_event_log_configure(node, c_name, &options, queue, tag, op);
   };
@@ -6323,6 +6326,50 @@ Napi::Value mesh_nat(Info info) {
       .promise_on(*handle, c_tag, convert_record<aspen_op_nat_status, flatten_nat_status>, start);
 }
 
+Napi::Value health_report(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_title = in.text("title");
+  const auto c_server = in.text("server");
+  const auto c_problem = in.text("problem");
+  const auto c_remedy = in.text("remedy");
+  const auto c_expires_ms = in.signed_bigint("expiresMs");
+  const auto c_serves = in.flag("serves");
+  if (!in.valid()) return in.throw_error();
+  aspen_health_report_options_t options;
+  aspen_health_report_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.title = c_title;
+  options.server = c_server;
+  options.problem = c_problem;
+  options.remedy = c_remedy;
+  options.expires_ms = c_expires_ms;
+  options.serves = c_serves;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_health_report(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value health_retire(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_health_retire_options_t options;
+  aspen_health_retire_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_health_retire(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
 void flatten_revocation(FlatArray& to, const aspen_revocation_t& from) {
   to.add(from.id);
   to.add(from.by);
@@ -6741,6 +6788,21 @@ Napi::Value ticket_prefixes(Info info) {
                   start);
 }
 
+Napi::Value ticket_own_id(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_ticket_own_id(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
+}
+
 Napi::Value rpc_serve(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -6814,6 +6876,22 @@ Napi::Value service_caller_prefixes(Info info) {
   };
   return Instance::of(info.Env())
       .promise(c_tag, convert_records<aspen_op_allowed_prefix_list, flatten_allowed_prefix>, start);
+}
+
+Napi::Value service_caller_ticket(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_service_t>("service");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_call = in.bigint("call");
+  if (!in.valid()) return in.throw_error();
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_service_caller_ticket(handle, c_call, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_reply, start);
 }
 
 Napi::Value service_send(Info info) {
@@ -7667,6 +7745,8 @@ void add_api_functions(Napi::Object exports) {
                close_handle<aspen_registry_watch_t, aspen_registry_watch_close>);
   add_function(exports, "meshPing", mesh_ping);
   add_function(exports, "meshNat", mesh_nat);
+  add_function(exports, "healthReport", health_report);
+  add_function(exports, "healthRetire", health_retire);
   add_function(exports, "revoke", revoke);
   add_function(exports, "revokeMember", revoke_member);
   add_function(exports, "revocations", revocations);
@@ -7681,10 +7761,12 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "rpcStreamNext", rpc_stream_next);
   add_function(exports, "rpcServices", rpc_services);
   add_function(exports, "ticketPrefixes", ticket_prefixes);
+  add_function(exports, "ticketOwnId", ticket_own_id);
   add_function(exports, "rpcServe", rpc_serve);
   add_function(exports, "serviceNext", service_next);
   add_function(exports, "serviceReceive", service_receive);
   add_function(exports, "serviceCallerPrefixes", service_caller_prefixes);
+  add_function(exports, "serviceCallerTicket", service_caller_ticket);
   add_function(exports, "serviceSend", service_send);
   add_function(exports, "serviceReply", service_reply);
   add_function(exports, "serviceFinish", service_finish);

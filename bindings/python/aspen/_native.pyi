@@ -232,6 +232,7 @@ class Node:
         /,
     ) -> Op: ...
     def lease_grant(self, ttl_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
+    def lease_grant_for_put(self, ttl_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
     def lease_revoke(self, lease: int, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
     def lease_keep_alive(self, lease: int, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
     def lease_attach(
@@ -647,11 +648,11 @@ class BlobFiles:
 
 def take_blob_files(op: Op, /) -> BlobFiles: ...
 
-def read_blob_info(op: Op, /) -> tuple[str, int, int, list[str], list[str], str, str, list[str]]:
-    """(digest, size, replicas, holders, pins, location, code, shard_holders)"""
+def read_blob_info(op: Op, /) -> tuple[str, int, int, list[str], list[str], str, str, list[str], list[str]]:
+    """(digest, size, replicas, holders, pins, location, code, shard_holders, pin_expiries)"""
 
-def read_blob_info_list(op: Op, /) -> list[tuple[str, int, int, list[str], list[str], str, str, list[str]]]:
-    """(digest, size, replicas, holders, pins, location, code, shard_holders)"""
+def read_blob_info_list(op: Op, /) -> list[tuple[str, int, int, list[str], list[str], str, str, list[str], list[str]]]:
+    """(digest, size, replicas, holders, pins, location, code, shard_holders, pin_expiries)"""
 
 def read_blobs_collected(op: Op, /) -> tuple[int, int]:
     """(blobs, bytes)"""
@@ -1326,7 +1327,7 @@ def log_reader_next(
     An empty batch is the end of the stream. Result: read_log_record_list."""
 
 def event_log_configure(
-    node: Node, name: str, replicas: int, durability: int, sync_interval_ns: int, age_max_ns: int, records_max: int, bytes_max: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, replicas: int, durability: int, sync_interval_ns: int, age_max_ns: int, records_max: int, bytes_max: int, first_offset: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Creates a log, or changes the settings that are not 0. Result: read_log_info."""
 
@@ -2694,6 +2695,17 @@ def mesh_nat(
     """Asks peers where they see this node, and classifies its NAT. Waits at most a second for them.
     Result: read_nat_status."""
 
+def health_report(
+    node: Node, name: str, title: str, server: str, problem: str, remedy: str, expires_ms: int, serves: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Stores the report on an object, if it has changed. That needs kv-write on `name`. With only
+    kv-read, `serves` is all that takes effect."""
+
+def health_retire(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes the report on an object, but none of its data. It needs kv-write on `name`, or admin."""
+
 def read_revocation(op: Op, /) -> tuple[str, str, int]:
     """(id, by, time_unix_ms)"""
 
@@ -2833,6 +2845,12 @@ def ticket_prefixes(
     """Lists the prefixes on which this node's own ticket has a permission, such as kv-read. It uses no
     network. Result: read_allowed_prefix_list."""
 
+def ticket_own_id(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns the id of this node's ticket, as the audit log shows it. It is empty for the founder, and
+    uses no network. Result: Op.reply."""
+
 def rpc_serve(
     node: Node, name: str, methods: list[str], concurrency_max: int, queue_max: int, grace_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
@@ -2856,6 +2874,12 @@ def service_caller_prefixes(
 ) -> Op:
     """Lists the prefixes on which the caller's verified ticket has a permission, such as kv-read. It uses
     no network. Completes with CANCELLED once the call has ended. Result: read_allowed_prefix_list."""
+
+def service_caller_ticket(
+    service: Service, call: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns the id of the caller's verified ticket. Completes with CANCELLED once the call has ended.
+    Result: Op.reply."""
 
 def service_send(
     service: Service, call: int, part: bytes, encoding: int, timeout_ns: int, queue: Queue | None, tag: int, /

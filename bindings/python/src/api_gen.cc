@@ -409,7 +409,8 @@ py::tuple blob_info_tuple(const aspen_blob_info_t& from) {
   return py::make_tuple(to_python(from.digest), to_python(from.size), to_python(from.replicas),
                         to_python(from.holders, from.holders_count), to_python(from.pins, from.pins_count),
                         to_python(from.location), to_python(from.code),
-                        to_python(from.shard_holders, from.shard_holders_count));
+                        to_python(from.shard_holders, from.shard_holders_count),
+                        to_python(from.pin_expiries, from.pin_expiries_count));
 }
 
 py::tuple blobs_collected_tuple(const aspen_blobs_collected_t& from) {
@@ -1874,7 +1875,7 @@ Op log_reader_next(LogReader& log_reader, int64_t timeout_ns, Queue* queue, uint
 
 Op event_log_configure(Node& node, const py::str& name, uint32_t replicas, int32_t durability,
                        int64_t sync_interval_ns, int64_t age_max_ns, uint64_t records_max, uint64_t bytes_max,
-                       int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                       uint64_t first_offset, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_replicas = replicas;
   const auto c_durability = durability;
@@ -1882,6 +1883,7 @@ Op event_log_configure(Node& node, const py::str& name, uint32_t replicas, int32
   const auto c_age_max_ns = age_max_ns;
   const auto c_records_max = records_max;
   const auto c_bytes_max = bytes_max;
+  const auto c_first_offset = first_offset;
   const auto c_timeout_ns = timeout_ns;
   aspen_event_log_configure_options_t options;
   aspen_event_log_configure_options_init(&options, sizeof options);
@@ -1892,6 +1894,7 @@ Op event_log_configure(Node& node, const py::str& name, uint32_t replicas, int32
   options.age_max_ns = c_age_max_ns;
   options.records_max = c_records_max;
   options.bytes_max = c_bytes_max;
+  options.first_offset = c_first_offset;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_event_log_configure(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
@@ -4931,6 +4934,44 @@ Op mesh_nat(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   return made(status, op, "aspen_mesh_nat");
 }
 
+Op health_report(Node& node, const py::str& name, const py::str& title, const py::str& server,
+                 const py::str& problem, const py::str& remedy, int64_t expires_ms, bool serves,
+                 int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_title = c_text("title", title);
+  const auto c_server = c_text("server", server);
+  const auto c_problem = c_text("problem", problem);
+  const auto c_remedy = c_text("remedy", remedy);
+  const auto c_expires_ms = expires_ms;
+  const auto c_serves = static_cast<uint8_t>(serves);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_health_report_options_t options;
+  aspen_health_report_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.title = c_title;
+  options.server = c_server;
+  options.problem = c_problem;
+  options.remedy = c_remedy;
+  options.expires_ms = c_expires_ms;
+  options.serves = c_serves;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_health_report(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_health_report");
+}
+
+Op health_retire(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_health_retire_options_t options;
+  aspen_health_retire_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_health_retire(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_health_retire");
+}
+
 py::tuple revocation_tuple(const aspen_revocation_t& from) {
   return py::make_tuple(to_python(from.id), to_python(from.by), to_python(from.time_unix_ms));
 }
@@ -5281,6 +5322,16 @@ Op ticket_prefixes(Node& node, const py::str& permission, int64_t timeout_ns, Qu
   return made(status, op, "aspen_ticket_prefixes");
 }
 
+Op ticket_own_id(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_ticket_own_id(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_ticket_own_id");
+}
+
 Op rpc_serve(Node& node, const py::str& name, const std::vector<py::str>& methods, uint32_t concurrency_max,
              uint32_t queue_max, int64_t grace_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
@@ -5335,6 +5386,18 @@ Op service_caller_prefixes(Service& service, uint64_t call, const py::str& permi
   const int32_t status = aspen_service_caller_prefixes(service.get(), c_call, c_permission, &options,
                                                        queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_service_caller_prefixes");
+}
+
+Op service_caller_ticket(Service& service, uint64_t call, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_call = call;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_service_caller_ticket(service.get(), c_call, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_service_caller_ticket");
 }
 
 Op service_send(Service& service, uint64_t call, const py::bytes& part, int32_t encoding, int64_t timeout_ns,
@@ -6358,6 +6421,8 @@ void bind_api(py::module_& module) {
   module.def("read_nat_status", &read_record<aspen_op_nat_status, nat_status_tuple>);
   module.def("mesh_ping", &unpacked<mesh_ping>);
   module.def("mesh_nat", &unpacked<mesh_nat>);
+  module.def("health_report", &unpacked<health_report>);
+  module.def("health_retire", &unpacked<health_retire>);
   module.def("read_revocation", &read_record<aspen_op_revocation, revocation_tuple>);
   module.def("read_revoked_member", &read_record<aspen_op_revoked_member, revoked_member_tuple>);
   module.def("read_revocation_list", &read_records<aspen_op_revocation_list, revocation_tuple>);
@@ -6395,10 +6460,12 @@ void bind_api(py::module_& module) {
   module.def("rpc_stream_next", &unpacked<rpc_stream_next>);
   module.def("rpc_services", &unpacked<rpc_services>);
   module.def("ticket_prefixes", &unpacked<ticket_prefixes>);
+  module.def("ticket_own_id", &unpacked<ticket_own_id>);
   module.def("rpc_serve", &unpacked<rpc_serve>);
   module.def("service_next", &unpacked<service_next>);
   module.def("service_receive", &unpacked<service_receive>);
   module.def("service_caller_prefixes", &unpacked<service_caller_prefixes>);
+  module.def("service_caller_ticket", &unpacked<service_caller_ticket>);
   module.def("service_send", &unpacked<service_send>);
   module.def("service_reply", &unpacked<service_reply>);
   module.def("service_finish", &unpacked<service_finish>);

@@ -404,6 +404,7 @@ struct BlobInfo {
   std::string location{};   // STORE:PATH of a linked blob
   std::string code{};       // its erasure code, such as 4+2; empty for full copies
   Strings shard_holders{};  // the members that have a shard
+  Strings pin_expiries{};   // for each pin, Unix milliseconds in decimal; 0: never
 };
 
 template <>
@@ -416,7 +417,8 @@ struct detail::From<BlobInfo> {
             to_text_list(c.pins, c.pins_count),
             c.location,
             c.code,
-            to_text_list(c.shard_holders, c.shard_holders_count)};
+            to_text_list(c.shard_holders, c.shard_holders_count),
+            to_text_list(c.pin_expiries, c.pin_expiries_count)};
   }
   static BlobInfo read(aspen_op_t* op) { return convert(*aspen_op_blob_info(op)); }
   static constexpr auto list = aspen_op_blob_info_list;
@@ -1734,6 +1736,7 @@ struct EventLogConfigureOptions {
   Duration age_max{};          // retention; 100 years or more removes the limit
   uint64_t records_max{};      // retention; ASPEN_LIMIT_EVENT_LOG_UNLIMITED has the value for none
   uint64_t bytes_max{};        // retention; likewise
+  uint64_t first_offset{};     // of the first record, as in a copy; FENCED if the log has had records
 };
 
 namespace detail {
@@ -1748,6 +1751,7 @@ inline aspen_event_log_configure_options_t event_log_configure_options(
   c.age_max_ns = options.age_max.count();
   c.records_max = options.records_max;
   c.bytes_max = options.bytes_max;
+  c.first_offset = options.first_offset;
   return c;
 }
 }  // namespace detail
@@ -3832,6 +3836,41 @@ inline aspen_mesh_path_options_t mesh_path_options(Arguments&, const Options& op
 }
 }  // namespace detail
 
+struct HealthReportOptions {
+  Duration timeout{};     // 0: the default
+  std::string title{};    // such as `vault prod`; empty: the name. Each text has at most 512 bytes
+  std::string server{};   // what it needs, such as `keeper`; it is named while no node serves it
+  std::string problem{};  // continues a sentence that begins with the title; empty: none
+  std::string remedy{};
+  int64_t expires_ms{};  // Unix time; it is named from a week before; 0: never
+  bool serves{};         // this node does, until it closes or reports otherwise
+};
+
+namespace detail {
+inline aspen_health_report_options_t health_report_options(Arguments& in,
+                                                           const HealthReportOptions& options) {
+  aspen_health_report_options_t c;
+  aspen_health_report_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.title = in.optional_text(options.title);
+  c.server = in.optional_text(options.server);
+  c.problem = in.optional_text(options.problem);
+  c.remedy = in.optional_text(options.remedy);
+  c.expires_ms = options.expires_ms;
+  c.serves = options.serves;
+  return c;
+}
+}  // namespace detail
+
+namespace detail {
+inline aspen_health_retire_options_t health_retire_options(Arguments&, const Options& options) {
+  aspen_health_retire_options_t c;
+  aspen_health_retire_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  return c;
+}
+}  // namespace detail
+
 // A revoked ticket or node.
 struct Revocation {
   std::string id{};  // a ticket id (ticket-...) or a node id
@@ -5531,6 +5570,14 @@ class Service : public detail::Handle<aspen_service_t, aspen_service_free>,
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::rpc_options(in, options);
       return aspen_service_caller_prefixes(handle(), call, in.text(permission), &c, nullptr, 0, op);
+    });
+  }
+
+  // Returns the id of the caller's verified ticket. Completes with CANCELLED once the call has ended.
+  Op<std::string> caller_ticket(uint64_t call, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::rpc_options(in, options);
+      return aspen_service_caller_ticket(handle(), call, &c, nullptr, 0, op);
     });
   }
 
@@ -7498,6 +7545,24 @@ class ModuleOperations {
     });
   }
 
+  // Stores the report on an object, if it has changed. That needs kv-write on `name`. With only kv-read,
+  // `serves` is all that takes effect. Errors: UNSUPPORTED, LIMIT_EXCEEDED.
+  Op<> health_report(std::string_view name, const HealthReportOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::health_report_options(in, options);
+      return aspen_health_report(handle(), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
+  // Deletes the report on an object, but none of its data. It needs kv-write on `name`, or admin. Errors:
+  // NOT_FOUND, UNSUPPORTED.
+  Op<> health_retire(std::string_view name, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::health_retire_options(in, options);
+      return aspen_health_retire(handle(), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
   // Revokes a ticket, with all tickets and nodes made from it, or one node. `target` is a ticket, a ticket
   // id or a node id. It may be repeated. Fails with INVALID_ARGUMENT if it would cut off a quorum or the
   // caller. Errors: PERMISSION_DENIED, TICKET_INVALID, LIMIT_EXCEEDED.
@@ -7605,6 +7670,15 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::rpc_options(in, options);
       return aspen_ticket_prefixes(handle(), in.text(permission), &c, nullptr, 0, op);
+    });
+  }
+
+  // Returns the id of this node's ticket, as the audit log shows it. It is empty for the founder, and uses
+  // no network.
+  Op<std::string> ticket_own_id(const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::rpc_options(in, options);
+      return aspen_ticket_own_id(handle(), &c, nullptr, 0, op);
     });
   }
 

@@ -204,6 +204,12 @@ class StoreOperations : public ModuleOperations {
       return aspen_lease_grant(handle(), ttl.count(), c, nullptr, 0, op);
     });
   }
+  // It also ends when its last key is deleted, or is put without it.
+  Op<Lease> lease_grant_for_put(Duration ttl, const KvOptions& options = {}) const {
+    return detail::start(options, [&](Arguments&, CallOptions c, aspen_op_t** op) {
+      return aspen_lease_grant_for_put(handle(), ttl.count(), c, nullptr, 0, op);
+    });
+  }
   Op<Lease> lease_revoke(uint64_t lease, const KvOptions& options = {}) const {
     return detail::start(options, [&](Arguments&, CallOptions c, aspen_op_t** op) {
       return aspen_lease_revoke(handle(), lease, c, nullptr, 0, op);

@@ -86,8 +86,15 @@ void deal(Console& console, const Blow& blow) {
 }
 
 bool check_survivors(Console& console, const VisitBody& probe) {
-  Machine* voter = console.any_voter();
-  if (voter == nullptr) console.world.violate(kCanGo, "no voter is left");
+  // A program cannot use its group on a member where it is still opening it.
+  std::vector<Machine*> voters = console.cluster.machines();
+  std::erase_if(voters, [](Machine* one) {
+    const node::Group* group =
+        one->engine() != nullptr ? one->engine()->groups()->find(kMachineGroup) : nullptr;
+    return group == nullptr || !group->is_voter();
+  });
+  if (voters.empty()) console.world.violate(kCanGo, "no voter is left");
+  Machine* voter = voters.empty() ? nullptr : voters[console.random.below(voters.size())];
   const auto use_all = [&](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
     ASPEN_CO_CHECK(co_await console.application.probe(cx, at));
     if (probe) ASPEN_CO_CHECK(co_await probe(cx, at));

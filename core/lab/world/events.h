@@ -33,6 +33,8 @@ class Events {
     free_.clear();
   }
 
+  DurationNs skipped = 0;  // idle time, which only wall clocks show
+
  private:
   struct Event {
     TimeNs time;

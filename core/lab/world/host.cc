@@ -27,7 +27,7 @@ TimeNs Host::HostEnv::now() {
 }
 
 WallNs Host::HostEnv::wall_now() {
-  return kEpoch + events_.now() + wall_offset;
+  return kEpoch + events_.now() + events_.skipped + wall_offset;
 }
 
 TimeNs Host::HostEnv::world_time(TimeNs local) const {

@@ -66,8 +66,13 @@ bool step_adds_data(const Schema& schema, const Step& step) {
   return kind == nullptr || kind->rules.adds_data == nullptr || kind->rules.adds_data(step);
 }
 
-Result<> check_stored_bytes(const Schema& schema, Object::Stored stored, const Step& step, uint64_t all_max) {
-  if (stored.own > kObjectBytesMax && step_adds_data(schema, step)) {
+Result<> check_stored_bytes(const Schema& schema, Object::Stored stored, const Step& step,
+                            const kv::StepContext& context) {
+  const uint64_t all_max = context.objects_bytes_max;
+  // A job kind limits its backlog itself, and its finished jobs by the space that is left.
+  const bool has_own_limits =
+      step.kind == Kind::job_board && context.cluster_version >= kv::kClusterVersionAgeing;
+  if (stored.own > kObjectBytesMax && !has_own_limits && step_adds_data(schema, step)) {
     return fail(Code::LIMIT_EXCEEDED, "{} is full: one object stores at most {} GiB; remove items from it",
                 describe(step.kind, step.name), kObjectBytesMax >> 30U);
   }
@@ -89,7 +94,7 @@ Result<Bytes> run_client_step(const Schema& schema, kv::StepContext& context, co
   ASPEN_CHECK(object.load(step.kind));
   ASPEN_TRY(const StepReply reply, evaluate_step(schema, object, step));
   ASPEN_CHECK(object.save());
-  ASPEN_CHECK(check_stored_bytes(schema, object.grown_to(), step, context.objects_bytes_max));
+  ASPEN_CHECK(check_stored_bytes(schema, object.grown_to(), step, context));
   if (step.action == Step::Action::apply && context.revision.quotas().cover_all()) {
     context.revision.refuse_growth(step_adds_data(schema, step) ? kv::Refusal::at_limit
                                                                 : kv::Refusal::beyond_reserve);
@@ -225,14 +230,9 @@ class ObjectExtension final : public kv::Extension {
   }
 
   Result<WallNs> next_due(const store::Reader& rows, kv::layout::Generation generation) const override {
-    kv::RecordsAt timers(rows, generation, {.start = timer_key(0, {}), .end = timer_key(kNever, {})},
-                         {.marks_max = kTickScanRows});
-    // In steps, so that it stops at the end of the area instead of passing the next one's tombstones.
-    for (;;) {
-      ASPEN_TRY(const std::optional<kv::KeyRecord> first, timers.next());
-      if (first) return static_cast<WallNs>(from_sortable(BytesView(first->key).substr(1)));
-      if (!timers.tired()) return kNever;
-    }
+    kv::RecordsAt timers(rows, generation, {.start = timer_key(0, {}), .end = timer_key(kNever, {})}, {});
+    ASPEN_TRY(const std::optional<kv::KeyRecord> first, timers.next());
+    return first ? static_cast<WallNs>(from_sortable(BytesView(first->key).substr(1))) : kNever;
   }
 
   kv::Op tick() const override { return {.kind = kv::Op::Kind::step, .key = Bytes(kTickName)}; }

@@ -98,6 +98,13 @@ bool Object::over_quota() const {
                              [](const kv::Quota& quota) { return !quota.check_bytes(1); });
 }
 
+Result<std::optional<Object::Space>> Object::space() {
+  if (context_.objects_bytes_max == 0 || context_.objects_bytes_max == INT64_MAX) return std::nullopt;
+  ASPEN_TRY(const std::optional<Bytes> all, get(stored_bytes_key()));
+  return Space{from_sortable(all.value_or("")) - stored_bytes(stored_) + stored_bytes(header_),
+               context_.objects_bytes_max};
+}
+
 void Object::signal(Bytes key) {
   context_.signals.push_back(std::move(key));
 }

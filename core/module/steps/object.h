@@ -46,6 +46,14 @@ class Object {
   // Whether a quota that covers the object is used up. Rules::due, which cannot be refused, should ask.
   bool over_quota() const;
 
+  // The stored bytes of all objects with this one's changes, and their limit. Empty while they are far from
+  // it.
+  struct Space {
+    uint64_t used = 0;
+    uint64_t capacity = 0;
+  };
+  Result<std::optional<Space>> space();
+
   // Answers the clients that wait for this key (SystemStore::wait).
   void signal(Bytes key);
   // Another object in the same command, to be loaded and saved by the caller.
@@ -115,6 +123,8 @@ struct Rules {
   // Deletes some of what the object stores besides claims, and returns whether that was all. Null: there is
   // nothing else.
   Result<bool> (*erase)(Object& object) = nullptr;
+  // Whether erasing an object in this state would lose only its counters (kv_service/empty_objects.h).
+  bool (*is_empty)(BytesView state) = nullptr;
 };
 
 }  // namespace aspen::coord

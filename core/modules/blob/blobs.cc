@@ -1,7 +1,9 @@
 #include "core/modules/blob/blobs.h"
 
+#include "core/module/usage.h"
 #include "core/modules/blob/archive.h"
 #include "core/modules/blob/custody.h"
+#include "core/modules/blob/open_readers.h"
 #include "core/modules/blob/outside.h"
 #include "core/modules/blob/reader.h"
 #include "core/modules/blob/server.h"
@@ -17,6 +19,7 @@ Info info_of(const Entry& entry) {
   Info info{entry.digest, entry.size, entry.replicas, {entry.holders.begin(), entry.holders.end()}};
   for (const Pin& pin : entry.pins) {
     info.pins.push_back(pin.name);
+    info.pin_expiries.push_back(std::to_string((pin.expires + kMillisecond - 1) / kMillisecond));
     if (pin.expires == 0) info.permanent_pins.push_back(pin.name);
   }
   info.location = entry.location;
@@ -50,7 +53,7 @@ class BlobModule final : public Blobs {
       : parts_(context, rpc, chunk_bytes),
         channels_(channels),
         keeper_(parts_, mesh),
-        server_(parts_, keeper_, std::move(quotas_over)),
+        server_(parts_, keeper_, collector_, std::move(quotas_over)),
         small_puts_(context.executor, "blob puts", {.count = kPutsMax}),
         large_puts_(context.executor, "blob puts", {.bytes = kPutBytesMax, .count = kPutsMax}),
         outside_lane_(context.disk->open_lane()) {}
@@ -63,10 +66,12 @@ class BlobModule final : public Blobs {
   }
 
   rt::Task<Result<>> start(rt::Cx& cx) override {
+    tasks_.spawn("blob readers", [this](rt::Cx& task) { return open_readers_.run(task); });
     if (!is_member()) co_return Result<>();
     // A full disk must not keep the store from opening. Whoever needs the files tries again.
     (void)co_await parts_.files.load(cx);
     tasks_.spawn("blob keeper", [this](rt::Cx& task) { return keeper_.run(task); });
+    tasks_.spawn("blob collector", [this](rt::Cx& task) { return collector_.run(task); });
     tasks_.spawn("blob scrub", [this](rt::Cx& task) { return keeper_.scrub(task); });
     co_return Result<>();
   }
@@ -98,8 +103,12 @@ class BlobModule final : public Blobs {
                      {"dropped_copies_total", totals.dropped_copies},
                      {"collected_total", totals.collected},
                      {"maintenance_failing", keeper_.failing()}});
+    module::note_use(counters, "blob_space", counters["used_bytes"], counters["capacity_bytes"]);
+    counters.insert(keeper_.limit_use().begin(), keeper_.limit_use().end());
     return counters;
   }
+
+  rt::Task<Result<Shortage>> await_shortage(rt::Cx& cx) override { return collector_.await_shortage(cx); }
 
   module::Custodian* custodian() override { return &custody_; }
   rt::Task<Result<>> back_up(rt::Cx& cx, module::Backup& backup) override {
@@ -136,7 +145,7 @@ class BlobModule final : public Blobs {
   }
 
   rt::Task<Result<Bytes>> get(rt::Cx& cx, std::string digest, uint64_t offset, uint64_t length) override {
-    ASPEN_CO_TRY(const auto reader, co_await Reader::open(cx, parts_, std::move(digest)));
+    ASPEN_CO_TRY(const auto reader, co_await open_readers_.open(cx, std::move(digest)));
     co_return co_await read_from(cx, reader, offset, length, false);
   }
 
@@ -183,7 +192,7 @@ class BlobModule final : public Blobs {
   }
 
   rt::Task<Result<uint64_t>> open(rt::Cx& cx, std::string digest) override {
-    ASPEN_CO_TRY(auto reader, co_await Reader::open(cx, parts_, std::move(digest)));
+    ASPEN_CO_TRY(auto reader, co_await open_readers_.open(cx, std::move(digest)));
     if (readers_.size() >= kReadersMax) co_return too_many_handles("reader", kReadersMax);
     readers_[++last_handle_] = std::move(reader);
     co_return last_handle_;
@@ -359,6 +368,8 @@ class BlobModule final : public Blobs {
   Parts parts_;
   channel::Channels& channels_;
   Keeper keeper_;
+  Collector collector_{parts_, keeper_};
+  OpenReaders open_readers_{parts_};
   Server server_;
   Custody custody_{parts_, keeper_};
   rt::Window small_puts_;

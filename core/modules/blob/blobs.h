@@ -70,6 +70,8 @@ class Blobs : public module::Module {
   virtual rt::Task<Result<Info>> convert(rt::Cx& cx, std::string digest, ConvertOptions options) = 0;
   // Deletes the blobs that have had no pin for `grace`. Members do so by themselves after a day.
   virtual rt::Task<Result<Collected>> collect(rt::Cx& cx, DurationNs grace) = 0;
+  // Waits until pinned blobs nearly fill this member, and returns how much should lose its pins.
+  virtual rt::Task<Result<Shortage>> await_shortage(rt::Cx& cx) = 0;
 
   // Adds a blob whose bytes stay in outside storage. `location` is "STORE:PATH", where STORE is an RPC
   // service with the method `read` (docs/blobs.md).

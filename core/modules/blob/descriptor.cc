@@ -44,6 +44,12 @@ constexpr module::Metric kMetrics[] = {
      "Blobs that this member failed to repair, copy or move at its last attempt."},
 };
 
+constexpr module::Limit kLimits[] = {
+    {"blob_files", "blobs on a member", "unpin blobs, or add members", kFilesMax, "files"},
+    {"blob_space", "bytes of blobs on a member", "unpin blobs, add members, or raise `--blob-capacity`"},
+    {"blob_pins", "pins of one blob", "remove some; `aspen blob info` lists them"},
+};
+
 module::Made make_module(const module::Wiring& wiring) {
   return Blobs::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.get<channel::Channels>(),
                      wiring.get<rpc::Rpc>(), wiring.node.options().blob_chunk_bytes,
@@ -60,6 +66,7 @@ extern constexpr module::Descriptor kModule{.name = "blobs",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .metrics = kMetrics,
+                                            .limits = kLimits,
                                             .references = make_blob_references,
                                             .verifier = make_blob_verifier};
 

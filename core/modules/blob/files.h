@@ -35,6 +35,7 @@ class Files {
     uint64_t size = 0;
     TimeNs used = 0;        // last read or written
     TimeNs keep_until = 0;  // even if the catalog does not list it
+    TimeNs open_until = 0;  // a reader has it open
   };
   explicit Files(const module::Context& context);
 
@@ -60,6 +61,10 @@ class Files {
   rt::Task<Result<Bytes>> read(rt::Cx& cx, std::string name, uint64_t offset, size_t length);
   void touch(const std::string& name) {
     if (has(name)) held_[name].used = context_.executor.now();
+  }
+  void note_reader(const std::string& digest) {
+    for (const std::string& name : names_of(digest))
+      held_[name].open_until = context_.executor.now() + kReaderNoticeTime;
   }
   void keep_unlisted(const std::string& name) {
     if (has(name)) held_[name].keep_until = context_.executor.now() + kUnlistedTime;

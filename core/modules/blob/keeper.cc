@@ -4,6 +4,7 @@
 
 #include "core/base/mutant.h"
 #include "core/module/peer_table.h"
+#include "core/module/usage.h"
 #include "core/modules/blob/reader.h"
 
 namespace aspen::blob {
@@ -226,12 +227,14 @@ rt::Task<Result<size_t>> Keeper::sweep(rt::Cx& cx) {
   const From from = parts_.files.all().empty() ? From::replica : From::quorum;
   std::string after;
   size_t pages = 0;
+  module::Counters use;
   do {
     ++pages;
     ASPEN_CO_TRY(const Page page, co_await parts_.catalog.page(cx, after, from));
     std::set<std::string> listed;
     for (const Entry& entry : page.entries) {
       listed.insert(entry.digest);
+      module::note_use(use, "blob_pins", entry.pins.size(), kPinsMax, entry.digest);
       if (step_for(entry.digest, entry) != Step::none && !due_.contains(entry.digest))
         review(entry.digest, 0);
     }
@@ -244,6 +247,7 @@ rt::Task<Result<size_t>> Keeper::sweep(rt::Cx& cx) {
     }
     after = page.next;
   } while (!after.empty());
+  limit_use_ = std::move(use);
   std::vector<std::string> abandoned;
   for (const auto& [name, held] : parts_.files.all()) {
     if (name.ends_with(kPartSuffix) && cx.now() - held.used > kPartTime) abandoned.push_back(name);

@@ -27,6 +27,8 @@ class Keeper {
   void wake() { wake_.notify_all(); }
   // Blobs whose last step failed.
   size_t failing() const;
+  // As of the last sweep.
+  const module::Counters& limit_use() const { return limit_use_; }
   void review(const std::string& digest, DurationNs delay, bool verify = false);
   // This node's programs have read `share` of the blob.
   void on_read(const Entry& entry, double share);
@@ -124,6 +126,7 @@ class Keeper {
   rt::Semaphore large_copies_;
   std::map<std::string, Due> due_;
   std::map<std::string, Heat> heat_;
+  module::Counters limit_use_;
   rt::Notify wake_;
   bool urgent_ = false;  // something became due while the keeper was busy
 };

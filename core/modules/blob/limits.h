@@ -66,6 +66,14 @@ inline constexpr DurationNs kRefusalTime = 20 * kSecond;  // for which a full me
 inline constexpr DurationNs kSweepPeriodPerPage = 30 * kSecond;
 inline constexpr DurationNs kSweepPeriod = 600 * kSecond;  // at most; also the longest back-off
 inline constexpr DurationNs kCollectGrace = 86'400 * kSecond;
+// The same on a member that is short of space (collector.h), and when an upload waits for it.
+inline constexpr DurationNs kShortGrace = 60 * kSecond;
+inline constexpr DurationNs kUrgentGrace = 2 * kSecond;
+// An open reader tells the holders of itself after the first, and then with that period. It counts for the
+// third.
+inline constexpr DurationNs kReaderNoticeDelay = kUrgentGrace / 4;
+inline constexpr DurationNs kReaderNoticePeriod = 5 * kSecond;
+inline constexpr DurationNs kReaderNoticeTime = 3 * kReaderNoticePeriod;
 inline constexpr DurationNs kPartTime = 3600 * kSecond;  // for which an interrupted copy can be resumed
 inline constexpr DurationNs kScrubDelay = 60 * kSecond;  // after a start
 inline constexpr DurationNs kScrubPeriod = 86'400 * kSecond;
@@ -74,6 +82,7 @@ inline constexpr DurationNs kScrubPause = 50 * kMillisecond;  // after each chun
 // Shares of a member's capacity. Above the first it moves cold blobs to peers that stay below the second.
 inline constexpr double kHighWater = 0.85;
 inline constexpr double kLowWater = 0.70;
+inline constexpr double kShortageWater = 0.90;  // of pinned blobs; then the oldest results of jobs go
 
 // A blob's heat counts the times that this node's programs have read it. From kHot on, a member keeps a copy.
 inline constexpr double kHot = 2.5;

@@ -107,6 +107,7 @@ rt::Task<Result<Bytes>> Server::read_coded(rt::Cx& cx, Read range) {
 rt::Task<Result<>> Server::send_range(rt::Cx& cx, const Call& call, Read request, std::string file) {
   if (!reads_all_blobs(call.who)) ASPEN_CO_CHECK(co_await readable(cx, call, request.digest));
   ASPEN_CO_CHECK(co_await parts_.files.load(cx));
+  if (request.length == 0) parts_.files.note_reader(request.digest);
   rt::Window::Permit permit;
   if (request.length > limits::kSmallMessageBytes) {
     // Beyond its share of memory, the ticket would lose a connection.
@@ -157,7 +158,7 @@ rt::Task<Result<>> Server::make_room(rt::Cx& cx, const Call& call, const std::st
 rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request, Admission::Upload& upload) {
   Files& files = parts_.files;
   ASPEN_CO_CHECK(co_await files.load(cx));
-  ASPEN_CO_CHECK(files.check_space(1));
+  ASPEN_CO_CHECK(co_await collector_.make_room(cx, 1));
   Files::Draft draft(files, parts_.chunk_bytes);
   for (size_t excused_chunks = 0;;) {
     call.pipe->send(codec::encode(Done{}));
@@ -176,6 +177,7 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
     const bool excused = !admission_.check_quotas(request.pin) && ++excused_chunks <= kWindowChunksMax &&
                          admission_.is_only_excess(upload);
     if (!excused) ASPEN_CO_CHECK(co_await make_room(cx, call, request.pin));
+    ASPEN_CO_CHECK(co_await collector_.make_room(cx, chunk.size(), draft.size()));
     ASPEN_CO_CHECK(co_await draft.append(cx, chunk));
   }
   const Layout layout = draft.finish();

@@ -4,14 +4,15 @@
 #pragma once
 
 #include "core/modules/blob/admission.h"
+#include "core/modules/blob/collector.h"
 #include "core/modules/blob/keeper.h"
 
 namespace aspen::blob {
 
 class Server {
  public:
-  Server(Parts& parts, Keeper& keeper, QuotasOver quotas_over)
-      : parts_(parts), keeper_(keeper), admission_(parts, std::move(quotas_over)) {}
+  Server(Parts& parts, Keeper& keeper, Collector& collector, QuotasOver quotas_over)
+      : parts_(parts), keeper_(keeper), collector_(collector), admission_(parts, std::move(quotas_over)) {}
   void accept(net::Stream& stream);
   void set_upload_idle(DurationNs time) { upload_idle_ = time; }
 
@@ -51,6 +52,7 @@ class Server {
 
   Parts& parts_;
   Keeper& keeper_;
+  Collector& collector_;
   Admission admission_;
   rt::Window reading_{parts_.context.executor, "reads of blob files", {.count = kAsksMax}};
   DurationNs upload_idle_ = kUploadIdleTime;

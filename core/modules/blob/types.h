@@ -1,6 +1,7 @@
 // The values that programs exchange with blobs. capi/api/blob.toml documents each field.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -32,11 +33,17 @@ struct Info {
   std::string code = {};
   std::vector<NodeId> shard_holders = {};
   std::vector<std::string> permanent_pins = {};
+  std::vector<std::string> pin_expiries = {};
 };
 
 struct Collected {
   uint64_t blobs = 0;
   uint64_t bytes = 0;
+};
+
+// What should lose its pins. Uploads wait while this exists.
+struct Shortage : Collected {
+  std::shared_ptr<void> waiting = {};
 };
 
 // Of one node. 0 leaves a setting unchanged.

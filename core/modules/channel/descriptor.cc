@@ -1,5 +1,6 @@
 #include "core/module/wiring.h"
 #include "core/modules/channel/channels.h"
+#include "core/modules/channel/limits.h"
 
 namespace aspen::channel {
 namespace {
@@ -41,6 +42,10 @@ constexpr module::Metric kMetrics[] = {
     {"channels_subscribers_disconnected_total", "Subscribers of this node that ended by overflow."},
 };
 
+constexpr module::Limit kLimits[] = {
+    {"channel_policies", "channel policies", "remove some", kPoliciesMax, {}, module::Area::channel_policy},
+};
+
 module::Made make_module(const module::Wiring& wiring) {
   const bool reopened = wiring.node.reopened() && wiring.node.options().mode != node::Mode::embedded;
   return Channels::make(wiring.context, wiring.get<mesh::Mesh>(),
@@ -49,7 +54,11 @@ module::Made make_module(const module::Wiring& wiring) {
 
 }  // namespace
 
-extern constexpr module::Descriptor kModule{
-    .name = "channels", .needs = "mesh", .make = make_module, .areas = kAreas, .metrics = kMetrics};
+extern constexpr module::Descriptor kModule{.name = "channels",
+                                            .needs = "mesh",
+                                            .make = make_module,
+                                            .areas = kAreas,
+                                            .metrics = kMetrics,
+                                            .limits = kLimits};
 
 }  // namespace aspen::channel

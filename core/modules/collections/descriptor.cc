@@ -2,6 +2,7 @@
 #include "core/module/wiring.h"
 #include "core/modules/collections/collections.h"
 #include "core/modules/collections/endpoint.h"
+#include "core/modules/collections/limits.h"
 #include "core/modules/collections/protocol.h"
 #include "core/modules/collections/registry.h"
 #include "core/modules/collections/rules.h"
@@ -56,6 +57,10 @@ constexpr module::Metric kRegistryMetrics[] = {
     {"registry_leases_lost_total", "Registration leases that this node lost."},
 };
 
+constexpr module::Limit kRegistryLimits[] = {
+    {"endpoints", "endpoints that a node has registered", "deregister some", kEndpointsMax, "endpoints"},
+};
+
 module::Made make_registry_module(const module::Wiring& wiring) {
   return std::make_unique<Registry>(wiring.context, wiring.get<coord::Client>());
 }
@@ -76,6 +81,7 @@ extern constexpr module::Descriptor kRegistryModule{.name = "registry",
                                                     .areas = kRegistryAreas,
                                                     .steps = kRegistrySteps,
                                                     .metrics = kRegistryMetrics,
+                                                    .limits = kRegistryLimits,
                                                     .per_store = true};
 
 }  // namespace aspen::collections

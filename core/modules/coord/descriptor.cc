@@ -2,6 +2,7 @@
 #include "core/module/wiring.h"
 #include "core/modules/coord/barrier_rules.h"
 #include "core/modules/coord/client.h"
+#include "core/modules/coord/limits.h"
 #include "core/modules/coord/lock_rules.h"
 #include "core/modules/coord/locks.h"
 #include "core/modules/coord/number_rules.h"
@@ -56,6 +57,10 @@ constexpr module::Metric kMetrics[] = {
     {"coord_steps_total", "Coordination commands that this node sent."},
 };
 
+constexpr module::Limit kLimits[] = {
+    {"holds", "locks that a node holds", "release some", kHoldsMax, "holds"},
+};
+
 module::Made make_coord_module(const module::Wiring& wiring) {
   return Client::make(wiring.context);
 }
@@ -95,8 +100,12 @@ module::Made make_numbers_module(const module::Wiring& wiring) {
 
 }  // namespace
 
-extern constexpr module::Descriptor kModule{
-    .name = "coord", .make = make_coord_module, .areas = kAreas, .metrics = kMetrics, .per_store = true};
+extern constexpr module::Descriptor kModule{.name = "coord",
+                                            .make = make_coord_module,
+                                            .areas = kAreas,
+                                            .metrics = kMetrics,
+                                            .limits = kLimits,
+                                            .per_store = true};
 
 extern constexpr module::Descriptor kLocksModule{.name = "locks",
                                                  .needs = "coord",

@@ -1,6 +1,7 @@
 #include "core/module/wiring.h"
 #include "core/modules/blob/blobs.h"
 #include "core/modules/daemon/daemons.h"
+#include "core/modules/daemon/limits.h"
 #include "core/modules/daemon/placement/placement.h"
 #include "core/modules/daemon/row_access.h"
 #include "core/modules/daemon/storage.h"
@@ -124,6 +125,10 @@ constexpr module::Metric kMetrics[] = {
     {"daemon_problem", "1 for each of the worst daemons with a problem."},
 };
 
+constexpr module::Limit kLimits[] = {
+    {"daemons", "daemons on a host", "add hosts, or use actors", kInstancesMax, "instances"},
+};
+
 module::Made make_module(const module::Wiring& wiring) {
   return Daemons::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.get<channel::Channels>(),
                        wiring.get<blob::Blobs>(), wiring.get<module::Authors>());
@@ -136,6 +141,7 @@ extern constexpr module::Descriptor kModule{.name = "daemon",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .metrics = kMetrics,
+                                            .limits = kLimits,
                                             .metrics_need = crypto::Permission::daemon,
                                             .per_store = true};
 

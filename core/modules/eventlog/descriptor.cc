@@ -4,6 +4,7 @@
 #include "core/modules/eventlog/admission.h"
 #include "core/modules/eventlog/backup.h"
 #include "core/modules/eventlog/hosting.h"
+#include "core/modules/eventlog/limits.h"
 #include "core/modules/eventlog/verify.h"
 
 namespace aspen::eventlog {
@@ -47,6 +48,12 @@ constexpr module::Metric kMetrics[] = {
     {"event_logs_bytes", "Size of a log's records on this member."},
 };
 
+constexpr module::Limit kLimits[] = {
+    {"logs", "event logs", "delete some", kLogsMax, {}, module::Area::event_log},
+    {"log_cursors", "cursors of a log", "delete those that are not used"},
+    {"log_readers", "open readers of logs", "close some", kReadersMax, "readers"},
+};
+
 Bytes local_system_row(node::Replica& replica, Bytes key) {
   if (replica.driver().replacing()) return {};
   const Result<kv::GetReply> row = replica.machine().get({std::move(key)}, kv::Keyspace::system);
@@ -88,6 +95,7 @@ extern constexpr module::Descriptor kModule{.name = "event_logs",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .metrics = kMetrics,
+                                            .limits = kLimits,
                                             .references = make_log_references,
                                             .verifier = make_log_verifier};
 

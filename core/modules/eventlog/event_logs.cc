@@ -114,7 +114,13 @@ class Logs final : public EventLogs {
 
   rt::Task<Result<Info>> configure(rt::Cx& cx, std::string name, LogOptions options) override {
     ASPEN_CO_TRY(const Settings settings, checked(options));
-    co_return co_await change(cx, std::move(name), Configure{settings});
+    if (options.first_offset > kNumberMax / 2)
+      co_return fail(Code::INVALID_ARGUMENT, "the first offset is at most 2^61");
+    ASPEN_CO_TRY(Info info, co_await change(cx, name, Configure{settings}));
+    if (options.first_offset == 0) co_return info;
+    Result<Info> begun = co_await change(cx, std::move(name), BeginAt{options.first_offset});
+    if (begun || begun.error().code != Code::PROTOCOL) co_return begun;
+    co_return fail(Code::UNSUPPORTED, "a first offset needs cluster version 5; upgrade all members");
   }
 
   rt::Task<Result<Info>> trim(rt::Cx& cx, std::string name, uint64_t before, uint64_t log_id) override {

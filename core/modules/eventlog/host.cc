@@ -130,6 +130,7 @@ rt::Task<Result<Host::Listed>> Host::resolve(rt::Cx& cx, const module::Caller& c
 }
 
 rt::Task<Result<Host::Listed>> Host::found(rt::Cx& cx, Entry entry, uint64_t revision) {
+  const raft::GroupId before = kFirstLogGroup + entry.id();
   entry.nodes = {self()};
   if (revision == 0 || entry.settings.durability == Durability::memory) {
     entry.geometry.id = cx.env().random_u64() % (node::kNamedStoreGroupsAfter - kFirstLogGroup) + 1;
@@ -139,7 +140,19 @@ rt::Task<Result<Host::Listed>> Host::found(rt::Cx& cx, Entry entry, uint64_t rev
   entry.network = context.identity.network;
   entry.founders = replicas::encode_founders(entry.nodes, node.roster());
   entry.first_settings = entry.settings;
-  co_return co_await catalog.replace(cx, entry.name, revision, codec::encode(entry));
+  std::vector<kv::Op> pins;
+  if (const raft::GroupId group = kFirstLogGroup + entry.id(); revision != 0 && group != before) {
+    ASPEN_CO_TRY(pins, co_await placer.pass_pins(cx, *this, entry.name, {before, group}));
+  }
+  co_return co_await catalog.replace(cx, entry.name, revision, codec::encode(entry), std::move(pins));
+}
+
+// The leader checks the version of both branches, and this comparison never holds.
+rt::Task<Result<>> Host::require_newest_version(rt::Cx& cx) {
+  const Bytes key = module::system_key(module::Area::store_upkeep, {});
+  const Result<kv::WriteReply> reply =
+      co_await context.store->write(cx, {.compares = {kv::mod_revision_is(key, 1)}, .then = {{.key = key}}});
+  co_return reply ? Result<>() : catalog_error(reply.error());
 }
 
 rt::Task<Result<>> Host::erase(rt::Cx& cx, std::string name, uint64_t id) {

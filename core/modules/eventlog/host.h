@@ -40,6 +40,8 @@ class Host final : public replicas::Host {
   rt::Task<Result<>> erase(rt::Cx& cx, std::string name, uint64_t id);
   // Runs `action` on a worker thread. Requires: the replica is closed.
   rt::Task<Result<>> with_files(rt::Cx& cx, uint64_t id, std::function<Result<>(Files&)> action);
+  // Errors: UNSUPPORTED, UNAVAILABLE.
+  rt::Task<Result<>> require_newest_version(rt::Cx& cx);
   rt::Task<Result<>> open_folder(rt::Cx& cx);
   // For one call, on any thread. Requires: open_folder() has succeeded.
   using OpenFiles = std::function<Result<std::unique_ptr<Files>>()>;

@@ -3,7 +3,7 @@
 
 #include "core/base/log.h"
 #include "core/journal/volatile_directory.h"
-#include "core/module/series.h"
+#include "core/module/usage.h"
 #include "core/modules/eventlog/host.h"
 #include "core/rt/timeout.h"
 
@@ -285,6 +285,7 @@ void Replica::report(module::Counters& counters) {
   counters["damaged_pages"] += storage_->damaged().size();
   if (open->quiet()) ++counters["replicas_quiet"];
   storage_->inspect([&](const State& state) {
+    module::note_use(counters, "log_cursors", state.cursors.size(), kCursorsMax, name());
     counters[module::series("records", "log", name())] = state.tail.end.offset - state.first;
     counters[module::series("bytes", "log", name())] = state.tail.end.position - state.base.position;
   });

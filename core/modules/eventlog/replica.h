@@ -77,6 +77,8 @@ class Replica final : public replicas::Replica {
   rt::Task<Result<>> apply_retention(rt::Cx& cx);
   rt::Task<Result<>> update_entry(rt::Cx& cx);
   rt::Task<Result<uint64_t>> verify(rt::Cx& cx, uint64_t from) override;
+  std::optional<raft::Member> partner();
+  rt::Task<Result<>> outlive(rt::Cx& cx, raft::Member other);
   rt::Task<Result<bool>> is_lost(rt::Cx& cx);
 
   // In replica_requests.cc.
@@ -113,6 +115,7 @@ class Replica final : public replicas::Replica {
   TimeNs checkpoint_after_ = 0;
   TimeNs space_checked_ = 0;
   TimeNs repair_after_ = 0;
+  TimeNs lost_since_ = kNever;
   TimeNs scrub_after_ = 0;
   uint64_t scrub_page_ = 0;
   std::set<uint64_t> beyond_repair_;

@@ -172,12 +172,14 @@ rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const module::Caller& caller,
   uint64_t bytes = 0;
   uint64_t cursor_bytes = 0;
   for (const Item& item : write.items) {
+    if (std::holds_alternative<BeginAt>(item)) ASPEN_CO_CHECK(co_await host_.require_newest_version(cx));
     if (const auto* append = std::get_if<Append>(&item)) bytes += std::max<size_t>(append->records.size(), 1);
     const auto* cursor = std::get_if<SetCursor>(&item);
     if (cursor != nullptr && cursor->offset && group() != nullptr &&
         !storage_->inspect([&](const State& state) { return state.offset_of(cursor->name); }))
       cursor_bytes += cursor->name.size() + kNameOverheadBytes;
   }
+  ASPEN_CO_CHECK(leading());
   if (bytes > 0) check_space();
   if (bytes + cursor_bytes > 0)
     ASPEN_CO_CHECK(host_.admission.check_append(caller.ticket, *this, bytes + cursor_bytes));

@@ -8,6 +8,7 @@ namespace {
 
 constexpr DurationNs kRepairPause = 2 * kSecond;  // after a page that could not be repaired
 constexpr DurationNs kPeerTime = kSecond;
+constexpr DurationNs kSurvivorTime = 10 * kSecond;  // for the other replica of two to go on alone
 
 }  // namespace
 
@@ -17,6 +18,7 @@ rt::Task<Result<>> Replica::await_work(rt::Cx& cx) {
 
 rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
   if (is_sealed()) co_return co_await host_.erase(cx, name(), id());
+  if (const std::optional<raft::Member> other = partner()) co_return co_await outlive(cx, *other);
   const std::vector<raft::Member>& members = group()->driver().core().config().members;
   const auto is_gone = [this](const raft::Member& one) { return node_.roster().find(one.node) == nullptr; };
   if (!entry_.durable && (members.empty() || (lacks_leader() && std::ranges::any_of(members, is_gone)))) {
@@ -24,6 +26,7 @@ rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
     ASPEN_CO_TRY(const bool lost, co_await is_lost(cx));
     co_return lost ? co_await host_.take_over(cx, entry) : Result<>();
   }
+  lost_since_ = kNever;
   if (const StoragePtr storage = storage_;
       cx.now() >= repair_after_ && !ASPEN_MUTANT("eventlog-damage-not-repaired")) {
     for (const uint64_t page : storage->damaged()) {
@@ -133,6 +136,31 @@ rt::Task<Result<uint64_t>> Replica::verify(rt::Cx& cx, uint64_t from) {
   co_return next;
 }
 
+// The other voter of a log in memory that has no leader, if nothing can have been committed without this one.
+std::optional<raft::Member> Replica::partner() {
+  if (entry_.durable || entry_.nodes.size() != 2 || !lacks_leader()) return std::nullopt;
+  const raft::Core& core = group()->driver().core();
+  for (const raft::Config* config : {&core.config(), &core.committed_config()}) {
+    if (replicas::has_extra(entry_, *config) || !config->is_voter(group()->peer())) return std::nullopt;
+  }
+  for (const raft::Member& one : core.config().members) {
+    if (one.node != host_.self() && core.config().is_voter(one.peer)) return one;
+  }
+  return std::nullopt;
+}
+
+// Goes on alone if the other voter has lost its memory. That one then joins as a new replica.
+rt::Task<Result<>> Replica::outlive(rt::Cx& cx, raft::Member other) {
+  if (std::ranges::count(node_.roster().removed, other.node, &raft::RemovedMember::node) == 0) {
+    const std::string log_name = name();
+    ASPEN_CO_TRY(const Standing standing, expect<Standing>(co_await host_.links.ask(cx, other.node, log_name,
+                                                                                    Probe{id()}, kPeerTime)));
+    if (standing.peer == other.peer || standing.peer == raft::kNobody) co_return Result<>();
+  }
+  if (partner() != other || ASPEN_MUTANT("replicas-memory-pair-begins-empty")) co_return Result<>();
+  co_return group()->force_sole_voter(group()->driver().core().term() + 1);
+}
+
 // Whether so many replicas of a log in memory have restarted or were removed that the others can never elect
 // a leader.
 rt::Task<Result<bool>> Replica::is_lost(rt::Cx& cx) {
@@ -176,7 +204,9 @@ rt::Task<Result<bool>> Replica::is_lost(rt::Cx& cx) {
     }
     if (balance > 0) co_return false;
   }
-  co_return true;
+  if (entry.nodes.size() != 2 || configs.empty()) co_return true;
+  lost_since_ = std::min(lost_since_, cx.now());
+  co_return cx.now() - lost_since_ >= kSurvivorTime;
 }
 
 }  // namespace aspen::eventlog

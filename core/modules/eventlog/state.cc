@@ -103,6 +103,13 @@ struct Applier {
     return outcome(Verdict::done);
   }
 
+  Outcome operator()(const BeginAt& begin) {
+    if (end() == 0)
+      state.first = state.base.offset = state.tail.mark.offset = state.tail.end.offset = begin.offset;
+    return outcome(state.first == begin.offset && end() == begin.offset ? Verdict::done
+                                                                        : Verdict::wrong_offset);
+  }
+
   Outcome operator()(const Configure& changes) {
     if (changes.durability != Durability::unspecified && changes.durability != state.settings.durability) {
       return outcome(Verdict::other_durability);

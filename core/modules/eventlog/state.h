@@ -66,7 +66,14 @@ struct Configure : Settings {
   static constexpr uint64_t kKind = 4;
 };
 
-using Item = std::variant<Append, SetCursor, Trim, Configure>;
+// Gives the first record of a log that has had none this offset. From cluster version 5 on.
+struct BeginAt {
+  static constexpr uint64_t kKind = 5;
+  uint64_t offset = 0;
+  static void fields(auto& self, auto& field) { field("offset", self.offset, {.max = kNumberMax / 2}); }
+};
+
+using Item = std::variant<Append, SetCursor, Trim, Configure, BeginAt>;
 
 struct Write {
   static constexpr uint64_t kKind = 1;

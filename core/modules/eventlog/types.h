@@ -24,9 +24,10 @@ struct LogOptions {
   uint32_t replicas = 0;  // default kReplicasDefault; a smaller cluster uses all its members
   Durability durability = Durability::unspecified;  // cannot be changed
   DurationNs sync_interval = 0;
-  DurationNs age_max = 0;    // retention; kUnlimitedAge removes the limit
-  uint64_t records_max = 0;  // retention; kUnlimited removes the limit
-  uint64_t bytes_max = 0;    // retention; kUnlimited removes the limit
+  DurationNs age_max = 0;     // retention; kUnlimitedAge removes the limit
+  uint64_t records_max = 0;   // retention; kUnlimited removes the limit
+  uint64_t bytes_max = 0;     // retention; kUnlimited removes the limit
+  uint64_t first_offset = 0;  // of a log that has had no record; it is no setting
 };
 
 struct AppendOptions {

@@ -122,6 +122,17 @@ constexpr module::Metric kMetrics[] = {
     {"jobs_failed_retained", "Failed jobs that have not been retried or purged, and have not expired."},
     {"jobs_without_worker", "Ready jobs of a kind that has no worker and is not paused."},
     {"jobs_paused", "1 if the kind is paused."},
+    {"jobs_oldest_age_ns", "How long the oldest ready job has waited for a worker. Absent without one."},
+    {"jobs_results_kept_ns",
+     "How long finished jobs are kept. Absent unless space cuts their retention short."},
+    {"jobs_large_results_kept_ns", "The same for results that are blobs."},
+};
+
+constexpr module::Limit kLimits[] = {
+    {"job_backlog", "unfinished jobs of a kind and their payloads", "add workers, or cancel jobs"},
+    {"job_lanes", "combinations of priority and tags of a kind", "use fewer"},
+    {"job_workers", "workers of a kind", "use fewer, each with more concurrency"},
+    {"job_schedules", "schedules of a kind", "remove some, or use several kinds"},
 };
 
 module::Made make_jobs_module(const module::Wiring& wiring) {
@@ -156,6 +167,10 @@ constexpr module::Metric kHooksMetrics[] = {
     {"job_hooks_errors_total", "Times that a hook could not submit its jobs."},
 };
 
+constexpr module::Limit kHooksLimits[] = {
+    {"hooks", "hooks", "remove some"},
+};
+
 module::Made make_job_hooks_module(const module::Wiring& wiring) {
   if (!wiring.node.holds_default_store()) return nullptr;
   return make_hook_runner(wiring.context, std::make_unique<JobHookHost>(wiring.node));
@@ -169,12 +184,14 @@ extern constexpr module::Descriptor kModule{.name = "jobs",
                                             .areas = kAreas,
                                             .steps = kSteps,
                                             .metrics = kMetrics,
+                                            .limits = kLimits,
                                             .per_store = true};
 
 extern constexpr module::Descriptor kHooksModule{.name = "job_hooks",
                                                  .make = make_job_hooks_module,
                                                  .areas = kHooksAreas,
                                                  .metrics = kHooksMetrics,
+                                                 .limits = kHooksLimits,
                                                  .per_store = true};
 
 }  // namespace aspen::jobs

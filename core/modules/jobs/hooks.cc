@@ -3,6 +3,7 @@
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"
+#include "core/module/usage.h"
 #include "core/modules/jobs/limits.h"
 
 namespace aspen::jobs {
@@ -142,7 +143,10 @@ class HookRunner final : public module::Module {
       : context_(context), host_(std::move(host)) {}
 
   module::Counters status() const override {
-    return {{"active", running_.size()}, {"submitted_total", submitted_}, {"errors_total", errors_}};
+    module::Counters counters{
+        {"active", running_.size()}, {"submitted_total", submitted_}, {"errors_total", errors_}};
+    module::note_use(counters, "hooks", running_.size(), kHooksMax);
+    return counters;
   }
   rt::Task<Result<>> start(rt::Cx& /*cx*/) override {
     task_ = context_.background.spawn("job hooks", [this](rt::Cx& cx) { return run(cx); });

@@ -1,9 +1,7 @@
-// The operator's part of Jobs: lists, logs and metrics.
+// The operator's part of Jobs: lists and logs.
 #include "core/base/utf8.h"
 #include "core/module/access.h"
-#include "core/module/mirror.h"
 #include "core/module/object_name.h"
-#include "core/module/series.h"
 #include "core/modules/jobs/job_scan.h"
 #include "core/modules/jobs/jobs.h"
 #include "core/modules/jobs/limits.h"
@@ -35,11 +33,6 @@ Info describe_job(const std::string& kind, const board::JobRow& job) {
 
 Bytes boards_prefix() {
   return coord::header_key(module::kJobKindMark);
-}
-
-Result<board::State> state_in(const kv::KeyRecord& row) {
-  ASPEN_TRY(const coord::Header header, codec::decode<coord::Header>(row.record.value, "object"));
-  return board::State::decode(header.state);
 }
 
 // Collects the first jobs that match, from one kind after the other.
@@ -227,33 +220,6 @@ rt::Task<Result<std::vector<KindInfo>>> Jobs::kinds(rt::Cx& cx, std::string afte
                    header.waiters > 0 ? state.ready_runs() : 0});
   }
   co_return all;
-}
-
-rt::Task<Result<>> Jobs::sample(rt::Cx& cx) {
-  const kv::RangeRequest first{boards_prefix(), prefix_end(boards_prefix()), module::kSeriesMax};
-  for (;;) {
-    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kSecond)));
-    const Result<kv::RangeReply> rows = co_await context_.store->range_local(cx, first);
-    if (!rows) continue;
-    sampled_.clear();
-    for (const kv::KeyRecord& row : rows->entries) {
-      const Result<board::State> state = state_in(row);
-      const std::string kind = row.key.substr(first.start.size());
-      for (size_t status = 0; state && status < board::kStatusCount; ++status) {
-        const bool ended = status >= static_cast<size_t>(Status::succeeded);
-        sampled_[module::series(fmt::format("{}{}", board::kStatusNames[status], ended ? "_total" : ""),
-                                "kind", kind)] = (ended ? state->totals : state->counts)[status];
-      }
-      if (!state) continue;
-      const bool unserved = state->workers == 0 && !state->paused();
-      sampled_[module::series("kind_workers", "kind", kind)] = state->workers;
-      sampled_[module::series("failed_retained", "kind", kind)] = state->count(Status::failed);
-      sampled_[module::series("without_worker", "kind", kind)] = unserved ? state->count(Status::ready) : 0;
-      sampled_[module::series("paused", "kind", kind)] = state->paused() ? 1 : 0;
-    }
-    std::ignore =
-        co_await module::await_change(cx, *context_.store, {first.start, first.end}, rows->revision);
-  }
 }
 
 }  // namespace aspen::jobs

@@ -3,11 +3,13 @@
 #include "core/crypto/tag_rules.h"
 #include "core/kv/limits.h"
 #include "core/module/access.h"
+#include "core/module/tasks.h"
 #include "core/modules/blob/blobs.h"
 #include "core/modules/coord/limits.h"
 #include "core/modules/jobs/board/rows.h"
 #include "core/modules/jobs/holdup.h"
 #include "core/modules/jobs/job_scan.h"
+#include "core/modules/jobs/large_results.h"
 #include "core/modules/jobs/limits.h"
 #include "core/modules/jobs/owned.h"
 #include "core/modules/jobs/policy.h"
@@ -66,6 +68,7 @@ struct Jobs::State {
   WorkerCounters counters;
   rt::Semaphore result_waits;
   std::optional<rt::Join<>> sampler;
+  std::optional<LargeResults> large_results;
   bool stopped = false;
 };
 
@@ -79,8 +82,12 @@ Jobs::Jobs(const module::Context& context, coord::Client& client, blob::Blobs& b
 Jobs::~Jobs() = default;
 
 rt::Task<Result<>> Jobs::start(rt::Cx& /*cx*/) {
-  if (options_.has_replica)
-    state_->sampler = context_.background.spawn("job metrics", [this](rt::Cx& task) { return sample(task); });
+  if (!options_.has_replica) co_return Result<>();
+  LargeResults& large = state_->large_results.emplace(context_, *this, blobs_);
+  state_->sampler = context_.background.spawn("job upkeep", [this, &large](rt::Cx& task) {
+    return module::first_of(task, std::bind_front(&Jobs::sample, this),
+                            std::bind_front(&LargeResults::run, &large));
+  });
   co_return Result<>();
 }
 
@@ -107,7 +114,8 @@ rt::Task<Result<>> Jobs::stop(rt::Cx& cx) {
 }
 
 module::Counters Jobs::status() const {
-  module::Counters counters = sampled_;
+  module::Counters counters = sampled_.read(context_.executor.env().wall_now());
+  if (state_->large_results) state_->large_results->report(counters);
   counters["workers"] = state_->workers.size();
   counters["handlers_running"] = 0;
   for (const auto& [id, worker] : state_->workers) counters["handlers_running"] += worker.part->running();

@@ -7,6 +7,7 @@
 #include <span>
 
 #include "core/module/belongings.h"
+#include "core/module/usage.h"
 #include "core/modules/coord/client.h"
 #include "core/modules/jobs/board/rows.h"
 #include "core/modules/jobs/limits.h"
@@ -154,7 +155,7 @@ class Jobs final : public module::Module, public module::Belongings {
   blob::Blobs& blobs_;
   const Options options_;
   const std::unique_ptr<State> state_;
-  module::Counters sampled_;
+  module::ObjectGauges sampled_{"kind"};
 };
 
 }  // namespace aspen::jobs

@@ -2,6 +2,7 @@
 // they did, no job may keep running once the worker's lease has ended. The input is also read as a cron
 // expression and as a time zone file.
 #include "core/modules/jobs/board/flow_rows.h"
+#include "core/modules/jobs/board/rows.h"
 #include "core/modules/jobs/time_zone.h"
 #include "core/node/test_machine.h"
 
@@ -26,6 +27,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     ASPEN_ASSERT(codec::refused_or_canonical<board::Suspension>(step.body));
     ASPEN_ASSERT(codec::refused_or_canonical<board::Mail>(step.body));
     ASPEN_ASSERT(codec::refused_or_canonical<board::RunRow>(step.body));
+    ASPEN_ASSERT(codec::refused_or_canonical<board::KeptRow>(step.body));
+    ASPEN_ASSERT(codec::refused_or_canonical<board::CutRow>(step.body));
     ASPEN_ASSERT(codec::refused_or_canonical<board::Advanced>(step.body));
     ASPEN_ASSERT(codec::refused_or_canonical<module::CallRecord>(step.body));
     std::ignore = codec::decode<board::Reply>(step.body, "input");

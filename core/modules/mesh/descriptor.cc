@@ -1,4 +1,5 @@
 #include "core/module/store_host.h"
+#include "core/modules/mesh/limits.h"
 #include "core/modules/mesh/mesh.h"
 #include "core/modules/mesh/store_mesh.h"
 
@@ -12,6 +13,10 @@ constexpr module::Metric kMetrics[] = {
     {"mesh_left", "Peers that recently left in order."},
     {"mesh_records_replayed_total", "Peer records that were older than the known one."},
     {"mesh_records_refused_total", "Peer records that were invalid or over a limit."},
+};
+
+constexpr module::Limit kLimits[] = {
+    {"peers", "nodes in the mesh", "share one node in each process", kPeersMax, "alive"},
 };
 
 module::Made make_module(const module::Wiring& wiring) {
@@ -30,6 +35,6 @@ module::Made make_module(const module::Wiring& wiring) {
 }  // namespace
 
 extern constexpr module::Descriptor kModule{
-    .name = "mesh", .make = make_module, .metrics = kMetrics, .per_store = true};
+    .name = "mesh", .make = make_module, .metrics = kMetrics, .limits = kLimits, .per_store = true};
 
 }  // namespace aspen::mesh

@@ -20,7 +20,8 @@ enum class OfferKind : uint8_t {
   process = 6,
   actor_kind = 7,
   in_store = 8,  // store_mesh.h
-  group = 9
+  group = 9,
+  reported = 10
 };
 
 // Something a node provides or wants. The module that owns the kind gives the fields their meaning, and

@@ -35,6 +35,26 @@ constexpr module::Metric kMetrics[] = {
     {"disk_object_capacity_bytes", "The most that they may store while this member leads."},
     {"disk_trouble", "1 if the disk is full or stalled."},
     {"disk_sync_ns", "Time to write and sync one batch of the journal."},
+    {"limit_used_percent",
+     "Use of a limit that can stop service. Of a limit for each object, that of the fullest."},
+    {"monitor_fullest_percent", "The same with the name of that object, from 80% on."},
+    {"net_client_ticket_expiry_timestamp_ns", "Unix time at which a connected client's ticket expires."},
+};
+
+constexpr module::Limit kLimits[] = {
+    {"leases", "leases",
+     "revoke some, shorten their TTLs, or attach many keys to one; see `aspen lease list`"},
+    {"engine_leases", "leases of locks, workers and hosts", "use fewer nodes or fewer distinct TTLs"},
+    {"watches", "watches", "close some, or watch prefixes instead of keys"},
+    {"indexes", "indexes", "drop some"},
+    {"quotas", "quotas", "remove some"},
+    {"quota_use", "data under a quota", "delete data or raise the quota; see `aspen quota list`"},
+    {"object_capacity", "bytes of queues, collections and jobs",
+     "remove some, which `aspen object list` shows, or raise `--object-capacity` on all members"},
+    {"disk", "disk space", "delete data, or enlarge the disk"},
+    {"groups", "Raft groups", "delete logs or stores, or add members"},
+    {"members", "members", "remove those that are gone"},
+    {"connections", "connections", "share one node in each process, or add members"},
 };
 
 module::Made make_module(const module::Wiring& wiring) {
@@ -44,7 +64,10 @@ module::Made make_module(const module::Wiring& wiring) {
 
 }  // namespace
 
-extern constexpr module::Descriptor kModule{
-    .name = "monitor", .needs = "event_logs mesh stores copies", .make = make_module, .metrics = kMetrics};
+extern constexpr module::Descriptor kModule{.name = "monitor",
+                                            .needs = "event_logs mesh stores copies reports",
+                                            .make = make_module,
+                                            .metrics = kMetrics,
+                                            .limits = kLimits};
 
 }  // namespace aspen::monitor

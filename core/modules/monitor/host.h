@@ -18,6 +18,7 @@ class Host {
   // Empty on a client. Leaves out `confirmed`, `degraded_logs` and the state of connections.
   virtual std::optional<Vitals> vitals() const = 0;
   virtual copies::Copies& copies() = 0;
+  virtual module::Module& reports() = 0;
   // Those that this node's ticket may see.
   virtual rt::Task<Result<std::vector<kv::Quota>>> quotas(rt::Cx& cx) = 0;
   virtual const module::ModuleSet& modules() const = 0;

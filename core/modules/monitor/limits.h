@@ -19,6 +19,9 @@ inline constexpr DurationNs kAnswerTime = 3 * kSecond;
 inline constexpr DurationNs kQuorumPollPeriod = 200 * kMillisecond;
 inline constexpr DurationNs kQuorumLogPeriod = 30 * kSecond;
 
+inline constexpr uint64_t kLimitWarningPercent = 80;
+inline constexpr DurationNs kBacklogAgeMax = 3600 * kSecond;
+inline constexpr size_t kClientTicketsMax = 16;  // that a member reports; those that expire first
 inline constexpr uint64_t kLagEntriesMax = 100'000;
 inline constexpr DurationNs kClockSkewMax = 500 * kMillisecond;
 inline constexpr DurationNs kSyncMedianMax = 25 * kMillisecond;

@@ -1,9 +1,11 @@
 #include "core/modules/monitor/monitor.h"
 
 #include "core/base/log.h"
+#include "core/base/printable.h"
 #include "core/crypto/store_name.h"
 #include "core/module/exchange.h"
 #include "core/module/peer_table.h"
+#include "core/modules/monitor/ageing_checks.h"
 #include "core/modules/monitor/checks.h"
 #include "core/modules/monitor/samples.h"
 #include "core/modules/monitor/store_check.h"
@@ -56,7 +58,18 @@ class MonitorDriver final : public Monitor {
 
   rt::Task<Result<Health>> health(rt::Cx& cx) override {
     ASPEN_CO_TRY(const Survey survey, co_await survey_with_copies(cx, Topic::quorum));
-    co_return judge_health(survey);
+    Health health = judge_health(survey);
+    if (!has_quorum(survey)) co_return health;
+    // These leave the state as it is: restarts of members wait for it, and must not wait for other programs.
+    const std::vector<module::Diagnosis> reported =
+        co_await host_->reports().find_problems(cx, round_time(cx) / 2);
+    for (const module::Diagnosis& one : reported) {
+      for (const auto& problem : one.problems) health.problems.push_back(printable_message(problem.detail));
+    }
+    const std::vector<std::string> named =
+        co_await reports_in_stores(cx, stores_, survey, round_time(cx) / 2);
+    for (const std::string& problem : named) health.problems.push_back(printable_message(problem));
+    co_return health;
   }
   rt::Task<Result<>> ready(rt::Cx& cx) override;
   rt::Task<Result<std::vector<Finding>>> diagnose(rt::Cx& cx) override;
@@ -70,6 +83,7 @@ class MonitorDriver final : public Monitor {
   rt::Task<Result<Bytes>> answer(rt::Cx& cx, module::Caller caller, Bytes request);
   rt::Task<Result<Survey>> survey_with_copies(rt::Cx& cx, Topic topic);
   rt::Task<Result<Survey>> survey_metrics(rt::Cx& cx, std::string of);
+  rt::Task<std::vector<Sample>> samples_for_checks(rt::Cx& cx);
   rt::Task<Result<>> log_quorum(rt::Cx& cx);
 
   module::Context context_;
@@ -113,6 +127,17 @@ rt::Task<Result<Survey>> MonitorDriver::survey_with_copies(rt::Cx& cx, Topic top
   co_return survey;
 }
 
+// Those of the members, and what the other nodes quickly say about their own limits.
+rt::Task<std::vector<Sample>> MonitorDriver::samples_for_checks(rt::Cx& cx) {
+  std::vector<Sample> all = (co_await samples(cx, "members")).value_or(std::vector<Sample>());
+  const auto peers =
+      co_await rt::timeout(cx, round_time(cx), [this](rt::Cx& task) { return samples(task, "peers"); });
+  if (peers)
+    std::ranges::copy_if(*peers, std::back_inserter(all),
+                         [](const Sample& one) { return one.name == "limit_used_percent"; });
+  co_return all;
+}
+
 rt::Task<Result<std::vector<Finding>>> MonitorDriver::diagnose(rt::Cx& cx) {
   ASPEN_CO_TRY(Survey survey, co_await survey_with_copies(cx, Topic::paths));
   for (const auto& one : host_->modules().all()) {
@@ -129,8 +154,10 @@ rt::Task<Result<std::vector<Finding>>> MonitorDriver::diagnose(rt::Cx& cx) {
   survey.domains = co_await rt::timeout(cx, 2 * round_time(cx), [this, time = round_time(cx)](rt::Cx& task) {
     return host_->copies().check_domains(task, time / 2);
   });
-  const Result<std::vector<Sample>> metrics = co_await samples(cx, "members");
-  module::Diagnosis capacity = diagnose_object_capacity(metrics.value_or(std::vector<Sample>()));
+  const std::vector<Sample> metrics = co_await samples_for_checks(cx);
+  std::ranges::move(diagnose_ageing(host_->modules().schema(), metrics, survey.now, survey.ticket_expiry),
+                    std::back_inserter(survey.diagnoses));
+  module::Diagnosis capacity = diagnose_object_capacity(metrics);
   if (!capacity.problems.empty()) survey.diagnoses.push_back(std::move(capacity));
   co_return run_checks(survey);
 }

@@ -4,12 +4,15 @@
 #include "core/kv_service/data_member.h"
 #include "core/kv_service/replica.h"
 #include "core/kv_service/router.h"
+#include "core/kv_service/store_use.h"
 #include "core/module/series.h"
-#include "core/module/steps/step.h"
+#include "core/module/usage.h"
 #include "core/module/wiring.h"
 #include "core/modules/copies/copies.h"
 #include "core/modules/eventlog/event_logs.h"
+#include "core/modules/reports/reports.h"
 #include "core/modules/stores/stores.h"
+#include "core/net/limits.h"
 
 namespace aspen::node {
 
@@ -23,6 +26,7 @@ class MonitorHost final : public monitor::Host {
   }
   std::optional<monitor::Vitals> vitals() const override;
   copies::Copies& copies() override { return node_.modules().get<copies::Copies>(); }
+  module::Module& reports() override { return node_.modules().get<reports::Reports>(); }
   rt::Task<Result<std::vector<kv::Quota>>> quotas(rt::Cx& cx) override {
     ASPEN_CO_TRY(QuotaList list, co_await node_.router().quotas(cx));
     co_return std::move(list.quotas);
@@ -83,6 +87,8 @@ std::map<std::string, module::Counters> MonitorHost::counters() const {
   if (node_.replica() == nullptr) return all;
   all["raft"] = raft_counters();
   all["store"] = node_.store_counters();
+  module::note_use(all["store"], "watches", all["store"]["watches"], limits::kWatchersMax);
+  note_store_use(*node_.replica(), "", all["store"]);
   if (!driver().replacing()) {
     all["store"]["compacted_revision"] = node_.replica()->machine().compacted();
     all["store"]["cluster_version"] = node_.replica()->machine().cluster_version();
@@ -122,10 +128,13 @@ module::Counters MonitorHost::disk_counters() const {
                             {"sync_ns_sum", syncs.total},
                             {"sync_ns_count", syncs.count}};
   if (node_.replica() != nullptr && !driver().replacing()) {
-    const auto row = node_.replica()->machine().get({.key = coord::stored_bytes_key()}, kv::Keyspace::system);
-    counters["objects_bytes"] = row && row->record ? coord::from_sortable(row->record->value) : 0;
+    counters["objects_bytes"] = objects_bytes(*node_.replica());
     counters["object_capacity_bytes"] = node_.replica()->object_capacity_bytes();
   }
+  const uint64_t size = counters["size_bytes"];
+  module::note_use(counters, "disk", size - std::min(size, counters["free_bytes"]), size);
+  module::note_use(counters, "groups", node_.groups()->all().size(), limits::kGroupsMax);
+  module::note_use(counters, "members", node_.roster().members.size(), limits::kMembersMax);
   uint64_t so_far = 0;
   for (size_t i = 0; i < syncs.buckets.size(); ++i) {
     const std::string bound =

@@ -11,7 +11,7 @@ using Problems = std::vector<module::Diagnosis::Problem>;
 constexpr size_t kQuotaProblemsMax = 20;  // of each sort
 
 bool is_nearly_full(uint64_t used, uint64_t most) {
-  return most != 0 && used >= most - (most / 10);
+  return most != 0 && used >= most - (most / 5);
 }
 
 std::string shown(std::string_view name) {

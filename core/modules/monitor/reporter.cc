@@ -1,14 +1,37 @@
 #include "core/modules/monitor/reporter.h"
 
+#include <ranges>
+
 #include "core/base/mutant.h"
 #include "core/base/release.h"
 #include "core/module/peer_table.h"
-#include "core/module/series.h"
+#include "core/module/usage.h"
+#include "core/modules/monitor/limit_use.h"
 #include "core/modules/monitor/samples.h"
+#include "core/modules/revocation/ids.h"
+#include "core/net/limits.h"
 #include "core/net/path_mtu.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::monitor {
+namespace {
+
+void add_client_expiries(module::PeerTable& peers, module::Counters& into) {
+  std::map<WallNs, const crypto::Membership*> by_expiry;
+  for (const net::Connection* connection : peers.connections()) {
+    const crypto::Membership& ticket = connection->membership();
+    if (ticket.not_after != 0) by_expiry[ticket.not_after] = &ticket;
+  }
+  for (const crypto::TicketPeer& member : peers.members()) {
+    if (const net::Connection* connection = peers.find(member.node))
+      by_expiry.erase(connection->membership().not_after);
+  }
+  for (const auto& [expiry, ticket] : by_expiry | std::views::take(kClientTicketsMax))
+    into[module::series("client_ticket_expiry_timestamp_ns", "ticket", revocation::ticket_of(*ticket))] =
+        expiry;
+}
+
+}  // namespace
 
 rt::Task<Result<Report>> Reporter::report(rt::Cx& cx, Ask ask, bool with_names) {
   Report made{.release = fmt::format("{}+{}", release_version(), release_commit()),
@@ -21,6 +44,9 @@ rt::Task<Result<Report>> Reporter::report(rt::Cx& cx, Ask ask, bool with_names) 
       const DurationNs left = std::clamp<DurationNs>(until - cx.now(), ask.wait / 8, ask.wait / 2);
       further[one->name()] = co_await one->measure(cx, left);
     }
+    if (host_.vitals())
+      further["limit"] =
+          co_await count_limited_rows(cx, host_.modules().schema(), *context_.store, ask.wait / 8);
   }
   if (host_.vitals()) {
     ASPEN_CO_TRY(made.vitals, co_await examine(cx, ask));
@@ -83,6 +109,9 @@ std::vector<Sample> Reporter::measure(const std::map<std::string, module::Counte
     node["ticket_expiry_timestamp_ns"] = expiry;
   for (const auto& [name, counters] : further) all[name].insert(counters.begin(), counters.end());
   all["net"]["connections"] = context_.peers.connections().size();
+  module::note_use(all["net"], "connections", all["net"]["connections"], limits::kConnectionsMax);
+  if (host_.vitals()) add_client_expiries(context_.peers, all["net"]);
+  gather_limit_use(host_.modules().schema(), all);
   if (ask.store && with_names) keep_store(*ask.store, all);
   return to_samples(host_.modules().schema(), all, with_names);
 }

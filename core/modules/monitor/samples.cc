@@ -5,7 +5,7 @@
 
 #include "core/base/printable.h"
 #include "core/crypto/store_name.h"
-#include "core/module/series.h"
+#include "core/module/usage.h"
 
 namespace aspen::monitor {
 namespace {
@@ -75,7 +75,8 @@ std::vector<Sample> to_samples(const module::Schema& schema,
                                const std::map<std::string, module::Counters>& modules, bool with_names) {
   std::vector<Sample> samples;
   for (const auto& [owner, counters] : modules) {
-    const bool shown = with_names || owner == "node" || owner == "raft" || owner == "disk";
+    const bool shown =
+        with_names || owner == "node" || owner == "raft" || owner == "disk" || owner == "limit";
     for (const auto& [key, value] : counters) {
       const size_t space = key.find(' '), equals = key.find('=');
       Sample sample{.name = owner + "_" + key.substr(0, space), .value = value};
@@ -114,7 +115,7 @@ std::vector<Sample> bounded(std::vector<Sample> samples) {
     if (!is_well_formed(sample) || (!series.empty() && series.begin()->second.label != sample.label))
       continue;
     if (const auto [known, added] = series.try_emplace(item, sample); !added)
-      known->second.value += sample.value;
+      known->second.value = module::merge_series(sample.name, known->second.value, sample.value);
   }
   // Plain metrics, then buckets by their bound, then the rest.
   std::multimap<std::pair<int, double>, Sample> ordered;

@@ -3,6 +3,7 @@
 #include "core/kv_service/router.h"
 #include "core/module/module_set.h"
 #include "core/modules/copies/unavailable.h"
+#include "core/modules/reports/reports.h"
 #include "core/modules/stores/catalog.h"
 #include "core/modules/stores/visit.h"
 #include "core/rt/timeout.h"
@@ -77,6 +78,33 @@ rt::Task<StoreFindings> check_stores(rt::Cx& cx, stores::Stores& stores, const S
   found.diagnosis = {"stores", fmt::format("{} checked, and none has a problem", all->size()),
                      std::move(problems)};
   co_return found;
+}
+
+rt::Task<std::vector<std::string>> reports_in_stores(rt::Cx& cx, stores::Stores& stores, const Survey& survey,
+                                                     DurationNs patience) {
+  const auto all = co_await rt::timeout(cx, patience, [&](rt::Cx& task) { return stores.list(task); });
+  if (!all) co_return std::vector<std::string>();
+  const std::set<std::string> skipped = stores_without_quorum(survey);
+  std::vector<std::string> names;
+  for (const stores::StoreInfo& store : *all) {
+    if (!skipped.contains(store.name)) names.push_back(store.name);
+  }
+
+  std::vector<Problem> problems;
+  const stores::Visit check = [&](rt::Cx& task, const std::string& name,
+                                  const node::StoreClient& client) -> rt::Task<Result<>> {
+    const auto diagnoses = co_await client.modules->get<reports::Reports>().find_problems(task, patience);
+    for (const module::Diagnosis& diagnosis : diagnoses) {
+      for (const Problem& one : diagnosis.problems)
+        problems.push_back({false, fmt::format("in {}, {}", stores::title(name), one.detail), ""});
+    }
+    co_return Result<>();
+  };
+  co_await stores::visit_stores(cx, stores, names, patience, check);
+  keep_first(problems, "named stores have {} more problems");
+  std::vector<std::string> details;
+  std::ranges::transform(problems, std::back_inserter(details), &Problem::detail);
+  co_return details;
 }
 
 }  // namespace aspen::monitor

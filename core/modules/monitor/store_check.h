@@ -15,5 +15,8 @@ struct StoreFindings {
 // Runs every module's checks in each store, but does not wait for one that the survey found without a quorum.
 rt::Task<StoreFindings> check_stores(rt::Cx& cx, stores::Stores& stores, const Survey& survey,
                                      DurationNs patience);
+// What layers have reported as wrong in the stores that answer.
+rt::Task<std::vector<std::string>> reports_in_stores(rt::Cx& cx, stores::Stores& stores, const Survey& survey,
+                                                     DurationNs patience);
 
 }  // namespace aspen::monitor

@@ -77,6 +77,10 @@ class PlacementModule final : public Placement, public replicas::Placer {
   std::vector<NodeId> repair_unserved(replicas::Host& groups, const replicas::Entry& group) override {
     return chooser_.repair_unserved(groups, group);
   }
+  rt::Task<Result<std::vector<kv::Op>>> pass_pins(rt::Cx& cx, replicas::Host& kind, std::string name,
+                                                  std::pair<raft::GroupId, raft::GroupId> groups) override {
+    return placement::pass_pins(cx, cluster_, pins_key(kind.noun, name), groups);
+  }
   size_t candidates() const override {
     return std::ranges::count_if(cluster_.node.roster().members, [this](const raft::Member& member) {
       return cluster_.standing(member.node) == Standing::candidate;

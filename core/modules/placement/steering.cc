@@ -137,4 +137,14 @@ rt::Task<Result<Reply>> change_pins(rt::Cx& cx, Cluster& cluster, module::Caller
   }
 }
 
+rt::Task<Result<std::vector<kv::Op>>> pass_pins(rt::Cx& cx, Cluster& cluster, Bytes key,
+                                                std::pair<raft::GroupId, raft::GroupId> groups) {
+  const Result<kv::GetReply> row = co_await cluster.context.store->get(cx, {key});
+  if (!row && !is_from_old_leader(row.error())) co_return std::unexpected(row.error());
+  if (!row || !row->record) co_return std::vector<kv::Op>();
+  Pins pins = pins_of(cluster, &*row->record, groups.first);
+  pins.group = groups.second;
+  co_return std::vector<kv::Op>{{.key = key, .value = codec::encode(pins)}};
+}
+
 }  // namespace aspen::placement

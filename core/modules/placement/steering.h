@@ -10,5 +10,8 @@ namespace aspen::placement {
 // Errors: those of Placement::list and Placement::move.
 rt::Task<Result<Reply>> list_groups(rt::Cx& cx, Cluster& cluster, module::Caller caller, List request);
 rt::Task<Result<Reply>> change_pins(rt::Cx& cx, Cluster& cluster, module::Caller caller, Pin request);
+// As replicas::Placer's.
+rt::Task<Result<std::vector<kv::Op>>> pass_pins(rt::Cx& cx, Cluster& cluster, Bytes key,
+                                                std::pair<raft::GroupId, raft::GroupId> groups);
 
 }  // namespace aspen::placement

@@ -1,5 +1,6 @@
 #include "core/module/wiring.h"
 #include "core/modules/projection/folds.h"
+#include "core/modules/projection/limits.h"
 
 namespace aspen::projection {
 namespace {
@@ -21,13 +22,21 @@ constexpr module::Metric kMetrics[] = {
     {"folds_queries_total", "Queries of models."},
 };
 
+constexpr module::Limit kLimits[] = {
+    {"folds", "open folds", "close some", kFoldsMax, "open"},
+};
+
 module::Made make_module(const module::Wiring& wiring) {
   return std::make_unique<Folds>(wiring.context, wiring.get<eventlog::EventLogs>());
 }
 
 }  // namespace
 
-extern constexpr module::Descriptor kModule{
-    .name = "folds", .needs = "event_logs", .make = make_module, .areas = kAreas, .metrics = kMetrics};
+extern constexpr module::Descriptor kModule{.name = "folds",
+                                            .needs = "event_logs",
+                                            .make = make_module,
+                                            .areas = kAreas,
+                                            .metrics = kMetrics,
+                                            .limits = kLimits};
 
 }  // namespace aspen::projection

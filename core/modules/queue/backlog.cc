@@ -28,7 +28,7 @@ void Backlog::configure(const Settings& settings) {
 }
 
 Result<> Backlog::check_space(const Put& put) const {
-  const uint64_t items = state_.ready.size + state_.delayed + state_.blocked + state_.in_flight + state_.dead;
+  const uint64_t items = state_.items();
   const uint64_t items_max = put.settings.items_max != 0 ? put.settings.items_max : state_.settings.items_max;
   if (items + put.items.size() > items_max) {
     return fail(
@@ -101,6 +101,8 @@ void Backlog::schedule(uint64_t id, bool by_age) {
     set_timer(due, id);
     return;
   }
+  if (ItemRow& item = rows_.edit(id); object_.cluster_version() >= kv::kClusterVersionAgeing)
+    item.due = (by_age && item.due != 0 ? item.ready_since() : object_.now()) / kMillisecond;
   uint64_t before = by_age ? state_.ready.head : 0;
   for (int passed = 0; before != 0 && before < id; ++passed) {
     const ItemRow* older = passed < kPlaceSearchMax ? rows_.find(before) : nullptr;

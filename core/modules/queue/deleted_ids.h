@@ -1,4 +1,5 @@
 // The highest item id of each deleted queue, so that a later queue of that name uses none of its ids.
+// Job kinds use it too.
 //
 // The space is bounded. Names share a fixed number of rows, each with the latest deletions and the highest id
 // of all that it has dropped. So a name that was never used starts at 1 until its row has overflowed.

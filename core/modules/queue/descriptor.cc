@@ -23,6 +23,14 @@ constexpr module::Metric kMetrics[] = {
     {"queues_in_flight", "Items taken and not yet acknowledged."},
     {"queues_dead", "Dead letters."},
     {"queues_acked_total", "Items acknowledged."},
+    {"queues_oldest_age_ns", "How long the next item has been ready. Absent without one."},
+};
+
+constexpr module::Limit kLimits[] = {
+    {"queue_items", "items of a queue", "add takers, discard dead letters, or raise `items_max`"},
+    {"queue_dedup_ids", "deduplication ids of a queue", "shorten `dedup_window`"},
+    {"object_bytes", "bytes of one queue or collection", "remove items, or divide them among several"},
+    {"object_claims", "holders and waiters of one object", "divide them among several objects"},
 };
 
 module::Made make_module(const module::Wiring& wiring) {
@@ -37,6 +45,7 @@ extern constexpr module::Descriptor kModule{.name = "queues",
                                             .areas = kAreas,
                                             .steps = kSteps,
                                             .metrics = kMetrics,
+                                            .limits = kLimits,
                                             .per_store = true};
 
 }  // namespace aspen::coord::queue

@@ -1,7 +1,5 @@
 // The operator's part of Queues: counts, peeks, dead letters and deletion.
 #include "core/module/access.h"
-#include "core/module/mirror.h"
-#include "core/module/series.h"
 #include "core/modules/queue/pipeline.h"
 #include "core/modules/queue/queues.h"
 #include "core/modules/queue/rows.h"
@@ -97,24 +95,6 @@ rt::Task<Result<std::vector<queue::Info>>> Queues::list(rt::Cx& cx, std::string 
     }
   }
   co_return queues;
-}
-
-// Reads one page of headers per second, however many objects there are, and none while they are unchanged.
-rt::Task<Result<>> Queues::sample(rt::Cx& cx) {
-  const Bytes first = header_key("");
-  kv::RangeRequest rest{first, prefix_end(first), kHeadersPerPage};
-  uint64_t revision = 0;  // of the first page
-  for (std::vector<queue::Info> found;;) {
-    ASPEN_CO_CHECK(co_await cx.sleep(kSecond));
-    const Result<kv::RangeReply> page = co_await context_.store->range_local(cx, rest);
-    if (!page || !add_queues(*page, found)) continue;
-    if (std::exchange(rest.start, page->continuation) == first) revision = page->revision;
-    if (page->more && found.size() < module::kSeriesMax) continue;
-    found.resize(std::min(found.size(), module::kSeriesMax));
-    sampled_ = std::exchange(found, {});
-    rest.start = first;
-    std::ignore = co_await module::await_change(cx, *context_.store, {first, rest.end}, revision);
-  }
 }
 
 rt::Task<std::vector<module::Diagnosis>> Queues::find_problems(rt::Cx& cx, DurationNs patience) {

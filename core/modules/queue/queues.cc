@@ -1,7 +1,6 @@
 #include "core/modules/queue/queues.h"
 
 #include "core/kv/limits.h"
-#include "core/module/series.h"
 #include "core/modules/queue/pipeline.h"
 #include "core/modules/queue/worker.h"
 #include "core/rt/timeout.h"
@@ -56,12 +55,7 @@ rt::Task<Result<>> Queues::stop(rt::Cx& cx) {
 module::Counters Queues::status() const {
   module::Counters counters{{"workers", workers_.size()}, {"handlers_running", 0}};
   for (const auto& [id, worker] : workers_) counters["handlers_running"] += worker->running();
-  for (const queue::Info& info : sampled_) {
-    counters[module::series("ready", "queue", info.name)] = info.ready;
-    counters[module::series("in_flight", "queue", info.name)] = info.in_flight;
-    counters[module::series("dead", "queue", info.name)] = info.dead;
-    counters[module::series("acked_total", "queue", info.name)] = info.acked;
-  }
+  counters.merge(sampled_.read(context_.executor.env().wall_now()));
   return counters;
 }
 

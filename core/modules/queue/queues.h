@@ -3,6 +3,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/usage.h"
 #include "core/modules/coord/client.h"
 #include "core/modules/queue/protocol.h"
 
@@ -104,7 +105,7 @@ class Queues final : public module::Module {
   std::map<uint64_t, std::shared_ptr<queue::Worker>> workers_;
   uint64_t last_worker_ = 0;
   std::optional<rt::Join<>> sampler_;
-  std::vector<queue::Info> sampled_;
+  module::ObjectGauges sampled_{"queue"};
 };
 
 }  // namespace aspen::coord

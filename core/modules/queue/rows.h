@@ -45,7 +45,7 @@ struct ItemRow {
   uint64_t size = 0;
   Bytes data = {};  // empty if it is in Table::payload
   std::string key = {};
-  WallNs due = 0;
+  WallNs due = 0;  // or see ready_since()
   uint32_t attempt = 0;
   uint64_t token = 0;  // 0 unless it is in flight
   ClaimId taker = {};
@@ -53,6 +53,9 @@ struct ItemRow {
   // Saves other items a read. Absent in Table::dead, which clients of older releases decode.
   codec::Added<bool> has_headers = {};
 
+  // From cluster version 5 on, a ready item's `due` is the time at which it became ready, in milliseconds.
+  // To earlier releases that is long past, whatever their clocks say. 0: unknown.
+  WallNs ready_since() const { return due < INT64_MAX / kMillisecond ? due * kMillisecond : due; }
   static void fields(auto& self, auto& field) {
     field("previous", self.previous);
     field("next", self.next);
@@ -126,6 +129,7 @@ struct State {
   uint64_t acked = 0;
   Bytes first_timer = {};  // its key within Table::timer; empty: none
 
+  uint64_t items() const { return ready.size + delayed + blocked + in_flight + dead; }
   // The ids up to this one are those of deleted queues.
   uint64_t id_base() const { return exists && generation >= kContinuesIds ? generation - kContinuesIds : 0; }
   bool is_deleted_id(uint64_t id) const { return id != 0 && id <= id_base(); }

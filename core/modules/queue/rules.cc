@@ -245,6 +245,12 @@ Result<bool> erase_queue(Object& object) {
   return true;
 }
 
+bool is_empty_queue(BytesView bytes) {
+  const Result<State> state = queue::decode_state(bytes);
+  return state && state->exists && state->items() + state->seen == 0 &&
+         codec::encode(State{.settings = state->settings}) == codec::encode(State());
+}
+
 bool has_put(const Step& step) {
   const Result<Batch> batch = codec::decode<Batch>(step.body, "queue step");
   return batch && std::ranges::any_of(batch->operations,
@@ -256,7 +262,7 @@ bool has_put(const Step& step) {
 
 namespace aspen::coord {
 
-const Rules kQueueRules{queue::apply_request, queue::on_abandoned, queue::on_due,
-                        queue::has_put,       queue::is_delete,    queue::erase_queue};
+const Rules kQueueRules{queue::apply_request, queue::on_abandoned, queue::on_due,        queue::has_put,
+                        queue::is_delete,     queue::erase_queue,  queue::is_empty_queue};
 
 }  // namespace aspen::coord

@@ -1,4 +1,5 @@
 #include "core/module/wiring.h"
+#include "core/modules/revocation/limits.h"
 #include "core/modules/revocation/revocation_host.h"
 #include "core/modules/revocation/revocations.h"
 
@@ -16,6 +17,10 @@ constexpr module::Metric kMetrics[] = {
     {"revocation_lists_refused_total", "Revocation lists that could not be verified."},
 };
 
+constexpr module::Limit kLimits[] = {
+    {"revocations", "revocations", "give tickets an expiry instead of revoking them", kEntriesMax, "revoked"},
+};
+
 module::Made make_module(const module::Wiring& wiring) {
   return Revocations::make(wiring.context, node::make_revocation_host(wiring.node));
 }
@@ -23,6 +28,6 @@ module::Made make_module(const module::Wiring& wiring) {
 }  // namespace
 
 extern constexpr module::Descriptor kModule{
-    .name = "revocation", .make = make_module, .areas = kAreas, .metrics = kMetrics};
+    .name = "revocation", .make = make_module, .areas = kAreas, .metrics = kMetrics, .limits = kLimits};
 
 }  // namespace aspen::revocation

@@ -9,6 +9,8 @@ constexpr DurationNs kOneMinute = 60 * kSecond;
 constexpr DurationNs kOneHour = 60 * kOneMinute;
 constexpr DurationNs kOneDay = 24 * kOneHour;
 
+}  // namespace
+
 std::string roughly(DurationNs time) {
   if (time >= 2 * kOneDay) return fmt::format("{} days", time / kOneDay);
   if (time >= 2 * kOneHour) return fmt::format("{} hours", time / kOneHour);
@@ -16,7 +18,10 @@ std::string roughly(DurationNs time) {
   return fmt::format("{} s", time / kSecond);
 }
 
-}  // namespace
+std::string expiry_text(WallNs not_after, WallNs now) {
+  return now < not_after ? "expires in " + roughly(not_after - now)
+                         : "expired " + roughly(now - not_after) + " ago";
+}
 
 int64_t expiry_stage(WallNs not_after, WallNs now) {
   if (not_after == 0) return 0;
@@ -29,9 +34,8 @@ int64_t expiry_stage(WallNs not_after, WallNs now) {
 
 std::string expiry_notice(WallNs not_after, WallNs now) {
   if (expiry_stage(not_after, now) == 0) return "";
-  const std::string when = now < not_after
-                               ? "expires in " + roughly(not_after - now)
-                               : "expired " + roughly(now - not_after) + " ago, so other nodes refuse it";
+  const std::string when =
+      expiry_text(not_after, now) + (now < not_after ? "" : ", so other nodes refuse it");
   return "the member's ticket " + when + "; restart it with `--join` and a ticket that lasts longer";
 }
 

@@ -10,6 +10,10 @@ namespace aspen::revocation {
 // 0 until a week before `not_after`. Rises a day, an hour, ten minutes and a minute before it, at the expiry,
 // and every hour after it. The member logs each step.
 int64_t expiry_stage(WallNs not_after, WallNs now);
+// "3 days", "9 minutes".
+std::string roughly(DurationNs time);
+// "expires in 3 days", or "expired 9 minutes ago".
+std::string expiry_text(WallNs not_after, WallNs now);
 // Empty in stage 0.
 std::string expiry_notice(WallNs not_after, WallNs now);
 

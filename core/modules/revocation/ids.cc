@@ -31,6 +31,11 @@ std::string ticket_id(const crypto::Ticket& ticket) {
   return ticket_id(keys);
 }
 
+std::string ticket_of(const crypto::Membership& membership) {
+  const module::Author author = author_of(membership);
+  return author.tickets.empty() ? "" : author.tickets.back();
+}
+
 module::Author author_of(const crypto::Membership& membership) {
   Ids ids;
   std::vector<NodeId> keys;

@@ -1,1 +1,1 @@
-aspen_module(rpc aspen_mesh nlohmann_json::nlohmann_json TEST_LINKS aspen_node)
+aspen_module(rpc aspen_mesh aspen_revocation nlohmann_json::nlohmann_json TEST_LINKS aspen_node)

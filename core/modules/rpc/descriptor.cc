@@ -1,4 +1,5 @@
 #include "core/module/wiring.h"
+#include "core/modules/rpc/limits.h"
 #include "core/modules/rpc/rpc.h"
 
 namespace aspen::rpc {
@@ -25,6 +26,12 @@ constexpr module::Metric kMetrics[] = {
     {"rpc_repeats_total", "Requests recognised as repeats of an earlier one."},
 };
 
+constexpr module::Limit kLimits[] = {
+    {"services", "services of a node", "close some", kServicesMax, "services"},
+    {"rpc_streams", "open streaming calls", "close those that are no longer read", kOpenStreamsMax,
+     "streams_open"},
+};
+
 module::Made make_module(const module::Wiring& wiring) {
   return Rpc::make(wiring.context, wiring.get<mesh::Mesh>());
 }
@@ -32,6 +39,6 @@ module::Made make_module(const module::Wiring& wiring) {
 }  // namespace
 
 extern constexpr module::Descriptor kModule{
-    .name = "rpc", .needs = "mesh", .make = make_module, .metrics = kMetrics};
+    .name = "rpc", .needs = "mesh", .make = make_module, .metrics = kMetrics, .limits = kLimits};
 
 }  // namespace aspen::rpc

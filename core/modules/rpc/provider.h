@@ -69,8 +69,7 @@ class Provider {
   // has_credit().
   Result<std::optional<std::vector<Body>>> take_parts(uint64_t service, uint64_t call);
   // As in Rpc.
-  Result<std::vector<AllowedPrefix>> caller_prefixes(uint64_t service, uint64_t call,
-                                                     const std::string& permission);
+  Result<const crypto::Membership*> caller_of(uint64_t service, uint64_t call);
 
   // Errors: OVERLOADED, SHUTDOWN.
   Result<uint64_t> open_session(const NodeId& caller, const crypto::Membership& membership,

@@ -132,11 +132,10 @@ Result<std::vector<AllowedPrefix>> allowed_prefixes(const crypto::Membership& ti
   return allowed;
 }
 
-Result<std::vector<AllowedPrefix>> Provider::caller_prefixes(uint64_t service, uint64_t call,
-                                                             const std::string& permission) {
+Result<const crypto::Membership*> Provider::caller_of(uint64_t service, uint64_t call) {
   const Call* running = find_running(service, call);
   if (running == nullptr) return call_has_ended();
-  return allowed_prefixes(sessions_.at(running->session).membership, permission);
+  return &sessions_.at(running->session).membership;
 }
 
 }  // namespace aspen::rpc

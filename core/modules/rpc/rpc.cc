@@ -1,5 +1,6 @@
 #include "core/modules/rpc/rpc.h"
 
+#include "core/modules/revocation/ids.h"
 #include "core/modules/rpc/client.h"
 #include "core/modules/rpc/server.h"
 #include "core/modules/rpc/stack.h"
@@ -82,10 +83,18 @@ class RpcModule final : public Rpc {
   rt::Task<Result<std::vector<AllowedPrefix>>> caller_prefixes(rt::Cx& /*cx*/, uint64_t service,
                                                                uint64_t call,
                                                                std::string permission) override {
-    co_return server_.provider().caller_prefixes(service, call, permission);
+    ASPEN_CO_TRY(const crypto::Membership* caller, server_.provider().caller_of(service, call));
+    co_return allowed_prefixes(*caller, permission);
   }
   rt::Task<Result<std::vector<AllowedPrefix>>> own_prefixes(rt::Cx& /*cx*/, std::string permission) override {
     co_return allowed_prefixes(identity_.membership, permission);
+  }
+  rt::Task<Result<Bytes>> caller_ticket(rt::Cx& /*cx*/, uint64_t service, uint64_t call) override {
+    ASPEN_CO_TRY(const crypto::Membership* caller, server_.provider().caller_of(service, call));
+    co_return revocation::ticket_of(*caller);
+  }
+  rt::Task<Result<Bytes>> own_ticket(rt::Cx& /*cx*/) override {
+    co_return revocation::ticket_of(identity_.membership);
   }
   void reply(uint64_t service, uint64_t call, Bytes data, Encoding encoding) override {
     server_.provider().reply(service, call, {data, encoding});

@@ -54,6 +54,9 @@ class Rpc : public module::Module {
   virtual rt::Task<Result<std::vector<AllowedPrefix>>> caller_prefixes(rt::Cx& cx, uint64_t service,
                                                                        uint64_t call,
                                                                        std::string permission) = 0;
+  // A ticket's id (revocation/ids.h); empty for the founder.
+  virtual rt::Task<Result<Bytes>> caller_ticket(rt::Cx& cx, uint64_t service, uint64_t call) = 0;
+  virtual rt::Task<Result<Bytes>> own_ticket(rt::Cx& cx) = 0;
   // These six ignore a call that has ended. An oversized reply fails the call with LIMIT_EXCEEDED.
   virtual void reply(uint64_t service, uint64_t call, Bytes data, Encoding encoding) = 0;
   virtual void finish(uint64_t service, uint64_t call) = 0;

@@ -1,6 +1,7 @@
 #include "core/module/wiring.h"
 #include "core/modules/blob/store_pin.h"
 #include "core/modules/stores/backup.h"
+#include "core/modules/stores/limits.h"
 #include "core/modules/stores/stores.h"
 #include "core/modules/stores/verify.h"
 
@@ -42,6 +43,10 @@ constexpr module::Metric kMetrics[] = {
     {"stores_objects_bytes", "What a store's queues, collections, jobs and coordination objects store."},
 };
 
+constexpr module::Limit kLimits[] = {
+    {"stores", "named stores", "delete some", kStoresMax, {}, module::Area::store},
+};
+
 module::Made make_module(const module::Wiring& wiring) {
   return Stores::make(wiring.context, wiring.node);
 }
@@ -53,6 +58,7 @@ extern constexpr module::Descriptor kModule{.name = "stores",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .metrics = kMetrics,
+                                            .limits = kLimits,
                                             .references = make_store_references,
                                             .verifier = make_store_verifier};
 

@@ -1,7 +1,7 @@
 #include "core/modules/stores/metrics.h"
 
+#include "core/kv_service/store_use.h"
 #include "core/module/series.h"
-#include "core/module/steps/step.h"
 
 namespace aspen::stores {
 namespace {
@@ -35,11 +35,6 @@ rt::Task<Result<>> measure_store(rt::Cx& cx, Access& access, DurationNs patience
   co_return Result<>();
 }
 
-uint64_t objects_bytes(node::Replica& replica) {
-  const auto row = replica.machine().get({.key = coord::stored_bytes_key()}, kv::Keyspace::system);
-  return row && row->record ? coord::from_sortable(row->record->value) : 0;
-}
-
 }  // namespace
 
 void add_usage(Access& access, CountersByModule& into) {
@@ -58,7 +53,9 @@ void add_hooks(Host& host, CountersByModule& into) {
     if (replica->access() == nullptr) continue;
     for (const auto& one : replica->access()->modules().all()) {
       if (one->name() != std::string_view(kHooks)) continue;
-      for (const auto& [key, value] : one->status()) into[kHooks][key] += value;
+      for (const auto& [key, value] : one->status()) {
+        if (!key.contains('=')) into[kHooks][key] += value;
+      }
     }
   }
 }
@@ -78,7 +75,8 @@ rt::Task<module::Counters> measure_led_stores(rt::Cx& cx, Host& host, DurationNs
   for (Replica* replica : host.all()) {
     if (!replica->leads()) continue;
     Access& access = *replica->access();
-    by_size.emplace(objects_bytes(*access.replica()), access.name().name);
+    node::note_store_use(*access.replica(), access.name().name, all);
+    by_size.emplace(node::objects_bytes(*access.replica()), access.name().name);
     tasks.push_back(access.client().operations->spawn(
         "measure store",
         [&access, &all, patience](rt::Cx& task) { return measure_store(task, access, patience, all); }));

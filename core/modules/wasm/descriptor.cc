@@ -4,6 +4,7 @@
 #include "core/kv_service/router.h"
 #include "core/module/wiring.h"
 #include "core/modules/wasm/catalog.h"
+#include "core/modules/wasm/limits.h"
 #include "core/modules/wasm/wasm.h"
 
 namespace aspen::wasm {
@@ -57,6 +58,10 @@ constexpr module::Metric kMetrics[] = {
     {"wasm_fuel_total", "Fuel that they used."},
 };
 
+constexpr module::Limit kLimits[] = {
+    {"wasm_deployments", "WebAssembly deployments", "remove some", kDeploymentsMax, {}, module::Area::wasm},
+};
+
 module::Made make_module(const module::Wiring& wiring) {
   return Wasm::make(wiring.context, wiring.node.modules(), make_user_store(wiring.node.router()),
                     wiring.node.platform().loop());
@@ -70,6 +75,7 @@ extern constexpr module::Descriptor kModule{
     .make = make_module,
     .areas = kAreas,
     .metrics = kMetrics,
+    .limits = kLimits,
     .metrics_need = crypto::Permission::job};
 
 }  // namespace aspen::wasm

@@ -54,7 +54,7 @@ class BlobsCollected(NamedTuple):
     bytes: int
 
 
-def _to_info(row: tuple[str, int, int, list[str], list[str], str, str, list[str]]) -> BlobInfo:
+def _to_info(row: tuple[str, int, int, list[str], list[str], str, str, list[str], list[str]]) -> BlobInfo:
     return BlobInfo(*row[:5], row[5] or None, row[6] or None, tuple(row[7]))
 
 

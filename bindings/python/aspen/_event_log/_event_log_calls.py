@@ -239,6 +239,7 @@ class EventLogBase:
             to_nanoseconds(math.inf if "age_max" in lifted else settings.get("age_max"), "age_max"),
             _UNLIMITED if "records_max" in lifted else _positive(settings.get("records_max"), "records_max", 64),
             _UNLIMITED if "bytes_max" in lifted else _positive(settings.get("bytes_max"), "bytes_max", 64),
+            0,  # first_offset
         )
         return self._call(_native.event_log_configure, _one_info, timeout, *options)
 

@@ -114,7 +114,8 @@ def grant_for_put(
         raise InvalidArgument("put takes lease or ttl, not both")
     to_bytes(key, "key")
     to_bytes(value, "value")
-    return grant(node, ttl, timeout)
+    native, ttl_ns, timeout_ns = node._native, to_nanoseconds(ttl, "ttl"), to_nanoseconds(timeout)
+    return Call(lambda queue, tag: native.lease_grant_for_put(ttl_ns, timeout_ns, queue, tag), _first)
 
 
 def revoke(node: NodeBase, lease: int, timeout: float | None) -> Call[LeaseInfo]:

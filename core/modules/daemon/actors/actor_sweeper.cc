@@ -149,7 +149,7 @@ rt::Task<Result<>> rest_for(rt::Cx& cx, DurationNs time) {
 rt::Task<Result<>> keep_sweeping(rt::Cx& cx, ActorServices& services, ActorKind& kind) {
   const DurationNs idle = kind.options.idle_expiry;
   const DurationNs period = idle == 0 ? kSweepPeriod : std::min(kSweepPeriod, idle / kActorExpirySteps);
-  ASPEN_CO_CHECK(co_await cx.sleep(idle == 0 ? kFirstSweepDelay : std::min(period, kTimerRecheckPeriod)));
+  ASPEN_CO_CHECK(co_await rest_for(cx, idle == 0 ? kFirstSweepDelay : std::min(period, kTimerRecheckPeriod)));
   for (WallNs keys_swept = 0;;) {
     const TimeNs began = cx.now();
     const WallNs wall = cx.env().wall_now();

@@ -1,4 +1,4 @@
-// The life cycle of jobs: submission, dependencies, retries, timers and retention.
+// The life cycle of jobs: submission, dependencies, retries and timers.
 #include "core/modules/jobs/board/board.h"
 
 #include "core/base/mutant.h"
@@ -9,25 +9,6 @@
 
 namespace aspen::coord::board {
 namespace {
-
-constexpr uint64_t kStoredJobBytes = 512;  // beside its data
-
-Bytes timed(WallNs time, uint64_t id) {
-  return sortable(static_cast<uint64_t>(time)) + sortable(id);
-}
-
-// Rounded, so that deletions share log entries.
-Bytes expiry_from(WallNs time, const JobRow& job) {
-  return timed(next_multiple(time + job.policy.retention, kSecond), job.id);
-}
-
-WallNs first_time(const Line& line) {
-  return line.size == 0 ? kNever : static_cast<WallNs>(from_sortable(line.front));
-}
-
-uint64_t kept_size(const JobRow& job) {
-  return kStoredJobBytes + job.payload_bytes + job.extra_bytes + job.result.data.size();
-}
 
 DurationNs backoff_after(const JobRow& job) {
   const DurationNs first = job.policy.backoff;
@@ -65,7 +46,7 @@ Result<> Board::load() {
   // A named store numbers its jobs within its range of revisions, so no two stores have a job of the same id.
   if (state_.last_id == 0 && object_.index() >= node::kNamedRevisionsBegin)
     state_.last_id = object_.index() - (object_.index() % node::kNamedRevisionsApart);
-  return {};
+  return object_.state().empty() && keeps_by_space() ? continue_ids() : Result<>();
 }
 
 Result<> Board::save() {
@@ -75,7 +56,7 @@ Result<> Board::save() {
   }
   for (const auto& [id, worker] : workers_) ASPEN_CHECK(object_.grant(id, codec::encode(worker)));
   if (object_.waiters() == 0 || state_.count(Status::ready) == 0) state_.unserved = false;
-  const bool overfull = state_.expiries.size > kKeptJobsMax || state_.kept_bytes > kKeptBytesMax;
+  ASPEN_TRY(const bool overfull, is_overfull());
   const WallNs due = std::min(first_time(state_.timers), first_time(state_.expiries));
   object_.set_due(state_.unserved || overfull ? object_.now() : (due == kNever ? 0 : due));
   // Ids are never used twice, so the state of a kind that had a job stays.
@@ -260,7 +241,9 @@ Result<> Board::enqueue(JobRow& job, WallNs not_before) {
   ASPEN_TRY(Lane * lane, ready_lane(job));
   job.position = ++state_.last_number;
   state_.unserved = true;
-  return push(lane->ready, Table::ready, sortable(lane->number) + sortable(job.position), sortable(job.id));
+  const Bytes since = keeps_by_space() ? sortable(static_cast<uint64_t>(object_.now())) : Bytes();
+  return push(lane->ready, Table::ready, sortable(lane->number) + sortable(job.position),
+              sortable(job.id) + since);
 }
 
 Result<> Board::resume(JobRow& job) {
@@ -325,24 +308,7 @@ Result<> Board::notify_dependents(JobRow& job) {
     ASPEN_CHECK(board->on_dependency_ended(dependent->id, name(job.id), job.status));
   }
   ASPEN_CHECK(set_timer(job, 0));
-  state_.kept_bytes += kept_size(job);
-  if (keeps_details()) job.not_before = object_.now();
-  return push(state_.expiries, Table::expiry, expiry_from(object_.now(), job));
-}
-
-// An earlier release did not note when the retention began: with the job's end, or with a tick soon after.
-Result<std::optional<Bytes>> Board::find_expiry(const JobRow& job) {
-  for (const WallNs began : {job.not_before, job.finished, job.finished + kSecond}) {
-    Bytes expiry = expiry_from(began, job);
-    ASPEN_TRY(const std::optional<Bytes> row, object_.get(key(Table::expiry, expiry)));
-    if (row) return std::optional(std::move(expiry));
-  }
-  return std::optional<Bytes>();
-}
-
-Result<> Board::stop_keeping(const JobRow& job, const Bytes& expiry) {
-  state_.kept_bytes -= kept_size(job);
-  return remove(state_.expiries, Table::expiry, expiry);
+  return start_keeping(job);
 }
 
 Result<> Board::on_dependency_ended(uint64_t id, const std::string& dependency, Status status) {
@@ -390,31 +356,6 @@ Result<> Board::fire(uint64_t id) {
   return store(job);
 }
 
-// A job with many steps takes several calls.
-Result<> Board::purge(const Bytes& expiry) {
-  const Bytes id = expiry.substr(sizeof(uint64_t));
-  ASPEN_TRY(JobRow job, require(from_sortable(id)));
-  ASPEN_TRY(const bool erased, erase_flow(job));
-  if (erased) {
-    job.position = 1;  // JobRow::deleting
-    return store(job);
-  }
-  if (job.steps > 0) {  // before cluster version 4
-    const Bytes prefix = key(Table::step, id);
-    ASPEN_TRY(const auto steps,
-              object_.scan(prefix, prefix_end(prefix), std::min<uint32_t>(job.steps, kBatchJobsMax)));
-    for (const kv::KeyRecord& step : steps) ASPEN_CHECK(object_.erase(step.key));
-    job.steps = steps.empty() ? 0 : job.steps - static_cast<uint32_t>(steps.size());
-    return store(job);
-  }
-  ASPEN_CHECK(erase_details(job));
-  if (!job.dedup_id.empty()) ASPEN_CHECK(object_.erase(key(Table::dedup, job.dedup_id)));
-  if (job.payload_bytes > 0) ASPEN_CHECK(object_.erase(key(Table::payload, id)));
-  ASPEN_CHECK(object_.erase(key(Table::job, id)));
-  --state_.counts[static_cast<size_t>(job.status)];
-  return stop_keeping(job, expiry);
-}
-
 Result<> Board::maintain() {
   while (has_room() && first_time(state_.timers) <= object_.now()) {
     ASPEN_TRY(const auto first, peek(state_.timers, Table::timer, 1));
@@ -423,15 +364,7 @@ Result<> Board::maintain() {
     ASPEN_CHECK(id != 0 ? fire(id) : fire_schedule(first[0].key.substr(2 * sizeof(uint64_t))));
   }
   ASPEN_CHECK(serve_waiters());
-  const auto must_purge = [this] {
-    return first_time(state_.expiries) <= object_.now() || state_.expiries.size > kKeptJobsMax ||
-           state_.kept_bytes > kKeptBytesMax;
-  };
-  while (has_room() && must_purge()) {
-    ASPEN_TRY(const auto first, peek(state_.expiries, Table::expiry, 1));
-    if (must_purge()) ASPEN_CHECK(purge(first[0].key));
-  }
-  return {};
+  return purge_due();
 }
 
 }  // namespace aspen::coord::board

@@ -19,6 +19,15 @@
 
 namespace aspen::coord::board {
 
+// A key of the tables that are ordered by time.
+inline Bytes timed(WallNs time, uint64_t id) {
+  return sortable(static_cast<uint64_t>(time)) + sortable(id);
+}
+
+inline WallNs first_time(const Line& line) {
+  return line.size == 0 ? kNever : static_cast<WallNs>(from_sortable(line.front));
+}
+
 class Board {
  public:
   explicit Board(Object& object);
@@ -115,7 +124,16 @@ class Board {
   Result<> fire(uint64_t id);
   Result<> notify_dependents(JobRow& job);
   Result<> on_dependency_ended(uint64_t id, const std::string& dependency, Status status);
-  Result<> purge(const Bytes& expiry);
+
+  // In retention.cc.
+  bool keeps_by_space() const;
+  Result<> start_keeping(JobRow& job);
+  Result<bool> is_overfull();
+  Result<> purge_due();
+  Result<> purge_oldest();
+  // A job with many steps takes several calls. With `early`, its deduplication id stays until `expiry`.
+  Result<> purge(const Bytes& expiry, bool early = false);
+  Result<> purge_remains(const Bytes& expiry);
   // The key in Table::expiry of an ended job; none while its dependents are being notified.
   Result<std::optional<Bytes>> find_expiry(const JobRow& job);
   // Takes an ended job out of the retained ones.
@@ -138,6 +156,7 @@ class Board {
   Result<bool> has_revoked_author(const Bytes& row);
 
   // In erasure.cc.
+  Result<> continue_ids();
   Result<> erase_schedules();
   Result<> erase_jobs();
 
@@ -211,7 +230,8 @@ class Board {
   std::optional<module::Author> author_;
   std::map<ClaimId, WorkerRow> workers_;
   std::map<std::string, std::unique_ptr<Sibling>> siblings_;
-  size_t bytes_ = 0;  // of payloads and headers that were delivered or copied from schedules
+  size_t purged_bytes_ = 0;  // which this entry copies into the history
+  size_t bytes_ = 0;         // of payloads and headers that were delivered or copied from schedules
 };
 
 }  // namespace aspen::coord::board

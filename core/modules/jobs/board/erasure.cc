@@ -1,12 +1,27 @@
 // Deletes a whole job kind, over as many entries as that takes. Between them the kind works as usual.
 #include "core/modules/jobs/board/board.h"
+#include "core/modules/queue/deleted_ids.h"
 
 namespace aspen::coord::board {
 namespace {
 
 constexpr uint32_t kErasedPerScan = 500;
 
+// Under this name, which no object can have, a deleted kind's last token is kept as an id is.
+Object tokens_of(const Object& kind) {
+  return kind.sibling(kind.name() + " tokens");
+}
+
 }  // namespace
+
+Result<> Board::continue_ids() {
+  Object tokens = tokens_of(object_);
+  ASPEN_TRY(const uint64_t last_id, queue::last_deleted_id(object_));
+  ASPEN_TRY(const uint64_t last_number, queue::last_deleted_id(tokens));
+  state_.last_id = std::max(state_.last_id, last_id);
+  state_.last_number = std::max(state_.last_number, last_number);
+  return {};
+}
 
 Result<> Board::erase_schedules() {
   if (state_.schedules == 0) return {};
@@ -51,10 +66,17 @@ Result<bool> Board::erase() {
   ASPEN_CHECK(erase_schedules());
   ASPEN_CHECK(erase_jobs());
   ASPEN_CHECK(save());
-  if (state_.schedules > 0 || std::ranges::any_of(state_.counts, [](uint64_t jobs) { return jobs > 0; }))
+  if (state_.schedules > 0 || state_.expiries.size > 0 ||
+      std::ranges::any_of(state_.counts, [](uint64_t jobs) { return jobs > 0; }))
     return false;
   if (object_.claims() > 0 || object_.state().empty()) return true;
   object_.state().clear();
+  if (keeps_by_space()) {
+    Object tokens = tokens_of(object_);
+    ASPEN_CHECK(queue::record_deleted_id(object_, state_.last_id));
+    ASPEN_CHECK(queue::record_deleted_id(tokens, state_.last_number));
+    return true;
+  }
   // Not as one of the object's own rows, which would keep it in the lists.
   ASPEN_CHECK(
       object_.sibling({}).put(key(Table::erased), codec::encode(State{state_.last_id, state_.last_number})));

@@ -37,7 +37,8 @@ inline constexpr uint64_t kUnfinishedBytesMax = uint64_t{2} << 30;  // of payloa
 inline constexpr size_t kLanesMax = 256;           // combinations of priority and tags among unfinished jobs
 inline constexpr size_t kClaimsPerKindMax = 8192;  // a worker has up to two
 inline constexpr uint64_t kSchedulesMax = 1000;
-// Beyond these, the finished jobs that would expire first are deleted early.
+// Before cluster version 5 (retention.cc): beyond these, the finished jobs that would expire first are
+// deleted early.
 inline constexpr uint64_t kKeptJobsMax = 1'000'000;
 inline constexpr uint64_t kKeptBytesMax = uint64_t{1} << 30;
 

@@ -11,8 +11,11 @@
 namespace aspen::coord::board {
 
 enum class Table : char {
+  age = 'a',        // when its retention began, id: empty
+  blob = 'b',       // the same, of a job whose result is a blob: KeptRow
+  cut = 'c',        // the CutRow
   dependent = 'd',  // id, number: the JobRef that waits for the job
-  expiry = 'e',     // time, id: empty
+  expiry = 'e',     // time, id: empty, or a KeptRow if the job was deleted early
   failure = 'f',    // id, the attempt modulo kFailuresMax: FailureRow
   history = 'h',    // id, a step's key: HistoryRow (flow_rows.h)
   input = 'i',      // id: InputRow
@@ -20,7 +23,7 @@ enum class Table : char {
   dedup = 'k',      // deduplication id: id
   log = 'l',        // id, number: LogRow
   payload = 'p',    // id: the bytes
-  ready = 'r',      // lane, position: id
+  ready = 'r',      // lane, position: id, and from cluster version 5 the time
   step = 's',       // id, key: StepRow
   timer = 't',      // time, id, and for id 0 the name of a schedule: empty
   diverged = 'u',   // id of a paused workflow: empty
@@ -113,6 +116,34 @@ struct JobRow {
     field("error", self.error, kTextBounds);
     field("result", self.result);
     field("blob", self.blob, kTextBounds);
+  }
+};
+
+// What is needed of a finished job until its retention ends, even without its JobRow.
+struct KeptRow {
+  static constexpr uint64_t kKind = 77;
+  WallNs since = 0;
+  DurationNs retention = 0;
+  std::string dedup_id = {};
+  std::string blob = {};
+
+  static void fields(auto& self, auto& field) {
+    field("since", self.since);
+    field("retention", self.retention, kDurationBounds);
+    field("dedup_id", self.dedup_id, kLabelBounds);
+    field("blob", self.blob, kTextBounds);
+  }
+};
+
+// Of the last job that was deleted early.
+struct CutRow {
+  static constexpr uint64_t kKind = 78;
+  DurationNs kept = 0;
+  WallNs until = 0;  // the end of its retention
+
+  static void fields(auto& self, auto& field) {
+    field("kept", self.kept);
+    field("until", self.until);
   }
 };
 

@@ -84,6 +84,12 @@ Result<> authorize_effects(const crypto::Membership& who, const Advance& advance
   return {};
 }
 
+bool is_empty_kind(BytesView bytes) {
+  const Result<State> state = State::decode(bytes);
+  return state && state->schedules + state->expiries.size == 0 && !state->paused() &&
+         std::ranges::max(state->counts) == 0;
+}
+
 Result<bool> erase_kind(Object& object) {
   Board board(object);
   ASPEN_CHECK(board.load());
@@ -95,8 +101,8 @@ Result<bool> erase_kind(Object& object) {
 
 namespace aspen::coord {
 
-const Rules kJobBoardRules{board::apply_request, board::on_abandoned, board::on_due,
-                           board::adds_work,     board::only_removes, board::erase_kind};
+const Rules kJobBoardRules{board::apply_request, board::on_abandoned, board::on_due,       board::adds_work,
+                           board::only_removes,  board::erase_kind,   board::is_empty_kind};
 
 Result<> authorize_dependencies(const crypto::Membership& who, const Step& step) {
   if (who.allows(crypto::Permission::job, {}) && who.allows(crypto::Permission::daemon, {})) return {};

@@ -1,0 +1,155 @@
+// How long finished jobs are kept: for their retention, or less if the store's objects are short of space.
+//
+// A kind keeps at most twice what is still free of three quarters of the capacity. So one kind gets half of
+// the capacity, several share it, and a quarter is left for work that has not finished.
+#include "core/base/mutant.h"
+#include "core/modules/jobs/board/board.h"
+
+namespace aspen::coord::board {
+namespace {
+
+constexpr uint64_t kStoredJobBytes = 512;     // beside its data
+constexpr uint64_t kAssuredPart = 64;         // of the capacity, which a kind may keep however full it is
+constexpr size_t kPurgedBytesMax = 8U << 20;  // in one entry
+
+// Rounded, so that deletions share log entries.
+Bytes expiry_from(WallNs time, const JobRow& job) {
+  return timed(next_multiple(time + job.policy.retention, kSecond), job.id);
+}
+
+uint64_t kept_size(const JobRow& job) {
+  return kStoredJobBytes + job.payload_bytes + job.extra_bytes + job.result.data.size();
+}
+
+Bytes kept_row(const JobRow& job) {
+  return codec::encode(KeptRow{job.not_before, job.policy.retention, job.dedup_id, job.blob});
+}
+
+}  // namespace
+
+bool Board::keeps_by_space() const {
+  return object_.cluster_version() >= kv::kClusterVersionAgeing;
+}
+
+Result<> Board::start_keeping(JobRow& job) {
+  state_.kept_bytes += kept_size(job);
+  if (keeps_details()) job.not_before = object_.now();
+  if (keeps_by_space()) {
+    const Bytes age = timed(job.not_before, job.id);
+    ASPEN_CHECK(object_.put(key(Table::age, age), {}));
+    // A parent may still have to read its child's result.
+    if (!job.blob.empty() && job.dependents == 0)
+      ASPEN_CHECK(object_.put(key(Table::blob, age), kept_row(job)));
+  }
+  return push(state_.expiries, Table::expiry, expiry_from(object_.now(), job));
+}
+
+// An earlier release did not note when the retention began: with the job's end, or with a tick soon after.
+Result<std::optional<Bytes>> Board::find_expiry(const JobRow& job) {
+  for (const WallNs began : {job.not_before, job.finished, job.finished + kSecond}) {
+    Bytes expiry = expiry_from(began, job);
+    ASPEN_TRY(const std::optional<Bytes> row, object_.get(key(Table::expiry, expiry)));
+    if (row) return std::optional(std::move(expiry));
+  }
+  return std::optional<Bytes>();
+}
+
+Result<> Board::stop_keeping(const JobRow& job, const Bytes& expiry) {
+  state_.kept_bytes -= kept_size(job);
+  if (keeps_by_space()) {
+    ASPEN_CHECK(object_.erase(key(Table::age, timed(job.not_before, job.id))));
+    if (state_.expiries.size == 1) ASPEN_CHECK(object_.erase(key(Table::cut)));
+  }
+  return remove(state_.expiries, Table::expiry, expiry);
+}
+
+Result<> Board::purge(const Bytes& expiry, bool early) {
+  const Bytes id = expiry.substr(sizeof(uint64_t));
+  ASPEN_TRY(std::optional<JobRow> found, find(from_sortable(id)));
+  if (!found) return purge_remains(expiry);
+  JobRow& job = *found;
+  ASPEN_TRY(const bool erased, erase_flow(job));
+  if (erased) {
+    job.position = 1;  // JobRow::deleting
+    return store(job);
+  }
+  if (job.steps > 0) {  // before cluster version 4
+    const Bytes prefix = key(Table::step, id);
+    ASPEN_TRY(const auto steps,
+              object_.scan(prefix, prefix_end(prefix), std::min<uint32_t>(job.steps, kBatchJobsMax)));
+    for (const kv::KeyRecord& step : steps) ASPEN_CHECK(object_.erase(step.key));
+    job.steps = steps.empty() ? 0 : job.steps - static_cast<uint32_t>(steps.size());
+    return store(job);
+  }
+  ASPEN_CHECK(erase_details(job));
+  if (keeps_by_space()) purged_bytes_ += kept_size(job);
+  if (!job.dedup_id.empty() && (!early || ASPEN_MUTANT("job-dedup-id-goes-early")))
+    ASPEN_CHECK(object_.erase(key(Table::dedup, job.dedup_id)));
+  if (job.payload_bytes > 0) ASPEN_CHECK(object_.erase(key(Table::payload, id)));
+  ASPEN_CHECK(object_.erase(key(Table::job, id)));
+  --state_.counts[static_cast<size_t>(job.status)];
+  ASPEN_CHECK(stop_keeping(job, expiry));
+  if (!early)
+    return job.blob.empty() || !keeps_by_space()
+               ? Result<>()
+               : object_.erase(key(Table::blob, timed(job.not_before, job.id)));
+  if (!job.dedup_id.empty() || !job.blob.empty())
+    ASPEN_CHECK(push(state_.expiries, Table::expiry, expiry, kept_row(job)));
+  if (state_.expiries.size == 0) return {};
+  return object_.put(key(Table::cut), codec::encode(CutRow{object_.now() - job.finished,
+                                                           static_cast<WallNs>(from_sortable(expiry))}));
+}
+
+Result<> Board::purge_remains(const Bytes& expiry) {
+  const uint64_t id = from_sortable(expiry.substr(sizeof(uint64_t)));
+  ASPEN_TRY(const std::optional<KeptRow> kept, read<KeptRow>(key(Table::expiry, expiry)));
+  if (!kept) return fail(Code::CORRUPT, "job {} is missing", name(id));
+  ASPEN_CHECK(object_.erase(key(Table::dedup, kept->dedup_id)));
+  ASPEN_CHECK(object_.erase(key(Table::blob, timed(kept->since, id))));
+  if (state_.expiries.size == 1) ASPEN_CHECK(object_.erase(key(Table::cut)));
+  return remove(state_.expiries, Table::expiry, expiry);
+}
+
+Result<bool> Board::is_overfull() {
+  if (!keeps_by_space()) return state_.expiries.size > kKeptJobsMax || state_.kept_bytes > kKeptBytesMax;
+  ASPEN_TRY(const std::optional<Object::Space> space, object_.space());
+  if (!space || state_.kept_bytes <= space->capacity / kAssuredPart ||
+      space->used + (state_.kept_bytes / 2) <= space->capacity / 4 * 3)
+    return false;
+  // The newest one stays.
+  ASPEN_TRY(const auto first, object_.scan(key(Table::age), prefix_end(key(Table::age)), 2));
+  return first.size() == 2 && !ASPEN_MUTANT("job-results-fill-the-store");
+}
+
+// Jobs that ended before cluster version 5 are not in Table::age. They have the lowest ids.
+Result<> Board::purge_oldest() {
+  for (const Table table : {Table::job, Table::age}) {
+    ASPEN_TRY(const auto first, object_.scan(key(table), prefix_end(key(table)), 1));
+    if (first.empty()) break;
+    const Bytes& row = first[0].key;
+    ASPEN_TRY(const JobRow job, require(from_sortable(row.substr(row.size() - sizeof(uint64_t)))));
+    ASPEN_TRY(const std::optional<Bytes> age, object_.get(key(Table::age, timed(job.not_before, job.id))));
+    if (table == Table::job && (age || !job.ended()) && !ASPEN_MUTANT("job-first-submitted-goes-first"))
+      continue;
+    ASPEN_TRY(const std::optional<Bytes> expiry, find_expiry(job));
+    if (expiry) return purge(*expiry, true);
+  }
+  return fail(Code::CORRUPT, "an index of job kind {} has lost rows", kind_);
+}
+
+Result<> Board::purge_due() {
+  const auto has_expired = [this] { return first_time(state_.expiries) <= object_.now(); };
+  while (has_room() && purged_bytes_ < kPurgedBytesMax) {
+    ASPEN_TRY(const bool overfull, is_overfull());
+    if (!overfull && !has_expired()) break;
+    if (keeps_by_space() && !has_expired()) {
+      ASPEN_CHECK(purge_oldest());
+      continue;
+    }
+    ASPEN_TRY(const auto first, peek(state_.expiries, Table::expiry, 1));
+    if (has_expired() || (overfull && !keeps_by_space())) ASPEN_CHECK(purge(first[0].key));
+  }
+  return {};
+}
+
+}  // namespace aspen::coord::board

@@ -1,0 +1,81 @@
+#include <gmock/gmock.h>
+
+#include "core/modules/jobs/board/rows.h"
+#include "core/node/test_machine.h"
+
+namespace aspen::coord::board {
+namespace {
+
+class Retention : public testing::Test {
+ protected:
+  static constexpr uint64_t kCapacity = 1U << 20;
+
+  Retention() { cluster.objects_bytes_max = kCapacity; }
+  Outcome run(Operation operation, const std::string& kind = "k") {
+    const StepReply reply = cluster.run(make_step(kind, Batch{{std::move(operation)}})).value();
+    cluster.advance(kMillisecond);
+    return codec::decode<Reply>(reply.data, "reply")->outcomes.at(0);
+  }
+  uint64_t submit(DurationNs retention, const std::string& dedup_id = {}, const std::string& kind = "k") {
+    return run(Submit{.payloads = {Bytes(10'000, 'p')},
+                      .policy = {.retention = retention},
+                      .dedup_id = dedup_id},
+               kind)
+        .first_id;
+  }
+  uint64_t finish(DurationNs retention, const std::string& dedup_id = {}, const std::string& kind = "k") {
+    const uint64_t id = submit(retention, dedup_id, kind);
+    run(Cancel{id}, kind);
+    return id;
+  }
+  size_t rows(const Bytes& prefix) const {
+    return cluster.machine->range({prefix, prefix_end(prefix)}, kv::Keyspace::system)->entries.size();
+  }
+  bool has(uint64_t id) const { return rows(row_key("k", Table::job, sortable(id))) == 1; }
+
+  TestMachine cluster;
+};
+
+TEST_F(Retention, TheResultsThatEndedFirstGoFirst) {
+  const uint64_t slow = submit(100 * kSecond);
+  std::vector<uint64_t> ended;
+  for (int i = 0; i < 200; ++i) {
+    ended.push_back(finish((1000 - i) * kSecond));
+    if (i == 190) run(Cancel{ended.emplace_back(slow)});
+  }
+  const auto is_gone = [this](uint64_t id) { return !has(id); };
+  EXPECT_TRUE(std::ranges::is_partitioned(ended, is_gone));
+  EXPECT_NEAR(rows(row_key("k", Table::job)), 50, 3) << "half of the capacity";
+  EXPECT_EQ(rows(row_key("k", Table::cut)), 1U);
+}
+
+TEST_F(Retention, ADedupIdOutlivesItsResultUntilItsRetentionEnds) {
+  const uint64_t first = finish(100 * kSecond, "order");
+  while (has(first)) finish(10 * kSecond);
+  cluster.advance(90 * kSecond);
+  EXPECT_EQ(submit(kSecond, "order"), first);
+  cluster.advance(12 * kSecond);
+  EXPECT_EQ(rows(row_key("k", Table::job).substr(0, 3)), 0U) << "nothing is left";
+  EXPECT_GT(submit(kSecond, "order"), first);
+}
+
+TEST_F(Retention, KindsShareTheSpaceAndLeaveSomeForNewWork) {
+  for (int i = 0; i < 400; ++i) finish(1000 * kSecond, {}, std::to_string(i < 100 ? 0 : i % 4));
+  for (const char* kind : {"0", "1", "2", "3"}) EXPECT_NEAR(rows(row_key(kind, Table::job)), 16, 3);
+  for (int i = 0; i < 25; ++i) EXPECT_NE(submit(kSecond), 0U);
+}
+
+TEST_F(Retention, JobsOfAnEarlierVersionGoBeforeNewOnes) {
+  cluster = TestMachine(kv::kClusterVersionTeams);
+  cluster.objects_bytes_max = kCapacity;
+  for (int i = 0; i < 80; ++i) finish(1000 * kSecond);
+  EXPECT_EQ(rows(row_key("k", Table::job)), 80U);
+  EXPECT_EQ(rows(row_key("k", Table::age)), 0U);
+  cluster.apply({.kind = kv::Command::Kind::raise_version, .cluster_version = kv::kClusterVersionMax});
+  for (int i = 0; i < 10; ++i) finish(10 * kSecond);
+  EXPECT_FALSE(has(1));
+  EXPECT_EQ(rows(row_key("k", Table::age)), 10U);
+}
+
+}  // namespace
+}  // namespace aspen::coord::board

@@ -1,0 +1,1 @@
+aspen_module(reports aspen_mesh aspen_revocation)
