@@ -100,7 +100,7 @@ groups:
       - alert: AspenRetentionCutShort
         expr: >-
           min without (instance, node_id) (aspen_jobs_results_kept_seconds or aspen_stores_jobs_results_kept_seconds
-            or aspen_jobs_large_results_kept_seconds or aspen_stores_jobs_large_results_kept_seconds)
+            or aspen_large_results_kept_seconds)
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Results of {{ $labels.kind }} go early for lack of space. Run aspen doctor."}

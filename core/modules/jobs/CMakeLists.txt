@@ -1,1 +1,1 @@
-aspen_module(jobs aspen_queue aspen_blob aspen_kv_service nlohmann_json::nlohmann_json TEST_LINKS aspen_modules)
+aspen_module(jobs aspen_queue aspen_blob aspen_stores aspen_kv_service nlohmann_json::nlohmann_json TEST_LINKS aspen_modules)

@@ -8,6 +8,7 @@
 #include "core/modules/jobs/board/rules.h"
 #include "core/modules/jobs/hooks.h"
 #include "core/modules/jobs/jobs.h"
+#include "core/modules/jobs/large_results.h"
 
 namespace aspen::jobs {
 namespace {
@@ -125,11 +126,12 @@ constexpr module::Metric kMetrics[] = {
     {"jobs_oldest_age_ns", "How long the oldest ready job has waited for a worker. Absent without one."},
     {"jobs_results_kept_ns",
      "How long finished jobs are kept. Absent unless space cuts their retention short."},
-    {"jobs_large_results_kept_ns", "The same for results that are blobs."},
 };
 
 constexpr module::Limit kLimits[] = {
     {"job_backlog", "unfinished jobs of a kind and their payloads", "add workers, or cancel jobs"},
+    {"job_dedup_ids", "the space for a kind's deduplication ids",
+     "shorten `retention`, or enlarge the members' disks and `--object-capacity`"},
     {"job_lanes", "combinations of priority and tags of a kind", "use fewer"},
     {"job_workers", "workers of a kind", "use fewer, each with more concurrency"},
     {"job_schedules", "schedules of a kind", "remove some, or use several kinds"},
@@ -176,6 +178,17 @@ module::Made make_job_hooks_module(const module::Wiring& wiring) {
   return make_hook_runner(wiring.context, std::make_unique<JobHookHost>(wiring.node));
 }
 
+constexpr module::Metric kLargeResultsMetrics[] = {
+    {"large_results_kept_ns",
+     "How long jobs' results that are blobs are kept. Absent unless space cuts their retention short."},
+};
+
+module::Made make_large_results_module(const module::Wiring& wiring) {
+  if (!wiring.node.is_member()) return nullptr;
+  return std::make_unique<LargeResults>(wiring.context, wiring.get<Jobs>(), wiring.get<blob::Blobs>(),
+                                        wiring.get<stores::Stores>());
+}
+
 }  // namespace
 
 extern constexpr module::Descriptor kModule{.name = "jobs",
@@ -193,5 +206,10 @@ extern constexpr module::Descriptor kHooksModule{.name = "job_hooks",
                                                  .metrics = kHooksMetrics,
                                                  .limits = kHooksLimits,
                                                  .per_store = true};
+
+extern constexpr module::Descriptor kLargeResultsModule{.name = "large_results",
+                                                        .needs = "jobs blobs stores",
+                                                        .make = make_large_results_module,
+                                                        .metrics = kLargeResultsMetrics};
 
 }  // namespace aspen::jobs

@@ -1,7 +1,7 @@
 // The gauges of job kinds.
 #include "core/module/object_name.h"
 #include "core/module/steps/sampling.h"
-#include "core/modules/jobs/board/rows.h"
+#include "core/modules/jobs/board/retention.h"
 #include "core/modules/jobs/jobs.h"
 
 namespace aspen::jobs {
@@ -50,7 +50,10 @@ rt::Task<Result<>> add_kind_gauges(module::SystemStore* store, rt::Cx& cx, std::
   ASPEN_CO_TRY(const std::optional<Bytes> row, co_await coord::first_value(cx, *store, key, key + '\0'));
   if (!row) co_return Result<>();
   ASPEN_CO_TRY(const auto cut, codec::decode<board::CutRow>(*row, "job row"));
-  if (cut.until > cx.env().wall_now()) gauges.add("results_kept_ns", kind, cut.kept);
+  if (cut.until <= cx.env().wall_now()) co_return Result<>();
+  gauges.add("results_kept_ns", kind, cut.kept);
+  if (const board::BareIds ids = board::bare_ids(state); ids.bytes_max > 0)
+    module::note_use(gauges.limits, "job_dedup_ids", ids.bytes, ids.bytes_max, kind);
   co_return Result<>();
 }
 

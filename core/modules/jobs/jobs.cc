@@ -9,7 +9,6 @@
 #include "core/modules/jobs/board/rows.h"
 #include "core/modules/jobs/holdup.h"
 #include "core/modules/jobs/job_scan.h"
-#include "core/modules/jobs/large_results.h"
 #include "core/modules/jobs/limits.h"
 #include "core/modules/jobs/owned.h"
 #include "core/modules/jobs/policy.h"
@@ -68,7 +67,6 @@ struct Jobs::State {
   WorkerCounters counters;
   rt::Semaphore result_waits;
   std::optional<rt::Join<>> sampler;
-  std::optional<LargeResults> large_results;
   bool stopped = false;
 };
 
@@ -83,11 +81,7 @@ Jobs::~Jobs() = default;
 
 rt::Task<Result<>> Jobs::start(rt::Cx& /*cx*/) {
   if (!options_.has_replica) co_return Result<>();
-  LargeResults& large = state_->large_results.emplace(context_, *this, blobs_);
-  state_->sampler = context_.background.spawn("job upkeep", [this, &large](rt::Cx& task) {
-    return module::first_of(task, std::bind_front(&Jobs::sample, this),
-                            std::bind_front(&LargeResults::run, &large));
-  });
+  state_->sampler = context_.background.spawn("job sampler", [this](rt::Cx& task) { return sample(task); });
   co_return Result<>();
 }
 
@@ -115,7 +109,6 @@ rt::Task<Result<>> Jobs::stop(rt::Cx& cx) {
 
 module::Counters Jobs::status() const {
   module::Counters counters = sampled_.read(context_.executor.env().wall_now());
-  if (state_->large_results) state_->large_results->report(counters);
   counters["workers"] = state_->workers.size();
   counters["handlers_running"] = 0;
   for (const auto& [id, worker] : state_->workers) counters["handlers_running"] += worker.part->running();

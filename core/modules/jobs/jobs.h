@@ -38,6 +38,7 @@ class Jobs final : public module::Module, public module::Belongings {
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
   rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override;
+  const module::Context& context() const { return context_; }
 
   module::Ordered<std::vector<Submitted>> submit(const std::string& kind, std::vector<Bytes> payloads,
                                                  bool json, const SubmitOptions& options);

@@ -83,6 +83,13 @@ rt::Task<Result<Count>> Jobs::purge(rt::Cx& cx, std::string kind, PurgeOptions o
     deleted.jobs += outcome.first_id;
     if (!outcome.changed) rest = rest.subspan(part.size());
   }
+  // The state of a job that was deleted early is unknown, so a purge by state spares its deduplication id.
+  const WallNs before = options.before_ms == 0
+                            ? INT64_MAX
+                            : std::min<WallNs>(options.before_ms, INT64_MAX / kMillisecond) * kMillisecond;
+  for (board::Outcome outcome{.changed = !wanted}; outcome.changed;) {
+    ASPEN_CO_TRY(outcome, co_await run(cx, kind, board::Purge{{}, std::max<WallNs>(before, 1) - 1}));
+  }
   co_return deleted;
 }
 

@@ -83,7 +83,7 @@ Diagnosis diagnose_retention(const std::vector<Sample>& samples) {
                                    : "results last for their whole retention"};
   for (const auto& [metric, what, option] :
        {std::tuple("jobs_results_kept_ns", "results", "object"),
-        std::tuple("jobs_large_results_kept_ns", "results above 64 KiB", "blob")}) {
+        std::tuple("large_results_kept_ns", "results above 64 KiB", "blob")}) {
     for (const auto& [name, sample] : worst_of(samples, metric)) {
       found.problems.push_back(
           {false,

@@ -155,6 +155,8 @@ Result<Outcome> Board::add_jobs(const Submit& submit, WallNs tick) {
           Error(Code::INVALID_ARGUMENT, "a deduplication id names one job; submit them one by one")};
     ASPEN_TRY(const auto seen, object_.get(key(Table::dedup, submit.dedup_id)));
     if (seen) return Outcome{.first_id = from_sortable(*seen)};
+    ASPEN_TRY(const std::optional<Object::Space> space, object_.space());
+    if (const Result<> fits = check_id_space(submit.dedup_id, space); !fits) return Outcome{fits.error()};
   }
   if (const Result<> space = check_space(submit.policy, submit.payloads.size()); !space)
     return Outcome{space.error()};
@@ -165,9 +167,10 @@ Result<Outcome> Board::add_jobs(const Submit& submit, WallNs tick) {
     ASPEN_CHECK(module::check_name("job kind", dependency.kind));
     ASPEN_TRY(const auto row, object_.get(row_key(dependency.kind, Table::job, sortable(dependency.id))));
     if (row) continue;
-    return Outcome{Error(
-        Code::NOT_FOUND,
-        fmt::format("the dependency {} does not exist, or its retention has ended", dependency.to_string()))};
+    return Outcome{
+        Error(Code::NOT_FOUND,
+              fmt::format("the dependency {} does not exist, or its retention has ended or was cut short",
+                          dependency.to_string()))};
   }
 
   join_lane(submit.policy, submit.payloads.size());

@@ -128,6 +128,9 @@ class Board {
   // In retention.cc.
   bool keeps_by_space() const;
   Result<> start_keeping(JobRow& job);
+  // False if what expires next is a whole job, or finished later.
+  Result<bool> purge_first_remains(WallNs finished_by);
+  Result<> check_id_space(const std::string& id, const std::optional<Object::Space>& space) const;
   Result<bool> is_overfull();
   Result<> purge_due();
   Result<> purge_oldest();

@@ -82,6 +82,11 @@ Result<Outcome> Board::run(const Pause& pause) {
 
 Result<Outcome> Board::run(const Purge& request) {
   Outcome outcome;
+  // Without ids: what is left of jobs that were deleted early.
+  for (bool more = request.ids.empty() && request.finished_by > 0 && keeps_by_space(); more;) {
+    if (!has_room()) return Outcome{.changed = true};
+    ASPEN_TRY(more, purge_first_remains(request.finished_by));
+  }
   for (const uint64_t id : request.ids) {
     ASPEN_TRY(const std::optional<JobRow> job, find(id));
     if (!job || !job->ended() || job->finished > request.finished_by) continue;

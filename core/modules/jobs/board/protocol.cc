@@ -158,7 +158,8 @@ bool is_recent(const Operation& operation) {
 }
 
 Error no_such_job(const JobRef& job) {
-  return {Code::NOT_FOUND, fmt::format("job {} does not exist, or its retention has ended", job.to_string())};
+  return {Code::NOT_FOUND,
+          fmt::format("job {} does not exist, or its retention has ended or was cut short", job.to_string())};
 }
 
 Error too_many_steps() {

@@ -2,13 +2,17 @@
 //
 // A kind keeps at most twice what is still free of three quarters of the capacity. So one kind gets half of
 // the capacity, several share it, and a quarter is left for work that has not finished.
+#include "core/modules/jobs/board/retention.h"
+
 #include "core/base/mutant.h"
 #include "core/modules/jobs/board/board.h"
 
 namespace aspen::coord::board {
 namespace {
 
-constexpr uint64_t kStoredJobBytes = 512;     // beside its data
+constexpr uint64_t kStoredJobBytes = 512;  // beside its data
+constexpr uint64_t kStoredIdBytes = 180;   // beside two copies of the id
+constexpr uint64_t kIdBytesPerKeptByte = 3;
 constexpr uint64_t kAssuredPart = 64;         // of the capacity, which a kind may keep however full it is
 constexpr size_t kPurgedBytesMax = 8U << 20;  // in one entry
 
@@ -26,6 +30,24 @@ Bytes kept_row(const JobRow& job) {
 }
 
 }  // namespace
+
+BareIds bare_ids(const State& state, size_t id_bytes) {
+  const uint64_t jobs =
+      state.count(Status::succeeded) + state.count(Status::failed) + state.count(Status::cancelled);
+  const uint64_t count = state.expiries.size - std::min(state.expiries.size, jobs);
+  return {count, count * (kStoredIdBytes + (2 * id_bytes)), kIdBytesPerKeptByte * state.kept_bytes};
+}
+
+Result<> Board::check_id_space(const std::string& id, const std::optional<Object::Space>& space) const {
+  const BareIds ids = bare_ids(state_, id.size());
+  if (!space || space->used <= space->capacity / 2 ||
+      ids.bytes <= std::max(ids.bytes_max, space->capacity / kAssuredPart))
+    return {};
+  return fail(Code::LIMIT_EXCEEDED,
+              "job kind {} has no space for more than its {} deduplication ids; shorten `retention`, purge "
+              "the kind, or enlarge the members' disks and `--object-capacity`",
+              kind_, state_.expiries.size);
+}
 
 bool Board::keeps_by_space() const {
   return object_.cluster_version() >= kv::kClusterVersionAgeing;
@@ -108,6 +130,17 @@ Result<> Board::purge_remains(const Bytes& expiry) {
   ASPEN_CHECK(object_.erase(key(Table::blob, timed(kept->since, id))));
   if (state_.expiries.size == 1) ASPEN_CHECK(object_.erase(key(Table::cut)));
   return remove(state_.expiries, Table::expiry, expiry);
+}
+
+Result<bool> Board::purge_first_remains(WallNs finished_by) {
+  if (!keeps_by_space() || state_.expiries.size == 0) return false;
+  ASPEN_TRY(const auto first, peek(state_.expiries, Table::expiry, 1));
+  ASPEN_TRY(const std::optional<JobRow> job, find(from_sortable(first[0].key.substr(sizeof(uint64_t)))));
+  if (job) return false;
+  ASPEN_TRY(const std::optional<KeptRow> kept, read<KeptRow>(key(Table::expiry, first[0].key)));
+  if (!kept || kept->since > finished_by) return false;
+  ASPEN_CHECK(purge_remains(first[0].key));
+  return true;
 }
 
 Result<bool> Board::is_overfull() {

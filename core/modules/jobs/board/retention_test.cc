@@ -59,6 +59,22 @@ TEST_F(Retention, ADedupIdOutlivesItsResultUntilItsRetentionEnds) {
   EXPECT_GT(submit(kSecond, "order"), first);
 }
 
+TEST_F(Retention, DedupIdsLeaveSpaceForResultsAndOtherKindsUntilAPurge) {
+  for (const size_t length : {1, 200}) {
+    const auto id = [length](int number) { return std::string(length, 'i') + std::to_string(number); };
+    const uint64_t first = finish(1000 * kSecond, id(0));
+    int number = 1;
+    while (finish(1000 * kSecond, id(number)) != 0) ASSERT_LT(++number, 10'000);
+    EXPECT_GT(number, 500);
+    EXPECT_GE(rows(row_key("k", Table::job)), 10U);
+    EXPECT_EQ(submit(kSecond, id(0)), first);
+    EXPECT_NE(finish(kSecond, "new", id(0)), 0U);
+    for (bool more = true; more;) more = run(Purge{{}, cluster.now}).changed;
+    EXPECT_GT(finish(kSecond, id(0)), first);
+    cluster.advance(1002 * kSecond);
+  }
+}
+
 TEST_F(Retention, KindsShareTheSpaceAndLeaveSomeForNewWork) {
   for (int i = 0; i < 400; ++i) finish(1000 * kSecond, {}, std::to_string(i < 100 ? 0 : i % 4));
   for (const char* kind : {"0", "1", "2", "3"}) EXPECT_NEAR(rows(row_key(kind, Table::job)), 16, 3);
