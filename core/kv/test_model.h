@@ -199,6 +199,8 @@ class TestModel {
         for (LeaseId id : command.leases) end_lease(id);
         done.result = command.leases.size();
         return encode(done);
+      case Command::Kind::leases_checkpoint:
+        return encode(done);
       case Command::Kind::quota_set:
         done.result = set_quota(command);
         return encode(done);

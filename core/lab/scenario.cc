@@ -7,7 +7,6 @@
 #include <chrono>
 #include <cstring>
 #include <fstream>
-#include <nlohmann/json.hpp>
 
 #include "core/lab/exploration/cancel_injection.h"
 #include "core/lab/operations/ageing/ageing.h"
@@ -769,36 +768,6 @@ Result<RunReport> run_scenario(const RunOptions& options) {
   }
   report.wall_time = std::chrono::nanoseconds(std::chrono::steady_clock::now() - started).count();
   return report;
-}
-
-std::string replay_command(const RunOptions& options) {
-  std::string command = fmt::format("aspen sim --scenario {} --seeds {}..{} --faults {}", options.scenario,
-                                    options.seed, options.seed, options.faults.to_string());
-  if (options.nodes > 0) command += fmt::format(" --nodes {}", options.nodes);
-  if (options.duration > 0) {
-    command += fmt::format(" --minutes-virtual {}", static_cast<double>(options.duration) / 60e9);
-  }
-  if (options.operations_max > 0) command += fmt::format(" --ops {}", options.operations_max);
-  return command;
-}
-
-std::string to_json(const RunReport& report) {
-  nlohmann::ordered_json json = {{"scenario", report.scenario},
-                                 {"seed", report.seed},
-                                 {"ok", report.ok},
-                                 {"virtual_s", static_cast<double>(report.virtual_time) / 1e9},
-                                 {"wall_s", static_cast<double>(report.wall_time) / 1e9},
-                                 {"events", report.events},
-                                 {"faults", report.faults},
-                                 {"ops", report.operations},
-                                 {"trace_hash", report.trace_hash}};
-  if (!report.ok) {
-    json["oracle"] = report.oracle;
-    json["detail"] = report.detail;
-    json["replay"] = report.replay;
-  }
-  if (!report.note.empty()) json["note"] = report.note;
-  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
 }
 
 }  // namespace aspen::lab

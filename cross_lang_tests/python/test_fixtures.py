@@ -11,6 +11,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 
 import aspen_protocol  # noqa: E402
+import aspen_snapshot  # noqa: E402
 import aspen_tuple  # noqa: E402
 import aspen_deadlines  # noqa: E402, F401
 import aspen_lease  # noqa: E402, F401
@@ -236,7 +237,7 @@ def test_reset_token(row):
 
 
 def read_snapshot(row):
-    return aspen_protocol.decode_snapshot([bytes.fromhex(c) for c in row["chunks"]], int(row["index"]))
+    return aspen_snapshot.decode_snapshot([bytes.fromhex(c) for c in row["chunks"]], int(row["index"]))
 
 
 @pytest.mark.parametrize("row", rows("kv", "snapshots"))

@@ -89,8 +89,8 @@ bool check_survivors(Console& console, const VisitBody& probe) {
   // A program cannot use its group on a member where it is still opening it.
   std::vector<Machine*> voters = console.cluster.machines();
   std::erase_if(voters, [](Machine* one) {
-    const node::Group* group =
-        one->engine() != nullptr ? one->engine()->groups()->find(kMachineGroup) : nullptr;
+    node::Groups* groups = one->engine() != nullptr ? one->engine()->groups() : nullptr;
+    const node::Group* group = groups != nullptr ? groups->find(kMachineGroup) : nullptr;
     return group == nullptr || !group->is_voter();
   });
   if (voters.empty()) console.world.violate(kCanGo, "no voter is left");

@@ -38,6 +38,8 @@ void count_rows(const kv::StateMachine& machine, const std::string& store, Table
     if (kv::is_obsolete(rows->key(), rows->value(), machine.compacted()) ||
         name.record.starts_with(deleted_ids))
       continue;
+    // Sessions have no retention and refuse nothing: beyond 10,000, the least recently used one goes.
+    if (name.kind == RowKind::session) continue;
     if (name.kind != RowKind::record) {
       ++sizes[fmt::format("rows of kind {} in {}", std::to_underlying(name.kind), store)];
     } else if (name.keyspace == kv::Keyspace::system) {

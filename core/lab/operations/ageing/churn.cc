@@ -195,7 +195,10 @@ rt::Task<Result<>> use_daemons(rt::Cx& cx, Round round) {
   auto& daemons = round.get<daemon::Daemons>();
   if (round.number == 0) ASPEN_CO_CHECK(co_await daemons.spawn_with(cx, "echo", "lasting", {.wait = true}));
   ASPEN_CO_CHECK(co_await daemons.spawn_with(cx, "echo", round.name, {.wait = true}));
-  ASPEN_CO_CHECK(co_await daemons.call("lasting", "event")(cx));
+  // Its log is cut at a checkpoint, which these make due every eight weeks.
+  std::vector<decltype(daemons.call("", ""))> calls;
+  while (calls.size() < daemon::kCheckpointEvents / 8) calls.push_back(daemons.call("lasting", "event"));
+  for (auto& call : calls) ASPEN_CO_CHECK(co_await call(cx));
   ASPEN_CO_CHECK(co_await daemons.call(round.name, "event")(cx));
   co_return co_await daemons.stop_daemon(cx, round.name, 0);
 }
