@@ -57,6 +57,7 @@ class Keyring {
 
   uint32_t epoch() const { return static_cast<uint32_t>(roots_.size()); }
   string fingerprint() const;
+  uint64_t create_revision() const { return create_revision_; }
   // Requires: 1 <= epoch <= this->epoch().
   KeyPair exchange_keys(uint32_t epoch) const;
   // The material of an encryption key's first version, if it is created in that epoch with that number.

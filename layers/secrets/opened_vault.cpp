@@ -1,5 +1,7 @@
 #include "layers/secrets/opened_vault.hpp"
 
+#include "layers/support/basics.hpp"
+
 namespace secrets {
 
 OpenedVault::OpenedVault(aspen::Node node, Place place, HolderKey key, const Deadline& deadline)
@@ -8,6 +10,25 @@ OpenedVault::OpenedVault(aspen::Node node, Place place, HolderKey key, const Dea
       home_(home_of(node_, deadline)),
       key_(std::move(key)) {
   snapshot(deadline);
+  watcher_ = std::jthread([this](const std::stop_token& stop) { watch_rows(stop); });
+}
+
+void OpenedVault::watch_rows(const std::stop_token& stop) {
+  const string rows = place_.rows();
+  do {
+    try {
+      const aspen::Watch watch = node_.watch_open({.prefix = rows}).get(stop);
+      rows_changed_at_ = watch.opened_at();
+      while (!stop.stop_requested()) {
+        for (const aspen::WatchEvent& event : watch.next().get(stop).events) {
+          const string_view row = string_view(event.entry.key).substr(rows.size());
+          if (!row.starts_with("issued/") && !row.starts_with("revoked/")) rows_changed_at_ = event.revision;
+        }
+      }
+    } catch (const aspen::Error&) {
+      rows_changed_at_ = UINT64_MAX;  // nothing stays in the cache until the watch is back
+    }
+  } while (!aspen::Cancellable(stop).wait_cancelled(1s));
 }
 
 Snapshot OpenedVault::snapshot(const Deadline& deadline) {
@@ -24,11 +45,14 @@ Snapshot OpenedVault::snapshot(const Deadline& deadline) {
   }
   const std::lock_guard lock(mutex_);
   if (lost_) throw *lost_;
-  if (latest_.cache && page.revision <= latest_.revision) return latest_;
+  const bool stale = cached_at_ < rows_changed_at_;
+  if (latest_.cache && (page.revision < latest_.revision || (page.revision == latest_.revision && !stale)))
+    return latest_;
   const bool same_keyring = latest_.cache && latest_.cache->vault_revision == of_vault;
-  if (!same_keyring || of_change == 0 || of_change != latest_.cache->changed_revision) {
+  if (stale || !same_keyring || of_change == 0 || of_change != latest_.cache->changed_revision) {
     latest_.cache = std::make_shared<Cache>(
         same_keyring ? latest_.cache->keyring : open_keyring(page.revision, deadline), of_vault, of_change);
+    cached_at_ = page.revision;
   }
   latest_.revision = page.revision;
   return latest_;
@@ -63,7 +87,7 @@ std::optional<aspen::Error> OpenedVault::lost() {
 void OpenedVault::enable_cache(const Snapshot& snapshot) {
   aspen::Batch batch;
   batch.check(place_.vault_key(), aspen::If::revision(snapshot.cache->vault_revision));
-  batch.check(place_.changed_key(), aspen::If::absent()).put(place_.changed_key(), "");
+  batch.check(place_.changed_key(), aspen::If::absent()).put(place_.changed_key(), layers::random_hex(16));
   static_cast<void>(node_.kv_apply(batch, {.timeout = 1s}).result());
 }
 

@@ -3,6 +3,8 @@
 // Thread safety: full.
 #pragma once
 
+#include <thread>
+
 #include "layers/secrets/view.hpp"
 
 namespace secrets {
@@ -23,6 +25,8 @@ class OpenedVault {
 
  private:
   std::shared_ptr<const Keyring> open_keyring(uint64_t revision, const Deadline& deadline);
+  // Notices rows that change without the `changed` key: by hand, or in one of a mirror's transactions.
+  void watch_rows(const std::stop_token& stop);
 
   const aspen::Node node_;
   const Place place_;
@@ -31,6 +35,9 @@ class OpenedVault {
   HolderKey key_;  // its fingerprint moves on to the latest epoch
   Snapshot latest_;
   std::optional<aspen::Error> lost_;
+  uint64_t cached_at_ = 0;  // the revision at which the cache was empty
+  std::atomic<uint64_t> rows_changed_at_ = 0;
+  std::jthread watcher_;
 };
 
 }  // namespace secrets

@@ -106,7 +106,7 @@ KeyVersion add_version(Request& request, const Json& key) {
   }
   std::vector<KeyVersion> versions = implied_versions(request, key);
   const uint64_t last = versions.empty() ? key.at("version").get<uint64_t>() : versions.back().number;
-  uint64_t number = std::max(last + 1, request.view.version_floor());
+  uint64_t number = std::max(last + 1, request.view.floor_of_new_version());
   // The removed key may have implied versions, which a restore would bring into use.
   if (last == 0 && key.contains("removed_up_to"))
     number = std::max<uint64_t>(key["removed_up_to"].get<uint64_t>() + 1, layers::unix_ms());
@@ -286,14 +286,21 @@ Json configure_key(Request& request) {
 }
 
 Json remove_key(Request& request) {
+  const uint64_t floor = request.view.version_floor();
+  // To succeed here would hide a mistyped name.
+  if (floor != 0 && !request.view.get("key/" + request.name)) {
+    fail(Code::kNotFound, key_title(request) +
+                              " does not exist; to refuse the ciphertexts of a key that a restore or a "
+                              "failover has lost, create the key, and then remove it");
+  }
   const Row key = existing_key(request);
   const string rows = version_rows(request, *key);
   request.view.erase("key/" + request.name);
   // In a restored vault, this also covers the keys of that name that the backup lacked.
-  const Json used{{"version", std::max(key->at("version").get<uint64_t>(), request.view.version_floor())}};
+  const Json used{{"version", std::max(key->at("version").get<uint64_t>(), floor)}};
   if (highest_used(request) == 0) {
     request.view.put("key-used/" + request.name, used);  // an earlier release made the key
-  } else if (request.view.version_floor() != 0) {
+  } else if (floor != 0) {
     request.view.try_put_afterwards("key-used/" + request.name, used);
   }
   request.view.erase_range(rows, rows + padded(kVersionsErasedAtOnce + 1));

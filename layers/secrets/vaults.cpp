@@ -3,6 +3,7 @@
 #include "layers/secrets/access_log.hpp"
 #include "layers/secrets/client.hpp"
 #include "layers/secrets/health.hpp"
+#include "layers/secrets/stamp.hpp"
 
 namespace secrets {
 namespace {
@@ -27,17 +28,12 @@ void log_change(const VaultCall& request, const char* operation, const string& n
   AccessLog(request.call.node, request.place().log()).append(record.dump(), deferrable);
 }
 
-bool replace_row(const VaultCall& request, const aspen::If& condition, const Keyring& keyring) {
-  const aspen::KvOptions options{.timeout = request.deadline.left()};
-  return request.call
-      .wait(request.call.node.kv_cas(request.place().vault_key(), condition, keyring.row(), options))
-      .succeeded;
+aspen::Op<aspen::Outcome> commit(const VaultCall& request, const aspen::Batch& batch) {
+  return request.call.node.kv_apply(batch, {.timeout = request.deadline.left()});
 }
 
 void rotate_keyring(const VaultCall& request, Keyring& keyring) {
-  const aspen::Page page = request.call.wait(request.call.node.kv_range(
-      {.timeout = request.deadline.left(), .prefix = request.place().vault_key(), .keys_only = true}));
-  keyring.rotate(keyring.version_floor_at(page.revision));
+  keyring.rotate(read_version_floor(request.call.node, request.place(), keyring, request.deadline.left()));
 }
 
 Json change_keyring(const VaultCall& request, const char* operation, const string& name,
@@ -49,8 +45,13 @@ Json change_keyring(const VaultCall& request, const char* operation, const strin
     Keyring keyring(place, row, key, home_of(request.call.node, request.deadline));
     Json reply = change(keyring);
     log_change(request, operation, name);
-    if (!replace_row(request, aspen::If::revision(row.revision()), keyring)) continue;
-    if (keyring.epoch() != row.epoch()) request.call.wait_cancelled(kKeyringLifetime);
+    const bool rotated = keyring.epoch() != row.epoch();
+    aspen::Batch batch;
+    batch.check(place.vault_key(), aspen::If::revision(row.revision())).put(place.vault_key(), keyring.row());
+    if (rotated && keyring.version_floor(keyring.epoch()) == 0)
+      add_stamp(batch, place, keyring.create_revision());
+    if (!request.call.wait(commit(request, batch)).succeeded) continue;
+    if (rotated) request.call.wait_cancelled(kKeyringLifetime);
     reply["fingerprint"] = keyring.fingerprint();
     reply["epoch"] = keyring.epoch();
     return reply;
@@ -70,7 +71,12 @@ Json init_vault(const VaultCall& request) {
   const HolderKey key = keyring.add_holder("keeper"), recovery = keyring.add_holder("recovery");
   request.call.wait(create_access_log(request.call.node, place, request.deadline));
   log_change(request, "init", "");
-  if (!replace_row(request, aspen::If::absent(), keyring)) exists();
+  aspen::Batch row, stamp;
+  row.check(place.vault_key(), aspen::If::absent()).put(place.vault_key(), keyring.row());
+  const aspen::Outcome created = request.call.wait(commit(request, row));
+  if (!created.succeeded) exists();
+  add_stamp(stamp.check(place.vault_key(), aspen::If::revision(created.revision)), place, created.revision);
+  static_cast<void>(commit(request, stamp).result());  // the caller must get the keys in any case
   report_vault(request.call.node, place, false);
   return {{"key", key.text()}, {"recovery_key", recovery.text()}, {"fingerprint", keyring.fingerprint()}};
 }

@@ -1,5 +1,8 @@
 #include "layers/secrets/view.hpp"
 
+#include "layers/secrets/stamp.hpp"
+#include "layers/support/basics.hpp"
+
 namespace secrets {
 namespace {
 
@@ -23,6 +26,17 @@ void Cache::add(const string& key, const Item& item, size_t bytes) {
 aspen::Duration View::timeout() const {
   if (deadline_ == nullptr) throw MustWait();
   return deadline_->left();
+}
+
+uint64_t View::version_floor() const {
+  const uint64_t floor = keyring().version_floor_at(snapshot_.revision);
+  return floor != 0 ? floor : read_version_floor(node_, place_, keyring(), timeout());
+}
+
+uint64_t View::floor_of_new_version() {
+  const uint64_t floor = version_floor();
+  stamps_ = floor == 0;
+  return floor;
 }
 
 Json View::opened(const string& key, const string& value) const {
@@ -118,7 +132,9 @@ bool View::commit() {
       batch.erase_range(rows + change.key, rows + change.end);
     }
   }
-  if (invalidates_) puts ? batch.put(place_.changed_key(), "") : batch.erase(place_.changed_key());
+  if (stamps_) add_stamp(batch, place_, keyring().create_revision());
+  if (invalidates_)
+    puts ? batch.put(place_.changed_key(), layers::random_hex(16)) : batch.erase(place_.changed_key());
   if (!node_.kv_apply(batch, {.timeout = timeout()}).get().succeeded) return false;
   if (!afterwards_.key.empty()) {
     aspen::Batch later;
@@ -127,7 +143,7 @@ bool View::commit() {
       if (key == afterwards_.key) later.check(rows + key, If::revision(revision));
     }
     later.put(rows + afterwards_.key, afterwards_.value);
-    later.put(place_.changed_key(), "");
+    later.put(place_.changed_key(), layers::random_hex(16));
     static_cast<void>(node_.kv_apply(later, {.timeout = timeout() / 4}).result());
   }
   for (const string& prefix : sweeps_)

@@ -3,7 +3,7 @@
 // Every change also writes the vault's `changed` key. So one linearizable read of that key's revision tells a
 // keeper, for a whole batch of requests, whether its cache is current. A change that only deletes rows
 // deletes that key instead, because a full disk refuses puts. While the key is absent nothing is kept in the
-// cache.
+// cache. Its value is random, because a mirror that compares keys copies only those that differ.
 #pragma once
 
 #include <unordered_map>
@@ -59,7 +59,10 @@ class View {
       : node_(node), place_(place), snapshot_(std::move(snapshot)), deadline_(deadline) {}
 
   const Keyring& keyring() const { return *snapshot_.cache->keyring; }
-  uint64_t version_floor() const { return keyring().version_floor_at(snapshot_.revision); }
+  // See read_version_floor().
+  uint64_t version_floor() const;
+  // The same, for a request that makes a version. Its commit then stamps the vault.
+  uint64_t floor_of_new_version();
 
   Row get(const string& key);
   // Up to `limit` keys, without values. 0 is no limit.
@@ -70,7 +73,7 @@ class View {
   void put(const string& key, const Json& row);
   void erase(const string& key);
   void erase_range(const string& start, const string& end);
-  // For rows that get() never reads, so that caches stay valid.
+  // For rows that get() never reads, so that caches stay valid. OpenedVault::watch_rows() names them.
   void put_uncached(const string& key, const Json& row);
   void erase_uncached(const string& key);
   // Deletes, in as many steps as it takes, rows that the commit has made unreachable.
@@ -101,6 +104,7 @@ class View {
   std::vector<std::pair<string, uint64_t>> read_;
   std::vector<Change> changes_;
   bool invalidates_ = false;
+  bool stamps_ = false;
   aspen::Strings sweeps_;
   Change afterwards_;
 };

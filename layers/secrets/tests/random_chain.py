@@ -79,9 +79,9 @@ class Chains:
         signed = ssl.PEM_cert_to_DER_cert(own.removesuffix(above))
         damaged = ssl.DER_cert_to_PEM_cert(signed[:-1] + bytes([signed[-1] ^ 1])) + above
         self.vault.fails("INVALID_ARGUMENT", "ca", "import", "v/own", "-", stdin=damaged.encode())
-        refusal = self.vault.cluster.run("secret", "ca", "import", "v/own", "-", stdin=own.encode()).stderr
+        done = self.vault.cluster.run("secret", "ca", "import", "v/own", "-", "--timeout", "1m", stdin=own.encode())
         for _ in range(3):
-            self.request(twin, refusal)
+            self.request(twin, done.stderr if done.returncode else b"")
 
     def request(self, twin: str, refusal: bytes) -> None:
         pick, names = self.chance.choice, self.chance.sample(NAMES, self.chance.randint(1, 2))
@@ -94,7 +94,7 @@ class Chains:
         if not refusal:
             words = "secret", "issue", f"v/{usage}", "--csr", "-", "-o", "json", "--timeout", "1m"
             done = self.vault.cluster.run(*words, *(["--ttl", f"{days}d"] if days else []), stdin=csr.encode())
-            refusal = done.stderr
+            refusal = done.stderr if done.returncode else b""
         assert bool(refusal) == bool(objection), (key, digest, subject, names, refusal, objection)
         self.counts["refused" if refusal else "signed"] += 1
         if refusal:
