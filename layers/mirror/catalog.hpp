@@ -4,6 +4,7 @@
 //   config/mirrors/NAME       a Definition
 //   config/clusters/ID        `trusted` or `blocked`
 //   status/NAME               a Status, which the mirror's runner rewrites every second
+//   promoted/LOG              the `log`'s id, and the `cursors` that it had at its promotion
 //   secret/key                the seed of the cluster's key
 //   secret/mirrors/NAME/      `ticket` of the source, and the `peers` that were last known there
 //   state/NAME/               `origin` and `position`; the `former` position after a resync; `replace` until
@@ -98,6 +99,7 @@ struct Catalog {
 
   string definition_key(const string& name) const { return prefix + "config/mirrors/" + name; }
   string cluster_key(const string& id) const { return prefix + "config/clusters/" + id; }
+  string promoted_key(const string& log) const { return prefix + "promoted/" + log; }
   string status_key(const string& name) const { return prefix + "status/" + name; }
   string secret_key(const string& name, const string& row) const {
     return prefix + "secret/mirrors/" + name + "/" + row;

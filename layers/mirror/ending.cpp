@@ -76,6 +76,12 @@ Json take_over_log(const Catalog& catalog, const Definition& definition, Strings
     }
   }
   save_cursors(catalog, *log, taken);
+  for (const string& name : layers::field(origin, "deleted", Strings())) {
+    if (local.contains(name) && inherited.value(name, Json()) == local.at(name))
+      if_found(catalog.node.event_log_cursor_delete(log->name, name, {.log_id = log->id}));
+  }
+  catalog.wait(catalog.node.kv_put(catalog.promoted_key(log->name),
+                                   layers::json_text({{"log", log->id}, {"cursors", taken}})));
   if (log->age_max == 0s && log->records_max == 0 && log->bytes_max == 0) {
     catalog.wait(catalog.node.event_log_configure(
         log->name, {.age_max = Duration(layers::field<int64_t>(origin, "age_max_ns")),

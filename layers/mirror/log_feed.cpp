@@ -93,6 +93,19 @@ class LogOrigin {
     feed_.reached(mark, end_);
   }
 
+  // The former origin still has these cursors, and cannot tell them from those that it never sent.
+  Strings deleted_since_promotion(const Cursors& cursors) const {
+    Strings deleted;
+    const std::optional<aspen::Entry> row = catalog_.get(catalog_.promoted_key(name_));
+    if (!row) return deleted;
+    const Json promoted = layers::parse_json(row->value);
+    if (number(promoted, "log") != id_) return deleted;
+    for (const auto& [name, offset] : layers::field<Cursors>(promoted, "cursors")) {
+      if (!cursors.contains(name)) deleted.push_back(name);
+    }
+    return deleted;
+  }
+
   void send_cursors() {
     if (!feed_.request.header.contains("cursors")) return;
     cursors_due_ = Clock::now() + 1s;
@@ -100,6 +113,7 @@ class LogOrigin {
     const aspen::LogInfo info = inspect(catalog_, name_);
     if (info.id != id_) throw Error(Code::kNotFound, "the log was recreated");
     const string body = layers::json_text({{"cursors", cursors},
+                                           {"deleted", deleted_since_promotion(cursors)},
                                            {"age_max_ns", info.age_max.count()},
                                            {"records_max", info.records_max},
                                            {"bytes_max", info.bytes_max}});

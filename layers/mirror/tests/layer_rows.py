@@ -42,7 +42,7 @@ ROWS = {
         """aspen repo create built; serve ci runner --dir one; git init work; mkdir work/.aspen
         echo '{"steps": {"s": {"run": "echo tea >out", "artifacts": ["out"]}}}' >work/.aspen/ci.json
         push built 1; aspen ci wait built 1
-        sed -i 's/echo/sleep 5; echo/' work/.aspen/ci.json; push built 2
+        sed -i 's/echo/sleep 20; echo/' work/.aspen/ci.json; push built 2
         until aspen ci list built | grep running; do sleep 0.1; done; kill -9 $!""",
         "aspen ci artifact built 1 s out | grep tea",
         """aspen ci cancel built 2; aspen ci retry built 2; serve ci runner --dir two; aspen ci wait built 2

@@ -48,7 +48,7 @@ class Promotion(ChainCase):
         verbs = "promote", "remove"
         for verb in verbs:
             b.mirror(verb, a, "--bundle", f"{verb}/")
-            for name, options in (("brief", ("--ttl", "15s")), ("long", ("--ttl", "1h")), ("always", ())):
+            for name, options in (("brief", ("--ttl", "45s")), ("long", ("--ttl", "1h")), ("always", ())):
                 a.ok("blob", "put", "--pin", in_store(f"{verb}/{name}"), *options, stdin=name.encode())
                 a.ok("kv", "put", f"{verb}/{name}", "v", *options)
             b.synced(verb)

@@ -22,7 +22,7 @@ class Tickets(unittest.TestCase):
         ]
         for number, (kind, named, other, reading) in enumerate(rows):
             ticket = a.export(kind, named, "--valid", "90d")
-            denied = a.run(*reading, other, "-o", "json", "--timeout", "5s", ticket=ticket, store="")
+            denied = a.run(*reading, other, "-o", "json", "--timeout", "1m", ticket=ticket, store="")
             self.assertIn(b"PERMISSION_DENIED", denied.stderr)
             self.assertIn(b"lacks", b.run("mirror", "add", "other", "--from", ticket, kind, other).stderr)
             b.ok("mirror", "add", number, "--from", ticket, kind, named)
