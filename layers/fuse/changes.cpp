@@ -5,15 +5,59 @@
 namespace layers::fuse {
 namespace {
 
+// Consecutive writes within this time share one entry. Another mount's commit takes longer.
+constexpr int64_t kSameTimeNs = 100'000;
+
 uint64_t end_of(const Changes::Extents::value_type& extent) {
   return extent.first + extent.second.size();
 }
 
 }  // namespace
 
-void Changes::write(uint64_t offset, std::string_view data) {
+void Changes::write(uint64_t offset, std::string_view data, int64_t time_ns) {
+  if (data.empty()) return;
   movable_ = false;
   insert(offset, data);
+  const uint64_t end = offset + data.size();
+  split_times(offset);
+  split_times(end);
+  const auto next = times_.erase(times_.lower_bound(offset), times_.lower_bound(end));
+  Written* before = next == times_.begin() ? nullptr : &std::prev(next)->second;
+  if (before && before->end == offset && time_ns - before->time_ns < kSameTimeNs) {
+    before->end = end;
+  } else {
+    times_[offset] = {end, time_ns};
+  }
+}
+
+void Changes::split_times(uint64_t offset) {
+  const auto next = times_.lower_bound(offset);
+  if (next == times_.begin()) return;
+  Written& before = std::prev(next)->second;
+  if (before.end <= offset) return;
+  times_[offset] = before;
+  before.end = offset;
+}
+
+// It goes backwards, so that erase() copies each byte at most once.
+void Changes::drop_older(uint64_t start, uint64_t end, int64_t time_ns) {
+  split_times(start);
+  split_times(end);
+  for (auto each = times_.lower_bound(end); each != times_.begin() && (--each)->first >= start;) {
+    if (each->second.time_ns >= time_ns) continue;
+    erase(each->first, each->second.end);
+    each = times_.erase(each);
+  }
+}
+
+void Changes::erase(uint64_t start, uint64_t end) {
+  for (auto each = extents_.lower_bound(end); each != extents_.begin() && end_of(*--each) > start;) {
+    auto& [offset, data] = *each;
+    if (end_of(*each) > end) extents_.emplace(end, data.substr(end - offset));
+    bytes_ -= std::min(end, end_of(*each)) - std::max(start, offset);
+    data.resize(start - std::min(start, offset));
+    if (data.empty()) each = extents_.erase(each);
+  }
 }
 
 void Changes::append(uint64_t stored_size, std::string_view data) {
@@ -46,13 +90,7 @@ void Changes::truncate(uint64_t size) {
   movable_ = false;
   cut_ = std::min(cut_, size);
   size_min_ = size;
-  while (!extents_.empty() && end_of(*extents_.rbegin()) > size) {
-    auto& [offset, data] = *extents_.rbegin();
-    const uint64_t kept = size - std::min(size, offset);
-    bytes_ -= data.size() - kept;
-    data.resize(kept);
-    if (kept == 0) extents_.erase(std::prev(extents_.end()));
-  }
+  erase(size, kNoCut);
 }
 
 void Changes::extend(uint64_t size) {

@@ -17,7 +17,9 @@ class Changes {
   using Extents = std::map<uint64_t, std::string>;
   static constexpr uint64_t kNoCut = UINT64_MAX;
 
-  void write(uint64_t offset, std::string_view data);
+  void write(uint64_t offset, std::string_view data, int64_t time_ns = 0);
+  // Forgets what write() has put into this range before `time_ns`.
+  void drop_older(uint64_t start, uint64_t end, int64_t time_ns);
   // A write at the end of the file. As long as there are only these, rebase() moves them.
   void append(uint64_t stored_size, std::string_view data);
   void truncate(uint64_t size);
@@ -36,8 +38,9 @@ class Changes {
   uint64_t size(uint64_t stored_size) const;
   // Stored bytes from this offset on are discarded.
   uint64_t cut() const { return cut_; }
+  uint64_t data_bytes() const { return bytes_; }
   // The memory in use.
-  uint64_t bytes() const { return bytes_ + kExtentOverheadBytes * extents_.size(); }
+  uint64_t bytes() const { return bytes_ + kExtentOverheadBytes * std::max(extents_.size(), times_.size()); }
   const Extents& extents() const { return extents_; }
   // Turns the stored bytes at `offset` into the current ones.
   void overlay(uint64_t offset, std::span<char> bytes) const;
@@ -45,9 +48,17 @@ class Changes {
  private:
   static constexpr uint64_t kExtentOverheadBytes = 96;
 
+  struct Written {
+    uint64_t end;
+    int64_t time_ns;
+  };
+
   void insert(uint64_t offset, std::string_view data);
+  void erase(uint64_t start, uint64_t end);
+  void split_times(uint64_t offset);
 
   Extents extents_;
+  std::map<uint64_t, Written> times_;  // by start; they do not overlap
   uint64_t bytes_ = 0;
   uint64_t cut_ = kNoCut;
   uint64_t size_min_ = 0;

@@ -32,6 +32,7 @@ void Fence::renew() {
     if (!store_.get(layout_.lock(id, mount_)) && lost_.insert(id).second) ++losses_;
   }
   token_ = revision;
+  ++renewals_;
 }
 
 uint64_t Fence::token() {

@@ -40,6 +40,9 @@ class Fence {
   // Rises with each loss. Writes from before it must not be stored.
   uint64_t losses() const { return losses_; }
 
+  // How often the mount has written its row.
+  uint64_t renewals() const { return renewals_; }
+
   const std::string key;
 
  private:
@@ -53,7 +56,7 @@ class Fence {
   uint64_t token_ = 0;
   std::set<InodeId> guarded_, lost_;
   std::map<InodeId, uint64_t> observed_;
-  std::atomic<uint64_t> losses_{};
+  std::atomic<uint64_t> losses_{}, renewals_{};
 };
 
 }  // namespace layers::fuse

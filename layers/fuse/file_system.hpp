@@ -76,6 +76,8 @@ struct KernelCache {
   // Also drops the pages from an offset on, and first writes those that a mapping has changed. It waits for
   // other requests, so the caller must hold nothing that a read or a write needs.
   std::function<void(InodeId, uint64_t)> drop_pages;
+  // Puts a byte into a page, and raises the file's size to include it. It waits as drop_pages does.
+  std::function<void(InodeId, uint64_t, char)> store_byte;
 };
 
 class FileSystem {

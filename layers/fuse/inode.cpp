@@ -1,6 +1,7 @@
 #include "layers/fuse/inode.hpp"
 
 #include <deque>
+#include <ranges>
 
 #include "layers/support/basics.hpp"
 
@@ -11,6 +12,7 @@ namespace {
 constexpr size_t kWrittenChunksMax = 48;
 constexpr size_t kDroppedChunksMax = 100;
 constexpr uint64_t kUnstoredFileBytesMax = 32 << 20;
+constexpr size_t kExtentsMax = 4096;  // each takes 16 bytes of the inode's row
 constexpr size_t kUploadsAtOnce = 4;
 constexpr uint64_t kChunksReadAhead = 2;
 constexpr size_t kSaltBytes = 16;
@@ -46,7 +48,7 @@ std::map<uint64_t, WrittenSpan> spans_by_chunk(const Changes& changes) {
 
 void Inode::created(const Attributes& attributes, uint64_t revision) {
   row_ = attributes;
-  revision_ = revision;
+  current_at_revision_ = revision_ = revision;
   read_at_ = Clock::now();
   chunks_.emplace();
 }
@@ -71,6 +73,31 @@ void Inode::settle_appends(const aspen::Entry& row) {
   if (!dirty()) discard_changes();
 }
 
+void Inode::yield_to_later_writes(const aspen::Entry& row) {
+  if (changes_.extents().empty() || !changes_.appended().empty()) return;
+  const auto commits = overwrites_.read(volume_.store, row, row_.content_version, current_at_revision_);
+  if (!commits) {
+    warn("dropped the unstored writes of " + describe() +
+         ", because a mirror has replaced it, or it has changed during an outage that outlasted the history");
+    return abandon_changes();
+  }
+  for (const Overwrite& commit : *commits) {
+    for (const auto& [start, end] : commit.ranges | std::views::reverse) {
+      changes_.drop_older(start, end, commit.time_ns);
+      before_resize_.drop_older(start, end, commit.time_ns);
+    }
+  }
+  account();
+  if (!dirty()) discard_changes();
+}
+
+Overwrite Inode::overwrite() const {
+  Overwrite made{row_.content_version, last_call_ns_};
+  for (const auto& [start, data] : changes_.extents()) made.ranges.emplace_back(start, start + data.size());
+  if (changes_.cut() != Changes::kNoCut) made.ranges.emplace_back(changes_.cut(), UINT64_MAX);
+  return made;
+}
+
 void Inode::load(bool with_chunks) {
   const Layout& layout = volume_.layout;
   const std::string key = layout.inode(id), time_key = layout.time(id);
@@ -79,31 +106,45 @@ void Inode::load(bool with_chunks) {
   aspen::Entry stored;
   int64_t entries_changed_ns = 0;
   Chunks chunks;
-  volume_.store.scan({.start = key, .end = with_chunks ? prefix_end(key) : key + "/"},
-                     [&](const aspen::Entry& entry) {
-                       if (entry.key == key) {
-                         row = Attributes::decode(entry), stored = entry;
-                       } else if (entry.key == time_key) {
-                         entries_changed_ns = static_cast<int64_t>(decode_number(entry));
-                       } else {
-                         chunks.emplace(Layout::last_number(entry.key), Chunk::decode(entry));
-                       }
-                     });
-  const bool changed = row && row->content_version != row_.content_version;
-  if (changed && !with_chunks && (opens_ != 0 || dirty())) return load(true);
+  std::map<uint64_t, uint64_t> chunk_revisions;
+  if (opens_ != 0 && began > reread_chunks_at_) with_chunks = true;
+  const uint64_t revision = volume_.store.scan(
+      {.start = key, .end = with_chunks ? prefix_end(key) : key + "/"}, [&](const aspen::Entry& entry) {
+        if (entry.key == key) {
+          row = Attributes::decode(entry), stored = entry;
+        } else if (entry.key == time_key) {
+          entries_changed_ns = static_cast<int64_t>(decode_number(entry));
+        } else {
+          chunks.emplace(Layout::last_number(entry.key), Chunk::decode(entry));
+          chunk_revisions.emplace(Layout::last_number(entry.key), entry.mod_revision);
+        }
+      });
+  const bool rewritten = row && stored.mod_revision != revision_;
+  if (rewritten && !with_chunks && (opens_ != 0 || dirty())) return load(true);
+  const bool changed =
+      row && (row->content_version != row_.content_version || (with_chunks && chunks_ && chunks != *chunks_));
+  if (held && row && row->links != 0) {  // a mirror has brought it back
+    held = false;
+    abandon_changes();
+  }
   if (row) settle_appends(stored);
   if (changed) {
+    yield_to_later_writes(stored);
     chunks_.reset();
-    changed_elsewhere_ = stale_pages_ = true;
+    changed_elsewhere_ = stale_pages_ = changed_since_shown_ = true;
     content_revision_ = stored.mod_revision;
     if (dirty()) written_ns_ = now_ns();  // or storing the changes would set the time back
   }
   read_at_ = began;
+  if (rewritten || gone_ != !row) stale_attributes_ = true;
   gone_ = !row;
   if (!row) return;
+  current_at_revision_ = revision;
   row_ = std::move(*row), revision_ = stored.mod_revision, entries_changed_ns_ = entries_changed_ns;
   changes_.rebase(row_.size);
-  if (with_chunks) chunks_ = std::move(chunks);
+  if (!with_chunks) return;
+  chunks_ = std::move(chunks), chunk_revisions_ = std::move(chunk_revisions);
+  reread_chunks_at_ = began + 1s + 10ms * std::ssize(*chunks_);
 }
 
 void Inode::refresh(bool with_chunks) {
@@ -123,8 +164,11 @@ Attributes Inode::attributes() const {
   return now;
 }
 
-Stat Inode::stat() const {
+Stat Inode::stat() {
   const Attributes now = attributes();
+  const std::pair shown(now.size, now.mtime_ns);
+  if (std::exchange(changed_since_shown_, false) && shown == shown_size_and_time_) hidden_change_ = true;
+  shown_size_and_time_ = shown;
   Stat stat{};
   stat.st_ino = id;
   stat.st_mode = static_cast<mode_t>(now.mode);
@@ -148,6 +192,8 @@ void Inode::account() {
 
 void Inode::discard_changes() {
   changes_ = {};
+  before_resize_ = {};
+  overwrites_ = {};
   written_chunks_.clear();
   written_ns_ = 0;
   failed_ = false;
@@ -179,7 +225,7 @@ bool Inode::take_stale_pages() {
 void Inode::close() {
   if (--opens_ != 0) return;
   abandon_changes();
-  if (Clock::now() > keep_chunks_until) chunks_.reset();
+  if (Clock::now() > keep_chunks_until) chunks_.reset(), chunk_revisions_.clear();
 }
 
 void Inode::copy_chunk(const Chunk& chunk, uint64_t offset, std::span<char> bytes) {
@@ -249,19 +295,25 @@ Bytes Inode::read(uint64_t offset, uint64_t size, bool sequential) {
 void Inode::note_change() {
   if (!dirty()) dirty_since = Clock::now(), fence_losses_ = volume_.fence.losses();
   volume_.fence.require_none_lost();
-  written_ns_ = now_ns();
+  last_call_ns_ = written_ns_ = now_ns();
   failed_ = false;
 }
 
 void Inode::write(std::optional<uint64_t> offset, std::string_view data) {
   abandon_if_fenced();
+  // Clocks order a write only against commits that this mount has not seen, so keep those few.
+  try {
+    if (offset && !held) refresh_if_old();
+  } catch (...) {
+    report_failure([&] { return "cannot check " + describe() + " before a write"; });
+  }
   const bool appending = !changes_.appended().empty();
   if (full() || (dirty() && appending == offset.has_value())) commit();
   const uint64_t at = offset.value_or(changes_.size(row_.size));
   if (at + data.size() > kFileBytesMax) throw Errno(EFBIG);
   note_change();
   if (offset) {
-    changes_.write(at, data);
+    changes_.write(at, data, last_call_ns_);
   } else {
     changes_.append(row_.size, data);
   }
@@ -273,8 +325,8 @@ void Inode::resize(uint64_t size, bool may_shrink, const Edit& edit) {
   if (size > kFileBytesMax) throw Errno(EFBIG);
   abandon_if_fenced();
   if (!changes_.appended().empty() && (size != 0 || !in_doubt_.empty())) commit();
-  Changes before = changes_;
   note_change();
+  before_resize_ = changes_;
   if (may_shrink) {
     changes_.truncate(size);
   } else {
@@ -283,7 +335,7 @@ void Inode::resize(uint64_t size, bool may_shrink, const Edit& edit) {
   try {
     commit(edit);
   } catch (...) {
-    if (dirty()) changes_ = std::move(before);
+    if (dirty()) changes_ = std::exchange(before_resize_, {});
     changes_.rebase(row_.size);
     if (!dirty()) discard_changes();
     expire();
@@ -293,6 +345,7 @@ void Inode::resize(uint64_t size, bool may_shrink, const Edit& edit) {
 
 bool Inode::full() const {
   return changes_.bytes() >= kUnstoredFileBytesMax || written_chunks_.size() >= kWrittenChunksMax ||
+         changes_.extents().size() >= kExtentsMax ||
          (volume_.unstored_bytes >= kUnstoredBytesMax && !changes_.empty());
 }
 
@@ -352,6 +405,9 @@ bool Inode::store(Update& update, Attributes next, Chunks changed) {
   update.batch.check(layout.inode(id), aspen::If::revision(revision_));
   for (const auto& [index, chunk] : changed) {
     const auto before = chunks_->find(index);
+    update.batch.check(layout.chunk(id, index), before == chunks_->end()
+                                                    ? aspen::If::absent()
+                                                    : aspen::If::revision(chunk_revisions_[index]));
     const std::string old_digest = before == chunks_->end() ? "" : before->second.digest;
     if (chunk.digest != old_digest) {
       if (!chunk.digest.empty()) update.batch.pin(chunk.digest, data_pin).unpin(chunk.digest, upload_pin);
@@ -364,7 +420,8 @@ bool Inode::store(Update& update, Attributes next, Chunks changed) {
     }
     if (index != 0 || chunk.blob_bytes != 0) next.large = 1;
   }
-  if (!changes_.empty()) ++next.content_version;
+  // A counter would give one version to different contents in a volume and in its promoted copy.
+  if (!changes_.empty()) next.content_version = random_id();
   update.put(id, next);
   if (abandon_if_fenced())
     throw Errno(EIO, "its unstored writes were dropped, because this mount lost a lock");
@@ -377,12 +434,13 @@ bool Inode::store(Update& update, Attributes next, Chunks changed) {
     throw;
   }
   if (revision == 0) return false;
-  row_ = std::move(next), revision_ = revision;
+  row_ = std::move(next), current_at_revision_ = revision_ = revision;
   for (auto& [index, chunk] : changed) {
     if (chunk.size() == 0) {
       chunks_->erase(index);
     } else {
       (*chunks_)[index] = std::move(chunk);
+      chunk_revisions_[index] = revision;
     }
   }
   return true;
@@ -400,6 +458,7 @@ bool Inode::shorten() {
     if (dropped.size() < kDroppedChunksMax) break;
     Attributes next = row_;
     next.size = dropped.begin()->first * kChunkBytes;
+    next.overwrite = {row_.content_version, last_call_ns_, {{next.size, UINT64_MAX}}};
     Update update(volume_);
     if (!store(update, std::move(next), std::move(dropped))) return false;
   }
@@ -415,6 +474,7 @@ bool Inode::attempt(const Edit& edit, Uploads& uploads) {
   if (entries_changed_ns_ != 0) next.mtime_ns = entries_changed_ns_;
   const int64_t mtime_ns = next.mtime_ns;
   if (edit) edit(next);
+  if (dirty()) next.overwrite = overwrite();
   Chunks changed = changed_chunks(uploads);
   Update update(volume_);
   const bool new_time = next.directory() && next.mtime_ns != mtime_ns;
@@ -428,11 +488,14 @@ bool Inode::attempt(const Edit& edit, Uploads& uploads) {
 void Inode::commit(const Edit& edit) {
   Uploads uploads;
   bool first = true;
+  const uint64_t losses = losses_;
   failed_ = true;
   volume_.store.retry([&] {
-    const uint64_t size = row_.size, version = row_.content_version;
-    if (!std::exchange(first, false)) load(false);
-    if (row_.size != size) uploads.clear();  // appends have moved
+    const uint64_t size = row_.size, version = row_.content_version, bytes = changes_.data_bytes();
+    if (!std::exchange(first, false)) load(dirty());
+    if (losses_ != losses) throw Errno(EIO, "its unstored writes were dropped");
+    // Appends have moved, or writes have yielded.
+    if (row_.size != size || changes_.data_bytes() != bytes) uploads.clear();
     try {
       return attempt(edit, uploads);
     } catch (const aspen::Error& error) {

@@ -1,6 +1,7 @@
 // A file or directory of a volume, as one mount has it: the stored version that it last read, and its own
 // changes. A commit stores attributes, chunks and pins in one batch, which compares the inode's row. After a
-// conflict it reads the other mount's version and applies the changes to that.
+// conflict it reads the other mount's version and applies the changes to that, except for writes that the
+// other mount has overwritten since.
 //
 // Invariants: while the file is open, the chunks and the attributes are of one revision. Between calls, the
 // changes are either appends or writes at offsets, and never a truncation.
@@ -10,6 +11,7 @@
 #include <set>
 
 #include "layers/fuse/changes.hpp"
+#include "layers/fuse/overwrites.hpp"
 #include "layers/fuse/update.hpp"
 
 namespace layers::fuse {
@@ -34,7 +36,8 @@ class Inode {
     return row ? row->mod_revision == revision_ : gone_;
   }
   Attributes attributes() const;
-  Stat stat() const;
+  // For a reply to the kernel.
+  Stat stat();
 
   // Requires: has_chunks().
   void open() { ++opens_; }
@@ -46,6 +49,10 @@ class Inode {
   bool take_changed() { return std::exchange(changed_elsewhere_, false); }
   // The same for a caller that drops the kernel's pages itself, which an open leaves until after its reply.
   bool take_stale_pages();
+  // Whether it has read another version, or found none, since the previous call.
+  bool take_stale_attributes() { return std::exchange(stale_attributes_, false); }
+  // Whether stat() has given new contents the previous size and time, so that the kernel keeps its pages.
+  bool take_hidden_change() { return std::exchange(hidden_change_, false); }
   // Where a read has met the end of the file since the previous call. The kernel pads that page with zeros.
   std::optional<uint64_t> take_read_end() { return std::exchange(read_end_, std::nullopt); }
 
@@ -71,6 +78,7 @@ class Inode {
   std::mutex kernel_mutex;  // taken before `mutex`, and held until stale pages are dropped
   std::string name;         // the last one that this mount has used
   bool held{};              // it is an orphan under this mount's lease
+  bool has_appenders{};     // it was opened with O_APPEND
   Clock::time_point dirty_since{};
   Clock::time_point keep_chunks_until{};
 
@@ -81,6 +89,8 @@ class Inode {
 
   void load(bool with_chunks);
   void settle_appends(const aspen::Entry& row);
+  void yield_to_later_writes(const aspen::Entry& row);
+  Overwrite overwrite() const;
   bool abandon_if_fenced();
   void note_change();
   bool full() const;
@@ -97,8 +107,13 @@ class Inode {
   VolumeContext& volume_;
   Attributes row_;
   uint64_t revision_ = 0, content_revision_ = 0;
+  uint64_t current_at_revision_ = 0;  // the last one at which `row_` is known to have been current
   int64_t entries_changed_ns_ = 0;
   std::optional<Chunks> chunks_;
+  // A mirror may write an inode and its chunks in different batches, so the inode's row does not vouch for
+  // them.
+  std::map<uint64_t, uint64_t> chunk_revisions_;
+  Clock::time_point reread_chunks_at_{};
   Clock::time_point read_at_{};
   std::optional<uint64_t> read_end_;
   // The rows of commits on `revision_` that timed out, with the number of bytes that each appends.
@@ -106,8 +121,13 @@ class Inode {
   uint64_t fence_losses_ = 0;  // when it became dirty
   uint64_t losses_ = 0;
   Changes changes_;
+  Changes before_resize_;  // what a resize goes back to if it fails
+  OverwriteReader overwrites_;
   std::set<uint64_t> written_chunks_;
   int64_t written_ns_ = 0;
+  int64_t last_call_ns_ = 0;  // of a write or a resize
+  std::pair<uint64_t, int64_t> shown_size_and_time_;
+  bool changed_since_shown_ = false, hidden_change_ = false, stale_attributes_ = false;
   uint64_t accounted_bytes_ = 0;
   uint64_t opens_ = 0;
   bool gone_ = false, stale_pages_ = false, changed_elsewhere_ = false, failed_ = false;

@@ -49,6 +49,25 @@ void Locking::release(InodeId id, uint64_t handle) {
   locks_.drop(id, ending);
 }
 
+// The kernel computes the position after an append from its cached size, even if that is invalidated.
+void Locking::show_size_to_appenders(const InodeTable::Pointer& inode) {
+  uint64_t offset = 0;
+  Bytes last;
+  {
+    const LockedInode locked(inode);
+    if (!locked->has_appenders || locked->opens() == 0 || locked->attributes().size == 0) return;
+    offset = locked->attributes().size - 1;
+    try {
+      last = locked->read(offset, 1, false);
+    } catch (...) {
+      report_failure([&] { return "cannot read the end of " + locked->describe(); });
+    }
+  }
+  if (last.view.empty()) return;
+  kernel_.store_byte(inode->id, offset, last.view[0]);
+  kernel_.drop_pages(inode->id, offset);  // a write may have come in between
+}
+
 void Locking::show_latest() {
   const std::set<InodeTable::Pointer> open = inodes_.open();
   std::deque<aspen::Op<std::optional<aspen::Entry>>> reads;
@@ -61,12 +80,12 @@ void Locking::show_latest() {
     const std::lock_guard dropping(inode->kernel_mutex);
     const auto [changed, stale_pages] = [&] {
       const LockedInode locked(inode);
-      const bool differs = !locked->is_version(row);
-      if (differs) locked->refresh();
-      return std::pair(differs, locked->take_stale_pages());
+      if (!locked->is_version(row)) locked->refresh();
+      return std::pair(locked->take_stale_attributes(), locked->take_stale_pages());
     }();
     if (stale_pages) {
       kernel_.drop_pages(inode->id, 0);
+      show_size_to_appenders(inode);
     } else if (changed) {
       kernel_.drop_attributes(inode->id);
     }

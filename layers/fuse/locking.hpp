@@ -26,6 +26,7 @@ class Locking {
 
  private:
   void show_latest();
+  void show_size_to_appenders(const InodeTable::Pointer& inode);
   void store_guarded(InodeId id, const Locks::Filter& ending);
 
   VolumeContext& volume_;

@@ -245,7 +245,24 @@ void Locks::mark_closing(InodeId id, uint64_t handle) {
   });
 }
 
+// A mirror that replaces the volume deletes this mount's row, and can bring back locks that it has given up.
+void Locks::rewrite_after_renewal() {
+  const uint64_t renewals = volume_.fence.renewals();
+  if (renewals <= checked_renewals_) return;
+  LockSet stored;
+  volume_.store.scan({.prefix = volume_.layout.locks()}, [&](const aspen::Entry& row) {
+    if (Layout::last_number(row.key) == volume_.mount) decode_locks(row, stored);
+  });
+  for (const FileLock& each : stored) {
+    const std::shared_ptr<File> file = file_of(each.file, true);
+    const std::lock_guard lock(file->mutex);
+    file->unstored = true;
+  }
+  checked_renewals_ = renewals;
+}
+
 void Locks::maintain() {
+  rewrite_after_renewal();
   std::vector<InodeId> ids;
   {
     const std::lock_guard lock(mutex_);

@@ -49,6 +49,7 @@ class Locks {
   };
 
   std::shared_ptr<File> file_of(InodeId id, bool add);
+  void rewrite_after_renewal();
   void read_others(File& file);
   bool break_locks(File& file, uint64_t mount);
   std::optional<FileLock> blocker(File& file, const FileLock& wanted, Clock::duration age_max);
@@ -60,6 +61,7 @@ class Locks {
   void edit(InodeId id, const std::function<void(File&, LockSet&)>& change);
 
   VolumeContext& volume_;
+  uint64_t checked_renewals_ = 1;
   std::mutex mutex_;
   std::map<InodeId, std::shared_ptr<File>> files_;
   std::atomic<unsigned> waiters_{};

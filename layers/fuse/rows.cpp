@@ -49,7 +49,10 @@ std::string Attributes::encode() const {
   for (const uint64_t field : {mode, uid, gid, links, size, device, parent, content_version, large})
     bytes += encode_number(field);
   for (const int64_t time : {atime_ns, mtime_ns, ctime_ns}) bytes += encode_number(time);
-  return bytes + target;
+  if (!overwrite) return bytes + target;
+  bytes += encode_number(overwrite->content_version) + encode_number(overwrite->time_ns);
+  for (const auto& [start, end] : overwrite->ranges) bytes += encode_number(start) + encode_number(end);
+  return bytes;
 }
 
 Attributes Attributes::decode(const aspen::Entry& row) {
@@ -59,6 +62,14 @@ Attributes Attributes::decode(const aspen::Entry& row) {
        {&a.mode, &a.uid, &a.gid, &a.links, &a.size, &a.device, &a.parent, &a.content_version, &a.large})
     *field = reader.number();
   for (int64_t* time : {&a.atime_ns, &a.mtime_ns, &a.ctime_ns}) *time = static_cast<int64_t>(reader.number());
+  if (S_ISREG(a.mode) && !reader.rest().empty()) {
+    a.overwrite = {reader.number(), static_cast<int64_t>(reader.number())};
+    while (!reader.rest().empty()) {
+      const uint64_t start = reader.number(), end = reader.number();
+      reader.require(start < end);
+      a.overwrite->ranges.emplace_back(start, end);
+    }
+  }
   a.target = reader.rest();
   reader.require(a.size <= kFileBytesMax && a.mode <= (S_IFMT | ALLPERMS));
   return a;

@@ -1,7 +1,7 @@
 // The keys and values of a volume, format 1. Numbers are 16 hex digits in keys, and 8 bytes, little-endian,
 // in values. The key PREFIX/NAME/volume holds a random id, and the files are under PREFIX/NAME/ID/:
 //
-//   n               the next free inode number
+//   n               the next inode number for earlier releases, which do not choose them at random
 //   i/INODE         Attributes
 //   i/INODE.t       when a directory's entries last changed. It is written without a comparison, so that
 //                   creates in one directory do not conflict.
@@ -31,13 +31,22 @@ inline constexpr uint64_t kChunkBytes = 4 << 20;
 inline constexpr uint64_t kTailBytesMax = 64 << 10;
 inline constexpr uint64_t kFileBytesMax = uint64_t{1} << 40;
 
+// The bytes that one commit has written or cut off.
+struct Overwrite {
+  uint64_t content_version{};                           // before the commit
+  int64_t time_ns{};                                    // of its last write or truncation
+  std::vector<std::pair<uint64_t, uint64_t>> ranges{};  // start and end
+};
+
 struct Attributes {
   uint64_t mode{}, uid{}, gid{}, links{}, size{}, device{};
   InodeId parent{};            // of a directory
-  uint64_t content_version{};  // rises with each change of the size or the chunks
+  uint64_t content_version{};  // random, and new with each change of the size or the chunks
   uint64_t large{};            // 1 once it has had a blob, or a second chunk
   int64_t atime_ns{}, mtime_ns{}, ctime_ns{};
   std::string target{};  // of a symbolic link
+  // A regular file's last change. It is stored in the place of `target`, which earlier releases pass on.
+  std::optional<Overwrite> overwrite{};
 
   bool directory() const { return S_ISDIR(mode); }
   std::string encode() const;

@@ -389,6 +389,14 @@ bool serve(FileSystem& files, Store& store, const MountOptions& options,
       .drop_pages =
           [&](InodeId id, uint64_t from) {
             fuse_lowlevel_notify_inval_inode(mount.session, id, static_cast<off_t>(from), 0);
+          },
+      .store_byte =
+          [&](InodeId id, uint64_t offset, char byte) {
+            fuse_bufvec data{};
+            data.count = data.buf[0].size = 1;
+            data.buf[0].mem = &byte;
+            fuse_lowlevel_notify_store(mount.session, id, static_cast<off_t>(offset), &data,
+                                       FUSE_BUF_NO_SPLICE);
           }};
   int status = 0;
   {

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include "layers/fuse/directory_nodes.hpp"
 #include "layers/fuse/locking.hpp"
 #include "layers/fuse/tree.hpp"
 #include "layers/fuse/volumes.hpp"
@@ -10,7 +11,9 @@
 namespace layers::fuse {
 namespace {
 
-constexpr uint64_t kNumbersPerBlock = 4096;
+constexpr size_t kBlockDigits = 3;
+constexpr uint64_t kNumbersPerBlock = 1 << (4 * kBlockDigits);
+constexpr InodeId kRandomNumberMin = InodeId{1} << 40;  // earlier releases count from 2
 constexpr uint64_t kSequentialGapBytes = 1 << 20;  // the kernel's read-ahead requests arrive out of order
 constexpr Clock::duration kWriteBackAfter = 2s;
 constexpr Clock::duration kSweepInterval = 60s;
@@ -63,16 +66,21 @@ class Volume final : public FileSystem {
     });
     if (reopening && found) note_lookup(caller, found->st_ino);
     if (reopening && !found) take_reopening(caller);
+    if (found) show_hidden_change(found->st_ino);
     return found;
   }
 
   void forget(InodeId id, uint64_t references) override { inodes_.forget(id, references); }
 
   Stat attributes(InodeId id) override {
-    const LockedInode inode(inodes_.find(id));
-    inode->refresh_if_old();
-    if (id == kRoot && inode->gone()) throw Errno(ESTALE, "the volume was deleted");
-    return inode->stat();
+    const Stat stat = [&] {
+      const LockedInode inode(inodes_.find(id));
+      inode->refresh_if_old();
+      if (id == kRoot && inode->gone()) throw Errno(ESTALE, "the volume was deleted");
+      return inode->stat();
+    }();
+    show_hidden_change(id);
+    return stat;
   }
 
   Stat change(InodeId id, const AttributeChange& change) override {
@@ -121,7 +129,7 @@ class Volume final : public FileSystem {
       const Stat stat = make(caller, place, {.mode = mode});
       const LockedInode inode(inodes_.find(stat.st_ino));
       if (!inode->has_chunks()) inode->refresh(true);
-      add_open(inode);
+      add_open(inode, handle);
       return stat;
     } catch (const Errno& error) {
       if (error.number == EEXIST && (handle.flags & O_EXCL) == 0) reopen(caller);
@@ -180,7 +188,7 @@ class Volume final : public FileSystem {
       if (!again || handle.writes() || !inode->has_chunks()) inode->refresh(true);
       if (!again && inode->gone()) reopen(caller);
       if (handle.flags & O_TRUNC) truncate(inode, 0, privileges_dropped(caller, inode));
-      add_open(inode);
+      add_open(inode, handle);
     } catch (...) {
       if (inode->opens() == 0) end_holds(id);
       throw;
@@ -312,20 +320,23 @@ class Volume final : public FileSystem {
     return std::nullopt;
   }
 
+  // Not for other changes: the kernel ignores the size in a reply that an invalidation has overtaken.
+  void show_hidden_change(InodeId id) {
+    const bool hidden = LockedInode(inodes_.find(id))->take_hidden_change();
+    if (hidden && id != kRoot) kernel.drop_pages(id, 0);
+  }
+
+  // With a counter, a volume and its promoted copy would give one number to different files. A mirror can
+  // then put one in the place of the other, while a mount has it open.
   InodeId next_number() {
     const std::lock_guard lock(numbers_mutex_);
-    if (next_number_ != numbers_end_) return next_number_++;
-    InodeId first = 0;
-    volume_.store.retry([&] {
-      Update update(volume_);
-      const std::optional<aspen::Entry> row = update.read(volume_.layout.counter());
-      if (!row) throw Errno(ESTALE, "the volume was deleted");
-      first = decode_number(*row);
-      update.batch.put(row->key, encode_number(first + kNumbersPerBlock));
-      return update.commit() != 0;
-    });
-    next_number_ = first + 1, numbers_end_ = first + kNumbersPerBlock;
-    return first;
+    while (next_number_ == numbers_end_) {
+      const InodeId first = random_id() * kNumbersPerBlock % kNodeStep;
+      const std::string key = volume_.layout.inode(first);
+      if (first < kRandomNumberMin || volume_.store.any(key.substr(0, key.size() - kBlockDigits))) continue;
+      next_number_ = first, numbers_end_ = first + kNumbersPerBlock;
+    }
+    return next_number_++;
   }
 
   Attributes new_attributes(const Caller& caller, const Place& place, const NewFile& file) {
@@ -389,9 +400,10 @@ class Volume final : public FileSystem {
     if (volume_.holds.release(id) && !read_only_) purge_orphan(volume_.store, volume_.layout, id);
   }
 
-  void add_open(const LockedInode& inode) {
+  void add_open(const LockedInode& inode, const Handle& handle) {
     if (!inode->has_chunks()) throw Errno(ESTALE);
     inode->open();
+    if (handle.flags & O_APPEND) inode->has_appenders = true;
     inodes_.set_open(inode.pointer, true);
   }
 

@@ -56,13 +56,15 @@ std::set<std::pair<std::string, std::string>> volume_pins(Store& store, const La
   return pins;
 }
 
-// Deletes an orphan's inode, after which its mount cannot hold it again.
+// Deletes an orphan's inode, after which its mount cannot hold it again. True if purge_orphan is due.
 bool claim_orphan(Store& store, const Layout& layout, const aspen::Entry& orphan,
                   std::chrono::nanoseconds grace) {
   const InodeId id = Layout::last_number(orphan.key);
   if (store.get(layout.hold(id))) return false;
-  if (!store.get(layout.inode(id))) return true;
+  const std::optional<aspen::Entry> inode = store.get(layout.inode(id));
+  if (!inode || Attributes::decode(*inode).links != 0) return true;
   aspen::Batch batch;
+  batch.check(inode->key, aspen::If::revision(inode->mod_revision));
   batch.check(orphan.key, aspen::If::revision(orphan.mod_revision));
   if (grace != 0s && orphan.value.empty()) {
     store.apply(batch.put(orphan.key, encode_number(now_ns())));
@@ -134,6 +136,11 @@ bool delete_volume(Store& store, const std::string& home) {
 bool purge_orphan(Store& store, const Layout& layout, InodeId id) {
   aspen::Batch batch;
   batch.erase(layout.hold(id));
+  // A mirror can bring a removed file back.
+  if (const auto inode = store.get(layout.inode(id)); inode && Attributes::decode(*inode).links != 0) {
+    store.apply(batch.check(inode->key, aspen::If::revision(inode->mod_revision)).erase(layout.orphan(id)));
+    return false;
+  }
   if (store.any(layout.readers(id))) {
     store.apply(batch.erase(layout.inode(id)));
     return false;

@@ -40,6 +40,29 @@ TEST(Changes, MatchAStringUnderRandomEdits) {
   }
 }
 
+TEST(Changes, OnlyOlderWritesYield) {
+  constexpr int64_t kStepNs = 1'000'000;
+  std::mt19937 random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp)
+  for (int round = 0; round < 500; ++round) {
+    const std::string stored(100, 's');
+    std::string model = stored;
+    Changes changes;
+    for (char letter = 'A'; letter < 'Z'; ++letter) {
+      const size_t at = random() % 80, count = 1 + random() % 20;
+      if (random() % 3 == 0) {
+        const int time = letter - static_cast<int>(random() % 8);
+        changes.drop_older(at, at + count, time * kStepNs);
+        std::ranges::replace_if(std::span(model).subspan(at, count), [&](char c) { return c < time; }, 's');
+      } else {
+        changes.write(at, std::string(count, letter), letter * kStepNs);
+        model.replace(at, count, count, letter);
+      }
+      ASSERT_EQ(applied(changes, stored), model);
+      ASSERT_EQ(changes.data_bytes(), model.size() - std::ranges::count(model, 's'));
+    }
+  }
+}
+
 TEST(Changes, AppendsFollowTheEnd) {
   Changes changes;
   changes.append(1, "x");

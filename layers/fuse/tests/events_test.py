@@ -126,7 +126,8 @@ class Events(MountCase):
         self.assertIn(b"use the version that wrote them", done.stderr)
         mount = self.volume()
         (mount / "f").write_text("text")
-        (key,) = [key for key in self.keys(f"fuse/{self.name}/") if key.endswith("/i/0000000000000002")]
+        number = (mount / "f").stat().st_ino
+        (key,) = [key for key in self.keys(f"fuse/{self.name}/") if key.endswith(f"/i/{number:016x}")]
         self.cluster.ok("kv", "put", key, "damaged")
         with self.fails(errno.EIO):
             (mount / "f").read_text()

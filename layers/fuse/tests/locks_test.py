@@ -44,6 +44,24 @@ class Locks(MountCase):
             mappings[turn % 2][0] += 1
             fcntl.lockf(files[turn % 2], fcntl.LOCK_UN)
 
+    def test_an_append_under_a_lock_tells_its_position(self) -> None:
+        files = [self.open(self.volume() / "f", os.O_APPEND) for _ in range(2)]
+        for count, file in enumerate(files * 3, 1):
+            fcntl.flock(file, fcntl.LOCK_EX)
+            os.write(file, b"x")
+            self.assertEqual(os.lseek(file, 0, os.SEEK_CUR), count)
+            fcntl.flock(file, fcntl.LOCK_UN)
+
+    def test_a_lock_shows_that_its_file_was_removed(self) -> None:
+        a, b = self.volume(), self.volume()
+        file = self.open(a / "f")
+        self.assertEqual(os.fstat(file).st_nlink, 1)
+        (b / "f").unlink()
+        with self.fails(errno.ESTALE):
+            os.fchmod(file, 0o600)  # the mount now knows, but the kernel does not
+        fcntl.flock(file, fcntl.LOCK_EX)
+        self.assertEqual(os.fstat(file).st_nlink, 0)
+
     def test_closing_and_unmounting_end_locks(self) -> None:
         a, b = self.volume(), self.volume()
         for mount in [a, a, b] * 10:

@@ -75,10 +75,12 @@ class Run:
         self.history.append(f"{what}: {expected}")
         assert found == expected, "\n".join([f"seed {self.seed}", *self.history[-25:], f"but the mount gave {found}"])
 
-    def sync_other(self, side: int, file: Path | int, touched: range = EVERYTHING) -> None:
+    def sync_other(self, side: int, file: Path | int, touched: range = EVERYTHING, only_appends: bool = False) -> None:
         """Syncs the other mount's writes that overlap `touched`."""
         inode = outcome(lambda: os.stat(file).st_ino)  # noqa: PTH116
         for each in self.files:
+            if only_appends and not each.appends:
+                continue
             overlaps = any(part.start < touched.stop and touched.start < part.stop for part in each.unsynced)
             if each.side != side and overlaps and os.fstat(each.local).st_ino == inode:
                 os.fsync(each.mounted)
@@ -111,7 +113,7 @@ class Run:
         }
         (name,) = rng.choices(list(actions), [8, 2, 2, 2, 4, 2, 4, 6, 1, 0.3, 2, 1])
         if name in ("describe", "write", "truncate"):
-            self.sync_other(side, self.local / one)
+            self.sync_other(side, self.local / one, only_appends=name != "describe")
         if name in ("unlink", "rename"):
             self.sync_other(side, self.local / (one if name == "unlink" else other))
         linked = [each for each in self.files if each.side != side and os.fstat(each.local).st_nlink]
@@ -125,7 +127,7 @@ class Run:
         side, name = self.rng.randrange(2), self.rng.choice(NAMES)
         flags = os.O_RDWR | os.O_CREAT | self.rng.choice([0, 0, os.O_TRUNC, os.O_APPEND, os.O_APPEND, os.O_EXCL])
         if flags & os.O_TRUNC:
-            self.sync_other(side, self.local / name)
+            self.sync_other(side, self.local / name, only_appends=True)
         opened: list[int] = []
         self.compare(
             f"mount {side} open {name} {flags:o}",
@@ -165,11 +167,14 @@ class Run:
         (name,) = rng.choices(list(actions), [4, 8, 1, 1, 1, 2, 3, 1, 2])
         written = EVERYTHING if file.appends else range(at, at + len(data))
         beyond = range(at, EVERYTHING.stop)
+        overwrites = name == "truncate" or (name == "write" and not file.appends and rng.random() < 0.5)
         if touched := {"read": EVERYTHING, "write": written, "truncate": beyond, "allocate": beyond}.get(name):
-            self.sync_other(file.side, file.local, touched)
+            self.sync_other(file.side, file.local, touched, only_appends=overwrites)
         what = f"{name} {file} ({at}+{len(data)}; {whole}; {kind} {start}+{length})"
         self.compare(what, lambda: actions[name](file.local), lambda: actions[name](file.mounted))
-        if name == "write":
+        if name == "write" and overwrites:
+            os.fsync(file.mounted)
+        elif name == "write":
             file.unsynced.append(written)
 
     def run(self, steps: int) -> None:

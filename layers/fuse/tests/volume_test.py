@@ -69,6 +69,33 @@ class Volume(MountCase):
                 os.fsync(second)
             self.assertEqual((b / how).read_text(), "aaaabbbb", how)
 
+    def test_a_buffered_write_yields_only_to_later_ones(self) -> None:
+        a, b = self.volume(), self.volume()
+        with (a / "f").open("wb", 0) as first:
+            first.write(b"old old old")
+            (b / "f").write_text("NEW")
+        self.assertEqual((b / "f").read_text(), "NEW")
+        for scale in 1, 20_000:
+            (a / "f").write_text("......" * scale)
+            here, there = self.open(a / "f"), self.open(b / "f", os.O_DSYNC)
+            for file, at, data in (here, 0, b"aaaaa"), (there, 1, b"."), (there, 3, b"bbb"), (here, 4, b"A"):
+                os.pwrite(file, data * scale, at * scale)
+            os.fsync(here)
+            for mount in a, b:
+                self.assertEqual((mount / "f").read_text()[::scale], "a.abAb")
+
+    def test_an_open_file_sees_a_change_that_keeps_its_size_and_time(self) -> None:
+        a, b = self.volume(), self.volume()
+        file = self.open(b / "f")
+        for data in b"one", b"two", b"six":
+            (a / "f").write_bytes(data)
+            os.utime(a / "f", (1, 1))
+            (b / "f").stat()
+            self.assertEqual(os.pread(file, 9, 0), data)
+        (a / "f").write_text("ten")
+        os.utime(a / "f", (1, 1))
+        until(lambda: os.pread(file, 9, 0) == b"ten")
+
     def test_a_path_leads_to_the_file_that_has_it_now(self) -> None:
         a, b = self.volume(), self.volume()
         self.shell("mkdir d; echo kept | tee f d/f", a.path)
