@@ -46,9 +46,16 @@ Result<std::vector<kv::Op>> EmptyObjects::next() {
   ASPEN_TRY(const kv::RangeReply page,
             replica_.machine().range({cursor_, prefix_end(first), kObjectsPerLook}, kv::Keyspace::system));
   cursor_ = page.more ? page.continuation : Bytes();
+  const coord::Object::Space space{objects_bytes(replica_), replica_.object_capacity_bytes()};
   for (const kv::KeyRecord& row : page.entries) {
     ASPEN_TRY(const coord::Header header, codec::decode<coord::Header>(row.record.value, "object"));
     const coord::StepKind* kind = coord::find_kind(replica_.schema(), header.kind);
+    const bool may_shrink = kind != nullptr && kind->rules.shrink != nullptr && space.capacity != 0;
+    if (const auto body = may_shrink ? kind->rules.shrink(header.state, space) : std::nullopt) {
+      deletions.push_back(coord::to_op({.kind = header.kind, .name = row.key.substr(1), .body = *body}));
+      cursor_ = row.key + '\0';  // one such step fills an entry
+      break;
+    }
     if (header.claims > 0 || header.due != 0 || kind == nullptr || kind->rules.is_empty == nullptr ||
         !kind->rules.is_empty(header.state))
       continue;

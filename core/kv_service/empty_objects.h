@@ -1,7 +1,9 @@
-// Finds the empty queues and job kinds that a leader should delete.
+// Finds the empty queues and job kinds that a leader should delete, and the idle kinds that keep too many
+// results.
 //
-// They stay in lists until they are in the way: when there are very many, or when they take a real part of a
-// capacity or quota that is half used. Then the older half goes. The next use of a name creates it again.
+// Empty ones stay in lists until they are in the way: when there are very many, or when they take a real part
+// of a capacity or quota that is half used. Then the older half goes. The next use of a name creates it
+// again.
 //
 // Thread safety: none; the engine thread.
 #pragma once
@@ -15,7 +17,7 @@ class EmptyObjects {
   static constexpr uint64_t kKeptMax = 10'000;
 
   explicit EmptyObjects(Replica& replica) : replica_(replica) {}
-  // Looks at the next page of objects. Each operation deletes one, unless it has changed by then.
+  // Looks at the next page of objects. Each operation shrinks one, or deletes one that is still empty.
   Result<std::vector<kv::Op>> next();
 
  private:

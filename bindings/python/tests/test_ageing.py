@@ -1,5 +1,6 @@
 """What runs out with time is collected or announced, in the default store and in a named one."""
 
+import os
 import re
 import time
 
@@ -9,7 +10,7 @@ import pytest
 
 @pytest.fixture
 def small(tmp_path):
-    with aspen.open(tmp_path, object_capacity_bytes=2 << 20) as node:
+    with aspen.open(tmp_path, options=aspen.NodeOptions(object_capacity_bytes=2 << 20)) as node:
         yield node
 
 
@@ -22,7 +23,7 @@ def place(request, small):
 
 
 def eventually(condition):
-    deadline = time.monotonic() + 30
+    deadline = time.monotonic() + 90
     while not (found := condition()):
         assert time.monotonic() < deadline
         time.sleep(0.2)
@@ -73,3 +74,31 @@ def test_doctor_says_how_long_results_last(small, place):
             assert jobs[-1].result() == 100_000
         assert place.jobs.submit("render", b"", dedup_id="0").id == jobs[0].id
     assert re.search(r"render last only \d+ s", eventually(lambda: warnings(small, "retention")))
+
+
+def fits(function, *arguments):
+    try:
+        function(*arguments)
+    except (aspen.LimitExceeded, aspen.QuotaExceeded):
+        return False
+    return True
+
+
+@pytest.mark.parametrize(("place", "kinds"), [("default", 1), ("named", 50)], indirect=["place"])
+def test_results_of_idle_kinds_give_way(place, kinds):
+    for number in range(50):
+        place.jobs.submit(f"k{number % kinds}", bytes(20_000)).cancel()
+    for _ in range(32):
+        eventually(lambda: fits(place.queue("live").put, bytes(50_000)))
+
+
+@pytest.mark.parametrize("place", ["named"], indirect=True)
+def test_a_large_result_gives_way_once_its_dependent_has_ended(small, place):
+    small.blobs.configure(capacity_bytes=1_000_000)
+    with place.jobs.worker("large", os.urandom):
+        jobs = [place.jobs.submit("large", 440_000) for _ in range(2)]
+        dependents = [place.jobs.submit("next", 0, after=[one]) for one in jobs]
+        results = [one.result() for one in jobs]
+    dependents[1].cancel()
+    eventually(lambda: fits(small.blobs.put, os.urandom(200_000)))
+    assert place.jobs.get(jobs[0].id).result() == results[0]

@@ -125,6 +125,8 @@ struct Rules {
   Result<bool> (*erase)(Object& object) = nullptr;
   // Whether erasing an object in this state would lose only its counters (kv_service/empty_objects.h).
   bool (*is_empty)(BytesView state) = nullptr;
+  // The body of a step by which an object in this state gives space back, if it should.
+  std::optional<Bytes> (*shrink)(BytesView state, const Object::Space& space) = nullptr;
 };
 
 }  // namespace aspen::coord

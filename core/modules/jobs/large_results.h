@@ -25,17 +25,15 @@ class LargeResults final : public module::Module {
 
  private:
   struct Candidate {
+    std::string store;
     std::string pin;  // which names the kind and its store
     Bytes key;
+    Bytes readers;  // its prefix in Table::needed
     board::KeptRow row;
   };
   using Oldest = std::multimap<WallNs, Candidate>;
-  // Of the last result of a kind that went.
-  struct Cut : board::CutRow {
-    Bytes key = {};
-  };
 
-  rt::Task<Result<>> add_oldest(rt::Cx& cx, Jobs& jobs, Oldest& oldest);
+  rt::Task<Result<>> add_oldest(rt::Cx& cx, std::string store, Jobs& jobs, Oldest& oldest);
   rt::Task<Result<Oldest>> find_oldest(rt::Cx& cx);
   // Returns the bytes that it has freed on this member.
   rt::Task<Result<uint64_t>> unpin(rt::Cx& cx, const Candidate& result);
@@ -46,7 +44,9 @@ class LargeResults final : public module::Module {
   Jobs& jobs_;
   blob::Blobs& blobs_;
   stores::Stores& stores_;
-  std::map<std::string, Cut> cuts_;  // by pin
+  // By pin: the last result that was looked at, and the last that went.
+  std::map<std::string, Bytes> passed_;
+  std::map<std::string, board::CutRow> cuts_;
   std::optional<rt::Join<>> running_;
 };
 

@@ -113,9 +113,11 @@ rt::Task<std::vector<module::Diagnosis>> Reports::find_problems(rt::Cx& cx, Dura
   const Visit judge = [&](const std::string& name, const Report& report) {
     const auto add = [&](const std::string& detail) {
       if (++problems > kProblemsMax) return;
-      found.problems.push_back({false, report.title + ' ' + detail,
-                                fmt::format("{}{}if it is no longer used, run `aspen health --retire {}`",
-                                            report.remedy, report.remedy.empty() ? "" : "; ", name)});
+      found.problems.push_back(
+          {false, report.title + ' ' + detail,
+           fmt::format("{}{}if it is no longer used, run `aspen health --retire {}{}`", report.remedy,
+                       report.remedy.empty() ? "" : "; ", name,
+                       context_.named != nullptr ? " --store " + context_.named->name : "")});
     };
     ++checked;
     const WallNs now = cx.env().wall_now();

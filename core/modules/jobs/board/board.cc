@@ -201,7 +201,10 @@ Result<> Board::add_dependencies(JobRow& job, const std::set<JobRef>& after) {
   for (const JobRef& reference : after) {
     ASPEN_TRY(Board * board, board_of(reference.kind));
     ASPEN_TRY(JobRow dependency, board->require(reference.id));
-    if (dependency.status == Status::succeeded) continue;
+    if (dependency.status == Status::succeeded) {
+      ASPEN_CHECK(board->keep_for(dependency, {kind_, job.id}));
+      continue;
+    }
     if (dependency.ended()) {
       job.error = dependency_error(reference.to_string(), dependency.status);
       return end(job, Status::failed);
@@ -306,6 +309,7 @@ Result<> Board::notify_dependents(JobRow& job) {
     ASPEN_TRY(const auto dependent, read<JobRef>(row));
     if (!dependent) continue;
     ASPEN_CHECK(object_.erase(row));
+    ASPEN_CHECK(keep_for(job, *dependent));
     ASPEN_TRY(Board * board, board_of(dependent->kind));
     ASPEN_CHECK(board->on_child_ended(dependent->id, name(job.id), job));
     ASPEN_CHECK(board->on_dependency_ended(dependent->id, name(job.id), job.status));

@@ -131,6 +131,12 @@ class Board {
   // False if what expires next is a whole job, or finished later.
   Result<bool> purge_first_remains(WallNs finished_by);
   Result<> check_id_space(const std::string& id, const std::optional<Object::Space>& space) const;
+  // Until `reader` has ended, a lack of space does not delete the job.
+  Result<> keep_for(const JobRow& job, const JobRef& reader);
+  // Forgets one of the job's readers, and returns false if it had none. With `early`, one that has not ended
+  // stays, and the job's deletion is put off.
+  Result<bool> settle_reader(const JobRow& job, bool early);
+  Result<Bytes> age_key(const JobRow& job);
   Result<bool> is_overfull();
   Result<> purge_due();
   Result<> purge_oldest();

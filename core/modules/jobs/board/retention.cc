@@ -13,7 +13,9 @@ namespace {
 constexpr uint64_t kStoredJobBytes = 512;  // beside its data
 constexpr uint64_t kStoredIdBytes = 180;   // beside two copies of the id
 constexpr uint64_t kIdBytesPerKeptByte = 3;
-constexpr uint64_t kAssuredPart = 64;         // of the capacity, which a kind may keep however full it is
+constexpr uint64_t kAssuredPart = 64;  // of the capacity, which a kind may keep until 90% are used
+constexpr DurationNs kAssuredTime = 10 * kSecond;  // for which that part stays even then
+constexpr DurationNs kPutOffTime = 60 * kSecond;
 constexpr size_t kPurgedBytesMax = 8U << 20;  // in one entry
 
 // Rounded, so that deletions share log entries.
@@ -29,7 +31,20 @@ Bytes kept_row(const JobRow& job) {
   return codec::encode(KeptRow{job.not_before, job.policy.retention, job.dedup_id, job.blob});
 }
 
+bool is_nearly_full(const Object::Space& space) {
+  return space.used > space.capacity / 10 * 9;
+}
+
+bool exceeds_share(const State& state, const Object::Space& space) {
+  return state.kept_bytes > space.capacity / kAssuredPart &&
+         space.used + (state.kept_bytes / 2) > space.capacity / 4 * 3;
+}
+
 }  // namespace
+
+bool keeps_too_much(const State& state, const Object::Space& space) {
+  return state.kept_bytes > 0 && (exceeds_share(state, space) || is_nearly_full(space));
+}
 
 BareIds bare_ids(const State& state, size_t id_bytes) {
   const uint64_t jobs =
@@ -59,9 +74,7 @@ Result<> Board::start_keeping(JobRow& job) {
   if (keeps_by_space()) {
     const Bytes age = timed(job.not_before, job.id);
     ASPEN_CHECK(object_.put(key(Table::age, age), {}));
-    // A parent may still have to read its child's result.
-    if (!job.blob.empty() && job.dependents == 0)
-      ASPEN_CHECK(object_.put(key(Table::blob, age), kept_row(job)));
+    if (!job.blob.empty()) ASPEN_CHECK(object_.put(key(Table::blob, age), kept_row(job)));
   }
   return push(state_.expiries, Table::expiry, expiry_from(object_.now(), job));
 }
@@ -76,10 +89,43 @@ Result<std::optional<Bytes>> Board::find_expiry(const JobRow& job) {
   return std::optional<Bytes>();
 }
 
+Result<> Board::keep_for(const JobRow& job, const JobRef& reader) {
+  if (!keeps_by_space() || job.status != Status::succeeded || ASPEN_MUTANT("job-needed-result-goes"))
+    return {};
+  return object_.put(key(Table::needed, sortable(job.id) + reader.to_string()), codec::encode(reader));
+}
+
+Result<Bytes> Board::age_key(const JobRow& job) {
+  ASPEN_TRY(const std::optional<Bytes> moved, object_.get(key(Table::put_off, sortable(job.id))));
+  return key(Table::age, moved.value_or(timed(job.not_before, job.id)));
+}
+
+Result<bool> Board::settle_reader(const JobRow& job, bool early) {
+  if (!keeps_by_space()) return false;
+  const Bytes prefix = key(Table::needed, sortable(job.id));
+  ASPEN_TRY(const auto first, object_.scan(prefix, prefix_end(prefix), 1));
+  if (first.empty()) return false;
+  ASPEN_TRY(const auto name, codec::decode<JobRef>(first[0].record.value, "job row"));
+  ASPEN_TRY(const std::optional<JobRow> reader,
+            read<JobRow>(row_key(name.kind, Table::job, sortable(name.id))));
+  if (!early || !reader || reader->ended()) {
+    ASPEN_CHECK(object_.erase(first[0].key));
+    return true;
+  }
+  const Bytes later = timed(object_.now() + kPutOffTime, job.id);
+  ASPEN_TRY(const Bytes age, age_key(job));
+  ASPEN_CHECK(object_.erase(age));
+  ASPEN_CHECK(object_.put(key(Table::age, later), {}));
+  ASPEN_CHECK(object_.put(key(Table::put_off, sortable(job.id)), later));
+  return true;
+}
+
 Result<> Board::stop_keeping(const JobRow& job, const Bytes& expiry) {
   state_.kept_bytes -= kept_size(job);
   if (keeps_by_space()) {
-    ASPEN_CHECK(object_.erase(key(Table::age, timed(job.not_before, job.id))));
+    ASPEN_TRY(const Bytes age, age_key(job));
+    ASPEN_CHECK(object_.erase(age));
+    ASPEN_CHECK(object_.erase(key(Table::put_off, sortable(job.id))));
     if (state_.expiries.size == 1) ASPEN_CHECK(object_.erase(key(Table::cut)));
   }
   return remove(state_.expiries, Table::expiry, expiry);
@@ -90,6 +136,8 @@ Result<> Board::purge(const Bytes& expiry, bool early) {
   ASPEN_TRY(std::optional<JobRow> found, find(from_sortable(id)));
   if (!found) return purge_remains(expiry);
   JobRow& job = *found;
+  ASPEN_TRY(const bool had_reader, settle_reader(job, early));
+  if (had_reader) return {};
   ASPEN_TRY(const bool erased, erase_flow(job));
   if (erased) {
     job.position = 1;  // JobRow::deleting
@@ -146,12 +194,11 @@ Result<bool> Board::purge_first_remains(WallNs finished_by) {
 Result<bool> Board::is_overfull() {
   if (!keeps_by_space()) return state_.expiries.size > kKeptJobsMax || state_.kept_bytes > kKeptBytesMax;
   ASPEN_TRY(const std::optional<Object::Space> space, object_.space());
-  if (!space || state_.kept_bytes <= space->capacity / kAssuredPart ||
-      space->used + (state_.kept_bytes / 2) <= space->capacity / 4 * 3)
-    return false;
-  // The newest one stays.
-  ASPEN_TRY(const auto first, object_.scan(key(Table::age), prefix_end(key(Table::age)), 2));
-  return first.size() == 2 && !ASPEN_MUTANT("job-results-fill-the-store");
+  if (!space || !keeps_too_much(state_, *space) || ASPEN_MUTANT("job-results-fill-the-store")) return false;
+  const auto ended_by = [this](WallNs time) { return key(Table::age, timed(time + 1, 0)); };
+  ASPEN_TRY(const auto first, object_.scan(key(Table::age), ended_by(object_.now()), 2));
+  if (first.size() == 2 && exceeds_share(state_, *space)) return true;  // the newest one stays
+  return !first.empty() && is_nearly_full(*space) && first[0].key < ended_by(object_.now() - kAssuredTime);
 }
 
 // Jobs that ended before cluster version 5 are not in Table::age. They have the lowest ids.
@@ -161,7 +208,8 @@ Result<> Board::purge_oldest() {
     if (first.empty()) break;
     const Bytes& row = first[0].key;
     ASPEN_TRY(const JobRow job, require(from_sortable(row.substr(row.size() - sizeof(uint64_t)))));
-    ASPEN_TRY(const std::optional<Bytes> age, object_.get(key(Table::age, timed(job.not_before, job.id))));
+    ASPEN_TRY(const Bytes place, age_key(job));
+    ASPEN_TRY(const std::optional<Bytes> age, object_.get(place));
     if (table == Table::job && (age || !job.ended()) && !ASPEN_MUTANT("job-first-submitted-goes-first"))
       continue;
     ASPEN_TRY(const std::optional<Bytes> expiry, find_expiry(job));

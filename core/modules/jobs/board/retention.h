@@ -1,10 +1,14 @@
-// The space that a kind's deduplication ids take once their jobs have been deleted early.
+// The space that a kind's finished jobs may take.
 #pragma once
 
+#include "core/module/steps/object.h"
 #include "core/modules/jobs/board/rows.h"
 
 namespace aspen::coord::board {
 
+bool keeps_too_much(const State& state, const Object::Space& space);
+
+// The deduplication ids of jobs that were deleted early.
 struct BareIds {
   uint64_t count = 0;
   uint64_t bytes = 0;      // estimated

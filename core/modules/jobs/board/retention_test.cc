@@ -75,6 +75,29 @@ TEST_F(Retention, DedupIdsLeaveSpaceForResultsAndOtherKindsUntilAPurge) {
   }
 }
 
+TEST_F(Retention, AResultStaysUntilItsDependentsHaveEnded) {
+  Step open = make_step("k", Open{});
+  open.claim = {cluster.grant(), 1};
+  ASSERT_TRUE(cluster.run(open));
+  for (const bool ends_first : {false, true}) {
+    const uint64_t needed = submit(1000 * kSecond);
+    const auto succeed = [&] {
+      run(Finish{open.claim, run(Take{open.claim, 1}).deliveries.at(0).receipt, Ending::success});
+    };
+    if (ends_first) succeed();
+    const uint64_t reader = run(Submit{.payloads = {""}, .after = {{"k", needed}}}, "sum").first_id;
+    if (!ends_first) succeed();
+    for (const bool stays : {true, true, false}) {
+      if (!stays) run(Cancel{reader}, "sum");
+      cluster.advance(61 * kSecond);
+      for (int i = 0; i < 100; ++i) finish(1000 * kSecond);
+      EXPECT_EQ(has(needed), stays);
+    }
+  }
+  cluster.advance(1002 * kSecond);
+  EXPECT_EQ(rows(row_key("k", Table::job).substr(0, 3)), 0U) << "nothing is left";
+}
+
 TEST_F(Retention, KindsShareTheSpaceAndLeaveSomeForNewWork) {
   for (int i = 0; i < 400; ++i) finish(1000 * kSecond, {}, std::to_string(i < 100 ? 0 : i % 4));
   for (const char* kind : {"0", "1", "2", "3"}) EXPECT_NEAR(rows(row_key(kind, Table::job)), 16, 3);

@@ -17,11 +17,13 @@ enum class Table : char {
   dependent = 'd',  // id, number: the JobRef that waits for the job
   expiry = 'e',     // time, id: empty, or a KeptRow if the job was deleted early
   failure = 'f',    // id, the attempt modulo kFailuresMax: FailureRow
+  put_off = 'g',    // id: its key in `age`, if that was moved because its result is needed
   history = 'h',    // id, a step's key: HistoryRow (flow_rows.h)
   input = 'i',      // id: InputRow
   job = 'j',        // id: JobRow
   dedup = 'k',      // deduplication id: id
   log = 'l',        // id, number: LogRow
+  needed = 'n',     // id, a job's name: the JobRef that may read the result until it has ended
   payload = 'p',    // id: the bytes
   ready = 'r',      // lane, position: id, and from cluster version 5 the time
   step = 's',       // id, key: StepRow

@@ -1,6 +1,7 @@
 #include "core/modules/jobs/board/rules.h"
 
 #include "core/modules/jobs/board/board.h"
+#include "core/modules/jobs/board/retention.h"
 
 namespace aspen::coord::board {
 namespace {
@@ -90,6 +91,12 @@ bool is_empty_kind(BytesView bytes) {
          std::ranges::max(state->counts) == 0;
 }
 
+std::optional<Bytes> shrink_kind(BytesView bytes, const Object::Space& space) {
+  const Result<State> state = State::decode(bytes);
+  if (!state || !keeps_too_much(*state, space)) return std::nullopt;
+  return codec::encode(Batch{});
+}
+
 Result<bool> erase_kind(Object& object) {
   Board board(object);
   ASPEN_CHECK(board.load());
@@ -101,8 +108,9 @@ Result<bool> erase_kind(Object& object) {
 
 namespace aspen::coord {
 
-const Rules kJobBoardRules{board::apply_request, board::on_abandoned, board::on_due,       board::adds_work,
-                           board::only_removes,  board::erase_kind,   board::is_empty_kind};
+const Rules kJobBoardRules{board::apply_request, board::on_abandoned, board::on_due,
+                           board::adds_work,     board::only_removes, board::erase_kind,
+                           board::is_empty_kind, board::shrink_kind};
 
 Result<> authorize_dependencies(const crypto::Membership& who, const Step& step) {
   if (who.allows(crypto::Permission::job, {}) && who.allows(crypto::Permission::daemon, {})) return {};
