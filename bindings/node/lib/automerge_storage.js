@@ -74,14 +74,24 @@ class AspenStorageAdapter {
   }
 
   /** @type {(key: string[], data: Uint8Array) => Promise<void>} */
-  async save(key, data) {
-    if (isChunk(key)) {
+  async #saveChunk(key, data) {
+    for (;;) {
       const [document, chunks] = [this.#document(key), this.#chunksOf(key)];
       const { waiting } = await document.apply(data, this.#options);
-      for (const earlier of waiting > 0 ? [...chunks.values()] : []) await document.apply(earlier, this.#options);
-      chunks.set(this.#path(key), data);
-      return;
+      try {
+        for (const earlier of waiting > 0 ? [...chunks.values()] : []) await document.apply(earlier, this.#options);
+        chunks.set(this.#path(key), data);
+        return;
+      } catch (error) {
+        // The document was deleted once more, and `data` with it.
+        if (!['FENCED', 'NOT_FOUND'].includes(/** @type {aspen.AspenError} */ (error).code)) throw error;
+      }
     }
+  }
+
+  /** @type {(key: string[], data: Uint8Array) => Promise<void>} */
+  async save(key, data) {
+    if (isChunk(key)) return this.#saveChunk(key, data);
     // The layer cannot claim its prefix once that has other keys, so it must have started first.
     if (!this.#started) {
       await this.#node.plugins.call('docs.list', { prefix: this.#prefix, limit: 1 }, { ...this.#options, load: true });
