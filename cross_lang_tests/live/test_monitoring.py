@@ -53,6 +53,7 @@ def test_rules_and_dashboard_use_exported_metrics(cluster, metrics, tmp_path):
     absent = {"aspen_node_ticket_expiry_timestamp_seconds", "aspen_copies_lost_object", "aspen_copies_lacking_object"}
     absent.add("aspen_copies_unavailable_object")
     absent.add("aspen_net_client_ticket_expiry_timestamp_seconds")
+    absent.add("aspen_large_results_kept_seconds")  # only while blobs lack space
     absent |= {name for name in used if "_reports_" in name}  # the layers' tests have these
     exported.add("aspen_queues_oldest_age_seconds")  # only while the shop has a backlog
     assert {name for name in used - exported if "_jobs_" not in name} == absent  # test_operations.py has jobs
