@@ -7,8 +7,9 @@ namespace {
 
 constexpr int kListingPauseFactor = 10;  // of the time that listing a large catalog took
 constexpr size_t kCollectionsAtOnce = 8;
-constexpr uint64_t kUploadPart =
-    4;  // of the capacity: a larger upload may never fit, and must not cost all results
+// Of the capacity: a larger upload may never fit, and must not cost all results.
+constexpr uint64_t kUploadPart = 4;
+constexpr int kAnnouncementsMax = 3;  // for one chunk; a repair may take the freed space first
 
 bool is_none(const Collected& amount) {
   return amount.blobs == 0 && amount.bytes == 0;
@@ -85,7 +86,8 @@ void Collector::announce_shortage(uint64_t bytes) {
 
 rt::Task<Result<>> Collector::make_room(rt::Cx& cx, uint64_t bytes, uint64_t received) {
   const TimeNs until = cx.after(kRetryTime);
-  for (bool listed = false, announced = false; !parts_.files.check_space(bytes) && cx.now() < until;) {
+  int announcements = 0;
+  for (bool listed = false; !parts_.files.check_space(bytes) && cx.now() < until;) {
     const Result<bool> collected = co_await collect_next(cx, kUrgentGrace, true);
     if (!collected) break;
     if (*collected) continue;
@@ -94,7 +96,8 @@ rt::Task<Result<>> Collector::make_room(rt::Cx& cx, uint64_t bytes, uint64_t rec
     } else if (!std::exchange(listed, true)) {
       if (!co_await list_garbage(cx)) break;
       continue;
-    } else if (!std::exchange(announced, true) && received < parts_.files.capacity_bytes() / kUploadPart) {
+    } else if (++announcements <= kAnnouncementsMax &&
+               received < parts_.files.capacity_bytes() / kUploadPart) {
       announce_shortage(bytes);
       listed = false;
     } else {

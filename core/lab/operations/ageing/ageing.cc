@@ -14,6 +14,8 @@ constexpr const char* kNothingRefused = "nothing is refused";
 constexpr uint64_t kScaledObjectBytes = 128U << 10;
 constexpr uint64_t kScaledBlobBytes = 768U << 10;
 constexpr size_t kJudgedWeeksMin = 40;  // so that the longest retention ends in the first quarter
+// After a start, a member keeps the files of deleted blobs for a while. A week must outlast that.
+constexpr DurationNs kSimulatedPartOfDay = blob::kUnlistedTime / 6;
 
 using TableSizes = std::map<std::string, uint64_t>;
 
@@ -147,7 +149,7 @@ void age_cluster(World& world, Cluster& cluster, FaultInjector& injector, size_t
         !work_for_a_week(console, application, week, true))
       return;
     for (int day = 0; day < 7; ++day) {
-      world.run_for(2 * kSecond);
+      world.run_for(kSimulatedPartOfDay);
       world.events().skipped += 86'400 * kSecond;
     }
     sizes.push_back(measure_tables(cluster.member(0)));
