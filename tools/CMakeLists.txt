@@ -81,7 +81,7 @@ if(ASPEN_TESTS)
   add_test(NAME sim COMMAND aspen_command sim --scenario all --seeds 1..105 --faults all)
   set_tests_properties(sim PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX} PROCESSORS 2 COST 100)
   # About 25 seeds of each scenario, and more where capabilities meet. scripts/check and `make soak` add new ones.
-  aspen_long_test(sim_year aspen_command sim --scenario ageing --seeds 1..4 --minutes-virtual 1)
+  aspen_long_test(simulated_year aspen_command sim --scenario ageing --seeds 1..4 --minutes-virtual 1)
   aspen_long_test(sim_long aspen_command sim --scenario all --seeds 1..1100 --faults all)
   foreach(scenario bursts operations scaling)
     aspen_long_test(sim_${scenario} aspen_command sim --scenario ${scenario} --seeds 2001..2200 --faults all)
