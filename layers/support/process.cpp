@@ -174,6 +174,7 @@ std::optional<int> Process::wait_for(std::chrono::nanoseconds patience) {
       int status = 0;
       const pid_t found = status_ ? 0 : waitpid(pid_, &status, WNOHANG);
       if (found == pid_) status_ = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+      if (found == pid_ && WIFSIGNALED(status)) fatal_signal_ = WTERMSIG(status);
       if (found < 0 && errno == ECHILD) status_ = 255;  // the program ignores SIGCHLD, so the status is lost
     }
     const std::chrono::nanoseconds left = patience - (Clock::now() - began);

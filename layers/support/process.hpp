@@ -18,7 +18,11 @@
 #include <utility>
 #include <vector>
 
+#include "tools/support/process_tree.h"
+
 namespace layers {
+
+using aspen::tools::ProcessTree;
 
 // Owns a file descriptor.
 class Fd {
@@ -73,6 +77,8 @@ class Process {
   // The exit status, or 128 plus the signal; nothing if it still runs after `patience`.
   std::optional<int> wait_for(std::chrono::nanoseconds patience);
   int wait();
+  // The signal that has ended it, or 0.
+  int fatal_signal() const { return fatal_signal_; }
 
   Fd input, output, errors;  // this process's ends of the pipes
 
@@ -81,6 +87,7 @@ class Process {
   pid_t pid_ = 0;
   bool own_group_;
   std::optional<int> status_;
+  int fatal_signal_ = 0;
 };
 
 struct Finished {

@@ -24,12 +24,12 @@ the script, so whoever may submit to KIND may run anything in the sandbox.
 
 The sandbox needs bubblewrap. It has the system's programs, a private /tmp, ASPEN_JOB_ID and
 ASPEN_JOB_ATTEMPT. No process outlives its job or the worker. A signal lets running jobs finish.
-After --grace or a second Ctrl-C they are killed and handed back, which costs them no attempt.
+After --grace or a second Ctrl-C they are stopped and handed back, which costs them no attempt.
+To stop a job, the worker sends SIGTERM to all its processes, and SIGKILL 10 s later.
 
-With a cgroup, --memory, --processes and --cpus limit each job as a whole. The worker uses its own
-if it is alone there, as with systemd's Delegate=yes. Without one, --memory limits each process's
-data. A job asks for less with the headers sandbox-memory, sandbox-processes, sandbox-cpus,
-sandbox-network=off and sandbox-write=off.
+--memory, --processes and --cpus limit each job as a whole. The last two need a cgroup. The worker
+uses its own if it is alone there, as with systemd's Delegate=yes. A job asks for less with the
+headers sandbox-memory, sandbox-processes, sandbox-cpus, sandbox-network=off and sandbox-write=off.
 
 Examples:
   aspen worker checksum --concurrency 4 -- sha256sum
@@ -60,7 +60,7 @@ struct WorkerArguments {
   SandboxPermissions permissions;
 };
 
-// One attempt on a thread of its own. Destroying it kills the command.
+// One attempt on a thread of its own. Destroying it stops the command.
 class ShellAttempt {
  public:
   ShellAttempt(aspen_jobs_worker_t* worker, const WorkerArguments& arguments,
@@ -228,7 +228,7 @@ void add_job_worker(Program& program) {
   repeated("--tag", arguments->tags, "TAG", "a tag that jobs may require");
   command
       ->add_option("--memory", arguments->permissions.limits.memory_bytes,
-                   "of a job, or without a cgroup of each process; default: 2GiB")
+                   "that a job's processes use together; default: 2GiB")
       ->option_text("SIZE")
       ->transform(Program::byte_size());
   command

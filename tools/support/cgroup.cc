@@ -122,6 +122,10 @@ Result<> limit_cgroup(const CgroupParent& group, const JobLimits& limits) {
 
 }  // namespace
 
+std::string out_of_memory_text(const JobLimits& limits) {
+  return fmt::format("the job ran out of its {} MiB of memory (see --memory)", limits.memory_bytes >> 20U);
+}
+
 Result<CgroupParents> open_cgroups(const std::vector<std::string>& paths) {
   CgroupParents parents;
   for (const std::string& path : paths) {
@@ -170,7 +174,7 @@ JobCgroups::~JobCgroups() {
 std::string JobCgroups::exceeded(const JobLimits& limits) const {
   for (const CgroupParent& group : groups_) {
     if (cgroup_counted(group.path + (group.unified ? "/memory.events" : "/memory.oom_control"), "oom_kill"))
-      return fmt::format("the job ran out of its {} MiB of memory", limits.memory_bytes >> 20U);
+      return out_of_memory_text(limits);
     if (cgroup_counted(group.path + "/pids.events", "max"))
       return fmt::format("the job reached its limit of {} processes and threads", limits.processes);
   }

@@ -18,6 +18,7 @@ struct JobLimits {
   uint64_t processes = 0;  // with threads
   double cpus = 0;
 };
+std::string out_of_memory_text(const JobLimits& limits);
 
 // A group under which each job gets one of its own.
 struct CgroupParent {

@@ -64,12 +64,11 @@ Result<std::string> settle_limits(SandboxPermissions& permissions) {
   TOOLS_CHECK(check_job_limits(limits, permissions.cgroups, "--"));
   if (limits.processes == 0 && has_controller(permissions.cgroups, &CgroupParent::pids))
     limits.processes = kSandboxProcessesDefault;
-  return fmt::format("{} may use {} MiB of memory; a job may have {} processes and {} processors{}",
-                     has_controller(permissions.cgroups, &CgroupParent::memory) ? "a job" : "each process",
+  return fmt::format("a job may use {} MiB of memory, {} processes and {} processors{}",
                      limits.memory_bytes >> 20U,
                      limits.processes != 0 ? std::to_string(limits.processes) : "any number of",
                      limits.cpus != 0 ? fmt::format("{}", limits.cpus) : "all",
-                     permissions.cgroups.empty() ? "; limits of whole jobs need --cgroup" : "");
+                     permissions.cgroups.empty() ? "; limits on processes and processors need --cgroup" : "");
 }
 
 Result<SandboxPermissions> narrow_sandbox(SandboxPermissions granted,

@@ -12,6 +12,7 @@
 #include <cstring>
 
 #include "tools/support/job_options.h"
+#include "tools/support/process_tree.h"
 #include "tools/support/sandbox_system.h"
 
 namespace aspen::tools {
@@ -23,9 +24,7 @@ constexpr size_t kErrorLineBytesMax = 1024;
 
 // bubblewrap ties the sandbox to its parent only at the end of its setup. So the command waits for an answer
 // from this process, which proves that it was still there.
-// A limit on data, unlike one on address space, lets runtimes reserve what they do not use.
-constexpr const char* kPrelude =
-    R"({ [ -z "$1" ] || ulimit -d "$1"; } && echo >&3 && read -r _ <&3 && shift && exec "$@" 3>&-)";
+constexpr const char* kPrelude = R"(echo >&3 && read -r _ <&3 && exec "$@" 3>&-)";
 // Joins the cgroups before bubblewrap starts, so that they are the root of the sandbox's namespace. $0 is
 // this process's PATH, because the environment is the job's.
 constexpr const char* kJoinCgroups =
@@ -62,10 +61,7 @@ std::vector<std::string> sandbox_words(const SandboxPermissions& permissions, co
   for (const auto& [path, how] : granted) add({how, path, path});
   if (command.words.empty()) add({"--ro-bind-data", "0", "/job.sh"});
   add({"--remount-ro", "/dev", "--remount-ro", "/", "--chdir", "/tmp", "--", "/bin/sh", "-c", kPrelude,
-       "sandbox",
-       has_controller(groups, &CgroupParent::memory)
-           ? ""
-           : std::to_string(permissions.limits.memory_bytes >> 10U)});
+       "sandbox"});
   if (command.words.empty()) add({"/bin/sh", "-c", "exec /bin/sh /job.sh </dev/null"});
   words.insert(words.end(), command.words.begin(), command.words.end());
   return words;
@@ -132,19 +128,20 @@ Result<pid_t> spawn_sandbox(const std::vector<std::string>& words,
 // Follows a sandbox until no process has its output open, which bubblewrap itself has until the end.
 class SandboxWatch {
  public:
-  SandboxWatch(pid_t child, const SandboxCommand& command, SandboxStreams& streams)
-      : child_(child), command_(command), streams_(streams) {}
+  SandboxWatch(pid_t child, ProcessTree& tree, const SandboxCommand& command, SandboxStreams& streams)
+      : child_(child), tree_(tree), command_(command), streams_(streams) {}
 
   Result<std::string> run() {
     Descriptor(&ours)[4] = streams_.ours;
     while (ours[1].get() >= 0 || ours[2].get() >= 0) {
       // Killing bubblewrap during its setup could leave the sandbox behind.
-      pollfd ready[] = {{started_ && !killed_ ? command_.stop_fd : -1, POLLIN, 0},
+      pollfd ready[] = {{started_ && !tree_.stopping() ? command_.stop_fd : -1, POLLIN, 0},
                         {ours[1].get(), POLLIN, 0},
                         {ours[2].get(), POLLIN, 0},
                         {ours[3].get(), POLLIN, 0}};
-      if (poll(ready, std::size(ready), -1) < 0) continue;
-      if (ready[0].revents != 0) stop();
+      if (poll(ready, std::size(ready), ProcessTree::kPollMs) < 0) continue;
+      if (ready[0].revents != 0) tree_.stop(ProcessTree::kSandboxGrace);
+      if (started_) tree_.poll();
       for (int fd = 1; fd <= kHandshakeFd; ++fd) {
         if (ready[fd].revents != 0) read_from(fd);
       }
@@ -166,10 +163,6 @@ class SandboxWatch {
   }
 
  private:
-  void stop() {
-    if (!std::exchange(killed_, true)) kill(child_, SIGKILL);
-  }
-
   void read_from(int fd) {
     char buffer[64U << 10];
     const ssize_t size = read(streams_.ours[fd].get(), buffer, sizeof buffer);
@@ -177,7 +170,8 @@ class SandboxWatch {
     if (size > 0 && fd == kHandshakeFd) started_ = send(streams_.ours[fd].get(), "\n", 1, MSG_NOSIGNAL) == 1;
     if (size <= 0 || fd == kHandshakeFd) return streams_.ours[fd].reset();
     const std::string_view bytes(buffer, static_cast<size_t>(size));
-    if (fd == STDOUT_FILENO) return output_.size() > kSandboxOutputBytesMax ? stop() : void(output_ += bytes);
+    if (fd == STDOUT_FILENO)
+      return output_.size() > kSandboxOutputBytesMax ? tree_.stop({}) : void(output_ += bytes);
     for (const char byte : bytes) {
       const bool begins_character = (static_cast<uint8_t>(byte) & 0xc0U) != 0x80;
       if (byte == '\n' || line_.size() + (begins_character ? 4 : 1) > kErrorLineBytesMax) end_line();
@@ -192,13 +186,13 @@ class SandboxWatch {
   }
 
   const pid_t child_;
+  ProcessTree& tree_;
   const SandboxCommand& command_;
   SandboxStreams& streams_;
   std::string output_;
   std::string line_;
   std::string last_line_;
   bool started_ = false;
-  bool killed_ = false;
 };
 
 }  // namespace
@@ -214,8 +208,14 @@ Result<std::string> run_sandboxed(const SandboxPermissions& permissions, const S
   TOOLS_CHECK(streams.open(command.input));
   TOOLS_TRY(const pid_t child, spawn_sandbox(sandbox_words(permissions, command, cgroups.groups()),
                                              command.environment, streams));
-  Result<std::string> output = SandboxWatch(child, command, streams).run();
-  if (const std::string limit = output ? "" : cgroups.exceeded(permissions.limits); !limit.empty())
+  const JobLimits& limits = permissions.limits;
+  const bool kernel_limits = has_controller(permissions.cgroups, &CgroupParent::memory);
+  ProcessTree tree(child,
+                   {.memory_bytes = kernel_limits ? 0 : limits.memory_bytes, .sandbox = true, .mark = ""});
+  Result<std::string> output = SandboxWatch(child, tree, command, streams).run();
+  if (output) return output;
+  if (const std::string limit = tree.out_of_memory() ? out_of_memory_text(limits) : cgroups.exceeded(limits);
+      !limit.empty())
     output.error().message = fmt::format("{}; {}", limit, output.error().message);
   return output;
 }

@@ -31,7 +31,7 @@ class Descriptor {
 };
 
 struct SandboxPermissions {
-  JobLimits limits;  // without a cgroup, memory is that of each process's data; it is also the size of /tmp
+  JobLimits limits;  // the memory is also the size of /tmp
   CgroupParents cgroups;
   std::vector<std::string> readable;  // absolute paths
   std::vector<std::string> writable;
@@ -42,7 +42,7 @@ struct SandboxCommand {
   std::vector<std::string> words;        // empty: `input` is a shell script
   std::vector<std::string> environment;  // NAME=VALUE
   std::string input;
-  int stop_fd = -1;  // the command is killed when it becomes readable
+  int stop_fd = -1;  // the command is stopped when it becomes readable
   std::function<void(const std::string&)> on_error_line;
 };
 

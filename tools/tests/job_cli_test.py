@@ -95,7 +95,7 @@ class Jobs(Case):
             (f"cat {self.directory}/other", "No such file"),
             (f"touch {self.directory}/in/new", "Read-only"),
             (connect, "exit code 1"),
-            ("dd if=/dev/zero of=/dev/null bs=100M count=1", "memory exhausted"),
+            ("dd if=/dev/zero bs=100M count=1 | sleep 600", "ran out of its 64 MiB"),
             (["not a script"], "must be a script"),
         ]:
             self.assert_fails(self.shell("box", script), 1, said)

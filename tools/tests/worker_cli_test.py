@@ -66,7 +66,7 @@ class Workers(Case):
         self.assertEqual(self.shell("less", namespace).stdout.strip(), own)
         self.assertRegex(self.shell("less", f"{namespace} | grep -vF '{own.decode()}'", network="off").stdout, b"^net:")
         for script, asked, said in [
-            (allocate, {"memory": "64MiB"}, "memory exhausted"),
+            ("dd if=/dev/zero bs=100M count=1 | sleep 600", {"memory": "64MiB"}, "ran out of its 64 MiB"),
             (f"ls {directory}/a && touch {directory}/b", {"write": "off"}, "Read-only"),
             ("true", {"memory": "1GiB"}, "the worker grants at most"),
             ("true", {"memory": "1KiB"}, "at least 16MiB"),
@@ -75,7 +75,7 @@ class Workers(Case):
             ("true", {"colour": "red"}, "use sandbox-memory"),
         ]:
             self.assert_fails(self.shell("less", script, **asked), 1, said)
-        self.assertIn("each process may use 256 MiB", worker.end()[1])
+        self.assertIn("a job may use 256 MiB", worker.end()[1])
         self.assert_fails(aspen("worker", "k", "--shell", "--cpus", "1", ticket=self.ticket), 2, "--cgroup")
         self.assert_fails(aspen("worker", "k", "--shell", "--cgroup", directory, ticket=self.ticket), 1, "not a cgroup")
 
