@@ -18,6 +18,8 @@ const RELOAD_GRACE_MS = 1000;
 const HOOKS_MS = 10_000;  // beyond the grace period, for handing back and for the stop hooks
 const HURRIED_MS = 2000;  // the same after a second signal
 const REPEAT_MS = 250;  // wrappers such as npx deliver one signal twice: to the process and to its group
+const PARENT = process.ppid;
+const PARENT_POLL_MS = 100;
 const LEVELS = /** @type {const} */ (['debug', 'info', 'warn', 'error']);
 
 const USAGE = `usage: aspen run FILE[:NAME] [OPTIONS]
@@ -116,12 +118,16 @@ function takeSignals() {
   const [stop, hurry] = [new Latch(), new Latch()];
   let firstAt = 0;
   function onSignal() {
-    if (!stop.isOpen) firstAt = performance.now();
+    if (firstAt === 0) firstAt = performance.now();
     else if (performance.now() > firstAt + REPEAT_MS) hurry.open();
     stop.open();
   }
   process.on('SIGINT', onSignal).on('SIGTERM', onSignal);
   process.on('disconnect', stop.open);  // the process that reloads this one has died
+  // npx and `npm start` pass SIGTERM only to a shell, which dies of it. A script with `&` may end on purpose.
+  if (/^['"]?aspen\b[^&]*$/.test(process.env.npm_lifecycle_script ?? '')) {
+    setInterval(() => process.ppid !== PARENT && stop.open(), PARENT_POLL_MS).unref();
+  }
   return { stop, hurry };
 }
 

@@ -117,14 +117,15 @@ test('an app stops by itself when its ticket is revoked', async (t) => {
 });
 
 // Runs `aspen run` in a folder whose shop.mjs declares `code`.
-function runner(t, code, args, env = {}, options = '') {
+function runner(t, code, args, env = {}, options = '', wrapper = undefined) {
   const cwd = directory(t);
   const modules = path.resolve('node_modules');
   fs.symlinkSync(modules, path.join(cwd, 'node_modules'));
   const write = (text) => fs.writeFileSync(path.join(cwd, 'shop.mjs'),
     `import * as aspen from 'aspen';\nexport const app = new aspen.App(${options});\n${text}`);
   write(code);
-  const child = spawn(path.join(modules, '.bin/aspen'), ['run', ...args], {
+  const [program, ...words] = wrapper ?? [path.join(modules, '.bin/aspen')];
+  const child = spawn(program, [...words, 'run', ...args], {
     cwd, env: { ...process.env, ASPEN_TICKET: '', ...env }, stdio: ['ignore', 'pipe', 'pipe'],
   });
   t.after(() => child.kill('SIGKILL'));
@@ -146,6 +147,14 @@ test('a second signal makes the runner hand back a job that hangs', async (t) =>
   assert.equal(await run.status, 0, run.out);
   assert.match(run.out, /aspen: serving shop.mjs:app as \w+: job hang\n[^]*aspen: stopped\n$/);
   assert.equal((await job.info()).state, 'ready');
+});
+
+test('SIGTERM to npx stops the runner in order', async (t) => {
+  const run = runner(t, "app.job('any', () => {});", ['shop.mjs', '--embedded', 'data'], {}, '', ['npx', '--offline', 'aspen']);
+  await run.says('aspen: serving');
+  run.child.kill('SIGTERM');
+  await run.says('aspen: stopped');
+  await run.status;
 });
 
 test('the runner reloads after a change, also after an error', async (t) => {
