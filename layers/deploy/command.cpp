@@ -22,7 +22,7 @@ Examples:
   aspen deploy start shop shop.tar --key release.key --label 1.4)";
 
 constexpr const char* kTargetHelp = "the name of a program's hosts, or `members`";
-constexpr size_t kKeyFileBytesMax = 64 << 10;
+constexpr size_t kKeyFileBytesMax = 64 << 10, kMemoryBytesMin = 16 << 20;
 constexpr Milliseconds kFollowPause(100), kSilenceMax(120'000), kConfirmTime(15'000);
 
 // Calls `take` with each part of the file, and returns its size and digest.
@@ -112,6 +112,8 @@ class DeployCommand {
         .option("--trust", "FILE", launch_.trust, "the public keys whose releases it runs")
         .required()
         .option("--name", "NAME", launch_.name, "default: the machine's, with a random suffix")
+        .size("--memory", launch_.memory_bytes,
+              "that the program's processes use together (default: no limit)")
         .option("--check", "COMMAND", launch_.check, "a shell command that succeeds while the program works");
   }
 
@@ -300,6 +302,8 @@ class DeployCommand {
       throw aspen::UsageError("members take no --check; the launcher runs `aspen health --strict`");
     if (launch_.target != kMembers && launch_.command.empty())
       throw aspen::UsageError("name the program after --, as in `-- ./server`");
+    if (launch_.memory_bytes != 0 && launch_.memory_bytes < kMemoryBytesMin)
+      throw aspen::UsageError("--memory must be 0, or at least 16MiB");
     const aspen::Interrupt interrupt;
     Launcher(launch_, command_, interrupt.stop_token()).run();
     return 0;

@@ -12,7 +12,8 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Milliseconds kIdlePause = 500ms, kActivePause = 100ms, kOperationTime = 5s, kLeaseTime = 10s;
-constexpr Milliseconds kCheckPeriod = 2s, kCheckTime = 10s;
+constexpr Milliseconds kCheckPeriod = 2s, kCheckTime = 10s, kRetryPauseMax = 5min;
+constexpr const char* kSuperseded = "was overtaken by a newer rollout";
 
 std::string default_name(const std::string& instance) {
   std::array<char, 256> machine{};
@@ -24,6 +25,19 @@ std::string default_name(const std::string& instance) {
 
 std::string seconds_text(Milliseconds time) {
   return time % 1s == 0s ? std::to_string(time / 1s) + " s" : std::to_string(time.count()) + " ms";
+}
+
+std::string identity_of(const Rollout& rollout) {
+  return rollout.token + "/" + std::to_string(rollout.id);
+}
+
+// A rollout that has ended is the one with which the host catches up.
+void note_switch(Memory& memory, const Rollout& rollout, Phase phase) {
+  memory.token = rollout.active() ? rollout.token : identity_of(rollout);
+  memory.rollout = rollout.active() ? rollout.id : 0;
+  memory.started_ms = rollout.started_ms;
+  memory.limits = rollout.limits;
+  memory.phase = phase;
 }
 
 }  // namespace
@@ -42,7 +56,7 @@ Launcher::Launcher(LaunchOptions options, const aspen::PluginCommand& command, s
 }
 
 void Launcher::run() {
-  Program::end_orphan(state_.path() / "process", Milliseconds(memory().limits.grace_ms));
+  Program::end_orphan(state_.path() / "process", tree_options(), Milliseconds(memory().limits.grace_ms));
   if (memory().phase != Phase::kReturning) start_program();
   try {
     for (std::string logged;;) {
@@ -85,13 +99,18 @@ const Target& Launcher::target() {
   return target_.emplace(node, options_.prefix, options_.target, kOperationTime);
 }
 
+layers::ProcessTree::Options Launcher::tree_options() const {
+  return {.memory_bytes = options_.memory_bytes,
+          .mark = "DEPLOY_LAUNCHER=" + memory().instance + state_.path().string()};
+}
+
 void Launcher::start_program() {
   if (program_ || memory().running.empty()) return;
   layers::Spawn spawn =
       member_ ? member_->spawn() : layers::Spawn{options_.command, state_.folder_of(memory().running)};
   spawn.environment["DEPLOY_RELEASE"] = memory().running;
   spawn.environment["DEPLOY_HOST"] = host_.name;
-  program_.emplace(spawn, state_.path() / "process");
+  program_.emplace(spawn, state_.path() / "process", tree_options());
   if (memory().phase != Phase::kTrial && memory().phase != Phase::kReturning) program_->keep_running();
 }
 
@@ -152,6 +171,7 @@ void Launcher::report(const std::string& waiting_for) {
   }
   Host host = host_;
   if (!waiting_for.empty()) host.problem = waiting_for;
+  if (waiting_for.empty() && !waiting_for_.empty()) host.problem += (host.healthy ? "" : "; ") + waiting_for_;
   if (host.problem.empty() && memory().phase == Phase::kStranded) host.problem = memory().stranding;
   const std::string text = layers::json_text(host);
   if (text == reported_ && Clock::now() < report_again_) return;
@@ -174,22 +194,43 @@ std::string Launcher::cluster_problem() {
 
 std::string Launcher::neighbour_problem(const Rollout& rollout, bool only_deployed) {
   const std::vector<Host> hosts = target().hosts();
+  const auto counts = [&](const std::string& name) {
+    const Step* step = rollout.step_of(name);
+    return name != host_.name &&
+           (!rollout.active() || (step != nullptr && (!only_deployed || step->state == Stage::kDeployed)));
+  };
   for (const Step& other : rollout.steps) {
-    if (other.host == host_.name || (only_deployed && other.state != Stage::kDeployed)) continue;
-    const auto host = std::ranges::find(hosts, other.host, &Host::name);
-    if (host == hosts.end()) return "the launcher of " + other.host + " does not answer";
-    if (!host->healthy && !host->release.empty())
-      return other.host + " is down: " + layers::display(host->problem, 700);
+    if (rollout.active() && counts(other.host) && std::ranges::count(hosts, other.host, &Host::name) == 0)
+      return "the launcher of " + other.host + " does not answer";
+  }
+  for (const Host& host : hosts) {
+    if (counts(host.name) && !host.healthy && !host.release.empty())
+      return host.name + " is down: " + layers::display(host.problem, 700) +
+             "; repair it, or stop its launcher";
   }
   return "";
 }
 
+std::string Launcher::obstacle_to_stopping(const Rollout& rollout) {
+  if (is_down()) return "";
+  if (!member_) return neighbour_problem(rollout, false);
+  const std::optional<std::string> needed = member_->obstacle_to_stopping(target().node());
+  if (needed && rollout.state == State::kReverting) return *needed;  // another member may be down
+  std::string problem = neighbour_problem(rollout, false);
+  if (problem.empty()) problem = cluster_problem();
+  return problem.empty() ? needed.value_or("") : problem;
+}
+
 bool Launcher::may_stop(const Rollout& rollout) {
-  std::string problem;
-  if (!is_down()) problem = neighbour_problem(rollout, false);
-  if (!is_down() && problem.empty()) problem = cluster_problem();
-  if (!is_down() && problem.empty() && member_) problem = member_->obstacle_to_stopping(target().node());
-  report(problem.empty() ? "" : "it cannot be stopped, because " + problem);
+  std::string problem = obstacle_to_stopping(rollout);
+  if (problem.empty() && !memory().running.empty()) {
+    has_turn_ = true;
+    const std::string other = target().take_turn(host_.name, lease_);
+    // Again, because the host that had the turn may have failed since.
+    problem = other.empty() ? obstacle_to_stopping(rollout) : other + " is switching";
+  }
+  waiting_for_ = problem.empty() ? "" : "it cannot be stopped, because " + problem;
+  report();
   return problem.empty();
 }
 
@@ -199,26 +240,30 @@ bool Launcher::step() {
   start_program();
   observe();
   if (member_ && memory().node_id.empty()) return false;
+  report();
+  if (has_turn_) target().end_turn(host_.name);
+  has_turn_ = false;
   std::optional<Rollout> rollout = target().newest();
-  const Step* own = rollout && rollout->active() ? rollout->step_of(host_.name) : nullptr;
-  // While it is this host's turn, may_stop() reports what it waits for.
-  if (own == nullptr || own != rollout->turn() || reported_.empty() || rollout->state == State::kPreparing)
-    report();
+  if (!rollout || rollout->active()) waiting_for_.clear();
   if (!rollout) return false;
+  if (retry_.rollout != identity_of(*rollout)) retry_ = {.rollout = identity_of(*rollout)};
   target().enforce_deadline(*rollout);
-  own = rollout->step_of(host_.name);
-  if (!rollout->active() && !member_ && (own == nullptr || memory().running.empty())) catch_up(*rollout);
-  if (own == nullptr) return rollout->active();
+  if (!rollout->active()) catch_up(*rollout);
+  const Step* own = rollout->step_of(host_.name);
+  const Step* turn = rollout->turn();
+  if (own == nullptr || turn == nullptr) return rollout->active();
+  // The others wait for a host that is down, so that goes first.
+  const bool urgent = is_down() && !memory().running.empty() && !turn->busy();
   if (rollout->state == State::kPreparing && own->state == Stage::kWaiting) {
     const std::string refusal = prepare(rollout->release, rollout->limits);
     if (refusal.empty()) mark(*rollout, Stage::kPrepared);
     if (!refusal.empty()) abandon(*rollout, refusal);
-  } else if (rollout->state == State::kRolling && own == rollout->turn()) {
-    roll_forward(*rollout);
+  } else if (rollout->state == State::kRolling) {
+    if (own == turn || (own->state == Stage::kPrepared && urgent)) roll_forward(*rollout);
   } else if (rollout->state == State::kReverting) {
-    if (own == rollout->turn() || (own->state == Stage::kDeployed && is_down())) roll_back(*rollout);
+    if (own == turn || (own->state == Stage::kDeployed && urgent)) roll_back(*rollout);
   }
-  return rollout->active();
+  return true;
 }
 
 bool Launcher::mark(const Rollout& rollout, Stage stage) {
@@ -274,57 +319,96 @@ void Launcher::roll_forward(const Rollout& rollout) {
     // Again, because the row that says `prepared` is not signed.
     if (const std::string refusal = prepare(rollout.release, rollout.limits); !refusal.empty())
       return abandon(rollout, refusal);
-    if (may_stop(rollout) && mark(rollout, Stage::kSwitching))
-      begin_trial(rollout.release, rollout.token, rollout.id, rollout.limits);
+    if (may_stop(rollout) && mark(rollout, Stage::kSwitching)) begin_trial(rollout.release, rollout);
   }
-}
-
-// For a host that got its release in another way: it was replaced, or the rollout comes from a backup.
-std::string Launcher::adopt(const Rollout& rollout) {
-  if (member_) {
-    return memory().running != rollout.release.digest ? ""
-                                                      : "it did not get its release from this rollout, so it "
-                                                        "has no way back; start the older release";
-  }
-  if (std::string refusal = prepare(rollout.previous, rollout.limits); !refusal.empty()) return refusal;
-  state_.remember([&](Memory& next) {
-    next.previous = rollout.previous.digest;
-    next.token = rollout.token;
-    next.limits = rollout.limits;
-    next.phase = Phase::kSettled;
-  });
-  return "";
 }
 
 void Launcher::roll_back(const Rollout& rollout) {
-  if (memory().token != rollout.token && rollout.previous && memory().running != rollout.previous.digest) {
-    if (const std::string refusal = adopt(rollout); !refusal.empty()) return abandon(rollout, refusal);
+  const bool tried = memory().token == rollout.token && memory().rollout == rollout.id;
+  if (tried && memory().phase == Phase::kStranded) return abandon(rollout, memory().stranding);
+  const bool has_it = memory().running == rollout.release.digest;
+  std::string wanted = has_it ? memory().previous : memory().running;
+  if (rollout.previous && (has_it || !member_)) wanted = rollout.previous.digest;
+  const bool is_back = wanted == memory().running && (host_.healthy || memory().phase != Phase::kStranded);
+  if (is_back || (tried && memory().phase == Phase::kReturned)) return void(mark(rollout, Stage::kReverted));
+  if (!may_stop(rollout)) return;
+  if (wanted != memory().previous && wanted != memory().running) {
+    if (const std::string refusal = prepare(rollout.previous, rollout.limits); !refusal.empty())
+      return abandon(rollout, refusal);
   }
-  if (memory().token != rollout.token || memory().phase == Phase::kReturned) {
-    mark(rollout, Stage::kReverted);
-  } else if (memory().phase == Phase::kStranded && memory().rollout == rollout.id) {
-    abandon(rollout, memory().stranding);
-  } else if (may_stop(rollout) && mark(rollout, Stage::kReverting)) {
-    state_.remember([&](Memory& next) {
-      next.phase = Phase::kReturning;
-      next.rollout = rollout.id;
-    });
-  }
+  if (may_stop(rollout) && mark(rollout, Stage::kReverting)) begin_return(wanted, rollout);
 }
 
-// For a host that is new, or was away during the last rollout.
+// It was away during the revert.
+bool Launcher::runs_reverted_release() {
+  if (memory().running == memory().previous) return false;
+  for (const Rollout& each : target().history()) {
+    if (each.changes_release() && each.release.digest == memory().running)
+      return each.state != State::kDeployed;
+  }
+  return false;
+}
+
+// For a host that is new, was away, or has failed before.
 void Launcher::catch_up(const Rollout& rollout) {
   const Release& release = rollout.current();
-  const std::string token = rollout.token + "/" + std::to_string(rollout.id);
-  if (!release || release.digest == memory().running || token == memory().token || token == refused_) return;
-  const std::string refusal = prepare(release, rollout.limits);
-  if (refusal.empty()) return begin_trial(release, token, 0, rollout.limits);
-  refused_ = token;
-  log_line("cannot run the release " + release.name() + ": " + refusal);
+  if (release.digest == memory().running) {
+    if (host_.healthy && memory().phase == Phase::kStranded)
+      state_.remember([](Memory& next) { next.phase = Phase::kReturned; });
+    return waiting_for_.clear();
+  }
+  if (Clock::now() < retry_.at) return;
+  waiting_for_.clear();
+  if (memory().rollout > rollout.id &&
+      (memory().started_ms == 0 ? rollout.step_of(host_.name) != nullptr
+                                : memory().started_ms > rollout.started_ms)) {
+    waiting_for_ = "its release is newer than the restored rollouts; start the one that it should run";
+    return;
+  }
+  const bool returns = (member_ || !release) && runs_reverted_release();
+  if (!returns && !release) return;
+  // Only an operator may risk the quorum, or try again where a member could not go back.
+  if (member_ && (rollout.state == State::kFailed || memory().phase == Phase::kStranded ||
+                  member_->standing(target().node()).other_voters < 2)) {
+    if (memory().phase != Phase::kStranded)
+      waiting_for_ = "it does not run the current release; use `aspen deploy start` or `revert`";
+    return;
+  }
+  if (!may_stop(rollout)) return;
+  const std::string refusal = returns ? "" : prepare(release, rollout.limits);
+  if (!refusal.empty()) return retry_later(refusal);
+  const std::optional<Rollout> newest = target().newest();
+  if (!newest || identity_of(*newest) != identity_of(rollout) || !may_stop(rollout)) return;
+  if (returns) return begin_return(memory().previous, rollout);
+  begin_trial(release, rollout);
+  judge_trial();
+  if (memory().phase != Phase::kReturning) return;
+  go_back();
+  retry_later(memory().cause);
 }
 
-void Launcher::begin_trial(const Release& release, const std::string& token, uint64_t id,
-                           const Limits& limits) {
+void Launcher::retry_later(const std::string& cause) {
+  waiting_for_ = "it cannot catch up: " + cause;
+  log_line(waiting_for_);
+  retry_.at = std::max(retry_.at, Clock::now() + retry_.pause);
+  retry_.pause = std::min(2 * retry_.pause, kRetryPauseMax);
+}
+
+bool Launcher::superseded() {
+  const std::optional<Rollout> newest = member_ ? std::nullopt : target().newest();
+  return newest && newest->active() && newest->step_of(host_.name) != nullptr &&
+         (newest->token != memory().token || newest->id != memory().rollout);
+}
+
+void Launcher::begin_return(const std::string& digest, const Rollout& rollout) {
+  state_.remember([&](Memory& next) {
+    next.previous = digest;
+    note_switch(next, rollout, Phase::kReturning);
+  });
+  go_back();
+}
+
+void Launcher::begin_trial(const Release& release, const Rollout& rollout) {
   WayBack way_back{.same_format = release.same_format || release.digest == memory().running,
                    .rejoining = memory().way_back.rejoining};
   if (member_) {
@@ -334,7 +418,7 @@ void Launcher::begin_trial(const Release& release, const std::string& token, uin
   }
   state_.remember([](Memory&) {});  // on a full disk, fail while the program still runs
   log_line("switching to the release " + release.name());
-  if (program_) program_->stop(Milliseconds(limits.grace_ms));
+  if (program_) program_->stop(Milliseconds(rollout.limits.grace_ms));
   program_.reset();
   if (member_) {
     member_->save_identity();
@@ -342,10 +426,7 @@ void Launcher::begin_trial(const Release& release, const std::string& token, uin
   }
   state_.remember([&](Memory& next) {
     next.previous = std::exchange(next.running, release.digest);
-    next.token = token;
-    next.rollout = id;
-    next.limits = limits;
-    next.phase = Phase::kTrial;
+    note_switch(next, rollout, Phase::kTrial);
     next.way_back = way_back;
   });
   start_program();
@@ -363,6 +444,7 @@ std::string Launcher::await_health(Milliseconds within, Milliseconds stable, con
     if (problem.empty()) problem = error;
     attempt([&] {
       report(problem);
+      if (has_turn_) target().take_turn(host_.name, lease_);  // its lease may be a new one
       reason = abort();
     });
     if (const Program::Status status = program_->status(); status.exits > 0) return status.last_exit;
@@ -379,23 +461,25 @@ void Launcher::judge_trial() {
   std::optional<Rollout> rollout;
   const auto also = [&] {
     const std::string problem = rollout ? neighbour_problem(*rollout, true) : "";
-    return problem.empty() ? cluster_problem() : problem;
+    if (!member_) target().hosts();  // throws if the release has cut the host off
+    return problem.empty() && member_ ? cluster_problem() : problem;
   };
   const auto called_off = [&]() -> std::string {
-    if (memory().rollout == 0) return "";
+    if (memory().rollout == 0) return superseded() ? kSuperseded : "";
     rollout = target().newest();
     return rollout && rollout->token == memory().token && rollout->state == State::kRolling
                ? ""
                : "was called off";
   };
   const Limits limits = memory().limits;
-  const std::string failure =
+  std::string failure =
       await_health(Milliseconds(limits.healthy_within_ms), Milliseconds(limits.stable_ms), also, called_off);
+  log_line("the new release " + (failure.empty() ? "is healthy" : failure));
+  if (failure == kSuperseded) failure.clear();
   state_.remember([&](Memory& next) {
     next.phase = failure.empty() ? Phase::kSettled : Phase::kReturning;
     next.cause = failure.empty() ? "" : "the new release " + failure;
   });
-  log_line(failure.empty() ? "the new release is healthy" : memory().cause);
   if (failure.empty()) return program_->keep_running();
   if (rollout && rollout->token == memory().token && rollout->state == State::kRolling)
     attempt([&] { abandon(*rollout, memory().cause); });
@@ -407,7 +491,8 @@ std::string Launcher::await_clearance() {
   for (;; pause(kIdlePause)) {
     observe();
     std::string obstacle;
-    if (host_.healthy) attempt([&] { obstacle = member_->obstacle_to_stopping(target().node()); });
+    if (host_.healthy)
+      attempt([&] { obstacle = member_->obstacle_to_stopping(target().node()).value_or(""); });
     if (obstacle.empty()) return "";
     obstacle = "it cannot be stopped, because " + obstacle;
     if (Clock::now() >= give_up) return obstacle;
@@ -444,7 +529,7 @@ void Launcher::go_back() {
   const Limits limits = memory().limits;
   const std::string failure = await_health(
       Milliseconds(limits.deadline_ms), Milliseconds(limits.stable_ms),
-      [&] { return rejoins ? cluster_problem() : ""; }, [] { return ""; });
+      [&] { return rejoins ? cluster_problem() : ""; }, [this] { return superseded() ? kSuperseded : ""; });
   if (failure.empty()) return finish("");
   finish((obstacle.empty() ? "" : "it cannot rejoin empty, because " + obstacle + ", and ") +
          "the previous release " + failure);
@@ -474,6 +559,7 @@ std::string Launcher::restore_member() {
     next.way_back = {
         .same_format = true, .cluster_version = next.way_back.cluster_version, .rejoining = true};
   });
+  retry_.at = Clock::time_point::max();  // each further try would set another copy aside
   log_line("the member rejoins empty; delete " + aside.string() + " once `aspen health --strict` succeeds");
   return "";
 }

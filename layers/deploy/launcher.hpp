@@ -1,6 +1,6 @@
 // The parent of a member or of a user's program, which a rollout does not replace. It takes its host's steps
-// of each rollout. It judges a new release and goes back by its own clock, because a broken release may cut
-// it off from the cluster.
+// of each rollout, and between rollouts catches up with the current release. It judges a new release and goes
+// back by its own clock, because a broken release may cut it off from the cluster.
 #pragma once
 
 #include "layers/deploy/member.hpp"
@@ -12,6 +12,7 @@ namespace deploy {
 struct LaunchOptions {
   std::string target, prefix, state, trust, name, check;
   aspen::Strings command;  // for members, the options of `aspen node`
+  uint64_t memory_bytes = 0;
 };
 
 class Launcher {
@@ -29,6 +30,7 @@ class Launcher {
   // Returns the error that `action` throws, or nothing.
   static std::string attempt(const std::function<void()>& action);
   const Target& target();
+  layers::ProcessTree::Options tree_options() const;
   void start_program();
   void stop_program();
 
@@ -38,7 +40,8 @@ class Launcher {
   bool is_down() const;
   std::string cluster_problem();
   std::string neighbour_problem(const Rollout& rollout, bool only_deployed);
-  // Whether the program may be stopped now. Otherwise it reports why not.
+  std::string obstacle_to_stopping(const Rollout& rollout);
+  // Takes the target's turn if the program may be stopped now. Otherwise it reports why not.
   bool may_stop(const Rollout& rollout);
 
   // True while a rollout is active.
@@ -48,11 +51,15 @@ class Launcher {
   // Returns why the release is refused, or nothing. Throws if trying again may help.
   std::string prepare(const Release& release, const Limits& limits);
   void roll_forward(const Rollout& rollout);
-  std::string adopt(const Rollout& rollout);
   void roll_back(const Rollout& rollout);
+  bool runs_reverted_release();
   void catch_up(const Rollout& rollout);
+  void retry_later(const std::string& cause);
+  // Whether a program's host must stop waiting, to take its steps of a newer rollout.
+  bool superseded();
 
-  void begin_trial(const Release& release, const std::string& token, uint64_t id, const Limits& limits);
+  void begin_trial(const Release& release, const Rollout& rollout);
+  void begin_return(const std::string& digest, const Rollout& rollout);
   void judge_trial();
   // Returns why the member still cannot be stopped at the deadline, or nothing.
   std::string await_clearance();
@@ -74,7 +81,14 @@ class Launcher {
   std::optional<aspen::Op<>> keeping_lease_;
   Clock::time_point check_again_, report_again_;
   pid_t checked_pid_ = 0;
-  std::string refused_;  // the release with which it could not catch up
+  bool has_turn_ = true;     // a launcher that was killed may have left it
+  std::string waiting_for_;  // why it does not take its step, or catch up
+  // Starts anew with each rollout.
+  struct Retry {
+    std::string rollout;
+    Clock::time_point at;
+    Milliseconds pause{2000};
+  } retry_;
 };
 
 }  // namespace deploy

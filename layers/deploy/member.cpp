@@ -132,11 +132,11 @@ Member::Standing Member::standing(const aspen::Node& node) const {
   return found;
 }
 
-std::string Member::obstacle_to_stopping(const aspen::Node& node) const {
-  if (standing(node).other_voters < 2) return "";  // the rollout was started with --allow-downtime
+std::optional<std::string> Member::obstacle_to_stopping(const aspen::Node& node) const {
+  if (standing(node).other_voters < 2) return std::nullopt;  // the rollout has --allow-downtime
   const auto found = node.member_check(state_.memory().node_id, {.timeout = kAskTime}).result();
   // With members of an older release, health alone decides.
-  if (!found && found.error().code == aspen::Code::kUnsupported) return "";
+  if (!found && found.error().code == aspen::Code::kUnsupported) return std::nullopt;
   return found.value().obstacles.empty() ? "" : found.value().obstacles.front();
 }
 

@@ -30,8 +30,9 @@ class Member {
     std::string unreachable;  // another member
   };
   Standing standing(const aspen::Node& node) const;
-  // What would lose its quorum if this member stopped now; empty if nothing would.
-  std::string obstacle_to_stopping(const aspen::Node& node) const;
+  // What would lose its quorum if this member stopped now; empty if nothing would. No value if health alone
+  // must decide.
+  std::optional<std::string> obstacle_to_stopping(const aspen::Node& node) const;
   // Why the other members cannot replace this one's data; empty if they can. `lasting` says that waiting does
   // not help. Requires: it is stopped.
   std::string obstacle_to_rejoining(const aspen::Node& node, bool& lasting) const;

@@ -148,6 +148,31 @@ class FormedBySecret(MembersCase):
                 self.cluster.ok("health", "--strict")
 
 
+class Five(MembersCase):
+    SIZE = 5
+
+    def test_a_revert_passes_a_member_that_is_down_and_that_member_follows(self):
+        before = self.running()
+        self.assertEqual(self.deploy(self.release(), "--same-format")["state"], "deployed")
+        end(self.cluster.processes["m5"])
+        with self.cluster.writing():
+            self.cluster.ok("deploy", "revert", "members")
+            self.cluster.launch("m5")
+            until(lambda: self.running() == before, "m5 goes back")
+
+
+class Late(MembersCase):
+    def test_a_new_member_catches_up_and_is_reverted_with_the_others(self):
+        old, new = (self.deploy(self.release(), "--same-format")["release"]["digest"] for _ in range(2))
+        ticket = self.cluster.environment["ASPEN_TICKET"]
+        self.cluster.options["m4"] = ["--dir", self.folder / "m4-data", "--listen", free_address(), "--join", ticket]
+        with self.cluster.writing():
+            self.cluster.launch("m4")
+            until(lambda: [digest for digest, _ in self.running().values()] == [new] * 4, "m4 catches up")
+            self.cluster.ok("deploy", "revert", "members")
+        self.assertEqual([digest for digest, _ in self.running().values()], [old] * 4)
+
+
 class Risen(MembersCase):
     def test_a_release_that_the_cluster_has_outgrown_does_not_come_back(self):
         self.deploy(self.release())

@@ -1,7 +1,6 @@
 #include "layers/deploy/program.hpp"
 
 #include <poll.h>
-#include <signal.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -17,7 +16,8 @@ namespace {
 
 constexpr size_t kKeptOutputBytes = 64 << 10, kLastWordsBytes = 600;
 constexpr const char* kBootId = "/proc/sys/kernel/random/boot_id";
-constexpr Milliseconds kPollPause(100), kRestartPauseMin(1000), kRestartPauseMax(30'000);
+constexpr Milliseconds kPollPause(layers::ProcessTree::kPollMs), kRestartPauseMin(1000),
+    kRestartPauseMax(30'000);
 
 std::string text_of(const fs::path& path) {
   std::ostringstream text;
@@ -46,11 +46,12 @@ std::string last_words(std::string_view output) {
   return text.empty() ? "" : ": " + text;
 }
 
-Program::Program(layers::Spawn spawn, const fs::path& record) : spawn_(std::move(spawn)) {
+Program::Program(layers::Spawn spawn, const fs::path& record, layers::ProcessTree::Options tree)
+    : spawn_(std::move(spawn)), tree_(std::move(tree)) {
   // A full disk must not keep the program from starting.
-  const std::string script =
-      std::string("cat /proc/$$/stat ") + kBootId + R"( >"$RECORD"; unset RECORD; exec "$@")";
-  spawn_.arguments.insert(spawn_.arguments.begin(), {"/bin/sh", "-c", script, "launch"});
+  const std::string script = std::string("cat /proc/$$/stat ") + kBootId +
+                             R"( >"$RECORD"; unset RECORD; export "$1"; shift; exec "$@")";
+  spawn_.arguments.insert(spawn_.arguments.begin(), {"/bin/sh", "-c", script, "launch", tree_.mark});
   spawn_.environment["RECORD"] = record;
   spawn_.input = layers::kNull;
   spawn_.own_group = true;
@@ -101,21 +102,23 @@ std::string Program::run_once() {
   layers::Process process(spawn_);
   output_.clear();
   errors_.clear();
-  std::optional<int> ended;
-  for (bool asked = false; !ended;) {
-    std::unique_lock lock(mutex_);
+  layers::ProcessTree tree(process.pid(), tree_);
+  while (tree.poll()) {
+    relay(process, kPollPause);
+    const std::lock_guard lock(mutex_);
     status_.pid = process.pid();
     if (status_.first_line.empty()) status_.first_line = output_.substr(0, output_.find('\n') + 1);
-    if (kill_at_ && !std::exchange(asked, true)) process.signal(SIGTERM);
-    if (kill_at_ && Clock::now() >= *kill_at_) process.signal(SIGKILL);
-    lock.unlock();
-    relay(process, process.output || process.errors ? kPollPause : Milliseconds(0));
-    ended = process.wait_for(process.output || process.errors ? Milliseconds(0) : kPollPause);
+    if (kill_at_) tree.stop(*kill_at_ - Clock::now());
+    // Whatever it leaves behind would hold its ports and files.
+    if (!tree.stopping() && process.wait_for({})) tree.stop({});
   }
-  kill(-process.pid(), SIGKILL);  // whatever it started would hold its ports and files
+  const int status = process.wait();
   for (int i = 0; i < 16 && relay(process, Milliseconds(0));) ++i;
-  return (*ended > 128 ? "was ended by signal " + std::to_string(*ended - 128)
-                       : "exited with status " + std::to_string(*ended)) +
+  if (tree.out_of_memory())
+    return "ran out of its " + std::to_string(tree_.memory_bytes >> 20U) +
+           " MiB of memory; raise the launcher's --memory";
+  return (process.fatal_signal() != 0 ? "was ended by signal " + std::to_string(process.fatal_signal())
+                                      : "exited with status " + std::to_string(status)) +
          last_words(errors_);
 }
 
@@ -138,19 +141,17 @@ bool Program::relay(layers::Process& process, Milliseconds patience) {
   return true;
 }
 
-void Program::end_orphan(const fs::path& record, Milliseconds grace) {
+void Program::end_orphan(const fs::path& record, const layers::ProcessTree::Options& options,
+                         Milliseconds grace) {
   const std::string recorded = text_of(record), began = start_time_in(recorded);
   pid_t pid = 0;
   std::istringstream(recorded) >> pid;
-  const auto runs = [&] { return start_time_in(text_of("/proc/" + std::to_string(pid) + "/stat")) == began; };
-  if (pid <= 1 || began.empty() || !recorded.ends_with(text_of(kBootId)) || !runs()) return;
-  log_line("stopping process " + std::to_string(pid) + ", which an earlier launcher left running");
-  kill(-pid, SIGTERM);
-  for (const Clock::time_point kill_at = Clock::now() + grace; runs();
-       std::this_thread::sleep_for(kPollPause)) {
-    if (Clock::now() >= kill_at) kill(-pid, SIGKILL);
-  }
-  kill(-pid, SIGKILL);
+  const bool runs = pid > 1 && !began.empty() && recorded.ends_with(text_of(kBootId)) &&
+                    start_time_in(text_of("/proc/" + std::to_string(pid) + "/stat")) == began;
+  if (runs) log_line("stopping process " + std::to_string(pid) + ", which an earlier launcher left running");
+  layers::ProcessTree tree(runs ? pid : 0, options);
+  tree.stop(grace);
+  while (tree.poll()) std::this_thread::sleep_for(kPollPause);
 }
 
 }  // namespace deploy

@@ -1,4 +1,4 @@
-// The process that a launcher runs, in a process group of its own. Its output is passed on.
+// The process that a launcher runs, with all that it starts. Its output is passed on.
 //
 // Thread safety: one owner; a thread of its own reads the output and restarts the process.
 #pragma once
@@ -27,18 +27,19 @@ class Program {
   };
 
   // The process records itself in `record` before it runs the program, for end_orphan().
-  Program(layers::Spawn spawn, const fs::path& record);
+  Program(layers::Spawn spawn, const fs::path& record, layers::ProcessTree::Options tree);
   Program(const Program&) = delete;
   ~Program() { stop(Milliseconds(0)); }
 
   Status status() const;
   // From now on it is started again whenever it exits, after 1 to 30 s.
   void keep_running();
-  // SIGTERM, and SIGKILL after `grace`. Returns when it has ended.
+  // SIGTERM to all its processes, and SIGKILL after `grace`. Returns when they have ended.
   void stop(Milliseconds grace);
 
-  // Stops the process that a killed launcher left behind.
-  static void end_orphan(const fs::path& record, Milliseconds grace);
+  // Stops the processes that a killed launcher left behind.
+  static void end_orphan(const fs::path& record, const layers::ProcessTree::Options& options,
+                         Milliseconds grace);
 
  private:
   void supervise();
@@ -47,6 +48,7 @@ class Program {
   bool relay(layers::Process& process, Milliseconds patience);
 
   layers::Spawn spawn_;
+  layers::ProcessTree::Options tree_;
   std::string output_, errors_;  // the start of the one and the end of the other
   mutable std::mutex mutex_;
   std::condition_variable changed_;

@@ -17,6 +17,47 @@ class Events(ProgramsCase):
         shop.launch("new")
         until(lambda: shop.hosts()["new"]["digest"] == sha256(archive))
 
+    def test_newer_release_than_the_backup_stays(self):
+        shop = self.shop("a", cluster=self.enterContext(Cluster(1)))
+        old, new = shop.release(), shop.release()
+        shop.deploy(old)
+        restored = shop.cluster.restored()
+        shop.deploy(new)
+        shop.close()
+        shop.cluster = restored
+        shop.launch("a")
+        until(lambda: "newer than the restored" in shop.hosts()["a"]["problem"])
+        shop.deploy(old)
+
+    def test_with_a_member_down_and_a_launcher_dead_a_program_is_reverted_and_fixed(self):
+        cluster = self.enterContext(Cluster(3))
+        shop = self.shop("a", "b", cluster=cluster)
+        old, fixed = shop.release(), shop.release()
+        shop.deploy(old)
+        shop.deploy(shop.release())
+        cluster.members[1].kill()
+        until(lambda: cluster.run("health", "--strict").returncode != 0)
+        shop.launchers["b"].kill()
+        try:
+            cluster.ok("deploy", "revert", shop.name)
+            self.assertEqual(shop.digests(), {sha256(old)})
+            shop.deploy(fixed)
+        finally:
+            shop.launch("b")
+        until(lambda: shop.digests() == {sha256(fixed)})
+
+    def test_after_a_failed_revert_the_others_follow_once_the_host_is_up(self):
+        shop = self.shop("a", "b")
+        old, new = shop.release("b", '[ ! -e "$1/broken" ] || exit 1'), shop.release()
+        shop.deploy(old)
+        shop.deploy(new)
+        (shop.folder / "broken").touch()
+        self.assert_refused(self.cluster.run("deploy", "revert", shop.name), "the revert stopped at b")
+        until(lambda: "b is down" in shop.hosts()["a"]["problem"])
+        self.assertEqual(shop.hosts()["a"]["digest"], sha256(new))
+        (shop.folder / "broken").unlink()
+        until(lambda: shop.digests() == {sha256(old)})
+
     def test_full_disk_refuses_a_release_and_allows_removal(self):
         cluster = self.enterContext(Cluster(1, small_disk=True))
         shop = self.shop("a", cluster=cluster)

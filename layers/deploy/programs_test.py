@@ -7,6 +7,7 @@ import json
 import os
 import shutil
 import signal
+import subprocess
 import tarfile
 import unittest
 from pathlib import Path
@@ -34,12 +35,12 @@ class Shop:
         self.key, self.launchers = self.folder / "key", {}
         cluster.ok("deploy", "keygen", self.key)
 
-    def launch(self, *names, ticket=None):
+    def launch(self, *names, ticket=None, options=(), wrapper=()):
         for name in names:
             own = "--state", self.folder / name, "--trust", f"{self.key}.pub", "--name", name
             check = "--check", f'test -e "{self.folder}/$DEPLOY_HOST.up"'
-            arguments = "deploy", "launch", self.name, *own, *check, "--", "./server", self.folder
-            self.launchers[name] = self.cluster.start(*arguments, ticket=ticket)
+            arguments = "deploy", "launch", self.name, *own, *check, *options, "--", "./server", self.folder
+            self.launchers[name] = self.cluster.start(*arguments, ticket=ticket, wrapper=wrapper)
         until(lambda: set(names) <= set(self.hosts()))
 
     def close(self):
@@ -150,6 +151,35 @@ class Programs(ProgramsCase):
         until(lambda: shop.digests() == {sha256(new)})
         self.cluster.ok("deploy", "revert", shop.name)
         self.assertEqual(shop.digests(), {sha256(old)})
+
+    def test_repeated_starts_say_so_and_do_not_hide_the_previous_release(self):
+        shop = self.shop("a")
+        old, new = shop.release(), shop.release()
+        shop.deploy(old)
+        shop.deploy(new)
+        for _ in range(11):  # more than the history holds
+            self.assertIn("nothing changed", shop.deploy(new)["cause"])
+        self.cluster.ok("deploy", "revert", shop.name)
+        self.assertEqual(shop.digests(), {sha256(old)})
+
+    def test_a_host_says_why_it_is_behind_and_tries_again(self):
+        shop = self.shop("a")
+        archive, trust = shop.release(), Path(f"{shop.key}.pub")
+        shop.deploy(archive)
+        key = trust.read_text()
+        trust.write_text(self.cluster.ok("deploy", "keygen", shop.folder / "other"))
+        shop.launch("b")
+        until(lambda: "does not trust the key" in shop.hosts()["b"]["problem"])
+        trust.write_text(key)
+        until(lambda: shop.digests() == {sha256(archive)})
+
+    def test_read_only_releases_are_deleted(self):
+        shop = self.shop()
+        self.addCleanup(subprocess.run, ["chmod", "-R", "u+w", shop.folder], check=True)
+        shop.launch("a", wrapper=("unshare", "--map-user=1000", "--map-group=1000") if os.geteuid() == 0 else ())
+        for _ in range(4):
+            shop.deploy(shop.release("a", "mkdir assets; touch assets/payload; chmod 555 assets ."))
+        self.assertEqual(len(list(shop.folder.rglob("payload"))), 3)
 
     def test_a_revert_that_fails_is_not_repeated(self):
         shop = self.shop("a")

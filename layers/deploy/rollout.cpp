@@ -47,12 +47,28 @@ bool Rollout::mark(const std::string& host, Stage stage, int64_t now_ms) {
   if (state == State::kPreparing) {
     allowed = stage == Stage::kPrepared;
   } else if (state == State::kRolling) {
-    allowed = in_turn && (stage == Stage::kSwitching || stage == Stage::kDeployed);
+    allowed = in_turn ? stage == Stage::kSwitching || stage == Stage::kDeployed
+                      : stage == Stage::kSwitching && step->state == Stage::kPrepared && !next->busy();
   } else if (stage == Stage::kReverting || stage == Stage::kReverted) {
     allowed = in_turn || (step->state == Stage::kDeployed && !next->busy());
   }
   if (!allowed || step->state == stage) return allowed;
   step->state = stage;
+  if (state == State::kRolling) std::rotate(steps.begin() + (next - steps.data()), step, step + 1);
+  settle(now_ms);
+  return true;
+}
+
+bool Rollout::drop_absent(const aspen::Strings& present, int64_t now_ms) {
+  const bool reverting = state == State::kReverting;
+  const auto dropped = [&](const Step& step) {
+    if (std::ranges::count(present, step.host) > 0) return false;
+    if (release.target == kMembers) return reverting && !step.busy();
+    return reverting || step.state == Stage::kWaiting || step.state == Stage::kPrepared;
+  };
+  // A release that no host has tried must not count as deployed.
+  if (!active() || (!reverting && std::ranges::all_of(steps, dropped)) || std::erase_if(steps, dropped) == 0)
+    return false;
   settle(now_ms);
   return true;
 }

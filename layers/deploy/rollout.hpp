@@ -72,12 +72,17 @@ struct Rollout {
   bool active() const;
   // The release that the target is meant to run.
   const Release& current() const { return state == State::kDeployed ? release : previous; }
+  // False if it was refused, or repeats the release before it. A revert looks past those.
+  bool changes_release() const { return state != State::kRefused && release.digest != previous.digest; }
   const Step* step_of(const std::string& host) const;
   // The step that the rollout waits for; null when it is final.
   const Step* turn() const;
 
-  // A host may start to revert out of turn, if no other is busy: it does so when its program is down.
+  // A host may start out of turn, if no other is busy: it does so when its program is down.
   bool mark(const std::string& host, Stage stage, int64_t now_ms);
+  // Goes on without the hosts whose launchers are gone; they catch up when they return. Rolling keeps those
+  // that have the new release, which may be the cause.
+  bool drop_absent(const aspen::Strings& present, int64_t now_ms);
   // Takes the next way out: preparing is refused, rolling reverts, and reverting fails.
   bool abandon(const std::string& host, const std::string& why, int64_t now_ms);
   // Abandons it if it is overdue. `problem` is what the host whose turn it is reports.

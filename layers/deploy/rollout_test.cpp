@@ -20,8 +20,20 @@ TEST(Rollout, NobodySwitchesBeforeAllHaveTheRelease) {
   EXPECT_TRUE(rollout.mark("c", Stage::kPrepared, 0));
   EXPECT_FALSE(rollout.mark("a", Stage::kSwitching, 0));
   EXPECT_TRUE(rollout.mark("b", Stage::kPrepared, 0));
-  EXPECT_FALSE(rollout.mark("b", Stage::kSwitching, 0));
+  EXPECT_TRUE(rollout.mark("b", Stage::kSwitching, 0));
+  EXPECT_FALSE(rollout.mark("a", Stage::kSwitching, 0));
+}
+
+TEST(Rollout, AnAbsentHostIsDroppedUnlessTheNewReleaseMayBeTheCause) {
+  Rollout rollout = three_hosts();
+  EXPECT_FALSE(rollout.drop_absent({}, 0));
+  for (const char* host : {"a", "b"}) rollout.mark(host, Stage::kPrepared, 0);
+  EXPECT_TRUE(rollout.drop_absent({"a", "b"}, 0));
   EXPECT_TRUE(rollout.mark("a", Stage::kSwitching, 0));
+  EXPECT_FALSE(rollout.drop_absent({"b"}, 0));
+  rollout.expire("", rollout.due_ms);
+  EXPECT_TRUE(rollout.drop_absent({"b"}, 0));
+  EXPECT_EQ(rollout.state, State::kReverted);
 }
 
 TEST(Rollout, EndsByItsDeadlinesWhenNobodyActs) {

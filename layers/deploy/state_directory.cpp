@@ -37,6 +37,25 @@ void sync_tree(const fs::path& folder) {
   sync_directory(folder);
 }
 
+// Nix and Go make read-only folders, which only root could empty.
+void remove_tree(const fs::path& folder) {
+  std::error_code error, ignored;
+  for (fs::recursive_directory_iterator each(folder, error); !error && each != end(each);
+       each.increment(error)) {
+    if (fs::is_directory(each->symlink_status(ignored)))
+      fs::permissions(*each, fs::perms::owner_all, fs::perm_options::add, ignored);
+  }
+  fs::remove_all(folder, error);
+  if (error) log_line("cannot delete " + folder.string() + ": " + error.message());
+}
+
+// Moving a folder changes its entry `..`, so it must be writable.
+void move_folder(const fs::path& from, const fs::path& to) {
+  std::error_code ignored;
+  fs::permissions(from, fs::perms::owner_all, fs::perm_options::add, ignored);
+  fs::rename(from, to);
+}
+
 }  // namespace
 
 StateDirectory::StateDirectory(const fs::path& path, const std::string& target, const std::string& store) {
@@ -94,14 +113,13 @@ void StateDirectory::fetch(const aspen::Node& node, const Release& release,
                            const layers::RunOptions& unpacking) const {
   // A folder loses its name first, so that half of a release is never taken for a whole one.
   const fs::path scratch = path_ / "releases/scratch";
-  std::error_code ignored;
   fs::create_directories(scratch);
   for (const fs::path& each : std::vector<fs::path>(fs::directory_iterator(path_ / "releases"), {})) {
     const std::string name = each.filename();
     if (each != scratch && name != release.digest && name != memory_.running && name != memory_.previous)
-      fs::rename(each, scratch / layers::random_hex(8));
+      move_folder(each, scratch / layers::random_hex(8));
   }
-  fs::remove_all(scratch, ignored);
+  remove_tree(scratch);
   if (fs::exists(folder_of(release.digest))) return;
 
   const fs::path unpacked = scratch / layers::random_hex(8), archive = scratch / "archive";
@@ -117,10 +135,10 @@ void StateDirectory::fetch(const aspen::Node& node, const Release& release,
                          "cannot unpack the release" + last_words(done.errors));
     fs::remove(archive);
     sync_tree(unpacked);
-    fs::rename(unpacked, folder_of(release.digest));
+    move_folder(unpacked, folder_of(release.digest));
     sync_directory(path_ / "releases");
   } catch (...) {
-    fs::remove_all(scratch, ignored);
+    remove_tree(scratch);
     throw;
   }
 }

@@ -41,7 +41,8 @@ struct Memory {
   // Of its last switch:
   std::string previous;
   std::string token;
-  uint64_t rollout = 0;  // in which it switched, or last tried to go back; 0: it caught up by itself
+  uint64_t rollout = 0;    // in which it switched, or last tried to go back; 0: it caught up by itself
+  int64_t started_ms = 0;  // of that rollout
   Limits limits;
   Phase phase = Phase::kSettled;
   std::string cause;      // why the trial failed
@@ -49,7 +50,8 @@ struct Memory {
   WayBack way_back;
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Memory, target, store, instance, node_id, running, previous,
-                                                token, rollout, limits, phase, cause, stranding, way_back)
+                                                token, rollout, started_ms, limits, phase, cause, stranding,
+                                                way_back)
 
 class StateDirectory {
  public:

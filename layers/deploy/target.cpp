@@ -29,6 +29,14 @@ std::string problem_at_turn(const Rollout& rollout, const std::vector<Host>& hos
   return host == hosts.end() ? "its launcher does not answer" : host->problem;
 }
 
+// The changes that need no act of a host.
+bool advance(Rollout& rollout, const std::vector<Host>& hosts) {
+  aspen::Strings present;
+  for (const Host& host : hosts) present.push_back(host.name);
+  return rollout.drop_absent(present, layers::unix_ms()) ||
+         rollout.expire(problem_at_turn(rollout, hosts), layers::unix_ms());
+}
+
 }  // namespace
 
 Target::Target(aspen::Node node, const std::string& prefix, const std::string& name, aspen::Duration timeout)
@@ -79,6 +87,24 @@ void Target::report(const Host& host, uint64_t lease) const {
   node_.transact(write, {.timeout = timeout_});
 }
 
+std::string Target::take_turn(const std::string& host, uint64_t lease) const {
+  const auto write = [&](aspen::Transaction& txn) -> std::string {
+    const std::optional<aspen::Entry> entry = txn.get(keys_ + "turn", {.timeout = timeout_}).get();
+    if (entry && entry->value != host) return layers::display(entry->value, 64);
+    if (!entry || entry->lease != lease) txn.put(keys_ + "turn", host, lease);
+    return "";
+  };
+  return node_.transact(write, {.timeout = timeout_});
+}
+
+void Target::end_turn(const std::string& host) const {
+  const auto write = [&](aspen::Transaction& txn) {
+    const std::optional<aspen::Entry> entry = txn.get(keys_ + "turn", {.timeout = timeout_}).get();
+    if (entry && entry->value == host) txn.erase(entry->key);
+  };
+  node_.transact(write, {.timeout = timeout_});
+}
+
 std::vector<Rollout> Target::history(uint64_t count) const {
   std::vector<Rollout> all;
   const aspen::RangeOptions range{
@@ -108,22 +134,23 @@ bool Target::update(const Rollout& rollout, const std::function<bool(Rollout&)>&
 }
 
 void Target::enforce_deadline(Rollout& rollout) const {
-  if (!rollout.active() || layers::unix_ms() < rollout.due_ms) return;
+  if (!rollout.active()) return;
   const std::vector<Host> all = hosts();
   Rollout result = rollout;
+  if (!advance(result, all)) return;
   update(rollout, [&](Rollout& stored) {
-    const bool expired = stored.expire(problem_at_turn(stored, all), layers::unix_ms());
+    const bool changed = advance(stored, all);
     result = stored;
-    return expired;
+    return changed;
   });
   rollout = result;
 }
 
 Json Target::status() const {
-  const std::vector<Host> all = hosts();
   std::optional<Rollout> rollout = newest();
+  const std::vector<Host> all = hosts();
   // As the next writer will store it: a reader's ticket need not allow that.
-  if (rollout) rollout->expire(problem_at_turn(*rollout, all), layers::unix_ms());
+  if (rollout) advance(*rollout, all);
   return {{"name", name_},
           {"release", rollout ? rollout->current() : Release()},
           {"hosts", all},
@@ -175,9 +202,14 @@ Rollout Target::start(const Release& release, const Limits& limits, bool allow_d
   verify(release, name_);
   limits.check();
   const std::vector<Rollout> before = history();
+  const Release previous = before.empty() ? Release() : before[0].current();
+  const auto runs_it = [&](const Host& host) { return host.healthy && host.digest == release.digest; };
+  // The row is still written, because the signature may be by a new key.
+  const bool repeated = previous.digest == release.digest && std::ranges::all_of(hosts(), runs_it);
   return append({.token = layers::random_hex(8),
+                 .cause = repeated ? "nothing changed, because every host ran this release already" : "",
                  .release = release,
-                 .previous = before.empty() ? Release() : before[0].current(),
+                 .previous = previous,
                  .steps = plan(allow_downtime),
                  .limits = limits},
                 before);
@@ -194,7 +226,7 @@ Rollout Target::revert() const {
     if (update(Rollout(*last), stop)) return *last;
   }
   const std::vector<Rollout> before = history();
-  const auto last = std::ranges::find_if(before, [](auto& each) { return each.state != State::kRefused; });
+  const auto last = std::ranges::find_if(before, &Rollout::changes_release);
   if (last == before.end()) throw Error(Code::kNotFound, "`" + name_ + "` has no rollout to revert");
   if (last->state == State::kReverted) {
     throw Error(Code::kInvalidArgument,
@@ -204,9 +236,11 @@ Rollout Target::revert() const {
   Rollout again = *last;
   again.state = State::kReverting;
   again.cause = why;
-  for (Step& step : again.steps) {
-    if (step.state == Stage::kFailed) step.state = Stage::kDeployed;
-  }
+  again.steps.clear();
+  for (const Host& host : hosts()) again.steps.push_back({host.name, Stage::kDeployed});
+  // Hosts that came later go back last, because they have never run the previous release.
+  std::ranges::stable_sort(again.steps, {}, [&](const Step& step) { return last->step_of(step.host); });
+  if (again.steps.empty()) again.cause += "; no launcher runs, so each host goes back when it returns";
   return append(again, before);
 }
 
@@ -220,7 +254,11 @@ Rollout Target::append(Rollout rollout, const std::vector<Rollout>& before) cons
   batch.pin(rollout.release.blob, keys_ + std::to_string(rollout.id));
   if (rollout.previous) batch.pin(rollout.previous.blob, keys_ + std::to_string(rollout.id));
   batch.unpin(rollout.release.blob, upload_pin());
-  if (before.size() == kRolloutsKept) forget(batch, before.back());
+  if (before.size() == kRolloutsKept) {
+    const bool revert_needs_oldest =
+        std::ranges::find_if(before, &Rollout::changes_release) == before.end() - 1;
+    forget(batch, before[kRolloutsKept - (revert_needs_oldest ? 2 : 1)]);
+  }
   if ((before.empty() || !before[0].active()) && node_.kv_apply(batch, {.timeout = timeout_}).get().succeeded)
     return rollout;
   throw Error(Code::kInUse, "another rollout of `" + name_ + "` ran meanwhile; see `aspen deploy status`");

@@ -1,6 +1,7 @@
 // A target's rows in the store:
 //
 //   PREFIX TARGET/hosts/NAME     what a launcher reports, under its lease
+//   PREFIX TARGET/turn           the one host that may stop its program, under its lease
 //   PREFIX TARGET/rollouts/ID    the last rollouts; each pins its releases as PREFIX TARGET/ID
 #pragma once
 
@@ -33,13 +34,16 @@ class Target {
   std::vector<Host> hosts() const;
   // Errors: kInUse if another host has the name.
   void report(const Host& host, uint64_t lease) const;
+  // Returns the other host that has the turn, or nothing if `host` has it now.
+  std::string take_turn(const std::string& host, uint64_t lease) const;
+  void end_turn(const std::string& host) const;
 
   // Newest first. An overdue rollout is returned as it is stored.
   std::vector<Rollout> history(uint64_t count = kRolloutsKept) const;
   std::optional<Rollout> newest() const;
   // Stores the change, if `change` returns true, and returns that.
   bool update(const Rollout& rollout, const std::function<bool(Rollout&)>& change) const;
-  // Applies an expiry that is due, also to `rollout`.
+  // Drops absent hosts and applies an expiry that is due, also to `rollout`.
   void enforce_deadline(Rollout& rollout) const;
   Json status() const;
 
