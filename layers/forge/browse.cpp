@@ -138,6 +138,7 @@ Json repository_json(const Repository& repository) {
   for (const auto& [digest, pack] : snapshot.packs) bytes += pack.pack_bytes + pack.index_bytes;
   Json reply = describe(repository.name, snapshot.meta);
   reply.update({{"refs", snapshot.refs.size()}, {"packs", snapshot.packs.size()}, {"bytes", bytes}});
+  reply["require_ci"] = snapshot.policy.require_ci;
   return reply;
 }
 
@@ -278,8 +279,11 @@ void check_out(const View& view, const string& commit, const Checkout& into) {
     view.git.run(there({"init", "--quiet", "--template=", "."}));
     view.git.run(there({"fetch", "--quiet", "--no-write-fetch-head", "--no-auto-gc", view.path(), commit}));
     view.git.run(there({"checkout", "--quiet", "--detach", commit}));
-  } else {
-    view.git.run(there({"read-tree", "-u", "--reset", commit}));
+  } else if (const auto done = view.git.attempt(there({"read-tree", "-u", "--reset", commit}));
+             done.status != 0) {
+    const bool on_any_host = done.errors.find("invalid path") != string::npos ||
+                             done.errors.find("File name too long") != string::npos;
+    throw Error(on_any_host ? Code::kInvalidArgument : Code::kIo, "cannot check out: " + complaint(done));
   }
 }
 

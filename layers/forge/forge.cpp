@@ -45,7 +45,7 @@ struct Reading {
 };
 
 Json create_method(const Request& r) {
-  r.repository().create(r.optional("default_branch", "main"), r.optional("description"));
+  r.repository().create(r.optional("default_branch"), r.optional("description"));
   return repository_json(r.repository());
 }
 

@@ -47,6 +47,8 @@ Json answer_push(Forge forge, aspen::Call& call, aspen::Parts& parts) {
   if (!call.allows(forge.node.name_in_store("kv-read"), repository.key("")))
     throw Error(Code::kPermissionDenied, "the ticket may not read the repository " + repository.name);
   Push push{{}, field<bool>(head, "atomic")};
+  push.discard = field<bool>(head, "discard", false);
+  push.unchecked = field<bool>(head, "unchecked", false);
   for (const Strings& update : field<std::vector<Strings>>(head, "updates")) {
     if (update.size() != 3 || push.updates.size() == kUpdatesMax)
       throw Error(Code::kInvalidArgument, "a push has at most 5000 updates, each a ref and two ids");
@@ -76,10 +78,8 @@ string gate_target(const Forge& forge) {
 
 void push_through_gate(const Repository& repository, const Snapshot& snapshot, Push& push) {
   const Forge& forge = repository.forge;
-  Json head{{"repo", repository.name},
-            {"repo_id", snapshot.meta.id},
-            {"atomic", push.atomic},
-            {"pack", push.pack >= 0}};
+  Json head{{"repo", repository.name}, {"repo_id", snapshot.meta.id}, {"atomic", push.atomic},
+            {"discard", push.discard}, {"unchecked", push.unchecked}, {"pack", push.pack >= 0}};
   for (const Update& update : push.updates)
     head["updates"].push_back(Strings{update.ref, update.old_id, update.new_id});
   auto opened = forge.node.rpc_open(gate_target(forge), false, {.duration_max = kGitTimeMax}).result();

@@ -106,6 +106,8 @@ string Git::run(const layers::Spawn& spawn, std::string_view input) const {
 
 string Git::find(const string& expression) const {
   const layers::Finished done = attempt({"rev-parse", "--quiet", "--verify", "--end-of-options", expression});
+  if (done.status != 0 && done.status != 1 && done.status != 128)
+    throw Error(Code::kIo, "git rev-parse failed: " + complaint(done));
   const string id = first_line(done.output);
   return done.status == 0 && is_id(id) ? id : "";
 }

@@ -29,6 +29,24 @@ string clashing_ref(const Refs& refs, const string& ref) {
   return below != refs.end() && below->first.starts_with(ref + "/") ? below->first : "";
 }
 
+// git does not say which branch is the pusher's HEAD. Empty if the push makes no branch.
+string likely_default(const std::vector<Update>& updates) {
+  Strings made;
+  for (const Update& update : updates) {
+    if (changes(update) && update.ref.starts_with("refs/heads/")) made.push_back(update.ref.substr(11));
+  }
+  for (const char* usual : {"main", "master", "trunk", "develop"}) {
+    if (std::ranges::count(made, usual) > 0) return usual;
+  }
+  return made.empty() ? "" : made[0];
+}
+
+// The queue delivers the events of one key in order. A key is at most 255 bytes of UTF-8.
+string event_key(const Meta& meta, string ref) {
+  std::ranges::replace_if(ref, [](unsigned char c) { return c >= 128; }, '?');
+  return (meta.id + ref).substr(0, 255);
+}
+
 // One push, from its checks to its commit.
 class Receiver {
  public:
@@ -44,9 +62,11 @@ class Receiver {
     if (push_.atomic && push_.updates.size() > kUpdatesPerBatchMax)
       throw Error(Code::kLimitExceeded,
                   "an atomic push changes at most 1000 refs; push fewer, or without --atomic");
+    if ((push_.discard || push_.unchecked) && !maintains_)
+      throw Error(Code::kPermissionDenied, "a push option needs a ticket with the role maintain");
     check_refs();
     if (!has_work()) return;
-    if (push_.pack >= 0) set_pack(view_.receive_pack(push_.pack));
+    if (push_.pack >= 0) set_pack(view_.receive_pack(push_.pack, push_.unchecked));
     check_objects();
     for (unsigned attempt = 0; has_work(); catch_up(attempt)) {
       attempt = commit_some() ? 0 : attempt + 1;
@@ -85,6 +105,10 @@ class Receiver {
     const bool ordinary = is_thread_ref(ref) || covers({"refs/heads/", "refs/tags/", "refs/notes/"}, ref);
     if (!maintains_ && (!ordinary || base_.meta.protects(ref) || (is_thread_ref(ref) && is_deletion(update))))
       return "the ref is protected; this needs a ticket with the role maintain";
+    if (is_deletion(update) && (is_thread_ref(ref) || ref == kMaintainersRef) && !push_.discard)
+      return "issues, patches and maintainers are kept; only `git push -o discard` deletes them";
+    if (ref.starts_with("refs/tags/") && base_.meta.protects(ref) && update.old_id != kNoObject)
+      return "a protected tag cannot be moved or deleted";
     if (is_deletion(update) && base_.meta.protects(ref)) return "a protected branch cannot be deleted";
     if (is_deletion(update) && ref == "refs/heads/" + base_.meta.default_branch)
       return "the default branch cannot be deleted";
@@ -156,6 +180,25 @@ class Receiver {
         events_[update.ref]["commit"] = answers[i].substr(0, 40);
       }
     }
+    find_pipelines();
+  }
+
+  // The events whose commits have one get an id, and with it a row that shows the push as queued.
+  void find_pipelines() {
+    string questions;
+    std::vector<Json*> asked;
+    for (auto& [ref, event] : events_) {
+      if (event.at("commit").is_null()) continue;
+      for (const char* file : layers::kPipelineFiles) {
+        questions += field<string>(event, "commit") + ":" + file + "\n";
+        asked.push_back(&event);
+      }
+    }
+    if (asked.empty()) return;
+    const Strings types = split(view_.git.run({"cat-file", "--batch-check=%(objecttype)"}, questions), '\n');
+    for (size_t i = 0; i < asked.size(); ++i) {
+      if (types.at(i) == "blob") (*asked[i])["push"] = layers::random_hex(8);
+    }
   }
 
   bool is_fast_forward(const Update& update) const {
@@ -171,7 +214,7 @@ class Receiver {
     const Thread after = threads.load(update.ref, update.new_id);
     if (!after.problem.empty()) return after.problem;
     const Thread before = update.old_id == kNoObject ? Thread() : threads.load(update.ref, update.old_id);
-    if (update.old_id != kNoObject && !after.all.contains(update.old_id) && !maintains_)
+    if (update.old_id != kNoObject && !after.all.contains(update.old_id) && !push_.discard)
       return "it would drop operations; run `aspen " + after.noun() + " sync`";
     const Maintainers& maintainers = threads.maintainers();
     // Also what the fold has skipped: it would come into force if its signer became a maintainer.
@@ -184,11 +227,54 @@ class Receiver {
       if (operation.text("op") != "join" && after.needs_maintainer(operation) && !entitled)
         return "the commit " + id + " needs a maintainer's key";
     }
+    if (after.state == "merged" && before.state != "merged" && update.old_id != kNoObject)
+      return merge_refusal(after);
     if (!after.is_patch() || after.state != "open") return "";
     const bool reviewed = !after.approvals(after.commit, maintainers).empty();
     if (after.commit != before.commit || (reviewed && before.approvals(after.commit, maintainers).empty()))
       events_[update.ref].update({{"commit", after.commit}, {"reviewed", reviewed}});
     return "";
+  }
+
+  string merge_refusal(const Thread& patch) const {
+    if (!is_named(base_.policy.require_ci, "refs/heads/" + patch.target)) return "";
+    const string rule =
+        "a merge into " + patch.target + " needs a passed run of " + patch.commit.substr(0, 12);
+    const Json results = repository_.statuses({patch.commit})[0];
+    bool has_run = false;
+    for (const Json& one : results.at("statuses")) {
+      const string context = field<string>(one, "context");
+      if (one.at("state") != "success")
+        return rule + ", but " + in_quotes(context) + " says " + field<string>(one, "state") +
+               "; see `aspen patch show`";
+      has_run = has_run || context.starts_with("ci:");
+    }
+    return has_run ? "" : rule + ", which has none; its pipeline needs a step for refs/patches/*";
+  }
+
+  void settle_default_branch() {
+    string& branch = base_.meta.default_branch;
+    const auto first = base_.refs.lower_bound("refs/heads/");
+    const bool has_branch = first != base_.refs.end() && first->first.starts_with("refs/heads/");
+    if (!has_branch && branch == "main" && !base_.policy.branch_chosen &&
+        !base_.meta.protects("refs/heads/main")) {
+      if (const string likely = likely_default(push_.updates); !likely.empty()) branch = likely;
+    }
+    // A maintainer's next push would carry the writer's commits to the secrets.
+    for (const Update& update : pending()) {
+      if (!maintains_ && changes(update) && update.ref == "refs/heads/" + branch)
+        base_.policy.writers_ref = update.ref;
+    }
+  }
+
+  string add_event(aspen::Batch& batch, const string& ref) const {
+    Json event = events_.at(ref);
+    event["maintained"] = maintains_ && (base_.meta.protects(ref) || ref != base_.policy.writers_ref);
+    string text = layers::json_text(event);
+    batch.enqueue(repository_.queue(), text, {.key = event_key(base_.meta, ref)});
+    if (event.contains("push"))
+      batch.put(repository_.results().queued_key(event["commit"], event["push"]), text);
+    return text;
   }
 
   bool commit_some() {
@@ -197,12 +283,15 @@ class Receiver {
       if (pack.stored.digest.empty()) view_.upload(pack);
     }
     Strings events;
+    const Policy before = base_.policy;
+    settle_default_branch();
     const bool applied = view_.commit(base_, packs_, [&](aspen::Batch& batch) {
+      if (base_.policy != before) repository_.set_policy(batch, base_.policy);
       for (const Update& update : some) {
         if (!changes(update)) continue;
         const string key = repository_.key(update.ref);
         is_deletion(update) ? batch.erase(key) : batch.put(key, update.new_id);
-        batch.enqueue(repository_.queue(), events.emplace_back(layers::json_text(events_.at(update.ref))));
+        events.push_back(add_event(batch, update.ref));
       }
     });
     if (!applied) return false;
@@ -218,7 +307,7 @@ class Receiver {
   void catch_up(unsigned attempt) {
     base_ = repository_.read_again(base_, attempt);
     const Snapshot& checked = view_.snapshot;
-    if (base_.meta.prunes == checked.meta.prunes &&
+    if (base_.meta.prunes == checked.meta.prunes && base_.policy.require_ci == checked.policy.require_ci &&
         base_.meta.protected_branches == checked.meta.protected_branches &&
         id_of(base_.refs, kMaintainersRef) == id_of(checked.refs, kMaintainersRef))
       return check_refs();

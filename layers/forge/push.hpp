@@ -25,6 +25,9 @@ struct Push {
   std::vector<Update> updates;
   bool atomic = false;
   int pack = -1;  // a descriptor; -1: there are no objects
+  // Options of `git push -o`, for maintainers.
+  bool discard = false;    // it may delete or rewind issues and patches, and delete the maintainers
+  bool unchecked = false;  // it may bring objects that `git fsck` refuses
 };
 
 // Sets the refusal of each update that is not applied. Throws if the pack is bad or the cluster fails.

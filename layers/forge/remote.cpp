@@ -51,7 +51,8 @@ void send_to_git(const string& bytes) {
 }
 
 string advertisement(const Refs& refs) {
-  string capabilities = '\0' + string("report-status delete-refs atomic ofs-delta object-format=sha1");
+  string capabilities =
+      '\0' + string("report-status delete-refs atomic ofs-delta push-options object-format=sha1");
   if (refs.empty()) return packet(kNoObject + (" capabilities^{}" + capabilities)) + "0000";
   string all;
   for (const auto& [name, id] : refs)
@@ -59,27 +60,37 @@ string advertisement(const Refs& refs) {
   return all + "0000";
 }
 
-Push read_push() {
+Push read_push(Strings& options) {
   Push push;
+  bool has_options = false;
   for (string line; !(line = read_packet()).empty();) {
     if (line.starts_with("shallow ")) continue;  // a pack that lacks history is refused
     if (const size_t end = line.find('\0'); end != string::npos) {
-      push.atomic = std::ranges::count(split(line.substr(end + 1), ' '), "atomic") > 0;
+      const Strings capabilities = split(line.substr(end + 1), ' ');
+      push.atomic = std::ranges::count(capabilities, "atomic") > 0;
+      has_options = std::ranges::count(capabilities, "push-options") > 0;
       line.resize(end);
     }
     if (line.size() < 83) throw Error(Code::kProtocol, "git sent the unknown command " + in_quotes(line));
     push.updates.push_back({line.substr(82), line.substr(0, 40), line.substr(41, 40)});
     if (push.updates.back().new_id != kNoObject) push.pack = STDIN_FILENO;
   }
+  for (string line; has_options && !(line = read_packet()).empty();) options.push_back(line);
   return push;
 }
 
 int serve_push(const Repository& repository) {
   const Snapshot snapshot = repository.read();
   send_to_git("\n" + advertisement(snapshot.refs));
-  Push push = read_push();
+  Strings options;
+  Push push = read_push(options);
   if (push.updates.empty()) return 0;
   try {
+    push.discard = std::erase(options, "discard") > 0;
+    push.unchecked = std::erase(options, "unchecked") > 0;
+    if (!options.empty())
+      throw Error(Code::kInvalidArgument,
+                  "the push options are discard and unchecked, not " + in_quotes(options[0]));
     submit(repository, snapshot, push);
   } catch (const Error& error) {
     for (Update& update : push.updates) update.refusal = explain(error);
@@ -132,7 +143,13 @@ Repository open_url(aspen::PluginCommand& command, const string& url) {
     setenv("ASPEN_TICKET", name.substr(0, slash).c_str(), 1);
     name.erase(0, slash + 1);
   }
-  return {open_forge(command, store), name};
+  Repository exact(open_forge(command, store), name);
+  if (!url.starts_with(kScheme) || !name.ends_with(".git")) return exact;
+  const aspen::Node& node = exact.forge.node;
+  if (covers(own_prefixes(node, "kv-read"), exact.key("meta")) &&
+      node.kv_get(exact.key("meta"), {.timeout = command.timeout}).get())
+    return exact;
+  return {exact.forge, name.substr(0, name.size() - 4)};
 }
 
 int remote_helper(aspen::PluginCommand& command) {

@@ -8,6 +8,47 @@
 namespace forge {
 namespace {
 
+// CI's keys are beside the forge's, as team/ci/ is beside team/forge/. Empty for other prefixes.
+string ci_prefix(const Forge& forge) {
+  return forge.prefix.ends_with("forge/") ? forge.prefix.substr(0, forge.prefix.size() - 6) + "ci/" : "";
+}
+
+// None if the issuer lacks one of them.
+Strings ci_read_rights(const Repository& repository) {
+  const string prefix = ci_prefix(repository.forge), runs = prefix + repository.name + "/";
+  Strings rights;
+  for (const auto& [permission, name] : {std::pair("kv-read", prefix + ".plugin"),
+                                         {"kv-read", runs},
+                                         {"kv-read", prefix + ".work/" + repository.name + "/"},
+                                         {"blob-read", runs}}) {
+    if (prefix.empty() || !covers(own_prefixes(repository.forge.node, permission), name)) return {};
+    rights.push_back(permission + (":" + name));
+  }
+  return rights;
+}
+
+// Returns the secrets that it has deleted.
+Strings purge_ci(const Repository& repository, const string& id, bool keeps_secrets) try {
+  const Forge& forge = repository.forge;
+  const string prefix = ci_prefix(forge);
+  if (prefix.empty() || !forge.node.kv_get(prefix + ".plugin", {.timeout = forge.timeout}).get()) return {};
+  forge.node.plugin_load("ci", {.timeout = forge.timeout, .settings = {{"prefix", prefix}}}).get();
+  const Json request{{"repo", repository.name},
+                     {"repo_id", id},
+                     {"forge_prefix", forge.prefix},
+                     {"keep_secrets", keeps_secrets}};
+  const auto reply =
+      forge.node.plugin_call("ci.purge", layers::json_text(request), true, {.timeout = kGitTimeMax});
+  return field<Strings>(layers::parse_json(reply.get().data), "secrets");
+} catch (const Error& error) {
+  const string text = repository.name +
+                      " is deleted, but CI's runs or secrets may be left; `aspen ci purge " +
+                      repository.name + "` deletes them: " + error.what();
+  if (error.code != Code::kPermissionDenied) throw Error(error.code, text);
+  std::cerr << "warning: " << layers::safe_message(text) << '\n';
+  return {};
+}
+
 class RepoCommand {
  public:
   explicit RepoCommand(aspen::PluginCommand& command)
@@ -17,7 +58,7 @@ class RepoCommand {
 
   int run() {
     add("create", "make an empty repository", &RepoCommand::create)
-        .option("--branch", "BRANCH", branch_, "the default branch (main)")
+        .option("--branch", "BRANCH", branch_, "the default branch (the first push sets it)")
         .option("--description", "TEXT", description_, "what it is for");
     cli_.command("list", "list the repositories", [this] { return list(); }).alias("ls");
     add("show", "describe a repository", &RepoCommand::show);
@@ -29,8 +70,10 @@ class RepoCommand {
         .count("-n,--limit", limit_, "how many (20)");
     add("status", "list a commit's results; exits with 3 unless all are successes", &RepoCommand::status)
         .optional("REV", revision_, "a branch, tag or commit");
-    add("protect", "let only maintainers' tickets move a branch, and only forward", &RepoCommand::protect)
-        .argument("BRANCH", branch_, "a name, or a beginning followed by *");
+    add("protect", "let only maintainers' tickets move a branch forward, or make a tag",
+        &RepoCommand::protect)
+        .argument("BRANCH", branch_, "a name, or a beginning followed by *; for tags, such as refs/tags/v*")
+        .flag("--require-ci", require_ci_, "merge only patches whose runs have passed");
     add("unprotect", "undo protect", &RepoCommand::unprotect).argument("BRANCH", branch_, "as it was given");
     add("ticket", "print a ticket for one repository", &RepoCommand::ticket)
         .option("--role", "ROLE", role_, "read (default), contribute, write or maintain")
@@ -39,7 +82,9 @@ class RepoCommand {
     cli_.command("serve", "check and commit the pushes of restricted tickets", [this] { return serve(); });
     add_maintainer_commands();
     add("gc", "repack a repository, and drop its unreachable objects", &RepoCommand::gc);
-    add("delete", "delete a repository with its issues and patches", &RepoCommand::remove)
+    add("delete", "delete a repository with its issues, patches, CI runs and CI secrets",
+        &RepoCommand::remove)
+        .flag("--keep-secrets", keeps_secrets_, "leave its secrets for the next repository of that name")
         .alias("remove")
         .alias("rm");
     return cli_.run();
@@ -78,7 +123,7 @@ class RepoCommand {
   static int show_json(const Json& reply) { return layers::print_json(reply), 0; }
 
   int create(const Repository& repository) {
-    repository.create(branch_.empty() ? "main" : branch_, description_ == kNotGiven ? "" : description_);
+    repository.create(branch_, description_ == kNotGiven ? "" : description_);
     return report(repository, url_of(repository));
   }
 
@@ -96,7 +141,8 @@ class RepoCommand {
   int show(const Repository& repository) {
     const Json reply = repository_json(repository);
     if (cli_.json()) return show_json(reply);
-    for (const char* name : {"name", "description", "default_branch", "protected", "refs", "packs", "bytes"})
+    for (const char* name :
+         {"name", "description", "default_branch", "protected", "require_ci", "refs", "packs", "bytes"})
       std::cout << name << ": " << layers::display(cell(reply, name)) << '\n';
     return 0;
   }
@@ -104,8 +150,8 @@ class RepoCommand {
   int edit(const Repository& repository) {
     if (branch_.empty() && description_ == kNotGiven)
       throw aspen::UsageError("give --branch or --description");
-    repository.configure([&](Meta& meta) {
-      if (!branch_.empty()) meta.default_branch = branch_;
+    repository.configure([&](Meta& meta, Policy& policy) {
+      if (!branch_.empty()) meta.default_branch = branch_, policy.branch_chosen = true;
       if (description_ != kNotGiven) meta.description = description_;
     });
     return report(repository, repository.name + " is changed");
@@ -133,19 +179,24 @@ class RepoCommand {
 
   int protect(const Repository& repository) {
     const string example = branch_.ends_with('*') ? branch_.substr(0, branch_.size() - 1) + "x" : branch_;
-    if (!is_ref_name("refs/heads/" + example) || branch_.starts_with("refs/"))
-      throw aspen::UsageError(in_quotes(branch_) +
-                              " is neither a branch such as main nor a pattern such as release/*");
-    repository.configure([&](Meta& meta) {
+    const bool tags = branch_.starts_with("refs/tags/");
+    if (!is_ref_name("refs/heads/" + example) || (branch_.starts_with("refs/") && !tags))
+      throw aspen::UsageError(
+          in_quotes(branch_) +
+          " is neither a branch such as main nor a pattern such as release/* or refs/tags/v*");
+    if (tags && require_ci_) throw aspen::UsageError("--require-ci is for branches");
+    repository.configure([&](Meta& meta, Policy& policy) {
       if (std::ranges::count(meta.protected_branches, branch_) == 0)
         meta.protected_branches.push_back(branch_);
+      if (require_ci_ && std::ranges::count(policy.require_ci, branch_) == 0)
+        policy.require_ci.push_back(branch_);
     });
     return report(repository, layers::display(branch_) + " is protected");
   }
 
   int unprotect(const Repository& repository) {
-    repository.configure([&](Meta& meta) {
-      if (std::erase(meta.protected_branches, branch_) == 0)
+    repository.configure([&](Meta& meta, Policy& policy) {
+      if (std::erase(meta.protected_branches, branch_) + std::erase(policy.require_ci, branch_) == 0)
         throw Error(Code::kNotFound,
                     in_quotes(branch_) + " is not protected; `aspen repo show` lists what is");
     });
@@ -175,6 +226,7 @@ class RepoCommand {
                   "blob-read:" + repository.key(""), "subscribe:" + repository.key("")};
     for (const string& name : writable_names())
       allow.push_back("kv-write:" + repository.key("write/" + name));
+    for (const string& right : ci_read_rights(repository)) allow.push_back(right);
     for (string& entry : allow) entry = forge.node.name_in_store(entry);
     if (role_ != "read") allow.push_back("call:" + gate_name(forge));
     repository.read_meta();
@@ -228,9 +280,18 @@ class RepoCommand {
   }
 
   int remove(const Repository& repository) {
+    string id;
+    try {
+      id = repository.read_meta().meta.id;
+    } catch (const Error& error) {
+      if (error.code != Code::kNotFound && error.code != Code::kCorrupt) throw;  // those leave rows to remove
+    }
     repository.remove();
-    if (cli_.json()) return show_json({{"deleted", repository.name}});
+    if (std::error_code ignored; !id.empty()) fs::remove_all(repository.forge.cache / "packs" / id, ignored);
+    const Strings secrets = id.empty() ? Strings() : purge_ci(repository, id, keeps_secrets_);
+    if (cli_.json()) return show_json({{"deleted", repository.name}, {"secrets", secrets}});
     std::cout << repository.name << " is deleted\n";
+    for (const string& secret : secrets) std::cout << "its secret " << secret << " is deleted\n";
     return 0;
   }
 
@@ -239,6 +300,7 @@ class RepoCommand {
   string name_, branch_, revision_, key_, role_ = "read", description_{kNotGiven};
   Strings branches_;
   Signer signer_;
+  bool require_ci_ = false, keeps_secrets_ = false;
   uint64_t limit_ = 20;
   aspen::Duration valid_{};
 };

@@ -71,6 +71,14 @@ Pack parse_pack(const aspen::Entry& entry, const string& digest) {
   damaged_row(entry.key);
 }
 
+Policy parse_policy(const aspen::Entry& entry) try {
+  const Json row = layers::parse_json(entry.value);
+  return {field<Strings>(row, "require_ci"), field<bool>(row, "branch_chosen"),
+          field<string>(row, "writers_ref")};
+} catch (const aspen::BadRequest&) {
+  damaged_row(entry.key);
+}
+
 // Throws aspen::BadRequest if it is none.
 Json checked_status(const Json& given) {
   const Json status{{"state", field<string>(given, "state")},
@@ -83,20 +91,45 @@ Json checked_status(const Json& given) {
   return status;
 }
 
-Json summary_of(const aspen::Page& page, size_t prefix_size) {
-  Json all = Json::array();
-  auto worst = kStatesWorstFirst.end();
+// Runners of release 0.2 name the ref only in the context, which they cut at 90 columns.
+string ref_in_context(string context) {
+  if (!covers({"ci:heads:", "ci:tags:"}, context) || context.size() > 80) return "";
+  std::ranges::replace(context, ':', '/');
+  return "refs" + context.substr(2);
+}
+
+std::vector<Json> counting_statuses(const layers::CommitResults& results, const aspen::Page& page) {
+  std::vector<Json> all;
+  std::set<string> refs;
   for (const aspen::Entry& entry : page.entries) {
+    const string context = entry.key.substr(results.results_key(kNoObject).size());
     try {
-      all.push_back(checked_status(layers::parse_json(entry.value)));
+      const Json row = layers::parse_json(entry.value);
+      const string ref = field<string>(row, "ref", ref_in_context(context));
+      all.push_back(checked_status(row));
+      if (is_ref_name(ref)) all.back()["ref"] = ref, refs.insert(ref);
     } catch (const aspen::BadRequest&) {
       all.push_back(
           checked_status({{"state", "failure"}, {"description", "the stored status is not valid"}}));
     }
-    all.back()["context"] = entry.key.substr(prefix_size);
-    worst = std::min(worst, std::ranges::find(kStatesWorstFirst, field<string>(all.back(), "state")));
+    all.back()["context"] = context;
   }
-  return {{"state", worst == kStatesWorstFirst.end() ? Json() : Json(*worst)}, {"statuses", all}};
+  refs = results.counting(refs);
+  std::erase_if(
+      all, [&](const Json& one) { return one.contains("ref") && !refs.contains(field<string>(one, "ref")); });
+  return all;
+}
+
+Json summary_of(const std::vector<Json>& statuses) {
+  auto worst = kStatesWorstFirst.end();
+  for (const Json& one : statuses)
+    worst = std::min(worst, std::ranges::find(kStatesWorstFirst, field<string>(one, "state")));
+  return {{"state", worst == kStatesWorstFirst.end() ? Json() : Json(*worst)}, {"statuses", statuses}};
+}
+
+Json pending_status(const string& context, const string& description, int64_t time) {
+  return {
+      {"context", context}, {"state", "pending"}, {"description", description}, {"url", ""}, {"time", time}};
 }
 
 // The first key after all that begin with `prefix`, which is ASCII at its end.
@@ -127,11 +160,18 @@ Forge open_forge(const aspen::PluginCommand& command, const string& store) {
   return {node, settings["prefix"], cache_directory(settings["cache"]), command.timeout};
 }
 
-bool Meta::protects(const string& ref) const {
-  return std::ranges::any_of(protected_branches, [&](const string& pattern) {
-    const string full = "refs/heads/" + pattern;
+bool is_named(const Strings& patterns, const string& ref) {
+  const auto matches = [&](const string& full) {
     return full.ends_with('*') ? ref.starts_with(full.substr(0, full.size() - 1)) : ref == full;
+  };
+  // Runners of release 0.2 take a tag's pattern for a branch's and trust that branch, so it is named too.
+  return std::ranges::any_of(patterns, [&](const string& pattern) {
+    return matches("refs/heads/" + pattern) || (pattern.starts_with("refs/tags/") && matches(pattern));
   });
+}
+
+bool Meta::protects(const string& ref) const {
+  return is_named(protected_branches, ref);
 }
 
 Repository::Repository(Forge shared, string repository_name, string id)
@@ -144,10 +184,13 @@ Repository::Repository(Forge shared, string repository_name, string id)
 }
 
 void Repository::create(const string& default_branch, const string& description) const {
-  const string row =
-      meta_row({layers::random_hex(16), default_branch, description, {}, layers::unix_seconds()});
+  const string branch = default_branch.empty() ? "main" : default_branch;
+  aspen::Batch batch;
+  batch.check(key("meta"), aspen::If::absent());
+  batch.put(key("meta"), meta_row({layers::random_hex(16), branch, description, {}, layers::unix_seconds()}));
+  if (!default_branch.empty()) set_policy(batch, {{}, true, ""});
   remove_orphans();
-  if (!forge.node.kv_cas(key("meta"), aspen::If::absent(), row, {.timeout = forge.timeout}).get().succeeded)
+  if (!forge.node.kv_apply(batch, {.timeout = forge.timeout}).get().succeeded)
     throw Error(Code::kAlreadyExists, "the repository " + name + " exists already");
 }
 
@@ -178,11 +221,11 @@ bool Repository::remove_orphans() const {
   }
 }
 
-void Repository::configure(const std::function<void(Meta&)>& change) const {
-  Snapshot base = read_meta();
+void Repository::configure(const std::function<void(Meta&, Policy&)>& change) const {
+  Snapshot base = read();
   for (unsigned attempt = 0;; base = read_again(base, ++attempt)) {
-    change(base.meta);
-    if (commit(base, [](aspen::Batch&) {})) return;
+    change(base.meta, base.policy);
+    if (commit(base, [&](aspen::Batch& batch) { set_policy(batch, base.policy); })) return;
   }
 }
 
@@ -208,6 +251,7 @@ Snapshot Repository::read() const {
   for (const aspen::Entry& entry : rows) {
     const string rest = entry.key.substr(prefix_size);
     if (rest.starts_with("packs/")) snapshot.packs[rest.substr(6)] = parse_pack(entry, rest.substr(6));
+    if (rest == "policy") snapshot.policy = parse_policy(entry);
     if (!rest.starts_with("refs/")) continue;
     if (!is_ref_name(rest) || !is_id(entry.value)) damaged_row(entry.key);
     snapshot.refs[rest] = entry.value;
@@ -229,6 +273,13 @@ bool Repository::commit(const Snapshot& base, const std::function<void(aspen::Ba
   batch.put(key("meta"), meta_row(base.meta));
   fill(batch);
   return forge.node.kv_apply(batch, {.timeout = forge.timeout}).get().succeeded;
+}
+
+void Repository::set_policy(aspen::Batch& batch, const Policy& policy) const {
+  const Json row{{"require_ci", policy.require_ci},
+                 {"branch_chosen", policy.branch_chosen},
+                 {"writers_ref", policy.writers_ref}};
+  policy == Policy() ? batch.erase(key("policy")) : batch.put(key("policy"), layers::json_text(row));
 }
 
 void Repository::add_pack(aspen::Batch& batch, const Pack& pack) const {
@@ -262,15 +313,23 @@ void Repository::set_status(const string& commit, const string& context, const J
 
 std::vector<Json> Repository::statuses(const Strings& commits) const {
   constexpr size_t kReadsAtOnce = 100;
-  const size_t prefix_size = key("status/").size() + 41;
+  const layers::CommitResults rows = results();
+  const std::vector<layers::QueuedPush> queued = rows.queued(commits.size() == 1 ? commits[0] : "");
   std::vector<Json> all;
   while (all.size() < commits.size()) {
     std::vector<aspen::Op<aspen::Page>> reads;
-    for (size_t i = all.size(); i < commits.size() && reads.size() < kReadsAtOnce; ++i) {
-      reads.push_back(forge.node.kv_range(
-          {.timeout = forge.timeout, .prefix = key("status/" + commits[i] + "/"), .limit = kStatusesMax}));
+    for (size_t i = all.size(); i < commits.size() && reads.size() < kReadsAtOnce; ++i)
+      reads.push_back(rows.read(rows.results_key(commits[i])));
+    for (const auto& reading : reads) {
+      const aspen::Page page = reading.get();
+      std::vector<Json> found = counting_statuses(rows, page);
+      if (page.more) found.push_back(pending_status("ci:more", "over 1,000 results; use `aspen ci wait`", 0));
+      for (const layers::QueuedPush& push : queued) {
+        if (!push.abandoned && push.commit == commits[all.size()])
+          found.push_back(pending_status("ci:queued", push.description(), push.time));
+      }
+      all.push_back(summary_of(found));
     }
-    for (const auto& page : reads) all.push_back(summary_of(page.get(), prefix_size));
   }
   return all;
 }

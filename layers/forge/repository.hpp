@@ -2,8 +2,9 @@
 //
 //   meta                     its settings
 //   packs/DIGEST             a blob with a git pack and its index
+//   policy                   further settings, apart because release 0.2 would drop them from `meta`
 //   refs/...                 an object id
-//   status/COMMIT/CONTEXT    a result, such as a build's
+//   status/...               results, such as a build's (support/commit_results.hpp)
 //
 // Invariants: every change of packs or refs compares and rewrites `meta`, so it applies to exactly the state
 // that was checked. The packs together hold every object that a ref or one of their own objects names.
@@ -11,6 +12,7 @@
 #pragma once
 
 #include "layers/forge/git.hpp"
+#include "layers/support/commit_results.hpp"
 
 namespace forge {
 
@@ -40,7 +42,7 @@ struct Meta {
   string id;  // differs when the name is used again
   string default_branch;
   string description;
-  Strings protected_branches;  // names, or beginnings followed by *
+  Strings protected_branches;  // names, or beginnings followed by *; tags start with refs/tags/
   int64_t created = 0;
   int64_t updated = 0;
   uint64_t prunes = 0;  // how often unreachable objects were dropped
@@ -48,12 +50,24 @@ struct Meta {
   bool protects(const string& ref) const;
 };
 
+struct Policy {
+  Strings require_ci;          // the protected branches whose merges need a passed run
+  bool branch_chosen = false;  // the first push does not set the default branch
+  string writers_ref;          // the default branch, once it was pushed without a maintainer's right
+
+  bool operator==(const Policy&) const = default;
+};
+
+// Whether the ref is among names such as Meta::protected_branches.
+bool is_named(const Strings& patterns, const string& ref);
+
 // A repository at one revision.
 struct Snapshot {
   Meta meta;
   uint64_t meta_revision = 0;
   std::map<string, Pack> packs;
   Refs refs;
+  Policy policy{};
 };
 
 class Repository {
@@ -68,13 +82,15 @@ class Repository {
   string pin() const { return forge.node.name_in_store(key("packs")); }
   string channel() const { return forge.node.name_in_store(key("pushes")); }
   string queue() const { return forge.prefix + ".pushes"; }
+  layers::CommitResults results() const { return {forge.node, forge.prefix, name, forge.timeout}; }
 
+  // Without a default branch, the first push sets it.
   void create(const string& default_branch, const string& description) const;
   // After a crash, repeating it or create() removes what is left.
   void remove() const;
-  void configure(const std::function<void(Meta&)>& change) const;
+  void configure(const std::function<void(Meta&, Policy&)>& change) const;
 
-  // These throw kNotFound. The first leaves out packs and refs.
+  // These throw kNotFound. The first leaves out packs, refs and the policy.
   Snapshot read_meta() const;
   Snapshot read() const;
   // Reads again after a conflict, with a random pause that grows with `attempt`. Throws after too many.
@@ -82,11 +98,13 @@ class Repository {
 
   // Applies the batch and stores `base.meta`, unless the repository has changed since `base`.
   bool commit(const Snapshot& base, const std::function<void(aspen::Batch&)>& fill) const;
+  void set_policy(aspen::Batch& batch, const Policy& policy) const;
   void add_pack(aspen::Batch& batch, const Pack& pack) const;
   void drop_pack(aspen::Batch& batch, const string& digest) const;
 
   void set_status(const string& commit, const string& context, const Json& status) const;
-  // For each commit {"state", "statuses"}; the state is the worst of them, or null.
+  // For each commit {"state", "statuses"}; the state is the worst of them, or null. Queued pushes are
+  // pending.
   std::vector<Json> statuses(const Strings& commits) const;
 
  private:

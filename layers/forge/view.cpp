@@ -24,7 +24,13 @@ constexpr const char* kViewConfig =
     "[uploadpack]\nallowFilter = true\nallowAnySHA1InWant = true\n";
 // Old histories have these flaws, and they harm no clone.
 constexpr const char* kStrictChecks =
-    "--strict=zeroPaddedFilemode=ignore,badTimezone=ignore,missingSpaceBeforeDate=ignore";
+    "--strict=zeroPaddedFilemode=ignore,badTimezone=ignore,missingSpaceBeforeDate=ignore,"
+    "badDate=ignore,badDateOverflow=ignore,zeroPaddedDate=ignore,badEmail=ignore,badName=ignore,"
+    "missingEmail=ignore,missingNameBeforeEmail=ignore,missingSpaceBeforeEmail=ignore,missingAuthor=ignore,"
+    "missingCommitter=ignore,multipleAuthors=ignore,nulInCommit=ignore,badFilemode=ignore,badTagName=ignore,"
+    "missingTaggerEntry=ignore";
+// It follows all links too. git then exits with 1 if some lead to other packs.
+constexpr const char* kLinkChecks = "--check-self-contained-and-connected";
 
 [[noreturn]] void cache_failed(const fs::path& path, int number) {
   throw Error(Code::kIo, "cannot use " + path.string() + ": " + std::generic_category().message(number) +
@@ -111,7 +117,7 @@ void View::advance(Snapshot next) {
     } catch (const Error& error) {
       Snapshot later = repository.read_again(next, 0);
       if (later.packs.contains(each->first))
-        throw Error(error.code,
+        throw Error(error.code == Code::kNotFound ? Code::kCorrupt : error.code,
                     "cannot read the pack " + each->first + " of " + repository.name + ": " + error.what());
       next = std::move(later);
       each = next.packs.begin();
@@ -179,18 +185,20 @@ string View::resolve(const string& revision) const {
   return id;
 }
 
-std::optional<NewPack> View::receive_pack(int fd) {
+std::optional<NewPack> View::receive_pack(int fd, bool unchecked) {
   const fs::path stem = path() / "objects/pack" / ("pack-" + layers::random_hex(8));
   layers::Spawn spawn =
-      git.spawn({"index-pack", "--stdin", "--fix-thin", kStrictChecks,
+      git.spawn({"index-pack", "--stdin", "--fix-thin", unchecked ? kLinkChecks : kStrictChecks,
                  "--max-input-size=" + std::to_string(kPackBytesMax), with_ending(stem, ".pack")});
   spawn.input = fd;
   const layers::Finished done = git.attempt(spawn);
-  if (done.status == 0) return unless_empty(stem);
-  const bool incomplete = done.errors.find("did not receive expected object") != string::npos;
-  throw Error(Code::kCorrupt,
-              "the pack was refused: " + complaint(done) +
-                  (incomplete ? "; in a shallow clone, run `git fetch --unshallow` first" : ""));
+  if (done.status == 0 || (unchecked && done.status == 1)) return unless_empty(stem);
+  string cause = "the pack was refused: " + complaint(done);
+  if (done.errors.find("did not receive expected object") != string::npos)
+    cause += "; in a shallow clone, run `git fetch --unshallow` first";
+  if (done.errors.find("fsck error") != string::npos)
+    cause += "; `git push -o unchecked` imports it, with the rights of `aspen repo ticket --role maintain`";
+  throw Error(Code::kCorrupt, cause);
 }
 
 std::optional<NewPack> View::pack_objects(const char* mode, const string& input) {
@@ -210,6 +218,21 @@ std::optional<NewPack> View::pack_together(const Strings& digests) {
   string input;
   for (const string& digest : digests) input += "pack-" + digest + ".pack\n";
   return pack_objects("--stdin-packs", input);
+}
+
+std::optional<NewPack> View::pack_listed(const Strings& ids) {
+  string input;
+  for (const string& id : ids) input += id + "\n";
+  return pack_objects("--reuse-delta", input);
+}
+
+Strings View::objects_in(const string& digest) const {
+  const layers::Fd index = open_in_cache(path() / "objects/pack" / ("pack-" + digest + ".idx"), O_RDONLY);
+  layers::Spawn spawn = git.spawn({"show-index"});
+  spawn.input = index.get();
+  Strings ids = split(git.run(spawn), '\n');
+  for (string& row : ids) row = row.substr(row.find(' ') + 1, 40);
+  return ids;
 }
 
 void View::upload(NewPack& pack) const {

@@ -41,10 +41,14 @@ class View {
 
   // These give nothing for a pack without objects.
   // Reads a pack, and checks its objects and that all which they name exist. Throws kCorrupt.
-  std::optional<NewPack> receive_pack(int fd);
+  // With `unchecked`, only the latter.
+  std::optional<NewPack> receive_pack(int fd, bool unchecked);
   // Packs what is reachable from `wanted` but not from `known`.
   std::optional<NewPack> pack_reachable(const Strings& wanted, const Strings& known);
   std::optional<NewPack> pack_together(const Strings& digests);
+  std::optional<NewPack> pack_listed(const Strings& ids);
+
+  Strings objects_in(const string& digest) const;
 
   // Stores the blob with a pin that expires, unless a batch makes it permanent.
   void upload(NewPack& pack) const;

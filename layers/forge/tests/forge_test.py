@@ -195,7 +195,7 @@ class Forge(SequenceCase):
         ada.git("-c", f"gpg.ssh.allowedSignersFile={signers}", "verify-commit", issue)
         self.assertIn("drop operations", bob.refused("push", "--force", "origin", f"{issue}:refs/issues/{issue}"))
         dropped = bob.git("rev-parse", f"refs/issues/{issue}")
-        ada.git("push", "origin", f":refs/issues/{issue}")
+        ada.git("push", "-o", "discard", "origin", f":refs/issues/{issue}")
         self.assertNotIn(issue[:12], bob.aspen("issue", "list", "--state", "all"))
         self.assertEqual(bob.git("rev-parse", f"refs/aspen-dropped/{dropped}"), dropped)
 

@@ -67,6 +67,7 @@ class SequenceCase(ForgeCase):
         rng, statuses = random.Random(seed), Counter[int]()
         history: list[tuple[object, ...]] = []
         self.create()
+        self.cluster.ok("repo", "edit", self.name, "--branch", "main")  # stock git never changes HEAD
         plain = self.folder()
         plain.git("init", "-q", "--bare")
         ticket = self.ticket("maintain") if through_gate else None
