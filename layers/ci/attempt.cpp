@@ -3,9 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <filesystem>
-#include <set>
-
+#include "layers/ci/artifact_paths.hpp"
 #include "layers/ci/executor.hpp"
 #include "layers/ci/forge.hpp"
 #include "layers/ci/runner.hpp"
@@ -14,13 +12,14 @@
 namespace ci {
 namespace {
 
-// A transaction holds 256 pins.
-constexpr size_t kStepArtifactsMax = 250;
 constexpr size_t kRunArtifactsMax = 4000;
 constexpr size_t kSecretBytesMax = 64 << 10;
 constexpr size_t kStepErrorBytesMax = 1024;
 // Then the attempt is lost, so that a repository at its quota does not hold a slot for ever.
 constexpr Duration kRecordPatience = 10min;
+constexpr uint64_t kFullDiskBytes = 1 << 20;
+// Compilers delete their partial output. So below this, the log decides whether the disk was full.
+constexpr uint64_t kLowDiskBytes = 256 << 20;
 
 class Attempt {
  public:
@@ -35,21 +34,34 @@ class Attempt {
         log_(ledger, run_.run, state_, lease) {}
 
   // `kept` renews the lease.
-  void run(const aspen::Op<>& kept, Checkouts& checkouts) {
-    Ending ending = Ending::kPassed;
+  Attempted run(const Step& step, const aspen::Op<>& kept, Checkouts& checkouts) {
+    Attempted attempted{.claimed = true};
+    Ending ending = Ending::kHandedBack;
     string cause;
+    const uint64_t free_before = free_least_;
     try {
-      const Step step = patient([&] { return read_step(); });
       const std::jthread guard([&](const std::stop_token& done) { supervise(kept, step.timeout, done); });
       execute(step, checkouts);
+      ending = Ending::kPassed;
     } catch (const std::exception& error) {
-      ending = runner_stop_.stop_requested() ? Ending::kHandedBack
-               : kept.done()                 ? Ending::kLost
-                                             : Ending::kFailed;
-      cause = ending == Ending::kHandedBack ? "its runner was stopped"
-              : ending == Ending::kLost     ? "its runner lost the cluster"
-              : timed_out_                  ? "it exceeded its timeout"
-                                            : log_.masked(error.what()).substr(0, kStepErrorBytesMax);
+      cause = log_.masked(error.what()).substr(0, kStepErrorBytesMax);
+      if (runner_stop_.stop_requested()) {
+        cause = "its runner was stopped";
+      } else if (kept.done()) {
+        ending = Ending::kLost, cause = "its runner lost the cluster";
+      } else if (timed_out_) {
+        ending = Ending::kFailed, cause = "it exceeded its timeout";
+      } else if (is_runners_fault(error)) {
+        attempted.troubled = true, cause = "a runner could not run it: " + cause;
+      } else if (started_ && disk_was_full()) {
+        attempted = {true, true, free_before + free_before / 8 + kFullDiskBytes};
+        cause = "a runner's disk filled up; it needs more than " +
+                std::to_string(attempted.bytes_needed >> 20U) + " MiB free in " + options_.directory +
+                ", or another runner";
+      } else {
+        ending = Ending::kFailed;
+      }
+      if (attempted.troubled) warn(run_.title() + ": " + step.name + ": " + cause);
       log_.note(cause);
     }
     patiently(runner_stop_, warn, [&, deadline = Clock::now() + kRecordPatience] {
@@ -57,6 +69,7 @@ class Attempt {
       record(ending, cause);
     });
     log_.drop_chunks();
+    return attempted;
   }
 
  private:
@@ -69,13 +82,16 @@ class Attempt {
     return patiently(stop_.get_token(), report, action);
   }
 
-  Step read_step() const {
-    const std::optional<aspen::Entry> entry = ledger_.node.kv_get(ledger_.pipeline_key(run_.run)).get();
-    const PipelineFile file{"the stored pipeline", entry ? entry->value : ""};
-    for (Step& step : steps_of(parse_json_pipeline(file), file)) {
-      if (step.name == state_.name) return std::move(step);
-    }
-    throw Error(Code::kCorrupt, "the stored pipeline lacks this step");
+  bool is_runners_fault(const std::exception& exception) const {
+    const auto* error = dynamic_cast<const Error*>(&exception);
+    if (error == nullptr || error->code == Code::kRemoteError) return !started_;
+    return error->code == Code::kIo || error->code == Code::kUnsupported ||
+           error->code == Code::kPermissionDenied || layers::is_transient(*error);
+  }
+
+  bool disk_was_full() {
+    const uint64_t least = std::min(free_least_, free_bytes(options_.directory));
+    return least < kFullDiskBytes || (least < kLowDiskBytes && log_.mentions("space left on device"));
   }
 
   void supervise(const aspen::Op<>& kept, Duration timeout, const std::stop_token& done) {
@@ -83,6 +99,7 @@ class Attempt {
     const string claim = ledger_.claim(run_.run, state_.name);
     for (int tick = 1; !aspen::Cancellable(done).wait_cancelled(100ms); ++tick) {
       log_.flush();
+      free_least_ = std::min(free_least_, free_bytes(options_.directory));
       timed_out_ = Clock::now() > deadline;
       bool gone = kept.done();
       if (tick % 5 == 0) {
@@ -102,11 +119,10 @@ class Attempt {
     if (step.secrets.empty()) return env;
     if (!run_.trusted) {
       log_.note(
-          "secrets are withheld; they go to the default branch, protected branches and reviewed patches");
+          "secrets are withheld; they go to reviewed patches, and to refs that only maintainers push: see "
+          "`aspen repo protect`");
       return env;
     }
-    if (options_.host.vault.empty())
-      throw Error(Code::kUnsupported, "the step has secrets; give the runner --vault");
     for (const string& name : step.secrets) {
       const string path = options_.host.vault + "/" + run_.repo + "/" + name;
       const string value =
@@ -121,8 +137,6 @@ class Attempt {
   }
 
   void execute(const Step& step, Checkouts& checkouts) {
-    if (step.network && !options_.host.network)
-      throw Error(Code::kPermissionDenied, "the step asks for the network; give the runner --network");
     folder_ = patient([&] { return checkouts.take(run_, stop_.get_token()); });
     if (run_.trusted && !run_.patch.empty()) run_.trusted = patient([&] { return is_still_reviewed(); });
     for (const string& name : state_.needs) {
@@ -130,10 +144,11 @@ class Attempt {
     }
     const Execution execution{options_.host, ledger_,           step, run_.trusted,
                               *folder_,      environment(step), log_, stop_.get_token()};
+    started_ = true;
     if (step.executor == "shell") run_shell(execution);
     if (step.executor == "nix") outputs_ = run_nix(execution);
     if (step.executor == "vm") run_vm(execution);
-    for (const string& path : artifact_paths(step))
+    for (const string& path : find_artifacts(folder_->path() + "/work", step.artifacts))
       artifacts_.push_back(patient([&] { return upload(path); }));
   }
 
@@ -153,28 +168,6 @@ class Attempt {
       if (!layers::write_all(file.get(), bytes)) fail_with_errno("cannot write " + artifact.path);
     };
     ledger_.read_artifact(artifact, run_.run, write, stop_.get_token());
-  }
-
-  std::set<string> artifact_paths(const Step& step) const {
-    namespace fs = std::filesystem;
-    const string root = folder_->path() + "/work/";
-    std::set<string> paths;
-    const auto add = [&](const string& path) {
-      paths.insert(path);
-      if (paths.size() > kStepArtifactsMax)
-        throw Error(Code::kLimitExceeded, "it has more than 250 artifacts; pack them with tar");
-    };
-    for (const string& path : step.artifacts) {
-      if (std::error_code ignored;
-          !fs::is_directory(root + path, ignored) || fs::canonical(root + path) != root + path) {
-        add(path);
-        continue;
-      }
-      for (const fs::directory_entry& entry : fs::recursive_directory_iterator(root + path)) {
-        if (!fs::is_directory(entry.symlink_status())) add(entry.path().string().substr(root.size()));
-      }
-    }
-    return paths;
   }
 
   Artifact upload(const string& path) const {
@@ -226,6 +219,8 @@ class Attempt {
   const StepState& state_;
   StepLog log_;
   bool timed_out_ = false;
+  bool started_ = false;
+  uint64_t free_least_ = free_bytes(options_.directory);
   std::unique_ptr<Folder> folder_;  // deleted last, so that the result does not wait for that
   std::vector<Artifact> artifacts_;
   Strings outputs_;
@@ -233,8 +228,9 @@ class Attempt {
 
 }  // namespace
 
-bool attempt_step(const Ledger& ledger, uint64_t number, const string& name, const RunnerOptions& options,
-                  Checkouts& checkouts, const std::stop_token& stop) {
+Attempted attempt_step(const Ledger& ledger, uint64_t number, const Step& planned,
+                       const RunnerOptions& options, Checkouts& checkouts, const std::stop_token& stop) {
+  const string& name = planned.name;
   const uint64_t lease = ledger.node.lease_grant(options.lease).get(stop).id;
   const aspen::Op<> kept = ledger.node.lease_keep(lease);
   bool claimed = false;
@@ -242,17 +238,20 @@ bool attempt_step(const Ledger& ledger, uint64_t number, const string& name, con
     claimed = false;
     StepState& step = found.step(name);
     if (!step.active()) return txn.erase(ledger.work(number, name));
-    if (txn.get(ledger.claim(number, name)).get()) return;
+    if (txn.get(ledger.claim(number, name)).get() || !txn.get(ledger.work(number, name)).get()) return;
     if (step.state == "running")
       step.end_attempt(Ending::kLost, "its runner was lost 3 times", layers::unix_ms());
     if (step.ended()) return;
     step.begin_attempt(ledger.node.id(), layers::unix_ms());
     txn.put(ledger.claim(number, name), "", lease);
+    if (planned.ordered) txn.put(ledger.work(number, "." + std::to_string(lease) + "/busy"), "", lease);
     claimed = true;
   });
-  if (claimed) Attempt(ledger, std::move(run), name, lease, options, stop).run(kept, checkouts);
+  const Attempted attempted =
+      claimed ? Attempt(ledger, std::move(run), name, lease, options, stop).run(planned, kept, checkouts)
+              : Attempted();
   static_cast<void>(ledger.node.lease_revoke(lease, {.timeout = 1s}).result());
-  return claimed;
+  return attempted;
 }
 
 }  // namespace ci

@@ -1,6 +1,7 @@
 // The plug-in: methods that read and change runs, and the command `aspen ci`. README.md is the guide.
 #include "layers/ci/commands.hpp"
-#include "layers/ci/ledger.hpp"
+#include "layers/ci/purge.hpp"
+#include "layers/ci/verdict.hpp"
 
 namespace ci {
 namespace {
@@ -45,7 +46,7 @@ Json list_runs(const Request& request) {
 Json wait_for_run(const Request& request) {
   const uint64_t number = request.body.contains("run") ? request.run() : 0;
   const string commit = layers::field<string>(request.body, "commit", "");
-  return json_of(request.ledger.wait(number, commit, {}, request.call.stop_token()));
+  return json_of(await_verdict(request.ledger, {number, commit}, request.call.stop_token()));
 }
 
 Json read_log(const Request& request) {
@@ -69,6 +70,18 @@ Json read_log(const Request& request) {
 Json remove_run(const Request& request) {
   request.ledger.remove(request.run());
   return Json::object();
+}
+
+Json purge_repository(const Request& request) {
+  const Ledger& ledger = request.ledger;
+  const string id = layers::field<string>(request.body, "repo_id", "");
+  const string forge_prefix = layers::field<string>(request.body, "forge_prefix", ledger.forge_prefix());
+  if (!id.empty() && id != ledger.repo_id() && !ledger.list({.limit = 1}).runs.empty())
+    throw Error(Code::kPermissionDenied, "the runs belong to another repository of that name");
+  // If it never had a run, secrets under its name are probably some other program's.
+  const bool keeps_secrets =
+      layers::field<bool>(request.body, "keep_secrets", false) || (!id.empty() && ledger.newest() == 0);
+  return {{"secrets", purge(ledger, forge_prefix, keeps_secrets)}};
 }
 
 struct Ci {
@@ -109,6 +122,7 @@ aspen::Plugin<Ci> describe_ci() {
       .method("retry", json_method([](const Request& r) { return json_of(r.ledger.retry(r.run())); }),
               "run the steps that did not pass again")
       .method("remove", json_method(remove_run), "delete a run")
+      .method("purge", json_method(purge_repository), "delete the runs and secrets of a deleted repository")
       .method("log", json_method(read_log), "a part of a step's log")
       .stream("artifact", &Ci::artifact, "an artifact's bytes")
       .command("ci", ci_command, "build and test each push");

@@ -4,6 +4,7 @@
 #include <linux/openat2.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -35,6 +36,13 @@ void delete_tree(const string& path) {
 
 void fail_with_errno(const string& what) {
   throw Error(Code::kIo, what + ": " + std::generic_category().message(errno));
+}
+
+uint64_t free_bytes(const string& path) {
+  struct statvfs disk = {};
+  if (statvfs(path.c_str(), &disk) != 0 || disk.f_blocks == 0) return INT64_MAX;  // it does not say
+  if (disk.f_files != 0 && disk.f_favail == 0) return 0;
+  return (geteuid() == 0 ? disk.f_bfree : disk.f_bavail) * disk.f_frsize;
 }
 
 string read_up_to(int fd, size_t bytes_max) {

@@ -31,6 +31,8 @@ class Folder {
 };
 
 [[noreturn]] void fail_with_errno(const string& what);
+// Of the disk that holds `path`; 0 if it has no inode left.
+uint64_t free_bytes(const string& path);
 // Up to `bytes_max` bytes; fewer only at the end.
 string read_up_to(int fd, size_t bytes_max);
 

@@ -39,10 +39,11 @@ class HostCommands {
         .option("--read", "PATH[:INSIDE]", readable_, "let steps read this path; may be repeated")
         .option("--env", "NAME=VALUE", variables_, "a variable for all steps; may be repeated")
         .flag("--network", host.network, "give the host's network to the steps that ask for it")
-        .size("--memory", host.memory_bytes, "private memory of each process; 0 is no limit (4GiB)")
+        .size("--memory", host.memory_bytes,
+              "memory that a step's processes use together; 0 is no limit (4GiB)")
         .option("--vault", "NAME", host.vault, "the vault that holds the secrets, as REPO/NAME")
         .option("--trust", "REF", options_.trusted_refs,
-                "also trust these refs, such as refs/tags/*; may be repeated")
+                "also trust maintainers' pushes to these refs, such as refs/tags/*; may be repeated")
         .option("--nickel", "DIR", host.nickel, nickel_help)
         .option("--nix-key", "FILE", nix_key_,
                 "the secret key that signs the Nix cache; without it none is used")

@@ -1,5 +1,6 @@
 #include "layers/ci/ledger.hpp"
 
+#include "layers/ci/artifact_paths.hpp"
 #include "layers/support/basics.hpp"
 
 namespace ci {
@@ -14,8 +15,8 @@ string checked_repo(string name) {
   return name;
 }
 
-Clock::time_point deadline_after(Duration timeout) {
-  return Clock::now() + (timeout == 0s ? Duration(24h * 3650) : std::min<Duration>(timeout, 24h * 3650));
+uint64_t number_in(const std::optional<aspen::Entry>& entry) {
+  return entry ? std::strtoull(entry->value.c_str(), nullptr, 10) : 0;
 }
 
 }  // namespace
@@ -34,6 +35,7 @@ bool Changes::wait(Clock::time_point deadline, const std::stop_token& stop) cons
 
 Ledger::Ledger(aspen::Node of, const string& prefix, string name)
     : node(std::move(of)),
+      root(prefix),
       repo(checked_repo(std::move(name))),
       base(prefix + repo + "/"),
       work_(prefix + ".work/" + repo + "/") {}
@@ -101,29 +103,33 @@ RunPage Ledger::list(const RunQuery& query) const {
   return result;
 }
 
-Run Ledger::wait(uint64_t number, const string& commit, Duration timeout, const std::stop_token& stop) const {
-  const Clock::time_point deadline = deadline_after(timeout);
-  const Changes changes(node, base + "runs/");
-  for (;;) {
-    if (number == 0) {
-      const RunPage page = list({.commit = commit, .limit = 1});
-      if (!page.runs.empty() && page.runs[0].ended()) return page.runs[0];
-      if (!page.runs.empty()) number = page.runs[0].run;
-    }
-    string cause = repo + " has no such run yet; a run needs a pipeline and `aspen ci runner`";
-    if (const std::optional<aspen::Entry> last =
-            number == 0 ? std::nullopt : node.kv_get(base + "last").get();
-        last && std::strtoull(last->value.c_str(), nullptr, 10) >= number) {
-      Run run = get(number);
-      if (run.ended()) return run;
-      cause = run.title() + " has not ended";
-      for (const StepState& step : run.steps) {
-        if (step.active())
-          cause += "; " + step.name + " is " + step.state + (step.error.empty() ? "" : ": " + step.error);
-      }
-    }
-    if (!changes.wait(deadline, stop)) throw Error(Code::kDeadlineExceeded, cause);
+uint64_t Ledger::newest() const {
+  return number_in(node.kv_get(base + "last").get());
+}
+
+uint64_t Ledger::run_ahead_of(const Run& run) const {
+  // One revision, because a run's keys come and go as its steps follow one another.
+  uint64_t seen = 0;
+  aspen::RangeOptions earlier{.start = work_, .end = work(run.run), .keys_only = true};
+  earlier.reverse = true;
+  for (const aspen::Entry& entry : node.kv_scan(earlier)) {
+    const uint64_t number = std::strtoull(entry.key.c_str() + work_.size(), nullptr, 10);
+    if (entry.key == work(number) || std::exchange(seen, number) == number) continue;
+    const std::optional<aspen::Entry> other = node.kv_get(run_key(number)).get();
+    if (other ? decode(number, other).ref == run.ref : entry.key.ends_with("/busy")) return number;
   }
+  return 0;
+}
+
+std::optional<Run> Ledger::unless_repeated(aspen::Transaction& txn, uint64_t number) const {
+  Run run = decode(number, txn.get(run_key(number)).get());
+  const string index = base + "commits/" + run.commit + "/";
+  for (const aspen::Entry& entry :
+       txn.range({.start = index + padded(number + 1), .end = layers::prefix_end(index)}).get().entries) {
+    const std::optional<aspen::Entry> later = node.kv_get(run_key(last_number(entry.key))).get();
+    if (later && run_from(later->value).ref == run.ref) return std::nullopt;
+  }
+  return run;
 }
 
 aspen::BlobReader Ledger::open_blob(const string& digest, const string& pin) const {
@@ -166,7 +172,7 @@ LogPart Ledger::log(uint64_t number, const string& step, uint32_t attempt, uint6
 Artifact Ledger::artifact(uint64_t number, const string& step, const string& path) const {
   Run run = get(number);
   for (const Artifact& each : run.step(step).artifacts) {
-    if (each.path == path) return each;
+    if (each.path == plain_path(path)) return each;
   }
   throw Error(Code::kNotFound,
               "the step " + step + " has no artifact " + backquoted(path) + "; `aspen ci show` lists them");
@@ -196,13 +202,21 @@ void Ledger::store(aspen::Transaction& txn, const Run* before, Run& run) const {
   txn.put(run_key(run.run), text);
 }
 
-void Ledger::add(aspen::Transaction& txn, Run run, const Json& pipeline) const {
-  const std::optional<aspen::Entry> last = txn.get(base + "last").get();
-  run.run = 1 + (last ? std::strtoull(last->value.c_str(), nullptr, 10) : 0);
+Run Ledger::add(aspen::Transaction& txn, Run run, const Json& pipeline, const string& forge) const {
+  run.run = 1 + number_in(txn.get(base + "last").get());
+  forge == kForgePrefix ? txn.erase(base + "forge") : txn.put(base + "forge", forge);
+  if (pipeline.contains("ordered") && pipeline.at("ordered") == true)
+    txn.put(order_key(run), std::to_string(run.run));
   txn.put(base + "last", std::to_string(run.run) + " " + run.repo_id);
   txn.put(base + "commits/" + run.commit + "/" + padded(run.run), "");
   txn.put(pipeline_key(run.run), layers::json_text(pipeline));
   store(txn, nullptr, run);
+  return run;
+}
+
+string Ledger::forge_prefix() const {
+  const std::optional<aspen::Entry> entry = node.kv_get(base + "forge").get();
+  return entry ? entry->value : kForgePrefix;
 }
 
 string Ledger::repo_id() const {
@@ -227,6 +241,11 @@ Run Ledger::cancel(uint64_t number) const {
 Run Ledger::retry(uint64_t number) const {
   return update(number, [&](Run& run, aspen::Transaction& txn) {
     if (!txn.get(pipeline_key(number)).get()) throw Error(Code::kNotFound, run.title() + " is being removed");
+    if (const uint64_t later = number_in(txn.get(order_key(run)).get()); later > number) {
+      throw Error(Code::kInvalidArgument, "the runs of " + run.ref + " are ordered, and run " +
+                                              std::to_string(later) +
+                                              " is newer; retry that one, or push again");
+    }
     run.retry();
   });
 }
@@ -238,6 +257,11 @@ void Ledger::remove(uint64_t number) const {
       throw Error(Code::kInvalidArgument, found.title() + " has not ended; cancel it first");
     txn.erase(pipeline_key(number));
   });
+  erase(run);
+}
+
+void Ledger::erase(const Run& run) const {
+  const uint64_t number = run.run;
   // One batch for each, because a batch holds a limited number of pins.
   for (const StepState& step : run.steps) {
     aspen::Batch batch;
@@ -252,21 +276,42 @@ void Ledger::remove(uint64_t number) const {
   aspen::Batch batch;
   batch.erase(run_key(number)).erase(work(number));
   node.kv_apply(batch.erase(base + "commits/" + run.commit + "/" + padded(number))).get();
+  forget_order(run);
+}
+
+// The key stays while the ref has a run that could be retried.
+void Ledger::forget_order(const Run& run) const {
+  const std::optional<aspen::Entry> order = node.kv_get(order_key(run)).get();
+  if (!order) return;
+  for (const aspen::Entry& entry : node.kv_scan({.prefix = base + "runs/"})) {
+    if (run_from(entry.value).ref == run.ref) return;
+  }
+  node.kv_apply(aspen::Batch().check(order->key, aspen::If::revision(order->mod_revision)).erase(order->key))
+      .get();
 }
 
 void Ledger::prune(uint64_t keep) const {
-  const std::optional<aspen::Entry> last = node.kv_get(base + "last").get();
-  const uint64_t newest = last ? std::strtoull(last->value.c_str(), nullptr, 10) : 0;
-  if (newest <= keep) return;
-  for (const aspen::Entry& entry : node.kv_scan({.start = run_key(0), .end = run_key(newest - keep + 1)})) {
+  const uint64_t last = newest();
+  if (last <= keep) return;
+  for (const aspen::Entry& entry : node.kv_scan({.start = run_key(0), .end = run_key(last - keep + 1)})) {
     const Run run = decode(last_number(entry.key), entry);
     try {
-      if (keep == 0) cancel(run.run);
       // The forge must learn the result first.
-      if (keep == 0 || (run.ended() && !node.kv_get(work(run.run)).get())) remove(run.run);
+      if (run.ended() && !node.kv_get(work(run.run)).get()) remove(run.run);
     } catch (const Error& error) {
       if (error.code != Code::kNotFound) throw;  // another runner was quicker
     }
+  }
+}
+
+void Ledger::remove_others(const string& kept_id) const {
+  for (const aspen::Entry& entry : node.kv_scan({.prefix = base + "runs/"})) {
+    if (run_from(entry.value).repo_id == kept_id) continue;
+    // Without its claims its attempts stop and record nothing, and without its pipeline none begins.
+    const uint64_t number = last_number(entry.key);
+    node.kv_apply(aspen::Batch().erase(pipeline_key(number)).erase_range(work(number), work(number + 1)))
+        .get();
+    if (const auto stopped = node.kv_get(entry.key).get()) erase(decode(number, stopped));
   }
 }
 

@@ -7,6 +7,11 @@
 
 namespace ci {
 
+// Another host may have it.
+struct NickelMissing : PipelineError {
+  using PipelineError::PipelineError;
+};
+
 // `file` is relative to the sandbox's /work. Throws PipelineError, or kCancelled after `stop`.
 Json evaluate_nickel(Sandbox box, const Folder& folder, const string& file, const Host& host,
                      const std::stop_token& stop);

@@ -4,6 +4,8 @@
 
 #include <set>
 
+#include "layers/ci/artifact_paths.hpp"
+
 namespace ci {
 namespace {
 
@@ -76,6 +78,10 @@ struct Field {
     if (result.find('\0') != result.npos) refuse("contains a NUL character");
     return result;
   }
+  bool flag() const {
+    if (!value.is_boolean()) refuse("must be true or false");
+    return value;
+  }
   Strings texts(bool (*valid)(string_view), const string& rule) const {
     if (!value.is_array()) refuse("must be a list of strings");
     if (value.size() > kListItemsMax) refuse("has more than 128 entries");
@@ -136,7 +142,9 @@ void read_setting(const string& name, const Field& field, Step& step) {
   } else if (name == "secrets") {
     step.secrets = field.texts(is_variable, kVariableRule);
   } else if (name == "artifacts") {
-    step.artifacts = field.texts(is_inner_path, "a path in the checkout, such as out/app.tar");
+    step.artifacts = field.texts(
+        is_artifact_pattern,
+        "a path in the checkout, such as out/app.tar or dist/*.whl, without variables, braces or !");
   } else if (name == "env") {
     for (const string& variable : field.names()) {
       if (!is_variable(variable)) field[variable].refuse(string("must be ") + kVariableRule);
@@ -149,8 +157,7 @@ void read_setting(const string& name, const Field& field, Step& step) {
   } else if (name == "timeout") {
     step.timeout = timeout_of(field);
   } else if (name == "network") {
-    if (!field.value.is_boolean()) field.refuse("must be true or false");
-    step.network = field.value;
+    step.network = field.flag();
   } else {
     field.refuse(
         "is unknown; a step has run, flake, executor, stage, needs, refs, retries, timeout, env, secrets, "
@@ -232,8 +239,11 @@ Json parse_json_pipeline(const PipelineFile& file) {
 std::vector<Step> steps_of(const Json& document, const PipelineFile& file) {
   const Field root{document, file, {}};
   for (const string& name : root.names()) {
-    if (name != "stages" && name != "steps") root[name].refuse("is unknown; a pipeline has steps and stages");
+    if (name != "stages" && name != "steps" && name != "ordered" && name != "submodules")
+      root[name].refuse("is unknown; a pipeline has steps, stages, ordered and submodules");
   }
+  if (document.contains("submodules") && document.at("submodules") != false)
+    root["submodules"].refuse("must be false, because CI cannot check out submodules");
   if (!document.contains("steps")) root.refuse("needs `steps`");
   const Strings stages =
       document.contains("stages") ? root["stages"].texts(is_step_name, kNameRule) : Strings();
@@ -242,6 +252,7 @@ std::vector<Step> steps_of(const Json& document, const PipelineFile& file) {
   for (const string& name : field.names(kStepsMax)) steps.push_back(read_step(name, field[name], stages));
   if (steps.empty()) field.refuse("is empty");
   for (Step& step : steps) {
+    step.ordered = document.contains("ordered") && root["ordered"].flag();
     for (const string& name : step.needs) {
       if (!field.value.contains(name))
         field[step.name]["needs"].refuse("there is no step " + backquoted(name));

@@ -7,7 +7,8 @@
 
 #include "layers/ci/commands.hpp"
 #include "layers/ci/folder.hpp"
-#include "layers/ci/ledger.hpp"
+#include "layers/ci/purge.hpp"
+#include "layers/ci/verdict.hpp"
 #include "layers/support/basics.hpp"
 
 namespace ci {
@@ -56,8 +57,9 @@ class RunCommands {
         .count("--limit", query_.limit, "how many, up to 200 (20)");
     add("show", "show a run's steps and artifacts", &RunCommands::show)
         .optional("RUN", run_, "its number (the newest)");
-    add("wait", "wait until a run exists and has ended; exits with 3 unless it passed", &RunCommands::wait)
-        .optional("RUN", run_, "its number (the newest)")
+    add("wait", "wait for a run, or all runs of a commit; exits with 3 unless they passed",
+        &RunCommands::wait)
+        .optional("RUN", run_, "its number (all runs of the newest commit)")
         .option("--commit", "ID", query_.commit, commit_help);
     add("logs", "print a run's logs", &RunCommands::logs)
         .optional("RUN", run_, "its number (the newest)")
@@ -74,6 +76,8 @@ class RunCommands {
         .argument("RUN", run_, "its number");
     add("remove", "delete a run, with its logs and artifacts", &RunCommands::remove)
         .argument("RUN", run_, "its number");
+    add("purge", "delete the runs, cache and secrets that a deleted repository has left",
+        &RunCommands::purge_all);
   }
 
  private:
@@ -134,7 +138,7 @@ class RunCommands {
   int wait(const Ledger& ledger) {
     if (number_ != 0 && !query_.commit.empty())
       throw aspen::UsageError("give a run's number or --commit, not both");
-    const Run run = ledger.wait(number_, query_.commit, command_.timeout, {});
+    const Run run = await_verdict(ledger, {number_, query_.commit, command_.timeout, warn}, {});
     summarise(run);
     return run.state == "passed" ? 0 : layers::kExitNo;
   }
@@ -215,6 +219,14 @@ class RunCommands {
     ledger.remove(number_);
     cli_.json() ? layers::print_json(Json::object())
                 : print_lines("run " + std::to_string(number_) + " of " + repo_ + " is removed");
+    return 0;
+  }
+
+  int purge_all(const Ledger& ledger) {
+    const Strings secrets = purge(ledger, ledger.forge_prefix());
+    if (cli_.json()) return layers::print_json({{"secrets", secrets}}), 0;
+    print_lines(repo_ + " has no runs left");
+    for (const string& secret : secrets) print_lines("its secret " + secret + " is deleted");
     return 0;
   }
 

@@ -3,7 +3,8 @@
 #include <set>
 
 #include "layers/ci/executor.hpp"
-#include "layers/ci/forge.hpp"
+#include "layers/ci/purge.hpp"
+#include "layers/ci/verdict.hpp"
 #include "layers/support/basics.hpp"
 
 namespace ci {
@@ -11,6 +12,16 @@ namespace {
 
 // Beyond this, pushes stay in the forge's queue.
 constexpr size_t kWaitingWorkMax = 100'000;
+constexpr Duration kTroublePauseMax = 10min;
+
+// Why this runner leaves a step alone.
+struct Hold {
+  bool unable = false;
+  string behind{};  // the work of an earlier run
+  Clock::time_point until{};
+  Duration pause{};  // the last one; it grows while the trouble lasts
+  uint64_t bytes_needed = 0;
+};
 
 // A key under PREFIX.work/.
 struct Work {
@@ -20,6 +31,7 @@ struct Work {
   string executor;
   uint64_t revision = 0;
   bool noted = false;
+  Hold hold{};
 };
 
 bool ends_the_runner(const Error& error) {
@@ -28,26 +40,21 @@ bool ends_the_runner(const Error& error) {
   return std::ranges::find(codes, error.code) != codes.end();
 }
 
-void show_on_commit(const Ledger& ledger, const Run& run, const std::stop_token& stop) {
-  for (const Run& other : ledger.list({.commit = run.commit}).runs) {
-    if (other.ref == run.ref && other.run > run.run) return;
+Step stored_step(const Ledger& ledger, const Work& work) {
+  const std::optional<aspen::Entry> entry = ledger.node.kv_get(ledger.pipeline_key(work.run)).get();
+  if (!entry) throw Error(Code::kNotFound, "the run is being removed");
+  const PipelineFile file{"the runner cannot read the stored pipeline", entry->value};
+  for (Step& step : steps_of(parse_json_pipeline(file), file)) {
+    if (step.name == work.step) return std::move(step);
   }
-  static const Headers kStates{{"queued", "pending"},
-                               {"running", "running"},
-                               {"passed", "success"},
-                               {"failed", "failure"},
-                               {"cancelled", "cancelled"}};
-  string description = "run " + std::to_string(run.run) + " " + run.state;
-  const auto failed = std::ranges::find(run.steps, "failed", &StepState::state);
-  if (run.state == "failed")
-    description += ": " + (failed == run.steps.end() ? run.error : failed->name + ": " + failed->error);
-  string context = run.patch.empty() ? "ci:" + run.ref.substr(5) : "ci:patch:" + run.patch.substr(0, 10);
-  std::ranges::replace(context, '/', ':');  // a context has no slash, and a ref no colon
-  Forge(ledger.node, run, stop)
-      .call("set_status", {{"commit", run.commit},
-                           {"context", layers::display(context, 90).substr(0, 96)},
-                           {"state", kStates.at(run.state)},
-                           {"description", layers::display(description, 200)}});
+  throw PipelineError("the stored pipeline lacks this step");
+}
+
+// Says why a step is still queued.
+void explain(const Ledger& ledger, const Work& work, const string& cause) {
+  ledger.update(work.run, [&](Run& run, aspen::Transaction&) {
+    if (StepState& step = run.step(work.step); step.state == "queued") step.error = cause;
+  });
 }
 
 class Runner {
@@ -82,6 +89,11 @@ class Runner {
     loops.push_back(repeat([this] {
       Folder::sweep(options_.directory);
       pause(10s);
+    }));
+    loops.push_back(repeat([this] {
+      free_bytes_ = free_bytes(options_.directory);
+      changed_.notify_all();  // holds end with time, and with free space
+      pause(1s);
     }));
     std::vector<std::jthread> slots;
     for (uint64_t i = 0; i < options_.slots; ++i) slots.push_back(repeat([this] { take_step(); }));
@@ -199,15 +211,53 @@ class Runner {
     pause(100ms);
   }
 
+  // Requires: the mutex is held.
+  bool is_held(const Hold& hold) const {
+    if (hold.unable || free_bytes_ < hold.bytes_needed || Clock::now() < hold.until) return true;
+    if (hold.behind.empty()) return false;
+    const auto step = work_.upper_bound(hold.behind);
+    const auto claim = claimed_.upper_bound(hold.behind);
+    return (step != work_.end() && step->first.starts_with(hold.behind)) ||
+           (claim != claimed_.end() && claim->starts_with(hold.behind));
+  }
+
   void take_step() {
     const auto wanted = [&](const Work& work) {
-      return !work.step.empty() && std::ranges::count(executors_, work.executor) > 0;
+      return !work.step.empty() && std::ranges::count(executors_, work.executor) > 0 && !is_held(work.hold);
     };
     with_work(wanted, [&](const Ledger& ledger, const Work& work) {
-      // The mirror may lag behind another runner's claim.
-      if (!attempt_step(ledger, work.run, work.step, options_, checkouts_, aborting_.get_token()))
-        pause(20ms);
+      const Hold hold = try_step(ledger, work);
+      const std::lock_guard lock(mutex_);
+      if (const auto found = work_.find(ledger.work(work.run, work.step)); found != work_.end())
+        found->second.hold = hold;
     });
+  }
+
+  Hold try_step(const Ledger& ledger, const Work& work) {
+    const auto unable = [&](const string& cause) {
+      explain(ledger, work, cause);
+      return Hold{.unable = true};
+    };
+    Step step;
+    try {
+      step = stored_step(ledger, work);
+    } catch (const PipelineError& error) {
+      return unable(error.what());
+    }
+    if (step.network && !options_.host.network) return unable("it waits for a runner with --network");
+    if (!step.secrets.empty() && options_.host.vault.empty() && ledger.get(work.run).trusted)
+      return unable("it has secrets, and waits for a runner with --vault");
+    // An earlier run cannot be retried any more, so none gets ahead between this and the claim.
+    if (const uint64_t ahead = step.ordered ? ledger.run_ahead_of(ledger.get(work.run)) : 0; ahead != 0) {
+      explain(ledger, work, "it is ordered after run " + std::to_string(ahead));
+      return {.behind = ledger.work(ahead)};
+    }
+    const Attempted attempted =
+        attempt_step(ledger, work.run, step, options_, checkouts_, aborting_.get_token());
+    if (!attempted.claimed) pause(20ms);  // the mirror may lag behind another runner's claim
+    if (!attempted.troubled) return {.pause = work.hold.pause};
+    const Duration longer = std::clamp<Duration>(work.hold.pause * 5 / 4, 1s, kTroublePauseMax);
+    return {.until = Clock::now() + longer, .pause = longer, .bytes_needed = attempted.bytes_needed};
   }
 
   void prepare_when_idle() {
@@ -225,24 +275,27 @@ class Runner {
         !changed_.wait(lock, closing_.get_token(), [&] { return work_.size() < kWaitingWorkMax; }))
       return;
     const aspen::QueueItem push =
-        node_.queue_take(queue, {.timeout = aspen::kForever, .visibility = options_.lease})
+        node_
+            .queue_take(queue,
+                        {.timeout = aspen::kForever, .visibility = options_.lease, .attempts_max = INT32_MAX})
             .get(closing_.get_token())
             .at(0);
     try {
       plan_push(node_, options_, push, closing_.get_token());
     } catch (const std::exception& exception) {
+      // It keeps its place among the pushes of its ref. Those of other refs go first.
+      const auto action = closing_.stop_requested() ? aspen::NackAction::kRelease
+                          : dynamic_cast<const aspen::BadRequest*>(&exception) != nullptr
+                              ? aspen::NackAction::kReject
+                              : aspen::NackAction::kRetry;
+      const string cause = layers::safe_message(exception.what());
+      // Uneven delays, so that it does not always come back to the same runner.
+      const Duration delay = 500ms + 4ms * static_cast<uint8_t>(layers::random_bytes(1)[0]);
+      static_cast<void>(node_.queue_nack(queue, {push.receipt}, action, cause, {.delay = delay}).result());
       const auto* error = dynamic_cast<const Error*>(&exception);
-      if (error != nullptr && error->code == Code::kQuotaExceeded) {
-        aspen::Batch postpone;  // other repositories' pushes go first
-        postpone.enqueue(queue, push.data, {.delay = 5s}).ack(queue, push.receipt);
-        if (node_.kv_apply(postpone).result()) return warn(string("a push waits: ") + error->what());
-      }
-      // Only a fault of the push itself may bring it nearer to the dead letters.
-      const bool blameless = closing_.stop_requested() ||
-                             (error != nullptr && (layers::is_transient(*error) || ends_the_runner(*error)));
-      const auto action = blameless ? aspen::NackAction::kRelease : aspen::NackAction::kRetry;
-      static_cast<void>(node_.queue_nack(queue, {push.receipt}, action, exception.what()).result());
-      throw;
+      if (action != aspen::NackAction::kRetry || (error != nullptr && ends_the_runner(*error))) throw;
+      if (push.attempt <= 2 || std::has_single_bit(push.attempt)) warn("a push waits: " + cause);
+      pause(200ms);
     }
   }
 
@@ -254,32 +307,19 @@ class Runner {
     with_work(wanted, [&](const Ledger& ledger, const Work& work) {
       if (work.step.empty()) return report(ledger, work.run);
       warn(lacking_.at(work.executor));
-      ledger.update(work.run, [&](Run& run, aspen::Transaction&) {
-        if (StepState& step = run.step(work.step); step.state == "queued")
-          step.error = lacking_.at(work.executor);
-      });
+      explain(ledger, work, lacking_.at(work.executor));
     });
   }
 
-  // Runners may overtake one another, so each goes on until what it reported last is still true.
   void report(const Ledger& ledger, uint64_t number) const {
-    const std::optional<aspen::Entry> marker = node_.kv_get(ledger.work(number)).get();
-    if (!marker) return pause(20ms);
-    Run run = ledger.get(number);
-    for (string reported; reported != run.state; run = ledger.get(number)) {
-      reported = run.state;
-      try {
-        show_on_commit(ledger, run, closing_.get_token());
-      } catch (const Error& error) {
-        if (layers::is_transient(error) || ends_the_runner(error) || closing_.stop_requested()) throw;
-        if (error.code != Code::kNotFound) warn("cannot report " + run.title() + ": " + error.what());
-      }
-    }
-    node_
-        .kv_apply(
-            aspen::Batch().check(marker->key, aspen::If::revision(marker->mod_revision)).erase(marker->key))
-        .get();
-    if (run.ended()) ledger.prune(options_.keep);
+    const bool reported = node_.transact([&](aspen::Transaction& txn) {
+      if (!txn.get(ledger.work(number)).get()) return false;
+      if (const std::optional<Run> run = ledger.unless_repeated(txn, number))
+        show_on_commit(txn, {node_, options_.forge_prefix, ledger.repo}, *run);
+      txn.erase(ledger.work(number));
+      return true;
+    });
+    reported ? ledger.prune(options_.keep) : pause(20ms);
   }
 
   const aspen::Node node_;
@@ -295,6 +335,7 @@ class Runner {
   std::set<string> claimed_;
   std::set<string> mine_;
   uint64_t newest_ = 0;  // the highest revision in work_
+  std::atomic<uint64_t> free_bytes_ = 0;
   std::optional<Error> failure_;
 };
 
@@ -303,8 +344,10 @@ class Runner {
 void run_runner(const aspen::Node& node, const RunnerOptions& options, const std::stop_token& stop,
                 const std::function<void(const Strings&)>& ready) {
   node.plugin_load("forge", {.settings = {{"prefix", options.forge_prefix}}}).get();
-  if (!options.host.vault.empty())
+  if (!options.host.vault.empty()) {
     node.plugin_load("secrets", {.settings = {{"prefix", options.secrets_prefix}}}).get();
+    record_vault(node, options);
+  }
   Runner(node, options).run(stop, ready);
 }
 

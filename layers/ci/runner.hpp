@@ -5,12 +5,13 @@
 #include "layers/ci/checkouts.hpp"
 #include "layers/ci/host.hpp"
 #include "layers/ci/ledger.hpp"
+#include "layers/ci/pipeline.hpp"
 
 namespace ci {
 
 struct RunnerOptions {
   string prefix;
-  string forge_prefix = "forge/";
+  string forge_prefix = kForgePrefix;
   string secrets_prefix = "secrets/";
   Strings repos;      // none: all, and it takes the pushes too
   Strings executors;  // none: all that the host has
@@ -28,12 +29,18 @@ void run_runner(const aspen::Node& node, const RunnerOptions& options, const std
                 const std::function<void(const Strings&)>& ready);
 
 // Adds the run for a push, if it has a pipeline, and acknowledges the push in the same transaction.
+// Throws aspen::BadRequest if the item is no event of the forge.
 void plan_push(const aspen::Node& node, const RunnerOptions& options, const aspen::QueueItem& push,
                const std::stop_token& stop);
 
-// Claims a step, runs it and records the result. False if it was not to be had. After `stop` it is handed
-// back.
-bool attempt_step(const Ledger& ledger, uint64_t run, const string& step, const RunnerOptions& options,
-                  Checkouts& checkouts, const std::stop_token& stop);
+struct Attempted {
+  bool claimed = false;
+  bool troubled = false;      // it was handed back for a fault of this runner
+  uint64_t bytes_needed = 0;  // it filled the disk, and is not worth starting with less free space
+};
+
+// Claims a step, runs it and records the result. After `stop` it is handed back.
+Attempted attempt_step(const Ledger& ledger, uint64_t number, const Step& step, const RunnerOptions& options,
+                       Checkouts& checkouts, const std::stop_token& stop);
 
 }  // namespace ci

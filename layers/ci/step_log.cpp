@@ -30,6 +30,11 @@ string StepLog::masked(const string& text) const {
   return shown + masker.finish();
 }
 
+bool StepLog::mentions(string_view words) {
+  const std::lock_guard lock(mutex_);
+  return text_.find(words) != string::npos || tail_.find(words) != string::npos;
+}
+
 void StepLog::append(string_view shown) {
   const size_t fitting = std::min(shown.size(), kLogBytesMax - std::min(kLogBytesMax, text_.size()));
   text_ += shown.substr(0, fitting);

@@ -21,6 +21,7 @@ class StepLog {
   void note(const string& text);
   // For a message that is stored elsewhere.
   string masked(const string& text) const;
+  bool mentions(string_view words);
   // Stores a chunk if one is due. After a failure the next call tries again.
   void flush();
 

@@ -1,7 +1,9 @@
 #include <gtest/gtest.h>
 
+#include <filesystem>
 #include <random>
 
+#include "layers/ci/artifact_paths.hpp"
 #include "layers/ci/folder.hpp"
 #include "layers/ci/ledger.hpp"
 #include "layers/ci/masker.hpp"
@@ -67,6 +69,35 @@ TEST(Pipeline, AStepThatNeedsAnOmittedOneIsOmitted) {
   ASSERT_EQ(branch.size(), 2U);
   EXPECT_EQ(branch[1].name, "report");
   EXPECT_EQ(branch[1].needs, Strings{"test"});
+}
+
+TEST(Artifacts, TakeTheUsualSpellingsAndGlobs) {
+  const Folder folder(testing::TempDir());
+  const string root = folder.path() + "/work";
+  for (const string path : {"dist/a.whl", "dist/sub/b.whl", "dist/.c.whl", "[id].js", "d.js"})
+    folder.create("work/" + path, false);
+  const std::set<string> dist{"dist/a.whl", "dist/sub/b.whl", "dist/.c.whl"};
+  EXPECT_EQ(find_artifacts(root, {"."}).size(), 5U);
+  std::filesystem::create_directory_symlink("dist", root + "/link");
+  const std::map<string, std::set<string>> cases{{"dist", dist},
+                                                 {"dist/", dist},
+                                                 {"./dist", dist},
+                                                 {".//dist/.", dist},
+                                                 {"/work/dist", dist},
+                                                 {"dist/**", dist},
+                                                 {"dist/*.whl", {"dist/a.whl"}},
+                                                 {"*/[a-c].wh?", {"dist/a.whl"}},
+                                                 {"**/*.whl", {"dist/a.whl", "dist/sub/b.whl"}},
+                                                 {"dist/*", {"dist/a.whl", "dist/sub/b.whl"}},
+                                                 {"[id].js", {"[id].js"}}};
+  for (const auto& [pattern, files] : cases) {
+    EXPECT_TRUE(is_artifact_pattern(pattern)) << pattern;
+    EXPECT_EQ(find_artifacts(root, {pattern}), files) << pattern;
+  }
+  for (const char* pattern : {"*.zip", "link/*.whl", "link/a.whl", ".*/tmp"})
+    EXPECT_THROW(find_artifacts(root, {pattern}), Error) << pattern;
+  for (const char* pattern : {"", "/", "/work//etc", "a/../..", "!a", "~/a", "*.{a,b}", "a-$CI_RUN.tar"})
+    EXPECT_FALSE(is_artifact_pattern(pattern)) << pattern;
 }
 
 TEST(Transitions, OnlyFailuresUseRetriesAndLossesHaveTheirOwnLimit) {

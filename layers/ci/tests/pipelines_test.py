@@ -71,7 +71,6 @@ class Pipelines(unittest.TestCase):
                 slow={"run": "sleep 1000", "timeout": "300ms"},
                 link={"run": "ln -s /etc/passwd file", "artifacts": ["file"]},
                 folder={"run": "ln -s /etc d", "artifacts": ["d/passwd"]},
-                online={"run": "true", "network": True},
             )
         )
         errors = {step["name"]: step["error"] for step in repo.wait(1, "failed")["steps"]}
@@ -80,7 +79,6 @@ class Pipelines(unittest.TestCase):
             "slow": "timeout",
             "link": "is a link",
             "folder": "is a link",
-            "online": "--network",
         }.items():
             self.assertIn(words, errors[name])
         self.assertEqual(states(repo.runs()[0])["after"], "skipped")
@@ -124,6 +122,7 @@ class Pipelines(unittest.TestCase):
 
     def test_sandbox_and_hostile_names(self):
         repo = self.repo()
+        repo.push()  # sets the default branch
         ref = "refs/heads/a/$(touch${IFS}x)`id`;'\""
         script = f"""test -z "$ASPEN_TICKET"; test ! -e {self.cluster.folder}; test ! -e x
             if touch /shared/new || touch /usr/new; then exit 1; fi 2>/dev/null

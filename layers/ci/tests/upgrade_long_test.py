@@ -1,0 +1,38 @@
+"""Pushers and runners of release 3eb62b6 beside this build's. usage: upgrade_long_test.py ASPEN"""
+
+import copy
+import unittest
+
+from ci_case import TeamCase, start_runner, steps
+from stores_upgrade_long_test import old_command
+
+
+class Upgrade(TeamCase):
+    def test_each_release_builds_the_pushes_of_the_other(self) -> None:
+        new, old, repo = self.cluster, copy.copy(self.cluster), self.repo()
+        old.aspen = old_command()
+        new.ok("repo", "protect", repo.name, "main", "--require-ci")
+        new.ok("repo", "protect", repo.name, "refs/tags/v*")
+        runner = start_runner(old)
+        commit = repo.push(steps(a="test $CI_REF != refs/heads/bad"))
+        self.assertEqual(repo.verdict(commit), 0)
+        repo.ci("wait", "--commit", commit, ticket=repo.ticket("read"))
+        repo.git("push", f"aspen://{repo.name}", "main:bad")
+        self.assertEqual(repo.verdict(commit), 3)
+        repo.git("push", f"aspen://{repo.name}", ":bad")
+        new.ok("repo", "status", repo.name)
+        runner.end()
+
+        self.runner()
+        repo.cluster = old
+        self.assertEqual(repo.verdict(repo.push()), 0)
+        self.assertTrue(repo.wait(3)["trusted"])
+        repo.cluster = new
+        self.assertEqual(repo.verdict(repo.push()), 0)
+        old.ok("repo", "status", repo.name)
+        shown = new.json("repo", "show", repo.name)
+        self.assertEqual((shown["protected"], shown["require_ci"]), (["main", "refs/tags/v*"], ["main"]))
+
+
+if __name__ == "__main__":
+    unittest.main()
