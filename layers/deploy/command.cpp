@@ -77,7 +77,7 @@ class DeployCommand {
       each->argument("TARGET", launch_.target, kTargetHelp)
           .argument("ARCHIVE", archive_, "a tar file, which may be compressed")
           .option("--label", "TEXT", label_, "a name for people, such as a version")
-          .flag("--same-format", same_format_, "the previous release can read a member's data after this one")
+          .flag("--same-format", same_format_, "never empty a member to go back from this release")
           .option("--key", "FILE", key_, "sign with this secret key");
     }
     signing.required();
@@ -248,7 +248,13 @@ class DeployCommand {
     if (cli_.json()) layers::print_json(rollout);
     if (!good) std::cerr << "error: " << line << '\n';
     if (good && !cli_.json()) std::cout << line << '\n';
+    if (hosts.name() == kMembers && rollout.state == State::kDeployed && !cli_.json()) mention_hold(hosts);
     return good ? 0 : 1;
+  }
+
+  static void mention_hold(const Target& hosts) {
+    if (const auto upgrade = hosts.node().upgrade_status().result(); upgrade && upgrade.value().held)
+      log_line("the upgrade is held, so that `revert` works; end that with `aspen upgrade finish`");
   }
 
   static std::string summary(const std::string& target, const Rollout& rollout) {

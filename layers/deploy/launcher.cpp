@@ -412,6 +412,7 @@ void Launcher::begin_trial(const Release& release, const Rollout& rollout) {
   WayBack way_back{.same_format = release.same_format || release.digest == memory().running,
                    .rejoining = memory().way_back.rejoining};
   if (member_) {
+    if (rollout.active()) hold_upgrade(target().node());
     const Member::Standing standing = member_->standing(target().node());
     way_back.cluster_version = standing.supported_version;
     way_back.alone = standing.other_voters < 2;
@@ -520,27 +521,36 @@ void Launcher::go_back() {
   if (const std::string needed = member_ ? await_clearance() : ""; !needed.empty()) return finish(needed);
   log_line("going back to the previous release");
   stop_program();
-  const std::string obstacle = member_ ? restore_member() : "";
+  const WayBack& way = memory().way_back;
+  if (member_ && way.fingerprint == member_->fingerprint())
+    state_.remember([](Memory& next) { next.way_back.same_format = true; });
+  if (!way.aside.empty()) empty_member();  // a crash has interrupted that
+  const std::string failure = run_previous();
+  if (!member_ || program_->status().exits == 0 || way.same_format || way.rejoining) return finish(failure);
+  log_line(failure);
+  const std::string obstacle = empty_member();
+  finish(obstacle.empty() ? run_previous()
+                          : "it cannot rejoin empty, because " + obstacle + ", and " + failure);
+}
+
+std::string Launcher::run_previous() {
+  stop_program();
   state_.remember([](Memory& next) { next.running = next.previous; });
   start_program();
-  if (!program_) return finish("");
+  if (!program_) return "";
   // The next member must not be stopped before this one has its copies again.
   const bool rejoins = memory().way_back.rejoining;
   const Limits limits = memory().limits;
   const std::string failure = await_health(
       Milliseconds(limits.deadline_ms), Milliseconds(limits.stable_ms),
       [&] { return rejoins ? cluster_problem() : ""; }, [this] { return superseded() ? kSuperseded : ""; });
-  if (failure.empty()) return finish("");
-  finish((obstacle.empty() ? "" : "it cannot rejoin empty, because " + obstacle + ", and ") +
-         "the previous release " + failure);
+  return failure.empty() ? "" : "the previous release " + failure;
 }
 
-// Sets the data aside if the new release may have changed it. Returns why that is not safe, or nothing.
-std::string Launcher::restore_member() {
+// Sets aside data that the previous release cannot run on. Returns why that is not safe, or nothing.
+std::string Launcher::empty_member() {
   if (memory().way_back.aside.empty()) {
-    const WayBack& way = memory().way_back;
-    if (way.same_format || way.rejoining || way.fingerprint == member_->fingerprint()) return "";
-    if (way.alone) return kTooFewVoters;
+    if (memory().way_back.alone) return kTooFewVoters;
     const Clock::time_point give_up = Clock::now() + Milliseconds(memory().limits.deadline_ms);
     for (bool lasting = false;; pause(kActivePause)) {
       std::string obstacle;

@@ -64,7 +64,9 @@ class Launcher {
   // Returns why the member still cannot be stopped at the deadline, or nothing.
   std::string await_clearance();
   void go_back();
-  std::string restore_member();
+  // Returns why it is not healthy, or nothing.
+  std::string run_previous();
+  std::string empty_member();
   // Returns why the program did not become and stay healthy, or nothing.
   std::string await_health(Milliseconds within, Milliseconds stable, const Check& also, const Check& abort);
 

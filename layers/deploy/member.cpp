@@ -32,6 +32,15 @@ bool stays_in_place(const std::string& name) {
 
 }  // namespace
 
+void hold_upgrade(const aspen::Node& node) {
+  try {
+    node.upgrade_hold({.timeout = kAskTime}).get();
+  } catch (const aspen::Error& error) {
+    if (error.code != aspen::Code::kUnsupported && error.code != aspen::Code::kPermissionDenied) throw;
+    log_line(std::string("cannot hold the upgrade: ") + error.what());
+  }
+}
+
 Member::Member(aspen::Strings options, const StateDirectory& state)
     : state_(state), installed_(fs::read_symlink("/proc/self/exe")), options_(std::move(options)) {
   config_ = take_option(options_, "--config");

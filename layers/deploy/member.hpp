@@ -1,8 +1,8 @@
 // What a launcher does for a member of the cluster, beyond running a program.
 //
-// Going back is not switching back: an older release may be unable to read what a newer one wrote, and
-// restoring a copy of the directory would make the member forget its votes. So its data is set aside, and it
-// rejoins empty under its old identity, which keeps a founder's root key.
+// The upgrade hold lets the previous release open the directory again. If a release has damaged that,
+// restoring a copy would make the member forget its votes. So its data is set aside, and it rejoins empty
+// under its old identity, which keeps a founder's root key.
 #pragma once
 
 #include "layers/deploy/state_directory.hpp"
@@ -10,6 +10,9 @@
 namespace deploy {
 
 inline constexpr const char* kTooFewVoters = "fewer than two other members vote";
+
+// Keeps the cluster version and the stored formats, if the members and the ticket allow that.
+void hold_upgrade(const aspen::Node& node);
 
 class Member {
  public:

@@ -1,14 +1,15 @@
 """Rollouts over three members that meet a second fault."""
 
-import json
 import os
 import signal
 import unittest
+from pathlib import Path
 from unittest import mock
 
-import cli_case  # noqa: F401 (it puts scripts/ on the path)
+from cli_case import ASPEN
 from launched_cluster import end, free_address, until
 from members_test import DAMAGES_ITS_DATA, MembersCase
+from stores_upgrade_long_test import old_command
 
 
 class Faults(MembersCase):
@@ -18,15 +19,25 @@ class Faults(MembersCase):
     def stage_of(self, name):
         return next(step["state"] for step in self.cluster.status()["rollout"]["steps"] if step["host"] == name)
 
+    def assert_not_emptied(self, name):
+        """Although the previous release exits on its directory."""
+        file = self.folder / f"{name}-data/node"
+        identity = file.read_bytes()
+        rollout = self.deploy(self.release(name, f'echo newer >"{file}"; exit 1'))
+        file.write_bytes(identity)
+        self.assertIn("it cannot rejoin empty", rollout["cause"])
+        self.cluster.wait_until_healthy()
+        self.cluster.ok("deploy", "revert", "members")
+
     def test_a_failure_on_the_last_member_takes_all_back_one_at_a_time(self):
         before = len(self.set_aside())
         self.assert_reverted(self.release("m3", DAMAGES_ITS_DATA), "m3: the new release exited with status 7")
-        self.assertEqual(len(self.set_aside()), before + 3)
+        self.assertEqual(len(self.set_aside()), before + 1)
 
-    def test_the_same_format_goes_back_on_its_data(self):
+    def test_a_member_goes_back_on_its_data(self):
         before = self.running(), self.set_aside()
         with self.cluster.writing():
-            self.assertEqual(self.deploy(self.release(), "--same-format")["state"], "deployed")
+            self.assertEqual(self.deploy(self.release())["state"], "deployed")
             self.cluster.ok("deploy", "revert", "members")
         self.assertEqual((self.running(), self.set_aside()), before)
 
@@ -86,8 +97,7 @@ class Faults(MembersCase):
         (holder,) = self.cluster.json("log", "info", "single")["nodes"]
         (name,) = (name for name, (_, node_id) in self.running().items() if node_id == holder)
         before = sorted(self.folder.glob(f"{name}-data/reverted-*"))
-        rollout = self.deploy(self.release(name, 'touch "$folder/$DEPLOY_HOST-data/node"; exit 1'))
-        self.assertEqual(rollout["state"], "reverted", rollout["cause"])
+        self.assert_not_emptied(name)
         self.assertEqual(sorted(self.folder.glob(f"{name}-data/reverted-*")), before)
         self.assertIn("precious", self.cluster.ok("log", "read", "single"))
 
@@ -99,8 +109,7 @@ class Faults(MembersCase):
         name = next(name for name, (_, node_id) in self.running().items() if node_id in holders)
         self.cluster.wait_until_healthy()
         before = sorted(self.folder.glob(f"{name}-data/reverted-*"))
-        rollout = self.deploy(self.release(name, 'touch "$folder/$DEPLOY_HOST-data/node"; exit 1'))
-        self.assertEqual(rollout["state"], "reverted", rollout["cause"])
+        self.assert_not_emptied(name)
         self.assertEqual(sorted(self.folder.glob(f"{name}-data/reverted-*")), before)
         self.assertIn("precious", self.cluster.ok("--store", "pair", "kv", "get", "key"))
         self.assertIn("in the default store", self.cluster.run("--store", "pair", "deploy", "revert", "members").stderr)
@@ -131,7 +140,7 @@ class FormedBySecret(MembersCase):
     SECRET = True
 
     def test_a_founder_that_lists_no_other_member_rejoins_wherever_its_secret_is_set(self):
-        flags, secret, file = self.cluster.options["m1"], self.folder / "secret", self.folder / "aspen.toml"
+        flags, secret, file = (self.cluster.options["m1"], self.folder / "secret", self.folder / "aspen.toml")
         file.write_text(f'secret_file = "{secret}"\nexpect = 1\npeer = [\n  "{flags[3]}",\n]\n')
         sources = {
             "flags": (flags, {}),
@@ -153,7 +162,7 @@ class Five(MembersCase):
 
     def test_a_revert_passes_a_member_that_is_down_and_that_member_follows(self):
         before = self.running()
-        self.assertEqual(self.deploy(self.release(), "--same-format")["state"], "deployed")
+        self.assertEqual(self.deploy(self.release())["state"], "deployed")
         end(self.cluster.processes["m5"])
         with self.cluster.writing():
             self.cluster.ok("deploy", "revert", "members")
@@ -163,7 +172,7 @@ class Five(MembersCase):
 
 class Late(MembersCase):
     def test_a_new_member_catches_up_and_is_reverted_with_the_others(self):
-        old, new = (self.deploy(self.release(), "--same-format")["release"]["digest"] for _ in range(2))
+        old, new = (self.deploy(self.release())["release"]["digest"] for _ in range(2))
         ticket = self.cluster.environment["ASPEN_TICKET"]
         self.cluster.options["m4"] = ["--dir", self.folder / "m4-data", "--listen", free_address(), "--join", ticket]
         with self.cluster.writing():
@@ -173,15 +182,25 @@ class Late(MembersCase):
         self.assertEqual([digest for digest, _ in self.running().values()], [old] * 4)
 
 
-class Risen(MembersCase):
-    def test_a_release_that_the_cluster_has_outgrown_does_not_come_back(self):
-        self.deploy(self.release())
-        end(self.cluster.processes["m3"])
-        memory = json.loads((self.folder / "m3/memory.json").read_text())
-        memory["way_back"]["cluster_version"] -= 1  # as if the previous release were older
-        (self.folder / "m3/memory.json").write_text(json.dumps(memory))
-        self.cluster.launch("m3")
-        self.cluster.wait_until_healthy()
+class Held(MembersCase):
+    @classmethod
+    def installed(cls):
+        return Path(old_command())
+
+    def test_the_previous_release_comes_back_on_its_data_until_the_upgrade_is_finished(self):
+        self.assertEqual(self.deploy(self.release(aspen=self.installed()))["state"], "deployed")
+        self.cluster.aspen = Path(ASPEN)
+        for name in self.cluster.options:
+            end(self.cluster.processes[name])
+            self.cluster.launch(name)
+            self.cluster.wait_until_healthy()
+        old = self.running()
+        with self.cluster.writing():
+            self.assertEqual(self.deploy(self.release())["state"], "deployed")
+            self.cluster.ok("deploy", "revert", "members")
+            self.assertEqual((self.running(), self.set_aside()), (old, []))
+            self.assertEqual(self.deploy(self.release())["state"], "deployed")
+            self.cluster.ok("upgrade", "finish")
         before = self.running()
         self.assertIn("the cluster version has risen", self.cluster.run("deploy", "revert", "members").stderr)
         self.assertEqual((self.running(), self.set_aside()), (before, []))

@@ -33,17 +33,21 @@ class MembersCase(unittest.TestCase):
     SECRET = False
 
     @classmethod
+    def installed(cls):
+        return Path(ASPEN)
+
+    @classmethod
     def setUpClass(cls):
         cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="aspen-deploy-")))
-        cls.cluster = LaunchedCluster(Path(ASPEN), cls.folder)
+        cls.cluster = LaunchedCluster(cls.installed(), cls.folder)
         cls.addClassCleanup(cls.cluster.close)
         cls.cluster.start(cls.SIZE, cls.SECRET)
 
-    def release(self, on=None, does=":"):
+    def release(self, on=None, does=":", aspen=ASPEN):
         """An archive whose bin/aspen is the real one, except that it first `does` something `on` one member."""
         script = f"""#!/bin/sh
 # {os.urandom(8).hex()}
-aspen='{ASPEN}' folder='{self.folder}'
+aspen='{aspen}' folder='{self.folder}'
 if [ "$DEPLOY_HOST" = {on} ]; then
 {does}
 fi
@@ -114,6 +118,7 @@ class Members(MembersCase):
         with self.cluster.writing():
             rollout = self.deploy(self.release())
         self.assertEqual(rollout["state"], "deployed", rollout["cause"])
+        self.assertTrue(self.cluster.json("upgrade", "status")["held"])
         for name, host in self.cluster.hosts().items():
             self.assertEqual(host["node_id"], before[name]["node_id"])
             self.assertEqual(host["digest"], rollout["release"]["digest"])

@@ -37,9 +37,9 @@ class Shop:
 
     def launch(self, *names, ticket=None, options=(), wrapper=()):
         for name in names:
-            own = "--state", self.folder / name, "--trust", f"{self.key}.pub", "--name", name
+            own = ("--state", self.folder / name, "--trust", f"{self.key}.pub", "--name", name)
             check = "--check", f'test -e "{self.folder}/$DEPLOY_HOST.up"'
-            arguments = "deploy", "launch", self.name, *own, *check, *options, "--", "./server", self.folder
+            arguments = ("deploy", "launch", self.name, *own, *check, *options, "--", "./server", self.folder)
             self.launchers[name] = self.cluster.start(*arguments, ticket=ticket, wrapper=wrapper)
         until(lambda: set(names) <= set(self.hosts()))
 
@@ -240,7 +240,7 @@ class Programs(ProgramsCase):
     def test_mistakes_are_named(self):
         shop = self.shop("a")
         launch = "deploy", "launch", shop.name, "--trust", f"{shop.key}.pub", "--state"
-        members = "deploy", "launch", "members", "--trust", f"{shop.key}.pub", "--state", shop.folder / "m", "--"
+        members = ("deploy", "launch", "members", "--trust", f"{shop.key}.pub", "--state", shop.folder / "m", "--")
         for arguments, text, status in [
             (("deploy", "keygen", shop.key), "exists", 1),
             (("deploy", "sign", "a/b", shop.release(), "--key", shop.key), "cannot name a target", 2),

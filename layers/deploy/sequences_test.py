@@ -101,7 +101,13 @@ class Sequence:
 
     def run(self, length: int) -> None:
         usual = [self.roll_out, self.revert, self.leave, self.come]
-        rare = [self.roll_out_a_bad_release, self.repeat, self.come_and_fail_once, self.kill_launcher, self.kill_program]
+        rare = [
+            self.roll_out_a_bad_release,
+            self.repeat,
+            self.come_and_fail_once,
+            self.kill_launcher,
+            self.kill_program,
+        ]
         for action in [*self.random.choices(usual * 3 + rare, k=length), self.come, self.settle]:
             self.note(f"action {action.__name__}")
             action()
