@@ -9,7 +9,7 @@ struct Host {
   Headers readable;  // the host's paths, by their paths in the sandbox
   Headers env;
   bool network = false;
-  uint64_t memory_bytes = uint64_t{4} << 30U;  // of each process; 0: no limit
+  uint64_t memory_bytes = uint64_t{4} << 30U;  // of each step; 0: no limit
   string vault;
   string nickel;   // a folder with py-nickel
   string nix_key;  // the secret key of the cache, as Nix writes it

@@ -20,8 +20,8 @@ namespace {
 // bubblewrap ties the sandbox to its parent only at the end of its setup. So the command waits for an answer
 // on descriptor 3, which proves that the runner was still there.
 constexpr const char* kHandshake =
-    R"({ [ "$1" = 0 ] || ulimit -d "$1"; } && echo >&3 && read -r CI_LINK <&3 &&
-{ [ -z "$CI_LINK" ] || export CI_LINK; } && shift && exec "$@" 3>&-)";
+    R"(echo >&3 && read -r CI_LINK <&3 &&
+{ [ -z "$CI_LINK" ] || export CI_LINK; } && exec "$@" 3>&-)";
 
 constexpr std::array kSystemFolders{"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64"};
 constexpr std::array kSystemSettings{"alternatives", "ld.so.cache", "os-release", "protocols",
@@ -71,15 +71,14 @@ layers::Spawn spawn_of(const Sandbox& box, int handshake, std::vector<layers::Fd
     joined += word + '\0';
   }
   const string program = layers::find_program("bwrap");
-  layers::Spawn spawn{
-      .arguments = {program.empty() ? "bwrap" : program, "--args", std::to_string(4 + files.size()),
-                    "/bin/sh", "-c", kHandshake, "sandbox", std::to_string(box.memory_bytes >> 10U)},
-      .clear_environment = true,
-      .input = layers::kNull,
-      .errors = layers::kSameAsOutput,
-      .extra = {handshake},
-      .own_group = true,
-      .package = "bubblewrap"};
+  layers::Spawn spawn{.arguments = {program.empty() ? "bwrap" : program, "--args",
+                                    std::to_string(4 + files.size()), "/bin/sh", "-c", kHandshake, "sandbox"},
+                      .clear_environment = true,
+                      .input = layers::kNull,
+                      .errors = layers::kSameAsOutput,
+                      .extra = {handshake},
+                      .own_group = true,
+                      .package = "bubblewrap"};
   files.push_back(memory_file(joined));
   for (const layers::Fd& file : files) spawn.extra.push_back(file.get());
   Strings& all = spawn.arguments;
@@ -146,17 +145,18 @@ std::optional<int> Sandbox::run(const std::stop_token& stop) const {
   layers::Process child(spawn_of(*this, theirs.get(), opened));
   theirs.close();
 
-  bool started = false, killed = false;
+  layers::ProcessTree tree(child.pid(), {.memory_bytes = memory_bytes, .sandbox = true});
+  bool started = false;
   string early;  // what bubblewrap itself says
   std::vector<char> buffer(64 << 10);
   while (child.output) {
-    if (!killed && (stop.stop_requested() || (keep_going && !keep_going()))) {
-      child.signal(SIGKILL);
+    if (!tree.stopping() && (stop.stop_requested() || (keep_going && !keep_going()))) {
+      tree.stop(started && stop.stop_requested() ? layers::ProcessTree::kSandboxGrace : 0s);
       ours.close();
-      killed = true;
     }
+    tree.poll();
     std::array<pollfd, 2> ready{{{ours.get(), POLLIN, 0}, {child.output.get(), POLLIN, 0}}};
-    if (poll(ready.data(), ready.size(), 50) <= 0) continue;
+    if (poll(ready.data(), ready.size(), layers::ProcessTree::kPollMs) <= 0) continue;
     if (ready[0].revents != 0) {
       const pid_t inside = sender_on(ours.get());
       started = inside != 0 && layers::write_all(ours.get(), (on_start ? on_start(inside) : "") + "\n");
@@ -169,7 +169,11 @@ std::optional<int> Sandbox::run(const std::stop_token& stop) const {
     started ? output(bytes) : void(early += bytes);
   }
   const int status = child.wait();
-  if (killed) return std::nullopt;
+  if (tree.out_of_memory()) {
+    throw Error(Code::kLimitExceeded, "it ran out of its " + std::to_string(memory_bytes >> 20U) +
+                                          " MiB of memory; raise the runner's --memory");
+  }
+  if (tree.stopping()) return std::nullopt;
   if (started) return status;
   throw Error(Code::kUnsupported,
               "cannot start the sandbox: " + early.substr(0, early.find('\n')) +

@@ -16,8 +16,8 @@ struct Sandbox {
   void mount_view(const Folder& folder, const string& root);
   void mount_readable(const Headers& paths, const string& root = {});
 
-  // The command's exit status, or nothing if it was killed by `stop` or `keep_going`. Throws kUnsupported if
-  // the sandbox does not start.
+  // The command's exit status, or nothing if `stop` ended it, with a grace period, or `keep_going`, without.
+  // Throws kUnsupported if the sandbox does not start, and kLimitExceeded above `memory_bytes`.
   std::optional<int> run(const std::stop_token& stop) const;
 
   Strings command;

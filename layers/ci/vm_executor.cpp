@@ -1,8 +1,10 @@
 // Runs a script in a QEMU microVM. The guest's root is what a shell step would see, shared by VirtioFS. Its
 // output returns by a virtio port, and its exit status by a file. QEMU and virtiofsd run in the sandbox.
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <filesystem>
 
 #include "layers/ci/executor.hpp"
@@ -36,6 +38,14 @@ set +e
 /busybox sync
 /busybox reboot -f
 )sh";
+
+// The first process of the step's namespace. The script cannot be that, because it would ignore most signals.
+constexpr const char* kGuestStep = R"sh(
+{ until [ -e /ci/stop ]; do /bin/sleep 1; done; kill -s TERM -- -1; } 2>/dev/null &
+cd /work && /bin/sh -ec -- "$1" "$0"
+status=$?
+while [ -e /ci/stop ] && kill -s 0 -- -1 2>/dev/null; do /bin/sleep 0.2; done
+exit $status)sh";
 
 // QEMU gives up the capabilities that virtiofsd needs within the sandbox's user namespace.
 constexpr const char* kVmLaunch = R"sh(
@@ -79,8 +89,7 @@ string initramfs(const Execution& execution, Headers env, const string& version)
   string archive, step = "/busybox mount -t proc proc /root/proc && exec /busybox env -i";
   for (const auto& [name, value] : execution.env) env[name] = value;
   for (const auto& [name, value] : env) step += " " + shell_word(name + "=" + value);
-  // Not the script itself, because the first process of a namespace ignores most signals.
-  step += " /busybox chroot /root /bin/sh -c 'cd /work && /bin/sh -ec -- \"$1\" \"$0\"; exit $?' " +
+  step += " /busybox chroot /root /bin/sh -c " + shell_word(kGuestStep) + " " +
           shell_word(execution.step.name) + " " + shell_word(execution.step.run);
   add_to_archive(archive, "init", kGuestInit);
   add_to_archive(archive, "step", step);
@@ -159,7 +168,8 @@ void run_vm(const Execution& execution) {
   const Host& host = execution.host;
   const Folder& folder = execution.folder;
   const string version = kernel_version(host.kernel);
-  const bool kvm = !host.emulate && layers::Fd(open("/dev/kvm", O_RDWR | O_CLOEXEC));
+  static std::atomic<bool> kvm_failed = false;  // nested KVM can accept a guest and never run it
+  const bool kvm = !host.emulate && !kvm_failed && layers::Fd(open("/dev/kvm", O_RDWR | O_CLOEXEC));
   for (const char* name : {"/vm", "/ci"}) std::filesystem::create_directory(folder.path() + name);
 
   Sandbox box = execution.sandbox();
@@ -181,17 +191,24 @@ void run_vm(const Execution& execution) {
 
   execution.log.note("booting Linux " + version + (kvm ? " with KVM" : " under emulation"));
   bool started = false;
+  std::optional<Clock::time_point> kill_at;
   box.keep_going = [&, deadline = Clock::now() + host.boot_timeout] {
     started = started || folder.open("ci/started");
-    return started || Clock::now() < deadline;
+    if (!execution.stop.stop_requested()) return started || Clock::now() < deadline;
+    // SIGTERM would end QEMU at once, so the guest sends it to the step.
+    if (!kill_at) kill_at = Clock::now() + layers::ProcessTree::kSandboxGrace;
+    mkdir((folder.path() + "/ci/stop").c_str(), 0755);
+    return started && Clock::now() < *kill_at;
   };
-  const std::optional<int> ended = box.run(execution.stop);
+  const std::optional<int> ended = box.run({});
   if (execution.stop.stop_requested()) require_success(std::nullopt);
   const string status = folder.read("ci/status", 8);
   if (ended == 0 && status.size() > 1 && status.find_first_not_of("0123456789") == status.size() - 1)
     return require_success(std::stoi(status));
   execution.log.note("the guest's console:\n" + folder.read("vm/console", 64 << 10));
-  throw Error(Code::kRemoteError,
+  started = started || folder.open("ci/started");
+  if (kvm && !started) kvm_failed = true;
+  throw Error(started ? Code::kRemoteError : Code::kUnsupported,
               ended ? "the guest ended without a result; its console is in the log"
                     : "the guest did not start within --boot-timeout; its console is in the log");
 }

@@ -30,10 +30,12 @@ FLAKE = """{
         slow = make "slow" "echo started; sleep 4; echo made >$out";
         one = make "one" "echo twin >$out";
         two = make "two" "echo twin >$out";
+        stamped = make "stamped" "echo ${self.rev} ${toString [ self.revCount self.lastModified ]} >$out";
+        split = derivation ((make "split" "echo bin >$bin; echo out >$out").drvAttrs // { outputs = [ "bin" "out" ]; });
       };
     };
 }"""
-KERNEL = "--kernel", JUDGES / "kernel"
+KERNEL = "--emulate", "--kernel", JUDGES / "kernel"
 
 
 def http(url, data=None):
@@ -113,7 +115,7 @@ class Executors(unittest.TestCase):
             },
         )
         repo.push(pipeline)
-        options = "--lease=3s", "--emulate", "--nix-key", self.key, *KERNEL
+        options = "--lease=3s", "--nix-key", self.key, *KERNEL
         for step in "shell", "nix", "vm":
             runner = start_runner(cluster, *options)
             repo.await_log(1, step, "started")
@@ -140,18 +142,45 @@ class Executors(unittest.TestCase):
         broken = self.store()
         shutil.copytree(JUDGES / "kernel/boot", broken / "boot")
         (broken / "lib/modules" / next((JUDGES / "kernel/lib/modules").iterdir()).name).mkdir(parents=True)
-        for options, words in ((["--boot-timeout=200ms"], "did not start"), ([], "without a result")):
-            runner = start_runner(self.cluster, "--kernel", broken, *options)
-            self.repo.ci("retry", 1)
-            self.assertIn(words, self.repo.wait(1, "failed")["steps"][0]["error"])
+        self.repo.ci("retry", 1)
+        for option, words in (("--boot-timeout=200ms", "under emulation"), ("--emulate", "Kernel panic")):
+            before = self.repo.ci("logs", 1).count(words)
+            runner = start_runner(self.cluster, "--kernel", broken, option)
+            until(lambda: "could not run it" in runner.errors())  # noqa: B023
+            until(lambda: self.repo.ci("logs", 1).count(words) > before)  # noqa: B023
             runner.end()
-        self.assertIn("Kernel panic", self.repo.log(1, "a"))
+        self.assertEqual(states(self.cluster.json("ci", "show", "shop", 1)), {"a": "queued"})
+
+    def test_a_guests_processes_get_sigterm_and_the_grace_period(self):
+        runner = start_runner(self.cluster, *KERNEL)
+        script = """sh -c 'trap "sleep 1; echo drained" TERM; echo started; sleep 600 & wait'; exit"""
+        self.repo.push(steps(a={"executor": "vm", "run": script}))
+        self.repo.await_log(1, "a", "started")
+        runner.end()
+        self.assertIn("drained", self.repo.log(1, "a"))
+
+    def test_a_flake_builds_as_in_a_clone(self):
+        repo = self.repo
+        self.add_flake()
+        (repo.path / "app").mkdir()
+        (repo.path / "app/flake.nix").write_text(FLAKE.replace("./bin", "../bin"))
+        repo.git("commit", "--allow-empty", "-m", "first")
+        start_runner(self.cluster)
+        stamped = {"executor": "nix", "flake": "./app#stamped", "artifacts": ["result"]}
+        split = {"executor": "nix", "flake": ".#split", "artifacts": ["result", "result-bin"]}
+        repo.push(steps(stamped=stamped, split=split))
+        repo.wait(1)
+        self.assertEqual(
+            repo.ci("artifact", 1, "stamped", "result").strip(), repo.git("log", "-1", "--format=%H 2 %ct")
+        )
+        self.assertEqual(repo.ci("artifact", 1, "split", "result-bin"), "bin\n")
 
     def test_nix_substitutes_from_the_cache_and_refuses_another_key(self):
         repo, cluster = self.repo, self.cluster
         self.add_flake()
         start_runner(cluster, "--nix-key", self.key)
         url = cluster.start("ci", "cache", "shop").line()
+        cluster.ok("repo", "edit", "shop", "--branch", "main")
         repo.push(steps(a={"executor": "nix"}), "refs/heads/idea")
         (path,) = repo.wait(1)["steps"][0]["outputs"]
         narinfo = f"{url}/{path[11:43]}.narinfo"
