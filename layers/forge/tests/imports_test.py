@@ -44,7 +44,9 @@ class Imports(ForgeCase):
             work.git("push", url, "main:refs/tags/first")
             work.git("push", url, *(f"main:{name}" for name in pushed.split()))
             work.git("push", url, "main")
-            self.assertEqual(self.clone(url=f"{url}.git").git("branch", "--show-current"), expected)
+            self.assertEqual(
+                self.clone(url=url.replace(self.name, f"{self.name}.git")).git("branch", "--show-current"), expected
+            )
 
     def test_only_maintainers_make_protected_tags_and_nobody_moves_them(self) -> None:
         work = self.start()
