@@ -1,0 +1,216 @@
+// `aspen offsite`: its arguments, and the output of its short subcommands.
+#include <csignal>
+
+#include "layers/offsite/adapter.hpp"
+#include "layers/offsite/backup.hpp"
+#include "layers/offsite/prune.hpp"
+#include "layers/offsite/source.hpp"
+#include "layers/support/cli.hpp"
+
+namespace offsite {
+namespace {
+
+constexpr const char* kHelp =
+    R"(A location is s3://BUCKET/PATH, file:///PATH or a folder. S3 needs AWS_ACCESS_KEY_ID and
+AWS_SECRET_ACCESS_KEY, or ~/.aws/credentials, or --credentials. AWS_ENDPOINT_URL names a server
+other than AWS.
+
+Examples:
+  openssl rand -hex 32 > backup.key
+  aspen backup s3://vault/prod --key-file backup.key --every 1h --keep 48
+  aspen offsite list s3://vault/prod --key-file backup.key
+  aspen verify s3://vault/prod --key-file backup.key
+  aspen blob serve cold s3://vault/blobs)";
+
+// An option whose empty value, as from an unset shell variable, must not count as leaving it out.
+std::optional<string> single(const string& option, const aspen::Strings& values) {
+  if (values.empty()) return std::nullopt;
+  if (values.size() > 1 || values[0].empty())
+    throw aspen::UsageError(option + " takes one value, which is not empty");
+  return values[0];
+}
+
+Json describe_backup(const Repository& repository, const string& id, const Listing& data) {
+  Json row{{"id", id},
+           {"location", repository.place() + '/' + id},
+           {"began_ms", began_ms(id)},
+           {"state", "damaged"}};
+  const std::optional<Recipe> recipe = repository.recipe(id);
+  if (!recipe) return row;
+  row.update({{"finished_ms", recipe->finished_ms},
+              {"network_id", recipe->network_id},
+              {"revision", recipe->revision},
+              {"bytes", recipe->bytes()}});
+  if (missing_pack(*recipe, data).empty())
+    row["state"] = recipe->consistent && recipe->omitted_count == 0 ? "complete" : "partial";
+  return row;
+}
+
+class Shell {
+ public:
+  explicit Shell(aspen::PluginCommand& command)
+      : command_(command), cli_(command, "keep backups and blobs in S3 or a folder", kHelp) {}
+
+  int run() {
+    on_repository("backup", "add a backup to a repository", &Shell::backup)
+        .option("--every", "TIME", every_, "keep running, and back up this often; 0 ends a schedule")
+        .option("--keep", "N", keep_, "then delete all but this cluster's newest N backups")
+        .option("--without-store", "NAME", plan_.omitted_stores, "leave out a named store; repeatable")
+        .flag("--stale", plan_.stale, "take what can be had, also without a quorum")
+        .flag("--full", plan_.full, "send everything again")
+        .option("--code", "K+M", code_, "only for plain backups");
+    on_repository("list", "show a repository's backups", &Shell::list);
+    on_repository("prune", "delete old backups", &Shell::prune_now)
+        .option("--keep", "N", keep_, "keep the newest N, of whichever cluster")
+        .required();
+    on_repository("source", "give a backup's files to a restore, on standard output", &Shell::source);
+    subcommand("serve", "provide a bucket as outside storage for blobs", &Shell::serve)
+        .argument("STORE", store_, "the store's name")
+        .argument("LOCATION", location_, "where its objects are");
+    return cli_.run();
+  }
+
+ private:
+  layers::Cli::Command subcommand(const char* name, const char* summary, void (Shell::*action)()) {
+    return cli_
+        .command(name, summary,
+                 [this, action] {
+                   (this->*action)();
+                   return 0;
+                 })
+        .footer(kHelp)
+        .option("--credentials", "FILE", credentials_, "S3 credentials: a file, or secret:VAULT/NAME");
+  }
+
+  layers::Cli::Command on_repository(const char* name, const char* summary, void (Shell::*action)()) {
+    return subcommand(name, summary, action)
+        .argument("LOCATION", location_, "the repository")
+        .option("--key-file", "FILE", key_file_, "the encryption key: at least 32 random bytes");
+  }
+
+  string read_credentials(const string& given) const {
+    constexpr string_view kSecret = "secret:";
+    if (!given.starts_with(kSecret)) return layers::read_file(given, kCredentialsBytesMax);
+    const aspen::Node node = command_.connect();
+    node.plugin_load("secrets", {.timeout = command_.timeout}).get();
+    return node
+        .plugin_call("secrets.read", given.substr(kSecret.size()), false, {.timeout = command_.timeout})
+        .get()
+        .data;
+  }
+
+  // Falls back on the last credentials: a pipe can be read only once, and a keeper's outage must not stop
+  // backups.
+  Profile load_profile() {
+    const std::lock_guard lock(loading_);
+    const std::optional<string> given = single("--credentials", credentials_);
+    try {
+      profile_ = given ? profile_from(*given, read_credentials(*given)) : default_profile();
+    } catch (const std::runtime_error& error) {
+      const auto* coded = dynamic_cast<const aspen::Error*>(&error);
+      const string message = (given ? "--credentials " + *given + ": " : "") + error.what();
+      if (!profile_) fail(coded != nullptr ? coded->code : Code::kInvalidArgument, message);
+      warn(message + "; using the credentials that were read before");
+    }
+    return *profile_;
+  }
+
+  Access access() {
+    std::optional<string> key;
+    if (const auto path = single("--key-file", key_file_))
+      key = layers::read_file(*path, Seal::kKeyFileBytesMax);
+    return {Location::parse(location_), Seal(key), [this] { return load_profile(); }};
+  }
+
+  Access whole_repository() {
+    Access found = access();
+    if (is_id(found.location.last_part()))
+      throw aspen::UsageError("name the repository, without a backup's id");
+    return found;
+  }
+
+  uint64_t keep() const {
+    const std::optional<string> given = single("--keep", keep_);
+    const uint64_t count = given ? layers::parse_count(*given) : 0;
+    if (given && count == 0) throw aspen::UsageError("--keep must be at least 1");
+    return count;
+  }
+
+  void backup() {
+    if (!code_.empty())
+      throw aspen::UsageError(
+          "--code is only for plain backups; a repository relies on its storage's redundancy");
+    if (location_ == "-")
+      throw aspen::UsageError(
+          "an archive on stdout cannot be encrypted, scheduled or pruned; name a folder or s3://BUCKET/PATH");
+    if (const auto every = single("--every", every_)) plan_.period = layers::parse_duration(*every);
+    if (plan_.repeats() && plan_.period < std::chrono::seconds(1))
+      throw aspen::UsageError("--every must be at least 1s");
+    plan_.keep = keep();
+    plan_.json = cli_.json();
+    back_up(command_, whole_repository(), plan_);
+  }
+
+  void list() {
+    const Repository repository(whole_repository(), false);
+    const Listing recipes = repository.list(kRecipes), data = repository.list(kData);
+    Json backups = Json::array();
+    std::vector<aspen::Strings> rows;
+    for (const auto& [id, object] : recipes) {
+      const Json row = describe_backup(repository, id, data);
+      if (row["state"] == "damaged" && !repository.has(kRecipes + id)) continue;  // pruned meanwhile
+      backups.push_back(row);
+      const auto number = [&](const char* name) { return row.contains(name) ? row[name].dump() : "-"; };
+      rows.push_back({id, time_text(began_ms(id), "%F %T"), row.value("network_id", "-").substr(0, 8),
+                      number("revision"), number("bytes"), row["state"]});
+    }
+    uint64_t stored = 0;
+    for (const auto& [name, object] : data) stored += object.bytes;
+    if (cli_.json()) return layers::print_json({{"backups", backups}, {"stored_bytes", stored}});
+    layers::print_table({"ID", "BEGAN (UTC)", "NETWORK", "REVISION", "BYTES", "STATE"}, rows);
+  }
+
+  void prune_now() {
+    Repository repository(whole_repository(), false);
+    const Pruned pruned = prune(repository, keep(), "");
+    if (cli_.json()) return layers::print_json({{"pruned", pruned.backups}, {"freed_bytes", pruned.bytes}});
+    layers::print_table({"PRUNED", "FREED_BYTES"},
+                        {{std::to_string(pruned.backups), std::to_string(pruned.bytes)}});
+  }
+
+  void source() {
+    serve_source([this] { return access(); });
+  }
+
+  void serve() {
+    const Location location = Location::parse(location_);
+    const auto storage = open_storage(location, [this] { return load_profile(); }, false);
+    aspen::Server server = serve_adapter(command_.connect(), store_, *storage);
+    const aspen::Interrupt interrupt;
+    const std::stop_callback closing(interrupt.stop_token(), [&] { server.close(); });
+    std::puts((cli_.json() ? layers::json_text({{"store", store_}}) : "serving " + store_).c_str());
+    std::fflush(stdout);
+    server.wait();
+  }
+
+  aspen::PluginCommand& command_;
+  layers::Cli cli_;
+  string location_, store_, code_;
+  aspen::Strings key_file_, credentials_, every_, keep_;
+  BackupPlan plan_;
+  std::mutex loading_;
+  std::optional<Profile> profile_;
+};
+
+int run_command(aspen::PluginCommand& command) {
+  std::signal(SIGPIPE, SIG_IGN);  // a server may close its connection at any time
+  return Shell(command).run();
+}
+
+struct Stateless {};
+
+}  // namespace
+}  // namespace offsite
+
+ASPEN_PLUGIN(aspen::Plugin<offsite::Stateless>("offsite", "1.0.0", "backups and blobs in S3 or a folder")
+                 .command("offsite", offsite::run_command, "keep backups and blobs in S3 or a folder"))

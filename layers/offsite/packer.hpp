@@ -1,0 +1,36 @@
+// Turns a backup's files into a recipe, and sends the records that no claimed pack has.
+//
+// Memory: the packs in transfer, and 44 bytes for each record of a claimed pack. Thread safety: none.
+#pragma once
+
+#include "layers/offsite/claim.hpp"
+
+namespace offsite {
+
+class Packer {
+ public:
+  // Reads the indexes of the claimed packs.
+  Packer(Repository& repository, Claim& claim);
+
+  // Both may wait for transfers.
+  void add(const string& name, string_view content);
+  // The recipe has only its packs and files.
+  Recipe finish();
+
+ private:
+  Extent place(string_view record);
+  uint32_t number_of(const string& pack);
+  void send_pack();
+  void wait_until(size_t transfers);
+
+  Repository& repository_;
+  Claim& claim_;
+  std::deque<Indexed> stored_;  // sorted; the extents refer to the claim's packs
+  Recipe recipe_;
+  std::map<string, uint32_t> numbers_;  // positions in the recipe's packs
+  string part_;                         // of the last file, such as "blobs-"
+  string pack_name_, pack_, index_;     // of the pack that is being filled
+  std::deque<std::future<void>> transfers_;
+};
+
+}  // namespace offsite

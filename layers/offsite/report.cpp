@@ -1,0 +1,63 @@
+#include "layers/offsite/report.hpp"
+
+namespace offsite {
+namespace {
+
+constexpr std::chrono::seconds kReportTime(5);
+
+// A report's texts have at most 512 bytes.
+string shortened(const string& text) {
+  string cut = layers::safe_message(text).substr(0, 500);
+  while (!layers::is_utf8(cut)) cut.pop_back();
+  return cut;
+}
+
+string label_of(const Location& location) {
+  string label = location.last_part().substr(0, 64);
+  std::ranges::replace_if(label, [](char c) { return !is_host_word({c}); }, '-');
+  return label;
+}
+
+}  // namespace
+
+Report::Report(aspen::Node node, const Location& location, std::optional<aspen::Duration> period)
+    : node_(std::move(node)),
+      first_name_("backups/" + label_of(location)),
+      sets_period_(period),
+      period_(period.value_or(aspen::Duration())),
+      report_{.timeout = kReportTime,
+              .title = shortened("the backup to " + location.text()),
+              .remedy = "check that `aspen backup` runs, and read its errors"} {}
+
+bool Report::update(const Repository& repository) {
+  int64_t since_ms = layers::unix_ms();
+  // Claims first: an upload that ends meanwhile is then in one of the listings.
+  const Listing claims = repository.list(kClaims), recipes = repository.list(kRecipes);
+  for (const Listing* listing : {&claims, &recipes}) {
+    for (const auto& [id, object] : *listing) since_ms = std::min(since_ms, began_ms(id));
+  }
+  std::optional<Recipe> newest;
+  for (auto each = recipes.rbegin(); each != recipes.rend() && !newest; ++each)
+    newest = repository.recipe(each->first);
+  if (newest && !sets_period_) period_ = aspen::Duration(newest->period_ns);
+  if (name_ == first_name_) static_cast<void>(node_.health_retire(name_, {.timeout = kReportTime}).result());
+  name_ = first_name_ + '-' + repository.id();
+  report_.succeeded_ms = newest ? newest->finished_ms : 0;
+  report_.period = period_;
+  report_.keeps_since_ms = since_ms;
+  return send();
+}
+
+void Report::failed(const string& reason) {
+  report_.problem = shortened("failed: " + reason);
+  send();
+}
+
+bool Report::send() {
+  const auto sent = node_.health_report(name_, report_).result();
+  if (!sent && !warned_) warn(string("health does not learn of this backup: ") + sent.error().what());
+  warned_ = !sent;
+  return static_cast<bool>(sent);
+}
+
+}  // namespace offsite

@@ -1,0 +1,88 @@
+"""MinIO judges signatures, ranges and paging, and takes the measurements.
+
+usage: [ASPEN_TEST_GB=1,10] minio_long_test.py ASPEN
+"""
+
+import base64
+import os
+import re
+import shutil
+import subprocess
+import time
+import unittest
+from pathlib import Path
+
+from adapter_checks import check_adapter
+from layer_case import MIB
+from minio_case import MinioCase
+from offsite_case import URL
+
+
+class Minio(MinioCase):
+    def test_the_adapter_keeps_its_contract(self) -> None:
+        check_adapter(self, "s3://vault/cold blobs")
+
+    def test_odd_paths_work_and_mistakes_are_named(self) -> None:
+        for location in "s3://vault", "s3://vault/a b/ü+%&=/":
+            for _ in range(2):
+                self.backup(location, "--keep", 1)
+            self.check_all(location)
+        self.fails("create the bucket", "offsite", "backup", "s3://other/prod")
+        os.environ["AWS_SECRET_ACCESS_KEY"] = "wrong"
+        self.fails("SignatureDoesNotMatch.*check the credentials", "offsite", "backup", URL)
+
+    def test_a_listing_of_several_pages_is_whole(self) -> None:
+        self.backup()
+        small = min(self.bucket.glob("prod/data/*.index"))  # MinIO keeps an object in a folder of its own
+        for number in range(2100):
+            shutil.copytree(small, small.with_name(f"00000000-20260101T000000Z-00000000.{number}.index"))
+        self.cluster.ok("offsite", "prune", URL, "--keep", 1)
+        self.assertEqual(list(small.parent.glob("00000000-*")), [])
+        self.check_all()
+
+    def test_one_percent_more_sends_under_five_percent(self) -> None:
+        def grow(percent: int) -> None:
+            for size in [2_000, 20_000, 200_000, 1_200_000] * percent:
+                self.put_blob(size)
+            records = (base64.b64encode(self.random.randbytes(750)) + b"\n" for _ in range(1000 * percent))
+            self.cluster.ok("log", "append", "events", stdin=b"".join(records))
+
+        self.cluster.ok("log", "create", "events")
+        grow(100)
+        first = self.backup(URL, *self.key)
+        grow(1)
+        sent, total = self.backup(URL, *self.key)["sent_bytes"], first["blob_bytes"] + first["log_bytes"]
+        print(f"the second backup sent {sent:,} bytes, {sent / total:.2%} of {total:,}")
+        self.assertLess(sent / total, 0.05)
+        self.check_all(URL, *self.key)
+
+    def peak_mib(self, title: str, command: str, *options: str, stdin: str = "") -> int:
+        arguments = [self.cluster.aspen, "offsite", command, URL, *map(str, self.key), *options]
+        began, peak = time.monotonic(), 0
+        with self.file("requests", stdin.encode()).open() as requests:
+            null, variables = subprocess.DEVNULL, self.cluster.environment()
+            process = subprocess.Popen(arguments, stdin=requests, stdout=null, env=variables)
+        while process.poll() is None:
+            found = re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{process.pid}/status").read_text())
+            peak = int(found[1]) // 1024 if found else peak
+            time.sleep(0.05)
+        self.assertEqual(process.returncode, 0)
+        print(f"{title}: {peak} MiB at most, {time.monotonic() - began:.1f} s", flush=True)
+        return peak
+
+    def test_memory_is_flat(self) -> None:
+        stored, peaks, filler = 0, [], self.random.randbytes(48 * MIB)
+        for gb in map(float, os.environ.get("ASPEN_TEST_GB", "0.5,2").split(",")):
+            while stored < gb * 1e9:  # a record names its blob, so these share none
+                self.cluster.ok("blob", "put", "--timeout", "2m", stdin=b"%d" % stored + filler)
+                stored += len(filler)
+            row = [self.peak_mib(f"{gb} GB, full", "backup", "--full"), self.peak_mib(f"{gb} GB, again", "backup")]
+            listed = self.cluster.ok("offsite", "source", URL, *self.key, stdin=b"list\n").splitlines()[1:]
+            requests = "".join(f"get {line.split()[1]}\n" for line in listed)
+            peaks.append([*row, self.peak_mib(f"{gb} GB, download", "source", stdin=requests)])
+        for small, large in zip(peaks[0], peaks[-1], strict=True):
+            self.assertLess(large, small + 64)
+
+
+if __name__ == "__main__":
+    unittest.main()
