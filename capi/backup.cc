@@ -4,6 +4,7 @@
 #include <string>
 #include <system_error>
 
+#include "capi/arguments.h"
 #include "capi/kv_call.h"
 #include "core/backup/backups.h"
 #include "core/base/blocked_signals.h"
@@ -68,11 +69,17 @@ int32_t aspen_backup(aspen_node_t* node, const char* dir, const aspen_backup_opt
   if (!aspen::capi::read_options(options, &copy)) return ASPEN_INVALID_ARGUMENT;
   auto state = aspen::capi::make_op(queue, tag, op);
   if (auto checked = check(copy, dir); !checked) return aspen::capi::refuse(*state, checked.error());
+  aspen::capi::Arguments arguments;
+  std::vector<std::string> omitted =
+      arguments.text_list("omit_stores", copy.omit_stores, copy.omit_stores_count);
+  if (arguments.error()) return aspen::capi::refuse(*state, *arguments.error());
   auto id = node->handle->node->backup(
       {.dir = dir != nullptr ? dir : "",
        .stream = dir != nullptr ? -1 : copy.stream,
        .stale = copy.consistency == ASPEN_READ_STALE,
-       .code = copy.code != nullptr ? copy.code : ""},
+       .code = copy.code != nullptr ? copy.code : "",
+       .omit_stores = std::move(omitted),
+       .outside_links = copy.outside_links != 0},
       copy.timeout_ns, [state](Result<BackupManifest> manifest) { complete(*state, std::move(manifest)); });
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;

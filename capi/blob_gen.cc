@@ -237,11 +237,13 @@ int32_t aspen_blob_convert(aspen_node_t* node, const char* digest,
                            aspen_op_t** op) {
   capi::ModuleCall in({.name = "blob_convert", .blocks = true}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(&aspen::blob::Blobs::convert,
-                   std::tuple{in.text("digest", digest),
-                              aspen::blob::ConvertOptions{.code = in.optional_text("code", given.code),
-                                                          .replicas = given.replicas}},
-                   &export_blob_info);
+  return in.submit(
+      &aspen::blob::Blobs::convert,
+      std::tuple{in.text("digest", digest),
+                 aspen::blob::ConvertOptions{.code = in.optional_text("code", given.code),
+                                             .replicas = given.replicas,
+                                             .outside = in.optional_text("outside", given.outside)}},
+      &export_blob_info);
 }
 
 int32_t aspen_blob_collect(aspen_node_t* node, const aspen_blob_collect_options_t* options, aspen_cq_t* queue,

@@ -67,7 +67,6 @@ Result<> check_mode(const NodeOptions& options, int32_t mode) {
       return require(options.listen, "listen", "FOUND");
     case ASPEN_MODE_JOIN:
       ASPEN_CHECK(require(options.dir, "dir", "JOIN"));
-      ASPEN_CHECK(forbid(options.restore_from, "restore_from", "JOIN"));
       return require(options.listen, "listen", "JOIN");
     case ASPEN_MODE_CLIENT:
       if (options.secret.empty()) ASPEN_CHECK(require(options.ticket, "ticket", "CLIENT"));
@@ -161,7 +160,7 @@ Result<> convert_secret(const aspen_node_options_t& in, NodeOptions& options) {
   options.expect = in.expect;
   if (arguments.error()) return std::unexpected(*arguments.error());
   const std::string path = text_or_empty(in.secret_file);
-  if (path.empty() && options.peers.empty() && in.expect == 0) return {};
+  if (path.empty() && options.peers.empty() && (in.expect == 0 || !options.restore_from.empty())) return {};
   if (path.empty()) return aspen::fail(Code::INVALID_ARGUMENT, "`expect` and `peers` need `secret_file`");
   if (!options.ticket.empty() || (in.mode != ASPEN_MODE_JOIN && in.mode != ASPEN_MODE_CLIENT))
     return aspen::fail(Code::INVALID_ARGUMENT,
@@ -211,6 +210,8 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
                        ms(options.heartbeat));
   }
   options.data_only = in.data_only != 0;
+  options.keep_tickets = in.keep_tickets != 0;
+  options.upgrade_hold = in.upgrade_hold != 0 && in.mode != ASPEN_MODE_CLIENT;
   options.move_bytes_per_second = in.move_bytes_per_second;
   ASPEN_CHECK(convert_store_options(in, options));
   ASPEN_CHECK(convert_mesh_options(in, options));

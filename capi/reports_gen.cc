@@ -26,7 +26,10 @@ int32_t aspen_health_report(aspen_node_t* node, const char* name,
                                                      .problem = in.optional_text("problem", given.problem),
                                                      .remedy = in.optional_text("remedy", given.remedy),
                                                      .expires_ms = given.expires_ms,
-                                                     .serves = given.serves != 0}},
+                                                     .serves = given.serves != 0,
+                                                     .succeeded_ms = given.succeeded_ms,
+                                                     .period = in.duration("period_ns", given.period_ns),
+                                                     .keeps_since_ms = given.keeps_since_ms}},
                    capi::Plain{});
 }
 

@@ -80,6 +80,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.object }} expires within a week. Run aspen doctor."}
+      - alert: AspenBackupOverdue
+        expr: max without (instance, node_id) (aspen_reports_since_success_seconds > 2 * aspen_reports_period_seconds)
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.object }} has not succeeded for two periods. Check its process."}
       - alert: AspenLayerProblem
         expr: max without (instance, node_id) (aspen_reports_problem or aspen_stores_reports_problem) > 0
         for: 5m

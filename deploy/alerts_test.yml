@@ -29,6 +29,8 @@ tests:
       - {series: 'aspen_net_client_ticket_expiry_timestamp_seconds', values: '606100x41'}
       - {series: 'aspen_reports_expiry_timestamp_seconds', values: '606100x41'}
       - {series: 'aspen_reports_problem', values: '_x21 1x20'}
+      - {series: 'aspen_reports_period_seconds', values: '600x41'}
+      - {series: 'aspen_reports_since_success_seconds', values: '0+60x41'}
       - {series: 'aspen_node_ticket_expiry_timestamp_seconds', values: '606100x41'}
       - {series: 'aspen_queues_dead', values: '0x20 1x20'}
       - {series: 'aspen_raft_has_leader', values: '1x20 0x20'}
@@ -41,7 +43,7 @@ tests:
       - {series: 'up{job="aspen",instance="a"}', values: '1x20 0x20'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 20m, exp_samples: []}
-      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 28}]}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 29}]}
   # Only named stores go wrong, each in one way.
   - interval: 1m
     input_series:

@@ -230,7 +230,16 @@ func (b *Blobs) Convert(ctx context.Context, digest string, options BlobOptions)
 	if options != (BlobOptions{Replicas: options.Replicas, Code: options.Code}) {
 		return BlobInfo{}, localError(ErrInvalidArgument, "a conversion takes only Code or Replicas")
 	}
-	info, err := apiBlobConvert(ctx, b.node, digest, options.Code, options.replicas())
+	info, err := apiBlobConvert(ctx, b.node, digest, options.Code, options.replicas(), "")
+	return toBlobInfo(info), err
+}
+
+// MoveOutside replaces a blob's copies by an object in the outside storage store. Convert brings it back.
+func (b *Blobs) MoveOutside(ctx context.Context, digest, store string) (BlobInfo, error) {
+	if store == "" {
+		return BlobInfo{}, localError(ErrInvalidArgument, "the store's name is empty")
+	}
+	info, err := apiBlobConvert(ctx, b.node, digest, "", 0, store)
 	return toBlobInfo(info), err
 }
 

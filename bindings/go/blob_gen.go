@@ -327,15 +327,17 @@ func apiBlobUnpin(ctx context.Context, node *Node, digest string, name string) (
 
 // apiBlobConvert changes a blob to an erasure code or to full copies. It keeps its digest, and stays
 // readable.
-func apiBlobConvert(ctx context.Context, node *Node, digest string, code string, replicas uint32) (result apiBlobInfo, err error) {
+func apiBlobConvert(ctx context.Context, node *Node, digest string, code string, replicas uint32, outside string) (result apiBlobInfo, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cDigest := in.text("digest", digest)
 	cCode := in.optionalText("code", code)
 	cReplicas := C.uint32_t(replicas)
+	cOutside := in.optionalText("outside", outside)
 	options := C.aspen_blob_convert_options_t{struct_size: C.sizeof_aspen_blob_convert_options_t, timeout_ns: timeout(ctx)}
 	options.code = cCode
 	options.replicas = cReplicas
+	options.outside = cOutside
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_blob_convert(node.pointer, cDigest, &options, queue, tag, op)
 	})

@@ -56,6 +56,7 @@ type NodeOptions struct {
 	LeaseReads          bool          // promises the leader not to vote for another, which is what ByLease needs of most members
 	MemberReads         bool          // reads at this node are served by it also when another one leads, and see as much
 	MoveBytesPerSecond  uint64        // limits the copies of logs and named stores that this member sends; 0: the default
+	UpgradeHold         bool          // keeps the cluster version until `aspen upgrade finish`
 	Mesh                *MeshOptions  // a pointer, so that NodeOptions can be compared
 }
 
@@ -200,6 +201,7 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 			clock_drift_ppm_max:    C.uint32_t(options.ClockDriftPPM),
 			lease_reads:            flag(options.LeaseReads),
 			member_reads:           flag(options.MemberReads),
+			upgrade_hold:           flag(options.UpgradeHold),
 			tags_count:             C.size_t(len(options.Mesh.Tags)),
 			key_file:               texts[5],
 			capabilities:           capabilities,

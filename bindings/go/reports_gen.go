@@ -7,11 +7,12 @@ import "C"
 
 import (
 	"context"
+	"time"
 )
 
 // apiHealthReport stores the report on an object, if it has changed. That needs kv-write on `name`. With
 // only kv-read, `serves` is all that takes effect.
-func apiHealthReport(ctx context.Context, node *Node, name string, title string, server string, problem string, remedy string, expiresMs int64, serves bool) error {
+func apiHealthReport(ctx context.Context, node *Node, name string, title string, server string, problem string, remedy string, expiresMs int64, serves bool, succeededMs int64, period time.Duration, keepsSinceMs int64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -21,6 +22,9 @@ func apiHealthReport(ctx context.Context, node *Node, name string, title string,
 	cRemedy := in.optionalText("remedy", remedy)
 	cExpiresMs := C.int64_t(expiresMs)
 	cServes := apiFlag(serves)
+	cSucceededMs := C.int64_t(succeededMs)
+	cPeriodNs := C.int64_t(period)
+	cKeepsSinceMs := C.int64_t(keepsSinceMs)
 	options := C.aspen_health_report_options_t{struct_size: C.sizeof_aspen_health_report_options_t, timeout_ns: timeout(ctx)}
 	options.title = cTitle
 	options.server = cServer
@@ -28,6 +32,9 @@ func apiHealthReport(ctx context.Context, node *Node, name string, title string,
 	options.remedy = cRemedy
 	options.expires_ms = cExpiresMs
 	options.serves = cServes
+	options.succeeded_ms = cSucceededMs
+	options.period_ns = cPeriodNs
+	options.keeps_since_ms = cKeepsSinceMs
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_health_report(node.pointer, cName, &options, queue, tag, op)
 	})

@@ -270,7 +270,7 @@ typedef struct aspen_node_options {
   uint8_t lease_reads;     /* 1: promises the leader not to vote for another, so that it has a lease, which
                             * ASPEN_READ_LEASE uses. It helps when most members do */
   uint8_t member_reads; /* 1: linearizable reads at this node are served by it also when another one leads */
-  /* Of EMBEDDED and FOUND, with a `dir` that is new: a backup's directory (aspen_backup) that it begins with.
+  /* Of a member with a `dir` that is new: a backup's directory (aspen_backup) that it begins with.
    * All of the backup is checked first, within open_timeout_ns; errors: NOT_FOUND, CORRUPT naming the file,
    * UNSUPPORTED; ALREADY_EXISTS when `dir` holds a node. NULL: none. */
   const char* restore_from;
@@ -299,10 +299,14 @@ typedef struct aspen_node_options {
   uint8_t data_only; /* JOIN only. 1: holds logs, blobs and named stores, but not the default store */
   /* JOIN and CLIENT, instead of a ticket: a file with the secret that all nodes of the network share. */
   const char* secret_file;
-  uint32_t expect;          /* with a secret and JOIN: how many members must meet to form the cluster */
+  uint32_t expect;          /* with a secret or `restore_from`: how many members the new cluster waits for */
   const char* const* peers; /* with a secret: "host:port" of other nodes; the node's own may be among them */
   size_t peers_count;
   uint64_t move_bytes_per_second; /* limits the copies that this member sends; 0: the default */
+  /* With `restore_from` and JOIN. 1: the restored cluster is the backup's network, so its tickets stay valid.
+   * The ticket or the secret is a member's of that network (docs/backup.md). */
+  uint8_t keep_tickets;
+  uint8_t upgrade_hold; /* 1: as aspen_upgrade_hold, from the member's start on */
 } aspen_node_options_t;
 
 ASPEN_API void aspen_node_options_init(aspen_node_options_t* options, size_t struct_size);
@@ -1201,6 +1205,12 @@ typedef struct aspen_backup_options {
   /* An erasure code such as "4+2": each file is written as 6 shards, of which any 4 restore it. NULL: none.
    */
   const char* code;
+  const char* const*
+      omit_stores; /* named stores to leave out with their logs, such as one without a quorum */
+  size_t omit_stores_count;
+  /* 1: blobs that were moved to outside storage are named instead of copied. Keep their objects with
+   * `keeps_since_ms` of aspen_health_report. */
+  uint8_t outside_links;
 } aspen_backup_options_t;
 
 ASPEN_API void aspen_backup_options_init(aspen_backup_options_t* options, size_t struct_size);
@@ -1878,9 +1888,10 @@ ASPEN_API int32_t aspen_blob_unpin(aspen_node_t* node, const char* digest, const
 
 typedef struct aspen_blob_convert_options {
   uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
-  const char* code;   /* an erasure code such as 4+2; empty: full copies */
-  uint32_t replicas;  /* without a code: 1 to 7; 0: three, or all members of a smaller cluster */
+  int64_t timeout_ns;  /* 0: the default */
+  const char* code;    /* an erasure code such as 4+2; empty: full copies */
+  uint32_t replicas;   /* without a code: 1 to 7; 0: three, or all members of a smaller cluster */
+  const char* outside; /* instead: the outside storage that takes the place of all copies; needs `admin` */
 } aspen_blob_convert_options_t;
 ASPEN_API void aspen_blob_convert_options_init(aspen_blob_convert_options_t* options, size_t struct_size);
 
@@ -5598,8 +5609,11 @@ typedef struct aspen_health_report_options {
   const char* server;  /* what it needs, such as `keeper`; it is named while no node serves it */
   const char* problem; /* continues a sentence that begins with the title; empty: none */
   const char* remedy;
-  int64_t expires_ms; /* Unix time; it is named from a week before; 0: never */
-  uint8_t serves;     /* this node does, until it closes or reports otherwise */
+  int64_t expires_ms;     /* Unix time; it is named from a week before; 0: never */
+  uint8_t serves;         /* this node does, until it closes or reports otherwise */
+  int64_t succeeded_ms;   /* of repeated work such as a backup: Unix time of its last success */
+  int64_t period_ns;      /* of that work; it is named when the success is twice as old */
+  int64_t keeps_since_ms; /* Unix time; blobs' outside objects that were in use since then are not deleted */
 } aspen_health_report_options_t;
 ASPEN_API void aspen_health_report_options_init(aspen_health_report_options_t* options, size_t struct_size);
 
@@ -5620,6 +5634,42 @@ ASPEN_API void aspen_health_retire_options_init(aspen_health_retire_options_t* o
 ASPEN_API int32_t aspen_health_retire(aspen_node_t* node, const char* name,
                                       const aspen_health_retire_options_t* options, aspen_cq_t* queue,
                                       uint64_t tag, aspen_op_t** op);
+
+/* ---- Restoring into a running cluster --------------------------------------------------------------- */
+
+/* `backup` is a backup's directory on this machine. Both operations need a member's ticket, and have no
+ * timeout by default. One that fails removes the store or log again. */
+
+/* What a restore has made. */
+typedef struct aspen_restored {
+  int64_t time_ns; /* of the backup, since 1970 */
+  uint64_t logs;
+  uint64_t blobs;
+  const char* const* omitted; /* the logs and blobs that belong to it, and that the backup lacks */
+  size_t omitted_count;
+} aspen_restored_t;
+ASPEN_API const aspen_restored_t* aspen_op_restored(const aspen_op_t* op);
+
+typedef struct aspen_restore_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;   /* 0: the default */
+  const char* new_name; /* empty: the name that it has in the backup */
+} aspen_restore_options_t;
+ASPEN_API void aspen_restore_options_init(aspen_restore_options_t* options, size_t struct_size);
+
+/* Makes a named store from a backup, with its logs and the blobs that it pins or names by their digests.
+ * Result: aspen_op_restored. Errors: ALREADY_EXISTS, NOT_FOUND, CORRUPT, UNAVAILABLE, PERMISSION_DENIED,
+ * UNSUPPORTED. */
+ASPEN_API int32_t aspen_store_restore(aspen_node_t* node, const char* name, const char* backup,
+                                      const aspen_restore_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op);
+
+/* Makes a log from a backup, with its cursors, the checkpoints of its folds and the blobs that it names
+ * by their digests. Result: aspen_op_restored. Errors: ALREADY_EXISTS, NOT_FOUND, CORRUPT, UNAVAILABLE,
+ * PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_event_log_restore(aspen_node_t* node, const char* name, const char* backup,
+                                          const aspen_restore_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
 
 /* ---- Revocation ------------------------------------------------------------------------------------- */
 
@@ -6090,6 +6140,37 @@ ASPEN_API void aspen_store_partitions_options_init(aspen_store_partitions_option
 ASPEN_API int32_t aspen_store_partitions(aspen_node_t* node, const char* name, uint32_t count,
                                          const aspen_store_partitions_options_t* options, aspen_cq_t* queue,
                                          uint64_t tag, aspen_op_t** op);
+
+/* ---- Upgrades --------------------------------------------------------------------------------------- */
+
+/* A hold keeps the cluster version and the stored formats, so that the previous release can be put back.
+ * All need `admin`. */
+
+/* Whether the upgrade is held. aspen_node_status has the versions. */
+typedef struct aspen_upgrade_state {
+  uint8_t held;
+} aspen_upgrade_state_t;
+ASPEN_API const aspen_upgrade_state_t* aspen_op_upgrade_state(const aspen_op_t* op);
+
+typedef struct aspen_upgrade_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_upgrade_options_t;
+ASPEN_API void aspen_upgrade_options_init(aspen_upgrade_options_t* options, size_t struct_size);
+
+/* Keeps the cluster version until aspen_upgrade_finish. The members may all still run the previous
+ * release. Errors: PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_upgrade_hold(aspen_node_t* node, const aspen_upgrade_options_t* options,
+                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Raises the cluster version and ends the hold. While a member is down or not upgraded, it fails and the
+ * hold stays. Errors: PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_upgrade_finish(aspen_node_t* node, const aspen_upgrade_options_t* options,
+                                       aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Reads the hold. Result: aspen_op_upgrade_state. Errors: PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_upgrade_status(aspen_node_t* node, const aspen_upgrade_options_t* options,
+                                       aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* ---- WebAssembly ------------------------------------------------------------------------------------ */
 

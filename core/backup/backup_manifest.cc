@@ -27,10 +27,13 @@ constexpr Counter kCounters[] = {
 Json head(const BackupManifest& manifest) {
   const bool raised = manifest.contents.cluster_version > kv::kClusterVersionFirst;
   const auto of_groups = [](const BackupFile& file) { return backup_part(file.name) == "program_groups"; };
-  const bool third =
-      !manifest.consistent || manifest.omitted_count > 0 || std::ranges::any_of(manifest.files, of_groups);
+  const auto of_members = [](const BackupFile& file) { return backup_part(file.name) == "restore"; };
+  const bool fourth = std::ranges::any_of(manifest.files, of_members);
+  const bool third = fourth || !manifest.consistent || manifest.omitted_count > 0 ||
+                     std::ranges::any_of(manifest.files, of_groups);
   Json json = {{"format", kFormat},
-               {"version", third    ? 3
+               {"version", fourth   ? 4
+                           : third  ? 3
                            : raised ? 2
                                     : 1},
                {"network_id", manifest.origin.network.to_string()},

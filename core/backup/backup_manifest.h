@@ -27,9 +27,9 @@
 
 namespace aspen::node {
 
-// Version 2 has the system keyspace; version 3 has programs' groups, omissions and `consistent`. A backup
-// gets the lowest version that can describe it.
-inline constexpr uint64_t kBackupVersion = 3;
+// Version 2 has the system keyspace; version 3 has programs' groups, omissions and `consistent`; version 4
+// lists the members. A backup gets the lowest version that can describe it.
+inline constexpr uint64_t kBackupVersion = 4;
 inline constexpr size_t kOmissionsListedMax = 10'000;
 inline constexpr size_t kOmissionReasonBytesMax = 400;
 inline constexpr const char* kManifestName = "manifest.json";

@@ -2,6 +2,7 @@
 
 #include <atomic>
 
+#include "core/backup/backup_location.h"
 #include "core/backup/coded_directory.h"
 #include "core/backup/module_parts.h"
 #include "core/backup/replayed_state.h"
@@ -9,7 +10,9 @@
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/crypto/store_name.h"
 #include "core/group/protocol.h"
+#include "core/module/custodian.h"
 #include "core/module/roles.h"
 #include "core/raft/limits.h"
 #include "core/rt/oneshot.h"
@@ -35,6 +38,14 @@ bool may_pass(Code code) {
 }
 
 }  // namespace
+
+bool BackupOptions::omits(const std::string& title) const {
+  return std::ranges::any_of(omit_stores, [&](const std::string& store) {
+    const std::string log = module::object_title("log", crypto::name_in_store(store, ""));
+    return title == module::object_title("store", store) ||
+           (!store.empty() && title.ends_with(log.substr(log.find(crypto::kStoreMark))));
+  });
+}
 
 // A copy of this member's state.
 struct Backups::Source {
@@ -80,6 +91,7 @@ struct Backups::Copy {
 
 // A write into a stream that nobody reads has to hear of a cancel: the task waits until it ends.
 rt::Task<Result<BackupManifest>> Backups::make(rt::Cx& cx, BackupOptions options) {
+  ASPEN_CO_CHECK(check_backup_path(options.dir));
   auto copy = std::make_shared<Copy>();
   if (!options.code.empty()) {
     ASPEN_CO_TRY(copy->code, module::ErasureCode::parse(options.code));
@@ -92,6 +104,7 @@ rt::Task<Result<BackupManifest>> Backups::make(rt::Cx& cx, BackupOptions options
   });
   if (modules != nullptr) {
     copy->cut = modules->get<module::CopyKeeper>().make_cut();
+    copy->cut->leaves_out = std::bind_front(&BackupOptions::omits, options);
     copy->references = BackupReferences(modules->schema());
     listening.spawn("keep the backup's sessions", [copy](rt::Cx& task) { return copy->cut->keep(task); });
   }
@@ -178,7 +191,7 @@ rt::Task<Result<>> Backups::copy_all(rt::Cx& cx, std::shared_ptr<Copy> copy, con
   ASPEN_CO_CHECK(
       co_await (replica_ != nullptr ? copy_own(cx, copy, options) : copy_from_member(cx, copy, options)));
   if (modules == nullptr) co_return Result<>();
-  ModuleParts parts(lane_, *copy->writer, copy->references, *copy->cut, options.stale, copy->complete);
+  ModuleParts parts(lane_, *copy->writer, copy->references, *copy->cut, options, copy->complete);
   if (!copy->consistent) parts.mark_inconsistent();
   co_return co_await parts.write_all(cx, *modules);
 }
@@ -215,9 +228,10 @@ rt::Task<Result<>> Backups::fix_moment(rt::Cx& cx, Copy& copy, bool stale) {
     if (slept) continue;
     co_return fail(
         slept.error().code,
-        "cannot back up {}{}: no leader answers for it; see `aspen health`, or make a stale backup",
+        "cannot back up {}{}: no leader answers for it; see `aspen health`, or make a stale backup{}",
         cut.missing().front(),
-        cut.missing().size() > 1 ? fmt::format(" and {} more", cut.missing().size() - 1) : "");
+        cut.missing().size() > 1 ? fmt::format(" and {} more", cut.missing().size() - 1) : "",
+        cut.missing().back().starts_with("store ") ? ", or leave a store out with --without-store" : "");
   }
 }
 

@@ -37,6 +37,11 @@ struct BackupOptions {
   int stream = -1;        // instead: a descriptor, into which the directory is written as a tar archive
   bool stale = false;     // without asking the leader
   std::string code = {};  // such as "4+2": each file is written as shards (coded_directory.h)
+  std::vector<std::string> omit_stores = {};
+  bool outside_links = false;
+
+  // Whether the title (module::object_title) is that of such a store, or of one of its logs.
+  bool omits(const std::string& title) const;
 };
 
 class Backups {

@@ -1,6 +1,7 @@
 #include "core/backup/module_parts.h"
 
 #include "core/base/log.h"
+#include "core/module/custodian.h"
 
 namespace aspen::node {
 
@@ -9,8 +10,11 @@ rt::Task<Result<>> ModuleParts::write_all(rt::Cx& cx, const module::ModuleSet& m
     part_ = one->name();
     ASPEN_CO_CHECK(co_await one->back_up(cx, *this));
   }
+  for (module::Omission& one : references_.missing(omitted_)) {
+    if (leaves_out(one.kind, one.name)) omit({one.kind, one.name, "it was left out on request"});
+  }
   std::vector<module::Omission> missing = references_.missing(omitted_);
-  if (!missing.empty() && complete_ && !stale_) {
+  if (!missing.empty() && complete_ && !stale()) {
     co_return fail(Code::UNAVAILABLE, "{} went away before it was copied; make the backup again",
                    list_omissions(missing));
   }
@@ -21,6 +25,14 @@ rt::Task<Result<>> ModuleParts::write_all(rt::Cx& cx, const module::ModuleSet& m
   if (!omitted_.empty()) log(LogLevel::warn, "the backup lacks {}", list_omissions(omitted_));
   writer_.declare(std::move(omitted_), consistent_);
   co_return Result<>();
+}
+
+bool ModuleParts::leaves_out(const std::string& kind, const std::string& name) const {
+  return options_.omits(module::object_title(kind, name));
+}
+
+uint32_t ModuleParts::cluster_version() const {
+  return writer_.scan().finish().value_or(kv::SnapshotContents()).cluster_version;
 }
 
 rt::Task<Result<>> ModuleParts::write(rt::Cx& cx, Bytes record) {

@@ -3,9 +3,7 @@
 // Thread safety: none; the engine thread. The writer and the references are used on the lane.
 #pragma once
 
-#include "core/backup/backup_references.h"
-#include "core/backup/backup_writer.h"
-#include "core/module/module_set.h"
+#include "core/backup/backups.h"
 #include "core/rt/offload.h"
 
 namespace aspen::node {
@@ -14,12 +12,12 @@ class ModuleParts final : private module::Backup {
  public:
   // `complete`: the cut has every group.
   ModuleParts(rt::Lane& lane, BackupWriter& writer, BackupReferences& references, module::Cut& cut,
-              bool stale, bool complete)
+              const BackupOptions& options, bool complete)
       : lane_(lane),
         writer_(writer),
         references_(references),
         cut_(cut),
-        stale_(stale),
+        options_(options),
         complete_(complete) {}
 
   void mark_inconsistent() override { consistent_ = false; }
@@ -28,7 +26,10 @@ class ModuleParts final : private module::Backup {
   rt::Task<Result<>> write_all(rt::Cx& cx, const module::ModuleSet& modules);
 
  private:
-  bool stale() const override { return stale_; }
+  bool stale() const override { return options_.stale; }
+  bool links_outside() const override { return options_.outside_links; }
+  bool leaves_out(const std::string& kind, const std::string& name) const override;
+  uint32_t cluster_version() const override;
   rt::Task<Result<>> write(rt::Cx& cx, Bytes record) override;
   bool broken() const override { return broken_; }
   void omit(module::Omission omission) override { omitted_.push_back(std::move(omission)); }
@@ -41,7 +42,7 @@ class ModuleParts final : private module::Backup {
   BackupWriter& writer_;
   BackupReferences& references_;
   module::Cut& cut_;
-  const bool stale_;
+  const BackupOptions& options_;
   const bool complete_;
   std::string part_;  // that is being written
   bool broken_ = false;

@@ -8,7 +8,8 @@
 namespace aspen::node {
 
 rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHost& logs,
-                                   BackupReader& backup, NodeId node, std::string address) {
+                                   BackupReader& backup, NodeId node, std::string address,
+                                   Amendment amendment) {
   const BackupManifest& manifest = backup.manifest();
   if (manifest.revision() > raft::kNumberMax - kRestoreLeap) {
     co_return fail(Code::LIMIT_EXCEEDED, "the backup is of revision {}; at most {}", manifest.revision(),
@@ -22,8 +23,9 @@ rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHo
   if (ASPEN_MUTANT("node-restore-repeats-revisions")) meta.index = manifest.revision();
   meta.config.members = {
       {.peer = log.peer(), .node = node, .address = address, .role = raft::MemberRole::voter}};
+  meta.config.removed = amendment.removed;
   ASPEN_CO_TRY(auto state, home.open_state(0));
-  ASPEN_CO_TRY(auto machine, kv::StateMachine::open(std::move(state)));
+  ASPEN_CO_TRY(auto machine, kv::StateMachine::open(std::move(state), amendment.extension));
   // Shared with the lane, and gone before the machine.
   ASPEN_CO_TRY(std::shared_ptr<raft::SnapshotSink> sink, machine->begin_with(meta));
   for (bool more = true; more;) {
@@ -34,6 +36,7 @@ rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHo
     };
     ASPEN_CO_TRY(more, co_await lane.run(cx, step));
   }
+  if (amendment.apply) ASPEN_CO_CHECK(co_await lane.run(cx, [&] { return amendment.apply(*machine); }));
   // The log, which is not there yet, begins after what the state says: Driver::open.
   co_return Result<>();
 }

@@ -5,12 +5,25 @@
 #include "core/group/log_host.h"
 #include "core/group/platform.h"
 
+namespace aspen::kv {
+class Extension;
+class StateMachine;
+}  // namespace aspen::kv
+
 namespace aspen::node {
+
+// How the restored state differs from the backup's.
+struct Amendment {
+  std::vector<raft::RemovedMember> removed = {};
+  const kv::Extension* extension = nullptr;
+  std::function<Result<>(kv::StateMachine&)> apply = {};  // on the lane
+};
 
 // Before the replica is opened for the first time: its state is that of a backup, which was checked, at the
 // backup's revision and kRestoreLeap, and it is the first member of a new group. May be done again. Errors:
 // those of the backup, IO; LIMIT_EXCEEDED.
 rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHost& logs,
-                                   BackupReader& backup, NodeId node, std::string address);
+                                   BackupReader& backup, NodeId node, std::string address,
+                                   Amendment amendment = {});
 
 }  // namespace aspen::node

@@ -617,6 +617,24 @@ Result<std::unique_ptr<raft::SnapshotSink>> StateMachine::begin_with(const raft:
   return std::make_unique<Sink>(*this, meta, ++last_generation_, Sink::Of::other_store);
 }
 
+Result<> StateMachine::amend(const std::vector<Command>& commands) {
+  ASPEN_ASSERT(restored_ && restored_->index == applied());
+  if (commands.empty()) return {};
+  for (const Command& command : commands) {
+    const raft::EntryPtr entry =
+        std::make_shared<const raft::Entry>(raft::Entry{.index = ++restored_->index,
+                                                        .term = restored_->term,
+                                                        .kind = raft::EntryKind::command,
+                                                        .time = restored_->time,
+                                                        .data = encode(command)});
+    ASPEN_TRY(const std::vector<Bytes> replies, apply({&entry, 1}));
+    if (command.kind == Command::Kind::write) ASPEN_CHECK(decode_write_reply(BytesView(replies.front())));
+  }
+  store::Batch batch;
+  batch.put(layout::head_key(), encode(layout::Head{.generation = generation_, .restored = restored_}));
+  return store_->write(std::move(batch), store::Sync::yes);
+}
+
 Result<Bytes> StateMachine::fingerprint() {
   // Always in chunks of the same size: the hash covers where they end.
   SnapshotSource source(store_->snapshot(), generation_, limits::kSnapshotChunkBytes);

@@ -150,6 +150,9 @@ class StateMachine final : public raft::StateMachine {
   // command that is sent again in a session that is unknown is refused. What was before meta.index counts as
   // compacted.
   Result<std::unique_ptr<raft::SnapshotSink>> begin_with(const raft::SnapshotMeta& meta);
+  // Applies commands to a state that has just begun so, before it has a log. restored() then stands for the
+  // result.
+  Result<> amend(const std::vector<Command>& commands);
   std::optional<raft::SnapshotMeta> restored() const override { return restored_; }
   Result<Bytes> fingerprint() override;
 

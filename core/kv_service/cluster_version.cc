@@ -4,6 +4,7 @@
 
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/module/area.h"
 
 namespace aspen::node {
 namespace {
@@ -13,6 +14,10 @@ std::unexpected<Error> version_is_changing() {
 }
 
 }  // namespace
+
+Bytes upgrade_hold_key() {
+  return module::system_key(module::Area::blob_index, "upgrade-hold");
+}
 
 ClusterVersion::ClusterVersion(Group& group, GroupLinks& links, const kv::StateMachine& machine)
     : group_(group), links_(links), machine_(machine) {
@@ -72,12 +77,32 @@ bool ClusterVersion::raise(uint32_t version_max) {
   return true;
 }
 
-Result<> ClusterVersion::require(uint32_t version) {
+uint32_t ClusterVersion::ceiling(Hold hold) const {
+  const bool held = hold == Hold::begins || (hold == Hold::stays && is_held());
+  return held ? kv::kClusterVersionMax - 1 : kv::kClusterVersionMax;
+}
+
+Result<> ClusterVersion::require(uint32_t version, const kv::Command& command) {
+  static const Bytes kHoldKey = upgrade_hold_key();
+  const std::vector<kv::Op>& ops = command.transaction.then;
+  if (command.keyspace != kv::Keyspace::system || ops.empty() || ops.front().key != kHoldKey)
+    return require(version);
+  if (ops.front().kind == kv::Op::Kind::erase) return require(kv::kClusterVersionMax, Hold::ends);
+  return require(version, Hold::begins);
+}
+
+Result<> ClusterVersion::require(uint32_t version, Hold hold) {
   // Steps that only ask for the version must not act as in an older cluster.
-  if (machine_.cluster_version() < kv::kClusterVersionMax && is_behind() && check_settled()) raise();
+  if (machine_.cluster_version() < kv::kClusterVersionMax && is_behind() && check_settled()) raise(ceiling());
   if (version <= machine_.cluster_version()) return {};
   ASPEN_CHECK(check_settled());
-  if (raise()) return version_is_changing();
+  if (raise(ceiling(hold))) return version_is_changing();
+  if (version > ceiling(hold)) {
+    return fail(
+        Code::UNSUPPORTED,
+        "this operation needs cluster version {}, and the upgrade is held; run `aspen upgrade finish`",
+        version);
+  }
   ASPEN_CHECK(may_raise());
   const raft::Member& oldest = oldest_member();
   return fail(Code::UNSUPPORTED,
@@ -101,13 +126,13 @@ Result<> ClusterVersion::admit(const NodeId& node, const JoinRequest& request) {
         "the cluster has version {}, and node {} supports only version {}; upgrade it before it joins",
         machine_.cluster_version(), node.to_string(), version);
   }
-  if (raise(version)) return version_is_changing();
+  if (raise(std::min(version, ceiling()))) return version_is_changing();
   return {};
 }
 
 void ClusterVersion::keep() {
   if (machine_.cluster_version() == kv::kClusterVersionMax) return;
-  if (group_.driver().core().config().members.size() > 1 && check_settled()) raise();
+  if (group_.driver().core().config().members.size() > 1 && check_settled()) raise(ceiling());
 }
 
 }  // namespace aspen::node

@@ -1,8 +1,8 @@
 // The cluster version: keeps commands out of the log until every member can apply them.
 //
 // A member reports the newest version it can apply as its newest version of the kRaft subprotocol. The leader
-// commits the minimum once all members, learners included, are connected. A report cannot become false later,
-// because a build marks its state with a format version that older builds refuse to open.
+// commits the minimum once all members, learners included, are connected. Until then the previous release can
+// be put back, and a hold (core/modules/upgrade) keeps it so.
 //
 // Raising the version takes a revision, so a sole member waits until a command needs it or another member
 // asks to join. A new cluster therefore has the version before it has a second member that could fail.
@@ -15,6 +15,9 @@
 #include "core/kv/state_machine.h"
 
 namespace aspen::node {
+
+// The row of the hold. The previous release lets `admin` write it, and ignores it.
+Bytes upgrade_hold_key();
 
 class ClusterVersion {
  public:
@@ -29,7 +32,9 @@ class ClusterVersion {
 
   // Whether a command of that version may be proposed now. Errors: UNSUPPORTED naming the member to upgrade;
   // NOT_LEADER; UNAVAILABLE while the version is being raised, after which a retry succeeds.
-  Result<> require(uint32_t version);
+  Result<> require(uint32_t version) { return require(version, Hold::stays); }
+  // The same for a command that may begin the hold, or end it. The end needs the newest version.
+  Result<> require(uint32_t version, const kv::Command& command);
   // Whether the node may join now. Errors: the same.
   Result<> admit(const NodeId& node, const JoinRequest& request);
   // Raises the version when the last member has been upgraded or removed. Call it periodically.
@@ -39,14 +44,19 @@ class ClusterVersion {
   // Of a named store: the default store has the newest version. Then so have all members, also those that are
   // down, and it is raised before the next command.
   std::function<bool()> is_behind = [] { return false; };
+  // The version then stays at that of the previous release.
+  std::function<bool()> is_held = [] { return false; };
 
  private:
+  enum class Hold : uint8_t { stays, begins, ends };
+  Result<> require(uint32_t version, Hold hold);
+  uint32_t ceiling(Hold hold = Hold::stays) const;
   bool is_self(const NodeId& node) const;
   // Only a leader that has applied its predecessors' entries, and is not raising it, knows the version.
   Result<> check_settled() const;
   const raft::Member& oldest_member() const;
   // True when it has proposed a higher version. Requires: check_settled().
-  bool raise(uint32_t version_max = kv::kClusterVersionMax);
+  bool raise(uint32_t version_max);
 
   Group& group_;
   GroupLinks& links_;

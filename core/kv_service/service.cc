@@ -248,7 +248,7 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
   }
   if (valid) {
     const Result<uint32_t> version = coord::version_with_steps(replica_.schema(), *decoded);
-    valid = version ? replica_.version().require(*version) : std::unexpected(version.error());
+    valid = version ? replica_.version().require(*version, *decoded) : std::unexpected(version.error());
   }
   if (valid && decoded->kind != kv::Command::Kind::write) {
     valid = attribute(caller, *decoded);

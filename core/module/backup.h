@@ -23,6 +23,11 @@ class Backup {
 
   // It should work without a quorum, and leave out what cannot be read.
   virtual bool stale() const = 0;
+  // Blobs that were moved to outside storage are not copied.
+  virtual bool links_outside() const = 0;
+  // Whether the caller wants this store or log left out.
+  virtual bool leaves_out(const std::string& kind, const std::string& name) const = 0;
+  virtual uint32_t cluster_version() const = 0;
   virtual rt::Task<Result<>> write(rt::Cx& cx, Bytes record) = 0;
   // Whether write() has failed, after which nothing can be saved.
   virtual bool broken() const = 0;
@@ -53,6 +58,9 @@ class Backup {
 class Cut {
  public:
   virtual ~Cut() = default;
+
+  // The groups with these titles are never missing.
+  std::function<bool(const std::string& title)> leaves_out = [](const std::string&) { return false; };
 
   // Begins or renews the sessions.
   virtual rt::Task<Result<>> open(rt::Cx& cx) = 0;

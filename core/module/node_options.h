@@ -34,8 +34,7 @@ struct NodeOptions {
   // never.
   DurationNs dead_voter_after = 0;
   bool member_reads = false;  // linearizable reads are served here, also when another member leads
-  // The directory of a backup that a node which is new begins with, in a network of its own (embedded and
-  // found); empty: none.
+  // The backup that a new node founds a cluster from (core/backup/backup_location.h); empty: none.
   std::string restore_from;
   // Earlier revisions that stay readable, and watchable, whatever is more.
   kv::CompactionPolicy::Options history = {.keep_revisions = 10'000, .keep_time = 60 * kSecond};
@@ -54,6 +53,12 @@ struct NodeOptions {
   uint32_t expect = 0;
   std::vector<std::string> peers = {};
   uint64_t move_bytes_per_second = 0;  // of the snapshots that this member sends; 0: the default
+  bool keep_tickets =
+      false;  // the restored cluster has the backup's network id, to which `ticket` or `secret` belongs
+  bool upgrade_hold = false;
+
+  // Whether the members take the backup's stores, logs and blobs while they run (core/modules/restore).
+  bool spreads_backup() const { return !restore_from.empty() && (expect > 0 || mode == Mode::join); }
 };
 
 }  // namespace aspen::node

@@ -28,7 +28,7 @@ void PeerTable::attach(net::Endpoint* endpoint, std::string own_address,
                        std::vector<net::Subprotocol> subprotocols) {
   endpoint_ = endpoint;
   own_address_ = std::move(own_address);
-  loopback_ = std::make_unique<Loopback>(executor_, identity_, std::move(subprotocols));
+  if (!loopback_) loopback_ = std::make_unique<Loopback>(executor_, identity_, std::move(subprotocols));
 }
 
 void PeerTable::close() {

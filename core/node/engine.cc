@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
-#include "core/backup/restore.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/kv_service/system_client.h"
 #include "core/module/peer_table.h"
 #include "core/modules/list.h"
+#include "core/modules/upgrade/upgrades.h"
 #include "core/net/address.h"
 #include "core/node/forming.h"
 #include "core/node/module_disk.h"
@@ -93,7 +93,7 @@ Result<> Engine::identify_by_dir() {
                 "a restore into {} was interrupted: open it with `restore_from` again, or remove it",
                 options_.dir);
   }
-  if (home_->node() && !home_->node()->restoring && restores) {
+  if (home_->node() && !home_->node()->restoring && restores && !options_.spreads_backup()) {
     return fail(Code::ALREADY_EXISTS, "{} holds a node; a backup is restored into a new directory",
                 options_.dir);
   }
@@ -144,36 +144,6 @@ Result<> Engine::identify() {
   module_identity_.emplace(*key_, identity_->network, identity_->membership, std::move(membership),
                            env_.random_u64(), options_.process);
   return {};
-}
-
-// --- restoring ---
-
-rt::Task<Result<>> Engine::check_backup(rt::Cx& cx) {
-  ASPEN_CO_TRY(auto directory, platform_.open_folder(options_.restore_from, false));
-  ASPEN_CO_TRY(restored_from_, BackupReader::open(std::move(directory), options_.restore_from));
-  BackupCheck check(*restored_from_);
-  for (bool more = !ASPEN_MUTANT("node-restore-unchecked"); more;) {
-    ASPEN_CO_TRY(more, co_await backup_lane_->run(cx, [&check] { return check.step(); }));
-  }
-  restored_from_->rewind();
-  co_return Result<>();
-}
-
-rt::Task<Result<>> Engine::restore(rt::Cx& cx) {
-  ASPEN_CO_CHECK(
-      co_await restore_replica(cx, *backup_lane_, *home_, *logs_, *restored_from_, key_->id(), address_));
-  const module::BackupSource source = [this](rt::Cx& task) {
-    return backup_lane_->run(task, [this] { return restored_from_->next(); });
-  };
-  for (const auto& one : modules_->all()) {
-    if (restored_from_->select(one->name())) ASPEN_CO_CHECK(co_await one->restore(cx, source));
-  }
-  log(LogLevel::info, "{} is restored at revision {}", options_.restore_from,
-      restored_from_->manifest().revision());
-  restored_from_.reset();
-  identity_->restoring = false;
-  identity_->has_log = true;
-  co_return home_->save(*identity_);
 }
 
 // --- coming up ---
@@ -341,6 +311,7 @@ Result<> Engine::open_replica() {
                          &module::schema()};
   options.object_capacity_bytes = options_.object_capacity_bytes;
   ASPEN_TRY(replica_, Replica::open(platform_, background_, *home_, *links_, *logs_, std::move(options)));
+  replica_->version().is_held = [this] { return modules_->get<upgrade::Upgrades>().is_held(); };
   ASPEN_CHECK(begin_replica());
   member_router_->set_members(roster());
   service_ = std::make_unique<Service>(
@@ -370,13 +341,10 @@ Result<> Engine::begin_replica() {
 }
 
 rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
-  if (!options_.restore_from.empty() && options_.mode != Mode::embedded && options_.mode != Mode::found) {
-    co_return fail(Code::INVALID_ARGUMENT, "only a node that founds, or is embedded, restores a backup");
-  }
+  ASPEN_CO_CHECK(check_restore_options());
   ASPEN_CO_CHECK(identify());
   backup_lane_ = platform_.open_lane(LaneUse::background);
-  const bool restores = !options_.restore_from.empty();
-  if (restores) ASPEN_CO_CHECK(co_await check_backup(cx));
+  if (may_restore()) ASPEN_CO_CHECK(co_await prepare_restore(cx));
   router_ = std::make_unique<Router>(platform_.executor(), key_->id(), module::schema());
   for (kv::Keyspace keyspace : kv::kKeyspaces) {
     watch_client_[keyspace] =
@@ -388,11 +356,13 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   const std::vector<crypto::TicketPeer> ticket_peers = identity_->invitation.value_or(crypto::Ticket()).peers;
   for (const auto& one : modules_->all())
     ASPEN_CO_CHECK(one->attach(endpoint_.get(), address_, ticket_peers));
-  identity_->restoring = restores;
   if (home_ && !home_->node()) ASPEN_CO_CHECK(home_->save(*identity_));
   if (is_member()) ASPEN_CO_CHECK(open_logs());
-  if (restores) ASPEN_CO_CHECK(co_await restore(cx));
+  if (may_restore() && !identity_->restoring) ASPEN_CO_CHECK(co_await choose_restorer(cx));
+  if (may_restore() && identity_->restoring) ASPEN_CO_CHECK(co_await restore(cx));
+  restored_from_.reset();
   ASPEN_CO_CHECK(open_replica());
+  if (options_.spreads_backup() && replica_) ASPEN_CO_CHECK(check_restored());
   backups_ = std::make_unique<Backups>(platform_, background_, *backup_lane_, *router_, replica_.get(),
                                        identity_->network, key_->id());
   backups_->modules = modules_.get();
@@ -446,6 +416,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   ASPEN_CO_CHECK(co_await serve(cx));
   ASPEN_CO_CHECK(co_await modules_->start(cx));
   if (has_formed_) ASPEN_CO_CHECK(co_await await_voters(cx));
+  if (replica_) ASPEN_CO_CHECK(co_await spread_backup(cx));
   serving_ = true;
   co_return NodeFacts{key_->id().to_string(), address_};
 }

@@ -121,9 +121,6 @@ class Engine final : public module::Host {
   Result<> join_by_ticket(crypto::Ticket ticket, crypto::Roles roles);
   Result<> begin_replica();
   Result<> open_logs();
-  // What a new node that restores does before it has a name on the disk, and after.
-  rt::Task<Result<>> check_backup(rt::Cx& cx);
-  rt::Task<Result<>> restore(rt::Cx& cx);
   Result<> make_modules();
   std::vector<crypto::TicketPeer> members() const;
   Result<> open_endpoint();
@@ -135,6 +132,15 @@ class Engine final : public module::Host {
   rt::Task<Result<>> join(rt::Cx& cx, bool again);
   Result<> remember_log();
   rt::Task<Result<>> end_expired(rt::Cx& cx);
+  // engine_restore.cc, in this order
+  Result<> check_restore_options() const;
+  bool may_restore() const { return !options_.restore_from.empty() && !identity_->has_log && has_replica(); }
+  rt::Task<Result<>> prepare_restore(rt::Cx& cx);
+  rt::Task<Result<>> choose_restorer(rt::Cx& cx);
+  rt::Task<Result<>> check_backup(rt::Cx& cx);
+  rt::Task<Result<>> restore(rt::Cx& cx);
+  Result<> check_restored();
+  rt::Task<Result<>> spread_backup(rt::Cx& cx);
   // engine_data.cc
   Result<> settle_kind();
   Result<> open_data_member();

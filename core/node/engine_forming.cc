@@ -28,10 +28,12 @@ void Engine::make_forming() {
   const module::Context context{platform_.executor(), background_, *module_identity_, *peers_, nullptr};
   successors_ = std::make_unique<Successors>(
       context, Successors::Node{[this] { return own_roster(); }, [this] { return router_->members(); },
-                                std::bind_front(&Router::learn, router_.get())});
+                                std::bind_front(&Router::learn, router_.get()),
+                                [this] { return is_member() && !serving_; }});
   if (options_.secret.empty()) return;
   const auto is_new = [this] {
-    return replica_ && replica_->group().empty() && !identity_->has_log && router_->known() == 0;
+    return (replica_ ? replica_->group().empty() : may_restore()) && !identity_->has_log &&
+           router_->known() == 0;
   };
   const auto known = [this] {
     Forming::Peers all;

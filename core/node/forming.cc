@@ -75,6 +75,7 @@ Forming::Forming(const module::Context& context, const NodeOptions& options, Nod
     : context_(context),
       node_(std::move(node)),
       expect_(options.expect),
+      restores_(!options.restore_from.empty() && !options.data_only),
       responder_(context, {4, kMeetTime},
                  [this](rt::Cx&, module::Caller, Bytes bytes) -> rt::Task<Result<Bytes>> {
                    ASPEN_CO_TRY(const Ask ask, codec::decode<Ask>(bytes, "question about forming"));
@@ -83,7 +84,9 @@ Forming::Forming(const module::Context& context, const NodeOptions& options, Nod
                  }) {
   const std::set<std::string> addresses(options.peers.begin(), options.peers.end());
   for (const std::string& address : addresses) listed_.push_back({address});
-  const Hash terms = hash("aspen/terms/1", {fmt::format("{} {}", expect_, fmt::join(addresses, " "))});
+  const Hash terms =
+      hash("aspen/terms/1",
+           {fmt::format("{} {}{}", expect_, fmt::join(addresses, " "), restores_ ? " restore" : "")});
   terms_.assign(terms.begin(), terms.end());
 }
 
@@ -271,7 +274,9 @@ std::string Forming::describe(const Tells& tells) const {
     const auto tell = one.node ? tells.find(*one.node) : tells.end();
     if (!one.trouble.empty()) troubles.push_back(one.address + " " + one.trouble);
     if (tell != tells.end() && tell->second.candidate && !tell->second.same_terms)
-      troubles.push_back(one.address + " has other `expect` or `peers`; give all nodes the same");
+      troubles.push_back(
+          one.address +
+          " has other `expect` or `peers`, or differs in `restore_from`; give all nodes the same");
   }
   const auto count = std::ranges::count_if(tells, [](const auto& one) { return one.second.candidate; });
   std::string text =
@@ -291,6 +296,15 @@ rt::Task<Result<Forming::Peers>> Forming::settle(rt::Cx& cx) {
   for (int round = 1;; ++round) {
     Tells tells;
     Result<Peers> members = co_await look(cx, tells);
+    const auto is_restored = [](const auto& one) {
+      return one.second.same_terms && !one.second.members.empty();
+    };
+    if (restores_ && members && !members->empty() && std::ranges::none_of(tells, is_restored)) {
+      co_return fail(
+          Code::ALREADY_EXISTS,
+          "a cluster of this secret is running; to restore, stop and empty all its members, and to join "
+          "it, leave out `restore_from`");
+    }
     if (members ? !members->empty() : !cx.cancelled()) co_return members;
     if (members) waiting = describe(tells);
     const bool complete = members && is_quorum(tells, false);

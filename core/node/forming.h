@@ -65,6 +65,7 @@ class Forming {
   const module::Context context_;
   const Node node_;
   const uint32_t expect_;
+  const bool restores_;
   std::vector<Listed> listed_;
   Bytes terms_;
   Peers met_;

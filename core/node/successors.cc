@@ -50,6 +50,8 @@ Successors::Successors(const module::Context& context, Node node)
                  [this](rt::Cx&, module::Caller, Bytes request) -> rt::Task<Result<Bytes>> {
                    if (!request.empty()) co_return fail(Code::PROTOCOL, "a request for the roster is empty");
                    const Roster roster = node_.roster();
+                   if (roster.config.members.empty() && node_.is_opening())
+                     co_return fail(Code::UNAVAILABLE, "the node is opening");
                    co_return roster.config.members.empty() ? Bytes() : encode(roster);
                  }) {}
 
@@ -102,14 +104,27 @@ bool Successors::consider(const crypto::TicketPeer& peer) {
 rt::Task<Result<>> Successors::examine(rt::Cx& cx, crypto::TicketPeer peer) {
   while (context_.peers.find(peer.node) == nullptr) {
     if (const std::optional<Error>& why = examined_[peer.address].dial_error) {
+      if (why->code == Code::PERMISSION_DENIED && cx.now() >= log_at_ &&
+          !node_.roster().config.members.empty()) {
+        log_at_ = cx.after(kSightingLogPeriod);
+        log(LogLevel::error,
+            "another node has the address {}, and refuses this member: {}; if the cluster was restored, stop "
+            "this member",
+            peer.address, why->message);
+      }
       co_return fail(worth_retrying(why->code) ? Code::UNAVAILABLE : Code::WRONG_PEER, "cannot be used: {}",
                      why->message);
     }
     if (!co_await cx.sleep(kDialPollPeriod)) co_return fail(Code::UNAVAILABLE, "does not answer");
   }
   ASPEN_CO_TRY(const Roster roster, co_await roster_of(cx, peer));
-  // A known voter is trusted more: it also knows whether this node is revoked.
-  if (reaches_a_voter()) co_return Result<>();
+  // A known voter is trusted more: it also knows whether this node is revoked. But one that outlived a
+  // restore does not know that it was removed.
+  const auto still_counts = [&](const crypto::TicketPeer& voter) {
+    return context_.peers.find(voter.node) != nullptr &&
+           std::ranges::count(roster.config.removed, voter.node, &raft::RemovedMember::node) == 0;
+  };
+  if (std::ranges::any_of(node_.voters(), still_counts)) co_return Result<>();
   for (const raft::Member& member : roster.config.members) {
     if (takes_part(member))
       node_.learn(member.node, member.node == peer.node ? peer.address : member.address);

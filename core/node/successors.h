@@ -25,6 +25,7 @@ class Successors {
     std::function<Roster()> roster;  // without members unless this node is a working member
     std::function<std::vector<crypto::TicketPeer>()> voters;  // whom it sends requests to
     std::function<void(const NodeId&, const std::string& address)> learn;
+    std::function<bool()> is_opening = [] { return false; };  // as a member, which it may yet become
   };
 
   // The context's parts outlive it.

@@ -4,7 +4,7 @@
 #include <filesystem>
 #include <nlohmann/json.hpp>
 
-#include "core/backup/backup_reader.h"
+#include "core/backup/backup_location.h"
 #include "core/backup/backup_references.h"
 #include "core/backup/coded_directory.h"
 #include "core/backup/replayed_state.h"
@@ -60,8 +60,9 @@ class Problems {
 };
 
 Result<> check_backup(const std::string& path, Json& found, const std::function<bool()>& stop) {
-  ASPEN_TRY(auto directory, journal::PosixDirectory::existing(path));
-  ASPEN_TRY(auto reader, BackupReader::open(std::move(directory), path));
+  ASPEN_TRY(auto reader, open_backup(path, [](const std::string& folder) {
+              return journal::PosixDirectory::existing(folder);
+            }));
   found["backup"] = Json::parse(summary(reader->manifest()), nullptr, false);
   BackupReferences references(module::schema());
   BackupCheck check(*reader, &references);
@@ -267,11 +268,13 @@ Result<VerifyReport> verify_directory(const std::string& path, const std::functi
   Problems problems;
   Json found = Json::object();
   Result<> checked = check_backup(path, found, stop);
+  const bool unread = !checked && checked.error().code != Code::CORRUPT;
+  if (unread && !check_backup_path(path)) return std::unexpected(checked.error());
   if (!checked && checked.error().code == Code::NOT_FOUND) {
     return fail(Code::NOT_FOUND, "{} holds neither a node nor a backup", path);
   }
   ASPEN_CHECK(problems.passed(checked));
-  return std::move(problems).report({{"kind", "backup"}, {"path", path}}, found);
+  return std::move(problems).report({{"kind", "backup"}, {"path", backup_name(path)}}, found);
 }
 
 }  // namespace aspen::node

@@ -17,6 +17,7 @@ struct Entry {
   bool restored = false;           // it comes from a backup, and has no group in this network yet
   uint64_t revision = 0;           // of its last change
   Bytes row = {};                  // as the kind has encoded it
+  bool awaited = false;            // it is restored, and a member will be sent its data (Host::receive)
 
   bool is_placed() const { return replicas > 0; }
   bool places_on(const NodeId& node) const { return std::ranges::count(nodes, node) > 0; }

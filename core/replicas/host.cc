@@ -39,6 +39,29 @@ rt::Task<Result<>> Host::store(rt::Cx& cx, Entry entry) {
   co_return now && now->row == row ? Result<>() : fail(Code::UNAVAILABLE, "{} has changed", title_of(entry));
 }
 
+rt::Task<Result<>> Host::receive(rt::Cx& cx, std::string name, raft::GroupId group,
+                                 module::BackupSource source) {
+  for (bool written = false;; written = true) {
+    ASPEN_CO_TRY(const std::optional<Entry> entry, co_await catalog.find(cx, name));
+    // A log in memory gets another group.
+    if (!entry || (entry->group != group && entry->durable))
+      co_return fail(Code::NOT_FOUND, "{} was deleted during its restore", module::object_title(noun, name));
+    if (!entry->awaited) co_return Result<>();
+    if (node.roster().find(context.identity.id()) == nullptr || incoming_.contains(group))
+      co_return fail(Code::UNAVAILABLE, "this member cannot take {} yet", title_of(*entry));
+    if (!written) {
+      incoming_.insert(group);
+      note_files(group);
+      const Result<> whole = co_await write_restored(cx, *entry, source);
+      if (!whole) (void)co_await erase_replica(cx, group, true);
+      incoming_.erase(group);
+      compared_at_ = 0;
+      ASPEN_CO_CHECK(whole);
+    }
+    ASPEN_CO_CHECK(co_await take_over(cx, *entry));
+  }
+}
+
 void Host::learn(const std::string& name, const Entry* entry, uint64_t revision) {
   if (const auto known = by_name_.find(name); known != by_name_.end()) {
     Replica& replica = *known->second;
@@ -48,6 +71,7 @@ void Host::learn(const std::string& name, const Entry* entry, uint64_t revision)
     by_name_.erase(known);
   }
   if (entry == nullptr || entry->restored || stopped_ || by_group_.contains(entry->group)) return;
+  if (incoming_.contains(entry->group)) return;
   if (!entry->places_on(context.identity.id()) && !holds(entry->group)) return;
   const std::shared_ptr<Replica> replica = by_name_[name] = by_group_[entry->group] = make_replica(*entry);
   compared_at_ = 0;
@@ -110,6 +134,7 @@ std::set<raft::GroupId> Host::orphans() const {
   const auto groups = std::views::keys(stored_);
   std::set<raft::GroupId> unlisted(groups.begin(), groups.end());
   for (const auto& [name, entry] : catalog.entries()) unlisted.erase(entry.group);
+  for (const raft::GroupId group : incoming_) unlisted.erase(group);
   return unlisted;
 }
 

@@ -26,6 +26,11 @@ class Host : public Kind {
   // Errors: UNAVAILABLE if its row has changed since it was read.
   rt::Task<Result<>> store(rt::Cx& cx, Entry entry);
 
+  // Writes an awaited object's records from a backup, and gives it a group of this member alone. A log
+  // without records begins empty. Succeeds also if it has a group already. Errors: NOT_FOUND; those of
+  // `source`.
+  rt::Task<Result<>> receive(rt::Cx& cx, std::string name, raft::GroupId group, module::BackupSource source);
+
   // Of the objects that exist.
   const std::map<std::string, std::shared_ptr<Replica>>& by_name() const { return by_name_; }
   // Also those that are being deleted.
@@ -57,11 +62,13 @@ class Host : public Kind {
   virtual rt::Task<Result<Stored>> list_files(rt::Cx& cx) = 0;
   // Unless the object is `deleted`, what Replica::forbid_founding wrote stays.
   virtual rt::Task<Result<>> erase_files(rt::Cx& cx, raft::GroupId group, bool deleted) = 0;
+  // The records may be of an object with another name and group.
+  virtual rt::Task<Result<>> write_restored(rt::Cx& cx, Entry entry, const module::BackupSource& source) = 0;
   // Gives an object from a backup a new group of this member alone.
   virtual rt::Task<Result<>> take_over(rt::Cx& cx, Entry entry) = 0;
   // A restored node is the founder of its network, and the only one that has the files.
   bool is_to_take_over(const Entry& entry) const {
-    return entry.restored && context.identity.chain.size() == 1;
+    return entry.restored && !entry.awaited && context.identity.chain.size() == 1;
   }
 
  private:
@@ -71,6 +78,7 @@ class Host : public Kind {
   std::set<raft::GroupId> orphans() const;
 
   Stored stored_;
+  std::set<raft::GroupId> incoming_;  // whose files receive() is writing
   std::map<std::string, std::shared_ptr<Replica>> by_name_;
   std::map<raft::GroupId, std::shared_ptr<Replica>> by_group_;
   rt::Region running_{context.executor};  // the replicas; never cancelled

@@ -29,6 +29,7 @@ def blob() -> Row:
             valid("request", "hold shard", hold),
             valid("request", "hold shard below the low-water mark", hold | {"below_low_water": True}),
             valid("request", "list domains", {"message": 14}),
+            valid("request", "move outside", {"message": 15, "digest": "0" * 64, "store": "cold"}),
             valid("reply", "domains", {"message": 21, "domains": [{"members": [Fixed(key("node"))]}]}),
             valid("reply", "done", {"message": 16}),
             valid("reply", "found", {"message": 18, "entry": entry, "index": b""}),

@@ -14,6 +14,7 @@ def monitor() -> Row:
     sample = {"name": "channels_sent_total", "label": "channel", "label_value": "news", "value": 7}
     report: Row = {"message": 2, "release": "0.1.0", "received_at": NOW, "sent_at": NOW + 1, "ticket_expiry": 0}
     row: Row = {"message": 1, "title": "vault prod", "server": "keeper", "problem": "", "remedy": "", "expires_ms": 0}
+    row |= {"succeeded_ms": 0, "period": 0, "keeps_since_ms": 0}
     return {
         "valid": [
             valid("frame", "ask", {"message": 1, "topic": 2, "wait": 10**9}),

@@ -385,7 +385,7 @@ export function blobUnpin(
 
 /** Changes a blob to an erasure code or to full copies. It keeps its digest, and stays readable. */
 export function blobConvert(
-  node: NodeHandle, tag: number, timeoutNs: number, digest: string, code: string, replicas: number,
+  node: NodeHandle, tag: number, timeoutNs: number, digest: string, code: string, replicas: number, outside: string,
 ): Promise<BlobInfo>;
 
 /** Deletes the blobs that have no pin now. */
@@ -3203,13 +3203,34 @@ export function meshNat(
 /** Stores the report on an object, if it has changed. That needs kv-write on `name`. With only kv-read,
  * `serves` is all that takes effect. */
 export function healthReport(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, title: string, server: string, problem: string, remedy: string, expiresMs: bigint, serves: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, title: string, server: string, problem: string, remedy: string, expiresMs: bigint, serves: boolean, succeededMs: bigint, periodNs: number, keepsSinceMs: bigint,
 ): Promise<void>;
 
 /** Deletes the report on an object, but none of its data. It needs kv-write on `name`, or admin. */
 export function healthRetire(
   node: NodeHandle, tag: number, timeoutNs: number, name: string,
 ): Promise<void>;
+
+/** What a restore has made. */
+export interface Restored {
+  /** of the backup, since 1970 */
+  timeNs: number;
+  logs: bigint;
+  blobs: bigint;
+  /** the logs and blobs that belong to it, and that the backup lacks */
+  omitted: string[];
+}
+
+/** Makes a named store from a backup, with its logs and the blobs that it pins or names by their digests. */
+export function storeRestore(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, backup: string, newName: string,
+): Promise<Restored>;
+
+/** Makes a log from a backup, with its cursors, the checkpoints of its folds and the blobs that it names
+ * by their digests. */
+export function eventLogRestore(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, backup: string, newName: string,
+): Promise<Restored>;
 
 /** A revoked ticket or node. */
 export interface Revocation {
@@ -3565,6 +3586,28 @@ export function storeList(
 export function storePartitions(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, count: number, create: boolean, replicas: number,
 ): Promise<void>;
+
+/** Whether the upgrade is held. aspen_node_status has the versions. */
+export interface UpgradeState {
+  held: boolean;
+}
+
+/** Keeps the cluster version until aspen_upgrade_finish. The members may all still run the previous
+ * release. */
+export function upgradeHold(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<void>;
+
+/** Raises the cluster version and ends the hold. While a member is down or not upgraded, it fails and the
+ * hold stays. */
+export function upgradeFinish(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<void>;
+
+/** Reads the hold. */
+export function upgradeStatus(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<UpgradeState>;
 
 /** Runs a pool's guests on this node. Closing it migrates its daemons, finishes its calls and gives up its
  * jobs. */

@@ -2241,6 +2241,25 @@ exports.healthReport = native.healthReport;
 exports.healthRetire = native.healthRetire;
 
 /** @param {unknown[]} flat */
+function readRestored(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      timeNs: flat[at + 0],
+      logs: flat[at + 1],
+      blobs: flat[at + 2],
+      omitted: flat[at + 3],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} args */
+exports.storeRestore = (...args) => native.storeRestore(...args).then(readRestored);
+/** @param {unknown[]} args */
+exports.eventLogRestore = (...args) => native.eventLogRestore(...args).then(readRestored);
+
+/** @param {unknown[]} flat */
 function readRevocation(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 3) {
@@ -2470,6 +2489,22 @@ exports.storeDelete = native.storeDelete;
 /** @param {unknown[]} args */
 exports.storeList = (...args) => native.storeList(...args).then(readStoreInfoList);
 exports.storePartitions = native.storePartitions;
+
+/** @param {unknown[]} flat */
+function readUpgradeState(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      held: flat[at + 0],
+    });
+  }
+  return records[0];
+}
+
+exports.upgradeHold = native.upgradeHold;
+exports.upgradeFinish = native.upgradeFinish;
+/** @param {unknown[]} args */
+exports.upgradeStatus = (...args) => native.upgradeStatus(...args).then(readUpgradeState);
 
 /** @param {unknown[]} flat */
 function readWasmResult(flat) {

@@ -164,8 +164,10 @@ class Blobs {
 
   /** @type {aspen.Blobs['convert']} */
   async convert(digest, options) {
-    const [call, replicas, , , , code] = putOptions(knownOptions(options, 'code', 'replicas'));
-    return toInfo(await invoke(api.blobConvert, this.#owner.handle, call, text(digest, 'digest'), code, replicas));
+    const [call, replicas, , , , code] = putOptions(knownOptions(options, 'code', 'replicas', 'outside'));
+    const outside = text(options?.outside ?? '', 'outside');
+    const { handle } = this.#owner;
+    return toInfo(await invoke(api.blobConvert, handle, call, text(digest, 'digest'), code, replicas, outside));
   }
 
   /** @type {aspen.Blobs['gc']} */

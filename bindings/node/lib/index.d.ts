@@ -588,6 +588,8 @@ export interface MemberOptions extends NodeOptions, NetworkOptions {
   memberReads?: boolean | undefined;
   /** Limits the copies of logs and named stores that this member sends. */
   moveBytesPerSecond?: number | undefined;
+  /** Keeps the cluster version until `aspen upgrade finish`. */
+  upgradeHold?: boolean | undefined;
 }
 
 /** In place of a ticket. */

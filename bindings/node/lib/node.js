@@ -393,6 +393,7 @@ async function openNode(mode, names, options) {
     clockDriftPpmMax: count(options.clockDriftPpm, 'clockDriftPpm'),
     leaseReads: options.leaseReads === true,
     memberReads: options.memberReads === true,
+    upgradeHold: options.upgradeHold === true,
     tags: tagList(options.tags),
     capabilities: options.capabilities === undefined ? [] : [capabilityJson(options.capabilities)],
     relay: options.relay === true,

@@ -39,7 +39,7 @@ const KNOWN = {
     'historyRevisions', 'historyMs', 'deadVoterMs', 'journalSegmentBytes', 'cacheBytes', 'clockDriftPpm',
     'objectCapacityBytes',
     'leaseReads', 'memberReads', 'capabilities', 'relay', 'relayBytesPerSecond', 'nat', 'portMapping', 'mdns',
-    'dhtBootstrap', 'peersFile', 'dataOnly', 'secretFile', 'expect', 'peers', 'moveBytesPerSecond',
+    'dhtBootstrap', 'peersFile', 'dataOnly', 'secretFile', 'expect', 'peers', 'moveBytesPerSecond', 'upgradeHold',
   ],
 };
 

@@ -44,7 +44,7 @@ struct TextList {
 // open({mode, dir, listen, advertise, ticket, restoreFrom, openTimeoutNs, heartbeatNs, electionNs,
 // historyRevisions, historyNs, deadVoterNs, journalSegmentBytes, cacheBytes, clockDriftPpmMax, leaseReads,
 // memberReads, tags, keyFile, capabilities, relay, relayBytesPerSecond, nat, portMapping, mdns, dhtBootstrap,
-// peersFile, dataOnly, secretFile, expect, peers, moveBytesPerSecond}, tag)
+// peersFile, dataOnly, secretFile, expect, peers, moveBytesPerSecond, upgradeHold}, tag)
 Napi::Value open(Info info) {
   Napi::Env env = info.Env();
   if (!info[0].IsObject()) return type_error(env, "open: options");
@@ -74,6 +74,7 @@ Napi::Value open(Info info) {
   options.clock_drift_ppm_max = static_cast<uint32_t>(get_integer(object.Get("clockDriftPpmMax")));
   options.lease_reads = get_flag(object.Get("leaseReads")) ? 1 : 0;
   options.member_reads = get_flag(object.Get("memberReads")) ? 1 : 0;
+  options.upgrade_hold = get_flag(object.Get("upgradeHold")) ? 1 : 0;
   auto key_file = get_text(object.Get("keyFile"));
   options.key_file = key_file ? key_file->c_str() : nullptr;
   for (const char* list : {"tags", "capabilities", "dhtBootstrap", "peers"}) {

@@ -772,12 +772,14 @@ Napi::Value blob_convert(Info info) {
   const auto c_digest = in.text("digest");
   const auto c_code = in.text("code");
   const auto c_replicas = in.number<uint32_t>("replicas");
+  const auto c_outside = in.text("outside");
   if (!in.valid()) return in.throw_error();
   aspen_blob_convert_options_t options;
   aspen_blob_convert_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.code = c_code;
   options.replicas = c_replicas;
+  options.outside = c_outside;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_blob_convert(node, c_digest, &options, queue, tag, op);
   };
@@ -6338,6 +6340,9 @@ Napi::Value health_report(Info info) {
   const auto c_remedy = in.text("remedy");
   const auto c_expires_ms = in.signed_bigint("expiresMs");
   const auto c_serves = in.flag("serves");
+  const auto c_succeeded_ms = in.signed_bigint("succeededMs");
+  const auto c_period_ns = in.number<int64_t>("periodNs");
+  const auto c_keeps_since_ms = in.signed_bigint("keepsSinceMs");
   if (!in.valid()) return in.throw_error();
   aspen_health_report_options_t options;
   aspen_health_report_options_init(&options, sizeof options);
@@ -6348,6 +6353,9 @@ Napi::Value health_report(Info info) {
   options.remedy = c_remedy;
   options.expires_ms = c_expires_ms;
   options.serves = c_serves;
+  options.succeeded_ms = c_succeeded_ms;
+  options.period_ns = c_period_ns;
+  options.keeps_since_ms = c_keeps_since_ms;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_health_report(node, c_name, &options, queue, tag, op);
   };
@@ -6368,6 +6376,53 @@ Napi::Value health_retire(Info info) {
     return aspen_health_retire(node, c_name, &options, queue, tag, op);
   };
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+void flatten_restored(FlatArray& to, const aspen_restored_t& from) {
+  to.add(from.time_ns);
+  to.add(from.logs);
+  to.add(from.blobs);
+  to.add(from.omitted, from.omitted_count);
+}
+
+Napi::Value store_restore(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_backup = in.text("backup");
+  const auto c_new_name = in.text("newName");
+  if (!in.valid()) return in.throw_error();
+  aspen_restore_options_t options;
+  aspen_restore_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.new_name = c_new_name;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_store_restore(node, c_name, c_backup, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_restored, flatten_restored>, start);
+}
+
+Napi::Value event_log_restore(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_backup = in.text("backup");
+  const auto c_new_name = in.text("newName");
+  if (!in.valid()) return in.throw_error();
+  aspen_restore_options_t options;
+  aspen_restore_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.new_name = c_new_name;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_restore(node, c_name, c_backup, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_restored, flatten_restored>, start);
 }
 
 void flatten_revocation(FlatArray& to, const aspen_revocation_t& from) {
@@ -7240,6 +7295,56 @@ Napi::Value store_partitions(Info info) {
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
+void flatten_upgrade_state(FlatArray& to, const aspen_upgrade_state_t& from) {
+  to.add(from.held);
+}
+
+Napi::Value upgrade_hold(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_upgrade_options_t options;
+  aspen_upgrade_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_upgrade_hold(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value upgrade_finish(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_upgrade_options_t options;
+  aspen_upgrade_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_upgrade_finish(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value upgrade_status(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_upgrade_options_t options;
+  aspen_upgrade_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_upgrade_status(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_upgrade_state, flatten_upgrade_state>, start);
+}
+
 void flatten_wasm_result(FlatArray& to, const aspen_wasm_result_t& from) {
   to.add(from.output, from.output_size);
   to.add(from.json);
@@ -7747,6 +7852,8 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "meshNat", mesh_nat);
   add_function(exports, "healthReport", health_report);
   add_function(exports, "healthRetire", health_retire);
+  add_function(exports, "storeRestore", store_restore);
+  add_function(exports, "eventLogRestore", event_log_restore);
   add_function(exports, "revoke", revoke);
   add_function(exports, "revokeMember", revoke_member);
   add_function(exports, "revocations", revocations);
@@ -7789,6 +7896,9 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "storeDelete", store_delete);
   add_function(exports, "storeList", store_list);
   add_function(exports, "storePartitions", store_partitions);
+  add_function(exports, "upgradeHold", upgrade_hold);
+  add_function(exports, "upgradeFinish", upgrade_finish);
+  add_function(exports, "upgradeStatus", upgrade_status);
   add_function(exports, "wasmStartHost", wasm_start_host);
   add_function(exports, "wasmRun", wasm_run);
   add_function(exports, "wasmDeploy", wasm_deploy);

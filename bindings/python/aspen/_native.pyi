@@ -402,6 +402,7 @@ class NodeOptions:
     clock_drift_ppm_max: int
     lease_reads: bool
     member_reads: bool
+    upgrade_hold: bool
     data_only: bool
     secret_file: str | None
     expect: int
@@ -725,7 +726,7 @@ def blob_unpin(
     read_blob_info."""
 
 def blob_convert(
-    node: Node, digest: str, code: str, replicas: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, digest: str, code: str, replicas: int, outside: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Changes a blob to an erasure code or to full copies. It keeps its digest, and stays readable.
     Result: read_blob_info."""
@@ -2696,7 +2697,7 @@ def mesh_nat(
     Result: read_nat_status."""
 
 def health_report(
-    node: Node, name: str, title: str, server: str, problem: str, remedy: str, expires_ms: int, serves: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, title: str, server: str, problem: str, remedy: str, expires_ms: int, serves: bool, succeeded_ms: int, period_ns: int, keeps_since_ms: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Stores the report on an object, if it has changed. That needs kv-write on `name`. With only
     kv-read, `serves` is all that takes effect."""
@@ -2705,6 +2706,21 @@ def health_retire(
     node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Deletes the report on an object, but none of its data. It needs kv-write on `name`, or admin."""
+
+def read_restored(op: Op, /) -> tuple[int, int, int, list[str]]:
+    """(time_ns, logs, blobs, omitted)"""
+
+def store_restore(
+    node: Node, name: str, backup: str, new_name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Makes a named store from a backup, with its logs and the blobs that it pins or names by their
+    digests. Result: read_restored."""
+
+def event_log_restore(
+    node: Node, name: str, backup: str, new_name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Makes a log from a backup, with its cursors, the checkpoints of its folds and the blobs that it
+    names by their digests. Result: read_restored."""
 
 def read_revocation(op: Op, /) -> tuple[str, str, int]:
     """(id, by, time_unix_ms)"""
@@ -3000,6 +3016,26 @@ def store_partitions(
 ) -> Op:
     """Checks that the stores NAME-0, NAME-1 and so on exist, `count` of them and no more.
     aspen_partition_of picks one for a key."""
+
+def read_upgrade_state(op: Op, /) -> tuple[bool]:
+    """(held)"""
+
+def upgrade_hold(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Keeps the cluster version until aspen_upgrade_finish. The members may all still run the previous
+    release."""
+
+def upgrade_finish(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Raises the cluster version and ends the hold. While a member is down or not upgraded, it fails and
+    the hold stays."""
+
+def upgrade_status(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reads the hold. Result: read_upgrade_state."""
 
 class WasmHost:
     """Runs a pool's guests on this node. Closing it migrates its daemons, finishes its calls and gives up

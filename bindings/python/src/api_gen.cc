@@ -588,17 +588,19 @@ Op blob_unpin(Node& node, const py::str& digest, const py::str& name, int64_t ti
   return made(status, op, "aspen_blob_unpin");
 }
 
-Op blob_convert(Node& node, const py::str& digest, const py::str& code, uint32_t replicas, int64_t timeout_ns,
-                Queue* queue, uint64_t tag) {
+Op blob_convert(Node& node, const py::str& digest, const py::str& code, uint32_t replicas,
+                const py::str& outside, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_digest = c_text("digest", digest);
   const auto c_code = c_text("code", code);
   const auto c_replicas = replicas;
+  const auto c_outside = c_text("outside", outside);
   const auto c_timeout_ns = timeout_ns;
   aspen_blob_convert_options_t options;
   aspen_blob_convert_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.code = c_code;
   options.replicas = c_replicas;
+  options.outside = c_outside;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_blob_convert(node.handle(), c_digest, &options, queue_of({queue, tag}), tag, &op);
@@ -4936,7 +4938,8 @@ Op mesh_nat(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
 
 Op health_report(Node& node, const py::str& name, const py::str& title, const py::str& server,
                  const py::str& problem, const py::str& remedy, int64_t expires_ms, bool serves,
-                 int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                 int64_t succeeded_ms, int64_t period_ns, int64_t keeps_since_ms, int64_t timeout_ns,
+                 Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_title = c_text("title", title);
   const auto c_server = c_text("server", server);
@@ -4944,6 +4947,9 @@ Op health_report(Node& node, const py::str& name, const py::str& title, const py
   const auto c_remedy = c_text("remedy", remedy);
   const auto c_expires_ms = expires_ms;
   const auto c_serves = static_cast<uint8_t>(serves);
+  const auto c_succeeded_ms = succeeded_ms;
+  const auto c_period_ns = period_ns;
+  const auto c_keeps_since_ms = keeps_since_ms;
   const auto c_timeout_ns = timeout_ns;
   aspen_health_report_options_t options;
   aspen_health_report_options_init(&options, sizeof options);
@@ -4954,6 +4960,9 @@ Op health_report(Node& node, const py::str& name, const py::str& title, const py
   options.remedy = c_remedy;
   options.expires_ms = c_expires_ms;
   options.serves = c_serves;
+  options.succeeded_ms = c_succeeded_ms;
+  options.period_ns = c_period_ns;
+  options.keeps_since_ms = c_keeps_since_ms;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_health_report(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
@@ -4970,6 +4979,43 @@ Op health_retire(Node& node, const py::str& name, int64_t timeout_ns, Queue* que
   const int32_t status =
       aspen_health_retire(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_health_retire");
+}
+
+py::tuple restored_tuple(const aspen_restored_t& from) {
+  return py::make_tuple(to_python(from.time_ns), to_python(from.logs), to_python(from.blobs),
+                        to_python(from.omitted, from.omitted_count));
+}
+
+Op store_restore(Node& node, const py::str& name, const py::str& backup, const py::str& new_name,
+                 int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_backup = c_text("backup", backup);
+  const auto c_new_name = c_text("new_name", new_name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_restore_options_t options;
+  aspen_restore_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.new_name = c_new_name;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_store_restore(node.handle(), c_name, c_backup, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_store_restore");
+}
+
+Op event_log_restore(Node& node, const py::str& name, const py::str& backup, const py::str& new_name,
+                     int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_backup = c_text("backup", backup);
+  const auto c_new_name = c_text("new_name", new_name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_restore_options_t options;
+  aspen_restore_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.new_name = c_new_name;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_event_log_restore(node.handle(), c_name, c_backup, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_restore");
 }
 
 py::tuple revocation_tuple(const aspen_revocation_t& from) {
@@ -5676,6 +5722,40 @@ Op store_partitions(Node& node, const py::str& name, uint32_t count, bool create
   const int32_t status =
       aspen_store_partitions(node.handle(), c_name, c_count, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_store_partitions");
+}
+
+py::tuple upgrade_state_tuple(const aspen_upgrade_state_t& from) {
+  return py::make_tuple(to_python(from.held));
+}
+
+Op upgrade_hold(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_upgrade_options_t options;
+  aspen_upgrade_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_upgrade_hold(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_upgrade_hold");
+}
+
+Op upgrade_finish(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_upgrade_options_t options;
+  aspen_upgrade_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_upgrade_finish(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_upgrade_finish");
+}
+
+Op upgrade_status(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_upgrade_options_t options;
+  aspen_upgrade_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_upgrade_status(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_upgrade_status");
 }
 
 using WasmHost = Handle<aspen_wasm_host_t, aspen_wasm_host_free>;
@@ -6423,6 +6503,9 @@ void bind_api(py::module_& module) {
   module.def("mesh_nat", &unpacked<mesh_nat>);
   module.def("health_report", &unpacked<health_report>);
   module.def("health_retire", &unpacked<health_retire>);
+  module.def("read_restored", &read_record<aspen_op_restored, restored_tuple>);
+  module.def("store_restore", &unpacked<store_restore>);
+  module.def("event_log_restore", &unpacked<event_log_restore>);
   module.def("read_revocation", &read_record<aspen_op_revocation, revocation_tuple>);
   module.def("read_revoked_member", &read_record<aspen_op_revoked_member, revoked_member_tuple>);
   module.def("read_revocation_list", &read_records<aspen_op_revocation_list, revocation_tuple>);
@@ -6488,6 +6571,10 @@ void bind_api(py::module_& module) {
   module.def("store_delete", &unpacked<store_delete>);
   module.def("store_list", &unpacked<store_list>);
   module.def("store_partitions", &unpacked<store_partitions>);
+  module.def("read_upgrade_state", &read_record<aspen_op_upgrade_state, upgrade_state_tuple>);
+  module.def("upgrade_hold", &unpacked<upgrade_hold>);
+  module.def("upgrade_finish", &unpacked<upgrade_finish>);
+  module.def("upgrade_status", &unpacked<upgrade_status>);
   bind_handle<WasmHost, aspen_op_take_wasm_host, aspen_wasm_host_close>(module, "WasmHost", "take_wasm_host");
   module.def("read_wasm_result", &read_record<aspen_op_wasm_result, wasm_result_tuple>);
   module.def("read_wasm_deployment", &read_record<aspen_op_wasm_deployment, wasm_deployment_tuple>);

@@ -305,6 +305,7 @@ py::class_<Node> bind_node(py::module_& module) {
       .def_readwrite("clock_drift_ppm_max", &NodeOptions::clock_drift_ppm_max)
       .def_readwrite("lease_reads", &NodeOptions::lease_reads)
       .def_readwrite("member_reads", &NodeOptions::member_reads)
+      .def_readwrite("upgrade_hold", &NodeOptions::upgrade_hold)
       .def_readwrite("data_only", &NodeOptions::data_only)
       .def_readwrite("secret_file", &NodeOptions::secret_file)
       .def_readwrite("expect", &NodeOptions::expect)

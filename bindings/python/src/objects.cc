@@ -221,6 +221,7 @@ Op Node::open(const NodeOptions& options, Completion to) {
   out.clock_drift_ppm_max = options.clock_drift_ppm_max;
   out.lease_reads = options.lease_reads ? 1 : 0;
   out.member_reads = options.member_reads ? 1 : 0;
+  out.upgrade_hold = options.upgrade_hold ? 1 : 0;
   out.data_only = options.data_only ? 1 : 0;
   if (options.secret_file) out.secret_file = options.secret_file->c_str();
   out.expect = options.expect;

@@ -73,7 +73,7 @@ struct NodeOptions {
   int64_t history_ns = 0, dead_voter_ns = 0;
   uint64_t journal_segment_bytes = 0, cache_bytes = 0, object_capacity_bytes = 0;
   uint32_t clock_drift_ppm_max = 0;
-  bool lease_reads = false, member_reads = false, data_only = false;
+  bool lease_reads = false, member_reads = false, data_only = false, upgrade_hold = false;
   uint32_t expect = 0;
   uint64_t move_bytes_per_second = 0;
 };

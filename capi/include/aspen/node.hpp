@@ -48,6 +48,8 @@ struct NodeOptions {
   uint32_t expect{};
   Strings peers{};
   uint64_t move_bytes_per_second{};
+  bool keep_tickets{};
+  bool upgrade_hold{};
 };
 
 // aspen_ticket_options_t explains each field.
@@ -283,6 +285,8 @@ inline Op<Node> open_node(const NodeOptions& options) {
     c.expect = options.expect;
     c.peers = in.text_list(options.peers), c.peers_count = options.peers.size();
     c.move_bytes_per_second = options.move_bytes_per_second;
+    c.keep_tickets = options.keep_tickets;
+    c.upgrade_hold = options.upgrade_hold;
     return aspen_node_open(&c, nullptr, 0, op);
   });
 }

@@ -469,9 +469,10 @@ inline aspen_blob_put_options_t blob_put_options(Arguments& in, const BlobPutOpt
 }  // namespace detail
 
 struct BlobConvertOptions {
-  Duration timeout{};   // 0: the default
-  std::string code{};   // an erasure code such as 4+2; empty: full copies
-  uint32_t replicas{};  // without a code: 1 to 7; 0: three, or all members of a smaller cluster
+  Duration timeout{};     // 0: the default
+  std::string code{};     // an erasure code such as 4+2; empty: full copies
+  uint32_t replicas{};    // without a code: 1 to 7; 0: three, or all members of a smaller cluster
+  std::string outside{};  // instead: the outside storage that takes the place of all copies; needs `admin`
 };
 
 namespace detail {
@@ -481,6 +482,7 @@ inline aspen_blob_convert_options_t blob_convert_options(Arguments& in, const Bl
   c.timeout_ns = options.timeout.count();
   c.code = in.optional_text(options.code);
   c.replicas = options.replicas;
+  c.outside = in.optional_text(options.outside);
   return c;
 }
 }  // namespace detail
@@ -3842,8 +3844,11 @@ struct HealthReportOptions {
   std::string server{};   // what it needs, such as `keeper`; it is named while no node serves it
   std::string problem{};  // continues a sentence that begins with the title; empty: none
   std::string remedy{};
-  int64_t expires_ms{};  // Unix time; it is named from a week before; 0: never
-  bool serves{};         // this node does, until it closes or reports otherwise
+  int64_t expires_ms{};      // Unix time; it is named from a week before; 0: never
+  bool serves{};             // this node does, until it closes or reports otherwise
+  int64_t succeeded_ms{};    // of repeated work such as a backup: Unix time of its last success
+  Duration period{};         // of that work; it is named when the success is twice as old
+  int64_t keeps_since_ms{};  // Unix time; blobs' outside objects that were in use since then are not deleted
 };
 
 namespace detail {
@@ -3858,6 +3863,9 @@ inline aspen_health_report_options_t health_report_options(Arguments& in,
   c.remedy = in.optional_text(options.remedy);
   c.expires_ms = options.expires_ms;
   c.serves = options.serves;
+  c.succeeded_ms = options.succeeded_ms;
+  c.period_ns = options.period.count();
+  c.keeps_since_ms = options.keeps_since_ms;
   return c;
 }
 }  // namespace detail
@@ -3867,6 +3875,37 @@ inline aspen_health_retire_options_t health_retire_options(Arguments&, const Opt
   aspen_health_retire_options_t c;
   aspen_health_retire_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
+  return c;
+}
+}  // namespace detail
+
+// What a restore has made.
+struct Restored {
+  Duration time{};  // of the backup, since 1970
+  uint64_t logs{};
+  uint64_t blobs{};
+  Strings omitted{};  // the logs and blobs that belong to it, and that the backup lacks
+};
+
+template <>
+struct detail::From<Restored> {
+  static Restored convert(const aspen_restored_t& c) {
+    return {static_cast<Duration>(c.time_ns), c.logs, c.blobs, to_text_list(c.omitted, c.omitted_count)};
+  }
+  static Restored read(aspen_op_t* op) { return convert(*aspen_op_restored(op)); }
+};
+
+struct RestoreOptions {
+  Duration timeout{};      // 0: the default
+  std::string new_name{};  // empty: the name that it has in the backup
+};
+
+namespace detail {
+inline aspen_restore_options_t restore_options(Arguments& in, const RestoreOptions& options) {
+  aspen_restore_options_t c;
+  aspen_restore_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.new_name = in.optional_text(options.new_name);
   return c;
 }
 }  // namespace detail
@@ -4202,6 +4241,26 @@ inline aspen_store_partitions_options_t store_partitions_options(Arguments&,
   c.timeout_ns = options.timeout.count();
   c.create = options.create;
   c.replicas = options.replicas;
+  return c;
+}
+}  // namespace detail
+
+// Whether the upgrade is held. aspen_node_status has the versions.
+struct UpgradeState {
+  bool held{};
+};
+
+template <>
+struct detail::From<UpgradeState> {
+  static UpgradeState convert(const aspen_upgrade_state_t& c) { return {static_cast<bool>(c.held)}; }
+  static UpgradeState read(aspen_op_t* op) { return convert(*aspen_op_upgrade_state(op)); }
+};
+
+namespace detail {
+inline aspen_upgrade_options_t upgrade_options(Arguments&, const Options& options) {
+  aspen_upgrade_options_t c;
+  aspen_upgrade_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
   return c;
 }
 }  // namespace detail
@@ -7563,6 +7622,27 @@ class ModuleOperations {
     });
   }
 
+  // Makes a named store from a backup, with its logs and the blobs that it pins or names by their digests.
+  // Errors: ALREADY_EXISTS, NOT_FOUND, CORRUPT, UNAVAILABLE, PERMISSION_DENIED, UNSUPPORTED.
+  Op<Restored> store_restore(std::string_view name, std::string_view backup,
+                             const RestoreOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::restore_options(in, options);
+      return aspen_store_restore(handle(), in.text(name), in.text(backup), &c, nullptr, 0, op);
+    });
+  }
+
+  // Makes a log from a backup, with its cursors, the checkpoints of its folds and the blobs that it names
+  // by their digests. Errors: ALREADY_EXISTS, NOT_FOUND, CORRUPT, UNAVAILABLE, PERMISSION_DENIED,
+  // UNSUPPORTED.
+  Op<Restored> event_log_restore(std::string_view name, std::string_view backup,
+                                 const RestoreOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::restore_options(in, options);
+      return aspen_event_log_restore(handle(), in.text(name), in.text(backup), &c, nullptr, 0, op);
+    });
+  }
+
   // Revokes a ticket, with all tickets and nodes made from it, or one node. `target` is a ticket, a ticket
   // id or a node id. It may be repeated. Fails with INVALID_ARGUMENT if it would cut off a quorum or the
   // caller. Errors: PERMISSION_DENIED, TICKET_INVALID, LIMIT_EXCEEDED.
@@ -7753,6 +7833,32 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::store_partitions_options(in, options);
       return aspen_store_partitions(handle(), in.text(name), count, &c, nullptr, 0, op);
+    });
+  }
+
+  // Keeps the cluster version until aspen_upgrade_finish. The members may all still run the previous
+  // release. Errors: PERMISSION_DENIED, UNSUPPORTED.
+  Op<> upgrade_hold(const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::upgrade_options(in, options);
+      return aspen_upgrade_hold(handle(), &c, nullptr, 0, op);
+    });
+  }
+
+  // Raises the cluster version and ends the hold. While a member is down or not upgraded, it fails and the
+  // hold stays. Errors: PERMISSION_DENIED, UNSUPPORTED.
+  Op<> upgrade_finish(const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::upgrade_options(in, options);
+      return aspen_upgrade_finish(handle(), &c, nullptr, 0, op);
+    });
+  }
+
+  // Reads the hold. Errors: PERMISSION_DENIED.
+  Op<UpgradeState> upgrade_status(const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::upgrade_options(in, options);
+      return aspen_upgrade_status(handle(), &c, nullptr, 0, op);
     });
   }
 

@@ -43,6 +43,8 @@ struct BackupOptions {
   Consistency consistency{};
   int stream{};        // with an empty `dir`: a descriptor that receives a tar archive
   std::string code{};  // an erasure code such as 4+2: each file is written as shards
+  Strings omit_stores{};
+  bool outside_links{};
 };
 
 namespace detail {
@@ -334,6 +336,8 @@ class StoreOperations : public ModuleOperations {
       c.consistency = static_cast<int32_t>(options.consistency);
       c.stream = options.stream;
       c.code = in.optional_text(options.code);
+      c.omit_stores = in.text_list(options.omit_stores), c.omit_stores_count = options.omit_stores.size();
+      c.outside_links = options.outside_links;
       return aspen_backup(handle(), in.optional_text(dir), &c, nullptr, 0, op);
     });
   }

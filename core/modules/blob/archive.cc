@@ -1,6 +1,7 @@
 #include "core/modules/blob/archive.h"
 
 #include "core/base/mutant.h"
+#include "core/modules/blob/objects.h"
 #include "core/modules/blob/reader.h"
 
 namespace aspen::blob {
@@ -11,7 +12,7 @@ rt::Task<Result<Result<>>> save_blob(rt::Cx& cx, Parts& parts, const Entry& entr
                                      module::Backup& backup) {
   if (!layout) co_return Result<Result<>>(std::in_place, std::unexpected(layout.error()));
   if (entry.size == 0) ASPEN_CO_CHECK(co_await backup.write(cx, codec::encode(Saved{entry.digest})));
-  Reader reader(parts, entry, *layout, true);
+  Reader reader(parts, read_through_members(parts, entry), *layout, true);
   for (size_t number = 0; number < layout->chunks(); ++number) {
     const auto fetch =
         backup.stale() ? &Reader::chunk : &Reader::insist;  // insist() needs a quorum after a failure
@@ -29,7 +30,7 @@ class BlobReferences final : public module::References {
     if (key.starts_with(static_cast<char>(module::Area::blob_index))) indexes_[Bytes(key.substr(1))] = value;
     if (!key.starts_with(static_cast<char>(module::Area::blob))) return {};
     ASPEN_TRY(const Entry entry, decode_entry(value));
-    if (entry.replicas > 0) rows_.emplace_back(value);
+    if (entry.replicas > 0 || !entry.object.empty()) rows_.emplace_back(value);
     if (entry.replicas > 0 && !entry.collectable(time, 0)) missing_.insert(entry.digest);
     return {};
   }
@@ -47,6 +48,11 @@ class BlobReferences final : public module::References {
     return all;
   }
 
+  // A blob may have moved outside since the backup's moment.
+  bool wants(const Entry& entry, const module::Backup& backup) const {
+    return entry.replicas > 0 ||
+           (!entry.object.empty() && (!backup.links_outside() || missing_.contains(entry.digest)));
+  }
   const std::vector<Bytes>& rows() const { return rows_; }
   Result<Layout> layout(const Entry& entry) const {
     Layout layout = entry.layout(indexes_.contains(entry.digest) ? indexes_.at(entry.digest) : Bytes());
@@ -65,6 +71,7 @@ rt::Task<Result<>> save_stale_blobs(rt::Cx& cx, Parts& parts, module::Backup& ba
   const auto& listed = dynamic_cast<const BlobReferences&>(backup.references());
   for (const Bytes& row : listed.rows()) {
     ASPEN_CO_TRY(const Entry entry, decode_entry(row));
+    if (!listed.wants(entry, backup)) continue;
     ASPEN_CO_TRY(const Result<> saved, co_await save_blob(cx, parts, entry, listed.layout(entry), backup));
     if (saved) continue;
     // With a quorum, it may have moved since.
@@ -99,7 +106,7 @@ rt::Task<Result<>> save_blobs(rt::Cx& cx, Parts& parts, module::Backup& backup) 
     if (!next && next.error().code == Code::UNSUPPORTED) break;  // the cluster is too old to have blobs
     ASPEN_CO_TRY(page, std::move(next));
     for (const Entry& entry : page.entries) {
-      if (entry.replicas == 0) continue;
+      if (!dynamic_cast<const BlobReferences&>(backup.references()).wants(entry, backup)) continue;
       const Result<Layout> layout = co_await parts.catalog.layout(cx, entry);
       ASPEN_CO_TRY(const Result<> saved, co_await save_blob(cx, parts, entry, layout, backup));
       ASPEN_CO_CHECK(cx.checkpoint());

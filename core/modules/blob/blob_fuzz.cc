@@ -2,7 +2,7 @@
 #include <cstdlib>
 
 #include "core/modules/blob/catalog.h"
-#include "core/modules/blob/protocol.h"
+#include "core/modules/blob/objects.h"
 #include "core/modules/blob/store_pin.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -12,8 +12,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       !codec::refused_or_canonical<blob::Reply>(input) || !codec::refused_or_canonical<blob::Entry>(input) ||
       !codec::refused_or_canonical<blob::Saved>(input) ||
       !codec::refused_or_canonical<blob::PinStep>(input) ||
-      !codec::refused_or_canonical<std::variant<blob::DeferredPin, blob::OutboxRow, blob::SettledPin>>(
-          input)) {
+      !codec::refused_or_canonical<
+          std::variant<blob::DeferredPin, blob::OutboxRow, blob::SettledPin, blob::ObjectRow>>(input)) {
     std::abort();
   }
   if (const Result<blob::Entry> entry = blob::decode_entry(input);

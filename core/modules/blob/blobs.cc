@@ -3,6 +3,7 @@
 #include "core/module/usage.h"
 #include "core/modules/blob/archive.h"
 #include "core/modules/blob/custody.h"
+#include "core/modules/blob/file_store.h"
 #include "core/modules/blob/open_readers.h"
 #include "core/modules/blob/outside.h"
 #include "core/modules/blob/reader.h"
@@ -23,6 +24,7 @@ Info info_of(const Entry& entry) {
     if (pin.expires == 0) info.permanent_pins.push_back(pin.name);
   }
   info.location = entry.location;
+  if (is_object(entry.location)) info.holders.clear();  // they only read it
   if (!entry.coding || !entry.coding->wanted) return info;
   info.code = entry.coding->code.text();
   for (const std::optional<NodeId>& holder : entry.coding->holders) {
@@ -72,6 +74,7 @@ class BlobModule final : public Blobs {
     (void)co_await parts_.files.load(cx);
     tasks_.spawn("blob keeper", [this](rt::Cx& task) { return keeper_.run(task); });
     tasks_.spawn("blob collector", [this](rt::Cx& task) { return collector_.run(task); });
+    tasks_.spawn("blob objects", [this](rt::Cx& task) { return objects_.run(task); });
     tasks_.spawn("blob scrub", [this](rt::Cx& task) { return keeper_.scrub(task); });
     co_return Result<>();
   }
@@ -241,7 +244,12 @@ class BlobModule final : public Blobs {
     if (options.replicas > kReplicasMax)
       co_return fail(Code::INVALID_ARGUMENT, "{} replicas were asked for; at most {}", options.replicas,
                      kReplicasMax);
-    co_return co_await ask_info(cx, Convert{digest, code, options.replicas});
+    if (options.outside.empty()) co_return co_await ask_info(cx, Convert{digest, code, options.replicas});
+    if (code || options.replicas != 0)
+      co_return fail(Code::INVALID_ARGUMENT,
+                     "a blob in outside storage has no replicas and no code; give one form");
+    ASPEN_CO_CHECK(module::check_name("store name", options.outside));
+    co_return co_await ask_info(cx, MoveOutside{digest, options.outside});
   }
 
   rt::Task<Result<Collected>> collect(rt::Cx& cx, DurationNs grace) override {
@@ -266,10 +274,11 @@ class BlobModule final : public Blobs {
     if (services_.size() >= kFileServicesMax) co_return too_many_handles("store", kFileServicesMax);
     ASPEN_CO_TRY(const std::shared_ptr<journal::Directory> folder,
                  parts_.context.disk->open_folder(directory));
-    ASPEN_CO_TRY(const uint64_t service, co_await parts_.rpc.serve(cx, store, {"read"}, {}));
+    ASPEN_CO_TRY(const uint64_t service,
+                 co_await parts_.rpc.serve(cx, store, {"read", "write", "stat", "delete"}, {}));
     services_.insert(service);
     parts_.context.background.spawn("blob store", [this, service, folder](rt::Cx& task) {
-      return serve_directory(task, parts_.rpc, *outside_lane_, service, folder);
+      return serve_directory(task, parts_, *outside_lane_, service, folder);
     });
     co_return service;
   }
@@ -371,7 +380,8 @@ class BlobModule final : public Blobs {
   Collector collector_{parts_, keeper_};
   OpenReaders open_readers_{parts_};
   Server server_;
-  Custody custody_{parts_, keeper_};
+  ObjectSweeper objects_{parts_, keeper_};
+  Custody custody_{parts_, keeper_, objects_};
   rt::Window small_puts_;
   rt::Window large_puts_;
   std::unique_ptr<rt::Lane> outside_lane_;

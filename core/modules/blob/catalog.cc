@@ -15,6 +15,16 @@ struct StoredEntry {
   }
 };
 
+struct MovedEntry {
+  static constexpr uint64_t kKind = 36;
+  Entry entry;
+  static void fields(auto& self, auto& field) {
+    Entry::fields(self.entry, field);
+    field("object", self.entry.object, {.max = kLocationBytesMax, .text = true});
+    field("links", self.entry.links, {.count = kLinksMax});
+  }
+};
+
 Bytes index_key(std::string_view digest) {
   return module::system_key(module::Area::blob_index, digest);
 }
@@ -26,20 +36,26 @@ Bytes entry_key(std::string_view digest) {
 }
 
 Result<Entry> decode_entry(BytesView row) {
-  ASPEN_TRY(StoredEntry stored, codec::decode<StoredEntry>(row, "blob entry"));
-  ASPEN_CHECK(parse_digest(stored.entry.digest));
-  if (stored.entry.coding && !stored.entry.coding->valid())
-    return fail(Code::PROTOCOL, "blob {} has an invalid code", stored.entry.digest);
-  return std::move(stored.entry);
+  using Row = std::variant<StoredEntry, MovedEntry>;
+  ASPEN_TRY(Row stored, codec::decode<Row>(row, "blob entry"));
+  Entry entry = std::visit([](auto& one) { return std::move(one.entry); }, stored);
+  ASPEN_CHECK(parse_digest(entry.digest));
+  if (entry.coding && !entry.coding->valid())
+    return fail(Code::PROTOCOL, "blob {} has an invalid code", entry.digest);
+  if (std::holds_alternative<MovedEntry>(stored) && entry.object.empty())
+    return fail(Code::PROTOCOL, "blob {} names no object", entry.digest);
+  return entry;
 }
 
 Bytes encode_entry(Entry entry) {
+  if (!entry.object.empty()) return codec::encode(MovedEntry{std::move(entry)});
   if (entry.coding) entry.spell_links();
   return codec::encode(StoredEntry{std::move(entry)});
 }
 
 uint32_t entry_version(const kv::Op& put) {
   const Result<Entry> entry = decode_entry(put.value);
+  if (entry && !entry->object.empty()) return kv::kClusterVersionRestores;
   return entry && entry->links ? kv::kClusterVersionTeams : 0;
 }
 

@@ -1,5 +1,7 @@
 #include "core/modules/blob/conversion.h"
 
+#include "core/modules/blob/objects.h"
+
 namespace aspen::blob {
 namespace {
 
@@ -56,6 +58,8 @@ rt::Task<Result<Entry>> convert_blob(rt::Cx& cx, Parts& parts, Keeper& keeper, c
                    request.replicas, members);
   }
   if (request.replicas == 0) request.replicas = kReplicasDefault;
+  if (!request.for_put && who.allows(crypto::Permission::admin, ""))
+    ASPEN_CO_CHECK(co_await bring_back(cx, parts, keeper, request.digest));
   for (bool may_repeat = true;; may_repeat = false) {
     bool converts = true;
     const auto edit = [&](Entry& entry) -> Result<bool> {

@@ -73,6 +73,8 @@ rt::Task<Result<module::Shortfalls>> Custody::inspect(rt::Cx& cx, std::optional<
       damaged.lost.add(digest, "is damaged, and has no intact copy");
   }
   if (damaged.lost.count > 0) all.push_back(std::move(damaged));
+  const module::Shortfall& outside = objects_.troubles();
+  if (!departure && outside.lost.count + outside.lacking.count > 0) all.push_back(outside);
   co_return all;
 }
 
@@ -87,7 +89,7 @@ rt::Task<Result<module::Shortfalls>> Custody::judge_losses(rt::Cx& cx, std::vect
     do {
       ASPEN_CO_TRY(page, co_await parts_.catalog.page(task, page.next, Catalog::From::quorum));
       for (const Entry& entry : page.entries) {
-        if (!entry.location.empty() || !entry.pinned(parts_.wall_now())) continue;
+        if (!entry.location.empty() || !entry.object.empty() || !entry.pinned(parts_.wall_now())) continue;
         for (size_t i = 0; i < sets.size(); ++i) judge_loss(entry, live, sets[i], all[i]);
       }
     } while (!page.next.empty());

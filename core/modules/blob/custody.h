@@ -8,13 +8,14 @@
 #pragma once
 
 #include "core/module/custodian.h"
-#include "core/modules/blob/keeper.h"
+#include "core/modules/blob/objects.h"
 
 namespace aspen::blob {
 
 class Custody final : public module::Custodian {
  public:
-  Custody(Parts& parts, Keeper& keeper) : parts_(parts), keeper_(keeper) {}
+  Custody(Parts& parts, Keeper& keeper, const ObjectSweeper& objects)
+      : parts_(parts), keeper_(keeper), objects_(objects) {}
 
   rt::Task<Result<module::Shortfalls>> inspect(rt::Cx& cx, std::optional<module::Departure> departure,
                                                TimeNs until) override;
@@ -52,6 +53,7 @@ class Custody final : public module::Custodian {
 
   Parts& parts_;
   Keeper& keeper_;
+  const ObjectSweeper& objects_;
   std::map<std::optional<NodeId>, std::shared_ptr<Scan>> scans_;  // by departing member
 };
 

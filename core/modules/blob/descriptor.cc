@@ -23,6 +23,12 @@ constexpr module::AreaRule kAreas[] = {
      {charge_entry, false},
      blob_op_version},
     {module::Area::blob_index, module::kOnlyAdmin, module::kOnlyAdmin},
+    // Moving blobs out must work on a full disk.
+    {.area = module::Area::blob_object,
+     .read = module::kOnlyAdmin,
+     .write = module::kOnlyAdmin,
+     .on_full_disk = module::every_put<module::OnFullDisk::accepted>,
+     .version_of = [](const kv::Op&) { return kv::kClusterVersionRestores; }},
 };
 
 constexpr module::Metric kMetrics[] = {

@@ -82,6 +82,9 @@ struct Entry {
   codec::Added<std::vector<Link>> links =
       {};                            // not a field, because messages hold entries inline (catalog.cc)
   codec::Added<Coding> coding = {};  // likewise; it follows `links`, so encoding it needs spell_links()
+  // Only in the catalog: where members have moved the blob (objects.h). It then has no replicas and no code,
+  // and `holders` are those that still have to drop their copies.
+  std::string object = {};
 
   static void fields(auto& self, auto& field) {
     field("digest", self.digest, {.max = kDigestSize, .text = true});

@@ -5,6 +5,7 @@
 #include "core/base/mutant.h"
 #include "core/module/peer_table.h"
 #include "core/module/usage.h"
+#include "core/modules/blob/objects.h"
 #include "core/modules/blob/reader.h"
 
 namespace aspen::blob {
@@ -393,6 +394,9 @@ rt::Task<Result<>> Keeper::look_after(rt::Cx& cx, std::string digest, bool verif
         break;
       case Step::encode:
         ASPEN_CO_CHECK(co_await encode(cx, *entry, view));
+        break;
+      case Step::vacate:
+        ASPEN_CO_CHECK(co_await vacate(cx, parts_, *this, digest));
         break;
       case Step::retire:
         ASPEN_CO_CHECK(co_await shards_.retire(cx, *entry, view));

@@ -74,6 +74,9 @@ inline constexpr DurationNs kUrgentGrace = 2 * kSecond;
 inline constexpr DurationNs kReaderNoticeDelay = kUrgentGrace / 4;
 inline constexpr DurationNs kReaderNoticePeriod = 5 * kSecond;
 inline constexpr DurationNs kReaderNoticeTime = 3 * kReaderNoticePeriod;
+// Of a member's put that only brings the bytes of a listed blob. It extends no pin, and quotas count them
+// already.
+inline constexpr DurationNs kRestoreTtl = 1;
 inline constexpr DurationNs kPartTime = 3600 * kSecond;  // for which an interrupted copy can be resumed
 inline constexpr DurationNs kScrubDelay = 60 * kSecond;  // after a start
 inline constexpr DurationNs kScrubPeriod = 86'400 * kSecond;

@@ -14,8 +14,8 @@ constexpr DurationNs kRedialPause = 250 * kMillisecond;
 bool takes_long(const Request& request) {
   const Tend* tend = std::get_if<Tend>(&request);
   return std::holds_alternative<Collect>(request) || std::holds_alternative<LinkOutside>(request) ||
-         std::holds_alternative<Convert>(request) || std::holds_alternative<HoldShard>(request) ||
-         (tend != nullptr && tend->chore >= Chore::confirm);
+         std::holds_alternative<Convert>(request) || std::holds_alternative<MoveOutside>(request) ||
+         std::holds_alternative<HoldShard>(request) || (tend != nullptr && tend->chore >= Chore::confirm);
 }
 
 }  // namespace
@@ -182,6 +182,10 @@ rt::Task<Result<OpenPipe>> Members::open(rt::Cx& cx, NodeId node, Request reques
   if (!connection->version(module::kBlob) || !connection->membership().is_member()) {
     co_return fail(Code::UNAVAILABLE, "node {} does not serve blobs; upgrade it", node.short_string());
   }
+  if (std::holds_alternative<MoveOutside>(request) &&
+      connection->version(module::kBlob) < kMoveOutsideVersion)
+    co_return fail(Code::UNSUPPORTED, "moving a blob needs cluster version 5; upgrade node {}",
+                   node.short_string());
   const bool about_codes = std::visit([](const auto& one) { return one.kKind >= ReadShard::kKind; }, request);
   if (about_codes && connection->version(module::kBlob) < kCodesVersion) {
     co_return fail(Code::UNSUPPORTED, "erasure codes need cluster version 4; upgrade node {}",

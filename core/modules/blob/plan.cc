@@ -65,6 +65,8 @@ Step coded_step(const Entry& entry, const View& view) {
 
 Step next_step(const std::optional<Entry>& entry, const View& view) {
   if (!entry) return view.has_file || !view.shards.empty() ? Step::discard : Step::none;
+  const bool has_part = view.has_file || !view.shards.empty() || entry->holders.contains(view.self);
+  if (!entry->object.empty() && has_part) return Step::vacate;
   if (view.leaving) return leaving_step(*entry, view);
   const std::set<NodeId> live = live_among(entry->holders, view);
   const std::set<NodeId> first = live.empty() && entry->coding ? live_among(entry->nodes(), view) : live;

@@ -49,6 +49,7 @@ enum class Step : uint8_t {
   tidy,     // make this member's shards and the entry agree
   encode,   // have the missing shards made, and then the full copies dropped
   retire,   // drop the shards of a code that is no longer wanted
+  vacate,   // drop this member's files of a blob that has moved to outside storage
 };
 
 struct Move {

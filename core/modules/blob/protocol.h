@@ -12,6 +12,7 @@ inline constexpr uint32_t kLinksVersion = 2;
 inline constexpr uint32_t kCodesVersion = 3;
 // From this one on, a member keeps blobs spread over failure domains.
 inline constexpr uint32_t kDomainsVersion = 4;
+inline constexpr uint32_t kMoveOutsideVersion = 4;
 
 // Answered by Found.
 struct Lookup {
@@ -154,6 +155,17 @@ struct Convert {
   }
 };
 
+// Answered by Found, once the object has been read back.
+struct MoveOutside {
+  static constexpr uint64_t kKind = 15;
+  std::string digest;
+  std::string store;
+  static void fields(auto& self, auto& field) {
+    field("digest", self.digest, {.max = kDigestSize, .text = true});
+    field("store", self.store, {.max = module::kNameBytesMax, .text = true});
+  }
+};
+
 // Between members: make the shard, or verify and repair it. Answered by Done once it is synced and listed.
 struct HoldShard {
   static constexpr uint64_t kKind = 12;
@@ -248,7 +260,7 @@ struct SharedDomains {
 };
 
 using Request = std::variant<Lookup, Read, Upload, ListBlobs, SetPin, Collect, LinkOutside, Tend, ReadShard,
-                             CheckCode, Convert, HoldShard, DropCopy, ListDomains>;
+                             CheckCode, Convert, HoldShard, DropCopy, ListDomains, MoveOutside>;
 using Reply = std::variant<Done, Failed, Found, Page, Freed, SharedDomains>;
 
 // A record of a backup: one chunk, or an empty blob. A blob's chunks follow each other.

@@ -131,6 +131,7 @@ rt::Task<Result<Chunk>> fetch_chunk(rt::Cx& cx, Parts& parts, std::shared_ptr<co
   }
   const std::vector<std::string> locations = entry->locations();
   for (const std::string& location : locations) {
+    if (is_object(location)) continue;  // the members have tried
     Result<Bytes> bytes = co_await read_outside(cx, parts.rpc, location, request.offset, request.length);
     Result<Chunk> chunk =
         co_await verify_chunk(cx, parts, *layout, number, std::move(bytes), "outside storage");
@@ -143,7 +144,9 @@ rt::Task<Result<Chunk>> fetch_chunk(rt::Cx& cx, Parts& parts, std::shared_ptr<co
   co_return fail(may_pass ? Code::UNAVAILABLE : Code::CORRUPT,
                  "cannot read bytes {} to {} of blob {}: {}; {}", request.offset,
                  request.offset + request.length, layout->digest, fmt::join(reasons, ", "),
-                 may_pass ? "start a member that holds it" : "put the blob again, or restore a backup");
+                 !may_pass                    ? "put the blob again, or restore a backup"
+                 : is_object(entry->location) ? "start `aspen blob serve` for that storage"
+                                              : "start a member that holds it");
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include "core/crypto/store_name.h"
 #include "core/module/peer_table.h"
 #include "core/modules/blob/conversion.h"
+#include "core/modules/blob/objects.h"
 #include "core/modules/blob/outside.h"
 #include "core/modules/blob/reader.h"
 #include "core/net/limits.h"
@@ -57,7 +58,7 @@ Entry Server::shown(const Call& call, Entry entry) {
   if (call.version < kCodesVersion) entry.coding.reset();
   if (entry.coding) entry.spell_links();
   entry.keep_holders(parts_.members.all());
-  return entry;
+  return read_through_members(parts_, std::move(entry));
 }
 
 rt::Task<Result<Entry>> Server::readable(rt::Cx& cx, const Call& call, std::string digest) {
@@ -123,6 +124,13 @@ rt::Task<Result<>> Server::send_range(rt::Cx& cx, const Call& call, Read request
   if (!bytes && call.version < kCodesVersion && !parts_.files.shards_of(request.digest).empty())
     bytes = co_await read_coded(cx, request);
   if (!bytes && bytes.error().code == Code::IO) keeper_.review(request.digest, 0, true);
+  if (!bytes && bytes.error().code == Code::NOT_FOUND && request.length > 0 && file == request.digest) {
+    // A reader whose entry is newer than this member's asks the next one.
+    const auto entry =
+        (co_await parts_.catalog.find(cx, file, Catalog::From::replica)).value_or(std::nullopt);
+    if (entry && !entry->object.empty())
+      bytes = co_await read_object(cx, parts_.rpc, *entry, request.offset, request.length);
+  }
   if (!bytes) co_return forward_error(std::move(bytes));
   parts_.files.touch(file);
   parts_.totals.served_bytes += bytes->size();
@@ -160,6 +168,7 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
   ASPEN_CO_CHECK(co_await files.load(cx));
   ASPEN_CO_CHECK(co_await collector_.make_room(cx, 1));
   Files::Draft draft(files, parts_.chunk_bytes);
+  const bool restores = request.ttl == kRestoreTtl && call.who.is_member();
   for (size_t excused_chunks = 0;;) {
     call.pipe->send(codec::encode(Done{}));
     const TimeNs until = cx.after(upload_idle_);
@@ -176,12 +185,12 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
     // The blob may be stored already, also by a holder that is up to a window ahead. Only its end tells.
     const bool excused = !admission_.check_quotas(request.pin) && ++excused_chunks <= kWindowChunksMax &&
                          admission_.is_only_excess(upload);
-    if (!excused) ASPEN_CO_CHECK(co_await make_room(cx, call, request.pin));
+    if (!excused && !restores) ASPEN_CO_CHECK(co_await make_room(cx, call, request.pin));
     ASPEN_CO_CHECK(co_await collector_.make_room(cx, chunk.size(), draft.size()));
     ASPEN_CO_CHECK(co_await draft.append(cx, chunk));
   }
   const Layout layout = draft.finish();
-  if (!admission_.check_quotas(request.pin)) {
+  if (!restores && !admission_.check_quotas(request.pin)) {
     // Also when another holder of this put has added the pin.
     ASPEN_CO_TRY(const std::optional<Entry> known,
                  co_await parts_.catalog.find(cx, layout.digest, Catalog::From::quorum));
@@ -195,6 +204,7 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
     if (late || (entry.released != 0 && !call.pipe->take()))
       return fail(Code::UNAVAILABLE, "blob {} was unpinned during a slow put; put it again", entry.digest);
     entry.replicas = std::max(entry.replicas, request.replicas);
+    entry.object.clear();
     if (entry.coding && request.replicas > entry.coding->code.replicas()) entry.coding->wanted = false;
     ASPEN_CHECK(keeper_.enlist(entry));
     ASPEN_CHECK(entry.pin(request.pin, request.ttl, parts_.wall_now(), Pinner::of(call.who)));
@@ -255,7 +265,7 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& re
     const bool held =
         std::ranges::any_of(members, [&](const NodeId& node) { return entry.holders.contains(node); }) ||
         (entry.coding && entry.coding->count(members) >= entry.coding->code.data);
-    if (!held && entry.location.empty() && !entry.pinned(parts_.wall_now()))
+    if (!held && entry.location.empty() && entry.object.empty() && !entry.pinned(parts_.wall_now()))
       return no_such_blob(entry.digest);
     ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now(), Pinner::of(call.who)));
     return true;
@@ -294,6 +304,9 @@ rt::Task<Result<Freed>> Server::collect(rt::Cx& cx, const Call& call, DurationNs
 rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const LinkOutside& request) {
   ASPEN_CO_TRY(const std::string pin, authorize_pin(call.who, request.pin, request.ttl));
   ASPEN_CO_TRY(const std::string store, store_of(request.location));
+  if (is_object(request.location))
+    co_return fail(Code::INVALID_ARGUMENT, "paths that begin with {} are the members'; pin that blob instead",
+                   kObjectPrefix);
   ASPEN_CO_CHECK(module::authorize(call.who, module::Action::call, store));
   ASPEN_CO_TRY(const Layout layout, co_await index_outside(cx, parts_, request.location));
   const std::vector<Bytes> prefixes =
@@ -341,6 +354,15 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const CheckCode&
 rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Convert& request) {
   ASPEN_CO_CHECK(co_await parts_.files.load(cx));
   ASPEN_CO_TRY(Entry entry, co_await convert_blob(cx, parts_, keeper_, call.who, request));
+  call.pipe->send(codec::encode(Found{shown(call, std::move(entry))}));
+  co_return Result<>();
+}
+
+// All who pin the blob come to depend on that storage.
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const MoveOutside& request) {
+  ASPEN_CO_CHECK(call.who.require(crypto::Permission::admin, {}));
+  ASPEN_CO_CHECK(module::authorize(call.who, module::Action::call, request.store));
+  ASPEN_CO_TRY(Entry entry, co_await move_outside(cx, parts_, request));
   call.pipe->send(codec::encode(Found{shown(call, std::move(entry))}));
   co_return Result<>();
 }

@@ -35,6 +35,7 @@ class Server {
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const ReadShard& request);
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const CheckCode& request);
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const Convert& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const MoveOutside& request);
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const HoldShard& request);
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const DropCopy& request);
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const ListDomains& request);

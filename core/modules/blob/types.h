@@ -21,6 +21,7 @@ struct PutOptions {
 struct ConvertOptions {
   std::string code = {};  // empty: full copies
   uint32_t replicas = 0;
+  std::string outside = {};  // a store, instead of those
 };
 
 struct Info {

@@ -114,7 +114,7 @@ rt::Task<Result<>> Cut::release(rt::Cx& cx) {
   if (!listed) missing_.push_back(fmt::format("the list of logs and groups ({})", listed.error().message));
   for (const module::BackedGroup& group : listed.value_or(Listed()).groups) needed[group.id] = group.title;
   for (const auto& [group, title] : needed) {
-    if (!sources_.contains(group)) missing_.push_back(title);
+    if (!sources_.contains(group) && !leaves_out(title)) missing_.push_back(title);
   }
   co_return cx.checkpoint();
 }

@@ -129,7 +129,7 @@ rt::Task<Result<Reply>> Sessions::list(rt::Cx& cx) {
   for (replicas::Kind* kind : replicas::kinds_of(hosting_.modules)) {
     ASPEN_CO_TRY(const std::vector<replicas::Entry> entries, co_await kind->list(cx, false));
     for (const replicas::Entry& entry : entries) {
-      if (entry.durable) all.groups.push_back({entry.group, kind->title_of(entry)});
+      if (entry.durable && !entry.awaited) all.groups.push_back({entry.group, kind->title_of(entry)});
     }
   }
   co_return all;

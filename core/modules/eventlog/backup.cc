@@ -139,7 +139,8 @@ class LogReferences final : public module::References {
   Result<> row(BytesView key, BytesView value, WallNs /*time*/) override {
     if (!key.starts_with(static_cast<char>(module::Area::event_log))) return {};
     ASPEN_TRY(const Entry entry, codec::decode<Entry>(value, "catalog entry of a log"));
-    if (entry.settings.durability != Durability::memory) listed_[entry.id()] = entry;
+    if (entry.settings.durability != Durability::memory && entry.network != NodeId())
+      listed_[entry.id()] = entry;
     return {};
   }
 
@@ -169,20 +170,36 @@ class LogReferences final : public module::References {
 // A log's records may break off, and begin again.
 class Restorer {
  public:
-  explicit Restorer(std::shared_ptr<journal::Directory> directory) : directory_(std::move(directory)) {}
+  // With an `id`, the records are of one log, which gets that id.
+  explicit Restorer(std::shared_ptr<journal::Directory> directory, uint64_t id = 0)
+      : directory_(std::move(directory)), id_(id) {}
 
-  Result<> take(BytesView record) {
-    const uint64_t kind = wire::Reader(record).begin();
-    if (kind == Entry::kKind) return begin(record);
-    if (sink_ == nullptr) return fail(Code::CORRUPT, "the backup has a log's records without its entry");
-    ASPEN_CHECK(sink_->write(record));
-    return kind == State::kKind ? std::exchange(sink_, nullptr)->finish() : Result<>();
+  rt::Task<Result<>> take_all(rt::Cx& cx, rt::Lane& lane, const module::BackupSource& source) {
+    for (;;) {
+      ASPEN_CO_TRY(const Bytes record, co_await source(cx));
+      if (record.empty())
+        co_return id_ != 0 && sink_ ? fail(Code::CORRUPT, "the log's data breaks off") : Result<>();
+      ASPEN_CO_CHECK(co_await lane.run(cx, [&] { return take(record); }));
+    }
   }
 
  private:
-  Result<> begin(BytesView record) {
-    ASPEN_TRY(const Entry entry, codec::decode<Entry>(record, "entry of a log in the backup"));
+  Result<> take(BytesView record) {
+    ASPEN_TRY(Chunk chunk, codec::decode<Chunk>(record, "record of a log in the backup"));
+    if (const auto* entry = std::get_if<Entry>(&chunk)) return begin(*entry);
+    if (sink_ == nullptr) return fail(Code::CORRUPT, "the backup has a log's records without its entry");
+    auto* state = std::get_if<State>(&chunk);
+    if (id_ != 0 && state != nullptr) state->geometry.id = id_;
+    if (auto* pages = std::get_if<Pages>(&chunk); id_ != 0 && pages != nullptr)
+      renumber_pages(saved_, id_, pages->number, pages->bytes);
+    ASPEN_CHECK(sink_->write(codec::encode(chunk)));
+    return state != nullptr ? std::exchange(sink_, nullptr)->finish() : Result<>();
+  }
+
+  Result<> begin(Entry entry) {
     sink_ = nullptr;
+    saved_ = entry.geometry;
+    if (id_ != 0) entry.geometry.id = id_;
     ASPEN_TRY(auto files, Files::open(directory_, entry.id()));
     ASPEN_CHECK(files->erase(true));
     const auto storage =
@@ -193,6 +210,8 @@ class Restorer {
   }
 
   const std::shared_ptr<journal::Directory> directory_;
+  const uint64_t id_;
+  Geometry saved_;
   std::unique_ptr<raft::SnapshotSink> sink_;
 };
 
@@ -221,6 +240,7 @@ std::unique_ptr<module::References> make_log_references() {
 rt::Task<Result<>> back_up_logs(rt::Cx& cx, Router& router, module::Backup& backup) {
   const std::vector<uint64_t> captured = backup.captured();
   for (const auto& [id, entry] : dynamic_cast<const LogReferences&>(backup.references()).listed()) {
+    if (backup.leaves_out("log", entry.name)) continue;
     if (std::ranges::count(captured, kFirstLogGroup + id) > 0) {
       const Result<> copied = co_await backup.copy(cx, kFirstLogGroup + id);
       if (copied) continue;
@@ -237,11 +257,16 @@ rt::Task<Result<>> back_up_logs(rt::Cx& cx, Router& router, module::Backup& back
 rt::Task<Result<>> restore_logs(rt::Cx& cx, module::Disk& disk, rt::Lane& lane,
                                 const module::BackupSource& source) {
   ASPEN_CO_TRY(auto directory, disk.open_files(kFolder));
-  for (Restorer restorer(std::move(directory));;) {
-    ASPEN_CO_TRY(const Bytes record, co_await source(cx));
-    if (record.empty()) co_return Result<>();
-    ASPEN_CO_CHECK(co_await lane.run(cx, [&] { return restorer.take(record); }));
-  }
+  Restorer restorer(std::move(directory));
+  co_return co_await restorer.take_all(cx, lane, source);
+}
+
+rt::Task<Result<>> Host::write_restored(rt::Cx& cx, replicas::Entry entry,
+                                        const module::BackupSource& source) {
+  const uint64_t id = entry.group - kFirstLogGroup;
+  ASPEN_CO_CHECK(co_await with_files(cx, id, [](Files& files) { return files.erase(true); }));
+  Restorer restorer(folder_, id);
+  co_return co_await restorer.take_all(cx, *writes, source);
 }
 
 }  // namespace aspen::eventlog

@@ -162,8 +162,9 @@ class Logs final : public EventLogs {
     ASPEN_CO_TRY(const Entries found, expect<Entries>(co_await router_->call(cx, name, List{})));
     if (found.entries.empty()) co_return no_such_log(name);
     const uint64_t id = found.entries[0].id();
+    const bool awaited = found.entries[0].network == NodeId();  // it has no replica to seal
     Result<Reply> reply = co_await rt::timeout(
-        cx, kForceEraseTime, [&](rt::Cx& task) { return router_->call(task, name, Erase{id}); });
+        cx, kForceEraseTime, [&](rt::Cx& task) { return router_->call(task, name, Erase{id, awaited}); });
     if (!reply && !cx.cancelled()) {
       reply = co_await router_->call(cx, name, Erase{id, true});
       if (!reply) reply.error().applied = Applied::MAYBE;

@@ -84,6 +84,7 @@ rt::Task<Result<Reply>> Host::handle(rt::Cx& cx, const module::Caller& caller, c
       if (erasure != nullptr) co_return Data{};
       co_return id == 0 ? no_such_log(name) : fail(Code::NOT_FOUND, "{} was deleted", title(name));
     }
+    if (entry->awaited) co_return fail(Code::UNAVAILABLE, "{} is being restored", title(name));
     replica = find(name);
     if (replica == nullptr || replica->listing().group != entry->group) co_return Redirect{entry->nodes};
   }

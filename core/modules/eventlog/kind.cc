@@ -17,7 +17,8 @@ Result<replicas::Entry> decode_log(BytesView row, const NodeId& network) {
                          .nodes = entry.nodes,
                          .founders = raft::decode_config(entry.founders).value_or(raft::Config()),
                          .durable = entry.settings.durability != Durability::memory,
-                         .restored = entry.network != network};
+                         .restored = entry.network != network,
+                         .awaited = entry.network == NodeId()};
 }
 
 Bytes Host::encode(const replicas::Entry& entry) const {

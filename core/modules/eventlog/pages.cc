@@ -168,6 +168,15 @@ Page Tail::as_page(const Geometry& geometry) const {
   return make_page(geometry, geometry.page_of(end.position), mark, payload);
 }
 
+void renumber_pages(const Geometry& geometry, uint64_t id, uint64_t first, Bytes& pages) {
+  for (size_t at = 0; at < pages.size(); at += geometry.page_bytes, ++first) {
+    const BytesView page = BytesView(pages).substr(at, geometry.page_bytes);
+    if (!is_intact(geometry, first, page)) continue;
+    const uint32_t checksum = page_checksum({.id = id}, first, page);
+    std::memcpy(&pages[at], &checksum, sizeof checksum);
+  }
+}
+
 bool is_intact(const Geometry& geometry, uint64_t number, BytesView page) {
   if (page.size() != geometry.page_bytes) return false;
   uint32_t stored = 0;

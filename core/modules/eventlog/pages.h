@@ -72,6 +72,8 @@ struct Tail {
 };
 
 bool is_intact(const Geometry& geometry, uint64_t number, BytesView page);
+// Makes those of the pages from `first` on that are intact belong to the log `id`.
+void renumber_pages(const Geometry& geometry, uint64_t id, uint64_t first, Bytes& pages);
 
 // A log at one moment.
 struct View {

@@ -28,6 +28,8 @@ constexpr module::Metric kMetrics[] = {
     {"reports_problem", "1 for an object of a layer that has a problem, such as a vault without a keeper."},
     {"reports_expiry_timestamp_ns",
      "Unix time at which an object of a layer expires, such as a certificate authority."},
+    {"reports_since_success_ns", "Age of the last success of repeated work, such as the last good backup."},
+    {"reports_period_ns", "Time between two runs of that work, if it has a schedule."},
 };
 
 module::Made make_module(const module::Wiring& wiring) {

@@ -18,6 +18,9 @@ struct Report {
   std::string remedy = {};
   int64_t expires_ms = 0;
   bool serves = false;  // not stored
+  int64_t succeeded_ms = 0;
+  DurationNs period = 0;
+  int64_t keeps_since_ms = 0;
 
   static void fields(auto& self, auto& field) {
     field("title", self.title, {.max = kTextBytesMax, .text = true});
@@ -25,6 +28,9 @@ struct Report {
     field("problem", self.problem, {.max = kTextBytesMax, .text = true});
     field("remedy", self.remedy, {.max = kTextBytesMax, .text = true});
     field("expires_ms", self.expires_ms);
+    field("succeeded_ms", self.succeeded_ms);
+    field("period", self.period);
+    field("keeps_since_ms", self.keeps_since_ms);
   }
 };
 

@@ -20,6 +20,10 @@ WallNs expiry_of(const Report& report) {
   return std::min(report.expires_ms, INT64_MAX / kMillisecond) * kMillisecond;
 }
 
+DurationNs success_age(const Report& report, WallNs now) {
+  return now - (std::clamp<int64_t>(report.succeeded_ms, 0, now / kMillisecond) * kMillisecond);
+}
+
 // A leader of an earlier release does not know the area.
 Error explained(const Error& error) {
   if (error.code != Code::PERMISSION_DENIED || !error.message.contains("area")) return error;
@@ -35,6 +39,8 @@ rt::Task<Result<>> Reports::report(rt::Cx& cx, std::string name, Report report) 
   ASPEN_CO_CHECK(own.require(is_server ? crypto::Permission::kv_read : crypto::Permission::kv_write, name));
   if (report.title.empty()) report.title = name;
   if (report.expires_ms < 0) co_return fail(Code::INVALID_ARGUMENT, "the expiry is negative; 0 means never");
+  if (report.succeeded_ms < 0 || report.keeps_since_ms < 0)
+    co_return fail(Code::INVALID_ARGUMENT, "a time of the report is negative; 0 means none");
   for (const std::string* text : {&report.title, &report.server, &report.problem, &report.remedy}) {
     if (text->size() > kTextBytesMax)
       co_return fail(Code::LIMIT_EXCEEDED, "a text of the report has {} bytes; at most {}", text->size(),
@@ -101,6 +107,9 @@ rt::Task<module::Counters> Reports::measure(rt::Cx& cx, DurationNs patience) {
   const Visit add = [&](const std::string& name, const Report& report) {
     if (lacks_server(name, report) || !report.problem.empty()) gauges.add("problem", name, 1);
     if (report.expires_ms != 0) gauges.add("expiry_timestamp_ns", name, expiry_of(report));
+    if (report.succeeded_ms != 0)
+      gauges.add("since_success_ns", name, success_age(report, cx.env().wall_now()));
+    if (report.period != 0) gauges.add("period_ns", name, report.period);
   };
   if (has_replica_)
     (void)co_await module::within(cx, patience, [&](rt::Cx& task) { return visit_all(task, true, add); });
@@ -123,6 +132,8 @@ rt::Task<std::vector<module::Diagnosis>> Reports::find_problems(rt::Cx& cx, Dura
     const WallNs now = cx.env().wall_now();
     if (lacks_server(name, report)) add("has no " + report.server);
     if (!report.problem.empty()) add(report.problem);
+    if (report.succeeded_ms != 0 && report.period > 0 && success_age(report, now) / 2 > report.period)
+      add(fmt::format("last succeeded {} ago", revocation::roughly(success_age(report, now))));
     if (revocation::expiry_stage(expiry_of(report), now) > 0)
       add(revocation::expiry_text(expiry_of(report), now));
   };

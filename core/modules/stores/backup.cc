@@ -2,7 +2,9 @@
 
 #include "core/backup/backup_references.h"
 #include "core/backup/replayed_state.h"
+#include "core/crypto/store_name.h"
 #include "core/module/disk.h"
+#include "core/modules/blob/store_pin.h"
 #include "core/modules/stores/host.h"
 #include "core/replicas/cut_off.h"
 
@@ -70,7 +72,7 @@ class StoreReferences final : public node::StoreCounter {
   Result<> row(BytesView key, BytesView value, WallNs /*time*/) override {
     if (!key.starts_with(entry_key({})) || key == entry_key({})) return {};
     ASPEN_TRY(Entry entry, codec::decode<Entry>(value, "catalog entry of a store"));
-    ids_[std::move(entry.name)] = entry.id;
+    if (entry.network != NodeId()) ids_[std::move(entry.name)] = entry.id;  // else it has no data yet
     return {};
   }
 
@@ -105,6 +107,8 @@ class StoreReferences final : public node::StoreCounter {
     return all;
   }
 
+  const std::map<std::string, uint64_t>& ids() const { return ids_; }
+
  private:
   std::map<std::string, uint64_t> ids_;
   std::map<uint64_t, kv::SnapshotContents> complete_;  // by id
@@ -112,11 +116,46 @@ class StoreReferences final : public node::StoreCounter {
   std::optional<kv::SnapshotScan> scan_;  // of that store
 };
 
+// The pins on their way to the default store get the store's present name. The floor goes, because it is a
+// revision of a default store that may be another cluster's.
+Result<> adapt_pins(kv::StateMachine& machine, const std::string& store) {
+  std::vector<kv::Command> commands;
+  const auto add = [&](kv::Op op) {
+    commands.push_back({.transaction = {.then = {std::move(op)}}, .keyspace = kv::Keyspace::system});
+  };
+  add({.kind = kv::Op::Kind::erase, .key = blob::floor_key()});
+  const module::Span outbox = module::Span::prefix(module::Area::pin_outbox, {});
+  for (kv::RangeReply page{{}, true, outbox.start}; page.more;) {
+    ASPEN_TRY(page, machine.range({.start = page.continuation, .end = outbox.end}, kv::Keyspace::system));
+    for (const kv::KeyRecord& one : page.entries) {
+      ASPEN_TRY(auto row, codec::decode<blob::OutboxRow>(one.record.value, "deferred pin"));
+      row.step.pin = crypto::name_in_store(store, crypto::split_store(row.step.pin).name);
+      add({.key = one.key, .value = codec::encode(row)});
+    }
+  }
+  return machine.amend(commands);
+}
+
 // Blocks on the disk.
 class StoreRestorer {
  public:
-  StoreRestorer(node::Home& home, raft::Member self) : home_(home), self_(std::move(self)) {}
+  // With `into`, the records are of one store, which becomes that one.
+  StoreRestorer(module::Host& node, raft::Member self, std::optional<Entry> into = {})
+      : home_(*node.home()),
+        extension_(node.modules().schema().extension()),
+        self_(std::move(self)),
+        into_(std::move(into)) {}
 
+  rt::Task<Result<>> take_all(rt::Cx& cx, rt::Lane& lane, const module::BackupSource& source) {
+    for (;;) {
+      ASPEN_CO_TRY(const Bytes record, co_await source(cx));
+      ASPEN_CO_CHECK(co_await lane.run(cx, [&] { return record.empty() ? end() : take(record); }));
+      if (record.empty())
+        co_return into_ && !whole_ ? fail(Code::CORRUPT, "the store's data breaks off") : Result<>();
+    }
+  }
+
+ private:
   Result<> take(BytesView bytes) {
     ASPEN_TRY(const BackupRecord record, codec::decode<BackupRecord>(bytes, "record of a store"));
     if (const auto* first = std::get_if<Begin>(&record)) return begin(*first);
@@ -124,7 +163,9 @@ class StoreRestorer {
     const Bytes& chunk = std::get<Chunk>(record).bytes;
     if (!chunk.empty()) return sink_->write(chunk);
     ASPEN_CHECK(sink_->finish());
+    if (into_) ASPEN_CHECK(adapt_pins(*machine_, into_->name));
     id_ = 0;
+    whole_ = true;
     return end();
   }
 
@@ -135,20 +176,24 @@ class StoreRestorer {
     return id_ != 0 ? home_.erase_store(std::exchange(id_, 0)) : Result<>();
   }
 
- private:
   Result<> begin(const Begin& first) {
     ASPEN_CHECK(end());
-    ASPEN_CHECK(home_.erase_store(first.id));
-    id_ = first.id;
-    ASPEN_TRY(auto rows, home_.open_store(first.id, kStoreCacheBytes));
-    ASPEN_TRY(machine_, kv::StateMachine::open(std::move(rows)));
-    ASPEN_TRY(sink_, machine_->begin_with(
-                         {first.revision + kStoreRestoreLeap, first.term, {.members = {self_}}, first.time}));
+    id_ = into_ ? into_->id : first.id;
+    whole_ = false;
+    ASPEN_CHECK(home_.erase_store(id_));
+    ASPEN_TRY(auto rows, home_.open_store(id_, kStoreCacheBytes));
+    ASPEN_TRY(machine_, kv::StateMachine::open(std::move(rows), &extension_));
+    const uint64_t revision =
+        std::max(first.revision + kStoreRestoreLeap, node::first_revision_of_store(id_));
+    ASPEN_TRY(sink_, machine_->begin_with({revision, first.term, {.members = {self_}}, first.time}));
     return {};
   }
 
   node::Home& home_;
+  const kv::Extension& extension_;
   const raft::Member self_;
+  const std::optional<Entry> into_;
+  bool whole_ = false;
   uint64_t id_ = 0;  // that is unfinished
   std::unique_ptr<kv::StateMachine> machine_;
   std::unique_ptr<raft::SnapshotSink> sink_;
@@ -186,11 +231,14 @@ std::unique_ptr<module::Capture> Host::capture(uint64_t group) {
 }
 
 rt::Task<Result<>> back_up_stores(rt::Cx& cx, Catalog& catalog, module::Backup& backup) {
-  const std::vector<uint64_t> captured = backup.captured();
+  std::vector<uint64_t> captured = backup.captured();
+  for (const auto& [name, id] : dynamic_cast<const StoreReferences&>(backup.references()).ids()) {
+    if (backup.leaves_out("store", name)) std::erase(captured, node::kNamedStoreGroupsAfter + id);
+  }
   if (!backup.complete() && !backup.stale()) {
     ASPEN_CO_TRY(const std::vector<Row> rows, co_await catalog.list(cx));
     for (const Row& row : rows) {
-      if (std::ranges::count(captured, row.group) == 0)
+      if (std::ranges::count(captured, row.group) == 0 && !backup.leaves_out("store", row.name))
         co_return fail(Code::UNAVAILABLE, "cannot back up {}: it has no quorum", title(row.name));
     }
   }
@@ -207,14 +255,17 @@ rt::Task<Result<>> restore_stores(rt::Cx& cx, const Ground& ground, const module
   module::Host& node = ground.node;
   const raft::PeerId incarnation = node.logs()->writer().logs().peer(node::kStoreGroup).value();
   StoreRestorer restorer(
-      *node.home(), {incarnation, ground.context.identity.id(), node.address(), raft::MemberRole::voter});
+      node, {incarnation, ground.context.identity.id(), node.address(), raft::MemberRole::voter});
   const std::unique_ptr<rt::Lane> lane = ground.context.disk->open_lane();
-  for (;;) {
-    ASPEN_CO_TRY(const Bytes record, co_await source(cx));
-    ASPEN_CO_CHECK(
-        co_await lane->run(cx, [&] { return record.empty() ? restorer.end() : restorer.take(record); }));
-    if (record.empty()) co_return Result<>();
-  }
+  co_return co_await restorer.take_all(cx, *lane, source);
+}
+
+rt::Task<Result<>> Host::write_restored(rt::Cx& cx, replicas::Entry entry,
+                                        const module::BackupSource& source) {
+  StoreRestorer restorer(node,
+                         {node.incarnation(), context.identity.id(), node.address(), raft::MemberRole::voter},
+                         store_of(entry));
+  co_return co_await restorer.take_all(cx, *lanes().background, source);
 }
 
 std::unique_ptr<module::References> make_store_references() {

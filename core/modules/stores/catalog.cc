@@ -30,7 +30,8 @@ Result<Row> decode_store(BytesView row, const NodeId& network) {
              .replicas = entry.replicas,
              .nodes = entry.nodes,
              .founders = std::move(founders),
-             .restored = entry.network != network};
+             .restored = entry.network != network,
+             .awaited = entry.network == NodeId()};
 }
 
 Entry settled(Entry entry, const raft::Config& members) {

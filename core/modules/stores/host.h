@@ -45,6 +45,8 @@ class Host final : public replicas::Host {
   std::shared_ptr<replicas::Replica> make_replica(const replicas::Entry& entry) override;
   rt::Task<Result<Stored>> list_files(rt::Cx& cx) override;
   rt::Task<Result<>> erase_files(rt::Cx& cx, raft::GroupId group, bool deleted) override;
+  rt::Task<Result<>> write_restored(rt::Cx& cx, replicas::Entry entry,
+                                    const module::BackupSource& source) override;  // in backup.cc
   rt::Task<Result<>> take_over(rt::Cx& cx, replicas::Entry entry) override;
 
   rt::Task<Result<>> follow_version(rt::Cx& cx);

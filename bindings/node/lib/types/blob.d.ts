@@ -73,8 +73,11 @@ export interface Blobs {
   pin(digest: string, name?: string, options?: CallOptions & { ttlMs?: number | undefined }): Promise<BlobInfo>;
   /** Removes a pin, if the blob has it. Members delete a blob that has had no pin for a day. */
   unpin(digest: string, name?: string, options?: CallOptions): Promise<BlobInfo>;
-  /** Changes a blob to an erasure code, or without one to full copies. It stays readable. */
-  convert(digest: string, options?: Omit<BlobPutOptions, 'pin' | 'ttlMs' | 'channel'>): Promise<BlobInfo>;
+  /** Changes a blob to an erasure code, to an object in `outside` storage, or else to full copies. It stays readable. */
+  convert(
+    digest: string,
+    options?: Omit<BlobPutOptions, 'pin' | 'ttlMs' | 'channel'> & { outside?: string | undefined },
+  ): Promise<BlobInfo>;
   /** Deletes the blobs that have had no pin for `graceMs`, by default 0. */
   gc(options?: CallOptions & { graceMs?: number | undefined }): Promise<{ blobs: number, bytes: number }>;
   /** Adds a blob whose bytes stay in outside storage, at "STORE:PATH", and gives its digest. */

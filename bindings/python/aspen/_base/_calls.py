@@ -252,6 +252,8 @@ class NodeOptions:
     """Reads at this node are served by it also when another one leads, and see as much."""
     move_bytes_per_second: int | None = None
     """Limits the copies of logs and named stores that this member sends."""
+    upgrade_hold: bool = False
+    """Keeps the cluster version until `aspen upgrade finish`."""
 
     def _set(self, options: _native.NodeOptions) -> None:
         forever = self.history is not None and math.isinf(self.history)
@@ -264,6 +266,7 @@ class NodeOptions:
         options.clock_drift_ppm_max = min(to_optional_number(self.clock_drift_ppm, "clock_drift_ppm"), 2**32 - 1)
         options.lease_reads = self.lease_reads
         options.member_reads = self.member_reads
+        options.upgrade_hold = self.upgrade_hold
         options.move_bytes_per_second = to_optional_number(self.move_bytes_per_second, "move_bytes_per_second")
 
 

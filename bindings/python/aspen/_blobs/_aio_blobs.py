@@ -116,10 +116,16 @@ class Blobs(BlobsBase):
         return await run(self._unpin(digest, name, timeout))
 
     async def convert(
-        self, digest: str, *, code: str | None = None, replicas: int | None = None, timeout: float | None = None
+        self,
+        digest: str,
+        *,
+        code: str | None = None,
+        replicas: int | None = None,
+        outside: str | None = None,
+        timeout: float | None = None,
     ) -> BlobInfo:
         """As `aspen.Blobs.convert`."""
-        return await run(self._convert(digest, code, replicas, timeout))
+        return await run(self._convert(digest, code, replicas, outside, timeout))
 
     async def gc(self, grace: float = 0, *, timeout: float | None = None) -> BlobsCollected:
         """As `aspen.Blobs.gc`."""

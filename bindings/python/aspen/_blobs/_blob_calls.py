@@ -238,9 +238,11 @@ class BlobsBase:
     def _unpin(self, digest: str, name: str | None, timeout: float | None) -> Call[BlobInfo]:
         return Call(self._submit(_native.blob_unpin, timeout, *to_pin(digest, name)), _info)
 
-    def _convert(self, digest: str, code: str | None, replicas: int | None, timeout: float | None) -> Call[BlobInfo]:
-        arguments = to_name(digest, "digest"), _optional_name(code, "code"), _positive(replicas, "replicas")
-        return Call(self._submit(_native.blob_convert, timeout, *arguments), _info)
+    def _convert(
+        self, digest: str, code: str | None, replicas: int | None, outside: str | None, timeout: float | None
+    ) -> Call[BlobInfo]:
+        form = _optional_name(code, "code"), _positive(replicas, "replicas"), _optional_name(outside, "outside")
+        return Call(self._submit(_native.blob_convert, timeout, to_name(digest, "digest"), *form), _info)
 
     def _gc(self, grace: float, timeout: float | None) -> Call[BlobsCollected]:
         submit = self._submit(_native.blob_collect, timeout, to_nanoseconds(grace or None, "grace"))

@@ -137,10 +137,19 @@ class Blobs(BlobsBase):
         return run(self._unpin(digest, name, timeout))
 
     def convert(
-        self, digest: str, *, code: str | None = None, replicas: int | None = None, timeout: float | None = None
+        self,
+        digest: str,
+        *,
+        code: str | None = None,
+        replicas: int | None = None,
+        outside: str | None = None,
+        timeout: float | None = None,
     ) -> BlobInfo:
-        """Changes a blob to an erasure code such as "4+2", or without one to full copies. It stays readable."""
-        return run(self._convert(digest, code, replicas, timeout))
+        """Changes a blob to an erasure code such as "4+2", to an object in `outside` storage, or else to full copies.
+
+        It stays readable.
+        """
+        return run(self._convert(digest, code, replicas, outside, timeout))
 
     def gc(self, grace: float = 0, *, timeout: float | None = None) -> BlobsCollected:
         """Deletes the blobs that have had no pin for `grace` seconds."""

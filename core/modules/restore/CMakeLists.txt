@@ -1,0 +1,1 @@
+aspen_module(restore aspen_stores aspen_projection aspen_revocation TEST_LINKS aspen_node)

@@ -1,0 +1,1 @@
+aspen_module(upgrade aspen_kv_service TEST_LINKS aspen_node)
