@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "tools/commands/serve.h"
+#include "tools/support/backup_source.h"
 #include "tools/support/bytes_text.h"
 #include "tools/support/output.h"
 #include "tools/support/program.h"
@@ -16,6 +17,8 @@ constexpr const char* kBackupExamples =
     R"(Writes the backup to DIR on this machine, as ordinary files. Check it with `aspen verify` and restore
 it with `aspen node --restore-from`. An interrupted backup has no manifest.json and cannot be
 restored.
+A URL, --key-file, --every or --keep makes DIR a repository of many backups, which share their data:
+see `aspen offsite backup --help`.
 
 Examples:
   aspen backup /backup/monday
@@ -23,6 +26,7 @@ Examples:
   aspen backup - | ssh host 'mkdir -p /backup/monday && tar -x -C /backup/monday'
   aspen backup --code 4+2 /backup/monday       6 shards of each file; any 4 restore it
   aspen backup --stale ./last-resort           from one member, when there is no quorum
+  aspen backup s3://backups/prod --key-file backup.key --every 1h --keep 48
   aspen verify /backup/monday)";
 
 constexpr const char* kVerifyExamples =
@@ -96,7 +100,8 @@ std::vector<std::string> gaps_of(const Json& backup) {
   return lines;
 }
 
-Result<int> back_up(const Common& common, const std::string& dir, bool stale, const std::string& code) {
+Result<int> back_up(const Common& common, const std::string& dir, bool stale, const std::string& code,
+                    const Words& omitted) {
   const Deadline deadline(common.timeout_ns);
   if (!has_parent(dir)) {
     return fail_hint(ASPEN_IO, fmt::format("the parent directory of {} does not exist", dir),
@@ -111,6 +116,10 @@ Result<int> back_up(const Common& common, const std::string& dir, bool stale, co
   aspen_backup_options_init(&options, sizeof options);
   if (stream) options.stream = STDOUT_FILENO;
   options.code = code.c_str();
+  std::vector<const char*> stores;
+  for (const std::string& name : omitted) stores.push_back(name.c_str());
+  options.omit_stores = stores.data();
+  options.omit_stores_count = stores.size();
   options.consistency = stale ? ASPEN_READ_STALE : ASPEN_READ_LINEARIZABLE;
   TOOLS_TRY(Op op, call(Kind::READ, [&](aspen_op_t** out) {
               const std::string path = absolute(dir);
@@ -155,9 +164,11 @@ void print_report(const Json& report) {
   fmt::print("\n{}\n", problems.empty() ? "ok" : "damaged");
 }
 
-Result<int> verify(const Common& common, const std::string& dir) {
+Result<int> verify(const Common& common, const BackupSource::Arguments& arguments) {
+  BackupSource source;
+  TOOLS_TRY(const std::string dir, source.open(arguments));
   aspen_op_t* raw = nullptr;
-  if (const int32_t status = aspen_verify(absolute(dir).c_str(), nullptr, 0, &raw); status != ASPEN_OK) {
+  if (const int32_t status = aspen_verify(dir.c_str(), nullptr, 0, &raw); status != ASPEN_OK) {
     return std::unexpected(refused(status));
   }
   const Op op(raw);
@@ -180,12 +191,14 @@ void add_backup(Program& program) {
     std::string dir;
     bool stale = false;
     std::string code;
+    Words omitted;
   };
   auto arguments = std::make_shared<Arguments>();
-  CLI::App* command = program.command(
-      program.root(), "backup", "back up a running network", kBackupExamples, [&program, arguments] {
-        return back_up(program.common(), arguments->dir, arguments->stale, arguments->code);
-      });
+  CLI::App* command = program.command(program.root(), "backup", "back up a running network", kBackupExamples,
+                                      [&program, arguments] {
+                                        return back_up(program.common(), arguments->dir, arguments->stale,
+                                                       arguments->code, arguments->omitted);
+                                      });
   command->add_option("dir", arguments->dir, "a new or empty directory, or - for a tar archive on stdout")
       ->option_text("DIR")
       ->required();
@@ -193,15 +206,23 @@ void add_backup(Program& program) {
       ->option_text(" ");
   command->add_option("--code", arguments->code, "write each file as the shards of an erasure code")
       ->option_text("K+M");
+  command
+      ->add_option("--without-store", arguments->omitted,
+                   "leave out a named store and its logs; may be repeated")
+      ->option_text("NAME")
+      ->allow_extra_args(false);
   program.add_network(command, "for connecting");
 }
 
 void add_verify(Program& program) {
-  auto dir = std::make_shared<std::string>();
+  auto dir = std::make_shared<BackupSource::Arguments>();
   CLI::App* command =
       program.command(program.root(), "verify", "check a data directory or a backup", kVerifyExamples,
                       [&program, dir] { return verify(program.common(), *dir); });
-  command->add_option("dir", *dir, "a node's data directory, or a backup")->option_text("DIR")->required();
+  command->add_option("dir", dir->location, "a node's data directory, or a backup")
+      ->option_text("DIR")
+      ->required();
+  dir->add_options(command);
   program.add_output(command);
 }
 

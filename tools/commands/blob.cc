@@ -201,13 +201,14 @@ Result<int> blob_list(const Common& common, const BlobArguments& arguments) {
 }
 
 Result<int> blob_convert(const Common& common, const BlobArguments& arguments) {
-  if (arguments.code.empty() && arguments.replicas == 0)
-    return fail_hint(kUsage, "the new form is missing", "give --code K+M or --replicas N");
+  if (arguments.code.empty() && arguments.replicas == 0 && arguments.store.empty())
+    return fail_hint(kUsage, "the new form is missing", "give --code K+M, --replicas N or --outside STORE");
   MeshClient client(common);
   const char* digest = arguments.digest.c_str();
   TOOLS_TRY(const Op before, blob_call(client, Kind::READ, aspen_blob_stat, digest));
   allow_conversion(client, common, aspen_op_blob_info(before.get())->size);
   aspen_blob_convert_options_t options = client.options(aspen_blob_convert_options_init);
+  options.outside = arguments.store.c_str();
   options.code = arguments.code.c_str();
   options.replicas = arguments.replicas;
   TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_blob_convert, options, digest));
@@ -299,8 +300,9 @@ void add_blob(Program& program) {
   CLI::App* list = add("list", "show all blobs, or one", blob_list, "aspen blob list");
   CLI::App* pin = add("pin", "keep a blob", blob_pin<false>, "aspen blob pin DIGEST release/1.2");
   CLI::App* unpin = add("unpin", "remove a pin", blob_pin<true>, "aspen blob unpin DIGEST");
-  CLI::App* convert = add("convert", "change a blob to an erasure code or to full copies", blob_convert,
-                          "aspen blob convert DIGEST --code 4+2\n  aspen blob convert DIGEST --replicas 3");
+  CLI::App* convert =
+      add("convert", "change a blob to an erasure code, full copies or outside storage", blob_convert,
+          "aspen blob convert DIGEST --code 4+2\n  aspen blob convert DIGEST --replicas 3");
   for (CLI::App* command : {put, convert}) {
     command
         ->add_option(
@@ -312,6 +314,9 @@ void add_blob(Program& program) {
         ->option_text("K+M")
         ->excludes("--replicas");
   }
+  convert->add_option("--outside", arguments->store, "the outside storage that replaces all copies")
+      ->option_text("STORE")
+      ->excludes("--replicas", "--code");
   for (CLI::App* command : {get, list, pin, unpin, convert})
     word(command, "DIGEST", arguments->digest, "64 hex digits")->required(command != list);
   for (CLI::App* command : {pin, unpin})
@@ -346,7 +351,7 @@ void add_blob(Program& program) {
   CLI::App* serve = add("serve", "provide a directory as outside storage", blob_serve,
                         "aspen blob serve archive /mnt/archive");
   word(serve, "STORE", arguments->store, "the store's name")->required();
-  word(serve, "DIR", arguments->path, "its directory")->required();
+  word(serve, "DIR", arguments->path, "its directory, or an s3:// URL")->required();
 }
 
 }  // namespace aspen::tools

@@ -11,6 +11,7 @@
 
 #include "tools/commands/repair.h"
 #include "tools/commands/serve.h"
+#include "tools/support/backup_source.h"
 #include "tools/support/log.h"
 #include "tools/support/mesh_client.h"
 #include "tools/support/metrics_server.h"
@@ -39,11 +40,12 @@ Examples:
   aspen node --dir /var/lib/a --listen 127.0.0.1:7001              restart
   aspen node --dir /var/lib/a --listen a:7001 --secret-file secret --expect 3 --peer a:7001 b:7001 c:7001
   aspen node --config /etc/aspen/aspen.toml --metrics-listen 127.0.0.1:9464
-  aspen node --dir /var/lib/n --listen 127.0.0.1:7001 --restore-from /backup/monday --timeout 10m
+  aspen node --dir /var/lib/n --listen 127.0.0.1:7001 --restore-from /backup/monday --expect 3
   aspen node --dir /var/lib/c --listen 0.0.0.0:7003 --advertise c.example.net:7003 --join @cluster.ticket)";
 
 struct NodeArguments {
-  std::string dir, listen, advertise, join, ticket_file, restore_from, config, metrics_listen;
+  std::string dir, listen, advertise, join, ticket_file, config, metrics_listen;
+  BackupSource::Arguments backup;
   std::vector<std::string> tags;
   bool bootstrap = false;
   bool no_print_ticket = false;
@@ -59,14 +61,14 @@ Result<NodeOptions> node_options(const Common& common, const NodeArguments& argu
   options.tags = arguments.tags;
   options.advertise = arguments.advertise;
   options.timeout_ns = common.timeout_ns;
-  options.restore_from = arguments.restore_from;
-  if (options.timeout_ns == 0 && !options.secret_file.empty()) options.timeout_ns = INT64_MAX / 2;
+  if (options.timeout_ns == 0 && !(options.secret_file.empty() && arguments.backup.location.empty()))
+    options.timeout_ns = INT64_MAX / 2;
   if (!options.secret_file.empty()) {
     options.mode = ASPEN_MODE_JOIN;
   } else if (!arguments.join.empty()) {
     options.mode = ASPEN_MODE_JOIN;
     TOOLS_TRY(options.ticket, read_ticket(arguments.join));
-  } else if (!arguments.bootstrap && arguments.restore_from.empty() && !holds_node(arguments.dir)) {
+  } else if (!arguments.bootstrap && arguments.backup.location.empty() && !holds_node(arguments.dir)) {
     if (::access((arguments.dir + "/node").c_str(), F_OK) != 0 && errno != ENOENT && errno != ENOTDIR) {
       return fail_hint(ASPEN_IO, fmt::format("cannot read {}: {}", arguments.dir, std::strerror(errno)),
                        "check the directory's owner and permissions");
@@ -107,7 +109,7 @@ Result<> save_ticket(const NodeArguments& arguments, const std::string& ticket) 
       std::filesystem::is_regular_file(path, error) ? network_of_ticket("@" + path) : "";
   const std::string network = network_of_ticket(ticket);
   if (before.empty() || before == network) return write_ticket(path, ticket);
-  if (!arguments.restore_from.empty()) {  // a restore replaces the network on purpose
+  if (!arguments.backup.location.empty()) {  // a restore replaces the network on purpose
     const std::string kept = fmt::format("{}.{:.8}", path, before);
     TOOLS_TRY(const std::string old, read_ticket("@" + path));
     TOOLS_CHECK(write_ticket(kept, old));
@@ -221,7 +223,9 @@ void raise_file_limit() {
 
 Result<int> run_node(const Common& common, NodeArguments arguments) {
   raise_file_limit();
-  TOOLS_TRY(const NodeOptions options, node_options(common, arguments));
+  TOOLS_TRY(NodeOptions options, node_options(common, arguments));
+  BackupSource backup;
+  TOOLS_TRY(options.restore_from, backup.open(arguments.backup));
   Signals signals;
   MetricsServer metrics;  // before the node, so that probes are answered during a long start
   if (!arguments.metrics_listen.empty()) {
@@ -240,7 +244,7 @@ Result<int> run_node(const Common& common, NodeArguments arguments) {
     opened.error().hint = "check the free space under --dir, then restart the node";
   }
   if (!opened && opened.error().code == ASPEN_CORRUPT && !options.restore_from.empty()) {
-    opened.error().hint = fmt::format("`aspen verify {}` says what is damaged", options.restore_from);
+    opened.error().hint = fmt::format("`aspen verify {}` says what is damaged", arguments.backup.location);
   }
   TOOLS_TRY(std::vector<Node> nodes, std::move(opened));
   warn_of_end(options.ticket);
@@ -264,7 +268,7 @@ Result<int> run_node(const Common& common, NodeArguments arguments) {
 
 Result<int> run_and_repair(const Common& common, NodeArguments arguments) {
   Result<int> ended = run_node(common, arguments);
-  const bool damaged = !ended && ended.error().code == ASPEN_CORRUPT && arguments.restore_from.empty();
+  const bool damaged = !ended && ended.error().code == ASPEN_CORRUPT && arguments.backup.location.empty();
   if (!damaged || !arguments.repair) return ended;
   // Only a data member has this folder, and it may have been restarted without the flag.
   if (std::error_code error; std::filesystem::exists(arguments.dir + "/member", error))
@@ -300,7 +304,9 @@ void add_forming_options(CLI::App* command, NodeOptions& options) {
                    "form or join the cluster of the nodes with this secret")
       ->option_text("FILE")
       ->excludes("--join", "--bootstrap");
-  command->add_option("--expect", options.expect, "with --secret-file: how many members must meet to form it")
+  command
+      ->add_option("--expect", options.expect,
+                   "with --secret-file or --restore-from: how many members to wait for")
       ->option_text("N");
   command
       ->add_option("--peer", options.peers, "with --secret-file: one of the first members; may be repeated")
@@ -367,10 +373,14 @@ void add_node(Program& program) {
   command->add_flag("--data-only", arguments->options.data_only,
                     "join to hold logs, blobs and named stores, but not the default store");
   command
-      ->add_option("--restore-from", arguments->restore_from,
-                   "create a new network from this backup; --dir must be new")
-      ->option_text("DIR")
-      ->excludes("--join", "--secret-file");
+      ->add_option("--restore-from", arguments->backup.location,
+                   "create a new cluster from this backup; --dir must be new")
+      ->option_text("BACKUP");
+  arguments->backup.add_options(command);
+  command->add_flag("--keep-tickets", arguments->options.keep_tickets,
+                    "restore the network of --join or --secret-file, with its tickets");
+  command->add_flag("--upgrade-hold", arguments->options.upgrade_hold,
+                    "keep the cluster version until `aspen upgrade finish`");
   command
       ->add_option("--ticket-file", arguments->ticket_file, "also write the ticket to this file, mode 0600")
       ->option_text("FILE");
@@ -416,7 +426,7 @@ void add_node(Program& program) {
                    "serve /metrics, /healthz and /readyz over HTTP, without authentication")
       ->option_text("ADDRESS");
   program.add_timeout(command, common->timeout_ns,
-                      "startup time limit (default: 30s; none with --secret-file)");
+                      "startup time limit (default: 30s; none with a secret or a backup)");
   program.add_log(command);
   program.add_output(command);
 }

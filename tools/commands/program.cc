@@ -11,6 +11,7 @@
 
 #include "tools/commands/help_topics.h"
 #include "tools/commands/plugin_command.h"
+#include "tools/support/backup_source.h"
 #include "tools/support/bytes_text.h"
 #include "tools/support/command_line.h"
 #include "tools/support/log.h"
@@ -146,6 +147,8 @@ Program::Program(void (*add_sim_command)(Program&))
   add_bench(*this);
   add_backup(*this);
   add_verify(*this);
+  add_restore(*this);
+  add_upgrade(*this);
   add_sim_command(*this);
   add_ticket(*this);
   add_version(*this);
@@ -327,7 +330,7 @@ Result<int> Program::dispatch(const Words& arguments) {
       fmt::print("{}\n", word);
     return kExitOk;
   }
-  TOOLS_TRY(Words words, add_plugin_command(*this, arguments));
+  TOOLS_TRY(Words words, add_plugin_command(*this, with_offsite(app_, arguments)));
   words = canonical_arguments(app_, words);
   if (const auto dashes = std::ranges::find(words, "--");
       dashes != words.end() && trailing_.contains(words.front())) {

@@ -70,6 +70,8 @@ Result<std::vector<Node>> open_nodes(std::span<const NodeOptions> all, aspen_cq_
     options.cache_bytes = one.cache_bytes;
     options.object_capacity_bytes = one.object_capacity_bytes;
     options.move_bytes_per_second = one.move_bytes_per_second;
+    options.keep_tickets = one.keep_tickets;
+    options.upgrade_hold = one.upgrade_hold;
     options.lease_reads = one.lease_reads;
     options.member_reads = one.member_reads;
     options.data_only = one.data_only;

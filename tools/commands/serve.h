@@ -45,6 +45,8 @@ struct NodeOptions {
   std::string secret_file = {};  // instead of a ticket
   uint32_t expect = 0;
   std::vector<std::string> peers = {};
+  bool keep_tickets = false;
+  bool upgrade_hold = false;
 };
 
 // True when a node was made in `dir` before.

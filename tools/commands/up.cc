@@ -16,6 +16,7 @@
 
 #include "tools/commands/plugin_command.h"
 #include "tools/commands/serve.h"
+#include "tools/support/backup_source.h"
 #include "tools/support/bytes_text.h"
 #include "tools/support/log.h"
 #include "tools/support/output.h"
@@ -43,7 +44,7 @@ constexpr const char* kAnyPort = "127.0.0.1:0";
 struct UpArguments {
   size_t nodes = 0;  // 0: as many as there were, else 1
   std::string dir;
-  std::string restore_from;
+  BackupSource::Arguments backup;
   bool ui = false;
 };
 
@@ -240,14 +241,16 @@ Result<int> run_up(const Common& common, const UpArguments& arguments) {
     TOOLS_CHECK(make_directory(arguments.dir));
     TOOLS_CHECK(refuse_foreign(arguments.dir));
   }
+  BackupSource backup;
+  TOOLS_TRY(const std::string restore_from, backup.open(arguments.backup));
   Up up{.dir = temporary ? temporary->path() : arguments.dir,
         .signals = signals,
         .queue = Queue(queue),
         .nodes = {},
         .ticket = {},
-        .restore_from = arguments.restore_from};
+        .restore_from = restore_from};
   TOOLS_TRY(const std::vector<std::string> addresses, load_addresses(up.dir));
-  if (!arguments.restore_from.empty() && !addresses.empty()) {
+  if (!restore_from.empty() && !addresses.empty()) {
     return fail_hint(ASPEN_ALREADY_EXISTS, fmt::format("{} holds a network", up.dir),
                      "a backup is restored into a new directory");
   }
@@ -282,7 +285,9 @@ void add_up(Program& program) {
       ->check(CLI::Range(size_t{1}, kNodesMax));
   command->add_option("--dir", arguments->dir, "data directory (default: a temporary one)")
       ->option_text("DIR");
-  command->add_option("--restore-from", arguments->restore_from, "restore this backup")->option_text("DIR");
+  command->add_option("--restore-from", arguments->backup.location, "restore this backup")
+      ->option_text("BACKUP");
+  arguments->backup.add_options(command);
   command->add_flag("--ui", arguments->ui, "serve the web console, and open it in a browser");
   program.add_log(command);
   program.add_output(command);
