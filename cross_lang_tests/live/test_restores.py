@@ -1,0 +1,225 @@
+"""Every way back from a backup gives every kind of data, and a refused one changes nothing."""
+
+import os
+import re
+import shutil
+import socket
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import aspen
+import pytest
+from demo_support import ASPEN, ROOT, Node
+from members_support import Members, until
+
+LARGE = os.urandom(2_500_000)
+RECORDS = [b"record %d" % number * 50 for number in range(400)]
+
+
+@pytest.fixture
+def clusters(tmp_path):
+    made = []
+
+    def make():
+        folder = tmp_path / f"cluster{len(made)}"
+        folder.mkdir()
+        made.append(Members(folder))
+        return made[-1]
+
+    yield make
+    for cluster in made:
+        cluster.stop()
+
+
+def fill(node, store):
+    store.kv.put("named", node.blobs.put(b"named by a key"))
+    store.kv.put("pinned", bytes.fromhex(node.blobs.put(LARGE, pin="file@store=shop")))
+    store.kv.put("expiring", "x", ttl=3600)
+    store.queue("mail").put("hello")
+    for name in ("audit@store=shop", "orders"):
+        node.event_log(name).append_many(RECORDS)
+
+
+def check_log(node, name):
+    log = node.event_log(name)
+    assert [record.data for record in log.read()] == RECORDS
+    log.append("more")
+    assert log.info().end == len(RECORDS) + 1
+
+
+def check_store(node, name):
+    store = node.store(name)
+    assert node.blobs.get(store.kv.get("named").value.decode()) == b"named by a key"
+    digest = store.kv.get("pinned").value.hex()
+    assert node.blobs.get(digest) == LARGE
+    assert f"file@store={name}" in node.blobs.stat(digest).pins
+    assert store.kv.get("expiring").lease
+    assert store.queue("mail").take(timeout=30).data == b"hello"
+    check_log(node, f"audit@store={name}")
+
+
+def back_up(cluster, path):
+    cluster.json("store", "create", "shop")
+    with aspen.connect(cluster.ticket) as node:
+        fill(node, node.store("shop"))
+    cluster.json("backup", path)
+
+
+def refused(cluster, words, *arguments):
+    done = cluster.run(*arguments)
+    assert done.returncode != 0 and words in done.stderr, done.stderr
+
+
+def add_at(cluster, address, *how):
+    node = Node("member", str(cluster.folder / address))
+    node.listen = address
+    cluster.all.append(node)
+    cluster.ticket = node.start(list(map(str, how)))["ticket"]
+    return node
+
+
+def test_one_store_or_log_comes_back_under_any_name_in_any_cluster(clusters, tmp_path):
+    home, other, backup = clusters(), clusters(), tmp_path / "backup"
+    home.add(), home.add(), home.add(), other.add()
+    back_up(home, backup)
+    refused(home, "--as", "store", "restore", "shop", "--from", backup)
+    refused(home, "has no store", "store", "restore", "typo", "--from", backup)
+    with aspen.connect(home.ticket) as node:
+        old = node.store("shop")
+        old.kv.put("later", "x")
+        newest = old.kv.get("later").mod_revision
+        assert home.json("store", "restore", "shop", "--from", backup, "--as", "copy")["blobs"] == 2
+        check_store(node, "copy")
+        assert old.kv.get("later") and not node.store("copy").kv.get("later")
+        for kind, name in (("store", "copy"), ("store", "shop"), ("log", "orders")):
+            home.json(kind, "delete", name)
+        for cluster in (home, other):
+            cluster.json("store", "restore", "shop", "--from", backup)
+            cluster.json("log", "restore", "orders", "--from", backup)
+            cluster.wait_until_healthy()
+            with aspen.connect(cluster.ticket) as fresh:
+                check_store(fresh, "shop")
+                check_log(fresh, "orders")
+                fresh.store("shop").kv.put("later", "y")
+                assert fresh.store("shop").kv.get("later").mod_revision > newest
+        with pytest.raises(aspen.NotFound):
+            old.kv.get("later")
+
+
+def test_a_damaged_or_partial_backup_leaves_nothing_behind(clusters, tmp_path):
+    home, other, backup = clusters(), clusters(), tmp_path / "backup"
+    home.add(), other.add()
+    back_up(home, backup)
+    for file in backup.glob("*.chunks"):
+        copy = shutil.copytree(backup, tmp_path / f"damaged-{file.name}")
+        data = bytearray(file.read_bytes())
+        data[len(data) // 2] ^= 1
+        (copy / file.name).write_bytes(data)
+        refused(other, "another copy", "store", "restore", "shop", "--from", copy)
+        assert other.json("store", "list")["stores"] == []
+    omitted = home.json("backup", tmp_path / "partial", "--without-store", "shop")["omitted"]
+    assert {one["name"] for one in omitted} == {"shop", "audit@store=shop"}
+    refused(other, "without its data", "store", "restore", "shop", "--from", tmp_path / "partial")
+    other.wait_until_healthy()
+
+
+def test_a_store_without_a_quorum_can_be_left_out(clusters, tmp_path):
+    home = clusters()
+    home.add(), home.add(), home.add()
+    home.json("store", "create", "lone", "--replicas", 1)
+    home.wait_until_healthy()
+    home.named(home.json("store", "list")["stores"][0]["nodes"][0]).kill()
+    made = home.json("backup", tmp_path / "backup", "--without-store", "lone")
+    assert made["consistent"] and [one["name"] for one in made["omitted"]] == ["lone"]
+    assert aspen.verify(tmp_path / "backup").ok
+
+
+def test_a_running_client_goes_on_and_an_old_member_is_refused(clusters, tmp_path):
+    old, new, backup = clusters(), clusters(), tmp_path / "backup"
+    old.add(), old.add(), old.add()
+    revoked = old.json("ticket", "create", "--role", "client")["ticket"]
+    old.json("ticket", "revoke", revoked)
+    back_up(old, backup)
+    with aspen.connect(old.ticket) as node:
+        node.kv.put("later", "x")
+        node.store("shop").kv.put("later", "x")
+        node.event_log("orders").append("later")
+        *lost, survivor = old.all
+        for member in lost:
+            member.kill()
+        how = ["--join", old.ticket, "--restore-from", str(backup), "--keep-tickets", "--expect", "2"]
+        first = add_at(new, old.all[0].listen, *how)
+        first.kill()
+        first.start(how)
+        until(lambda: "1 of 2 members have joined" in new.run("kv", "get", "later", "--timeout", "1s").stderr)
+        add_at(new, old.all[1].listen, "--join", old.ticket)
+        new.wait_until_healthy()
+        assert old.json("kv", "put", "fresh", "x", "--timeout", "60s")
+        assert node.kv.get("later", timeout=60) is None
+        node.kv.put("later", "y")
+        check_store(node, "shop")
+        check_log(node, "orders")
+    refused(new, "revoked", "kv", "get", "later", "--ticket", revoked)
+    until(lambda: "refuses this member" in Path(survivor.log.name).read_text())
+
+
+def free_address():
+    with socket.socket(type=socket.SOCK_DGRAM) as probe:
+        probe.bind(("127.0.70.1", 0))
+        return f"127.0.70.1:{probe.getsockname()[1]}"
+
+
+def test_members_with_a_secret_restore_and_restart_with_the_same_options(clusters, tmp_path):
+    backup, addresses = tmp_path / "backup", [free_address() for _ in range(3)]
+    (tmp_path / "secret").write_text("s" * 40)
+    how = ["--secret-file", str(tmp_path / "secret"), "--expect", "3", "--peer", ",".join(addresses)]
+
+    def form(*more):
+        cluster = clusters()
+        with ThreadPoolExecutor(3) as pool:
+            list(pool.map(lambda address: add_at(cluster, address, *how, *more), addresses))
+        cluster.wait_until_healthy()
+        return cluster
+
+    old = form()
+    back_up(old, backup)
+    stray = "node", "--dir", tmp_path / "stray", "--listen", "127.0.0.1:0", *how, "--restore-from", backup
+    refused(old, "--keep-tickets", *stray)
+    refused(old, "is running", *stray, "--keep-tickets")
+    old.stop()
+    restoring = "--restore-from", str(backup), "--keep-tickets"
+    new = form(*restoring)
+    new.json("kv", "put", "later", "kept")
+    for member in new.all:
+        member.kill()
+        member.start([*how, *restoring])
+    with aspen.connect(old.ticket) as node:
+        assert node.kv.get("later").value == b"kept"
+        check_store(node, "shop")
+
+
+def test_a_blob_in_outside_storage_is_read_by_its_team_and_saved_by_a_backup(clusters, tmp_path):
+    home, cold = clusters(), tmp_path / "cold"
+    home.add()
+    cold.mkdir()
+    team = home.json("ticket", "create", "--allow", "blob-read:team/", "--allow", "call:cold")["ticket"]
+    with aspen.connect(home.ticket) as node, node.blobs.serve_files("cold", cold), aspen.connect(team) as reader:
+        digest = node.blobs.put(LARGE * 2, pin="team/file")
+        moved = node.blobs.convert(digest, outside="cold")
+        assert moved.location.startswith("cold:") and not moved.holders
+        until(lambda: not list(home.folder.glob(f"*/blobs/{digest}")))
+        with pytest.raises(aspen.RemoteError, match="member's ticket"):
+            reader.call("cold.delete", {"path": next(cold.iterdir()).name})
+        assert reader.blobs.get(digest) == LARGE * 2
+        home.json("backup", tmp_path / "backup")
+    with aspen.open(tmp_path / "restored", restore_from=tmp_path / "backup") as node:
+        until(lambda: node.blobs.stat(digest).holders)
+        assert node.blobs.get(digest) == LARGE * 2
+
+
+def test_the_recovery_drill_of_the_manual(tmp_path):
+    script, output = re.findall(r"```(?:sh|text)\n(.*?)```", Path(ROOT, "docs/backup.md").read_text(), re.S)
+    environment = {**os.environ, "PATH": f"{Path(ASPEN).parent}:{os.environ['PATH']}"}
+    command = ["timeout", "--signal=KILL", "180", "bash", "-euo", "pipefail", "-c", script]
+    assert subprocess.check_output(command, cwd=tmp_path, env=environment, text=True) == output
