@@ -11,8 +11,8 @@ from pathlib import Path
 from layer_case import Cluster, until
 
 sys.path[:0] = [str(Path(__file__).parents[1] / folder) for folder in ("ci/tests", "deploy")]
-from ci_case import Repo, require_sandbox, start_runner, steps
-from programs_test import Shop
+from ci_case import Repo, require_sandbox, start_runner, steps  # noqa: E402
+from programs_test import Shop  # noqa: E402
 
 MEMORY = "--memory=128MiB"
 # It reserves 1 TiB, as AddressSanitizer does, and four processes share 60 MiB.
