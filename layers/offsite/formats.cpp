@@ -109,8 +109,4 @@ std::optional<TarHeader> TarHeader::decode(string_view block) {
   return sized && header.bytes <= kObjectBytesMax ? std::optional(header) : std::nullopt;
 }
 
-string_view first_record(string_view bytes) {
-  return bytes.size() < 4 ? bytes : bytes.substr(0, size_t{4} + load_u32(bytes));
-}
-
 }  // namespace offsite

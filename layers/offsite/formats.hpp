@@ -60,7 +60,4 @@ struct TarHeader {
   size_t bytes = 0;
 };
 
-// The first record with its length field. Bytes that are no record, such as a manifest, count as one.
-string_view first_record(string_view bytes);
-
 }  // namespace offsite

@@ -1,4 +1,5 @@
 // Every decoder refuses its input or gives a value that is safe to use, and sealing loses nothing.
+#include "layers/offsite/cutter.hpp"
 #include "layers/offsite/formats.hpp"
 #include "layers/offsite/s3_xml.hpp"
 #include "layers/offsite/settings.hpp"
@@ -8,7 +9,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const string input(reinterpret_cast<const char*>(data), size);
   if (const auto recipe = Recipe::decode(input); recipe && !Recipe::decode(recipe->encode())) std::abort();
   if (is_id(input) && began_ms(input) <= 0) std::abort();
-  if (first_record(input).empty() != input.empty()) std::abort();
+  for (const char* part : {"", "blobs-"}) {
+    if (Cutter().first_record(part, input).empty() != input.empty()) std::abort();
+  }
   decode_index(input, 0);
   TarHeader::decode(input.substr(0, kTarBlockBytes));
   parse_list_page(input, "data/");

@@ -56,7 +56,7 @@ void Packer::add(const string& name, string_view content) {
   if (std::exchange(part_, part) != part) send_pack();
   std::vector<Extent> extents;
   while (!content.empty()) {
-    const string_view record = first_record(content);
+    const string_view record = cutter_.first_record(part, content);
     content.remove_prefix(record.size());
     const Extent next = place(record);
     if (!extents.empty() && extents.back().pack == next.pack &&

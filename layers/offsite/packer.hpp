@@ -4,6 +4,7 @@
 #pragma once
 
 #include "layers/offsite/claim.hpp"
+#include "layers/offsite/cutter.hpp"
 
 namespace offsite {
 
@@ -26,6 +27,7 @@ class Packer {
   Repository& repository_;
   Claim& claim_;
   std::deque<Indexed> stored_;  // sorted; the extents refer to the claim's packs
+  Cutter cutter_;
   Recipe recipe_;
   std::map<string, uint32_t> numbers_;  // positions in the recipe's packs
   string part_;                         // of the last file, such as "blobs-"

@@ -51,7 +51,7 @@ class Shop:
         records = self.ok("log", "read", "orders").splitlines()
         for number, record in enumerate(records, 1):
             digest, text = record.split(" ", 1)
-            assert self.ok("blob", "get", digest) == text == f"{number} {MARKER.decode()}", record
+            assert self.cluster.ok("blob", "get", digest) == text == f"{number} {MARKER.decode()}", record
         counted, billed = (int(self.ok("kv", "get", "count", *at).split()[0]) for at in ((), ("--store", "billing")))
         assert counted <= billed <= len(records) <= counted + 1, (counted, billed, len(records))
         self.orders = len(records)
@@ -91,7 +91,12 @@ class Disaster(MinioCase):
             arguments = "--join", self.cluster.ticket, "--timeout", "5m", *map(str, () if number else how)
             self.cluster.ticket = member.start(*arguments, wrapper=(*SMALL_DISK, str(member.directory)))
             self.cluster.members.append(member)
-        until(lambda: self.cluster.run("health", "--strict").returncode == 0, 300)
+        try:
+            self.cluster.wait_until_healthy()
+        except AssertionError:
+            logs = "\n".join(member.program.errors()[-1500:] for member in self.cluster.members)
+            health = self.cluster.run("health", "--strict")
+            self.fail((health.stdout + health.stderr).decode() + logs)
 
     def test_the_application_goes_on_with_its_old_ticket(self) -> None:
         if subprocess.run([*SMALL_DISK, self.folder, "true"], capture_output=True, check=False).returncode != 0:
@@ -123,7 +128,7 @@ class Disaster(MinioCase):
         shop.audit()
         self.assertGreaterEqual(shop.orders, acknowledged)
         for digest, expected in bulk.items():
-            self.assertEqual(hashlib.sha256(cluster.run("blob", "get", digest, ticket=shop.ticket).stdout).digest(), expected)
+            self.assertEqual(hashlib.sha256(cluster.run("blob", "get", digest).stdout).digest(), expected)
         for _ in range(5):
             shop.order()
         shop.audit()

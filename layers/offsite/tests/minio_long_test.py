@@ -40,12 +40,12 @@ class Minio(MinioCase):
         self.assertEqual(list(small.parent.glob("00000000-*")), [])
         self.check_all()
 
-    def test_one_percent_more_sends_under_five_percent(self) -> None:
+    def check_one_percent_more(self, blob_sizes: list[int], records: int) -> None:
         def grow(percent: int) -> None:
-            for size in [2_000, 20_000, 200_000, 1_200_000] * percent:
+            for size in blob_sizes * percent:
                 self.put_blob(size)
-            records = (base64.b64encode(self.random.randbytes(750)) + b"\n" for _ in range(1000 * percent))
-            self.cluster.ok("log", "append", "events", stdin=b"".join(records))
+            lines = (base64.b64encode(self.random.randbytes(750)) + b"\n" for _ in range(records * percent))
+            self.cluster.ok("log", "append", "events", stdin=b"".join(lines))
 
         self.cluster.ok("log", "create", "events")
         grow(100)
@@ -55,6 +55,12 @@ class Minio(MinioCase):
         print(f"the second backup sent {sent:,} bytes, {sent / total:.2%} of {total:,}")
         self.assertLess(sent / total, 0.05)
         self.check_all(URL, *self.key)
+
+    def test_one_percent_more_sends_under_five_percent(self) -> None:
+        self.check_one_percent_more([2_000, 20_000, 200_000, 1_200_000], records=1000)
+
+    def test_so_it_does_with_small_blobs(self) -> None:
+        self.check_one_percent_more([1_000] * 15, records=0)
 
     def peak_mib(self, title: str, command: str, *options: str, stdin: str = "") -> int:
         arguments = [self.cluster.aspen, "offsite", command, URL, *map(str, self.key), *options]

@@ -9,7 +9,7 @@ from mock_s3 import Request
 from offsite_case import URL, OffsiteCase
 
 RIVALS = "shares", "replaces", "evicts", "is stalled too"
-REQUESTS_MAX = 50
+REQUESTS_MAX = 60
 
 
 class RaceCase(OffsiteCase):

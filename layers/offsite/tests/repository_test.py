@@ -1,6 +1,7 @@
 """Sharing, encryption, damage, pruning and schedules. usage: repository_test.py ASPEN"""
 
 import json
+import signal
 import unittest
 
 from layer_case import MIB, Cluster, until
@@ -26,6 +27,16 @@ class Repository(OffsiteCase):
         with Cluster(1, restore_from=self.folder / "plain") as restored:
             self.assertEqual(restored.ok("kv", "get", "greeting").strip(), MARKER.decode())
             self.assertIn(MARKER, restored.run("blob", "get", digest, store="").stdout)
+
+    def test_a_new_key_does_not_send_its_store_again(self) -> None:
+        self.cluster.ok("store", "create", "named", "--timeout", "1m")
+        for store in (), ("--store", "named"):
+            puts = [{"put": f"k{number}", "value": self.random.randbytes(4000).hex()} for number in range(100)]
+            self.cluster.ok("kv", "txn", "-", *store, stdin=json.dumps({"then": puts}).encode())
+            first = self.backup()
+            self.cluster.ok("kv", "put", "a", "x" * 20_000, *store)
+            self.assertLess(self.backup()["sent_bytes"], first["sent_bytes"] / 10)
+        self.check_all()
 
     def test_only_its_key_opens_it_however_the_key_was_saved(self) -> None:
         self.backup(URL, *self.key)
@@ -86,6 +97,14 @@ class Repository(OffsiteCase):
         self.assertRegex(lines, r"^error INVALID_ARGUMENT .*\nerror NOT_FOUND .*\nok \d+\n")
         del self.s3.objects["prod/repository.json"]
         self.fails("repository.json is missing", "offsite", "backup", URL, *self.key)
+
+    def test_ctrl_c_ends_a_waiting_upload_and_leaves_no_claim(self) -> None:
+        self.s3.hook = lambda request: refusal(503, "SlowDown") if "/data/" in request.key else None
+        uploader = self.cluster.start("backup", URL, AWS_MAX_ATTEMPTS="100")
+        until(lambda: "sent" in uploader.errors())
+        self.assertNotEqual(uploader.end(signal.SIGINT), 0)
+        self.assertIn("interrupted", uploader.errors())
+        self.assertEqual(list(self.s3.objects), ["prod/repository.json"])
 
     def test_a_failed_upload_is_resumed(self) -> None:
         self.put_blob(MIB)
