@@ -99,6 +99,10 @@ class PagesTest(unittest.TestCase):
         with self.assertRaisesRegex(SystemExit, "markers around its block `y`"):
             pages.filled(page, {"y": "new"})
 
+    def test_rows_of_one_name_keep_all_their_systems(self):
+        rows = pages.merged([{"one": {"Celery": {"x": 1}}}, {"one": {"Temporal": {"x": 2}}}])
+        self.assertEqual(rows, {"one": {"Celery": {"x": 1}, "Temporal": {"x": 2}}})
+
     def test_a_loss_is_bold(self):
         headlines = Headlines({"r": {"aspen": {"per second": 96}, "a": {"per second": 100}, "b": {"per second": 40}}})
         self.assertEqual([headlines.ratio("r", peer) for peer in "ab"], ["**0.96x**", "2.4x"])

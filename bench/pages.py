@@ -1,7 +1,7 @@
 """Writes the results of bench/publish between the markers of docs/benchmarks.md and README.md."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -70,10 +70,19 @@ def filled(page: str, blocks: Mapping[str, str]) -> str:
     return page
 
 
+def merged(benchmarks: Iterable[Rows]) -> Rows:
+    """Benchmarks may have rows of the same name. The first one with a system gives its figures."""
+    rows: Rows = {}
+    for each in benchmarks:
+        for row, systems in each.items():
+            rows[row] = systems | rows.get(row, {})
+    return rows
+
+
 def write(documents: Mapping[str, Any], folder: Path) -> None:
     """Reads the repository's pages, and writes them under `folder`."""
     rows = {name: rows_of(name, document) for name, document in documents.items()}
-    headlines = Headlines({row: systems for each in rows.values() for row, systems in each.items()})
+    headlines = Headlines(merged(rows.values()))
     blocks = {"machine": " ".join(dict.fromkeys(document["machine"] for document in documents.values()))}
     peers = {row: rows["distance"].pop(row) for row in list(rows["distance"]) if row.startswith("memory")}
     rows["logs"] = rows.pop("event_logs") | rows.pop("coordination")

@@ -160,6 +160,11 @@ def proofs() -> Iterator[Item]:
         yield Item("proofs/models", "make proofs", ("proofs",))
 
 
+def benchmarks() -> Iterator[Item]:
+    if find("bench/publish"):
+        yield Item("bench/publish", "bench/publish --quick", EVERYTHING, ("scripts/setup --bench", *LONG))
+
+
 def live_tests() -> Iterator[Item]:
     for path in find("cross_lang_tests/live/test_*.py"):
         if "mark.long" in path.read_text():
@@ -229,5 +234,5 @@ def packages() -> Iterator[Item]:
 
 def items() -> list[Item]:
     kinds = simulations, long_tests, live_tests, in_store, proofs, torture, mutants, sanitizers, fuzzers, packages
-    every = [item for kind in kinds for item in kind()]
+    every = [item for kind in (*kinds, benchmarks) for item in kind()]
     return sorted(every, key=lambda item: item.name == "packages/arm64")  # last, as it needs a build tree of its own
