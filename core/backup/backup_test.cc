@@ -185,7 +185,7 @@ TEST_F(BackupTest, AManifestOfAnotherFormOrVersionIsRefused) {
     EXPECT_EQ(code_of(decode_manifest(other, "m")), Code::CORRUPT) << other;
   }
   std::string newer = text;
-  newer.replace(newer.find("\"version\": 1"), 12, "\"version\": 4");
+  newer.replace(newer.find("\"version\": 1"), 12, "\"version\": 5");
   EXPECT_EQ(code_of(decode_manifest(newer, "m")), Code::UNSUPPORTED);
 }
 

@@ -41,7 +41,7 @@ rt::Task<Result<>> Engine::prepare_restore(rt::Cx& cx) {
                    network.to_string(), options_.secret.empty() ? "ticket" : "secret",
                    identity_->network.to_string());
   }
-  if (!options_.keep_tickets && network == identity_->network) {
+  if (!options_.keep_tickets && !options_.secret.empty() && network == identity_->network) {
     co_return fail(
         Code::INVALID_ARGUMENT,
         "with the old cluster's secret, its tickets stay valid; add `keep_tickets` (--keep-tickets), or "

@@ -107,6 +107,21 @@ def test_one_store_or_log_comes_back_under_any_name_in_any_cluster(clusters, tmp
             old.kv.get("later")
 
 
+def test_a_restore_gives_back_no_access_that_was_withdrawn(clusters, tmp_path):
+    home, backup = clusters(), tmp_path / "backup"
+    home.add()
+    with aspen.connect(home.ticket) as node:
+        shared, gone = node.blobs.put(b"shared", pin="a/x"), node.blobs.put(b"gone", pin="b/x")
+        node.blobs.pin(shared, "b/x")
+        node.create_store("shop").kv.put("files", f"{shared} {gone}")
+        assert "no store 'typo'" in home.run("backup", backup, "--without-store", "typo").stderr
+        for digest in shared, gone:
+            node.blobs.unpin(digest, "b/x")
+        home.json("store", "restore", "shop", "--from", backup, "--as", "copy")
+        assert sorted(node.blobs.stat(shared).pins) == [".restored", "a/x"]
+        assert list(node.blobs.stat(gone).pins) == ["b/x"]
+
+
 def test_a_damaged_or_partial_backup_leaves_nothing_behind(clusters, tmp_path):
     home, other, backup = clusters(), clusters(), tmp_path / "backup"
     home.add(), other.add()
@@ -216,6 +231,26 @@ def test_a_blob_in_outside_storage_is_read_by_its_team_and_saved_by_a_backup(clu
     with aspen.open(tmp_path / "restored", restore_from=tmp_path / "backup") as node:
         until(lambda: node.blobs.stat(digest).holders)
         assert node.blobs.get(digest) == LARGE * 2
+
+
+def test_a_restored_cluster_deletes_only_the_objects_that_it_made(clusters, tmp_path):
+    old, new, cold = clusters(), clusters(), tmp_path / "cold"
+    old.add()
+    cold.mkdir()
+    with aspen.connect(old.ticket) as node, node.blobs.serve_files("cold", cold):
+        digest = node.blobs.put(b"cold")
+        node.blobs.convert(digest, outside="cold")
+        old.json("backup", tmp_path / "backup")
+    old.stop()
+    inherited = set(cold.iterdir())
+    add_at(new, old.all[0].listen, "--join", old.ticket, "--restore-from", tmp_path / "backup", "--keep-tickets")
+    with aspen.connect(new.ticket) as node, node.blobs.serve_files("cold", cold):
+        until(lambda: not node.blobs.stat(digest).location)
+        node.blobs.convert(digest, outside="cold")
+        (own,) = set(cold.iterdir()) - inherited
+        node.blobs.convert(digest, replicas=1)
+        until(lambda: not own.exists())
+    assert set(cold.iterdir()) == inherited
 
 
 def test_the_recovery_drill_of_the_manual(tmp_path):

@@ -127,6 +127,11 @@ Result<int> back_up(const Common& common, const std::string& dir, bool stale, co
             }));
   TOOLS_TRY(const Json document, document_of(op.get()));
   for (const std::string& line : gaps_of(document)) fmt::print(stderr, "warning: {}\n", line);
+  for (const std::string& name : omitted) {
+    const auto is_it = [&](const Json& one) { return text(one, "name") == name; };
+    if (std::ranges::none_of(document.value("omitted", Json::array()), is_it))
+      fmt::print(stderr, "warning: there is no store '{}' to leave out\n", safe_message(name));
+  }
   if (stream) return kExitOk;
   if (common.format == Format::JSON) {
     print_json(document);

@@ -3,6 +3,7 @@
 #include "core/base/mutant.h"
 #include "core/kv/state_machine.h"
 #include "core/module/steps/step.h"
+#include "core/modules/blob/objects.h"
 #include "core/modules/restore/blob_sender.h"
 #include "core/modules/revocation/ids.h"
 #include "core/modules/revocation/protocol.h"
@@ -27,8 +28,9 @@ class FirstRows {
                          .keyspace = kv::Keyspace::system});
   }
 
+  // Stores and logs without a network are awaited. Such outside objects are never deleted.
   template <typename Entry>
-  Result<> await_all(module::Area area) {
+  Result<> disown(module::Area area) {
     const module::Span span = module::Span::prefix(area, {});
     for (kv::RangeReply page{{}, true, span.start + '\0'}; page.more;) {
       ASPEN_TRY(page, machine_.range({.start = page.continuation, .end = span.end}, kv::Keyspace::system));
@@ -112,8 +114,10 @@ Result<node::Amendment> plan_founding(node::BackupReader& backup, const module::
   amendment.apply = [&self, founding, removed = amendment.removed](kv::StateMachine& machine) -> Result<> {
     FirstRows rows(machine);
     rows.put(founding_key(), codec::encode(founding));
-    ASPEN_CHECK(rows.await_all<stores::Entry>(module::Area::store));
-    ASPEN_CHECK(rows.await_all<eventlog::Entry>(module::Area::event_log));
+    ASPEN_CHECK(rows.disown<stores::Entry>(module::Area::store));
+    ASPEN_CHECK(rows.disown<eventlog::Entry>(module::Area::event_log));
+    // Later backups, which this one knows nothing of, may need them.
+    ASPEN_CHECK(rows.disown<blob::ObjectRow>(module::Area::blob_object));
     if (!removed.empty()) ASPEN_CHECK(rows.succeed(self, removed));
     return rows.apply();
   };

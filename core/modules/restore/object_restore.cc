@@ -16,6 +16,21 @@ namespace {
 
 constexpr DurationNs kReservePause = 100 * kMillisecond;
 constexpr size_t kOmittedNamedMax = 100;
+constexpr const char* kRestoredPin = ".restored";
+
+// A pin also gives access. So one that was taken from a blob in use does not come back, nor does another
+// store's.
+std::vector<WantedPin> pins_of_others(std::vector<WantedPin> saved, const blob::Info& now) {
+  for (WantedPin& pin : saved) {
+    const bool returns = now.pins.empty() && !pin.name.contains(crypto::kStoreMark);
+    if (std::ranges::count(now.permanent_pins, pin.name) > 0) {
+      pin.ttl = 0;
+    } else if (!returns && std::ranges::count(now.pins, pin.name) == 0) {
+      pin = {kRestoredPin};
+    }
+  }
+  return saved;
+}
 
 // The next id whose range of revisions is free. That range is above the saved store's if there is such a one,
 // so that fencing tokens keep rising.
@@ -208,7 +223,7 @@ rt::Task<Result<>> ObjectRestore::reserve_log(rt::Cx& cx, eventlog::Entry entry)
 }
 
 // Pins go on with the time that they had left, as leases do.
-WantedBlobs ObjectRestore::wanted_blobs() const {
+rt::Task<Result<WantedBlobs>> ObjectRestore::wanted_blobs(rt::Cx& cx) {
   const WallNs then = source_.manifest().contents.time;
   WantedBlobs wanted;
   for (const auto& [digest, entry] : source_.blobs) {
@@ -219,10 +234,14 @@ WantedBlobs ObjectRestore::wanted_blobs() const {
       const std::optional<std::string> name = is_store() ? renamed(pin.name) : std::nullopt;
       (name ? own : others).push_back({name.value_or(pin.name), ttl});
     }
-    if (own.empty() && mentions_.has(digest) && !ASPEN_MUTANT("restore-forgets-named-blobs")) own = others;
+    if (own.empty() && mentions_.has(digest) && !ASPEN_MUTANT("restore-forgets-named-blobs")) {
+      const Result<blob::Info> now = co_await node_.modules().get<blob::Blobs>().stat(cx, digest);
+      if (!now && now.error().code != Code::NOT_FOUND) co_return std::unexpected(now.error());
+      own = pins_of_others(std::move(others), now.value_or(blob::Info()));
+    }
     if (!own.empty()) wanted[digest] = own;
   }
-  return wanted;
+  co_return wanted;
 }
 
 rt::Task<Result<>> ObjectRestore::fill(rt::Cx& cx) {
@@ -233,7 +252,8 @@ rt::Task<Result<>> ObjectRestore::fill(rt::Cx& cx) {
     ASPEN_CO_CHECK(
         co_await module::within(cx, kStepTime, [&](rt::Cx& task) { return reserve_log(task, log.second); }));
 
-  BlobSender blobs(context_, node_, source_, wanted_blobs());
+  ASPEN_CO_TRY(WantedBlobs pinned, co_await wanted_blobs(cx));
+  BlobSender blobs(context_, node_, source_, std::move(pinned));
   const size_t wanted = blobs.left().size();
   ASPEN_CO_CHECK(co_await blobs.pin_present(cx));
   ASPEN_CO_CHECK(co_await blobs.put_saved(cx));

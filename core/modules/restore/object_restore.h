@@ -36,7 +36,7 @@ class ObjectRestore {
   rt::Task<Result<>> read_data(rt::Cx& cx);
   rt::Task<Result<>> reserve_store(rt::Cx& cx);
   rt::Task<Result<>> reserve_log(rt::Cx& cx, eventlog::Entry entry);
-  WantedBlobs wanted_blobs() const;
+  rt::Task<Result<WantedBlobs>> wanted_blobs(rt::Cx& cx);
   rt::Task<Result<>> fill(rt::Cx& cx);
 
   const module::Context& context_;
