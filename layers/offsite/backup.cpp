@@ -1,6 +1,7 @@
 #include "layers/offsite/backup.hpp"
 
 #include "layers/offsite/archive.hpp"
+#include "layers/offsite/outside.hpp"
 #include "layers/offsite/packer.hpp"
 #include "layers/offsite/progress.hpp"
 #include "layers/offsite/prune.hpp"
@@ -35,6 +36,7 @@ class Uploader {
       : node_(node), access_(access), plan_(plan), report_(node, access.location, plan.period) {}
 
   void run_once() try {
+    unconfirmed_ = false;
     Repository repository(access_, true, interrupt_.stop_token());
     opened_ = true;
     Json summary = upload(repository);
@@ -66,6 +68,7 @@ class Uploader {
       } catch (const aspen::Error& error) {
         if (interrupt_.cancelled()) return;
         if (is_mistake(error)) throw;
+        if (unconfirmed_) retry = period;  // each attempt adds a backup, and prunes none
         warn(error.what() + ("; trying again in " + std::to_string(retry / kTick) + " s"));
         interrupt_.wait_cancelled(retry);
         retry = std::min({2 * retry, period, kRetryMax});
@@ -104,6 +107,10 @@ class Uploader {
     Recipe recipe;
     attend([&] { recipe = packer.finish(); });
 
+    const Outside outside =
+        options.outside_links ? check_outside(node_, claim, interrupt_.stop_token()) : Outside();
+    recipe.outside_blobs = outside.blobs;
+    recipe.confirmed = outside.problem.empty();
     recipe.network_id = summary["network_id"];
     recipe.revision = summary["revision"];
     recipe.omitted_count = summary.value("omitted_count", uint64_t{0});
@@ -115,16 +122,20 @@ class Uploader {
     summary.update({{"id", claim.id()},
                     {"location", repository.place() + '/' + claim.id()},
                     {"sent_bytes", repository.sent_bytes()},
+                    {"outside_blobs", outside.blobs},
                     {"pruned", 0}});
-    return summary;
+    if (recipe.confirmed) return summary;
+    unconfirmed_ = true;
+    warn_of_gaps(summary);
+    fail(Code::kNotFound, "backup " + claim.id() + " is stored and none was pruned, but " + outside.problem);
   }
 
   void print(const Json& summary) const {
     warn_of_gaps(summary);
     if (plan_.json) return layers::print_json(summary);
     for (const char* name : {"location", "network_id", "revision", "blob_bytes", "log_bytes", "total_keys",
-                             "total_bytes", "sent_bytes", "pruned"})
-      std::printf("%-12s %s\n", name, layers::display(cell(summary, name)).c_str());
+                             "total_bytes", "outside_blobs", "sent_bytes", "pruned"})
+      std::printf("%-13s %s\n", name, layers::display(cell(summary, name)).c_str());
     if (plan_.repeats()) std::puts("");
     std::fflush(stdout);
   }
@@ -136,6 +147,7 @@ class Uploader {
   Report report_;
   bool opened_ = false;
   bool uploaded_ = false;
+  bool unconfirmed_ = false;  // the last attempt has stored such a backup
 };
 
 }  // namespace

@@ -40,9 +40,11 @@ Json describe_backup(const Repository& repository, const string& id, const Listi
   row.update({{"finished_ms", recipe->finished_ms},
               {"network_id", recipe->network_id},
               {"revision", recipe->revision},
-              {"bytes", recipe->bytes()}});
-  if (missing_pack(*recipe, data).empty())
-    row["state"] = recipe->consistent && recipe->omitted_count == 0 ? "complete" : "partial";
+              {"bytes", recipe->bytes()},
+              {"outside_blobs", recipe->outside_blobs}});
+  if (!missing_pack(*recipe, data).empty()) return row;
+  row["state"] = recipe->consistent && recipe->omitted_count == 0 ? "complete" : "partial";
+  if (!recipe->confirmed) row["state"] = "unconfirmed";
   return row;
 }
 
@@ -162,12 +164,13 @@ class Shell {
       backups.push_back(row);
       const auto number = [&](const char* name) { return row.contains(name) ? row[name].dump() : "-"; };
       rows.push_back({id, time_text(began_ms(id), "%F %T"), row.value("network_id", "-").substr(0, 8),
-                      number("revision"), number("bytes"), row["state"]});
+                      number("revision"), number("bytes"), number("outside_blobs"), row["state"]});
     }
     uint64_t stored = 0;
     for (const auto& [name, object] : data) stored += object.bytes;
     if (cli_.json()) return layers::print_json({{"backups", backups}, {"stored_bytes", stored}});
-    layers::print_table({"ID", "BEGAN (UTC)", "NETWORK", "REVISION", "BYTES", "STATE"}, rows);
+    layers::print_table({"ID", "BEGAN (UTC)", "NETWORK", "REVISION", "BYTES", "OUTSIDE_BLOBS", "STATE"},
+                        rows);
   }
 
   void prune_now() {

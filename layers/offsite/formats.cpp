@@ -19,8 +19,8 @@ inline void from_json(const Json& json, Extent& extent) {
   extent = {json.at(0), json.at(1), json.at(2)};
 }
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(File, name, extents)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Recipe, network_id, revision, omitted_count, consistent, finished_ms,
-                                   period_ns, packs, files)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Recipe, network_id, revision, omitted_count, consistent, outside_blobs,
+                                   confirmed, finished_ms, period_ns, packs, files)
 
 string next_id(const string& newest, int64_t now_ms) {
   const string number = std::to_string(newest.empty() ? 1 : std::stoul(newest) + 1);

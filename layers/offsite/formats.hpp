@@ -38,6 +38,8 @@ struct Recipe {
   uint64_t revision = 0;
   uint64_t omitted_count = 0;
   bool consistent = true;
+  uint64_t outside_blobs = 0;
+  bool confirmed = true;  // all objects of those blobs were found
   int64_t finished_ms = 0;
   int64_t period_ns = 0;  // of the repository's schedule
   aspen::Strings packs;

@@ -27,26 +27,37 @@ std::vector<bool> choose_checked(const std::vector<Listed>& packs) {
 
 Packer::Packer(Repository& repository, Claim& claim) : repository_(repository), claim_(claim) {
   const std::vector<bool> checked = choose_checked(claim.packs());
-  std::mutex mutex;
-  in_parallel(claim.packs().size(), [&](size_t i) {
-    claim.renew();
-    const string stem = kData + claim.packs()[i].name;
-    const auto distrust = [&](const char* suffix) {
-      warn(repository.place() + '/' + stem + suffix + " is damaged; this backup does not use it");
-    };
-    const auto records =
-        decode_index(repository.read(stem + kIndexSuffix).value_or(""), static_cast<uint32_t>(i));
-    if (!records) return distrust(kIndexSuffix);
-    const Extent last = records->back().extent;
-    if (repository.seal().sealed_bytes(last.offset + last.length) != claim.packs()[i].bytes ||
-        (checked[i] && !repository.read(stem + kPackSuffix)))
-      return distrust(kPackSuffix);
-    const std::lock_guard lock(mutex);
-    stored_.insert(stored_.end(), records->begin(), records->end());
-  });
+  std::deque<bool> intact(checked.size());  // a vector's bits cannot be set in parallel
+  in_parallel(checked.size(), [&](size_t i) { intact[i] = adopt(i, checked[i]); });
+  if (std::ranges::count(intact, false) > 0) {
+    warn("earlier backups may be damaged; reading back all that this one reuses");
+    std::erase_if(stored_, [&](const Indexed& record) { return !checked[record.extent.pack]; });
+    in_parallel(checked.size(), [&](size_t i) {
+      if (intact[i] && !checked[i]) adopt(i, true);
+    });
+  }
   // Of two copies the same pack always wins, so that the other one falls out of use.
   std::ranges::sort(stored_, {},
                     [](const Indexed& record) { return std::tie(record.digest, record.extent.pack); });
+}
+
+bool Packer::adopt(size_t pack, bool read_back) {
+  claim_.renew();
+  const string stem = kData + claim_.packs()[pack].name;
+  const auto distrust = [&](const char* suffix) {
+    warn(repository_.place() + '/' + stem + suffix + " is damaged; this backup does not use it");
+    return false;
+  };
+  const auto records =
+      decode_index(repository_.read(stem + kIndexSuffix).value_or(""), static_cast<uint32_t>(pack));
+  if (!records) return distrust(kIndexSuffix);
+  const Extent last = records->back().extent;
+  if (repository_.seal().sealed_bytes(last.offset + last.length) != claim_.packs()[pack].bytes ||
+      (read_back && !repository_.read(stem + kPackSuffix)))
+    return distrust(kPackSuffix);
+  const std::lock_guard lock(adopting_);
+  stored_.insert(stored_.end(), records->begin(), records->end());
+  return true;
 }
 
 void Packer::add(const string& name, string_view content) {

@@ -10,7 +10,7 @@ namespace offsite {
 
 class Packer {
  public:
-  // Reads the indexes of the claimed packs.
+  // Reads the indexes of the claimed packs, and a sample of the packs. Any damage makes it read all packs.
   Packer(Repository& repository, Claim& claim);
 
   // Both may wait for transfers.
@@ -19,6 +19,8 @@ class Packer {
   Recipe finish();
 
  private:
+  // Adds a claimed pack's records to the stored ones, unless it is damaged. Can be called in parallel.
+  bool adopt(size_t pack, bool read_back);
   Extent place(string_view record);
   uint32_t number_of(const string& pack);
   void send_pack();
@@ -26,6 +28,7 @@ class Packer {
 
   Repository& repository_;
   Claim& claim_;
+  std::mutex adopting_;
   std::deque<Indexed> stored_;  // sorted; the extents refer to the claim's packs
   Cutter cutter_;
   Recipe recipe_;

@@ -31,7 +31,7 @@ class Pruning {
         ++pruned_.backups;
       } else if (recipe) {
         needed_.insert(recipe->packs.begin(), recipe->packs.end());
-        if (!foreign && missing_pack(*recipe, data_).empty()) ++whole;
+        if (!foreign && recipe->confirmed && missing_pack(*recipe, data_).empty()) ++whole;
       } else {
         note_unreadable(kRecipes + id);
       }

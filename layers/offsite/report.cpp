@@ -36,13 +36,17 @@ bool Report::update(const Repository& repository) {
   for (const Listing* listing : {&claims, &recipes}) {
     for (const auto& [id, object] : *listing) since_ms = std::min(since_ms, began_ms(id));
   }
-  std::optional<Recipe> newest;
-  for (auto each = recipes.rbegin(); each != recipes.rend() && !newest; ++each)
-    newest = repository.recipe(each->first);
-  if (newest && !sets_period_) period_ = aspen::Duration(newest->period_ns);
+  bool knows_period = sets_period_;
+  int64_t succeeded_ms = 0;
+  for (auto each = recipes.rbegin(); each != recipes.rend() && succeeded_ms == 0; ++each) {
+    const std::optional<Recipe> recipe = repository.recipe(each->first);
+    if (!recipe) continue;
+    if (!std::exchange(knows_period, true)) period_ = aspen::Duration(recipe->period_ns);
+    if (recipe->confirmed) succeeded_ms = recipe->finished_ms;
+  }
   if (name_ == first_name_) static_cast<void>(node_.health_retire(name_, {.timeout = kReportTime}).result());
   name_ = first_name_ + '-' + repository.id();
-  report_.succeeded_ms = newest ? newest->finished_ms : 0;
+  report_.succeeded_ms = succeeded_ms;
   report_.period = period_;
   report_.keeps_since_ms = since_ms;
   return send();

@@ -56,8 +56,8 @@ void Repository::check_marker(const string& text) {
     fail(Code::kInvalidArgument,
          place_ + " is not encrypted; leave out --key-file, or use a new path for encrypted backups");
   if (seal_.key_check().empty())
-    fail(Code::kPermissionDenied, place_ + " is encrypted; give its key with --key-file");
-  fail(Code::kPermissionDenied,
+    fail(Code::kInvalidArgument, place_ + " is encrypted; give its key with --key-file");
+  fail(Code::kInvalidArgument,
        "wrong key for " + place_ + "; --key-file must name the key of its first backup");
 }
 

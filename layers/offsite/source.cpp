@@ -16,6 +16,13 @@ string take_id(Location& location) {
   return id;
 }
 
+void warn_of_outside(const Recipe& recipe) {
+  if (recipe.outside_blobs == 0) return;
+  warn("this backup needs outside storage for " + std::to_string(recipe.outside_blobs) +
+       " of its blobs; `aspen verify` does not read those, and `aspen health` checks them" +
+       (recipe.confirmed ? "" : "; some were missing or out of reach when the backup was made"));
+}
+
 class Source {
  public:
   explicit Source(Access access) : id_(take_id(access.location)), repository_(access, false) {
@@ -30,6 +37,7 @@ class Source {
                                " is damaged; `aspen offsite list` shows other backups");
     }
     recipe_ = *std::move(recipe);
+    warn_of_outside(recipe_);
     total_bytes_ = recipe_.bytes();
     for (const File& file : recipe_.files) files_[file.name] = &file;
   }

@@ -45,6 +45,8 @@ class Repository(OffsiteCase):
         for content in text.encode(), f" {text}\r\n".encode("utf-8-sig"), f"{text}\r\n".encode("utf-16"):
             self.download(URL, "--key-file", self.file("copy", content))
         self.fails("wrong key", "offsite", "backup", URL, "--key-file", self.file("other", b"\xff\xfe\0\xd8" * 8))
+        for command in "backup", "verify":
+            self.fails("(?s)wrong key.*--key-file(?!.*ticket)", command, URL, "--key-file", self.folder / "other")
         self.fails("give its key", "offsite", "backup", URL, "--every", "1h")
         self.fails("is not encrypted", "offsite", "backup", f"{URL}-plain", *self.key)
         self.assertEqual(self.s3.objects, before)
@@ -88,6 +90,15 @@ class Repository(OffsiteCase):
                         with self.assertRaisesRegex(Refused, f"CORRUPT .*{key} is|NOT_FOUND .*{made['id']}"):
                             self.download(made["location"], *options)
                     self.download(self.backup(URL, *options)["location"], *options)
+
+    def test_damage_in_the_sample_widens_the_check(self) -> None:
+        self.put_blob(48 * MIB)
+        self.backup()
+        for key, (data, time) in list(self.s3.objects.items()):
+            if key.endswith(".pack"):
+                self.s3.objects[key] = bytes([data[0] ^ 1]) + data[1:], time
+        self.backup(URL, "--keep", 1)
+        self.check_all()
 
     def test_a_source_goes_on_after_an_error(self) -> None:
         with self.assertRaisesRegex(Refused, "NOT_FOUND there is no repository"):
@@ -169,6 +180,29 @@ class Repository(OffsiteCase):
         self.cluster.start("offsite", "serve", "cold", "s3://vault/cold", store="").line()
         self.cluster.ok("blob", "convert", self.put_blob(MIB), "--outside", "cold", "--timeout", "1m", store="")
         until(lambda: self.backup()["blob_bytes"] < MIB)
+
+    def test_a_backup_without_its_outside_objects_fails_and_displaces_none(self) -> None:
+        self.cluster.start("offsite", "serve", "cold", "s3://vault/cold", store="").line()
+        digest, again = self.put_blob(4 * MIB), ("offsite", "backup", URL, "--keep", 1)
+        self.cluster.ok("blob", "convert", digest, "--outside", "cold", "--timeout", "1m", store="")
+        self.assertEqual(self.backup()["outside_blobs"], 1)
+        self.s3.hook = lambda request: refusal(403, "AccessDenied") if request.key.startswith("cold/") else None
+        self.fails("could not be checked.*blob serve cold", *again)
+        self.s3.hook = lambda _: None
+        last = max(key for key in self.s3.objects if key.startswith("cold/"))
+        self.s3.objects[last] = b"short", 0
+        self.fails(f"{digest}.* has the wrong size", *again)
+        del self.s3.objects[last]
+        schedule = self.cluster.start(*again, "--every", "1h")
+        until(lambda: "trying again" in schedule.errors())
+        self.assertRegex(schedule.errors(), "(?s)is missing.*unpin.*again in 3600 s")
+        self.assertIn(b"none was pruned", self.cluster.run("doctor", store="").stdout)
+        self.cluster.ok("offsite", "prune", URL, "--keep", 1)
+        listed = [(each["state"], each["outside_blobs"]) for each in self.backups()]
+        self.assertEqual(listed, [("complete", 1)] + 3 * [("unconfirmed", 1)])
+        self.assertRegex(self.cluster.run("verify", URL, store="").stderr, b"outside storage for 1 .*some were missing")
+        self.cluster.ok("blob", "unpin", digest, store="")
+        self.assertEqual(self.cluster.json(*again)["pruned"], 4)
 
 
 class Races(RaceCase):
