@@ -1,4 +1,4 @@
-"""The worker and the client of bench/workflows, for aspen and for Temporal."""
+"""The worker and the client of bench/workflows, for aspen, Temporal and Restate."""
 
 import argparse
 import asyncio
@@ -6,6 +6,7 @@ import importlib
 import sys
 import time
 import uuid
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from datetime import timedelta
 from typing import Any
@@ -15,7 +16,7 @@ from job_load import report
 Execute = Callable[[int], Awaitable[int]]  # starts a workflow, and waits for its result
 
 STEPS = 3
-SLOTS = 64
+SLOTS = 128
 WARM_UP_SECONDS = 1
 CONNECT_SECONDS = 60
 
@@ -57,6 +58,38 @@ async def with_fan_out(target: str, works: bool, children: int) -> Execute:
             report(ready=True)
             await asyncio.Future()
     return execute
+
+
+def counting(add: Callable[[str], Awaitable[int]]) -> Execute:
+    """Gives each caller an actor of its own, and checks the total that `add` returns."""
+    totals: Counter[int] = Counter()
+
+    async def execute(number: int) -> int:
+        totals[number] += 1
+        return number + STEPS * (await add(str(number)) == totals[number])
+
+    return execute
+
+
+async def with_actors(target: str, works: bool) -> Execute:
+    actors = (await importlib.import_module("aspen.aio").connect(target)).actors
+    tally = importlib.import_module("actor_load").Tally
+    if works:
+        await actors.register(tally)
+        report(ready=True)
+        await asyncio.Future()
+    return counting(lambda key: actors.call(tally, key, "add", [1]))
+
+
+async def with_restate(target: str, works: bool, actors: bool) -> Execute:
+    import restate_load
+
+    ingress, admin = map(restate_load.client, target.split(","))
+    if works:
+        await restate_load.serve(restate_load.application(increment, STEPS), ingress, admin)
+    if actors:
+        return counting(lambda key: ingress(f"/tally/{key}/add", 1))
+    return lambda number: ingress(f"/count/{uuid.uuid4()}/run", number)
 
 
 async def connect_to_temporal(target: str) -> Any:
@@ -120,7 +153,8 @@ async def run_for(seconds: float, execute: Execute, window: int) -> list[float]:
 
 async def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("system", choices=["steps", "children", "fan-out-100", "fan-out-1000", "activities", "local"])
+    ours = ["steps", "children", "fan-out-100", "fan-out-1000", "actors"]
+    parser.add_argument("system", choices=[*ours, "activities", "local", "restate-steps", "restate-actors"])
     parser.add_argument("role", choices=["work", "start"])
     parser.add_argument("--target", required=True)
     parser.add_argument("--seconds", type=float, default=5)
@@ -129,6 +163,10 @@ async def main() -> None:
     system, works = arguments.system, arguments.role == "work"
     if system.startswith("fan-out-"):
         execute = await with_fan_out(arguments.target, works, int(system.removeprefix("fan-out-")))
+    elif system.startswith("restate-"):
+        execute = await with_restate(arguments.target, works, system == "restate-actors")
+    elif system == "actors":
+        execute = await with_actors(arguments.target, works)
     else:
         connect = with_aspen if system in ("steps", "children") else with_temporal
         execute = await connect(arguments.target, works, system in ("children", "local"))
