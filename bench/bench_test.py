@@ -125,6 +125,16 @@ class BenchTest(unittest.TestCase):
         document = run("vs_nats", [0, 1], "--only", "1:1: aspen, 1 per", "--only", "1:1: NATS with")
         self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True])
 
+    @unittest.skipUnless(os.path.exists(os.path.join(PEERS, "nats-server")), "no NATS here (scripts/setup --bench)")
+    def test_vs_nats_at_half_rate(self):
+        (row,) = run("vs_nats", [0, 1], "--only", "half rate, C")["rows"].values()
+        ours, theirs = (one["figures"]["offered/s"] for one in row.values())
+        self.assertEqual(ours, theirs)
+
+    def test_cores(self):
+        document = run("cores", [0, 1], "--only", "get", "--skip", "4 data")
+        self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True] * 2)
+
     @unittest.skipUnless(os.access("/dev/net/tun", os.R_OK | os.W_OK), "needs /dev/net/tun")
     def test_distance(self):
         document = run("distance", [0, 1], "--loss", "0.01", "--mbit", "20")

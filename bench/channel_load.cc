@@ -1,5 +1,6 @@
 // aspen's publisher and subscriber in bench/vs_nats, which describes the messages. Needs $ASPEN_TICKET.
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstring>
 #include <thread>
 
@@ -13,6 +14,7 @@ constexpr const char* kChannel = "bench";
 constexpr size_t kMessageBytes = 128;
 constexpr uint32_t kReadCount = 1024;
 constexpr uint64_t kStampEvery = 64;
+constexpr int64_t kLowRate = 1000;  // up to which every message is timed
 
 struct Options {
   bool subscribe = false;
@@ -21,15 +23,39 @@ struct Options {
   int64_t rate = 0;
 };
 
+// The schedule that bench/vs_nats describes.
+class Pacer {
+ public:
+  // Waits until the next message is due, and returns the time from which its latency counts.
+  int64_t next(int64_t rate) {
+    due_ns_ += kSecondNs / rate;
+    if (due_ns_ > seen_ns_) seen_ns_ = now_ns();
+    while (due_ns_ > seen_ns_) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+      woke_ns_ = seen_ns_ = now_ns();
+    }
+    return std::max(due_ns_, woke_ns_);
+  }
+
+ private:
+  int64_t due_ns_ = now_ns();
+  int64_t seen_ns_ = 0;
+  int64_t woke_ns_ = 0;
+};
+
 [[noreturn]] void publish(aspen_node_t* node, const Options& options) {
   std::vector<char> data(options.batch * kMessageBytes);
   std::vector<aspen_bytes_t> messages(options.batch);
   for (size_t i = 0; i < options.batch; ++i) messages[i] = {&data[i * kMessageBytes], kMessageBytes};
   print_line({{"ready", true}});
+  const bool paced = options.rate > 0;
+  const bool times_all = paced && options.rate <= kLowRate;
+  Pacer pacer;
   for (uint64_t count = 0;;) {
-    if (options.rate > 0) std::this_thread::sleep_for(std::chrono::nanoseconds(kSecondNs / options.rate));
+    const int64_t due_ns = paced ? pacer.next(options.rate) : 0;
     for (size_t i = 0; i < options.batch; ++i) {
-      const int64_t stamp = options.rate > 0 || ++count % kStampEvery == 0 ? now_ns() : 0;
+      int64_t stamp = 0;
+      if (times_all || ++count % kStampEvery == 0) stamp = paced ? due_ns : now_ns();
       std::memcpy(&data[i * kMessageBytes], &stamp, sizeof stamp);
     }
     aspen_op_t* op = nullptr;

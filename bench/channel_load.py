@@ -25,6 +25,20 @@ def messages() -> Iterator[bytes]:
             yield UNTIMED
 
 
+def paced(rate: int) -> Iterator[bytes]:
+    """The same messages, on the schedule that bench/vs_nats describes."""
+    due, interval, seen, woke = time.time_ns(), 10**9 // rate, 0, 0
+    while True:
+        for place in range(STAMP_EVERY):
+            due += interval
+            if due > seen:
+                seen = time.time_ns()
+                while due > seen:
+                    time.sleep(0.001)
+                    woke = seen = time.time_ns()
+            yield UNTIMED if place else b"%0128d" % max(due, woke)
+
+
 def measure(received: Iterator[bytes], seconds: float) -> None:
     def run(length: float) -> dict[str, float]:
         began, latencies = time.time_ns(), []
@@ -57,7 +71,7 @@ def run_aspen(options: argparse.Namespace) -> None:
     if options.subscribe:
         return measure((message.data for message in node.subscribe(CHANNEL)), options.seconds)
     print_line(ready=True)
-    for data in messages():
+    for data in options.messages:
         node.publish(CHANNEL, data)
 
 
@@ -79,7 +93,7 @@ def run_zenoh(options: argparse.Namespace) -> None:
     while len(session.info.peers_zid()) < options.subscribers:
         time.sleep(0.01)
     publisher = session.declare_publisher(CHANNEL, congestion_control=zenoh.CongestionControl.BLOCK)
-    for data in messages():
+    for data in options.messages:
         publisher.put(data)
 
 
@@ -114,7 +128,7 @@ def run_net_mesh(options: argparse.Namespace) -> None:
     for number in range(options.subscribers):
         node.accept(net.Identity.from_seed(seed(number)).node_id)
     node.start()
-    for data in messages():
+    for data in options.messages:
         try:
             node.publish(CHANNEL, data, reliability="reliable")
         except net.ChannelError:  # no subscriber has credit
@@ -130,5 +144,7 @@ if __name__ == "__main__":
     parser.add_argument("--subscribers", type=int, default=1, help="that a listening publisher waits for")
     parser.add_argument("--target", help="what that publisher printed")
     parser.add_argument("--number", type=int, default=0, help="of this subscriber")
+    parser.add_argument("--rate", type=int, default=0, help="messages per second; 0: as many as possible")
     given = parser.parse_args()
+    given.messages = paced(given.rate) if given.rate else messages()
     systems[given.system](given)

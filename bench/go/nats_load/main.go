@@ -17,6 +17,7 @@ const (
 	subject      = "bench"
 	messageBytes = 128
 	stampEvery   = 64
+	lowRate      = 1000 // up to which every message is timed
 )
 
 var (
@@ -49,15 +50,34 @@ func connect() *nats.Conn {
 	}
 }
 
+// pacer keeps the schedule that bench/vs_nats describes.
+type pacer struct{ due, seen, woke int64 }
+
+// next waits until the next message is due, and returns the time from which its latency counts.
+func (p *pacer) next() int64 {
+	p.due += int64(time.Second) / int64(*rate)
+	if p.due > p.seen {
+		p.seen = time.Now().UnixNano()
+	}
+	for p.due > p.seen {
+		time.Sleep(time.Millisecond)
+		p.seen = time.Now().UnixNano()
+		p.woke = p.seen
+	}
+	return max(p.due, p.woke)
+}
+
 func publish(connection *nats.Conn) {
 	printLine(map[string]any{"ready": true})
 	data := make([]byte, messageBytes)
+	schedule := pacer{due: time.Now().UnixNano()}
 	for count := 1; ; count++ {
-		if *rate > 0 {
-			time.Sleep(time.Second / time.Duration(*rate))
-		}
 		var stamp int64
-		if *rate > 0 || count%stampEvery == 0 {
+		if *rate > 0 {
+			if due := schedule.next(); *rate <= lowRate || count%stampEvery == 0 {
+				stamp = due
+			}
+		} else if count%stampEvery == 0 {
 			stamp = time.Now().UnixNano()
 		}
 		binary.LittleEndian.PutUint64(data, uint64(stamp))
