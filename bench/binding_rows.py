@@ -88,7 +88,7 @@ def rpc_rows(arguments: argparse.Namespace) -> list[Row]:
         ("Python, 16 threads", "blocking Python", 16, "grpcio", 3),
         ("Python, 128 asyncio tasks", "asyncio", 128, "grpcio", 3),
         ("Node, 128 in flight", "Node", 128, "grpc-js", 3),
-        ("Go, 128 goroutines", "Go", 128, "grpc-go", 3),
+        ("Go, 128 goroutines", "Go", 128, "grpc-go", 4),
     ):
         theirs = partial(grpc_rpc, partial(grpc_load, arguments.peers, language), in_flight)
         systems: dict[str, System] = {
