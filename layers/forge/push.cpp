@@ -11,6 +11,7 @@ namespace forge {
 namespace {
 
 constexpr size_t kUpdatesPerBatchMax = 1000;
+constexpr size_t kWritersBranchesMax = 100;
 
 bool is_deletion(const Update& update) {
   return update.new_id == kNoObject;
@@ -155,9 +156,10 @@ class Receiver {
       if (update.ref.starts_with(kPatches))
         events_[update.ref]["patch"] = update.ref.substr(sizeof kPatches - 1);
       if (is_deletion(update)) continue;
-      questions += update.new_id + "^{}\n";
-      asked.push_back(&update);
+      // The maintainers come first, because the push's threads are judged by its list.
+      asked.insert(update.ref == kMaintainersRef ? asked.begin() : asked.end(), &update);
     }
+    for (const Update* update : asked) questions += update->new_id + "^{}\n";
     if (asked.empty()) return;
     const Strings answers =
         split(view_.git.run({"cat-file", "--batch-check=%(objectname) %(objecttype)"}, questions), '\n');
@@ -206,7 +208,7 @@ class Receiver {
   }
 
   string maintainers_refusal(Threads& threads, const Update& update) const {
-    return is_fast_forward(update) ? threads.load_maintainers(update.new_id).problem
+    return is_fast_forward(update) ? threads.adopt_maintainers(update.new_id)
                                    : "the list can only be extended";
   }
 
@@ -262,19 +264,43 @@ class Receiver {
     }
     // A maintainer's next push would carry the writer's commits to the secrets.
     for (const Update& update : pending()) {
-      if (!maintains_ && changes(update) && update.ref == "refs/heads/" + branch)
-        base_.policy.writers_ref = update.ref;
+      if (maintains_ || !changes(update) || !update.ref.starts_with("refs/heads/")) continue;
+      if (update.ref == "refs/heads/" + branch) base_.policy.writers_ref = update.ref;
+      Strings& shared = base_.policy.writers_branches;
+      if (!is_named(shared, update.ref)) shared.push_back(update.ref.substr(11));
+      if (shared.size() > kWritersBranchesMax) shared = {"*"};
     }
   }
 
   string add_event(aspen::Batch& batch, const string& ref) const {
     Json event = events_.at(ref);
     event["maintained"] = maintains_ && (base_.meta.protects(ref) || ref != base_.policy.writers_ref);
+    if (ref != "refs/heads/" + base_.meta.default_branch && is_named(base_.policy.writers_branches, ref))
+      event["shared"] = true;
     string text = layers::json_text(event);
     batch.enqueue(repository_.queue(), text, {.key = event_key(base_.meta, ref)});
     if (event.contains("push"))
       batch.put(repository_.results().queued_key(event["commit"], event["push"]), text);
     return text;
+  }
+
+  // Within one push, the commits that have a pipeline come first.
+  void list_commits(aspen::Batch& batch, std::span<Update> updates) const {
+    Strings commits;
+    const auto add = [&](const string& commit) {
+      if (commits.size() < layers::kPushedCommitsMax && std::ranges::count(commits, commit) == 0)
+        commits.push_back(commit);
+    };
+    for (const bool has_pipeline : {true, false}) {
+      for (const Update& update : updates) {
+        if (!changes(update)) continue;
+        const Json& event = events_.at(update.ref);
+        if (!event.at("commit").is_null() && event.contains("push") == has_pipeline) add(event.at("commit"));
+      }
+    }
+    std::ranges::for_each(base_.pushed, add);
+    if (commits != base_.pushed)
+      batch.put(repository_.key("pushed"), layers::json_text({{"commits", commits}}));
   }
 
   bool commit_some() {
@@ -287,6 +313,7 @@ class Receiver {
     settle_default_branch();
     const bool applied = view_.commit(base_, packs_, [&](aspen::Batch& batch) {
       if (base_.policy != before) repository_.set_policy(batch, base_.policy);
+      list_commits(batch, some);
       for (const Update& update : some) {
         if (!changes(update)) continue;
         const string key = repository_.key(update.ref);

@@ -151,6 +151,9 @@ class RepoCommand {
     if (branch_.empty() && description_ == kNotGiven)
       throw aspen::UsageError("give --branch or --description");
     repository.configure([&](Meta& meta, Policy& policy) {
+      const string ref = "refs/heads/" + branch_;
+      if (!branch_.empty() && branch_ != meta.default_branch && is_named(policy.writers_branches, ref))
+        policy.writers_ref = ref;
       if (!branch_.empty()) meta.default_branch = branch_, policy.branch_chosen = true;
       if (description_ != kNotGiven) meta.description = description_;
     });

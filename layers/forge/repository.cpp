@@ -74,7 +74,13 @@ Pack parse_pack(const aspen::Entry& entry, const string& digest) {
 Policy parse_policy(const aspen::Entry& entry) try {
   const Json row = layers::parse_json(entry.value);
   return {field<Strings>(row, "require_ci"), field<bool>(row, "branch_chosen"),
-          field<string>(row, "writers_ref")};
+          field<string>(row, "writers_ref"), field<Strings>(row, "writers_branches", Strings())};
+} catch (const aspen::BadRequest&) {
+  damaged_row(entry.key);
+}
+
+Strings parse_pushed(const aspen::Entry& entry) try {
+  return field<Strings>(layers::parse_json(entry.value), "commits");
 } catch (const aspen::BadRequest&) {
   damaged_row(entry.key);
 }
@@ -252,6 +258,7 @@ Snapshot Repository::read() const {
     const string rest = entry.key.substr(prefix_size);
     if (rest.starts_with("packs/")) snapshot.packs[rest.substr(6)] = parse_pack(entry, rest.substr(6));
     if (rest == "policy") snapshot.policy = parse_policy(entry);
+    if (rest == "pushed") snapshot.pushed = parse_pushed(entry);
     if (!rest.starts_with("refs/")) continue;
     if (!is_ref_name(rest) || !is_id(entry.value)) damaged_row(entry.key);
     snapshot.refs[rest] = entry.value;
@@ -278,7 +285,8 @@ bool Repository::commit(const Snapshot& base, const std::function<void(aspen::Ba
 void Repository::set_policy(aspen::Batch& batch, const Policy& policy) const {
   const Json row{{"require_ci", policy.require_ci},
                  {"branch_chosen", policy.branch_chosen},
-                 {"writers_ref", policy.writers_ref}};
+                 {"writers_ref", policy.writers_ref},
+                 {"writers_branches", policy.writers_branches}};
   policy == Policy() ? batch.erase(key("policy")) : batch.put(key("policy"), layers::json_text(row));
 }
 

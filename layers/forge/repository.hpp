@@ -3,6 +3,7 @@
 //   meta                     its settings
 //   packs/DIGEST             a blob with a git pack and its index
 //   policy                   further settings, apart because release 0.2 would drop them from `meta`
+//   pushed                   the commits of the last pushes, newest first
 //   refs/...                 an object id
 //   status/...               results, such as a build's (support/commit_results.hpp)
 //
@@ -54,6 +55,7 @@ struct Policy {
   Strings require_ci;          // the protected branches whose merges need a passed run
   bool branch_chosen = false;  // the first push does not set the default branch
   string writers_ref;          // the default branch, once it was pushed without a maintainer's right
+  Strings writers_branches{};  // all that were pushed so; * once they are too many
 
   bool operator==(const Policy&) const = default;
 };
@@ -68,6 +70,7 @@ struct Snapshot {
   std::map<string, Pack> packs;
   Refs refs;
   Policy policy{};
+  Strings pushed{};
 };
 
 class Repository {

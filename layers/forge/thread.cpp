@@ -278,6 +278,12 @@ Maintainers Threads::load_maintainers(const string& head) {
   return list;
 }
 
+string Threads::adopt_maintainers(const string& head) {
+  const Maintainers list = load_maintainers(head);
+  if (list.problem.empty()) maintainers_ = list;
+  return list.problem;
+}
+
 const Maintainers& Threads::maintainers() {
   if (!maintainers_) maintainers_ = load_maintainers(id_of(refs, kMaintainersRef));
   return *maintainers_;

@@ -76,6 +76,8 @@ class Threads {
   // Throws kCorrupt if nothing in it is valid.
   Thread load(const string& ref);
   Maintainers load_maintainers(const string& head);
+  // Makes that list the one in force, or returns its problem.
+  string adopt_maintainers(const string& head);
   const Maintainers& maintainers();
   Operation read(const string& id);
 

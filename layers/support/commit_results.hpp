@@ -14,6 +14,8 @@
 namespace layers {
 
 inline constexpr std::array kPipelineFiles{".aspen/ci.json", ".aspen/ci.ncl"};
+// Of the row PREFIX REPO/pushed, by which CI tells a push without a run from one that is yet to come.
+inline constexpr size_t kPushedCommitsMax = 100;
 
 struct QueuedPush {
   std::string key, commit, ref;

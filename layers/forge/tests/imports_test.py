@@ -36,6 +36,15 @@ class Imports(ForgeCase):
         plain.git("push", "-o", "discard", "--mirror", self.url)
         self.assertEqual(list(ada.refs(self.url)), ["refs/heads/main"])
 
+    def test_a_mirror_brings_the_maintainers_with_what_they_signed(self) -> None:
+        ada, bob = self.maintained()
+        ada.aspen("issue", "close", bob.aspen("issue", "open", "One"))
+        mirror = self.clone("--mirror")
+        for options in [], ["--atomic"]:
+            self.create()
+            mirror.git("push", "--mirror", *options, self.url)
+            self.assertEqual(mirror.refs(self.url), mirror.refs("."))
+
     def test_the_first_push_sets_the_default_branch_unless_one_was_chosen(self) -> None:
         work = self.start()
         for chosen, pushed, expected in ("", "a master", "master"), ("", "x", "x"), ("main", "x", "main"):
