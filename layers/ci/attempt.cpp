@@ -110,6 +110,15 @@ class Attempt {
     }
   }
 
+  // A missing secret is the pipeline's fault, and a missing vault the runner's. Both have the same code.
+  string read_secret(const string& path) const try {
+    return ledger_.node.plugin_call("secrets.read", path).get(stop_.get_token()).data;
+  } catch (const Error& error) {
+    const string missing = "the vault `" + options_.host.vault + "` does not exist";
+    if (string_view(error.what()).find(missing) == string_view::npos) throw;
+    throw Error(Code::kUnsupported, missing + "; correct the runner's --vault, or run `aspen secret init`");
+  }
+
   Headers environment(const Step& step) {
     Headers env = options_.host.env;
     for (const auto& [name, value] : step.env) env[name] = value;
@@ -125,8 +134,7 @@ class Attempt {
     }
     for (const string& name : step.secrets) {
       const string path = options_.host.vault + "/" + run_.repo + "/" + name;
-      const string value =
-          patient([&] { return ledger_.node.plugin_call("secrets.read", path).get(stop_.get_token()).data; });
+      const string value = patient([&] { return read_secret(path); });
       if (value.size() > kSecretBytesMax || value.find('\0') != value.npos)
         throw Error(Code::kInvalidArgument,
                     "the secret " + path + " must be at most 64 KiB, without NUL characters");
@@ -139,8 +147,10 @@ class Attempt {
   void execute(const Step& step, Checkouts& checkouts) {
     folder_ = patient([&] { return checkouts.take(run_, stop_.get_token()); });
     if (run_.trusted && !run_.patch.empty()) run_.trusted = patient([&] { return is_still_reviewed(); });
-    for (const string& name : state_.needs) {
-      for (const Artifact& artifact : run_.step(name).artifacts) patient([&] { download(artifact); });
+    // In the run's order, so that a step's file replaces that of a step which it waited for.
+    for (const StepState& earlier : run_.steps) {
+      if (std::ranges::count(state_.needs, earlier.name) == 0) continue;
+      for (const Artifact& artifact : earlier.artifacts) patient([&] { download(artifact); });
     }
     const Execution execution{options_.host, ledger_,           step, run_.trusted,
                               *folder_,      environment(step), log_, stop_.get_token()};

@@ -17,6 +17,7 @@ struct PushEvent {
   string queued_key;           // empty if the push has no such row
   bool maintained = false;     // the repository's row says that a maintainer pushed
   bool was_protected = false;  // what a forge of release 0.2 says instead
+  bool shared = false;         // writers had pushed to the branch, which may be the default by now
   uint32_t attempt = 0;
 };
 
@@ -65,7 +66,8 @@ bool is_trusted(const Run& run, const PushEvent& push, const Json& repo, const J
   if (!run.patch.empty()) return run.ref == "refs/patches/" + run.patch && forge.is_reviewed();
   if (!push.maintained && !push.was_protected) return false;
   Strings patterns = push.maintained ? options.trusted_refs : Strings();
-  if (push.maintained) patterns.push_back("refs/heads/" + repo.at("default_branch").get<string>());
+  if (push.maintained && !push.shared)
+    patterns.push_back("refs/heads/" + repo.at("default_branch").get<string>());
   for (const string& name : layers::field<Strings>(repo, "protected")) {
     if (!name.starts_with("refs/tags/")) patterns.push_back("refs/heads/" + name);
     if (name.starts_with("refs/tags/") && push.maintained) patterns.push_back(name);
@@ -148,6 +150,7 @@ PushEvent verified(const aspen::QueueItem& item, const Json& event, const Run& r
       row && row->value == item.data) {
     push.queued_key = row->key;
     push.maintained = layers::field<bool>(event, "maintained", false);
+    push.shared = layers::field<bool>(event, "shared", false);
   }
   return push;
 }

@@ -49,6 +49,9 @@ layers::Spawn spawn_of(const Sandbox& box, int handshake, std::vector<layers::Fd
                 "/proc",
                 "--dev",
                 "/dev"};
+  // Its files take memory that belongs to no process.
+  if (box.memory_bytes != 0)
+    words.insert(words.end(), {"--size", std::to_string(box.memory_bytes), "--tmpfs", "/dev/shm"});
   words.insert(words.end(), box.options.begin(), box.options.end());
   Headers contents = box.files;
   const string id =

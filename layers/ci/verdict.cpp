@@ -73,18 +73,38 @@ void await_report(const Ledger& ledger, const Run& run) {
   }
 }
 
+// Newest first. See the forge's repository.hpp.
+Strings pushed_commits(const layers::CommitResults& results) {
+  const std::optional<aspen::Entry> row = results.node.kv_get(results.key("pushed")).get();
+  return row ? layers::field<Strings>(layers::parse_json(row->value), "commits") : Strings();
+}
+
+// Empty if there is none.
+string newest_commit(const Ledger& ledger, const Strings& pushed) {
+  const RunPage newest = ledger.list({.limit = 1});
+  if (newest.runs.empty()) return pushed.empty() ? "" : pushed[0];
+  // A forge of release 0.2 does not list its pushes.
+  const string& built = newest.runs[0].commit;
+  return std::ranges::count(pushed, built) > 0 || pushed.size() >= layers::kPushedCommitsMax ? pushed[0]
+                                                                                             : built;
+}
+
 Verdict verdict_of(const Ledger& ledger, string commit, bool reads_forge) {
   const layers::CommitResults results{ledger.node, ledger.forge_prefix(), ledger.repo};
+  // Read first: each of these pushes is then still queued, has its run, or gets none.
+  const Strings pushed = reads_forge ? pushed_commits(results) : Strings();
   for (const layers::QueuedPush& push :
        reads_forge ? results.queued(commit) : std::vector<layers::QueuedPush>()) {
     if (!push.abandoned) return {.delay = push.description(), .hindered = !push.reason.empty()};
   }
-  if (commit.empty()) {
-    const RunPage newest = ledger.list({.limit = 1});
-    if (newest.runs.empty()) return no_run_yet(ledger);
-    commit = newest.runs[0].commit;
-  }
+  if (commit.empty()) commit = newest_commit(ledger, pushed);
+  if (commit.empty()) return no_run_yet(ledger);
   std::map<string, Run> runs = newest_by_ref(ledger, commit);
+  if (runs.empty() && std::ranges::any_of(pushed, [&](const string& id) { return id.starts_with(commit); })) {
+    throw Error(Code::kNotFound, "the pushed commit " + commit.substr(0, 12) +
+                                     " has no run; it needs .aspen/ci.json or .aspen/ci.ncl with a step for "
+                                     "its ref, or a new push if its run was removed");
+  }
   if (runs.empty()) return no_run_yet(ledger);
   if (reads_forge) keep_counting(runs, results);
   const auto weight = [](const auto& each) {
@@ -111,12 +131,21 @@ Run await_verdict(const Ledger& ledger, const Awaited& awaited, const std::stop_
   const Clock::time_point began = Clock::now();
   const Changes changes(ledger.node, ledger.base + "runs/");
   const bool reads_forge = awaited.run == 0 && may_read_forge(ledger, awaited);
+  const string meta = ledger.forge_prefix() + ledger.repo + "/meta";
+  // Under another prefix, only a run tells where the forge is.
+  bool existed = ledger.root == "ci/" && ledger.newest() != 0;
   for (string said;; changes.wait(Clock::now() + kVerdictPoll, stop)) {
     const Verdict verdict = awaited.run == 0                 ? verdict_of(ledger, awaited.commit, reads_forge)
                             : awaited.run <= ledger.newest() ? verdict_of(ledger.get(awaited.run))
                                                              : no_run_yet(ledger);
     if (verdict.run && awaited.run != 0) await_report(ledger, *verdict.run);
     if (verdict.run) return *verdict.run;
+    if (reads_forge) {
+      const bool exists = ledger.node.kv_get(meta).get().has_value();
+      if (existed && !exists && ledger.list({.limit = 1}).runs.empty())
+        throw Error(Code::kNotFound, "the repository " + ledger.repo + " has been deleted");
+      existed = existed || exists;
+    }
     if (awaited.timeout != 0s && Clock::now() - began >= awaited.timeout)
       throw Error(Code::kDeadlineExceeded, verdict.delay);
     if (verdict.hindered && verdict.delay != said) awaited.notify(said = verdict.delay);

@@ -8,13 +8,13 @@ namespace ci {
 
 struct Awaited {
   uint64_t run = 0;
-  string commit{};  // without either: the newest run's commit, once no push is queued
+  string commit{};  // without either: the last pushed commit, once no push is queued
   Duration timeout{};
   std::function<void(const string&)> notify = [](const string&) {};  // of causes that a person must remove
 };
 
 // Waits until the run has ended. For a commit, waits for its queued pushes and for the newest run of each ref
-// that counts, and returns the worst of them.
+// that counts, and returns the worst of them. Throws kNotFound if its push has started none.
 Run await_verdict(const Ledger& ledger, const Awaited& awaited, const std::stop_token& stop);
 
 // Stores the run's state as a status of its commit. False if its repository has been deleted.

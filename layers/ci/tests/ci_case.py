@@ -13,6 +13,7 @@ from layer_case import Background, Cluster, until
 
 JUDGES = Path(__file__).resolve().parents[3] / "build/judges"
 NUMBERS = itertools.count()
+USER_CACHE = os.environ.get("XDG_CACHE_HOME", str(Path.home() / ".cache"))
 _home = tempfile.TemporaryDirectory(prefix="aspen-ci-home-")
 os.environ.update(XDG_CACHE_HOME=_home.name, GIT_CONFIG_GLOBAL="/dev/null", GIT_CONFIG_NOSYSTEM="1")
 

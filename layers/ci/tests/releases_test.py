@@ -56,6 +56,60 @@ class Releases(PushesCase):
         trusted = [run["commit"] for run in map(repo.wait, range(1, 8)) if run["trusted"]]
         self.assertEqual(trusted, repo.git("rev-parse", "HEAD~6", "HEAD").split())
 
+    def test_a_new_default_branch_gets_secrets_only_if_no_writer_has_pushed_it(self) -> None:
+        repo = self.repo()
+        repo.push(ref="refs/heads/main")
+        repo.push(ref="refs/heads/own")
+        repo.push(ref="refs/heads/dev", ticket=repo.ticket("write"))
+        repo.push(steps(a=SECRET), "refs/heads/dev")
+        self.cluster.ok("repo", "edit", repo.name, "--branch=dev")
+        repo.push(ref="refs/heads/dev")
+        self.runner("--vault=v")
+        self.assertEqual([repo.wait(run)["trusted"] for run in (1, 2)], [False, False])
+        self.cluster.ok("repo", "edit", repo.name, "--branch=own")
+        repo.push(ref="refs/heads/own")
+        self.assertTrue(repo.wait(3)["trusted"])
+
+    def test_a_later_steps_artifact_replaces_an_earlier_ones(self) -> None:
+        repo = self.repo()
+        self.runner()
+        build, sign = ({"run": f"echo {word} >app", "artifacts": ["app"]} for word in ("plain", "signed"))
+        ship = {"run": "grep signed app"}
+        staged = steps(b={**build, "stage": "x"}, a={**sign, "stage": "y"}, c={**ship, "stage": "z"})
+        needing = steps(b=build, a={**sign, "needs": ["b"]}, c={**ship, "needs": ["a", "b"]})
+        for pipeline in {"stages": ["x", "y", "z"], **staged}, needing:
+            self.assertEqual(repo.verdict(repo.push(pipeline)), 0)
+
+    def test_a_wait_ends_when_no_run_will_come(self) -> None:
+        repo = self.repo()
+        self.runner()
+        wait = "ci", "wait", repo.name, "--timeout=100s"
+        self.assertEqual(repo.verdict(repo.push(steps(a="true"))), 0)
+        self.cluster.ok(*wait)
+        for pipeline in steps(a={"run": "true", "refs": ["refs/tags/*"]}), None:
+            (repo.path / ".aspen/ci.json").unlink()
+            commit = repo.push(pipeline)
+            for options in [], ["--commit", commit]:
+                self.assertIn(f"{commit[:12]} has no run", self.refusal(*wait, *options))
+        waiter = self.cluster.start(*wait, "--commit", repo.commit())
+        self.cluster.ok("repo", "delete", repo.name)
+        until(lambda: "has been deleted" in waiter.errors())
+        self.assertIn("has been deleted", self.refusal(*wait))
+
+    def test_a_runner_whose_vault_does_not_exist_hands_the_step_back(self) -> None:
+        repo = self.repo()
+        runner = self.runner("--vault=misspelt")
+        repo.push(steps(a=SECRET))
+        until(lambda: "correct the runner's --vault" in runner.errors())
+        self.runner("--vault=v")
+        self.assertEqual(repo.wait(1)["steps"][0]["failures"], 0)
+
+    def test_files_in_shared_memory_are_limited(self) -> None:
+        repo = self.repo()
+        self.runner("--memory=64MiB")
+        repo.push(steps(a="fallocate -l 1M /dev/shm/small; ! fallocate -l 65M /dev/shm/large"))
+        repo.wait(1)
+
     def test_ordered_runs_wait_for_the_processes_of_earlier_ones(self) -> None:
         repo = self.repo()
         self.runner("--slots=4")

@@ -1,16 +1,19 @@
 """Pushers and runners of release 3eb62b6 beside this build's. usage: upgrade_long_test.py ASPEN"""
 
 import copy
+import os
 import unittest
+from unittest import mock
 
-from ci_case import TeamCase, start_runner, steps
+from ci_case import USER_CACHE, TeamCase, start_runner, steps
 from stores_upgrade_long_test import old_command
 
 
 class Upgrade(TeamCase):
     def test_each_release_builds_the_pushes_of_the_other(self) -> None:
         new, old, repo = self.cluster, copy.copy(self.cluster), self.repo()
-        old.aspen = old_command()
+        with mock.patch.dict(os.environ, XDG_CACHE_HOME=USER_CACHE):  # where built releases are kept
+            old.aspen = old_command()
         new.ok("repo", "protect", repo.name, "main", "--require-ci")
         new.ok("repo", "protect", repo.name, "refs/tags/v*")
         runner = start_runner(old)
