@@ -332,11 +332,40 @@ void Launcher::roll_back(const Rollout& rollout) {
   const bool is_back = wanted == memory().running && (host_.healthy || memory().phase != Phase::kStranded);
   if (is_back || (tried && memory().phase == Phase::kReturned)) return void(mark(rollout, Stage::kReverted));
   if (!may_stop(rollout)) return;
-  if (wanted != memory().previous && wanted != memory().running) {
+  if ((wanted != memory().previous && wanted != memory().running) ||
+      (wanted == rollout.previous.digest && is_lost(wanted))) {
     if (const std::string refusal = prepare(rollout.previous, rollout.limits); !refusal.empty())
       return abandon(rollout, refusal);
   }
-  if (may_stop(rollout) && mark(rollout, Stage::kReverting)) begin_return(wanted, rollout);
+  if (!may_stop(rollout) || !mark(rollout, Stage::kReverting)) return;
+  const std::string left = memory().running;
+  // A stranded host may still be starting the release that works.
+  const bool may_undo =
+      !member_ && left != wanted && !left.empty() && (host_.healthy || memory().phase == Phase::kStranded);
+  begin_return(wanted, rollout);
+  if (may_undo && memory().phase == Phase::kStranded && !memory().stranding.ends_with(kSuperseded))
+    undo_return(left);
+}
+
+void Launcher::undo_return(const std::string& digest) {
+  log_line("starting the release that ran before the revert");
+  stop_program();
+  state_.remember([&](Memory& next) { next.running = digest; });
+  start_program();
+  await_health(
+      Milliseconds(memory().limits.deadline_ms), 0ms, [] { return ""; },
+      [this] { return superseded() ? kSuperseded : ""; });
+}
+
+bool Launcher::is_lost(const std::string& digest) const {
+  return !digest.empty() && !fs::exists(state_.folder_of(digest));
+}
+
+void Launcher::fetch_again(const Release& release, const Limits& limits) {
+  if (Clock::now() < retry_.at) return;
+  log_line("the folder of the release " + release.name() + " is gone; fetching it again");
+  if (const std::string refusal = prepare(release, limits); !refusal.empty()) return retry_later(refusal);
+  if (is_down()) stop_program();  // the next step starts it in the new folder
 }
 
 // It was away during the revert.
@@ -353,6 +382,7 @@ bool Launcher::runs_reverted_release() {
 void Launcher::catch_up(const Rollout& rollout) {
   const Release& release = rollout.current();
   if (release.digest == memory().running) {
+    if (is_lost(release.digest)) return fetch_again(release, rollout.limits);
     if (host_.healthy && memory().phase == Phase::kStranded)
       state_.remember([](Memory& next) { next.phase = Phase::kReturned; });
     return waiting_for_.clear();

@@ -52,6 +52,10 @@ class Launcher {
   std::string prepare(const Release& release, const Limits& limits);
   void roll_forward(const Rollout& rollout);
   void roll_back(const Rollout& rollout);
+  // Runs the release that the host has just left, because the previous one does not work.
+  void undo_return(const std::string& digest);
+  bool is_lost(const std::string& digest) const;
+  void fetch_again(const Release& release, const Limits& limits);
   bool runs_reverted_release();
   void catch_up(const Rollout& rollout);
   void retry_later(const std::string& cause);

@@ -9,6 +9,7 @@
 #include <iterator>
 #include <sstream>
 
+#include "layers/deploy/strays.hpp"
 #include "layers/support/text.hpp"
 
 namespace deploy {
@@ -48,12 +49,13 @@ std::string last_words(std::string_view output) {
 
 Program::Program(layers::Spawn spawn, const fs::path& record, layers::ProcessTree::Options tree)
     : spawn_(std::move(spawn)), tree_(std::move(tree)) {
-  // A full disk must not keep the program from starting.
-  const std::string script = std::string("cat /proc/$$/stat ") + kBootId +
-                             R"( >"$RECORD"; unset RECORD; export "$1"; shift; exec "$@")";
+  // A full disk must not keep the program from starting. The end of its input says that it has been tagged.
+  const std::string script =
+      std::string("cat /proc/$$/stat ") + kBootId +
+      R"( >"$RECORD"; read -r RECORD; unset RECORD; export "$1"; shift; exec "$@" </dev/null)";
   spawn_.arguments.insert(spawn_.arguments.begin(), {"/bin/sh", "-c", script, "launch", tree_.mark});
   spawn_.environment["RECORD"] = record;
-  spawn_.input = layers::kNull;
+  spawn_.input = layers::kPipe;
   spawn_.own_group = true;
   thread_ = std::thread([this] { supervise(); });
 }
@@ -100,19 +102,24 @@ void Program::supervise() {
 
 std::string Program::run_once() {
   layers::Process process(spawn_);
+  tag_process(process.pid(), tree_.mark);
+  process.input.close();
   output_.clear();
   errors_.clear();
   layers::ProcessTree tree(process.pid(), tree_);
+  Clock::time_point kill_at = Clock::now();
   while (tree.poll()) {
     relay(process, kPollPause);
     const std::lock_guard lock(mutex_);
     status_.pid = process.pid();
     if (status_.first_line.empty()) status_.first_line = output_.substr(0, output_.find('\n') + 1);
+    kill_at = kill_at_.value_or(kill_at);
     if (kill_at_) tree.stop(*kill_at_ - Clock::now());
     // Whatever it leaves behind would hold its ports and files.
     if (!tree.stopping() && process.wait_for({})) tree.stop({});
   }
   const int status = process.wait();
+  end_strays(tree_.mark, kill_at - Clock::now());
   for (int i = 0; i < 16 && relay(process, Milliseconds(0));) ++i;
   if (tree.out_of_memory())
     return "ran out of its " + std::to_string(tree_.memory_bytes >> 20U) +
@@ -152,6 +159,7 @@ void Program::end_orphan(const fs::path& record, const layers::ProcessTree::Opti
   layers::ProcessTree tree(runs ? pid : 0, options);
   tree.stop(grace);
   while (tree.poll()) std::this_thread::sleep_for(kPollPause);
+  end_strays(options.mark, grace);
 }
 
 }  // namespace deploy

@@ -46,15 +46,14 @@ class Events(ProgramsCase):
             shop.launch("b")
         until(lambda: shop.digests() == {sha256(fixed)})
 
-    def test_after_a_failed_revert_the_others_follow_once_the_host_is_up(self):
+    def test_after_a_failed_revert_all_follow_once_the_release_starts(self):
         shop = self.shop("a", "b")
         old, new = shop.release("b", '[ ! -e "$1/broken" ] || exit 1'), shop.release()
         shop.deploy(old)
         shop.deploy(new)
         (shop.folder / "broken").touch()
         self.assert_refused(self.cluster.run("deploy", "revert", shop.name), "the revert stopped at b")
-        until(lambda: "b is down" in shop.hosts()["a"]["problem"])
-        self.assertEqual(shop.hosts()["a"]["digest"], sha256(new))
+        until(lambda: (host := shop.hosts()["b"])["healthy"] and host["digest"] == sha256(new))
         (shop.folder / "broken").unlink()
         until(lambda: shop.digests() == {sha256(old)})
 

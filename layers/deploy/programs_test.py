@@ -1,6 +1,7 @@
 """Rollouts over the hosts of a user's program, bad input, and tickets."""
 
 import base64
+import fcntl
 import hashlib
 import io
 import json
@@ -234,8 +235,44 @@ class Programs(ProgramsCase):
         self.assert_refused(shop.start(shop.folder / "text", "--key", shop.key), "cannot unpack the release")
         self.assertEqual(shop.hosts()["a"]["pid"], pid)
 
-        self.cluster.ok("deploy", "revert", shop.name)  # the last rollout that changed something
-        self.assertEqual(shop.digests(), {""})
+        self.assert_refused(self.cluster.run("deploy", "revert", shop.name), "no earlier release")
+        shop.deploy(other)
+        shop.deploy(shop.folder / "text", state="refused")
+        self.assert_refused(self.cluster.run("deploy", "revert", shop.name), "was refused and changed nothing")
+        self.assertEqual(shop.digests(), {sha256(other)})
+
+    def test_deleted_releases_are_fetched_again(self):
+        shop = self.shop("a")
+        old, new = shop.release(), shop.release()
+        shop.deploy(old)
+        shop.deploy(new)
+        shop.close()
+        shutil.rmtree(shop.folder / "a/releases")
+        shop.launch("a")
+        until(lambda: (shop.folder / "a.up").exists() and shop.digests() == {sha256(new)})
+        self.cluster.ok("deploy", "revert", shop.name)
+        self.assertEqual(shop.digests(), {sha256(old)})
+
+    def test_going_back_to_a_broken_release_leaves_the_host_up(self):
+        shop = self.shop("a")
+        old, new = shop.release("a", '[ ! -e "$1/broken" ] || exit 1'), shop.release()
+        shop.deploy(old)
+        shop.deploy(new)
+        shop.take_events()
+        (shop.folder / "broken").touch()
+        self.assert_refused(self.cluster.run("deploy", "revert", shop.name), "the revert stopped at a")
+        self.assertEqual(shop.take_events()[:2], ["stop a", "start a"])
+        shop.deploy(new)
+
+    def test_daemons_without_parent_session_or_environment_are_stopped(self):
+        shop = self.shop("a")
+        daemon = 'exec 9>lock; flock 9; trap "touch drained; exit" TERM; (: >ready; exec sleep 600) & wait'
+        shop.deploy(shop.release("a", f"""(cd "$1"; env -i setsid -f sh -c '{daemon}')"""))
+        until((shop.folder / "ready").exists)
+        shop.deploy(shop.release())
+        self.assertTrue((shop.folder / "drained").exists())
+        with (shop.folder / "lock").open() as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
     def test_mistakes_are_named(self):
         shop = self.shop("a")

@@ -233,9 +233,20 @@ Rollout Target::revert() const {
                 "rollout " + std::to_string(last->id) +
                     " is reverted already; to go further back, start an older release");
   }
+  const bool after_refusal = last->state == State::kDeployed && before[0].state == State::kRefused;
+  const std::string refusal = "rollout " + std::to_string(before[0].id) + " was refused and changed nothing";
+  // Members can go back to their installation, which no `start` can name.
+  if (name_ != kMembers && last->state == State::kDeployed && !last->previous) {
+    throw Error(
+        Code::kInvalidArgument,
+        "`" + name_ + "` has no earlier release to go back to; start another release, or stop the launchers");
+  }
+  if (name_ != kMembers && after_refusal)
+    throw Error(Code::kInvalidArgument, refusal + "; to go further back, start an older release");
   Rollout again = *last;
   again.state = State::kReverting;
   again.cause = why;
+  if (after_refusal) again.cause += "; " + refusal + ", so this undoes rollout " + std::to_string(last->id);
   again.steps.clear();
   for (const Host& host : hosts()) again.steps.push_back({host.name, Stage::kDeployed});
   // Hosts that came later go back last, because they have never run the previous release.
