@@ -16,5 +16,12 @@ runStorageAdapterTests(async () => ({ adapter: new AspenStorageAdapter(nodes[0],
 runNetworkAdapterTests(async () => {
   const prefix = `${count++}/`;
   const adapters = nodes.map((node) => new AspenPeerAdapter(node, { prefix }));
+  // The tests assume that all Repos connect within 50 ms, so none looks for a document before the others are there.
+  const own = adapters.map((adapter) => adapter.whenReady());
+  const together = async () => {
+    await Promise.race(own);
+    await Promise.all(own.filter((_, index) => adapters[index].peerId));
+  };
+  for (const adapter of adapters) adapter.whenReady = together;
   return { adapters, teardown: () => adapters.forEach((adapter) => adapter.disconnect()) };
 });

@@ -50,7 +50,8 @@ test('a member keeps its program running until it is closed, or unref', async (t
   ended(await program(source('await node.close();')));
   ended(await program(source('node.unref();')));
   ended(await program(source('node.unref().ref().ref().unref();')));
-  const result = await program(source(`console.log('serving')`), { timeoutMs: 3000 });
+  const later = `() => { console.log('serving'); process.kill(process.pid, 'SIGKILL'); }`;
+  const result = await program(source(`setTimeout(${later}, 1000).unref();`));
   assert.equal(result.signal, 'SIGKILL');
   assert.equal(result.out.trim(), 'serving');
 });

@@ -70,8 +70,10 @@ def test_a_subscription_keeps_its_bus_open_and_ends_with_it(node):
     bus.emit_batch({"n": n} for n in range(3))
     assert subscription.next(timeout=10).value == {"n": 2}
     idle = bus.subscribe("end")
-    threading.Timer(0.02, bus.close).start()
+    closing = threading.Timer(0.02, bus.close)
+    closing.start()
     assert list(idle) == []
+    closing.join()
     with pytest.raises(aspen.Cancelled, match="closed"):
         bus.emit(1)
 
