@@ -25,6 +25,10 @@ std::string usual_hint(const Failure& failure) {
   }
   // A layer whose own server is missing names the remedy in its message.
   if (failure.message.find("; start one with `") != std::string::npos) return "";
+  // Neither a ticket nor a member is at fault.
+  for (const char* words : {"s3://", "S3 credentials", "another backup", "another copy of the backup"}) {
+    if (failure.message.contains(words)) return "";
+  }
   switch (failure.code) {
     case ASPEN_LIMIT_EXCEEDED:
       return "`aspen version -o json` lists the limits";
