@@ -54,7 +54,7 @@ ObjectRestore::ObjectRestore(const module::Context& context, module::Host& node,
       node_(node),
       kind_(std::move(kind)),
       name_(std::move(name)),
-      new_name_(new_name.empty() ? name_ : std::move(new_name)),
+      new_name_(new_name.empty() ? std::string(name_) : std::move(new_name)),
       source_(lane) {}
 
 std::optional<std::string> ObjectRestore::renamed(std::string_view name) const {
