@@ -91,7 +91,7 @@ ROWS = {
         f"aspen kv get sql/.plugin; aspen kv put sql/lineage/{2:064} '{LINEAGE}'",
     ),
 }
-WITHOUT_DATA = {"console", "import", "mirror", "support"}
+WITHOUT_DATA = {"console", "import", "mirror", "offsite", "support"}
 
 
 def shell(site: Site, script: str, folder: str) -> None:
