@@ -600,7 +600,7 @@ class OverUp(Case):
     def test_bench_of_watches(self):
         before = self.run_json("kv", "range", "--prefix", "bench/")["count"]
         for more in [[], ["--unpaced"]]:
-            document = self.run_json("bench", "watch", "--watchers", "5", "--clients", "3", "--seconds", "0.5",
+            document = self.run_json("bench", "watch", "--watchers", "5", "--clients", "3", "--seconds", "3",
                                      "--warm-up", "0", "--value-bytes", "16", *more)  # fmt: skip
             self.assertEqual(list(document), ["bench", "nodes", "watchers", "clients", "value_bytes", "unpaced",
                                               "durable", "encrypted", "ops", "ops_all", "seconds", "ops_per_s",
