@@ -1,4 +1,4 @@
-// Links, trapped exits and monitors.
+// Links and trapped exits.
 #include "core/actor/limits.h"
 #include "core/actor/test_actors.h"
 
@@ -157,19 +157,6 @@ TEST_F(LinkTest, TheKilledOfAnotherCanBeTrapped) {
   EXPECT_EQ(log, Log{"exit from 1: killed"});
 }
 
-TEST_F(LinkTest, AfterUnlinkNothingComes) {
-  ActorId a = spawn("a", ends_after(kSecond, boom()));
-  ActorId b = spawn("b", [a](Self& self) -> Task<Result<>> {
-    EXPECT_TRUE(self.link(a));
-    EXPECT_TRUE(self.link(a)) << "twice is once";
-    EXPECT_TRUE(self.unlink(a));
-    EXPECT_TRUE(self.unlink(a));
-    co_return std::unexpected((co_await self.receive()).error());
-  });
-  world.run_for(2 * kSecond);
-  EXPECT_TRUE(system.alive(b));
-}
-
 TEST_F(LinkTest, LinkingOneThatIsGoneEndsWithNoproc) {
   watch("a", spawn("a", linked_to({77})));
   spawn("b", [&](Self& self) -> Task<Result<>> {
@@ -198,118 +185,25 @@ TEST_F(LinkTest, SpawnLinkLinksBeforeTheFirstTurn) {
   EXPECT_EQ(log, Log{"exit from 2: error IO: at once"});
 }
 
-TEST_F(LinkTest, AChildCannotUnlinkItsSupervisor) {
-  spawn("parent", [&](Self& self) -> Task<Result<>> {
-    self.trap_exits(true);
-    ActorId parent = self.id();
-    ASPEN_CO_TRY(ActorId child, self.spawn_child("child", [parent](Self& self) -> Task<Result<>> {
-      EXPECT_EQ(self.unlink(parent).error().code, Code::PERMISSION_DENIED);
-      self.ready();
-      self.ready();  // once
-      co_return boom().kind == ExitKind::error ? fail(Code::IO, "boom") : Result<>();
-    }));
-    for (int i = 0; i < 2; ++i) {
-      ASPEN_CO_TRY(auto message, co_await self.receive({.from = child}));
-      log.push_back(text_of(message));
-    }
-    co_return Result<>();
-  });
-  turn();
-  EXPECT_EQ(log, (Log{"ready from 2", "exit from 2: error IO: boom"}));
-}
-
-TEST_F(LinkTest, LinksAndMonitorsAreBounded) {
+TEST_F(LinkTest, LinksAreBounded) {
   ActorId hub = spawn("hub", [&](Self& self) -> Task<Result<>> {
     self.trap_exits(true);
     for (size_t i = 0; i < limits::kActorSignalsMax; ++i) EXPECT_TRUE(self.link({1'000'000 + i}));
     Result<> one_more = self.link({1'000'000});
-    EXPECT_EQ(
-        one_more.error().to_string(),
-        "LIMIT_EXCEEDED: actor 1 (hub) has 16384 links, monitors and signals it did not receive; at most "
-        "16384");
-    EXPECT_FALSE(self.monitor(ActorId{1'000'000}));
+    EXPECT_EQ(one_more.error().to_string(),
+              "LIMIT_EXCEEDED: actor 1 (hub) has 16384 links and signals it did not receive; at most "
+              "16384");
     EXPECT_FALSE(self.spawn_link("child", idle()));
     ASPEN_CO_TRY(auto message, co_await self.receive());
-    EXPECT_TRUE(self.monitor(ActorId{1'000'000})) << "one was received";
+    EXPECT_TRUE(self.link({1'000'000})) << "one was received";
     co_return std::unexpected((co_await self.receive({.kinds = 0})).error());
   });
   ActorId other = spawn("other", [hub](Self& self) -> Task<Result<>> {
     EXPECT_EQ(self.link(hub).error().code, Code::LIMIT_EXCEEDED) << "a link takes room of both";
-    EXPECT_TRUE(self.monitor(hub));
     co_return std::unexpected((co_await self.receive()).error());
   });
   turn();
   EXPECT_TRUE(system.alive(hub) && system.alive(other));
-}
-
-// ---- monitors
-
-TEST_F(LinkTest, AMonitorDeliversOneDown) {
-  ActorId target = spawn("target", ends_after(kSecond, boom()));
-  spawn("watcher", [&](Self& self) -> Task<Result<>> {
-    ASPEN_CO_TRY(Reference first, self.monitor(target));
-    ASPEN_CO_TRY(Reference second, self.monitor(target));
-    EXPECT_NE(first, second);
-    ASPEN_CO_TRY(auto down, co_await self.receive({.kinds = kDowns, .reference = second}));
-    log.push_back(text_of(down));
-    ASPEN_CO_TRY(down, co_await self.receive({.kinds = kDowns, .reference = first}));
-    log.push_back(text_of(down));
-    ASPEN_CO_TRY(auto more, co_await self.receive_for(Match::any(), 10 * kSecond));
-    EXPECT_FALSE(more) << "exactly once";
-    co_return Result<>();
-  });
-  world.run_for(20 * kSecond);
-  EXPECT_EQ(log, (Log{"down of 1: error IO: boom", "down of 1: error IO: boom"}));
-  EXPECT_EQ(system.size(), 0u);
-}
-
-TEST_F(LinkTest, AMonitorOfOneThatIsGoneIsToldAtOnce) {
-  spawn("watcher", [&](Self& self) -> Task<Result<>> {
-    ASPEN_CO_TRY(Reference reference, self.monitor(ActorId{77}));
-    ASPEN_CO_TRY(auto down, co_await self.receive_for({.reference = reference}, 0));
-    log.push_back(down ? text_of(*down) : "nothing");
-    ASPEN_CO_TRY(reference, self.monitor("nobody's name"));
-    ASPEN_CO_TRY(down, co_await self.receive_for({.reference = reference}, 0));
-    log.push_back(down ? text_of(*down) : "nothing");
-    EXPECT_EQ(self.monitor(self.id()).error().code, Code::INVALID_ARGUMENT);
-    co_return Result<>();
-  });
-  turn();
-  EXPECT_EQ(log, (Log{"down of 77: noproc", "down of 0: noproc"}));
-}
-
-TEST_F(LinkTest, MonitorsDoNotEndTheirWatcher) {
-  ActorId target = spawn("target", idle());
-  ActorId watcher = spawn("watcher", [target](Self& self) -> Task<Result<>> {
-    EXPECT_TRUE(self.monitor(target));
-    co_return std::unexpected((co_await self.receive({.kinds = 0})).error());
-  });
-  turn();
-  system.kill(target);
-  turn();
-  EXPECT_TRUE(system.alive(watcher));
-}
-
-TEST_F(LinkTest, DemonitorStopsTheDown) {
-  ActorId target = spawn("target", ends_after(kSecond, boom()));
-  spawn("watcher", [&, target](Self& self) -> Task<Result<>> {
-    ASPEN_CO_TRY(Reference early, self.monitor(target));
-    ASPEN_CO_TRY(Reference flushed, self.monitor(target));
-    ASPEN_CO_TRY(Reference kept, self.monitor(target));
-    EXPECT_TRUE(self.demonitor(early));
-    EXPECT_FALSE(self.demonitor(early));
-    ASPEN_CO_CHECK(co_await self.cx().sleep(2 * kSecond));
-    EXPECT_FALSE(self.demonitor(flushed, Self::Flush::yes)) << "it had come";
-    EXPECT_FALSE(self.demonitor(kept));
-    ASPEN_CO_TRY(auto down, co_await self.receive_for(Match::any(), 0));
-    EXPECT_TRUE(down && down->reference == kept);
-    ASPEN_CO_TRY(down, co_await self.receive_for(Match::any(), 0));
-    EXPECT_FALSE(down);
-    log.push_back("done");
-    co_return Result<>();
-  });
-  world.run_for(3 * kSecond);
-  EXPECT_EQ(log, Log{"done"});
 }
 
 }  // namespace

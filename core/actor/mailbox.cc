@@ -28,7 +28,7 @@ bool Mailbox::fits(size_t bytes) const {
 
 Result<> Mailbox::post(Message message) {
   ASPEN_CHECK(check(message.body.size()));
-  if (!reservers_.empty() || !fits(message.body.size())) {
+  if (!fits(message.body.size())) {
     return fail(Code::OVERLOADED, "the mailbox of {} holds {} messages of {} bytes; at most {} and {}",
                 owner_, messages_, bytes_, options_.messages_max, options_.bytes_max);
   }
@@ -78,22 +78,6 @@ void Mailbox::release(size_t bytes) {
   ASPEN_ASSERT(messages_ > 0 && bytes_ >= bytes);
   --messages_;
   bytes_ -= bytes;
-  serve();
-}
-
-// Gives places to those who wait, in order; when there will be none, the news of it.
-void Mailbox::serve() {
-  while (auto* first = reservers_.front_as<Reserve>()) {
-    if (!refusing_ && !fits(first->bytes_)) return;
-    if (!refusing_) first->got_.emplace(first->place());
-    reservers_.serve(*first);
-  }
-}
-
-// The next may want less than the one that stood in its way.
-void Mailbox::time_is_up(Reserve& reserver) {
-  reservers_.serve(reserver);
-  serve();
 }
 
 std::optional<Message> Mailbox::take(const Match& match) {
@@ -102,105 +86,15 @@ std::optional<Message> Mailbox::take(const Match& match) {
   return take_at(at);
 }
 
-size_t Mailbox::drop(const Match& match) {
-  size_t dropped = 0;
-  while (take(match)) ++dropped;
-  return dropped;
-}
-
 void Mailbox::refuse() {
   refusing_ = true;
-  serve();
 }
 
 void Mailbox::end(const ExitReason& reason) {
   ended_ = reason;
   refuse();
-  auto calls = std::move(calls_);
-  for (auto& [reference, call] : calls) {
-    if (ASPEN_MUTANT("actor-call-hangs")) break;
-    std::string text = fmt::format("{} ended before it answered: {}", owner_, reason.to_string());
-    call->answer(std::unexpected(Error(Code::UNAVAILABLE, Applied::MAYBE, std::move(text))));
-  }
   // What a message carries may, when it goes, do anything, even send to this mailbox.
   while (!queue_.empty()) take_at(queue_.begin());
-}
-
-// ---- Permit
-
-Mailbox::Permit::Permit(std::shared_ptr<Mailbox> mailbox, size_t bytes, ActorId from,
-                        rt::Obligation obligation)
-    : mailbox_(std::move(mailbox)), bytes_(bytes), from_(from), obligation_(std::move(obligation)) {
-  ++mailbox_->messages_;
-  mailbox_->bytes_ += bytes_;
-}
-
-Mailbox::Permit::~Permit() {
-  if (mailbox_ == nullptr) return;
-  // Before the next one's permit, which may need its place in the ledger.
-  if (!ASPEN_MUTANT("actor-permit-in-ledger-too-long")) obligation_.drop();
-  std::exchange(mailbox_, nullptr)->release(bytes_);
-}
-
-void Mailbox::Permit::send(Payload payload) && {
-  commit({.from = from_,
-          .tag = payload.tag,
-          .body = std::move(payload.body),
-          .attachment = std::move(payload.attachment)});
-}
-
-void Mailbox::Permit::commit(Message message) {
-  ASPEN_ASSERT(mailbox_ != nullptr && message.body.size() <= bytes_);
-  auto mailbox = std::exchange(mailbox_, nullptr);
-  obligation_.resolve();
-  if (mailbox->ended_) return mailbox->release(bytes_);
-  mailbox->bytes_ -= bytes_ - message.body.size();
-  mailbox->append({std::move(message)});
-  mailbox->serve();
-}
-
-// ---- Reserve
-
-bool Mailbox::Reserve::await_ready() {
-  bool free = mailbox_->reservers_.empty() && mailbox_->fits(bytes_);
-  if (checkpoint_failed() || free || !mailbox_->check(bytes_) || until_ <= cx().now() || turned_away()) {
-    return true;
-  }
-  timer_.arm(until_);
-  return false;
-}
-
-Result<Mailbox::Permit> Mailbox::Reserve::await_resume() {
-  timer_.disarm();
-  ASPEN_CHECK(check());
-  if (got_) return std::move(*got_);
-  ASPEN_CHECK(mailbox_->check(bytes_));
-  if (served() || !mailbox_->reservers_.empty() || !mailbox_->fits(bytes_)) {
-    return std::unexpected(Error(Code::DEADLINE_EXCEEDED, Applied::NO,
-                                 fmt::format("the mailbox of {} stayed full", mailbox_->owner_)));
-  }
-  return place();
-}
-
-// In the name of the task that waits, also when it runs in another's: its receiver's, the last sender's. What
-// it cannot have is its own error, and costs the others nothing.
-Result<Mailbox::Permit> Mailbox::Reserve::place() {
-  constexpr auto kKind = rt::ObligationKind::permit;
-  constexpr auto kName = "mailbox permit";
-  ASPEN_TRY(auto obligation, ASPEN_MUTANT("actor-permit-names-the-giver")
-                                 ? rt::Obligation::make(cx().region(), kKind, kName, origin_)
-                                 : oblige(cx().region(), kKind, kName, origin_));
-  return Permit(mailbox_, bytes_, from_, std::move(obligation));
-}
-
-void Mailbox::Reserve::left() {
-  timer_.disarm();
-  mailbox_->serve();
-}
-
-Mailbox::Reserve Mailbox::reserve(rt::Cx& cx, size_t bytes, ActorId from, TimeNs until,
-                                  std::source_location origin) {
-  return Reserve(cx, shared_from_this(), bytes, from, until, origin);
 }
 
 // ---- Receive
@@ -233,31 +127,6 @@ Mailbox::Receive Mailbox::receive(rt::Cx& cx, Match match, TimeNs until) {
 
 Mailbox::ReceiveAlways Mailbox::receive(rt::Cx& cx, Match match) {
   return ReceiveAlways(cx, *this, std::move(match));
-}
-
-// ---- call
-
-rt::Task<Result<Payload>> Mailbox::call(rt::Cx& cx, std::shared_ptr<Mailbox> mailbox, Payload payload,
-                                        ActorId from, Reference reference, TimeNs until) {
-  ASPEN_CO_TRY(auto permit, co_await mailbox->reserve(cx, payload.body.size(), from, until));
-  if (mailbox->calls_.size() >= limits::kActorCallsMax) {
-    co_return fail(Code::OVERLOADED, "{} owes {} answers; at most {}", mailbox->owner_,
-                   mailbox->calls_.size(), limits::kActorCallsMax);
-  }
-  auto call = std::make_shared<Call>();
-  mailbox->calls_.emplace(reference, call);
-  permit.commit({.kind = Message::Kind::call,
-                 .from = from,
-                 .reference = reference,
-                 .tag = payload.tag,
-                 .body = std::move(payload.body),
-                 .attachment = std::move(payload.attachment),
-                 .reply = Reply(call)});
-  auto answer = co_await call->wait(cx, until);
-  mailbox->calls_.erase(reference);
-  if (!answer) co_return forward_error(std::move(answer));
-  if (!*answer) co_return fail(Code::DEADLINE_EXCEEDED, "{} did not answer in time", mailbox->owner_);
-  co_return std::move(**answer);
 }
 
 }  // namespace aspen::actor

@@ -9,8 +9,8 @@ namespace {
 Message cast(uint64_t tag, Bytes body = {}) {
   return {.tag = tag, .body = std::move(body)};
 }
-Message down(uint64_t reference) {
-  return {.kind = Message::Kind::down, .reference = {reference}};
+Message exit_of(uint64_t from) {
+  return {.kind = Message::Kind::exit, .from = {from}};
 }
 
 struct MailboxTest : testing::Test {
@@ -57,33 +57,16 @@ struct MailboxTest : testing::Test {
 };
 struct SmallMailboxTest : MailboxTest {
   SmallMailboxTest() : MailboxTest({.messages_max = 2, .bytes_max = 10}) {}
-  rt::Join<> reserve(std::string name, size_t bytes, TimeNs until = kNever, DurationNs hold = 0,
-                     rt::Region* region = nullptr) {
-    return (region != nullptr ? *region : root)
-        .spawn("reserve", [this, name, bytes, until, hold](Cx& cx) -> Task<Result<>> {
-          auto permit = co_await mailbox->reserve(cx, bytes, {}, until);
-          if (!permit) {
-            log.push_back(name + ": " + permit.error().to_string());
-            co_return Result<>();
-          }
-          log.push_back(name + " has a place");
-          if (hold > 0) ASPEN_CO_CHECK(co_await cx.sleep(hold));
-          std::move(*permit).send({.tag = 9, .body = name.substr(0, bytes)});
-          co_return Result<>();
-        });
-  }
 };
 
 TEST_F(MailboxTest, TakesTheOldestThatMatches) {
   post(cast(1, "a"));
   post(cast(2, "b"));
-  mailbox->post_signal(down(7));
+  mailbox->post_signal(exit_of(7));
   post(cast(2, "c"));
   EXPECT_EQ(mailbox->take({.tags = {2, 3}})->body, "b");
   EXPECT_EQ(mailbox->take({.tags = {3}}), std::nullopt);
-  EXPECT_EQ(mailbox->take({.kinds = kExits}), std::nullopt);
-  EXPECT_EQ(mailbox->take({.reference = {6}}), std::nullopt);
-  EXPECT_EQ(mailbox->take({.kinds = kDowns, .reference = {7}})->reference, Reference{7});
+  EXPECT_EQ(mailbox->take({.kinds = kExits, .from = {7}})->from, ActorId{7});
   EXPECT_EQ(mailbox->take({.from = {5}}), std::nullopt);
   EXPECT_EQ(mailbox->take(Match::any())->body, "a");
   EXPECT_EQ(mailbox->take(Match::any())->body, "c");
@@ -91,7 +74,7 @@ TEST_F(MailboxTest, TakesTheOldestThatMatches) {
 }
 
 TEST_F(MailboxTest, ATagNeverMatchesASignal) {
-  mailbox->post_signal(down(7));
+  mailbox->post_signal(exit_of(7));
   EXPECT_EQ(mailbox->take({.tags = {0}}), std::nullopt);
 }
 
@@ -146,7 +129,7 @@ TEST_F(SmallMailboxTest, AFullOneRefuses) {
   post(cast(2));
   EXPECT_EQ(post_error(cast(3)),
             "OVERLOADED: the mailbox of actor 1 (a) holds 2 messages of 0 bytes; at most 2 and 10");
-  mailbox->post_signal(down(1));
+  mailbox->post_signal(exit_of(1));
   EXPECT_EQ(mailbox->size(), 3u) << "signals are never refused";
   EXPECT_TRUE(mailbox->take({.tags = {1}}));
   post(cast(3));
@@ -160,136 +143,14 @@ TEST_F(SmallMailboxTest, BytesCount) {
   post(cast(2, Bytes(4, 'x')));
 }
 
-TEST_F(SmallMailboxTest, ReserversAreServedInOrder) {
-  post(cast(1, Bytes(8, 'x')));
-  reserve("large", 9);
-  reserve("small", 1);
-  world.turn_all();
-  EXPECT_TRUE(log.empty());
-  EXPECT_TRUE(post_error(cast(2)).starts_with("OVERLOADED")) << "nobody overtakes who waits";
-  EXPECT_TRUE(mailbox->take(Match::any()));
-  world.turn_all();
-  EXPECT_EQ(log, (Log{"large has a place", "small has a place"}));
-  EXPECT_EQ(mailbox->take(Match::any())->body, "large");
-  EXPECT_EQ(mailbox->take(Match::any())->body, "s");
-}
-
-TEST_F(SmallMailboxTest, AReservedPlaceCountsUntilItIsUsed) {
-  reserve("slow", 10, kNever, kSecond);
-  world.turn_all();
-  EXPECT_TRUE(post_error(cast(1, "x")).starts_with("OVERLOADED"));
-  world.run_for(kSecond);
-  EXPECT_TRUE(mailbox->take(Match::any()));
-  post(cast(1, Bytes(10, 'x')));
-}
-
-TEST_F(SmallMailboxTest, APermitThatIsDroppedGivesItsPlaceBack) {
-  auto join = reserve("slow", 10, kNever, kSecond);
-  world.turn_all();
-  join.cancel({rt::CancelKind::user, "stop"});
-  reserve("next", 10);
-  world.turn_all();
-  EXPECT_EQ(log, (Log{"slow has a place", "next has a place"}));
-}
-
-TEST_F(SmallMailboxTest, WaitingForAPlaceEnds) {
-  post(cast(1, Bytes(10, 'x')));
-  reserve("late", 1, world.env.time + kSecond);
-  auto cancelled = reserve("cancelled", 1);
-  reserve("patient", 1);
-  reserve("huge", 11);
-  world.turn_all();
-  cancelled.cancel({rt::CancelKind::user, "stop"});
-  world.run_for(kSecond);
-  EXPECT_EQ(log, (Log{"huge: LIMIT_EXCEEDED: a message to actor 1 (a) is 11 bytes; at most 10",
-                      "cancelled: CANCELLED: stop",
-                      "late: DEADLINE_EXCEEDED: the mailbox of actor 1 (a) stayed full"}));
-  mailbox->refuse();
-  world.turn_all();
-  EXPECT_EQ(log.back(), "patient: NOT_FOUND: actor 1 (a) is ending");
-}
-
-// One that waits for much stands in the way of those who want little, until it goes.
-TEST_F(SmallMailboxTest, WhoeverLeavesTheLineLetsTheNextGo) {
-  post(cast(1, Bytes(8, 'x')));
-  auto cancelled = reserve("cancelled", 9);
-  reserve("late", 9, world.env.time + kSecond);
-  reserve("small", 2);
-  world.turn_all();
-  cancelled.cancel({rt::CancelKind::user, "stop"});
-  world.turn_all();
-  EXPECT_EQ(log, Log{"cancelled: CANCELLED: stop"});
-  world.run_for(kSecond);
-  EXPECT_EQ(log.back(), "small has a place");
-}
-
-// There is a place in the mailbox, and none in the ledger of who waits for it. Only that one hears of it, not
-// the receiver that made the place; and the place is the next one's.
-TEST_F(SmallMailboxTest, WhoseLedgerIsFullIsRefused) {
-  rt::Region small(root, {.obligations_max = 1});
-  std::optional<rt::Obligation> held(std::in_place, small, "held");
-  post(cast(1, Bytes(10, 'x')));
-  reserve("full", 10, kNever, 0, &small);
-  reserve("next", 10);
-  world.turn_all();
-  EXPECT_EQ(log, Log());
-  EXPECT_TRUE(mailbox->take(Match::any()));
-  world.turn_all();
-  ASSERT_EQ(log.size(), 2u);
-  EXPECT_TRUE(log[0].starts_with("full: OVERLOADED: ")) << log[0];
-  EXPECT_NE(log[0].find("obligations_max"), std::string::npos) << log[0];
-  EXPECT_EQ(log[1], "next has a place");
-  EXPECT_EQ(mailbox->take(Match::any())->body, "next");
-
-  reserve("at once", 10, kNever, 0, &small);
-  world.turn_all();
-  EXPECT_TRUE(log.back().starts_with("at once: OVERLOADED: ")) << log.back();
-  held.reset();
-  reserve("again", 10, kNever, 0, &small);
-  world.turn_all();
-  EXPECT_EQ(log.back(), "again has a place") << "what was refused counts nowhere";
-  small.close([] {});
-  world.turn_all();
-}
-
-// Two of a region with room for one.
-TEST_F(SmallMailboxTest, APermitThatIsDroppedMakesRoomInTheLedgerToo) {
-  rt::Region small(root, {.obligations_max = 1});
-  auto dropped = reserve("dropped", 10, kNever, kSecond, &small);
-  reserve("next", 10, kNever, 0, &small);
-  world.turn_all();
-  dropped.cancel({rt::CancelKind::user, "stop"});
-  world.turn_all();
-  EXPECT_EQ(log, (Log{"dropped has a place", "next has a place"}));
-  small.close([] {});
-  world.turn_all();
-}
-
-TEST_F(SmallMailboxTest, APermitNamesWhoWaitedForIt) {
-  post(cast(1, Bytes(10, 'x')));
-  reserve("sender", 10);
-  root.spawn("receiver", [this](Cx& cx) -> Task<Result<>> {
-    ASPEN_CO_CHECK(co_await cx.sleep(kSecond));
-    EXPECT_TRUE(mailbox->take(Match::any()));
-    co_return Result<>();
-  });
-  world.run_for(kSecond);
-  EXPECT_EQ(log, Log{"sender has a place"});
-  EXPECT_EQ(promises.last(), "mailbox permit of reserve");
-}
-
 TEST_F(SmallMailboxTest, RefusesWhenItsActorEnds) {
-  reserve("early", 1, kNever, kSecond);
-  world.turn_all();
   mailbox->refuse();
   EXPECT_EQ(post_error(cast(1)), "NOT_FOUND: actor 1 (a) is ending");
-  mailbox->post_signal(down(1));
-  EXPECT_TRUE(mailbox->take({.kinds = kDowns})) << "signals still come";
+  mailbox->post_signal(exit_of(1));
+  EXPECT_TRUE(mailbox->take({.kinds = kExits})) << "signals still come";
   mailbox->end(boom());
   EXPECT_EQ(post_error(cast(1)), "NOT_FOUND: actor 1 (a) has ended: error IO: boom");
-  mailbox->post_signal(down(2));
-  world.run_for(kSecond);
-  EXPECT_EQ(log, Log{"early has a place"}) << "its message is dropped, not refused";
+  mailbox->post_signal(exit_of(2));
   EXPECT_EQ(mailbox->size(), 0u);
 }
 

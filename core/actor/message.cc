@@ -8,8 +8,7 @@ bool Match::operator()(const Message& message) const {
   if ((kinds & kinds_of(message.kind)) == 0) return false;
   if (!tags.empty() && (!message.is_user() || std::ranges::find(tags, message.tag) == tags.end()))
     return false;
-  if (from && message.from != from) return false;
-  return !reference || message.reference == reference;
+  return !from || message.from == from;
 }
 
 }  // namespace aspen::actor

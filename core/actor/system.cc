@@ -19,6 +19,11 @@ ExitReason reason_of(rt::Outcome<> outcome) {
   return ExitReason::error(std::move(error));
 }
 
+void join(Cell& a, Cell& b) {
+  a.links.insert(b.id);
+  b.links.insert(a.id);
+}
+
 }  // namespace
 
 Cell* System::find(ActorId actor) {
@@ -35,11 +40,10 @@ Result<Cell*> System::get(ActorId actor) {
 // ---- life
 
 Result<ActorId> System::spawn(std::string_view label, Body body, SpawnOptions options) {
-  return start(label, std::move(body), options, {}, false);
+  return start(label, std::move(body), options, {});
 }
 
-Result<ActorId> System::start(std::string_view label, Body body, SpawnOptions options, ActorId link,
-                              bool supervised) {
+Result<ActorId> System::start(std::string_view label, Body body, SpawnOptions options, ActorId link) {
   if (closing_) return fail(Code::SHUTDOWN, "{} is not started: the actor system is closing", label);
   if (cells_.size() >= limits::kActorsMax) {
     return fail(Code::LIMIT_EXCEEDED, "there are {} actors; at most {}", cells_.size(), limits::kActorsMax);
@@ -50,8 +54,7 @@ Result<ActorId> System::start(std::string_view label, Body body, SpawnOptions op
   Cell& cell = *owned;
   cells_.emplace(id.value, std::move(owned));
   cell.traps_exits = options.trap_exits;
-  if (supervised) cell.supervisor = link;
-  if (link) relations_.link(link, id);
+  if (link) join(*find(link), cell);
   cell.task = cell.region.spawn(
       cell.label.c_str(), [this, &cell, body = std::move(body)](rt::Cx& cx) mutable -> rt::Task<Result<>> {
         Self self(*this, cell, cx);
@@ -80,11 +83,9 @@ void System::ended(ActorId id) {
   auto node = cells_.extract(id.value);
   Cell& cell = *node.mapped();  // its region, which calls this, goes with it
   cell.mailbox->end(cell.reason);
-  Relations::Ended tell = relations_.end(id);
-  for (ActorId other : tell.linked) take_link_exit(*find(other), id, cell.reason);
-  for (const auto& [watcher, reference] : tell.watchers) {
-    find(watcher)->mailbox->post_signal(
-        {.kind = Message::Kind::down, .from = id, .reference = reference, .reason = cell.reason});
+  for (ActorId other : cell.links) {
+    find(other)->links.erase(id);
+    take_link_exit(*find(other), id, cell.reason);
   }
   cell.end->reason = cell.reason;
   cell.end->event.set();
@@ -108,7 +109,7 @@ void System::begin_close(DurationNs grace) {
   if (!ASPEN_MUTANT("actor-close-oldest-first")) std::ranges::reverse(ids);
   for (ActorId id : ids) {
     // One that traps and receives nothing is killed after the grace.
-    if (!find(find(id)->supervisor)) (void)exit(id, ExitReason::shutdown());
+    (void)exit(id, ExitReason::shutdown());
   }
   TimeNs now = region_.executor().now();
   if (!cells_.empty()) kill_timer_.arm(grace > kNever - now ? kNever : now + grace);
@@ -146,19 +147,7 @@ Result<> System::send(ActorId to, Payload payload, ActorId from) {
                               .attachment = std::move(payload.attachment)});
 }
 
-rt::Task<Result<Mailbox::Permit>> System::reserve(rt::Cx& cx, ActorId to, size_t bytes, TimeNs until) {
-  ASPEN_CO_TRY(Cell * cell, get(to));
-  co_return co_await cell->mailbox->reserve(cx, bytes, {}, until);
-}
-
-rt::Task<Result<Payload>> System::call(rt::Cx& cx, ActorId to, Payload payload, DurationNs timeout,
-                                       ActorId from) {
-  ASPEN_CO_TRY(Cell * cell, get(to));
-  co_return co_await Mailbox::call(cx, cell->mailbox, std::move(payload), from, next_reference(),
-                                   cx.after(timeout));
-}
-
-// ---- exits, links, monitors
+// ---- exits, links
 
 Result<> System::exit(ActorId to, ExitReason reason, ActorId from) {
   ASPEN_TRY(Cell * cell, get(to));
@@ -195,16 +184,15 @@ void System::take_link_exit(Cell& to, ActorId from, const ExitReason& reason) {
 }
 
 Result<> System::check_room(const Cell& cell) const {
-  size_t used = relations_.expected(cell.id) + cell.mailbox->signals();
+  size_t used = cell.links.size() + cell.mailbox->signals();
   if (used < limits::kActorSignalsMax) return {};
-  return fail(Code::LIMIT_EXCEEDED,
-              "actor {} ({}) has {} links, monitors and signals it did not receive; at most {}",
+  return fail(Code::LIMIT_EXCEEDED, "actor {} ({}) has {} links and signals it did not receive; at most {}",
               cell.id.value, cell.label, used, limits::kActorSignalsMax);
 }
 
 Result<> System::link(Cell& self, ActorId other) {
   if (other == self.id) return fail(Code::INVALID_ARGUMENT, "actor {} links itself", other.value);
-  if (relations_.linked(self.id, other)) return {};
+  if (self.links.contains(other)) return {};
   ASPEN_CHECK(check_room(self));
   Cell* cell = find(other);
   if (cell == nullptr) {
@@ -212,96 +200,8 @@ Result<> System::link(Cell& self, ActorId other) {
     return {};
   }
   ASPEN_CHECK(check_room(*cell));
-  relations_.link(self.id, other);
+  join(self, *cell);
   return {};
-}
-
-Result<> System::unlink(Cell& self, ActorId other) {
-  Cell* cell = find(other);
-  if (cell == nullptr) return {};
-  if (self.supervisor == other || cell->supervisor == self.id) {
-    return fail(Code::PERMISSION_DENIED, "actor {} and {} are a child and its supervisor: their link stays",
-                self.id.value, other.value);
-  }
-  relations_.unlink(self.id, other);
-  return {};
-}
-
-Result<Reference> System::monitor(Cell& self, ActorId target) {
-  if (target == self.id) return fail(Code::INVALID_ARGUMENT, "actor {} monitors itself", target.value);
-  ASPEN_CHECK(check_room(self));
-  if (relations_.watchers(target) >= limits::kActorWatchersMax) {
-    return fail(Code::LIMIT_EXCEEDED, "actor {} has {} monitors; at most {}", target.value,
-                relations_.watchers(target), limits::kActorWatchersMax);
-  }
-  Reference reference = next_reference();
-  if (ASPEN_MUTANT("actor-monitor-reference-shared")) reference = {1};
-  if (alive(target)) {
-    relations_.monitor(self.id, target, reference);
-  } else if (!ASPEN_MUTANT("actor-no-down-for-missing")) {
-    self.mailbox->post_signal({.kind = Message::Kind::down,
-                               .from = target,
-                               .reference = reference,
-                               .reason = ExitReason::noproc()});
-  }
-  return reference;
-}
-
-bool System::demonitor(Cell& self, Reference reference, bool flush) {
-  bool active = relations_.demonitor(self.id, reference);
-  if (!active && flush) self.mailbox->drop({.kinds = kDowns, .reference = reference});
-  return active;
-}
-
-// ---- names
-
-Result<> System::register_name(std::string_view name, ActorId actor) {
-  ASPEN_TRY(Cell * cell, get(actor));
-  if (cell->ending) return fail(Code::NOT_FOUND, "actor {} is ending", actor.value);
-  if (Cell* holder = find(registry_.find(name))) {
-    return fail(Code::ALREADY_EXISTS, "the name {} is held by actor {} ({})", name, holder->id.value,
-                holder->label);
-  }
-  ASPEN_CHECK(registry_.take(name, actor));
-  auto lease = rt::Obligation::make(cell->region, rt::ObligationKind::lease, "actor name");
-  if (!lease) {
-    if (!ASPEN_MUTANT("actor-name-without-lease")) registry_.release(name);
-    return forward_error(std::move(lease));
-  }
-  // At the actor's end, when nothing of it runs any more.
-  if (!std::exchange(cell->has_names_finalizer, true)) {
-    cell->region.add_finalizer([this, cell](rt::Cx&) -> rt::Task<void> {
-      release_names(*cell);
-      co_return;
-    });
-  }
-  cell->names.emplace(name, std::move(*lease));
-  return {};
-}
-
-Result<> System::unregister_name(std::string_view name) {
-  ASPEN_TRY(ActorId holder, lookup(name));
-  Cell& cell = *find(holder);
-  auto held = cell.names.find(name);
-  give_back(held->first, held->second);
-  cell.names.erase(held);
-  return {};
-}
-
-Result<ActorId> System::lookup(std::string_view name) const {
-  ActorId holder = whereis(name);
-  if (!holder) return fail(Code::NOT_FOUND, "no actor has the name {}", name);
-  return holder;
-}
-
-void System::release_names(Cell& cell) {
-  for (auto& [name, lease] : cell.names) give_back(name, lease);
-  cell.names.clear();
-}
-
-void System::give_back(std::string_view name, rt::Obligation& lease) {
-  if (!ASPEN_MUTANT("actor-name-kept")) registry_.release(name);
-  if (!ASPEN_MUTANT("actor-name-lease-dropped")) lease.commit();
 }
 
 }  // namespace aspen::actor

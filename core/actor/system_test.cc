@@ -150,33 +150,6 @@ TEST_F(SystemTest, SendTellsTheSender) {
   EXPECT_EQ(system.send({77}, {}).error().to_string(), "NOT_FOUND: there is no actor 77 (any more)");
 }
 
-TEST_F(SystemTest, WaitingSendersAreServedAsTheReceiverTakes) {
-  ActorId slow = spawn("slow",
-                       [&](Self& self) -> Task<Result<>> {
-                         for (int i = 0; i < 5; ++i) {
-                           ASPEN_CO_CHECK(co_await self.cx().sleep(kSecond));
-                           ASPEN_CO_TRY(auto message, co_await self.receive());
-                           log.push_back(message.body);
-                         }
-                         co_return Result<>();
-                       },
-                       {.mailbox = {.messages_max = 2}});
-  spawn("sender", [slow](Self& self) -> Task<Result<>> {
-    for (char c = 'a'; c < 'e'; ++c) {
-      auto sent = co_await self.send_waiting(slow, {.body = Bytes(1, c)});
-      EXPECT_TRUE(sent) << sent.error().to_string();
-    }
-    co_return Result<>();
-  });
-  task([this, slow](Cx& cx) -> Task<Result<>> {
-    ASPEN_CO_TRY(auto permit, co_await system.reserve(cx, slow, 10));
-    std::move(permit).send({.body = "task"});
-    co_return Result<>();
-  });
-  world.run_for(10 * kSecond);
-  EXPECT_EQ(log, (Log{"a", "b", "c", "task", "d"}));
-}
-
 TEST_F(SystemTest, WaitToldTheReason) {
   ActorId id = spawn("a", ends_after(kSecond, boom()));
   task([this, id](Cx& cx) -> Task<Result<>> {
@@ -191,103 +164,13 @@ TEST_F(SystemTest, WaitToldTheReason) {
 TEST_F(SystemTest, ReceiveForEndsInTime) {
   TimeNs start = world.env.time;
   spawn("a", [&](Self& self) -> Task<Result<>> {
-    auto none = co_await self.receive_for(Match::any(), kSecond);
+    auto none = co_await self.receive_until(Match::any(), start + kSecond);
     EXPECT_TRUE(none && !*none);
     EXPECT_EQ(self.cx().now(), start + kSecond);
     co_return Result<>();
   });
   world.run();
   EXPECT_EQ(system.size(), 0u);
-}
-
-// ---- names
-
-TEST_F(SystemTest, ANameIsALeaseOfALiveActor) {
-  ActorId first = spawn("first", idle());
-  ActorId second = spawn("second", idle());
-  EXPECT_TRUE(system.register_name("router", first));
-  EXPECT_EQ(system.whereis("router"), first);
-  EXPECT_EQ(*system.lookup("router"), first);
-  EXPECT_EQ(system.register_name("router", second).error().to_string(),
-            "ALREADY_EXISTS: the name router is held by actor 1 (first)");
-  EXPECT_EQ(system.names_of(first), std::vector<std::string>{"router"});
-  EXPECT_TRUE(system.unregister_name("router"));
-  EXPECT_EQ(system.unregister_name("router").error().to_string(), "NOT_FOUND: no actor has the name router");
-  EXPECT_EQ(system.whereis("router"), ActorId());
-  EXPECT_TRUE(system.register_name("router", second));
-  EXPECT_EQ(system.register_name("other", {77}).error().code, Code::NOT_FOUND);
-}
-
-TEST_F(SystemTest, NamesAreFreeOnceTheEndIsTold) {
-  ActorId holder = spawn("holder", ends_after(kSecond, boom()));
-  ActorId heir = spawn("heir", [&](Self& self) -> Task<Result<>> {
-    ASPEN_CO_TRY(Reference reference, self.monitor("router"));
-    ASPEN_CO_TRY(auto message, co_await self.receive({.reference = reference}));
-    log.push_back(text_of(message));
-    EXPECT_TRUE(self.system().register_name("router", self.id()));
-    EXPECT_TRUE(self.system().register_name("second", self.id()));
-    co_return co_await self.cx().sleep(kSecond);
-  });
-  EXPECT_TRUE(system.register_name("router", holder));
-  EXPECT_TRUE(system.register_name("second", holder));
-  world.run_for(kSecond);
-  EXPECT_EQ(log, Log{"down of 1: error IO: boom"});
-  EXPECT_EQ(system.whereis("router"), heir);
-  world.run_for(kSecond);
-  EXPECT_EQ(system.whereis("router"), ActorId());
-}
-
-TEST_F(SystemTest, AnActorThatIsEndingTakesNoName) {
-  ActorId id = spawn("a", [](Self& self) -> Task<Result<>> {
-    self.cx().region().spawn("helper", [](Cx& cx) -> Task<Result<>> {
-      Cx::Mask mask(cx);
-      co_return co_await cx.sleep(kSecond);
-    });
-    co_return Result<>();
-  });
-  EXPECT_TRUE(system.register_name("early", id));
-  turn();
-  EXPECT_TRUE(system.alive(id));
-  EXPECT_EQ(system.register_name("late", id).error().code, Code::NOT_FOUND);
-  EXPECT_EQ(system.whereis("early"), id) << "held until nothing of it runs";
-  world.run();
-  EXPECT_EQ(system.whereis("early"), ActorId());
-}
-
-TEST_F(SystemTest, AnActorWithAFullLedgerTakesNoName) {
-  ActorId id = spawn("a", [](Self& self) -> Task<Result<>> {
-    std::vector<rt::Obligation> ledger;
-    ledger.reserve(limits::kRegionObligationsMax);
-    while (auto one = rt::Obligation::make(self.cx().region(), rt::ObligationKind::io, "something"))
-      ledger.push_back(std::move(*one));
-    Result<> full = self.system().register_name("router", self.id());
-    EXPECT_EQ(full.error().code, Code::OVERLOADED) << full.error().to_string();
-    EXPECT_EQ(self.system().whereis("router"), ActorId());
-    ledger.pop_back();
-    co_return self.system().register_name("router", self.id());
-  });
-  watch("a", id);
-  turn();
-  EXPECT_EQ(log, Log{"a: normal"});
-}
-
-// A name is a lease, which demands a word: it ends with its holder, by unregistering, or to be taken over.
-TEST_F(SystemTest, GivingANameBackBreaksNoPromise) {
-  ActorId returns = spawn("returns", ends_after(kSecond, ExitReason::normal()));
-  ActorId fails = spawn("fails", ends_after(kSecond, boom()));
-  ActorId killed = spawn("killed", idle());
-  ActorId heir = spawn("heir", idle());
-  for (auto [name, id] : {std::pair("a", returns), {"b", returns}, {"c", fails}, {"d", killed}})
-    EXPECT_TRUE(system.register_name(name, id));
-  turn();
-  EXPECT_TRUE(system.unregister_name("a"));
-  EXPECT_TRUE(system.register_name("a", heir));
-  system.kill(killed);
-  world.run_for(kSecond);
-  for (std::string name : {"b", "c", "d"}) EXPECT_TRUE(system.register_name(name, heir)) << name;
-  EXPECT_EQ(system.names_of(heir).size(), 4u);
-  close();
-  EXPECT_EQ(promises.broken, Log());
 }
 
 // ---- close

@@ -13,24 +13,12 @@ using rt::Task;
 
 // Whatever the actors of a test do, no promise is broken.
 struct Promises final : rt::Observer {
-  void task_spawned(const rt::TaskBase& task) override { tasks_[task.id()] = task.name(); }
-  void obligation_made(const rt::Obligation& made) override {
-    last_name_ = made.name();
-    last_task_ = made.made_by();
-  }
   void promise_broken(const rt::Obligation&, const std::string& text) override { broken.push_back(text); }
   rt::Executor& of(rt::Executor& executor) {
     executor.observer = this;
     return executor;
   }
-  // The one made last: "name of task".
-  std::string last() const { return fmt::format("{} of {}", last_name_, tasks_.at(last_task_)); }
   Log broken;
-
- private:
-  std::string_view last_name_;
-  uint64_t last_task_ = 0;
-  std::map<uint64_t, std::string> tasks_;
 };
 
 struct ActorTest : testing::Test {
@@ -98,14 +86,8 @@ inline std::string text_of(const Message& message) {
   switch (message.kind) {
     case Message::Kind::cast:
       return fmt::format("cast {} {}", message.tag, message.body);
-    case Message::Kind::call:
-      return fmt::format("call {} {}", message.tag, message.body);
     case Message::Kind::exit:
       return fmt::format("exit from {}: {}", message.from.value, message.reason.to_string());
-    case Message::Kind::down:
-      return fmt::format("down of {}: {}", message.from.value, message.reason.to_string());
-    case Message::Kind::ready:
-      return fmt::format("ready from {}", message.from.value);
   }
   return "?";
 }
