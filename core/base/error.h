@@ -3,7 +3,7 @@
 //
 //   return fail(Code::LIMIT_EXCEEDED, "key is {} bytes; at most {}", key.size(), limits::kKeyBytesMax);
 //
-// A failed mutation also says whether it may have been applied (law 7 of docs/architecture.md).
+// A failed mutation also says whether it may have been applied (law 7 of docs/internals/architecture.md).
 #pragma once
 
 #include <fmt/format.h>

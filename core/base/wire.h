@@ -1,4 +1,4 @@
-// The canonical wire codec (docs/wire.md): exactly one valid encoding of every value.
+// The canonical wire codec (docs/reference/wire.md): exactly one valid encoding of every value.
 //
 // Unsigned integers are LEB128 varints, signed ones zigzag; byte strings are length-prefixed; an
 // optional is a 0/1 byte and then the value; lists are counted. A message is `varint kind, varint

@@ -1,4 +1,4 @@
-// The permissions that a ticket can list, each on a name prefix (docs/tickets.md).
+// The permissions that a ticket can list, each on a name prefix (docs/operating/tickets.md).
 #pragma once
 
 #include <vector>

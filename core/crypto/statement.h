@@ -1,5 +1,5 @@
-// What a program signs with its node's key (docs/wire.md). The hash has a domain of its own, so such a
-// signature is never valid as one of the engine's, nor for another purpose.
+// What a program signs with its node's key (docs/reference/wire.md). The hash has a domain of its own, so
+// such a signature is never valid as one of the engine's, nor for another purpose.
 #pragma once
 
 #include "core/base/hash.h"

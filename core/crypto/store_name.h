@@ -1,4 +1,4 @@
-// Names and permissions that belong to a named store (docs/stores.md).
+// Names and permissions that belong to a named store (docs/guides/stores.md).
 //
 // Services, channels, logs and pins are the node's. One that belongs to the store S is NAME@store=S. The
 // store comes last, so that the prefixes of permissions, quotas and shares cover the name as they cover NAME.

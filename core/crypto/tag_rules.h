@@ -1,4 +1,4 @@
-// The tags that a ticket lets its holders claim (docs/capabilities.md, "Tags fixed by a ticket").
+// The tags that a ticket lets its holders claim (docs/guides/capabilities.md, "Tags fixed by a ticket").
 //
 //   gpu            the holder may claim it
 //   role=*         and any tag that starts with role=

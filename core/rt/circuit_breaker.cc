@@ -1,6 +1,7 @@
 #include "core/rt/circuit_breaker.h"
 
 #include "core/base/mutant.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::rt {
 
@@ -11,7 +12,7 @@ CircuitBreaker::CircuitBreaker(Executor& executor, CircuitBreakerOptions options
 
 CircuitBreaker::State CircuitBreaker::state() const {
   if (ASPEN_MUTANT("rt-circuit-breaker-never-half-opens")) return state_;
-  return state_ == State::open && executor_.now() >= open_until_ ? State::half_open : state_;
+  return state_ == State::open && executor_.now() + skipped_time() >= open_until_ ? State::half_open : state_;
 }
 
 Result<> CircuitBreaker::admit() {
@@ -19,7 +20,7 @@ Result<> CircuitBreaker::admit() {
   if (state_ == State::open) {
     return fail(Code::UNAVAILABLE,
                 "the circuit breaker is open for another {} ms after {} failures; try later",
-                (open_until_ - executor_.now()) / kMillisecond, options_.failures_max);
+                (open_until_ - executor_.now() - skipped_time()) / kMillisecond, options_.failures_max);
   }
   if (state_ == State::closed) return {};
   if (probes_ >= options_.probes_max && !ASPEN_MUTANT("rt-circuit-breaker-all-probe")) {
@@ -58,7 +59,7 @@ void CircuitBreaker::enter(State state) {
   ++period_;
   failures_ = successes_ = probes_ = 0;
   if (state != State::open) return;
-  const TimeNs now = executor_.now();
+  const TimeNs now = executor_.now() + skipped_time();
   open_until_ = options_.open_for > kNever - now ? kNever : now + options_.open_for;
 }
 

@@ -19,6 +19,7 @@
 #include "core/rt/budget.h"
 #include "core/rt/cancel_node.h"
 #include "core/rt/executor.h"
+#include "core/rt/origin.h"
 #include "core/rt/outcome.h"
 #include "core/rt/task.h"
 
@@ -112,6 +113,8 @@ class Cx {
    private:
     TaskBase& task_;
   };
+
+  Origin origin;  // if the task is an operation of the program's
 
  private:
   friend class Waiter;

@@ -38,7 +38,9 @@ namespace aspen::rt {
 
 class Executor;
 class Observer;
+class Region;
 class TaskBase;
+struct RegionTag;
 
 // What the exception being handled says: for a catch (...).
 std::string current_panic_text();
@@ -163,6 +165,7 @@ class Executor {
   const char* current_step = "";
   // The task that runs now; null between tasks.
   TaskBase* current_task = nullptr;
+  List<Region, RegionTag> roots;  // for tree.h
   // Who watches tasks, regions and obligations; null: nobody.
   Observer* observer = nullptr;
   // For what is watched: 1, 2, 3, ...

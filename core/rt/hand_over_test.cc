@@ -4,7 +4,6 @@
 #include "core/rt/channel.h"
 #include "core/rt/mutex.h"
 #include "core/rt/observer.h"
-#include "core/rt/rwlock.h"
 #include "core/rt/test_world.h"
 
 namespace aspen::rt {
@@ -66,9 +65,6 @@ TEST_F(HandOverTest, WhatAWaiterGetsIsItsOwnAndTakesTheOthersPlace) {
   Mutex mutex(*root);
   pass_on([&](Cx& cx) { return mutex.lock(cx); });
   expect_passed("permit mutex");
-  RwLock lock(*root);
-  pass_on([&](Cx& cx) { return lock.write(cx); });
-  expect_passed("permit read-write lock");
   Channel<int> channel(*root, 1);
   pass_on([&](Cx& cx) { return channel.reserve(cx); });
   expect_passed("permit channel permit");

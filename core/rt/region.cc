@@ -45,7 +45,9 @@ Region::Region(Executor& executor, Region* parent, TaskBase* owner, const Region
 }
 
 Region::Region(Executor& executor, RegionOptions options)
-    : Region(executor, nullptr, nullptr, options, Budget{}) {}
+    : Region(executor, nullptr, nullptr, options, Budget{}) {
+  executor.roots.push_back(*this);
+}
 
 Region::Region(Cx& parent, RegionOptions options)
     : Region(parent.executor(), &parent.region(), &parent.task_, options, parent.budget()) {
@@ -90,6 +92,7 @@ void Region::join_parent(List<Region, RegionTag>& siblings) {
 void Region::leave_parent() {
   if (!ListNode<RegionTag>::linked()) return;
   ListNode<RegionTag>::unlink();
+  if (parent_ == nullptr) return;
   --parent_->child_count_;
   if (owner_ == nullptr) parent_->changed();
 }

@@ -8,7 +8,7 @@
 //
 // Nothing may leave the frame between the first spawn and the end of the close, neither `return` nor a
 // Panic: the tasks may refer to the frame, and its end cannot wait for them, so it ends the process. Code
-// that can fail belongs into a task of the region: scope() (scope.h) puts it there.
+// that can fail belongs into a task of the region.
 //
 // States:
 //
@@ -133,6 +133,7 @@ class Region final : public Runnable, public ListNode<RegionTag>, public CancelN
  private:
   friend class TaskBase;
   friend class Obligation;
+  friend class Tree;
   using Finalizer = std::move_only_function<Task<void>(Cx&)>;
 
   Region(Executor& executor, Region* parent, TaskBase* owner, const RegionOptions& options,

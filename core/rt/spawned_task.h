@@ -97,6 +97,7 @@ class TaskBase : public Runnable,
   friend class Region;
   friend class Cx;
   friend class Waiter;
+  friend class Tree;
   enum class Phase : uint8_t { created, running, finished, done };
 
   void run() final;
@@ -119,6 +120,7 @@ class TaskBase : public Runnable,
   Cx cx_;
   Budget budget_;  // what is left
   uint64_t resumes_ = 0;
+  TimeNs created_ = executor_.now();
   Waiter* waiter_ = nullptr;
   List<Region, RegionTag> children_;  // regions this task opened, which end before it does
   unsigned masks_ = 0;

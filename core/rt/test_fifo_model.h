@@ -64,8 +64,7 @@ Result<Held> held(Result<T> got) {
 
 struct FifoGame {
   size_t units = 1;
-  size_t request_max = 1;   // a request is for 1 to this many,
-  bool all_or_one = false;  // or for 1 or all, as a lock's readers and writers
+  size_t request_max = 1;  // a request is for 1 to this many
   int moves = 300;
 };
 
@@ -106,7 +105,6 @@ class FifoPlayer {
   void start() {
     int id = ++last_id_;
     size_t units = random_() % game_.request_max + 1;
-    if (game_.all_or_one) units = random_() % 3 == 0 ? game_.units : 1;
     auto join = root_.spawn("acquire", [this, id, units](Cx& cx) -> Task<Result<>> {
       if (!cx.cancelled()) model_.arrive(id, units);
       auto got = co_await acquire_(cx, units);
