@@ -113,7 +113,7 @@ class Groups {
   rt::Task<Result<>> close_all(rt::Cx& cx);
 
   // The machine's reply, once the command is applied at the leader, wherever that is. It is sent once: after
-  // an error of Applied::MAYBE it may have been applied; for more, keep sessions (raft::SessionTable).
+  // an error of Applied::MAYBE it may have been applied.
   // Errors: NOT_FOUND, LIMIT_EXCEEDED, UNAVAILABLE, the task's.
   rt::Task<Result<Bytes>> propose(rt::Cx& cx, raft::GroupId id, Bytes command);
   // The machine here, when it has applied all that was committed before the call. Not to be kept. Errors: as

@@ -17,6 +17,10 @@ namespace aspen::rt {
 class Loop;
 }  // namespace aspen::rt
 
+namespace aspen::raft {
+class ApplyPool;
+}  // namespace aspen::raft
+
 namespace aspen::node {
 
 // A node's directory: who it is, its journal and its state. Held by one engine at a time. Blocks on the disk.
@@ -72,6 +76,8 @@ class Platform {
   // Errors: as net::Endpoint::open.
   virtual Result<std::unique_ptr<net::Endpoint>> open_endpoint(net::EndpointOptions options) = 0;
   virtual std::unique_ptr<rt::Lane> open_lane(LaneUse use) = 0;
+
+  std::weak_ptr<raft::ApplyPool> apply_pool;  // that the node's stores share
 };
 
 }  // namespace aspen::node

@@ -387,8 +387,17 @@ Result<raft::Index> ProgramMachine::flush() {
     return saved().index;
   }
   const std::optional<raft::SnapshotMeta> restored = saved().restored;
-  ASPEN_CHECK(replace(fresh->index, restored, encode({fresh->index, restored, fresh->state})));
-  return fresh->index;
+  // A small state may use the store's reserve, because saving it shortens the log.
+  constexpr size_t kSmallBytes = 1u << 20;
+  const auto fits = [&] { return fresh->state.size() < ways_.available_bytes(); };
+  if (fresh->state.size() <= kSmallBytes || fits()) {
+    const Result<> replaced = replace(fresh->index, restored, encode({fresh->index, restored, fresh->state}));
+    if (replaced) return fresh->index;
+    if (fits() || ASPEN_MUTANT("node-full-disk-stops-a-machine")) return std::unexpected(replaced.error());
+    (void)directory_->remove(unfinished_name(group_));
+  }
+  return fail(Code::OVERLOADED, "the disk is too full to save the {} bytes of group {}; make room",
+              fresh->state.size(), group_);
 }
 
 void ProgramMachine::ask_for_state() {

@@ -1,5 +1,5 @@
 // What nodes say to each other above a connection: the subprotocols, and the requests one of them makes of
-// a member. docs/wire.md specifies the bytes.
+// a member. docs/reference/wire.md specifies the bytes.
 //
 // A requester keeps streams of subprotocol kStore to a member and sends any number of requests on each;
 // each is answered once, in any order, by the id it carries.
@@ -50,6 +50,8 @@ enum class RequestKind : uint8_t {
   transfer_leadership = 15,  // body: TransferRequest; reply: NewLeader, once it leads
   // Of the system keyspace only. body: kv::GetRequest; reply: kv::GetReply (step_service.h)
   wait = 16,
+  // body: kv::GetRequest without a key; reply: empty (kv/history_holds.h). 17 withdraws a request.
+  hold_history = 18,
 };
 
 struct Request {

@@ -314,8 +314,8 @@ void Core::send_heartbeat(PeerId peer, FollowerProgress& follower) {
   send({.kind = MessageKind::heartbeat, .to = peer, .commit = commit, .round = round_});
 }
 
-// The planted bug of docs/consensus.md: those who have answered in this reign, as soon as they are a
-// majority.
+// The planted bug of docs/internals/consensus.md: those who have answered in this reign, as soon as they are
+// a majority.
 Config Core::committee() const {
   Config seen = config();
   std::erase_if(seen.members, [&](const Member& member) {

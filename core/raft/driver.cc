@@ -554,6 +554,7 @@ void Driver::write_done(std::vector<Write> writes, const Result<>& result) {
 void Driver::apply() {
   if (committed_.empty()) applied_at_ = awake_;
   if (committed_.empty() || ASPEN_BUGGIFY("raft-driver-apply-late")) return;
+  if (pool_ && !prefetching_ && machine_.ready() && pool_->enlist(applier_, committed_.size())) return;
   const TimeNs began = executor_.env().now();
   const size_t most = ASPEN_BUGGIFY("raft-driver-apply-one") ? 1 : kApplyEntriesMax;
   const Index last = committed_.front()->index + most;
@@ -564,8 +565,7 @@ void Driver::apply() {
     apply_some(prefetched_ > 0 ? prefetched_ : std::min(apply_step_, most));
     if (prefetching_) return;
     const TimeNs after = executor_.env().now();
-    apply_step_ = after - now > kApplyStepTime ? std::max<size_t>(1, apply_step_ / 2)
-                                               : std::min(2 * apply_step_, kApplyStepMax);
+    adapt_step(after - now);
     if (committed_.empty() || frozen()) return;
     if (committed_.front()->index >= last) break;
     now = after;
@@ -573,9 +573,37 @@ void Driver::apply() {
   wake();
 }
 
-bool Driver::start_prefetch(std::span<const EntryPtr> entries) {
-  if (prefetch_lane_ == nullptr || std::exchange(prefetched_, 0) > 0) return false;
-  auto work = machine_.prefetch(entries);
+void Driver::adapt_step(DurationNs took) {
+  apply_step_ =
+      took > kApplyStepTime ? std::max<size_t>(1, apply_step_ / 2) : std::min(2 * apply_step_, kApplyStepMax);
+}
+
+ApplyPool::Step Driver::pooled_step() {
+  if (committed_.empty() || frozen() || prefetching_ || !machine_.ready()) return {};
+  applied_at_ = awake_;
+  struct Progress {
+    std::vector<EntryPtr> entries;
+    ApplyPool::Work prefetch = nullptr;
+    DurationNs took = 0;
+  };
+  const auto step = std::make_shared<Progress>(next_entries(prefetched_ > 0 ? prefetched_ : apply_step_));
+  const auto work = [this, step] {
+    const TimeNs began = executor_.env().now();
+    if (prefetched_ == 0) step->prefetch = machine_.prefetch(step->entries);
+    if (!step->prefetch) machine_.apply_ahead(step->entries);
+    step->took = executor_.env().now() - began;
+  };
+  const auto done = [this, step] {
+    if (start_prefetch(std::move(step->prefetch), step->entries.size())) return;
+    adapt_step(step->took);
+    prefetched_ = step->entries.size();
+    apply_some(prefetched_);
+    wake();
+  };
+  return {work, done};
+}
+
+bool Driver::start_prefetch(ApplyPool::Work work, size_t entries) {
   if (!work) return false;
   auto token = std::make_shared<bool>();
   auto done = [this, alive = std::weak_ptr(token)] {
@@ -585,20 +613,26 @@ bool Driver::start_prefetch(std::span<const EntryPtr> entries) {
   };
   if (!prefetch_lane_->submit(std::move(work), std::move(done))) return false;
   prefetching_ = std::move(token);
-  prefetched_ = entries.size();
+  prefetched_ = entries;
   return true;
 }
 
-void Driver::apply_some(size_t most) {
+std::vector<EntryPtr> Driver::next_entries(size_t most) const {
   std::vector<EntryPtr> entries;
   size_t bytes = 0;
   while (entries.size() < std::min(most, committed_.size()) && bytes < kApplyStepBytes) {
     entries.push_back(committed_[entries.size()]);
     bytes += entries.back()->size_bytes();
   }
-  if (start_prefetch(entries)) return;
+  return entries;
+}
+
+void Driver::apply_some(size_t most) {
+  const std::vector<EntryPtr> entries = next_entries(most);
+  const bool may_prefetch = prefetch_lane_ != nullptr && std::exchange(prefetched_, 0) == 0;
+  if (may_prefetch && start_prefetch(machine_.prefetch(entries), entries.size())) return;
   committed_.erase(committed_.begin(), committed_.begin() + std::ssize(entries));
-  committed_bytes_ -= bytes;
+  for (const EntryPtr& entry : entries) committed_bytes_ -= entry->size_bytes();
   if (machine_.answers_later()) {
     for (const EntryPtr& entry : entries) {
       if (auto waiting = waiting_.extract(entry->index))

@@ -47,6 +47,7 @@
 #include <map>
 #include <memory>
 
+#include "core/raft/apply_pool.h"
 #include "core/raft/core.h"
 #include "core/raft/limits.h"
 #include "core/raft/log_clock.h"
@@ -155,6 +156,8 @@ class Driver {
   // From now on, StateMachine::prefetch runs on this lane before each step of applying. The lane must be
   // destroyed before the state machine.
   void prefetch_on(rt::Lane& lane) { prefetch_lane_ = &lane; }
+  // From now on, steps of applying may run beside those of other groups. Requires: prefetch_on().
+  void apply_in(std::shared_ptr<ApplyPool> pool) { pool_ = std::move(pool); }
   // The time with which a command would be proposed now.
   WallNs stamp();
   // The leader as this member knows it; nobody once it has failed and hears nothing any more.
@@ -204,7 +207,10 @@ class Driver {
   void write_done(std::vector<Write> writes, const Result<>& result);
   void apply();
   void apply_some(size_t most);
-  bool start_prefetch(std::span<const EntryPtr> entries);
+  std::vector<EntryPtr> next_entries(size_t most) const;
+  void adapt_step(DurationNs took);
+  ApplyPool::Step pooled_step();
+  bool start_prefetch(ApplyPool::Work work, size_t entries);
   Result<> check_room() const;
   Result<> check_room_for_data(size_t bytes) const;
   std::optional<uint64_t> own_room() const { return machine_.little_room(committed_bytes_); }
@@ -246,6 +252,8 @@ class Driver {
   size_t uncommitted_bytes_ = 0;    // of those that this leader has given to the core
   std::deque<EntryPtr> committed_;  // not yet applied
   size_t committed_bytes_ = 0;
+  std::shared_ptr<ApplyPool> pool_;
+  ApplyPool::Applier applier_{[this] { return pooled_step(); }};
   rt::Lane* prefetch_lane_ = nullptr;
   std::shared_ptr<bool> prefetching_;   // set while the lane works; its completion may outlive the driver
   size_t prefetched_ = 0;               // the first so many of committed_ are the next step

@@ -1,25 +1,24 @@
 // A group that carries something other than the key-value store: a bank, through the public interface alone.
 //
-// Commands are text: "open", or "SESSION SEQUENCE deposit ACCOUNT AMOUNT" or "... move FROM TO AMOUNT". What
+// Commands are text: "SEQUENCE deposit ACCOUNT AMOUNT" or "... move FROM TO AMOUNT". What
 // is no command, or cannot be carried out, is an answer like any other. A query reads a balance,
 // linearizably.
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <mutex>
 #include <numeric>
 #include <random>
 #include <set>
 #include <sstream>
 
+#include "core/base/wire.h"
 #include "core/raft/driver.h"
-#include "core/raft/session_table.h"
 #include "core/raft/test_log.h"
 #include "core/raft/test_loop.h"
 
 namespace aspen::raft {
 namespace {
-
-constexpr size_t kSessionsMax = 4;
 
 // What survives the process: the state as it was flushed last.
 struct BankDisk {
@@ -43,6 +42,7 @@ class Bank final : public StateMachine {
   }
 
   Result<std::vector<Bytes>> apply(std::span<const EntryPtr> entries) override {
+    const std::lock_guard lock(flushing_);
     std::vector<Bytes> replies;
     for (const EntryPtr& entry : entries) {
       replies.push_back(entry->kind == EntryKind::command ? answer(*entry) : Bytes());
@@ -52,6 +52,7 @@ class Bank final : public StateMachine {
   }
   Index applied() const override { return applied_; }
   Result<Index> flush() override {
+    const std::lock_guard lock(flushing_);
     disk_.state = encode();
     return applied_;
   }
@@ -65,14 +66,11 @@ class Bank final : public StateMachine {
  private:
   Bytes answer(const Entry& entry) {
     std::istringstream words(entry.data);
-    std::string first;
-    words >> first;
-    if (first == "open") return fmt::format("session {}", sessions_.open(entry.index));
-    uint64_t session = std::strtoull(first.c_str(), nullptr, 10);
     uint64_t sequence = 0;
     words >> sequence;
-    auto reply = sessions_.once(session, sequence, [&] { return carry_out(words); });
-    return reply ? *reply : "refused: " + reply.error().to_string();
+    if (sequence == 0) return "refused: no sequence number";
+    if (std::exchange(last_sequence_, sequence) != sequence) last_reply_ = carry_out(words);
+    return last_reply_;
   }
   Bytes carry_out(std::istringstream& words) {
     std::string what, from, to;
@@ -91,7 +89,8 @@ class Bank final : public StateMachine {
   Bytes encode() const {
     wire::Writer writer;
     writer.u64(applied_);
-    sessions_.encode(writer);
+    writer.u64(last_sequence_);
+    writer.bytes(last_reply_);
     writer.u64(accounts_.size());
     for (const auto& [account, balance] : accounts_) {
       writer.bytes(account);
@@ -102,7 +101,8 @@ class Bank final : public StateMachine {
   Result<> decode(BytesView state) {
     wire::Reader reader(state);
     applied_ = reader.u64();
-    sessions_.decode(reader);
+    last_sequence_ = reader.u64();
+    last_reply_ = reader.bytes(100, "reply");
     accounts_.clear();
     for (size_t n = reader.count(10'000, "accounts"); n > 0 && reader.ok(); --n) {
       std::string account(reader.bytes(100, "account"));
@@ -141,8 +141,10 @@ class Bank final : public StateMachine {
   };
 
   BankDisk& disk_;
+  std::mutex flushing_;  // flush() runs on another thread than apply()
   std::map<std::string, int64_t> accounts_;
-  SessionTable sessions_{kSessionsMax};
+  uint64_t last_sequence_ = 0;  // a command that is sent again gets the same reply
+  Bytes last_reply_;
   std::atomic<Index> applied_{0};
 };
 
@@ -262,7 +264,6 @@ class BankGroup : public testing::Test, public TestLoop {
       return true;
     });
   }
-  std::string open_session() { return ask("open").substr(8); }
 
   std::map<PeerId, std::unique_ptr<Branch>> branches_;
   std::set<PeerId> cut;
@@ -296,59 +297,41 @@ void Branch::send_snapshot(Message offer, std::shared_ptr<SnapshotSource> source
 }
 
 TEST_F(BankGroup, MoneyMovesTheSameEverywhere) {
-  std::string session = open_session();
-  EXPECT_EQ(ask(session + " 1 deposit ann 100"), "100");
-  EXPECT_EQ(ask(session + " 2 move ann bob 30"), "70");
+  EXPECT_EQ(ask("1 deposit ann 100"), "100");
+  EXPECT_EQ(ask("2 move ann bob 30"), "70");
   std::mt19937 random(4);
   for (int i = 3; i < 60; ++i) {
     const char* names[] = {"ann", "bob", "cid"};
-    ask(fmt::format("{} {} move {} {} {}", session, i, names[random() % 3], names[random() % 3],
-                    1 + random() % 50));
+    ask(fmt::format("{} move {} {} {}", i, names[random() % 3], names[random() % 3], 1 + random() % 50));
   }
   ASSERT_TRUE(equal());
   EXPECT_EQ(branch(2).bank->sum(), 100);
 }
 
 TEST_F(BankGroup, WhatCannotBeCarriedOutIsAnAnswer) {
-  std::string session = open_session();
-  EXPECT_EQ(ask(session + " 1 deposit ann 5"), "5");
-  EXPECT_EQ(ask(session + " 2 move ann bob 6"), "refused: ann has only 5");
-  EXPECT_EQ(ask(session + " 3 burn ann 5"), "refused: that is no command");
-  EXPECT_EQ(ask(session + " 4 deposit ann -5"), "refused: that is no command");
+  EXPECT_EQ(ask("1 deposit ann 5"), "5");
+  EXPECT_EQ(ask("2 move ann bob 6"), "refused: ann has only 5");
+  EXPECT_EQ(ask("3 burn ann 5"), "refused: that is no command");
+  EXPECT_EQ(ask("4 deposit ann -5"), "refused: that is no command");
   EXPECT_TRUE(ask(Bytes("\xff\0\1", 3)).starts_with("refused: "));
   EXPECT_TRUE(ask("").starts_with("refused: "));
   ASSERT_TRUE(equal());
   for (PeerId id : {1, 2, 3}) EXPECT_FALSE(branch(id).driver->failure());
-  EXPECT_EQ(ask(session + " 5 deposit ann 1"), "6");
-}
-
-TEST_F(BankGroup, ACommandThatIsSentAgainIsCarriedOutOnce) {
-  std::string session = open_session();
-  EXPECT_EQ(ask(session + " 1 deposit ann 100"), "100");
-  EXPECT_EQ(ask(session + " 1 deposit ann 100"), "100");
-  EXPECT_EQ(ask(session + " 2 deposit ann 1"), "101");
-  EXPECT_TRUE(ask(session + " 1 deposit ann 100").starts_with("refused: INVALID_ARGUMENT"));
-  // With too many others in between it is forgotten, and says so.
-  for (size_t i = 0; i < kSessionsMax; ++i) open_session();
-  EXPECT_TRUE(ask(session + " 2 deposit ann 1").starts_with("refused: SESSION_EXPIRED"));
-  ASSERT_TRUE(equal());
-  EXPECT_EQ(branch(3).bank->sum(), 101);
+  EXPECT_EQ(ask("5 deposit ann 1"), "6");
 }
 
 TEST_F(BankGroup, EveryMemberAnswersQueriesWithWhatIsCommitted) {
-  std::string session = open_session();
   for (int i = 1; i <= 10; ++i) {
-    ask(fmt::format("{} {} deposit ann 10", session, i));
+    ask(fmt::format("{} deposit ann 10", i));
     for (PeerId id : {1, 2, 3}) EXPECT_EQ(balance("ann", id), 10 * i);
   }
 }
 
 TEST_F(BankGroup, ABranchThatWasAwayGetsASnapshotWithItsSessions) {
-  std::string session = open_session();
-  EXPECT_EQ(ask(session + " 1 deposit ann 100"), "100");
+  EXPECT_EQ(ask("1 deposit ann 100"), "100");
   ASSERT_TRUE(equal());
   cut = {3};
-  for (int i = 2; i < 80; ++i) ask(fmt::format("{} {} deposit ann 1", session, i));
+  for (int i = 2; i < 80; ++i) ask(fmt::format("{} deposit ann 1", i));
   ASSERT_TRUE(run_until([&] { return leader()->driver->core().first_index() > 40; }));
   cut.clear();
   ASSERT_TRUE(equal());
@@ -359,13 +342,12 @@ TEST_F(BankGroup, ABranchThatWasAwayGetsASnapshotWithItsSessions) {
     if (leader() != nullptr) (void)leader()->driver->transfer_leadership(3);
     return false;
   }));
-  EXPECT_EQ(ask(session + " 79 deposit ann 1"), "178");
+  EXPECT_EQ(ask("79 deposit ann 1"), "178");
   EXPECT_EQ(balance("ann", 3), 178);
 }
 
 TEST_F(BankGroup, ARestartBringsTheStateForwardFromTheLog) {
-  std::string session = open_session();
-  for (int i = 1; i <= 40; ++i) ask(fmt::format("{} {} deposit ann 1", session, i));
+  for (int i = 1; i <= 40; ++i) ask(fmt::format("{} deposit ann 1", i));
   ASSERT_TRUE(equal());
   BankDisk flushed = branch(2).bank_disk;  // by compaction, somewhere on the way
   close(2);

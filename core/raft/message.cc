@@ -207,6 +207,9 @@ void get_entries(Reader& reader, Message& message) {
 }
 
 void put_entries(Writer& writer, const Message& message) {
+  size_t bytes = writer.size();
+  for (const EntryPtr& entry : message.entries) bytes += entry->size_bytes();
+  writer.reserve(bytes);
   writer.u64(message.entries.size());
   for (const EntryPtr& entry : message.entries) put_entry(writer, *entry);
 }

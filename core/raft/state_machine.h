@@ -68,6 +68,9 @@ class StateMachine {
   virtual std::move_only_function<void()> prefetch([[maybe_unused]] std::span<const EntryPtr> entries) {
     return nullptr;
   }
+  // Does what it can of the apply() that follows with the same entries, but calls no listener. In an
+  // ApplyPool, this and prefetch() run on a worker thread while the engine thread waits.
+  virtual void apply_ahead([[maybe_unused]] std::span<const EntryPtr> entries) {}
   // False while apply() would wait for the disk. The driver keeps what is committed and asks again soon.
   virtual bool ready() const { return true; }
   // Why new commands should be refused: the disk has no room for what the state becomes.

@@ -3,8 +3,9 @@
 //
 // A voter that is dead, or lags, still counts for every majority: five voters of which two are gone stop with
 // the third. So one that has not been well for `dead_voter_after` becomes a learner, and a voter again when
-// it has caught up. The quorum is never what somebody observes (docs/consensus.md says what that would lose),
-// so what makes a demotion safe is that it is an ordinary change of members, and when it is made:
+// it has caught up. The quorum is never what somebody observes (docs/internals/consensus.md says what that
+// would lose), so what makes a demotion safe is that it is an ordinary change of members, and when it is
+// made:
 //
 //   - Every voter that stays is well at that moment, and they are `voters_min` at least: three, whose
 //     majority survives the loss of one. A group of three is never made smaller.

@@ -128,7 +128,7 @@ enum class MessageKind : uint8_t {
   wake = 17,
 };
 
-// One flat message; which fields mean something depends on the kind (message.cc, docs/wire.md).
+// One flat message; which fields mean something depends on the kind (message.cc, docs/reference/wire.md).
 struct Message {
   MessageKind kind = MessageKind::heartbeat;
   PeerId from = kNobody;
