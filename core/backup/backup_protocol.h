@@ -1,4 +1,5 @@
-// The frames of a kBackup stream (docs/wire.md): a node without a replica asks a member for its state.
+// The frames of a kBackup stream (docs/reference/wire.md): a node without a replica asks a member for its
+// state.
 //
 //   asker:  BackupRequest
 //   member: BackupOrigin, the chunks of a snapshot, end; a reset says why not, or why no further

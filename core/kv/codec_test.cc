@@ -322,7 +322,7 @@ TEST(Codec, RefusesWhatIsOverALimit) {
 
 TEST(Codec, AFailedCompareIsOneThatAWriteCanHave) {
   WriteReply reply;
-  reply.failed_compare = limits::kTransactionOpsMax - 1;
+  reply.failed_compare = limits::kBranchOpsMax - 1;
   EXPECT_EQ(code_of(decode_write_reply(encode(reply))), Code::OK);
   ++reply.failed_compare;
   EXPECT_EQ(code_of(decode_write_reply(encode(reply))), Code::PROTOCOL);

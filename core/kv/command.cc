@@ -197,6 +197,7 @@ bool adds_data(const Transaction& transaction) {
 }  // namespace
 
 uint32_t version_needed(const Command& command) {
+  if (is_large_commit(command.transaction)) return kClusterVersionBranches;
   if (command.for_put || command.kind == Kind::leases_checkpoint) return kClusterVersionAgeing;
   if (command.covers_all || command.objects_bytes_max != 0) return kClusterVersionTeams;
   if (is_step_lease(command.prefix, command.keyspace) || !steps_of(command.transaction).empty()) {

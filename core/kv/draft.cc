@@ -1,6 +1,7 @@
 #include "core/kv/draft.h"
 
 #include <algorithm>
+#include <set>
 
 #include "core/base/assert.h"
 #include "core/base/mutant.h"
@@ -50,16 +51,17 @@ Result<> Draft::check_key(BytesView key) const {
 
 // What the transaction would be with so much more.
 Result<> Draft::check_size(size_t more_ops, size_t more_bytes, size_t more_key_bytes) const {
-  // A branch compares what it writes too, and asks for each compare what has changed.
-  size_t writes = writes_.size() + erased_.size();
-  size_t compares = reads_.size() + (branch_ ? writes : 0);
-  size_t count = more_ops * (branch_ ? 3 : 1) + writes + steps_.size() + compares * (branch_ ? 2 : 1);
-  size_t bytes = more_bytes + write_bytes_ + (reads_.bytes() + erased_.bytes()) * (branch_ ? 3 : 1);
-  if (branch_) bytes += 4 * (more_key_bytes + write_key_bytes_);
-  if (count > limits::kTransactionOpsMax) {
+  const size_t writes = writes_.size() + erased_.size();
+  size_t count = more_ops + writes + steps_.size() + reads_.size();
+  size_t bytes = more_bytes + write_bytes_ + reads_.bytes() + erased_.bytes();
+  if (branch_) {  // which compares what it writes too
+    count += more_ops + writes;
+    bytes += more_key_bytes + write_key_bytes_ + erased_.bytes() + writes;
+  }
+  if (const size_t most = branch_ ? limits::kBranchOpsMax : limits::kTransactionOpsMax; count > most) {
     return fail(Code::LIMIT_EXCEEDED,
                 "the transaction has read and changed too much: {} compares and operations; at most {}",
-                count, limits::kTransactionOpsMax);
+                count, most);
   }
   if (bytes > limits::kTransactionBytesMax) {
     return fail(Code::LIMIT_EXCEEDED, "the transaction has {} bytes; at most {}", bytes,
@@ -156,6 +158,10 @@ Result<> Draft::erase(BytesView key) {
 Result<> Draft::write(BytesView key, std::optional<Bytes> value, LeaseId lease) {
   ASPEN_CHECK(check_key(key));
   auto known = writes_.find(key);
+  if (known == writes_.end() && writes_.size() == limits::kRevisionKeysMax) {
+    return fail(Code::LIMIT_EXCEEDED, "a branch changes at most {} keys; commit it and make another",
+                limits::kRevisionKeysMax);
+  }
   size_t before = known == writes_.end() ? 0 : known->second.value.value_or(Bytes()).size();
   size_t bytes = value.value_or(Bytes()).size();
   size_t key_bytes = known == writes_.end() ? key.size() : 0;
@@ -178,7 +184,7 @@ Result<> Draft::erase_range(BytesView start, BytesView end) {
     return fail(Code::INVALID_ARGUMENT,
                 "the range is not in the branch: its keys do not all begin with its prefix");
   }
-  ASPEN_CHECK(check_size(1, start.size() + end.size()));
+  ASPEN_CHECK(check_size(1, start.size() + end.size(), start.size() + end.size()));
   for (auto write = writes_.lower_bound(start); write != writes_.end() && before_end(write->first, end);) {
     write_bytes_ -= write->first.size() + write->second.value.value_or(Bytes()).size();
     write_key_bytes_ -= write->first.size();
@@ -189,6 +195,11 @@ Result<> Draft::erase_range(BytesView start, BytesView end) {
 }
 
 Result<> Draft::add_step(Op step) {
+  if (steps_.size() == limits::kTransactionOpsMax) {
+    return fail(Code::LIMIT_EXCEEDED,
+                "the transaction has too many fences, queue operations and pins; at most {}",
+                limits::kTransactionOpsMax);
+  }
   const size_t bytes = step.key.size() + step.value.size();
   ASPEN_CHECK(check_size(1, bytes));
   write_bytes_ += bytes;
@@ -234,14 +245,45 @@ Transaction Draft::transaction() const {
     }
   }
   transaction.then.insert(transaction.then.end(), steps_.begin(), steps_.end());
-  if (!branch_) return transaction;
+  if (!branch_ || is_large_commit(transaction)) return transaction;
   // Else: what has changed of what was compared?
-  for (const Compare& compare : transaction.compares) {
-    transaction.otherwise.push_back(
-        {.kind = Op::Kind::changes,
-         .range = {.start = compare.key, .end = end_of(compare), .revision = compare.number}});
-  }
+  std::ranges::transform(transaction.compares, std::back_inserter(transaction.otherwise), changes_of);
+  if (!validate(transaction)) transaction.otherwise.clear();
   return transaction;
+}
+
+Op Draft::changes_of(const Compare& compare) {
+  return {.kind = Op::Kind::changes,
+          .range = {.start = compare.key, .end = end_of(compare), .revision = compare.number}};
+}
+
+KeyRanges Draft::written() const {
+  KeyRanges ranges = erased_;
+  for (const auto& [key, write] : writes_) ranges.add(key, key_end(key));
+  return ranges;
+}
+
+std::vector<Event> Draft::diff(Records stored) const {
+  std::set<BytesView> keys;
+  for (const auto& [key, record] : stored) keys.insert(key);
+  for (const Draft* draft = this; draft != nullptr; draft = draft->parent_.get()) {
+    for (const auto& [key, write] : draft->writes_) keys.insert(key);
+  }
+  std::vector<Event> events;
+  for (const BytesView key : keys) {
+    if (!writes_.contains(key) && !erased_.contains(key)) continue;
+    std::optional<Record> before;
+    if (const auto found = stored.find(key); found != stored.end()) before = std::move(found->second);
+    if (parent_ && !ASPEN_MUTANT("kv-branch-diff-skips-its-parent")) {
+      if (std::optional<Found> above = parent_->own(key)) before = std::move(above->record);
+    }
+    std::optional<Record> after = own(key).value_or(Found()).record;
+    if (before && after ? before->value == after->value && before->lease == after->lease : !before && !after)
+      continue;
+    const Event::Kind kind = after ? Event::Kind::put : Event::Kind::erase;
+    events.push_back({kind, Bytes(key), std::move(after), std::move(before)});
+  }
+  return events;
 }
 
 std::vector<Draft::Conflict> Draft::conflicts(const WriteReply& reply) const {

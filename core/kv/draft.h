@@ -17,14 +17,16 @@
 // keys conflict.
 //
 // Invariants: reads see the store at revision() with the draft's changes over it; at most
-// limits::kTransactionOpsMax compares and operations, and limits::kTransactionBytesMax bytes of them. Thread
-// safety: none.
+// limits::kTransactionOpsMax compares and operations (a branch: limits::kBranchOpsMax), and
+// limits::kTransactionBytesMax bytes of them.
+// Thread safety: none.
 #pragma once
 
 #include <memory>
 #include <optional>
 #include <vector>
 
+#include "core/kv/change.h"
 #include "core/kv/key_ranges.h"
 #include "core/kv/reply.h"
 #include "core/kv/transaction.h"
@@ -67,6 +69,15 @@ class Draft {
   bool changes_nothing() const { return writes_.empty() && erased_.size() == 0 && steps_.empty(); }
   // What commits a draft, or a branch that is no other's.
   Transaction transaction() const;
+  // What finds the keys for which a compare of it has failed. A small branch has these in `otherwise`.
+  static Op changes_of(const Compare& compare);
+
+  // The keys that it writes, and the ranges that it erases.
+  KeyRanges written() const;
+  // How it differs from the store, or from its parent, by key. `stored`: written() in the store at
+  // revision().
+  using Records = std::map<Bytes, Record, std::less<>>;
+  std::vector<Event> diff(Records stored) const;
 
   // Of a branch: a key that somebody else has changed, or a range that the branch it is to be committed into
   // has erased.

@@ -164,6 +164,25 @@ TEST(Branch, TakesNoMoreThanItsCommitCanCarry) {
   EXPECT_TRUE(validate(branch.transaction()));
 }
 
+TEST(Branch, OnlyALargeOneNeedsTheNewClusterVersion) {
+  Draft branch("");
+  branch.began(1);
+  for (size_t i = 0; i < limits::kRevisionKeysMax; ++i) {
+    if (i == limits::kTransactionOpsMax / 2)
+      EXPECT_EQ(version_needed(transact(branch.transaction())), kClusterVersionFirst);
+    ASSERT_TRUE(branch.get(std::to_string(i)));
+    ASSERT_TRUE(branch.put(std::to_string(i), Bytes(500, 'v')));
+  }
+  EXPECT_EQ(code_of(branch.put("one more", "")), Code::LIMIT_EXCEEDED);
+  Command commit = transact(branch.transaction());
+  EXPECT_EQ(version_needed(commit), kClusterVersionBranches);
+  EXPECT_TRUE(validate(commit));
+  EXPECT_TRUE(must(decode_command(encode(commit))) == commit);
+  commit.transaction.then.back().kind = Op::Kind::get;
+  EXPECT_EQ(code_of(validate(commit)), Code::LIMIT_EXCEEDED);
+  EXPECT_EQ(code_of(decode_command(encode(commit))), Code::PROTOCOL);
+}
+
 TEST(Branch, NamesEveryKeyInConflict) {
   World world;
   world.put("p/a", "1");
@@ -265,9 +284,9 @@ TEST(Branch, WhatIsRefusedLeavesNothingInTheOtherOne) {
   for (size_t i = 0; i + 2 < fit; ++i) ASSERT_TRUE(outer->put(fmt::format("{}", i), large));
   Draft inner = must(Draft::branch(outer, ""));
   ASSERT_TRUE(inner.put("large", large));
-  // Each bound counts three times in a branch's transaction.
+  // Each bound counts twice in a branch's transaction.
   const Bytes middle(4000, 'k');
-  for (int i = 100; i < 160; ++i) {
+  for (int i = 100; i < 190; ++i) {
     ASSERT_TRUE(inner.erase_range(fmt::format("{}{}a", i, middle), fmt::format("{}{}b", i, middle)));
   }
   const Transaction before = outer->transaction();

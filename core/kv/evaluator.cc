@@ -5,6 +5,7 @@
 
 #include "core/base/mutant.h"
 #include "core/kv/history.h"
+#include "core/kv/key_ranges.h"
 #include "core/kv/limits.h"
 #include "core/kv/range_read.h"
 #include "core/kv/transaction_limits.h"
@@ -128,13 +129,38 @@ Result<bool> Evaluator::unchanged(const Compare& compare) {
               superseded_since(revision_.rows(), revision_.generation(), compare.key, compare.number));
     return !superseded;
   }
+  // A branch may hold an hour of erased keys. They must not make a young transaction exceed its rows.
+  size_t passed = 0;
+  const auto visit = [&](BytesView, bool since) -> Result<bool> {
+    superseded = since;
+    if (since) return false;
+    if (++passed == limits::kRangeRowsMax && cluster_version_ >= kClusterVersionBranches) {
+      ASPEN_TRY(const std::optional<bool> changed, range_changed_lately(compare));
+      superseded = changed.value_or(false);
+      if (changed) return false;
+    }
+    ASPEN_CHECK(look());
+    return true;
+  };
   ASPEN_CHECK(each_superseded(revision_.rows(), revision_.generation(), compare.key, *compare.end,
-                              compare.number, compacted_, [&](BytesView, bool since) -> Result<bool> {
-                                superseded = since;
-                                if (!since) ASPEN_CHECK(look());
-                                return !since;
-                              }));
+                              compare.number, compacted_, visit));
   return !superseded;
+}
+
+Result<std::optional<bool>> Evaluator::range_changed_lately(const Compare& compare) {
+  if (compare.number >= revision_.index()) return false;
+  const Bytes prefix = layout::rows_prefix(revision_.generation(), layout::RowKind::changes);
+  const std::unique_ptr<store::Iterator> it = revision_.rows().iterate_prefix(prefix);
+  it->seek(layout::changes_key(revision_.generation(), compare.number + 1));
+  for (; it->valid() && it->key().starts_with(prefix); it->next()) {
+    ASPEN_TRY(const layout::ChangeRow row, layout::decode_changes(it->value()));
+    for (const layout::ChangeRow::Item& item : row.items) {
+      if (++late_changes_ > limits::kTransactionRowsMax) return std::nullopt;
+      if (item.key >= compare.key && before_end(item.key, *compare.end)) return true;
+    }
+  }
+  ASPEN_CHECK(it->status());
+  return false;
 }
 
 // --- what happens ---

@@ -16,8 +16,11 @@ class Evaluator {
  public:
   using RunStep = std::function<Result<Bytes>(const Op&)>;
   // Of what happened before `compacted` nothing is known.
-  Evaluator(Revision& revision, uint64_t compacted, RunStep run_step)
-      : revision_(revision), compacted_(compacted), run_step_(std::move(run_step)) {}
+  Evaluator(Revision& revision, uint64_t compacted, uint32_t cluster_version, RunStep run_step)
+      : revision_(revision),
+        compacted_(compacted),
+        cluster_version_(cluster_version),
+        run_step_(std::move(run_step)) {}
 
   Result<WriteReply> run(const Transaction& transaction);
 
@@ -32,6 +35,8 @@ class Evaluator {
   Result<bool> holds(const Compare& compare, std::optional<KeyRecord>& current);
   Result<bool> range_holds(const Compare& compare, std::optional<KeyRecord>& current);
   Result<bool> unchanged(const Compare& compare);
+  // From the changes since its revision. Nothing if they are too many.
+  Result<std::optional<bool>> range_changed_lately(const Compare& compare);
   Result<> check_kept(uint64_t revision);
 
   Result<std::vector<OpResult>> run_all(const std::vector<Op>& ops);
@@ -59,10 +64,12 @@ class Evaluator {
 
   Revision& revision_;
   const uint64_t compacted_;
+  const uint32_t cluster_version_;
   const RunStep run_step_;
   size_t reply_bytes_ = 0;
   size_t rows_ = 0;
   size_t changes_rows_ = 0;  // that changes have looked at
+  size_t late_changes_ = 0;  // that range_changed_lately() has looked at
   size_t replaced_bytes_ = 0;
 };
 

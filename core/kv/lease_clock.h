@@ -59,6 +59,8 @@ class LeaseClock {
 
   // `committing`: what this leader proposes commits, or it has nothing to commit.
   void tick(TimeNs now, bool committing);
+  // Counts time that a simulation has skipped.
+  void skip(DurationNs time) { elapsed_ += time; }
   // Leases that have run out, the earliest first, at most `max`. Each is then being expired. Not those
   // that still lasted at `spared`, an arrival().
   std::vector<LeaseId> take_due(size_t max, DurationNs spared = kNever);

@@ -20,6 +20,9 @@ inline constexpr size_t kTransactionRowsMax = 100'000;  // that compares of rang
 // What one revision may change: keys, and their bytes.
 inline constexpr size_t kRevisionKeysMax = 10'000;
 inline constexpr size_t kRevisionKeyBytesMax = 8u << 20;
+// A branch, which changes at most kRevisionKeysMax keys.
+inline constexpr size_t kBranchOpsMax = 32'768;                // compares and operations of its commit
+inline constexpr DurationNs kBranchHoldTime = 3600 * kSecond;  // for which it holds back compaction
 // Leases. All keys of one go at one revision.
 inline constexpr size_t kLeasesMax = 100'000;
 inline constexpr size_t kLeaseKeysMax = kRevisionKeysMax;

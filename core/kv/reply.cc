@@ -120,7 +120,7 @@ OpResult decode_result(wire::Reader& reader, size_t depth) {
 
 std::vector<OpResult> decode_results(wire::Reader& reader, size_t depth) {
   std::vector<OpResult> results;
-  size_t count = reader.count(limits::kTransactionOpsMax, "results");
+  size_t count = reader.count(depth == 0 ? limits::kBranchOpsMax : limits::kTransactionOpsMax, "results");
   results.reserve(count);
   for (size_t i = 0; i < count && reader.ok(); ++i) results.push_back(decode_result(reader, depth));
   return results;
@@ -182,8 +182,7 @@ Result<WriteReply> decode_write_reply(BytesView bytes) {
   reply.succeeded = reader.boolean();
   reply.revision = reader.u64();
   if (!reply.succeeded) {
-    reply.failed_compare =
-        static_cast<uint32_t>(reader.u64_max(limits::kTransactionOpsMax - 1, "failed compare"));
+    reply.failed_compare = static_cast<uint32_t>(reader.u64_max(limits::kBranchOpsMax - 1, "failed compare"));
     if (reader.boolean()) reply.current = decode_entry(reader);
   }
   reply.results = decode_results(reader, 0);

@@ -251,11 +251,30 @@ Result<> StateMachine::forget_unfinished() {
 }
 
 Result<std::vector<Bytes>> StateMachine::apply(std::span<const raft::EntryPtr> entries) {
+  if (entries.empty()) return std::vector<Bytes>();
+  auto ahead = std::exchange(stored_ahead_, std::nullopt);
+  ASPEN_TRY(Stored stored, ahead ? *std::move(ahead) : store_entries(entries));
+  const raft::Index before = entries.front()->index - 1;
+  const raft::Index index = entries.back()->index;
+  ASPEN_ASSERT(index == applied());
+  if (on_signals_ && !stored.signals.empty()) on_signals_(stored.signals);
+  for (Keyspace keyspace : kKeyspaces) {
+    if (on_changes_[keyspace]) on_changes_[keyspace]({before, index, std::move(stored.changes[keyspace])});
+    if (on_leases_[keyspace] && !stored.leases[keyspace].empty())
+      on_leases_[keyspace](stored.leases[keyspace]);
+  }
+  return std::move(stored.replies);
+}
+
+void StateMachine::apply_ahead(std::span<const raft::EntryPtr> entries) {
+  Result<Stored>& stored = stored_ahead_.emplace(store_entries(entries));
+  if (stored && ASPEN_MUTANT("kv-applied-ahead-unwatched")) stored->changes = {};
+}
+
+Result<StateMachine::Stored> StateMachine::store_entries(std::span<const raft::EntryPtr> entries) {
   std::vector<Bytes> replies;
-  if (entries.empty()) return replies;
   replies.reserve(entries.size());
-  const raft::Index before = applied();
-  raft::Index index = before;
+  raft::Index index = applied();
   std::shared_ptr<Prefetched> ahead = std::exchange(prefetched_, nullptr);
   if (ahead && (ahead->first != entries.front()->index || ahead->commands.size() != entries.size()))
     ahead.reset();
@@ -285,12 +304,7 @@ Result<std::vector<Bytes>> StateMachine::apply(std::span<const raft::EntryPtr> e
   written_compacted_.store(compacted_, std::memory_order_release);
   applied_.store(index, std::memory_order_release);
   if (unfinished_ && unfinished_->meta.index <= index) ASPEN_CHECK(forget_unfinished());
-  if (on_signals_ && !span.signals.empty()) on_signals_(span.signals);
-  for (Keyspace keyspace : kKeyspaces) {
-    if (on_changes_[keyspace]) on_changes_[keyspace]({before, index, std::move(span.changes[keyspace])});
-    if (on_leases_[keyspace] && !span.leases[keyspace].empty()) on_leases_[keyspace](span.leases[keyspace]);
-  }
-  return replies;
+  return Stored{std::move(replies), std::move(span.changes), std::move(span.leases), std::move(span.signals)};
 }
 
 Result<Command> StateMachine::decode(const raft::Entry& entry) {
@@ -410,7 +424,8 @@ Result<Bytes> StateMachine::carry_out(const Command& command, WallNs now, Revisi
       break;
     case Command::Kind::write: {
       auto step = [this, &span](const Op& op) { return run_step(op, span); };
-      ASPEN_TRY(WriteReply reply, Evaluator(revision, compacted_, step).run(command.transaction));
+      ASPEN_TRY(WriteReply reply,
+                Evaluator(revision, compacted_, cluster_version_, step).run(command.transaction));
       return encode(reply);
     }
     case Command::Kind::raise_version:

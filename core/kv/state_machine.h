@@ -46,6 +46,7 @@ class StateMachine final : public raft::StateMachine {
   // Requires: the first entry follows applied(). Errors: UNSUPPORTED for a command that this build cannot
   // decode, CORRUPT for one that is newer than the cluster version; none of the entries is stored then.
   Result<std::vector<Bytes>> apply(std::span<const raft::EntryPtr> entries) override;
+  void apply_ahead(std::span<const raft::EntryPtr> entries) override;
   // Covers the records that commands name by key, not those of ranges, leases or steps.
   std::move_only_function<void()> prefetch(std::span<const raft::EntryPtr> entries) override;
   bool ready() const override { return store_->ready(); }
@@ -159,6 +160,13 @@ class StateMachine final : public raft::StateMachine {
  private:
   class Sink;
   struct Span;
+  // Entries that are in the store, and of which nobody has heard yet.
+  struct Stored {
+    std::vector<Bytes> replies;
+    PerKeyspace<std::vector<ChangeSet>> changes;
+    PerKeyspace<std::vector<LeaseNews>> leases;
+    std::vector<Bytes> signals;
+  };
   // What prefetch() leaves for the next apply().
   struct Prefetched {
     raft::Index first = 0;
@@ -172,6 +180,7 @@ class StateMachine final : public raft::StateMachine {
   Result<> erase_other_generations();
   Result<> forget_unfinished();
 
+  Result<Stored> store_entries(std::span<const raft::EntryPtr> entries);
   // Errors: of the store; one about the command is its reply.
   Result<Bytes> apply_entry(const raft::Entry& entry, const Result<Command>& command, Span& span);
   Result<Bytes> apply_in_session(const Command& command, const raft::Entry& entry, Span& span);
@@ -187,6 +196,7 @@ class StateMachine final : public raft::StateMachine {
 
   std::unique_ptr<store::Store> store_;
   std::shared_ptr<Prefetched> prefetched_;
+  std::optional<Result<Stored>> stored_ahead_;  // by apply_ahead()
   uint32_t generation_ = 0;
   uint32_t last_generation_ = 0;  // the highest ever given to a sink
   std::atomic<raft::Index> applied_ = 0;

@@ -22,6 +22,14 @@ bool only_equal(Compare::Target target) {
   return target == Compare::Target::exists || target == Compare::Target::unchanged_since;
 }
 
+bool asks_if_unchanged(const Compare& compare) {
+  return compare.target == Compare::Target::unchanged_since;
+}
+
+size_t items_max(const Transaction& transaction) {
+  return is_large_commit(transaction) ? limits::kBranchOpsMax : limits::kTransactionOpsMax;
+}
+
 void encode(wire::Writer& writer, const Compare& compare) {
   writer.u8(static_cast<uint8_t>(compare.target));
   writer.u8(static_cast<uint8_t>(compare.relation));
@@ -149,12 +157,16 @@ Op decode_op(wire::Reader& reader, size_t depth, size_t& items) {
   return op;
 }
 
-size_t decode_count(wire::Reader& reader, const char* what, size_t& items) {
-  const size_t count = reader.count(limits::kTransactionOpsMax, what);
-  items += count;
-  if (items <= limits::kTransactionOpsMax || ASPEN_MUTANT("kv-transaction-decoded-first")) return count;
+void refuse_items(wire::Reader& reader, size_t items) {
   reader.refuse(fmt::format("a transaction of {} compares and operations; at most {}", items,
                             limits::kTransactionOpsMax));
+}
+
+size_t decode_count(wire::Reader& reader, const char* what, size_t& items) {
+  const size_t count = reader.count(limits::kBranchOpsMax, what);
+  items += count;
+  if (items <= limits::kBranchOpsMax || ASPEN_MUTANT("kv-transaction-decoded-first")) return count;
+  refuse_items(reader, items);
   return 0;
 }
 
@@ -180,6 +192,7 @@ Transaction decode_transaction(wire::Reader& reader, size_t depth, size_t& items
 
 // What a transaction and those nested in it come to.
 struct Size {
+  size_t items_max;
   size_t items = 0;
   size_t bytes = 0;
 };
@@ -239,9 +252,9 @@ Result<> validate(const Op& op, size_t depth, Size& size) {
 
 Result<> validate(const Transaction& transaction, size_t depth, Size& size) {
   size.items += transaction.compares.size() + transaction.then.size() + transaction.otherwise.size();
-  if (size.items > limits::kTransactionOpsMax) {
+  if (size.items > size.items_max) {
     return fail(Code::LIMIT_EXCEEDED, "transaction has {} compares and operations; at most {}", size.items,
-                limits::kTransactionOpsMax);
+                size.items_max);
   }
   for (const Compare& compare : transaction.compares) ASPEN_CHECK(validate(compare, size));
   for (const Op& op : transaction.then) ASPEN_CHECK(validate(op, depth, size));
@@ -273,6 +286,17 @@ bool Transaction::operator==(const Transaction& other) const {
   return compares == other.compares && then == other.then && otherwise == other.otherwise;
 }
 
+bool is_large_commit(const Transaction& transaction) {
+  const auto& [compares, then, otherwise] = transaction;
+  const auto only_writes = [](const Op& op) {
+    using enum Op::Kind;
+    return !op.previous && (op.kind == put || op.kind == erase || op.kind == erase_range || op.kind == step);
+  };
+  return compares.size() + then.size() > limits::kTransactionOpsMax && !compares.empty() &&
+         otherwise.empty() && std::ranges::all_of(compares, asks_if_unchanged) &&
+         std::ranges::all_of(then, only_writes) && steps_of(transaction).size() <= limits::kTransactionOpsMax;
+}
+
 std::vector<const Op*> steps_of(const Transaction& transaction) {
   std::vector<const Op*> steps;
   for (const auto* ops : {&transaction.then, &transaction.otherwise}) {
@@ -296,11 +320,14 @@ void encode(wire::Writer& writer, const Transaction& transaction) {
 
 Transaction decode_transaction(wire::Reader& reader) {
   size_t items = 0;
-  return decode_transaction(reader, 0, items);
+  Transaction transaction = decode_transaction(reader, 0, items);
+  if (reader.ok() && items > items_max(transaction) && !ASPEN_MUTANT("kv-transaction-decoded-first"))
+    refuse_items(reader, items);
+  return transaction;
 }
 
 Result<> validate(const Transaction& transaction) {
-  Size size;
+  Size size{items_max(transaction)};
   ASPEN_CHECK(validate(transaction, 0, size));
   if (size.bytes <= limits::kTransactionBytesMax) return {};
   return fail(Code::LIMIT_EXCEEDED, "transaction is {} bytes; at most {}", size.bytes,

@@ -90,6 +90,10 @@ struct Transaction {
   bool operator==(const Transaction&) const;
 };
 
+// Whether it is the commit of a Draft with over limits::kTransactionOpsMax compares and operations. That may
+// have limits::kBranchOpsMax: it only compares `unchanged_since` and writes, and has no `otherwise`.
+bool is_large_commit(const Transaction& transaction);
+
 // Of both branches, at any depth.
 std::vector<const Op*> steps_of(const Transaction& transaction);
 

@@ -263,6 +263,24 @@ TEST_F(TransactionTest, ChangesThatThereIsNoRoomForRefuseNothing) {
   EXPECT_LT(told, 2100u);
 }
 
+TEST_F(TransactionTest, OldHistoryDoesNotCountAgainstAYoungCompare) {
+  uint64_t revision = 0;
+  for (size_t key = 0; key <= limits::kTransactionRowsMax;) {
+    std::vector<Op> ops;
+    while (ops.size() < limits::kTransactionOpsMax) ops.push_back(put(fmt::format("a{}", key++), ""));
+    run({.then = ops});
+    revision = run({.then = {erase_range("a", "b")}}).revision;
+  }
+  const Compare young{.target = Target::unchanged_since, .key = "a", .end = "b", .number = revision};
+  EXPECT_EQ(refusal({.compares = {young}}), Code::LIMIT_EXCEEDED);
+  log_.run_raw(*machine_, {.kind = Command::Kind::raise_version, .cluster_version = kClusterVersionBranches});
+  run({.then = {put("b", "")}});
+  EXPECT_TRUE(holds(young));
+  run({.then = {put("az", "")}});
+  run({.then = {erase("az")}});
+  EXPECT_FALSE(holds(young));
+}
+
 TEST_F(TransactionTest, ItsReplyIsBounded) {
   run({.then = {put("a", Bytes(limits::kValueBytesMax - 1000, 'v'))}});
   EXPECT_EQ(refusal({.then = {put("b", ""), get("a"), get("a")}}), Code::OK);

@@ -9,8 +9,8 @@
 //   ASPEN_TRY(Tuple tuple, unpack(key));
 //   ASPEN_TRY(KeyRange user, tuple_range({"user", 42}));    // every longer tuple that begins so
 //
-// The bytes are docs/wire.md section 13: those of FoundationDB's tuple layer for the types below, so the two
-// read each other's keys.
+// The bytes are docs/reference/wire.md section 13: those of FoundationDB's tuple layer for the types below,
+// so the two read each other's keys.
 //
 // The order: null < Blob < Text < Tuple < integers < float < double < false < true < Uuid, whatever their
 // values. Blobs and texts compare by their bytes (texts so by code points), tuples item by item with a

@@ -75,10 +75,12 @@ inline constexpr uint32_t kClusterVersionShares = 2;
 inline constexpr uint32_t kClusterVersionSteps = 3;
 inline constexpr uint32_t kClusterVersionTeams =
     4;  // quotas of all kinds of data; the authors of stored work
-inline constexpr uint32_t kClusterVersionOrderedRuns = 5;  // workflows with an ordered log
-inline constexpr uint32_t kClusterVersionAgeing = 5;       // lease checkpoints; retention by the capacity
-inline constexpr uint32_t kClusterVersionRestores = 5;     // into running members; blobs moved outside
-inline constexpr uint32_t kClusterVersionMax = 5;          // the newest that this build can apply
+inline constexpr uint32_t kClusterVersionOrderedRuns = 5;    // workflows with an ordered log
+inline constexpr uint32_t kClusterVersionAgeing = 5;         // lease checkpoints; retention by the capacity
+inline constexpr uint32_t kClusterVersionRestores = 5;       // into running members; blobs moved outside
+inline constexpr uint32_t kClusterVersionBranches = 5;       // large branches, which hold back compaction
+inline constexpr uint32_t kClusterVersionSignedDaemons = 5;  // their certificates' rows
+inline constexpr uint32_t kClusterVersionMax = 5;            // the newest that this build can apply
 constexpr uint32_t version_needed(Keyspace keyspace) {
   return keyspace == Keyspace::system ? kClusterVersionSystemKeyspace : kClusterVersionFirst;
 }

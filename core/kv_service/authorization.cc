@@ -40,6 +40,7 @@ constexpr PermissionRow kPermissions[] = {
     {RequestKind::members, kv::Keyspace::user, Need::ticket},
     {RequestKind::quotas, kv::Keyspace::user, Need::observer},
     {RequestKind::index_scan, kv::Keyspace::user, Need::reader},
+    {RequestKind::hold_history, kv::Keyspace::user, Need::reader},
     {RequestKind::indexes, kv::Keyspace::user, Need::observer},
     {RequestKind::lease_keep_alive, kv::Keyspace::user, Need::lessee},
     {RequestKind::lease_info, kv::Keyspace::user, Need::overseer},

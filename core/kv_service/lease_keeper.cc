@@ -4,6 +4,7 @@
 
 #include "core/base/mutant.h"
 #include "core/kv/limits.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::node {
 namespace {
@@ -155,6 +156,34 @@ Result<DurationNs> LeaseKeeper::remaining(kv::LeaseId id, TimeNs now) {
   std::optional<DurationNs> left = clock_.remaining(id, now);
   if (!left) return fail(Code::NOT_FOUND, "there is no lease {}", id);
   return *left;
+}
+
+DurationNs LeaseKeeper::idle_time(DurationNs silence, TimeNs now, std::vector<kv::LeaseId>& kept) const {
+  kept.clear();
+  if (!clock_.leading() || clock_.size() == 0) return kNever;
+  DurationNs idle = kNever;
+  for (const kv::LeaseClock::Lease& lease : host_.leases()) {
+    const DurationNs left = clock_.remaining(lease.id, now).value_or(0);
+    const DurationNs age = lease.ttl - left;
+    if (age > rt::IdleTime::kKeptAgeMax) {
+      idle = std::min(idle, left);
+    } else if (all_renewed_ || age + kTickMax < silence) {
+      kept.push_back(lease.id);
+    } else {
+      return 0;  // a program has granted or renewed it, and its node may or may not go on
+    }
+  }
+  return idle;
+}
+
+void LeaseKeeper::skip(DurationNs time, TimeNs now, const std::vector<kv::LeaseId>& kept) {
+  if (!clock_.leading()) return;
+  clock_.skip(time);
+  if (ASPEN_MUTANT("node-lease-kept-ages-in-skip")) return;
+  for (const kv::LeaseId id : kept) {
+    clock_.keep_alive(id, clock_.arrival(now));
+    checkpoints_->renewed(id, clock_.arrival(now));
+  }
 }
 
 }  // namespace aspen::node

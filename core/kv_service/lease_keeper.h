@@ -73,6 +73,12 @@ class LeaseKeeper {
   // What it has left. Requires: this member was just confirmed as leader. Errors: NOT_FOUND, NOT_LEADER.
   Result<DurationNs> remaining(kv::LeaseId id, TimeNs now);
 
+  // For a simulation (rt/idle_time.h): how much time it can skip after the programs' `silence`. The leases
+  // that their holders would renew meanwhile are put into `kept`.
+  DurationNs idle_time(DurationNs silence, TimeNs now, std::vector<kv::LeaseId>& kept) const;
+  // Ages all other leases.
+  void skip(DurationNs time, TimeNs now, const std::vector<kv::LeaseId>& kept);
+
  private:
   struct Waiting {
     std::vector<kv::LeaseId> ids;

@@ -96,6 +96,20 @@ TEST_F(LeaseKeeperTest, AKeepAliveCountsFromItsArrivalOnceConfirmed) {
   EXPECT_EQ(keeper_.remaining(9, now_).error().code, Code::NOT_FOUND);
 }
 
+TEST_F(LeaseKeeperTest, SkippedTimeAgesOnlyLeasesThatNobodyRenews) {
+  host_.known = {{1, 10 * kSecond}, {2, 100 * kSecond}};
+  keeper_.tick(now_);
+  run(5 * kSecond);
+  keep_alive({1});
+  confirm();
+  Ids kept;
+  EXPECT_EQ(keeper_.idle_time(0, now_, kept), 0) << "the program itself may have renewed it";
+  EXPECT_EQ(keeper_.idle_time(5 * kSecond, now_, kept), 95 * kSecond);
+  keeper_.skip(95 * kSecond, now_, kept);
+  run(LeaseKeeper::kTickPeriod);
+  EXPECT_EQ(next_proposed(), Ids{2});
+}
+
 TEST_F(LeaseKeeperTest, OneThatIsNotConfirmedKeepsNothing) {
   host_.known = {{1, kSecond}};
   keeper_.tick(now_);

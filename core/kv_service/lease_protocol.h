@@ -1,5 +1,5 @@
-// What the leader is asked about leases, and answers: the bodies of those requests (protocol.h). docs/wire.md
-// specifies the bytes.
+// What the leader is asked about leases, and answers: the bodies of those requests (protocol.h).
+// docs/reference/wire.md specifies the bytes.
 #pragma once
 
 #include <vector>

@@ -1,6 +1,7 @@
 #include "core/kv_service/lease_renewer.h"
 
 #include "core/base/log.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::node {
 
@@ -45,6 +46,18 @@ void LeaseRenewer::end_overdue() {
 }
 
 rt::Task<Result<>> LeaseRenewer::run(rt::Cx& cx) {
+  TimeNs renewed = 0;
+  const auto is_cut_off = [&] {
+    return plan_.next_end() != kNever && cx.env().now() - renewed > rt::IdleTime::kKeptAgeMax;
+  };
+  const rt::IdleWait idle = rt::idle_wait(
+      executor_, "kept lease",
+      [&](DurationNs) { return is_cut_off() ? plan_.next_end() - cx.env().now() : kNever; },
+      [&](DurationNs time) {
+        if (!is_cut_off()) return;
+        plan_.skip(time);
+        end_timer_.arm(plan_.next_end());
+      });
   for (;;) {
     std::vector<kv::LeaseId> ids = plan_.take_due(cx.now(), kLeasesKeptMax);
     if (ids.empty()) {
@@ -62,6 +75,7 @@ rt::Task<Result<>> LeaseRenewer::run(rt::Cx& cx) {
       for (kv::LeaseId id : ids) end(id, std::unexpected(kept.error()));
       continue;
     }
+    renewed = asked;
     for (kv::LeaseId gone : plan_.renewed(ids, kept->ttls, asked)) {
       end(gone, fail(Code::NOT_FOUND, "lease {} does not exist any more", gone));
     }

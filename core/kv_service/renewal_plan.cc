@@ -5,6 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/mutant.h"
 #include "core/module/lease.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::node {
 
@@ -34,6 +35,10 @@ TimeNs RenewalPlan::next_due() const {
 
 TimeNs RenewalPlan::next_end() const {
   return by_end_.empty() ? kNever : by_end_.begin()->first;
+}
+
+void RenewalPlan::skip(DurationNs time) {
+  for (const auto& [end, id] : std::exchange(by_end_, {})) by_end_.emplace(leases_.at(id).end -= time, id);
 }
 
 std::vector<kv::LeaseId> RenewalPlan::take_ended(TimeNs now) {
@@ -76,7 +81,7 @@ std::vector<kv::LeaseId> RenewalPlan::renewed(const std::vector<kv::LeaseId>& id
       drop(ids[i]);
       continue;
     }
-    DurationNs third = ASPEN_MUTANT("node-lease-renewed-late") ? ttls[i] : ttls[i] / 3;
+    DurationNs third = ASPEN_MUTANT("node-lease-renewed-late") ? ttls[i] : rt::renewal_period(ttls[i] / 3);
     schedule(ids[i], found->second, asked + third / 2, asked + third);
     by_end_.erase({found->second.end, ids[i]});
     found->second.end = module::lease_end(asked, ttls[i]);

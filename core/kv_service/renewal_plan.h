@@ -34,6 +34,8 @@ class RenewalPlan {
   TimeNs next_due() const;
   // When the first of them may have run out; kNever while that of none is known.
   TimeNs next_end() const;
+  // Brings all ends nearer, by time that a simulation has skipped.
+  void skip(DurationNs time);
   // Those that may have. Forgets them.
   std::vector<kv::LeaseId> take_ended(TimeNs now);
   // By ascending id. Each is then being asked for.

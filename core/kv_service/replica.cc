@@ -1,17 +1,35 @@
 #include "core/kv_service/replica.h"
 
+#include <sched.h>
+
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/group/protocol.h"
 #include "core/module/steps/limits.h"
 #include "core/module/steps/step.h"
+#include "core/rt/blocking.h"
 
 namespace aspen::node {
+namespace {
+
+std::shared_ptr<raft::ApplyPool> apply_pool_of(Platform& platform) {
+  constexpr int kApplyingThreadsMax = 8;  // with the engine thread
+  if (auto shared = platform.apply_pool.lock()) return shared;
+  cpu_set_t cpus{};
+  if (platform.loop() != nullptr) sched_getaffinity(0, sizeof cpus, &cpus);
+  const auto workers = static_cast<size_t>(std::clamp(CPU_COUNT(&cpus), 1, kApplyingThreadsMax) - 1);
+  auto threads = workers > 0 ? std::make_unique<rt::BlockingPool>(*platform.loop(), workers) : nullptr;
+  const auto pool = std::make_shared<raft::ApplyPool>(platform.executor(), std::move(threads), workers);
+  platform.apply_pool = pool;
+  return pool;
+}
+
+}  // namespace
 
 Replica::Lanes Replica::Lanes::open(Platform& platform) {
   return {platform.open_lane(LaneUse::background), platform.open_lane(LaneUse::background),
-          platform.open_lane(LaneUse::background)};
+          platform.open_lane(LaneUse::background), apply_pool_of(platform)};
 }
 
 Replica::Replica(Lanes lanes, const Home& home, ReplicaOptions options)
@@ -50,6 +68,7 @@ void Replica::attach(rt::Executor& executor, Group& group, GroupLinks& links) {
   group_ = &group;
   machine_ = &static_cast<kv::StateMachine&>(group.machine());
   driver().prefetch_on(*lanes_.prefetch);
+  driver().apply_in(lanes_.apply);
   for (kv::Keyspace keyspace : kv::kKeyspaces) {
     leases_[keyspace].emplace(
         executor, driver(), *machine_, keyspace,
@@ -74,23 +93,53 @@ bool Replica::forgets(const kv::Command& command) const {
   return room && (*room == 0 || !options_.history.keeps_all());
 }
 
-// The leader lets go of what is older than the options say, and with little room on the disks of all but the
-// last seconds, which reads and transactions under way need.
-void Replica::keep_history(TimeNs now) {
+Replica::History* Replica::history(TimeNs now) {
   constexpr kv::CompactionPolicy::Options kWithLittleRoom = {.keep_time = 10 * kSecond, .revisions_min = 2};
-  if (!group_->leads() || driver().replacing()) return history_.reset();
+  constexpr raft::Term kFirstLeadersTerm = 1;
+  if (!group_->leads() || driver().replacing()) {
+    history_.reset();
+    return nullptr;
+  }
   if (!history_) {
     const bool little = ASPEN_BUGGIFY("node-history-short");
     const kv::CompactionPolicy::Options usual =
         little ? kv::CompactionPolicy::Options{.keep_revisions = 1} : options_.history;
     history_.emplace(kv::CompactionPolicy(usual),
-                     kv::CompactionPolicy(usual.keeps_all() ? usual : kWithLittleRoom));
+                     kv::CompactionPolicy(usual.keeps_all() ? usual : kWithLittleRoom), kFirstLeadersTerm,
+                     little);
   }
-  std::optional<uint64_t> to;
-  for (kv::CompactionPolicy* policy : {&history_->usual, &history_->with_little_room}) {
-    policy->sample(machine_->applied(), now);
-    if (to || (policy == &history_->with_little_room && !driver().little_room())) continue;
-    to = policy->due(machine_->applied(), machine_->compacted(), now);
+  // Earlier leaders' holds are unknown. Only tests keep history by revisions alone, and they do not wait.
+  const raft::Term term = driver().core().term();
+  if (term > std::exchange(history_->term, term) && options_.history.keep_time != 0 &&
+      !ASPEN_MUTANT("node-new-leader-forgets-holds"))
+    history_->holds.hold(0, now);
+  return &*history_;
+}
+
+Result<> Replica::hold_history(uint64_t revision, TimeNs now) {
+  History* kept = history(now);
+  if (kept == nullptr) return fail(Code::NOT_LEADER, "this member is not the leader");
+  kept->holds.hold(revision != 0 ? revision : machine_->applied(), now);
+  return {};
+}
+
+// The leader lets go of what is older than the options say, unless a branch holds it. With little room on the
+// disks it keeps only the last seconds, which reads and transactions under way need.
+void Replica::keep_history(TimeNs now) {
+  History* kept = history(now);
+  if (kept == nullptr) return;
+  const uint64_t applied = machine_->applied();
+  const uint64_t compacted = machine_->compacted();
+  kept->usual.sample(applied, now);
+  kept->with_little_room.sample(applied, now);
+  kept->holds.sample(applied, now);
+  std::optional<uint64_t> to = kept->usual.due(applied, compacted, now);
+  if (!to && driver().little_room()) to = kept->with_little_room.due(applied, compacted, now);
+  // Without patience, also a follower counts that the majority does not need.
+  const bool some_disk_is_low = driver().little_room() || driver().core().followers_room(/*patience=*/-1);
+  if (to && !kept->ignores_holds && (!some_disk_is_low || ASPEN_MUTANT("node-branch-holds-a-full-disk"))) {
+    to = std::min(*to, kept->holds.compactable(applied, now));
+    if (*to <= compacted) return;
   }
   if (!to || compacting_) return;
   compacting_ = true;

@@ -10,6 +10,7 @@
 #include "core/group/log_host.h"
 #include "core/group/platform.h"
 #include "core/kv/compaction_policy.h"
+#include "core/kv/history_holds.h"
 #include "core/kv/state_machine.h"
 #include "core/kv_service/cluster_version.h"
 #include "core/kv_service/replica_leases.h"
@@ -38,6 +39,7 @@ class Replica {
     std::shared_ptr<rt::Lane> background;
     std::shared_ptr<rt::Lane> reads;
     std::shared_ptr<rt::Lane> prefetch;
+    std::shared_ptr<raft::ApplyPool> apply;
     static Lanes open(Platform& platform);
   };
   static std::unique_ptr<Replica> over(rt::Executor& executor, Group& group, GroupLinks& links, Lanes lanes,
@@ -52,6 +54,8 @@ class Replica {
   };
   // Calls back when the state may be read, linearizably. Errors: as raft::Driver::read.
   void read(ReadOptions options, raft::Driver::ReadReady ready);
+  // As kv::HistoryHolds::hold; 0 stands for the newest revision. Errors: NOT_LEADER.
+  Result<> hold_history(uint64_t revision, TimeNs now);
   // Whether the command, if it is proposed now, should say that it forgets.
   bool forgets(const kv::Command& command) const;
 
@@ -89,7 +93,12 @@ class Replica {
   struct History {
     kv::CompactionPolicy usual;
     kv::CompactionPolicy with_little_room;
+    raft::Term term = 0;
+    bool ignores_holds = false;  // in the lab
+    kv::HistoryHolds holds = {};
   };
+  // Null unless this member leads.
+  History* history(TimeNs now);
   std::optional<History> history_;
   bool compacting_ = false;        // one was proposed and is not answered yet
   uint64_t saved_compaction_ = 0;  // while there was little room on the disk

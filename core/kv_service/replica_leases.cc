@@ -3,6 +3,7 @@
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/kv/limits.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::node {
 
@@ -32,6 +33,11 @@ ReplicaLeases::~ReplicaLeases() {
 }
 
 rt::Task<Result<>> ReplicaLeases::run(rt::Cx& cx) {
+  std::vector<kv::LeaseId> kept;
+  const rt::IdleWait idle = rt::idle_wait(
+      executor_, keyspace_ == kv::Keyspace::user ? "lease" : "system lease",
+      [&](DurationNs silence) { return keeper_.idle_time(silence, now(), kept); },
+      [&](DurationNs time) { keeper_.skip(time, now(), kept); });
   for (;;) {
     ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), LeaseKeeper::kTickPeriod)));
     keeper_.tick(now());

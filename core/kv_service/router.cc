@@ -8,6 +8,7 @@
 #include "core/kv/extension.h"
 #include "core/module/disk.h"
 #include "core/module/steps/step_version.h"
+#include "core/net/paths.h"
 #include "core/rt/backoff.h"
 
 namespace aspen::node {
@@ -48,6 +49,13 @@ bool only_the_leader_answers(RequestKind kind) {
   return kind != RequestKind::status && kind != RequestKind::members;
 }
 
+// A dial names the URLs only when it ends, which is later than a request waits for it.
+std::string with_urls(std::string text, net::Endpoint* endpoint) {
+  if (endpoint == nullptr || endpoint->paths() == nullptr || !endpoint->connections().empty()) return text;
+  const std::string urls = endpoint->paths()->describe_tunnels();
+  return text.contains(urls) ? text : fmt::format("{}; also tried {}", text, urls);
+}
+
 }  // namespace
 
 Router::~Router() = default;
@@ -75,7 +83,7 @@ Result<net::Stream*> Router::open_stream(net::Connection& connection, uint64_t s
 }
 
 void Router::learn(const NodeId& node, const std::string& address) {
-  if (node == self_ || address.empty()) return;
+  if (node == self_ || address.empty() || net::is_tunnel_url(address)) return;
   auto known = peers_.find(node);
   if (known == peers_.end()) {
     if (std::ranges::count(data_members_, node, &crypto::TicketPeer::node) > 0) return;
@@ -375,10 +383,11 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
   rt::Backoff backoff(kBackoffMin, kBackoffMax);
   std::optional<Error> last;
   std::string refusal;  // of a member that was reached; others that are silent, or do not lead, say less
-  auto why = [&last, &refusal]() -> std::string {
-    if (!last) return "";
+  auto why = [this, &last, &refusal] {
+    if (!last) return with_urls("", endpoint_);
     const std::string text = last->to_string();
-    return "; last: " + (refusal.empty() || refusal == text ? text : text + "; before: " + refusal);
+    return with_urls("; last: " + (refusal.empty() || refusal == text ? text : text + "; before: " + refusal),
+                     endpoint_);
   };
   constexpr const char* kNoQuorum = "; no quorum, or an election is in progress: no leader was found";
   bool leaderless = false;  // the last member that replied knew no leader
@@ -439,6 +448,7 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     if (permanent && (reached || refusals >= order_.size())) co_return std::unexpected(error);
     last = Error(error.code, fmt::format("{}: {}", describe(target), error.message));
     obstacle_ = leaderless ? kNoQuorum : "; member " + last->message;
+    if (!reached) obstacle_ = with_urls(std::move(obstacle_), endpoint_);
     if (permanent || (reached && error.code != Code::NOT_LEADER && error.code != Code::CONNECTION_LOST)) {
       refusal = last->to_string();
     }

@@ -28,6 +28,7 @@
 #include "core/kv/command.h"
 #include "core/kv/index_read.h"
 #include "core/kv/read.h"
+#include "core/kv_service/history_holder.h"
 #include "core/kv_service/member_releases.h"
 #include "core/kv_service/member_streams.h"
 #include "core/kv_service/service.h"
@@ -66,6 +67,7 @@ class Router final : public MemberAccess {
     virtual rt::Task<Result<kv::WriteReply>> write(rt::Cx& cx, kv::Command command) = 0;
   };
   PinWriter* pin_writer = nullptr;
+  HistoryHolder history;
   // Discovery looks for members, so a call goes on even if other nodes have all their known addresses.
   bool members_are_searched = false;
   // Linearizable reads try the local replica first, whoever leads.

@@ -189,6 +189,8 @@ void Service::handle(const Caller& caller, Request request, Respond respond, con
       return change_members(request, std::move(counted));
     case RequestKind::group_command:
       return group_command(request.body, std::move(counted));
+    case RequestKind::hold_history:
+      return counted(hold_history(request.body));
     case RequestKind::wait:
       return steps_.wait(caller, request.body, with_hint(std::move(counted)));
     case RequestKind::lease_keep_alive:
@@ -515,6 +517,13 @@ StepService::Answer Service::with_hint(Respond respond) {
         if (reply || alive.expired()) return respond({std::move(reply), std::nullopt});
         respond(failure(std::move(reply).error()));
       };
+}
+
+Response Service::hold_history(BytesView body) {
+  const Result<kv::GetRequest> asked = kv::decode_get_request(body);
+  if (!asked) return failure(asked.error());
+  const Result<> held = replica_.hold_history(asked->revision, executor_.now());
+  return held ? Response{Bytes(), std::nullopt} : failure(held.error());
 }
 
 void Service::about_leases(const Caller& caller, const Request& request, Respond respond) {

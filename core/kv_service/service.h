@@ -108,6 +108,7 @@ class Service {
   Result<> check_readable() const;
   // Adds the leader hint to an error.
   StepService::Answer with_hint(Respond respond);
+  Response hold_history(BytesView body);
   void about_leases(const Caller& caller, const Request& request, Respond respond);
   void join(const Caller& caller, BytesView body, Respond respond);
   void change_members(const Request& request, Respond respond);
@@ -135,7 +136,7 @@ class Service {
   std::unique_ptr<Auditor> auditor_;
   struct InFlight {
     size_t all = 0;
-    std::array<uint32_t, std::to_underlying(RequestKind::wait) + 1> by_kind = {};
+    std::array<uint32_t, std::to_underlying(RequestKind::hold_history) + 1> by_kind = {};
   };
   std::unordered_map<NodeId, InFlight> in_flight_;
   RequestStreams streams_{executor_, std::bind_front(&Service::handle, this),

@@ -34,10 +34,14 @@ class SharedDraft {
   // Nobody has a use for it any more: what is a branch of it is over.
   void discard();
 
-  // Gives a branch its revision, once.
+  // Gives a branch its revision, once, and holds that against compaction.
   rt::Task<Result<uint64_t>> begin(rt::Cx& cx, Router& router);
   rt::Task<Result<kv::GetReply>> get(rt::Cx& cx, Router& router, Bytes key);
   rt::Task<Result<kv::RangeReply>> range(rt::Cx& cx, Router& router, kv::RangeRequest request);
+
+  // Of a branch: kv::Draft::diff, with its revision. It does not count as a read. Errors: INVALID_ARGUMENT;
+  // COMPACTED; LIMIT_EXCEEDED if it replaces more than a commit may.
+  rt::Task<Result<kv::ChangeSet>> diff(rt::Cx& cx, Router& router);
 
   struct Committed {
     bool succeeded = false;
@@ -59,6 +63,7 @@ class SharedDraft {
   std::shared_ptr<std::mutex> lock_;  // of a branch and what it is a branch of, together
   std::shared_ptr<kv::Draft> draft_;
   const std::shared_ptr<const SharedDraft> parent_;
+  std::shared_ptr<const HistoryHolder::Hold> hold_;  // of an open branch of the store
   const bool branch_ = false;
   bool over_ = false;
   bool discarded_ = false;

@@ -15,6 +15,8 @@ namespace {
 constexpr DurationNs kOpenPatience = 2 * kSecond;
 constexpr DurationNs kBackoffMin = 5 * kMillisecond;
 constexpr DurationNs kBackoffMax = 200 * kMillisecond;
+// Longer than the members of a restored cluster need to join it.
+constexpr DurationNs kStrangersPatience = 15 * kSecond;
 
 // Whether every member would say the same.
 bool is_final(Code code) {
@@ -63,11 +65,18 @@ std::optional<WatchItem> Watch::poll() {
 
 rt::Task<Result<>> Watch::attach(rt::Cx& cx) {
   rt::Backoff backoff(kBackoffMin, kBackoffMax);
+  std::map<NodeId, TimeNs> replaced_since;  // members at whose address another cluster answers
   for (size_t attempt = 0;; ++attempt) {
     if (client_ == nullptr) co_return std::unexpected(*end_);
     Result<> begun = co_await client_->begin(cx, *this, attempt);
     if (!begun) why_lost_ = begun.error();
     if (!begun && !ASPEN_MUTANT("node-watch-waits-without-a-grant")) ASPEN_CO_CHECK(client_->may_ask_());
+    if (begun) replaced_since.clear();
+    if (!begun && begun.error().code == Code::WRONG_PEER && !client_->router_.members_are_searched) {
+      const TimeNs since = replaced_since.try_emplace(member_, cx.now()).first->second;
+      if (replaced_since.size() >= client_->router_.known() && cx.now() - since >= kStrangersPatience)
+        end_ = why_lost_;
+    }
     bool late = false;
     const auto progress = [this]() -> uint64_t {
       if (client_ == nullptr || !client_->links_.contains(member_)) return 0;

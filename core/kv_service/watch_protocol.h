@@ -1,4 +1,4 @@
-// What is said on a kWatch stream. docs/wire.md specifies the bytes.
+// What is said on a kWatch stream. docs/reference/wire.md specifies the bytes.
 //
 // A node keeps one such stream to a member, for any number of watches; each has an id that the node chose,
 // which is not used twice on a stream. The member answers each `open` with `opened` or `ended`; then come

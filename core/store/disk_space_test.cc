@@ -79,9 +79,10 @@ class SmallDisk : public testing::Test {
 
 TEST_F(SmallDisk, WhatIsErasedAllOverGivesItsRoomBack) {
   ASSERT_NO_FATAL_FAILURE(fill());
-  ASSERT_FALSE(store_->check_room_for_data(50u << 20));
+  constexpr size_t kRoom = 36u << 20;  // from an eighth of the disk on, no new pass of merges begins
+  ASSERT_FALSE(store_->check_room_for_data(kRoom));
   erase_every_fourth();
-  EXPECT_TRUE(room_comes(50u << 20));
+  EXPECT_TRUE(room_comes(kRoom));
   for (size_t row = 0; row < rows_; ++row) EXPECT_EQ(store_->get(key(row))->has_value(), row % 4 != 0) << row;
 }
 

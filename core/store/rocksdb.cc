@@ -21,6 +21,7 @@
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/store/absent_keys.h"
 #include "core/store/gaps.h"
 #include "core/store/layer.h"
 #include "core/store/rocks_files.h"
@@ -219,9 +220,15 @@ class RocksStore final : public Store {
         return (*at)->erased() ? RowPtr() : *at;
       }
       if (RowPtr row = cache_->find(key)) return row;
+      if (absent_.contains(key, written)) return RowPtr();
     }
     ASPEN_TRY(RowPtr row, files_->find(key, tier));
-    if (row) offer_to_cache(row, written);
+    if (row) {
+      offer_to_cache(row, written);
+    } else if (tier == Tier::disk) {
+      const auto lock = lock_first();
+      absent_.add(key, written);
+    }
     return row;
   }
 
@@ -404,6 +411,7 @@ class RocksStore final : public Store {
   mutable std::atomic<int> waiting_{0};  // in lock_first()
   const size_t cache_bytes_;
   std::unique_ptr<RowCache> cache_;  // of the files: the layers come first
+  mutable AbsentKeys absent_;
   std::condition_variable changed_;
   Layers layers_ = Layers(1);  // never empty
   uint64_t writes_ = 0;

@@ -511,6 +511,15 @@ TEST_F(Rocks, TheResidentViewReadsSmallBlocksFromThePageCache) {
   EXPECT_EQ(store->resident()->get("a").value(), Bytes(5000, 'a'));
 }
 
+TEST_F(Rocks, AKeyThatWasMissingIsFoundOnceItIsInAFile) {
+  const std::unique_ptr<Store> store = open(dir_.path("s"));
+  EXPECT_EQ(store->get("k").value(), std::nullopt);
+  Batch batch;
+  batch.put("k", "v");
+  ASSERT_TRUE(store->write(std::move(batch), Sync::yes));
+  EXPECT_EQ(store->get("k").value(), "v");
+}
+
 TEST_F(Rocks, TheCachedViewFailsInsteadOfReadingTheDisk) {
   const std::string path = dir_.path("s");
   write_numbered(*open(path), 0, kWritten);

@@ -1,0 +1,34 @@
+// Asks a store's leader to keep the revision of this node's oldest open branch (kv/history_holds.h).
+//
+// Thread safety: none; the engine thread. Any thread may drop a Hold.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "core/rt/cx.h"
+#include "core/rt/event.h"
+
+namespace aspen::node {
+
+class Router;
+
+class HistoryHolder {
+ public:
+  struct Hold {
+    uint64_t revision;
+    TimeNs until;
+  };
+
+  // Holds the store's present revision for limits::kBranchHoldTime, or until the result is dropped. A leader
+  // of an older release holds nothing. Errors: those of reading `key`.
+  rt::Task<Result<std::shared_ptr<const Hold>>> hold(rt::Cx& cx, Router& router, Bytes key);
+  // Renews the holds, until it is cancelled.
+  rt::Task<Result<>> run(rt::Cx& cx, Router& router);
+
+ private:
+  std::vector<std::weak_ptr<const Hold>> holds_;
+  rt::Event has_holds_;
+};
+
+}  // namespace aspen::node
