@@ -75,6 +75,7 @@ Result<std::pair<std::string, std::string>> split_host_port(std::string_view tex
     return fail(Code::INVALID_ARGUMENT, "address \"{}\" {}", text.substr(0, limits::kAddressBytesMax), why);
   };
   if (text.size() > limits::kAddressBytesMax) return refused("is too long");
+  if (text.contains("://")) return refused("is a URL, not host:port");
   size_t colon = text.rfind(':');
   if (colon == std::string_view::npos) return refused("is not host:port");
   std::string_view host = text.substr(0, colon);

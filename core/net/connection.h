@@ -40,8 +40,10 @@ class Connection {
   virtual bool dialed() const = 0;
   // What the peer's chain amounts to. Meaningful once connected.
   virtual const crypto::Membership& membership() const = 0;
-  // "host:port" of the peer; the address asked for until connected; empty while it is relayed.
+  // "host:port" of the peer; the address asked for until connected; empty on a relay or in a tunnel.
   virtual std::string remote_address() const = 0;
+  // "direct", "tcp" or "relayed". Requires: it is connected.
+  virtual const char* path() const { return "direct"; }
   // Smoothed; 0 until connected.
   virtual DurationNs round_trip() const = 0;
   // What a transfer should keep under way to fill the path: a multiple of the bytes that have lately passed

@@ -47,6 +47,7 @@ struct ConnectionState final : Connection {
   bool dialed() const override { return was_dialed; }
   const crypto::Membership& membership() const override { return acceptance.membership; }
   std::string remote_address() const override;
+  const char* path() const override;
   DurationNs round_trip() const override { return connected() ? link->round_trip() : 0; }
   size_t window_bytes() const override { return connected() ? link->window_bytes() : 0; }
   std::optional<uint32_t> version(uint64_t subprotocol) const override;
@@ -60,6 +61,7 @@ struct ConnectionState final : Connection {
   EndpointImpl& owner;
   const NodeId peer_id;
   std::string address;  // asked for
+  std::vector<Address> dialed_addresses;
   ConnectionPhase current_phase = ConnectionPhase::connecting;
   // The user knows of it: its end must be told.
   bool announced = false;

@@ -17,6 +17,8 @@ namespace aspen::net {
 // The largest UDP payload sent to another host.
 inline constexpr size_t kPacketBytesMax = 1452;
 
+class Tunnels;
+
 class DatagramSocket {
  public:
   using Receive = std::function<void(const Address& from, BytesView packet)>;
@@ -51,6 +53,8 @@ class DatagramSocket {
   // During receive(): the local host that the packet was sent to, from which its sender expects the answer.
   // Empty if the socket has only one.
   virtual Address arrived_at() const { return {}; }
+
+  virtual Tunnels* tunnels() { return nullptr; }
 };
 
 }  // namespace aspen::net

@@ -1,6 +1,7 @@
 #include "core/net/endpoint.h"
 
 #include "core/net/endpoint_impl.h"
+#include "core/net/tunnel/tunnel_socket.h"
 #include "core/net/udp_socket.h"
 
 namespace aspen::net {
@@ -43,6 +44,7 @@ Result<std::unique_ptr<Endpoint>> Endpoint::open(rt::Loop& loop, EndpointOptions
   crypto::initialize();
   ASPEN_CHECK(check(options));
   ASPEN_TRY(std::unique_ptr<DatagramSocket> socket, UdpSocket::open(loop, options.listen));
+  socket = std::make_unique<TunnelSocket>(loop, std::move(socket), ProxySettings::from_environment());
   return make(loop.executor(), &loop, std::move(options), std::move(socket));
 }
 

@@ -46,7 +46,8 @@ namespace aspen::net {
 class DatagramSocket;
 class Paths;
 
-// A protocol of streams and datagrams over the connection. Ids come from one registry (docs/wire.md).
+// A protocol of streams and datagrams over the connection. Ids come from one registry
+// (docs/reference/wire.md).
 struct Subprotocol {
   uint64_t id = 0;
   uint32_t version_min = 1;
@@ -104,8 +105,8 @@ class Endpoint {
   // The connection to `peer`, connected or pending; dials `address` when there is none. Exactly one of
   // on_connected and on_disconnected follows for a new dial. A name is resolved on another thread; one that
   // does not resolve ends the dial with UNAVAILABLE. All addresses of a name are raced, and so are the
-  // addresses of further calls while the dial is pending.
-  // Errors: INVALID_ARGUMENT (address not "host:port", or our own id), OVERLOADED, SHUTDOWN.
+  // addresses of further calls while the dial is pending. A tunnel's URL only makes it wait for
+  // Paths::dial_via. Errors: INVALID_ARGUMENT (address not "host:port", or our own id), OVERLOADED, SHUTDOWN.
   virtual Result<Connection*> connect(const NodeId& peer, const std::string& address) = 0;
   // The connection to `peer` if it is connected, else null.
   virtual Connection* find(const NodeId& peer) = 0;

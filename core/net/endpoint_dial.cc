@@ -43,6 +43,10 @@ Result<Connection*> EndpointImpl::connect(const NodeId& peer, const std::string&
 Result<> EndpointImpl::add_to_race(ConnectionState& state, const std::string& address) {
   DialRace& race = state.race;
   if (race.asked.size() >= kDialAddressesMax || !race.asked.insert(address).second) return {};
+  if (is_tunnel_url(address)) {
+    if (!race.open()) race.relays = DialRace::Relays::awaited;
+    return {};
+  }
   ASPEN_CHECK(split_host_port(address));
   Result<Address> numeric = Address::parse(address);
   if (numeric) return dial(state, *numeric);
@@ -66,6 +70,7 @@ Result<> EndpointImpl::dial(ConnectionState& state, const Address& address) {
   if (race.dialed.size() >= kDialAddressesMax || !race.dialed.insert(text).second) return {};
   ASPEN_TRY(std::unique_ptr<Link> link, Link::dial(context_, address, state.peer_id));
   link->connection = &state;
+  state.dialed_addresses.push_back(address);
   race.links.push_back(&adopt(std::move(link)));
   return {};
 }

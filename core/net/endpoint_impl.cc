@@ -131,6 +131,12 @@ void EndpointImpl::receive_unknown(const Address& from, BytesView packet, const 
 
 void EndpointImpl::accept(const Address& from, BytesView packet, const ngtcp2_pkt_hd& initial, TimeNs now) {
   if (!failed_.allows(from.to_string(), now)) return;  // the dialer repeats its packet
+  const Route tunnel{.peer = {}, .address = from};
+  if (is_tunnel(from)) {
+    // One handshake at a time and at a limited rate, so that strangers on TCP cannot crowd out those on UDP.
+    failed_.add(from.to_string(), now);
+    end_handshakes(from);
+  }
   std::optional<ngtcp2_cid> original;
   if (!quic::token(initial).empty()) original = stateless_.verify_retry(initial, from);
   // Half-open connections are cheap to ask for with a forged address; when they are many, the address has
@@ -147,7 +153,8 @@ void EndpointImpl::accept(const Address& from, BytesView packet, const ngtcp2_pk
                                              &initial.dcid, NGTCP2_CONNECTION_REFUSED, nullptr, 0);
     return reply(answer, size > 0 ? static_cast<size_t>(size) : 0, from);
   }
-  Result<std::unique_ptr<Link>> made = Link::accept(context_, from, initial, original, arriving_);
+  Result<std::unique_ptr<Link>> made =
+      Link::accept(context_, from, initial, original, is_tunnel(from) ? &tunnel : arriving_);
   if (!made) {
     log(LogLevel::error, "net: {}", made.error().to_string());
     return;

@@ -51,6 +51,14 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   // Paths; endpoint_paths.cc.
   void set_owner(PathOwner& owner) override { path_owner_ = &owner; }
   std::vector<Address> local_addresses() const override { return socket_->local_addresses(); }
+  Tunnels* tunnels() override { return socket_->tunnels(); }
+  std::string describe_tunnels() override {
+    return path_owner_ != nullptr ? path_owner_->describe_tunnels() : "";
+  }
+  void end_handshakes(const Address& tunnel) override;
+  std::vector<Address> dialed_addresses(const NodeId& peer) const override {
+    return peers_.at(peer)->dialed_addresses;
+  }
   void dial_via(const Route& route) override;
   void receive_via(const Route& route, BytesView packet) override;
   void send_raw(BytesView packet, const Address& to, const Address& source) override;

@@ -24,7 +24,7 @@ Address made_up_address(const Route& route) {
 }  // namespace
 
 std::string Route::to_string() const {
-  if (!relayed()) return address.to_string();
+  if (!relayed()) return is_tunnel(address) ? "a tunnel over TCP" : address.to_string();
   std::string text = relays.size() == 1 ? "relay" : "relays";
   for (const NodeId& relay : relays)
     text += (&relay == &relays.front() ? " " : " and ") + relay.short_string();
@@ -35,11 +35,22 @@ void EndpointImpl::dial_via(const Route& route) {
   const auto known = peers_.find(route.peer);
   if (known == peers_.end() || !known->second->race.open()) return;
   ConnectionState& state = *known->second;
+  const auto in_same_tunnel = [&](const Link* one) {
+    return one->tunnelled() && one->route()->address == route.address;
+  };
+  if (std::ranges::any_of(state.race.links, in_same_tunnel)) return;
   Result<std::unique_ptr<Link>> link = Link::dial(context_, made_up_address(route), route.peer, &route);
   if (!link) return state.race.note(link.error());
   (*link)->connection = &state;
   state.race.links.push_back(&adopt(*std::move(link)));
   state.race.relays = DialRace::Relays::tried;
+}
+
+void EndpointImpl::end_handshakes(const Address& tunnel) {
+  for (const auto& [age, link] : links_) {
+    if (link->phase() < LinkPhase::established && link->tunnelled() && link->route()->address == tunnel)
+      link->close(Error(Code::UNAVAILABLE, "the handshake lost its tunnel"), to_wire(Code::UNAVAILABLE), {});
+  }
 }
 
 void EndpointImpl::receive_via(const Route& route, BytesView packet) {

@@ -98,7 +98,7 @@ void EndpointImpl::link_hello(Link& link, Bytes frame) {
   if (!link.dialed() && !failed_.allows(link.peer()->to_string(), executor_.now())) {
     return refuse(link, Error(Code::OVERLOADED, "too many failed connection attempts; try again later"));
   }
-  if (link.route() != nullptr && link.route()->peer != *link.peer()) {
+  if (link.relayed() && link.route()->peer != *link.peer()) {
     return refuse(link, Error(Code::WRONG_PEER, "the relay named another node as the sender"));
   }
   Result<Hello> hello = decode_hello(frame);

@@ -4,7 +4,7 @@
 // dialer checks that and finishes the stream, which tells the acceptor that it was accepted. TLS has proven
 // by then that each end holds the key it goes by; the hello proves that the key belongs to the network.
 //
-// Wire (docs/wire.md): one frame, message kind 1:
+// Wire (docs/reference/wire.md): one frame, message kind 1:
 //   version_min, version_max   varints: of this exchange and everything after it
 //   network                    32 bytes
 //   membership                 a grant chain

@@ -72,7 +72,7 @@ void Link::receive(const Address& from, BytesView packet, TimeNs now) {
   if (closed()) return;
   heard_at_ = now;
   silence_told_ = false;
-  const Address seen = route_ ? remote() : from;
+  const Address seen = route_ || is_tunnel(from) ? remote() : from;
   ngtcp2_path path = make_path(context_.local, seen);
   ngtcp2_pkt_info info{};
   if (unanswered_.packets++ == 0) unanswered_.since = now;

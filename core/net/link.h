@@ -121,6 +121,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   bool has_streams() const { return streams_.size() > (hello_ != nullptr ? 1u : 0u); }
   const Route* route() const { return route_.get(); }
   bool relayed() const { return route_ && route_->relayed(); }
+  bool tunnelled() const { return route_ && is_tunnel(route_->address); }
   void set_route(Route route);
   // Where packets go, for people.
   std::string where() const { return route_ ? route_->to_string() : remote().to_string(); }

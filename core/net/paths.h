@@ -1,5 +1,6 @@
-// Lets a connection's packets take another path than the address that was dialed: through relays, or to an
-// address that hole punching opened. core/modules/relay decides on the paths; this is the mechanism.
+// Lets a connection's packets take another path than the address that was dialed: through relays, in a
+// tunnel, or to an address that hole punching opened. core/modules/relay decides on the paths; this is the
+// mechanism.
 //
 // QUIC sees one remote address for the whole life of a routed connection, a made-up one if it began on a
 // relay. So a change of path needs no QUIC migration, which only a dialer could start, and streams go on.
@@ -13,6 +14,7 @@
 #include "core/base/hash.h"
 #include "core/net/address.h"
 #include "core/net/connection.h"
+#include "core/net/tunnel/tunnels.h"
 
 namespace aspen::net {
 
@@ -23,11 +25,11 @@ inline constexpr size_t kRelayedPacketBytes = 1000;
 struct Route {
   NodeId peer;
   std::vector<NodeId> relays = {};  // the nearest first
-  Address address = {};             // if there are none
+  Address address = {};             // if there are none; it may be a tunnel's
   Address source = {};              // as in DatagramSocket::commit_from
 
   bool relayed() const { return !relays.empty(); }
-  // "10.0.0.7:4000", "relay abcdefgh" or "relays abcdefgh and ijklmnop".
+  // "10.0.0.7:4000", "a tunnel over TCP", "relay abcdefgh" or "relays abcdefgh and ijklmnop".
   std::string to_string() const;
 };
 
@@ -39,6 +41,7 @@ class PathOwner {
   virtual bool can_relay(const NodeId& peer) = 0;
   // The relays that a failed dial has tried, for its error.
   virtual std::string describe_dial(const NodeId& peer) = 0;
+  virtual std::string describe_tunnels() = 0;
   virtual void connected(const NodeId& peer) = 0;
   // A connection or a dial has ended.
   virtual void ended(const NodeId& peer) = 0;
@@ -60,7 +63,13 @@ class Paths {
   // `owner` outlives the endpoint.
   virtual void set_owner(PathOwner& owner) = 0;
   virtual std::vector<Address> local_addresses() const = 0;
-  // Adds a handshake over relays to the pending dial of route.peer, if there is one.
+  // Null if the socket has none.
+  virtual Tunnels* tunnels() = 0;
+  // The URLs that were tried and what came of each, for errors. Empty if there are none.
+  virtual std::string describe_tunnels() = 0;
+  // Gives up the handshakes in a tunnel that has closed.
+  virtual void end_handshakes(const Address& tunnel) = 0;
+  // Adds a handshake over relays or in a tunnel to the pending dial of route.peer, if there is one.
   virtual void dial_via(const Route& route) = 0;
   // `route` leads back to the packet's sender.
   virtual void receive_via(const Route& route, BytesView packet) = 0;
@@ -71,6 +80,7 @@ class Paths {
   // Null while packets go to the address at which the connection began.
   virtual const Route* route(const NodeId& peer) const = 0;
   virtual void set_route(Route route) = 0;
+  virtual std::vector<Address> dialed_addresses(const NodeId& peer) const = 0;
   virtual TimeNs heard_at(const NodeId& peer) const = 0;
   virtual size_t datagrams_queued(const NodeId& peer) const = 0;
   // Known only to the two ends of this connection (RFC 8446, section 7.5).

@@ -1,0 +1,90 @@
+#include "core/net/tunnel/tunnel_socket.h"
+
+#include <gmock/gmock.h>
+
+#include "core/net/test_node.h"
+#include "core/net/udp_socket.h"
+
+namespace aspen::net {
+namespace {
+
+struct RecordingSocket {
+  explicit RecordingSocket(rt::Loop& loop) : socket(loop, *UdpSocket::open(loop, "127.0.0.1:0"), {}) {
+    const auto keep = [this](const Address& from, BytesView packet) { packets.emplace_back(from, packet); };
+    socket.set_callbacks([this, keep] { socket.receive(keep); }, [] {});
+    socket.set_listener({[this](const Address&, const NodeId&) { ++opened; },
+                         [this](const Address&, const Error& why) { ends.push_back(why.message); }});
+  }
+  void send(const Address& to, BytesView packet) {
+    std::ranges::copy(packet, socket.reserve());
+    socket.commit(packet.size(), to);
+    socket.flush();
+  }
+
+  TunnelSocket socket;
+  size_t opened = 0;
+  std::vector<std::string> ends;
+  std::vector<std::pair<Address, Bytes>> packets;
+};
+
+struct TunnelSockets : testing::Test {
+  Address open() {
+    const size_t before = client.opened;
+    const Address tunnel = *client.socket.open(fmt::format("ws://localhost:{}", bound.port()));
+    EXPECT_TRUE(run_until(loop, [&] { return client.opened > before; }));
+    return tunnel;
+  }
+  bool carries(const Address& tunnel) {
+    return run_until(loop, [&] {
+      client.send(tunnel, "last");
+      return !server.packets.empty() && server.packets.back().second == "last";
+    });
+  }
+
+  rt::Loop loop;
+  RecordingSocket server{loop};
+  RecordingSocket client{loop};
+  Address bound = *server.socket.listen("127.0.0.1:0", {});
+};
+
+TEST_F(TunnelSockets, DropWholePacketsWhenTheReaderIsBehind) {
+  const Address tunnel = open();
+  const Bytes packet(1400, 'x');
+  for (int i = 0; i < 20'000; ++i) client.send(tunnel, packet);
+  ASSERT_TRUE(carries(tunnel));
+  EXPECT_LT(server.packets.size(), 10'000);
+  for (const auto& [from, bytes] : server.packets) ASSERT_TRUE(bytes == packet || bytes == "last");
+}
+
+TEST_F(TunnelSockets, IdleStrangersAreBoundedAndKeepNobodyOut) {
+  const Address used = open();
+  ASSERT_TRUE(carries(used));
+  server.socket.note_use(server.packets[0].first, loop.executor().now() + (60 * kSecond));
+  std::vector<std::unique_ptr<TcpStream>> idle(kStrangerTunnelsMax + 50);
+  for (auto& one : idle) one = *TcpStream::dial(bound);
+  open();
+  EXPECT_LE(server.socket.size(), kStrangerTunnelsMax + 1);
+  EXPECT_TRUE(client.ends.empty());
+}
+
+TEST_F(TunnelSockets, GarbageClosesOnlyItsOwnConnection) {
+  const Address tunnel = open();
+  const auto other = *TcpStream::dial(bound);
+  ASSERT_TRUE(run_until(loop, [&] { return other->write("\x01garbage").value_or(0) > 0; }));
+  ASSERT_TRUE(run_until(loop, [&] { return server.ends.size() == 1; }));
+  EXPECT_TRUE(carries(tunnel));
+}
+
+TEST_F(TunnelSockets, CloseWhenUnusedAndTellBothEnds) {
+  client.socket.note_use(open(), loop.executor().now() - kTunnelUnusedTime);
+  ASSERT_TRUE(run_until(loop, [&] { return !server.ends.empty(); }));
+  EXPECT_THAT(client.ends, testing::ElementsAre("no connection uses it"));
+  EXPECT_EQ(server.socket.size() + client.socket.size(), 0);
+}
+
+TEST_F(TunnelSockets, NameAPortThatIsInUse) {
+  EXPECT_EQ(client.socket.listen(bound.to_string(), {}).error().code, Code::IN_USE);
+}
+
+}  // namespace
+}  // namespace aspen::net
