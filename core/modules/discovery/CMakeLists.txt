@@ -6,7 +6,15 @@ add_custom_target(aspen_plugins)
 pkg_check_modules(torrent QUIET IMPORTED_TARGET libtorrent-rasterbar>=2.0)
 if(torrent_FOUND)
   add_library(aspen_dht MODULE dht_plugin.cpp)
-  target_link_libraries(aspen_dht PRIVATE aspen_options PkgConfig::torrent)
+  target_link_libraries(aspen_dht PRIVATE aspen_options)
+  if(ASPEN_MANYLINUX)
+    # Such a wheel may require no library outside it. So libtorrent is loaded if the system has it, like the other
+    # optional libraries. auditwheel does not see it, and without it this plug-in fails to load.
+    target_compile_options(aspen_dht PRIVATE ${torrent_CFLAGS_OTHER})
+    target_link_options(aspen_dht PRIVATE -Wl,--auxiliary=libtorrent-rasterbar.so.2.0)
+  else()
+    target_link_libraries(aspen_dht PRIVATE PkgConfig::torrent)
+  endif()
   # It only passes calls on, and optimising Boost's headers takes long.
   target_compile_options(aspen_dht PRIVATE -O0)
   target_link_options(aspen_dht PRIVATE -Wl,--as-needed $<$<CONFIG:Release>:-Wl,--strip-all>)

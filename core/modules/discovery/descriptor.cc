@@ -3,6 +3,7 @@
 #include "core/module/wiring.h"
 #include "core/modules/discovery/discovery.h"
 #include "core/modules/relay/relays.h"
+#include "core/net/tunnel/tunnels.h"
 
 namespace aspen::discovery {
 namespace {
@@ -22,10 +23,10 @@ std::vector<crypto::TicketPeer> members_known_to(module::Host& node) {
 void add_other_addresses(std::vector<crypto::TicketPeer>& peers, const mesh::Mesh& mesh) {
   for (const crypto::TicketPeer& member : std::vector(peers)) {
     const mesh::Peer* peer = mesh.peer(member.node);
-    if (peer == nullptr) continue;
+    if (peer == nullptr || net::is_tunnel_url(member.address)) continue;
     for (const std::string& address : peer->record.addresses) {
       if (address == member.address || peers.size() >= limits::kTicketPeersMax) continue;
-      peers.insert(peers.begin(), {member.node, address});
+      if (!net::is_tunnel_url(address)) peers.insert(peers.begin(), {member.node, address});
     }
   }
 }

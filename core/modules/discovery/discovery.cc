@@ -4,6 +4,7 @@
 #include "core/modules/discovery/peers_file.h"
 #include "core/modules/discovery/port_mapper.h"
 #include "core/modules/discovery/source.h"
+#include "core/net/tunnel/tunnels.h"
 #include "core/rt/notify.h"
 
 namespace aspen::discovery {
@@ -104,9 +105,11 @@ Result<> DiscoveryDriver::begin(net::Endpoint* endpoint, std::string address, co
   if (endpoint == nullptr || host_.loop == nullptr) return {};
   ASPEN_TRY(bound_, net::Address::parse(endpoint->local_address()));
   address_ = std::move(address);
-  for (const crypto::TicketPeer& peer : ticket_peers) {
+  Members dialable = ticket_peers;
+  std::erase_if(dialable, [](const crypto::TicketPeer& peer) { return net::is_tunnel_url(peer.address); });
+  for (const crypto::TicketPeer& peer : dialable) {
     hints_.keep(peer, true);
-    has_alternatives_ |= std::ranges::count(ticket_peers, peer.node, &crypto::TicketPeer::node) > 1;
+    has_alternatives_ |= std::ranges::count(dialable, peer.node, &crypto::TicketPeer::node) > 1;
   }
   ASPEN_CHECK(recall());
   ASPEN_CHECK(open_sources());

@@ -1,4 +1,4 @@
-// Limits and timing of discovery. docs/discovery.md explains them to users.
+// Limits and timing of discovery. docs/operating/discovery.md explains them to users.
 #pragma once
 
 #include <cstddef>

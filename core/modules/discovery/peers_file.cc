@@ -6,6 +6,7 @@
 
 #include <cstring>
 
+#include "core/base/fork.h"
 #include "core/modules/discovery/announcement.h"
 
 namespace aspen::discovery {
@@ -82,7 +83,7 @@ Result<RememberedPeers> read_peers(const std::string& path, const NetworkId& net
 Result<> write_peers(const std::string& path, std::string_view text) {
   // Several processes may share the file.
   std::string temporary = path + ".XXXXXX";
-  const int fd = ::mkostemp(temporary.data(), O_CLOEXEC);
+  const int fd = open_private([&] { return ::mkostemp(temporary.data(), O_CLOEXEC); });
   if (fd < 0) return peers_file_error("create", path);
   Result<> result;
   if (::write(fd, text.data(), text.size()) != std::ssize(text) ||
@@ -90,7 +91,7 @@ Result<> write_peers(const std::string& path, std::string_view text) {
     result = peers_file_error("write", path);
     ::unlink(temporary.c_str());
   }
-  ::close(fd);
+  close_private(fd);
   return result;
 }
 

@@ -1,4 +1,4 @@
-// The file in which a node remembers its peers across restarts (docs/wire.md, "Discovery").
+// The file in which a node remembers its peers across restarts (docs/reference/wire.md, "Discovery").
 //
 // It is a cache: it is not synced, and a line that cannot be read is skipped. The functions block on the
 // disk.

@@ -1,4 +1,4 @@
-// Members that are likely to fail together (docs/placement.md, "Failure domains").
+// Members that are likely to fail together (docs/operating/placement.md, "Failure domains").
 #pragma once
 
 #include "core/modules/mesh/mesh.h"

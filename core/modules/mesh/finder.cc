@@ -38,8 +38,13 @@ rt::Task<Result<>> Finder::measure(rt::Cx& cx, std::vector<const Peer*> peers) {
 
 std::vector<PeerInfo> Finder::describe_all(const std::vector<const Peer*>& peers) {
   std::vector<PeerInfo> described;
-  for (const Peer* peer : peers)
-    described.emplace_back(describe(*peer)).round_trip = round_trip(peer->id()).value_or(0);
+  for (const Peer* peer : peers) {
+    PeerInfo& info = described.emplace_back(describe(*peer));
+    if (const net::Connection* connection = table_.find(peer->id())) {
+      info.round_trip = connection->round_trip();
+      info.path = connection->path();
+    }
+  }
   return described;
 }
 

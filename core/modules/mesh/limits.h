@@ -1,4 +1,4 @@
-// Limits and timing of the mesh. docs/mesh.md explains them to users.
+// Limits and timing of the mesh. docs/concepts/mesh.md explains them to users.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// Conditions on a node's tags and capabilities (docs/capabilities.md, "Predicates").
+// Conditions on a node's tags and capabilities (docs/guides/capabilities.md, "Predicates").
 //
 //   ASPEN_TRY(Predicate wanted, Predicate::parse(R"(gpu and memory_gib >= 16 and region == "eu")"));
 //   if (!wanted.matches(peer.record)) return fail(Code::NOT_FOUND, "{}", wanted.explain(peer.record));

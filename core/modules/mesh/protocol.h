@@ -1,4 +1,4 @@
-// The messages of the mesh subprotocol (docs/wire.md, "The mesh").
+// The messages of the mesh subprotocol (docs/reference/wire.md, "The mesh").
 #pragma once
 
 #include "core/base/limits.h"

@@ -141,6 +141,7 @@ struct PeerInfo {
   std::string host = {};
   std::string program = {};
   uint32_t pid = 0;
+  std::string path = {};
 
   bool operator==(const PeerInfo&) const = default;
 };

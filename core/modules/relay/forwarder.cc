@@ -82,6 +82,9 @@ void Forwarder::forward(const Envelope& envelope, size_t position, BytesView dat
   if (willing && envelope.may_dial && host_.endpoint.find(to) == nullptr && dials_.try_acquire()) {
     host_.directory.dial(to);
   }
+  net::Connection* sender = willing && position == 1 ? host_.direct(envelope.path.front()) : nullptr;
+  if (sender != nullptr && host_.endpoint.find(to) != nullptr)
+    listener_.missed(*sender, host_.paths.route(to)->relays.back());
   send(
       way_back(envelope.path, position),
       Refusal{envelope.path.back(), willing ? Refusal::Reason::not_connected : Refusal::Reason::not_a_relay});

@@ -22,6 +22,8 @@ class Forwarder {
   struct Listener {
     std::function<void(const net::Route&, const Probe&)> probed;
     std::function<void(const net::Route&, const Refusal&)> refused;
+    // `sender` asked for a node that this one reaches only through `relay`.
+    std::function<void(net::Connection& sender, const NodeId& relay)> missed;
   };
   Forwarder(Host& host, Listener listener);
 

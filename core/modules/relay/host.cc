@@ -1,11 +1,24 @@
 #include "core/modules/relay/host.h"
 
 #include "core/base/printable.h"
+#include "core/net/tunnel/url.h"
 
 namespace aspen::relay {
 
 Result<Settings> Settings::from(const module::NetworkOptions& options) {
-  Settings settings{.relay = options.relay, .punch = options.nat != "off"};
+  Settings settings{.relay = options.relay || !options.listen_tcp.empty(),
+                    .punch = options.nat != "off",
+                    .listen_tcp = options.listen_tcp,
+                    .url = options.advertise_tcp};
+  if (!settings.url.empty()) {
+    if (settings.listen_tcp.empty())
+      return fail(Code::INVALID_ARGUMENT,
+                  "`advertise_tcp` needs `listen_tcp`, the address that the URL leads to");
+    ASPEN_TRY(const net::Url url, net::parse_tunnel_url(settings.url));
+    if (url.host == "0.0.0.0" || url.host == "::")
+      return fail(Code::INVALID_ARGUMENT, "{} means every address; name a host that others can reach",
+                  settings.url);
+  }
   if (const uint64_t rate = options.relay_bytes_per_second; rate != 0) {
     if (rate < kBytesPerSecondMin || rate > kBytesPerSecondMax) {
       return fail(Code::INVALID_ARGUMENT, "a relay's rate is {} to {} bytes per second, not {}",

@@ -5,7 +5,7 @@
 
 #include "core/module/network_options.h"
 #include "core/modules/mesh/types.h"
-#include "core/modules/relay/limits.h"
+#include "core/modules/relay/protocol.h"
 #include "core/net/endpoint.h"
 #include "core/net/paths.h"
 #include "core/rt/executor.h"
@@ -17,6 +17,8 @@ struct Settings {
   uint64_t bytes_per_second = kBytesPerSecondDefault;
   mesh::NatClass nat = mesh::NatClass::unknown;  // unknown: detect it
   bool punch = true;
+  std::string listen_tcp = {};
+  std::string url = {};  // of that listener
 
   // Errors: INVALID_ARGUMENT.
   static Result<Settings> from(const module::NetworkOptions& options);
@@ -32,6 +34,8 @@ class Directory {
   // Does nothing if no address is known.
   virtual void dial(const NodeId& node) = 0;
   virtual void publish(mesh::Reach reach) = 0;
+  virtual std::vector<GatewayUrl> gateways() const { return {}; }
+  virtual void tunnel_opened() {}
 
  protected:
   ~Directory() = default;
@@ -61,6 +65,11 @@ struct Host {
   bool relayed(const NodeId& peer) const {
     const net::Route* route = paths.route(peer);
     return route != nullptr && route->relayed();
+  }
+  // Nothing unless the peer is connected, and at the other end of a tunnel.
+  std::optional<net::Address> tunnel_to(const NodeId& peer) const {
+    const net::Route* route = endpoint.find(peer) != nullptr ? paths.route(peer) : nullptr;
+    return route != nullptr && net::is_tunnel(route->address) ? std::optional(route->address) : std::nullopt;
   }
   // Null unless the peer is connected without a relay. Only such connections carry relayed packets.
   net::Connection* direct(const NodeId& peer) const {

@@ -1,4 +1,4 @@
-// Limits and timing of relays and hole punching. docs/networking.md explains them to users.
+// Limits and timing of relays and hole punching. docs/operating/networking.md explains them to users.
 #pragma once
 
 #include <cstddef>
@@ -21,6 +21,7 @@ inline constexpr uint64_t kDialsPerSecond = 50;     // that a relay makes for ot
 inline constexpr size_t kHomeRelays = 2;  // that a node stays connected to
 inline constexpr size_t kRoutesMax = 8;   // tried in one dial, or probed at once
 inline constexpr DurationNs kDirectHeadStart = 200 * kMillisecond;
+inline constexpr DurationNs kBlockedHeadStart = 20 * kMillisecond;  // instead, while UDP seems blocked
 inline constexpr DurationNs kOneHopHeadStart = 300 * kMillisecond;
 inline constexpr DurationNs kRetryPeriod = 100 * kMillisecond;  // of probes, offers and knocks
 inline constexpr DurationNs kUpkeepPeriod = kSecond;
@@ -37,6 +38,15 @@ inline constexpr DurationNs kPunchTime = 1500 * kMillisecond;
 inline constexpr DurationNs kPunchPauseMin = kSecond;  // doubles with each attempt
 inline constexpr DurationNs kPunchPauseMax = 30 * kSecond;
 inline constexpr DurationNs kStablePathTime = 10 * kSecond;  // a path that lasted so long resets the pause
+
+// Tunnels to gateways.
+inline constexpr size_t kGatewaysMax = 32;  // live ones that a node knows; as many failed ones
+inline constexpr size_t kTicketUrlsMax = 5;
+inline constexpr size_t kTunnelsPerUrlMax = 8;
+inline constexpr DurationNs kTunnelPatience = 700 * kMillisecond;  // then another one is opened beside it
+inline constexpr DurationNs kUrlsPeriod = 2 * kSecond;       // in which a client in a tunnel asks for them
+inline constexpr DurationNs kTunnelPauseMax = 30 * kSecond;  // between attempts, for a relayed peer
+inline constexpr DurationNs kUrgentTunnelPauseMax = 500 * kMillisecond;  // for a peer without any path
 
 inline constexpr DurationNs kPingTime = 5 * kSecond;
 

@@ -29,17 +29,27 @@ bool Neighbours::survey() {
 
 void Neighbours::receive(net::Connection& from, const Observe& message) {
   if (message.home && host_.settings.relay) from.needed_until = host_.executor.now() + kNeededTime;
-  const Observed answer{from.remote_address(), host_.settings.relay, hints()};
-  (void)from.send_datagram(module::kNat, codec::encode(answer));
+  answer(from, std::nullopt);
 }
 
-std::vector<RelayHint> Neighbours::hints() const {
+void Neighbours::answer(net::Connection& to, const std::optional<NodeId>& first) const {
+  const Observed observed{to.remote_address(), host_.settings.relay, hints(first)};
+  (void)to.send_datagram(module::kNat, codec::encode(observed));
+}
+
+std::vector<RelayHint> Neighbours::hints_of(const NodeId& peer) const {
+  const auto found = observers_.find(peer);
+  return found != observers_.end() ? found->second.hints : std::vector<RelayHint>();
+}
+
+std::vector<RelayHint> Neighbours::hints(const std::optional<NodeId>& first) const {
   std::vector<RelayHint> found;
   auto add = [&](const NodeId& relay) {
     if (found.size() == kHomeRelays || std::ranges::count(found, relay, &RelayHint::node) > 0) return;
     const std::vector<std::string> addresses = host_.directory.addresses(relay);
     if (!addresses.empty()) found.push_back({relay, addresses.front()});
   };
+  if (first) add(*first);
   std::ranges::for_each(homes_, add);
   std::ranges::for_each(host_.directory.relays(), add);
   return found;

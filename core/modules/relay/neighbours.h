@@ -19,6 +19,7 @@ class Neighbours {
 
   // Asks peers where they see this node and whether they are relays. True when all of them have answered.
   bool survey();
+  void ask(const NodeId& peer);
   mesh::NatClass nat() const;
   // Without duplicates.
   std::vector<std::string> observed_addresses() const;
@@ -30,6 +31,10 @@ class Neighbours {
   // The directly connected relays, homes first.
   std::vector<NodeId> relays() const;
   bool knows_relays() const;
+  // The other relays that this peer has last named.
+  std::vector<RelayHint> hints_of(const NodeId& peer) const;
+  // Sends an Observed, whose hints begin with `first`.
+  void answer(net::Connection& to, const std::optional<NodeId>& first) const;
   // Dials up to `count` relays that are not connected, other ones each time, once per kUpkeepPeriod.
   void dial_relays(size_t count);
 
@@ -49,8 +54,7 @@ class Neighbours {
   };
 
   size_t homes_wanted() const { return host_.settings.nat == mesh::NatClass::open ? 0 : kHomeRelays; }
-  void ask(const NodeId& peer);
-  std::vector<RelayHint> hints() const;
+  std::vector<RelayHint> hints(const std::optional<NodeId>& first) const;
   void dial_hints();
   void upkeep();
 

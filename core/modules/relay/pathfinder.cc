@@ -26,6 +26,12 @@ std::vector<Pathfinder::Relays> Pathfinder::candidates(const NodeId& peer, bool 
   const size_t first_hops = two_hops ? std::min(paths.size(), kHomeRelays) : 0;
   for (size_t i = 0; i < first_hops; ++i) {
     for (const NodeId& home : far) paths.push_back({paths[i].front(), home});
+    if (!host_.directory.relays().empty()) continue;
+    // A node outside the mesh knows nobody's homes. A relay that cannot forward names one in its hints.
+    for (const auto& [hint, address] : neighbours_.hints_of(paths[i].front())) {
+      const Relays path = host_.direct(hint) != nullptr ? Relays{hint} : Relays{paths[i].front(), hint};
+      if (hint != peer && hint != host_.self && std::ranges::count(paths, path) == 0) paths.push_back(path);
+    }
   }
   paths.resize(std::min(paths.size(), kRoutesMax));
   return paths;
@@ -33,7 +39,7 @@ std::vector<Pathfinder::Relays> Pathfinder::candidates(const NodeId& peer, bool 
 
 void Pathfinder::dial_began(const NodeId& peer) {
   Search& search = search_for(peer);
-  search.began = host_.executor.now() + kDirectHeadStart;
+  search.began = host_.executor.now() + (gateways_.in_use() ? kBlockedHeadStart : kDirectHeadStart);
   search.timer.arm(search.began);
 }
 
@@ -42,6 +48,11 @@ void Pathfinder::path_failed(const NodeId& peer) {
   if (ASPEN_MUTANT("relay-never-falls-back")) return;
   search.began = host_.executor.env().now();
   search.timer.arm(search.began);
+}
+
+bool Pathfinder::is_silent(const NodeId& peer) const {
+  const auto search = searches_.find(peer);
+  return search != searches_.end() && host_.paths.heard_at(peer) <= search->second.began;
 }
 
 void Pathfinder::advance(NodeId peer) {
@@ -61,6 +72,8 @@ void Pathfinder::advance(NodeId peer) {
       host_.paths.dial_via(route);
     }
   }
+  gateways_.search(peer,
+                   std::ranges::all_of(neighbours_.relays(), std::bind_front(&Pathfinder::is_silent, this)));
 }
 
 // Covers the relays, so that none of them can replay a probe on a path of its choice.
@@ -73,7 +86,9 @@ Bytes Pathfinder::proof(const net::Route& route, bool outgoing, bool answer, uin
 
 void Pathfinder::send_probe(const net::Route& route, bool answer, uint64_t round) {
   const Bytes own = proof(route, true, answer, round);
-  forwarder_.send(route, Probe{answer, round, own});
+  const Probe probe{answer, round, own};
+  if (route.relayed()) return forwarder_.send(route, probe);
+  host_.paths.send_raw(codec::encode(TunnelProbe{host_.self, probe}), route.address, {});
 }
 
 void Pathfinder::receive(const net::Route& route, const Probe& probe) {
@@ -86,8 +101,11 @@ void Pathfinder::receive(const net::Route& route, const Probe& probe) {
   if (probe.round <= latest) return;
   latest = probe.round;
   if (!probe.answer) send_probe(route, true, probe.round);
+  // A late answer over a relay must not take this end out of the tunnel again.
+  if (!probe.answer && !route.relayed()) search.answered = search.sent;
   const net::Route* current = host_.paths.route(route.peer);
-  const bool moves = current == nullptr || current->relays != route.relays;
+  const bool moves = current == nullptr || current->relays != route.relays ||
+                     (!route.relayed() && current->address != route.address);
   host_.paths.set_route(route);
   if (!moves) return;
   ++host_.statistics.fallbacks;

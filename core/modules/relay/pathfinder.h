@@ -1,4 +1,4 @@
-// Finds a relayed path to a peer, when a dial gets no answer or when a connection falls silent.
+// Finds a tunnel or a relayed path to a peer, when a dial gets no answer or when a connection falls silent.
 //
 // A dial races one handshake per path. A silent connection sends a round of probes, one per path, every
 // kRetryPeriod. The peer moves to the path of a round's first probe and answers on it, and then this side
@@ -8,16 +8,21 @@
 #pragma once
 
 #include "core/modules/relay/forwarder.h"
+#include "core/modules/relay/gateways.h"
 #include "core/modules/relay/neighbours.h"
 
 namespace aspen::relay {
 
 class Pathfinder {
  public:
-  // `moved` runs after a connection has moved to a relay, or to another one.
-  Pathfinder(Host& host, Neighbours& neighbours, Forwarder& forwarder,
+  // `moved` runs after a connection has moved to a relay or a tunnel.
+  Pathfinder(Host& host, Neighbours& neighbours, Forwarder& forwarder, Gateways& gateways,
              std::function<void(const NodeId&)> moved)
-      : host_(host), neighbours_(neighbours), forwarder_(forwarder), moved_(std::move(moved)) {}
+      : host_(host),
+        neighbours_(neighbours),
+        forwarder_(forwarder),
+        gateways_(gateways),
+        moved_(std::move(moved)) {}
 
   void dial_began(const NodeId& peer);
   std::string describe_dial(const NodeId& peer) const;
@@ -25,6 +30,9 @@ class Pathfinder {
   void forget(const NodeId& peer) { searches_.erase(peer); }
   // Requires: the peer is connected.
   void path_failed(const NodeId& peer);
+  bool is_silent(const NodeId& peer) const;
+  // Asks the peer to move to this route.
+  void propose(const net::Route& route) { send_probe(route, false, ++search_for(route.peer).sent); }
   void receive(const net::Route& route, const Probe& probe);
   void receive(const net::Route& route, const Refusal& refusal);
 
@@ -55,6 +63,7 @@ class Pathfinder {
   Host& host_;
   Neighbours& neighbours_;
   Forwarder& forwarder_;
+  Gateways& gateways_;
   std::function<void(const NodeId&)> moved_;
   std::map<NodeId, Search> searches_;
 };

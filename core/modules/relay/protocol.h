@@ -1,4 +1,4 @@
-// The messages of relays (subprotocol 17) and of NAT traversal (18). docs/wire.md specifies them.
+// The messages of relays (subprotocol 17) and of NAT traversal (18). docs/reference/wire.md specifies them.
 #pragma once
 
 #include "core/base/hash.h"
@@ -134,6 +134,36 @@ struct Knock {
     field("nonce", self.nonce);
     field("proof", self.proof, {.max = kProofBytes});
   }
+};
+
+// Travels outside QUIC in a tunnel, after net::kRawPrefix. It moves a connection into that tunnel.
+struct TunnelProbe {
+  static constexpr uint64_t kKind = 2;
+  NodeId sender;
+  Probe probe;
+
+  static void fields(auto& self, auto& field) {
+    field("sender", self.sender);
+    field("probe", self.probe);
+  }
+};
+
+struct GatewayUrl {
+  NodeId node;
+  std::string url;
+
+  static void fields(auto& self, auto& field) {
+    field("node", self.node);
+    field("url", self.url, {.max = limits::kAddressBytesMax, .text = true});
+  }
+};
+
+// The answer to a ping, unless it would be empty.
+struct GatewayUrls {
+  static constexpr uint64_t kKind = 1;
+  std::vector<GatewayUrl> gateways;
+
+  static void fields(auto& self, auto& field) { field("gateways", self.gateways, {.count = kGatewaysMax}); }
 };
 
 }  // namespace aspen::relay

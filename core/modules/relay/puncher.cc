@@ -30,8 +30,14 @@ void Puncher::forget(const NodeId& peer) {
   if (const auto gone = targets_.extract(peer)) by_token_.erase(gone.mapped().token);
 }
 
+// A connection leaves a tunnel even if hole punching is off.
+bool Puncher::wants_udp(const NodeId& peer) const {
+  if (host_.tunnel_to(peer)) return !ASPEN_MUTANT("relay-stays-in-tunnel");
+  return host_.settings.punch && host_.relayed(peer);
+}
+
 void Puncher::relayed(const NodeId& peer) {
-  if (!host_.settings.punch) return;
+  if (!wants_udp(peer)) return;
   Target& target = target_for(peer);
   // A path that carries knocks but soon fails is tried ever more rarely.
   if (host_.executor.now() - std::exchange(target.direct_since, kNever) >= kStablePathTime) {
@@ -47,13 +53,15 @@ void Puncher::begin(Target& target) {
   target.next_at = target.ends_at + target.pause.next();
   target.nonce = host_.executor.env().random_u64();
   target.has_offer = false;
-  target.addresses.clear();
+  // The peer cannot offer what its host name resolves to.
+  target.addresses = host_.paths.dialed_addresses(target.peer);
+  target.addresses.resize(std::min(target.addresses.size(), kCandidatesMax / 2));
 }
 
 void Puncher::advance(Target& target) {
   const TimeNs now = host_.executor.now();
   if (now >= target.ends_at) {
-    if (!host_.relayed(target.peer)) return;
+    if (!wants_udp(target.peer)) return;
     if (now < target.next_at) return target.timer.arm(target.next_at);
     begin(target);
   }
@@ -80,7 +88,7 @@ void Puncher::offer(const Target& target, bool answer) {
 }
 
 void Puncher::receive(net::Connection& from, const Punch& message) {
-  if (!host_.settings.punch) return;
+  if (!host_.settings.punch && !wants_udp(from.peer())) return;
   Target& target = target_for(from.peer());
   const TimeNs now = host_.executor.now();
   if (now >= target.ends_at) {
@@ -126,7 +134,7 @@ void Puncher::receive_knock(BytesView packet, const net::Address& from, const ne
   if (!message->answer) return add_address(target, from);
   if (message->nonce != target.nonce) return;
   target.ends_at = 0;
-  if (!host_.relayed(target.peer)) return;
+  if (!wants_udp(target.peer)) return;
   ++host_.statistics.punch_successes;
   target.direct_since = now;
   host_.paths.set_route({target.peer, {}, from, arrived_at});

@@ -1,4 +1,4 @@
-// Moves relayed connections to a direct path by coordinated hole punching (RFC 5128, section 3.3).
+// Moves relayed and tunnelled connections to UDP by coordinated hole punching (RFC 5128, section 3.3).
 //
 // The two ends exchange their addresses over the relayed connection, and then both knock at the other's.
 // Outgoing knocks open the sender's NAT for the incoming ones. An end moves to the first address from which
@@ -17,7 +17,7 @@ class Puncher {
  public:
   Puncher(Host& host, Neighbours& neighbours) : host_(host), neighbours_(neighbours) {}
 
-  // The peer's connection has begun on a relay, or moved to one.
+  // The peer's connection has begun on a relay or in a tunnel, or moved to one.
   void relayed(const NodeId& peer);
   void forget(const NodeId& peer);
   void receive(net::Connection& from, const Punch& message);
@@ -40,6 +40,7 @@ class Puncher {
     rt::Timer timer;
   };
 
+  bool wants_udp(const NodeId& peer) const;
   Target& target_for(const NodeId& peer);
   void begin(Target& target);
   void advance(Target& target);

@@ -1,7 +1,11 @@
 #include "core/modules/relay/relays.h"
 
+#include <fmt/ranges.h>
+
 #include "core/module/exchange.h"
 #include "core/module/peer_table.h"
+#include "core/modules/relay/classify.h"
+#include "core/modules/relay/gateway_list.h"
 #include "core/modules/relay/traversal.h"
 #include "core/rt/timeout.h"
 
@@ -27,15 +31,24 @@ class RelaysDriver final : public Relays, private Directory {
     co_return Result<>();
   }
   module::Counters status() const override;
+  rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override;
 
   // Joining may need a relay.
-  Result<> attach(net::Endpoint* endpoint, const std::string& /*address*/,
-                  const std::vector<crypto::TicketPeer>& /*ticket_peers*/) override {
+  Result<> attach(net::Endpoint* endpoint, const std::string& address,
+                  const std::vector<crypto::TicketPeer>& ticket_peers) override {
+    if (!settings_.listen_tcp.empty()) ASPEN_CHECK(listen(endpoint, address));
+    gateways_.read_ticket(ticket_peers);
     if (endpoint == nullptr || endpoint->paths() == nullptr) return {};
     Directory& directory = *this;
     traversal_ = std::make_unique<Traversal>(context_.executor, *endpoint, directory, context_.identity.id(),
                                              settings_);
     return {};
+  }
+  rt::Task<Result<>> fetch_addresses(rt::Cx& cx) override;
+  void add_addresses(std::vector<crypto::TicketPeer>& members) const override {
+    std::vector<GatewayUrl> all = live_gateways();
+    all.insert(all.end(), fetched_.begin(), fetched_.end());
+    add_urls(members, all);
   }
   void set_port_mapping(std::string state, std::string address) override {
     port_mapping_ = std::move(state);
@@ -61,13 +74,28 @@ class RelaysDriver final : public Relays, private Directory {
   void publish(mesh::Reach reach) override {
     if (!stopped_) mesh_.set_reach(std::move(reach));
   }
+  std::vector<GatewayUrl> gateways() const override {
+    std::vector<GatewayUrl> all = gateways_.all();
+    all.insert(all.begin(), fetched_.begin(), fetched_.end());
+    return all;
+  }
+  void tunnel_opened() override;
 
+  net::Tunnels* tunnels() const { return traversal_ ? traversal_->host().paths.tunnels() : nullptr; }
+  Result<> listen(net::Endpoint* endpoint, const std::string& address);
+  std::vector<GatewayUrl> live_gateways() const;
+  rt::Task<Result<>> follow_urls(rt::Cx& cx);
+  std::string describe_path(const NodeId& node) const;
   void changed(const mesh::Peer& peer);
   rt::Task<Result<>> survey(rt::Cx& cx);
 
   const module::Context context_;
   mesh::Mesh& mesh_;
-  const Settings settings_;
+  Settings settings_;
+  GatewayList gateways_;
+  std::vector<GatewayUrl> fetched_;  // from a member
+  uint64_t urls_learned_ = 0;
+  bool follows_urls_ = false;
   std::set<NodeId> relays_;
   std::unique_ptr<Traversal> traversal_;  // null unless the endpoint speaks QUIC
   std::string port_mapping_ = "off";
@@ -81,9 +109,10 @@ std::vector<net::Subprotocol> RelaysDriver::subprotocols() {
       if (traversal_) ((*traversal_).*receive)(from, datagram);
     };
   };
-  auto answer_ping = [](net::Stream& stream) {
-    stream.on_frame([&stream](const Bytes&) {
-      (void)stream.send({});
+  auto answer_ping = [this](net::Stream& stream) {
+    stream.on_frame([this, &stream](const Bytes&) {
+      const GatewayUrls urls{live_gateways()};
+      (void)stream.send(urls.gateways.empty() ? Bytes() : codec::encode(urls));
       stream.finish();
     });
   };
@@ -91,8 +120,73 @@ std::vector<net::Subprotocol> RelaysDriver::subprotocols() {
           {.id = module::kNat, .on_stream = answer_ping, .on_datagram = to(&Traversal::receive_nat)}};
 }
 
+Result<> RelaysDriver::listen(net::Endpoint* endpoint, const std::string& address) {
+  if (endpoint == nullptr)
+    return fail(Code::INVALID_ARGUMENT, "an embedded node has no network; leave out `listen_tcp`");
+  if (!may_be_gateway(context_.identity.membership))
+    return fail(Code::PERMISSION_DENIED,
+                "`listen_tcp` needs a ticket without a scope or a list of permissions");
+  if (endpoint->paths() == nullptr || endpoint->paths()->tunnels() == nullptr) return {};  // it is simulated
+  ASPEN_TRY(const net::Address bound,
+            endpoint->paths()->tunnels()->listen(settings_.listen_tcp, context_.identity.id()));
+  if (settings_.url.empty()) {
+    ASPEN_TRY(settings_.url, default_url(bound, address));
+  }
+  mesh_.set_extra_addresses("tcp", {settings_.url});
+  return {};
+}
+
+void RelaysDriver::tunnel_opened() {
+  if (stopped_) return;
+  if (!std::exchange(follows_urls_, true))
+    context_.background.spawn("gateways", [this](rt::Cx& cx) { return follow_urls(cx); });
+  // No member observes an address in a tunnel, and a record needs one. Nodes nearby can even use these.
+  if (!context_.peers.own_address().empty()) return;
+  constexpr size_t kOfferedMax = 2;
+  std::vector<std::string> addresses;
+  const std::vector<net::Address> local = traversal_->host().paths.local_addresses();
+  for (const net::Address& address : local) {
+    if (is_external(address) && addresses.size() < kOfferedMax) addresses.push_back(address.to_string());
+  }
+  if (addresses.empty() && !local.empty()) addresses.push_back(local.front().to_string());
+  mesh_.set_extra_addresses("interfaces", std::move(addresses));
+}
+
+std::vector<GatewayUrl> RelaysDriver::live_gateways() const {
+  std::vector<GatewayUrl> all = gateways_.live();
+  if (!settings_.url.empty()) all.insert(all.begin(), {context_.identity.id(), settings_.url});
+  all.resize(std::min(all.size(), kGatewaysMax));
+  return all;
+}
+
+// Asks the member that was heard last. Without an answer, a new ticket gets the URLs that this node knows.
+rt::Task<Result<>> RelaysDriver::fetch_addresses(rt::Cx& cx) {
+  if (tunnels() == nullptr) co_return Result<>();
+  std::vector<net::Connection*> members = context_.peers.connections();
+  std::erase_if(members, [](const net::Connection* one) { return !one->membership().is_member(); });
+  const auto heard_at = [this](const net::Connection* one) {
+    return traversal_->host().paths.heard_at(one->peer());
+  };
+  Result<Bytes> answer;
+  if (!members.empty())
+    answer = co_await module::exchange(cx, *std::ranges::max(members, {}, heard_at), module::kNat, {},
+                                       kSurveyTime);
+  const Result<GatewayUrls> urls = codec::decode<GatewayUrls>(answer.value_or(""), "gateways");
+  if (urls || fetched_.empty()) fetched_ = urls ? urls->gateways : gateways_.all();
+  co_return cx.checkpoint();
+}
+
+// A client outside the mesh gets no peer records, and its gateway may be replaced.
+rt::Task<Result<>> RelaysDriver::follow_urls(rt::Cx& cx) {
+  while (co_await cx.sleep(kUrlsPeriod) && !stopped_) {
+    if (relays_.empty() && traversal_->gateways().in_use()) ASPEN_CO_CHECK(co_await fetch_addresses(cx));
+  }
+  co_return Result<>();
+}
+
 void RelaysDriver::changed(const mesh::Peer& peer) {
   if (peer.id() == context_.identity.id()) return;
+  if (gateways_.update(peer)) ++urls_learned_;
   const bool forwards = peer.live() && peer.record.reach.relay;
   const bool news = forwards ? relays_.insert(peer.id()).second : relays_.erase(peer.id()) > 0;
   if (news && traversal_) traversal_->neighbours().relays_changed();
@@ -103,6 +197,8 @@ module::Counters RelaysDriver::status() const {
   return {{"known_relays", relays_.size()},
           {"home_relays", traversal_ ? traversal_->neighbours().homes().size() : 0},
           {"relayed_connections", traversal_ ? traversal_->relayed_connections() : 0},
+          {"urls_learned_total", urls_learned_},
+          {"tunnels", tunnels() != nullptr ? tunnels()->size() : 0},
           {"forwarded_packets_total", counted.forwarded_packets},
           {"forwarded_bytes_total", counted.forwarded_bytes},
           {"dropped_packets_total", counted.dropped_packets},
@@ -111,6 +207,30 @@ module::Counters RelaysDriver::status() const {
           {"fallbacks_total", counted.fallbacks},
           {"punch_attempts_total", counted.punch_attempts},
           {"punch_successes_total", counted.punch_successes}};
+}
+
+// Empty if the node is not connected, or directly over UDP.
+std::string RelaysDriver::describe_path(const NodeId& node) const {
+  if (!traversal_ || context_.peers.find(node) == nullptr) return {};
+  const Host& host = traversal_->host();
+  const bool relayed = host.relayed(node);
+  std::string text = relayed ? " through " + host.paths.route(node)->to_string() : "";
+  if (const auto tunnel = host.tunnel_to(relayed ? host.paths.route(node)->relays.front() : node)) {
+    const std::string url = traversal_->gateways().url_of(*tunnel);
+    text += url.empty() ? " over tcp" : " over tcp to " + url;
+  }
+  return text.empty() ? text : node.short_string() + text;
+}
+
+rt::Task<std::vector<module::Diagnosis>> RelaysDriver::find_problems(rt::Cx& /*cx*/,
+                                                                     DurationNs /*patience*/) {
+  std::vector<std::string> paths;
+  for (const crypto::TicketPeer& member : context_.peers.all_members())
+    paths.push_back(describe_path(member.node));
+  std::erase(paths, "");
+  std::vector<module::Diagnosis> found;
+  if (!paths.empty()) found.push_back({"path", fmt::format("this host reaches {}", fmt::join(paths, "; "))});
+  co_return found;
 }
 
 rt::Task<Result<Ping>> RelaysDriver::ping(rt::Cx& cx, std::optional<NodeId> peer) {
@@ -134,6 +254,11 @@ rt::Task<Result<Ping>> RelaysDriver::ping(rt::Cx& cx, std::optional<NodeId> peer
     answer.relays = traversal_->host().paths.route(node)->relays;
   } else {
     answer.address = connection->remote_address();
+  }
+  const NodeId& first_hop = answer.relays.empty() ? node : answer.relays.front();
+  if (const auto tunnel = traversal_ ? traversal_->host().tunnel_to(first_hop) : std::nullopt) {
+    if (first_hop == node) answer.path = PathKind::tcp;
+    answer.address = traversal_->gateways().url_of(*tunnel);
   }
   co_return answer;
 }

@@ -10,7 +10,7 @@
 namespace aspen::relay {
 
 // capi/api/relay.toml documents the fields of these.
-enum class PathKind : uint8_t { direct = 0, relayed = 1, local = 2 };
+enum class PathKind : uint8_t { direct = 0, relayed = 1, local = 2, tcp = 3 };
 
 struct Ping {
   NodeId node;

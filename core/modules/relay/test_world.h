@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/module/module.h"
+#include "core/modules/relay/test_tunnels.h"
 #include "core/modules/relay/traversal.h"
 #include "core/net/simulated_network.h"
 #include "core/net/test_node.h"
@@ -76,6 +77,7 @@ struct TestHost final : net::TestNode, Directory {
   std::vector<std::string> addresses(const NodeId& node) const override;
   void dial(const NodeId& node) override;
   void publish(mesh::Reach given) override { reach = std::move(given); }
+  std::vector<GatewayUrl> gateways() const override;
 
   const Statistics& statistics() const { return traversal->host().statistics; }
   bool relayed(const TestHost& other) { return sees(other) && traversal->host().relayed(other.id()); }
@@ -135,6 +137,8 @@ struct World {
   net::VirtualEnv env;
   rt::Executor executor{env};
   net::SimulatedNetwork network;
+  SimulatedWeb web;
+  std::vector<GatewayUrl> gateways;
   std::set<std::pair<std::string, std::string>> cuts;
   std::set<std::string> dead;
   std::vector<std::unique_ptr<TestHost>> hosts;
@@ -151,7 +155,8 @@ inline TestHost::TestHost(World& owner, uint8_t number, NatClass kind, const Set
                                     traversal->receive_nat(from, datagram);
                                   }});
   if (nat == NatClass::open) {
-    open(world.executor, world.network.open(public_host + ":7000"));
+    open(world.executor, std::make_unique<SimulatedTunnels>(world.executor, world.web,
+                                                            world.network.open(public_host + ":7000")));
   } else {
     auto socket = std::make_unique<NatSocket>(world.network,
                                               *net::Address::parse(fmt::format("10.0.0.{}:7000", number)),
@@ -160,6 +165,13 @@ inline TestHost::TestHost(World& owner, uint8_t number, NatClass kind, const Set
     open(world.executor, std::move(socket));
   }
   traversal = std::make_unique<Traversal>(world.executor, *endpoint, *this, id(), settings);
+  if (settings.url.empty()) return;
+  EXPECT_TRUE(endpoint->paths()->tunnels()->listen(settings.url, id()));
+  world.gateways.push_back({id(), settings.url});
+}
+
+inline std::vector<GatewayUrl> TestHost::gateways() const {
+  return world.gateways;
 }
 
 inline std::vector<NodeId> TestHost::home_relays(const NodeId& node) const {

@@ -7,8 +7,13 @@ Traversal::Traversal(rt::Executor& executor, net::Endpoint& endpoint, Directory&
     : host_{executor, endpoint, *endpoint.paths(), directory, self, settings},
       forwarder_(host_,
                  {[this](const net::Route& route, const Probe& probe) { pathfinder_.receive(route, probe); },
-                  [this](const net::Route& route, const Refusal& why) { pathfinder_.receive(route, why); }}),
-      pathfinder_(host_, neighbours_, forwarder_, [this](const NodeId& peer) { path_changed(peer); }) {
+                  [this](const net::Route& route, const Refusal& why) { pathfinder_.receive(route, why); },
+                  std::bind_front(&Neighbours::answer, &neighbours_)}),
+      gateways_(host_, {std::bind_front(&Pathfinder::is_silent, &pathfinder_),
+                        std::bind_front(&Pathfinder::propose, &pathfinder_),
+                        std::bind_front(&Pathfinder::path_failed, &pathfinder_)}),
+      pathfinder_(host_, neighbours_, forwarder_, gateways_,
+                  [this](const NodeId& peer) { path_changed(peer); }) {
   host_.paths.set_owner(*this);
 }
 
@@ -19,6 +24,13 @@ void Traversal::receive_nat(net::Connection& from, BytesView datagram) {
   if (const auto* observe = std::get_if<Observe>(&*message)) neighbours_.receive(from, *observe);
   if (const auto* observed = std::get_if<Observed>(&*message)) neighbours_.receive(from, *observed);
   if (const auto* punch = std::get_if<Punch>(&*message)) puncher_.receive(from, *punch);
+}
+
+void Traversal::received_raw(BytesView packet, const net::Address& from, const net::Address& arrived_at) {
+  if (!net::is_tunnel(from)) return puncher_.receive_knock(packet, from, arrived_at);
+  const Result<TunnelProbe> message = codec::decode<TunnelProbe>(packet, "tunnel probe");
+  if (!message) return void(++host_.statistics.invalid_packets);
+  pathfinder_.receive({message->sender, {}, from}, message->probe);
 }
 
 size_t Traversal::relayed_connections() const {
@@ -33,8 +45,10 @@ void Traversal::connected(const NodeId& peer) {
 
 void Traversal::path_changed(const NodeId& peer) {
   neighbours_.connection_changed(peer);
-  if (!host_.relayed(peer)) return;
-  routed_.insert(peer);
+  gateways_.path_changed(peer);
+  const std::optional<net::Address> tunnel = host_.tunnel_to(peer);
+  if (tunnel && !gateways_.url_of(*tunnel).empty()) neighbours_.ask(peer);  // other dials wait for this relay
+  if (host_.relayed(peer)) routed_.insert(peer);
   puncher_.relayed(peer);
 }
 
