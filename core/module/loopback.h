@@ -24,6 +24,7 @@ class Loopback final : public net::Connection {
   bool dialed() const override { return true; }
   const crypto::Membership& membership() const override { return identity_.membership; }
   std::string remote_address() const override { return ""; }
+  const char* path() const override { return "local"; }
   DurationNs round_trip() const override { return 0; }
   std::optional<uint32_t> version(uint64_t subprotocol) const override;
   Result<net::Stream*> open_stream(uint64_t subprotocol) override;

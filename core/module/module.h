@@ -123,6 +123,8 @@ class Module {
   virtual rt::Task<std::vector<Diagnosis>> find_problems(rt::Cx& /*cx*/, DurationNs /*patience*/) {
     co_return std::vector<Diagnosis>();
   }
+  // Before add_addresses() on a client, which may have to ask a member.
+  virtual rt::Task<Result<>> fetch_addresses(rt::Cx& /*cx*/) { co_return Result<>(); }
   // May add other addresses of the members that a new ticket names.
   virtual void add_addresses(std::vector<crypto::TicketPeer>& /*members*/) const {}
 

@@ -15,6 +15,8 @@ struct NetworkOptions {
   bool mdns = false;
   std::vector<std::string> dht_bootstrap = {};  // each is host:port; empty: no DHT
   std::string peers_file = {};
+  std::string listen_tcp = {};     // host:port; empty: no listener
+  std::string advertise_tcp = {};  // its URL; empty: made from the address
 };
 
 }  // namespace aspen::module

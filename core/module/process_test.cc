@@ -11,7 +11,7 @@ TEST(Process, TheProgramIsNamedWithoutItsArguments) {
       {{"/usr/bin/shop", "--password", "a/b"}, "shop"},
       {{"python3.11", "-X", "dev", "app/shop.py", "secret"}, "shop.py"},
       {{"/venv/bin/python", "/venv/bin/gunicorn", "shop:app"}, "gunicorn"},
-      {{"node", "/srv/aspen/lib/app_runner.js", "src/shop.mjs"}, "aspen run shop.mjs"},
+      {{"node", "/srv/aspen/lib/app/app_runner.js", "src/shop.mjs"}, "aspen run shop.mjs"},
       {{"python", "-m", "aspen", "run", "shop:app", "--reload"}, "aspen run shop:app"},
       {{"python", "-c", "open('/secret')"}, "python"},
       {{"node", "--env-file=a/b", "server.mjs"}, "server.mjs"},

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "core/base/assert.h"
+#include "core/module/activity.h"
 #include "core/module/module_set.h"
 #include "core/module/node_options.h"
 #include "core/module/schema.h"
@@ -45,6 +46,8 @@ class Host {
   virtual rt::Task<Result<bool>> remove_from_group(rt::Cx& cx, uint64_t group, NodeId node) = 0;
   // Cancels the program's pending operations.
   virtual void cancel_operations() = 0;
+  // Those of all stores. `awaits` is empty, or an obstacle after "; ".
+  virtual void list_operations(Activities& /*into*/) {}
 
   // Null on a client. They exist from Module::start() on; home() and logs() also in Module::restore().
   virtual node::Home* home() = 0;

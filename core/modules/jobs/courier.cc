@@ -19,6 +19,11 @@ bool may_repeat(const board::Operation& operation, const Error& error) {
          std::holds_alternative<board::Withdraw>(operation);
 }
 
+// A Take that got a place in line is not followed by another call, so the next step must not wait for one.
+size_t callers_answered(const board::Reply& reply) {
+  return static_cast<size_t>(std::ranges::count(reply.outcomes, uint64_t{0}, &board::Outcome::position));
+}
+
 void drop_optional_headers(Call& call) {
   if (auto* submit = std::get_if<board::Submit>(&call.operation); submit != nullptr && call.headers_optional)
     submit->headers.reset();
@@ -139,7 +144,7 @@ rt::Task<Result<>> Courier::send_batch(rt::Cx& cx) {
   const bool full = !unsent_.empty();
   Result<board::Reply> reply = co_await exchange(cx, std::move(batch));
   full_step_time_ = full && reply ? std::min(cx.now() - began, (2 * full_step_time_) + kStepTimeGrowth) : 0;
-  pacer_.on_reply(cx.now(), reply ? calls.size() : 0);
+  pacer_.on_reply(cx.now(), reply ? callers_answered(*reply) : 0);
   if (!reply && recent && reply.error().code == Code::UNSUPPORTED && reply.error().applied == Applied::NO) {
     old_until_ = cx.after(kVersionRecheckTime);
     on_unsupported(calls, reply.error());

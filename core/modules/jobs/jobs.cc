@@ -107,6 +107,10 @@ rt::Task<Result<>> Jobs::stop(rt::Cx& cx) {
   co_return Result<>();
 }
 
+void Jobs::list_activities(module::Activities& into) {
+  for (const auto& [id, worker] : state_->workers) worker.part->list_handlers(into);
+}
+
 module::Counters Jobs::status() const {
   module::Counters counters = sampled_.read(context_.executor.env().wall_now());
   counters["workers"] = state_->workers.size();

@@ -6,6 +6,7 @@
 
 #include <span>
 
+#include "core/module/activity.h"
 #include "core/module/belongings.h"
 #include "core/module/usage.h"
 #include "core/modules/coord/client.h"
@@ -23,7 +24,7 @@ class Courier;
 class Run;
 class Worker;
 
-class Jobs final : public module::Module, public module::Belongings {
+class Jobs final : public module::Module, public module::Belongings, public module::Inspected {
  public:
   struct Options {
     std::vector<std::string> tags;                        // of the node, which all its workers have
@@ -37,6 +38,7 @@ class Jobs final : public module::Module, public module::Belongings {
   rt::Task<Result<>> start(rt::Cx& cx) override;
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
+  void list_activities(module::Activities& into) override;
   rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override;
   const module::Context& context() const { return context_; }
 

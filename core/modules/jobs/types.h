@@ -156,6 +156,7 @@ struct Request {
   int64_t tick_ms = 0;
   module::Headers headers = {};
   bool ordered = false;
+  uint64_t handler = 0;
 };
 
 struct WaitInfo {

@@ -10,6 +10,7 @@
 #include "core/modules/jobs/limits.h"
 #include "core/modules/jobs/runs/run.h"
 #include "core/rt/backoff.h"
+#include "core/rt/idle_time.h"
 #include "core/rt/race.h"
 
 namespace aspen::jobs {
@@ -201,7 +202,7 @@ rt::Task<Result<>> Worker::take_jobs(rt::Cx& cx) {
     ASPEN_CO_TRY(std::vector<board::Delivery> deliveries, co_await await_take(cx));
     for (board::Delivery& delivery : deliveries) accept(std::move(delivery));
     take_ = nullptr;
-    // A Take of its own would cost a commit, and the Finish of a quick handler would wait behind it.
+    // A Take of its own would cost a commit, and the first write of a quick handler would wait behind it.
     const TimeNs until = cx.after(kTakeDelay);
     while (quick_ && take_ == nullptr && !attempts_.empty() && cx.now() < until)
       ASPEN_CO_CHECK(co_await module::wait_until(cx, changed_, until));
@@ -214,7 +215,8 @@ void Worker::accept(board::Delivery delivery) {
   requests_.push_back({token, false, board::JobRef{kind_, delivery.receipt.id}.to_string(),
                        std::exchange(delivery.payload.data, {}), delivery.payload.json, delivery.attempt,
                        delivery.compensating, delivery.tick / kMillisecond,
-                       std::exchange(delivery.headers, {}), delivery.terms && delivery.terms->ordered});
+                       std::exchange(delivery.headers, {}), delivery.terms && delivery.terms->ordered,
+                       numbers_.of(token)});
   Attempt& attempt =
       attempts_
           .try_emplace(token, Attempt{hold_->id(), std::move(delivery), services_.context.executor.now()})
@@ -224,6 +226,20 @@ void Worker::accept(board::Delivery delivery) {
   ++taken_;
   if (closed_ || revoked_.contains(token) || hold_->lost()) revoke(token);
   requested_.notify_all();
+}
+
+void Worker::list_handlers(module::Activities& into) const {
+  for (const auto& [token, attempt] : attempts_) {
+    const rt::Origin origin{numbers_.of(token)};
+    into.push_back({.name = "job",
+                    .object = board::JobRef{kind_, attempt.delivery.receipt.id}.to_string(),
+                    .since = attempt.began,
+                    .origin = origin,
+                    .capacity = options_.concurrency,
+                    .abandoned = attempt.revoked});
+    if (attempt.run == nullptr) continue;
+    for (const auto& [number, call] : attempt.run->calls()) into.emplace_back(call).origin = origin;
+  }
 }
 
 rt::Task<Result<>> Worker::follow_revocations(rt::Cx& cx) {
@@ -300,6 +316,7 @@ rt::Task<Result<>> Worker::wait_drained(rt::Cx& cx) {
 
 rt::Task<Result<uint64_t>> Worker::drain(rt::Cx& cx, DurationNs grace) {
   draining_ = true;
+  const rt::IdleWait timed = rt::stay_busy(cx.executor(), grace);
   for (const TimeNs until = cx.after(grace);
        !ended_ && !handing_back_ && running() + refused_ > 0 && cx.now() < until;)
     ASPEN_CO_CHECK(co_await module::wait_until(cx, changed_, until));
@@ -319,11 +336,19 @@ Worker::Attempt* Worker::find(uint64_t token) {
   return found != attempts_.end() && !found->second.uploading ? &found->second : nullptr;
 }
 
+void Worker::on_write(uint64_t token) {
+  Attempt* attempt = find(token);
+  if (attempt == nullptr || std::exchange(attempt->has_written, true)) return;
+  quick_ = services_.context.executor.now() - attempt->began < kTakeDelay;
+  refill();
+}
+
 void Worker::finish(uint64_t token, board::Finish how) {
   const auto attempt = attempts_.extract(token);
   if (!attempt) return;
   if (attempt.mapped().run != nullptr) attempt.mapped().run->fence();
-  quick_ = services_.context.executor.now() - attempt.mapped().began < kTakeDelay;
+  if (!attempt.mapped().has_written)
+    quick_ = services_.context.executor.now() - attempt.mapped().began < kTakeDelay;
   how.worker = attempt.mapped().worker;
   how.receipt = attempt.mapped().delivery.receipt;
   ++unrecorded_;

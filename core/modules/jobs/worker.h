@@ -6,6 +6,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/activity.h"
 #include "core/modules/jobs/courier.h"
 #include "core/modules/jobs/replay.h"
 
@@ -59,6 +60,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
   rt::Task<Result<>> wait_drained(rt::Cx& cx);
   const std::string& kind() const { return kind_; }
   size_t running() const { return attempts_.size(); }
+  void list_handlers(module::Activities& into) const;
 
   // These ignore an attempt that has been answered.
   void succeed(uint64_t token, Value result);
@@ -95,6 +97,8 @@ class Worker : public std::enable_shared_from_this<Worker> {
   Courier& courier() const { return *courier_; }
   bool is_closed() const { return closed_; }
   void finish(uint64_t token, board::Finish how);
+  // The attempt has given the courier a write of its log, whose step a delayed Take can share.
+  void on_write(uint64_t token);
   rt::Task<Result<>> pause_for_quota(rt::Cx& cx, Error refusal, DurationNs pause);
   // Revokes the attempt if the process was paused for longer than the lease.
   void check_lease(uint64_t token);
@@ -116,6 +120,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
     TimeNs began = 0;
     bool revoked = false;
     bool uploading = false;
+    bool has_written = false;
     CallPtr report = {};
     Replay replay = Replay(delivery.compensating);
     bool loading = false;                       // its steps; delivery.has_steps is cleared afterwards
@@ -170,6 +175,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
   const std::shared_ptr<Courier> courier_;
   const std::string kind_;
   const WorkerOptions options_;
+  const module::HandlerNumbers numbers_;
   std::unique_ptr<coord::Hold> hold_;         // null between sessions
   CallPtr take_;                              // until its jobs have arrived
   std::map<uint64_t, Attempt> attempts_;      // by token
@@ -187,7 +193,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
   bool closed_ = false;
   bool draining_ = false;
   bool handing_back_ = false;
-  bool quick_ = false;  // the last attempt took less than kTakeDelay
+  bool quick_ = false;  // the last attempt wrote its log or ended within kTakeDelay
   rt::Notify changed_;
   rt::Notify requested_;
   rt::Notify replayed_;  // an attempt has loaded its steps, or has come to one

@@ -2,6 +2,7 @@
 
 #include "core/module/status.h"
 #include "core/rt/hedge.h"
+#include "core/rt/idle_time.h"
 #include "core/rt/retry.h"
 #include "core/rt/timeout.h"
 
@@ -18,11 +19,15 @@ bool trips_breaker(const Error& error) {
 rt::Task<Result<>> Attempts::run(rt::Cx& cx, Target target, const CallOptions& options, Attempt attempt) {
   Applied applied = Applied::NO;
   bool attempted = false;
+  rt::IdleWait backoff;
   const Attempt recorded = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    const rt::IdleWait timed =
+        rt::stay_busy(task.executor(), std::max(options.attempt_timeout, options.hedge_after));
     Result<> result = co_await attempt(task);
     if (ASPEN_MUTANT("rpc-forgets-earlier-attempts")) applied = Applied::NO;
     if (result || result.error().applied == Applied::MAYBE) applied = Applied::MAYBE;
     attempted = true;
+    backoff = rt::stay_busy(task.executor(), std::max(options.backoff, kBackoffMax));
     co_return result;
   };
   const auto all = [&](rt::Cx& task) { return retried(task, options, recorded); };

@@ -244,6 +244,12 @@ void Client::stop() {
   for (Lane* lane : {&unary_, &large_, &streaming_}) lane->stop();
 }
 
+bool Client::knows_provider(std::string_view target) {
+  const size_t dot = target.rfind('.');
+  return dot != std::string_view::npos &&
+         directory_.find({target.substr(0, dot), target.substr(dot + 1)}) != nullptr;
+}
+
 void Client::report(module::Counters& counters) const {
   for (const Lane* lane : {&unary_, &large_, &streaming_}) lane->caller().report(counters);
   attempts_.report(counters);

@@ -5,6 +5,7 @@
 
 #include "core/modules/rpc/attempts.h"
 #include "core/modules/rpc/lane.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::rpc {
 
@@ -29,11 +30,12 @@ class Client {
   void on_disconnected(const NodeId& node, const Error& why);
   void stop();
   void report(module::Counters& counters) const;
+  bool knows_provider(std::string_view target);
 
  private:
   struct StreamCall : AwaitedCall {
     std::string name;  // `target` borrows from it
-    std::optional<rt::Timer> expiry;
+    std::optional<rt::ProgramTimer> expiry;
   };
 
   // What all attempts of a call have in common.

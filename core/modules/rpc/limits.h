@@ -1,4 +1,4 @@
-// Limits and timeouts of RPC. docs/rpc.md says what happens when each is reached.
+// Limits and timeouts of RPC. docs/guides/rpc.md says what happens when each is reached.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// The frames of the RPC subprotocol (docs/wire.md). A caller opens streams to a provider and multiplexes
-// its calls on them. Decoded frames borrow names and bodies from their input.
+// The frames of the RPC subprotocol (docs/reference/wire.md). A caller opens streams to a provider and
+// multiplexes its calls on them. Decoded frames borrow names and bodies from their input.
 #pragma once
 
 #include "core/module/access.h"

@@ -72,6 +72,8 @@ std::vector<Request> Provider::take(uint64_t service, size_t untried_max) {
     if (!reserve_reply(call) || absorb_repeat(from, call)) continue;
     if (*call.reply_bytes == 0 && call.shape == Shape::unary) --untried_max;
     call.running = true;
+    call.taken_at = now;
+    call.request.handler = numbers_.of(call.id);
     --from.waiting;
     if (from.options.concurrency_max > 0) from.busy.insert(call.id);
     if (call.deadline != kNever) call.request.timeout = std::max<DurationNs>(call.deadline - now, 1);
@@ -344,6 +346,7 @@ void Provider::send_failed(const Call& call, const Error& error) {
 
 void Provider::cancel(Call& call) {
   if (call.running) {
+    services_.at(call.service).abandoned.add(call.id, handler_of(call));
     services_.at(call.service)
         .cancels.push_back(
             {.call = call.id, .kind = RequestKind::cancel, .caller = sessions_.at(call.session).caller});

@@ -6,6 +6,7 @@
 // Thread safety: none.
 #pragma once
 
+#include "core/module/activity.h"
 #include "core/module/batch_pace.h"
 #include "core/module/series.h"
 #include "core/modules/rpc/part_queue.h"
@@ -84,6 +85,7 @@ class Provider {
   void shut_down();
 
   void report(module::Counters& counters) const;
+  void list_handlers(module::Activities& into) const;
 
  private:
   struct Call;
@@ -98,6 +100,7 @@ class Provider {
     Shape shape = Shape::unary;
     bool running = false;
     bool reported_queued = false;
+    TimeNs taken_at = 0;
     TimeNs caller_deadline = kNever;
     TimeNs deadline = kNever;          // that, or the end of the grace period
     Deadlines::iterator in_deadlines;  // unless `deadline` is kNever
@@ -121,6 +124,7 @@ class Provider {
     rt::List<Call, Call> late;  // the newest first
     rt::Triage triage;
     module::BatchPace pace;
+    module::AbandonedHandlers abandoned;
     std::map<Hash, rt::List<Call, Call>> repeats;  // by running call; queued again when that ends
     size_t waiting = 0;                            // calls that are not running
     std::set<uint64_t> busy;       // with a concurrency limit: taken and not answered, even if cancelled
@@ -169,6 +173,7 @@ class Provider {
   // Forgets the call, and notifies its handler if it has one.
   void cancel(Call& call);
   void forget(Call& call);
+  module::Activity handler_of(const Call& call) const;
 
   Io& io_;
   std::map<uint64_t, Service> services_;
@@ -177,6 +182,7 @@ class Provider {
   rt::CachedMap<uint64_t, Call> calls_;
   Deadlines deadlines_;
   ReplyCache replies_;
+  module::HandlerNumbers numbers_;
   module::CounterByName served_;
   module::CounterByName failed_;
   size_t expected_bytes_ = 0;  // of all sessions

@@ -26,7 +26,28 @@ Provider::Call* Provider::find_running(uint64_t service, uint64_t call) {
 Provider::Call* Provider::conclude(uint64_t service, uint64_t call) {
   const auto found = services_.find(service);
   if (found != services_.end() && found->second.busy.erase(call) > 0) io_.requests_ready(service);
-  return find_running(service, call);
+  Call* running = find_running(service, call);
+  if (running == nullptr && found != services_.end()) found->second.abandoned.answered(call);
+  return running;
+}
+
+module::Activity Provider::handler_of(const Call& call) const {
+  const Service& service = services_.at(call.service);
+  const auto method =
+      std::ranges::find(service.methods, call.reply_bytes, [](const auto& one) { return &one.second; });
+  return {.name = "call",
+          .object = fmt::format("{}.{}", service.name, method != service.methods.end() ? method->first : ""),
+          .since = call.taken_at,
+          .deadline = call.deadline,
+          .origin = {numbers_.of(call.id)},
+          .caller = sessions_.at(call.session).caller};
+}
+
+void Provider::list_handlers(module::Activities& into) const {
+  for (const auto& [id, call] : calls_) {
+    if (call.running) into.push_back(handler_of(call));
+  }
+  for (const auto& [id, service] : services_) service.abandoned.list(into);
 }
 
 Result<> Provider::check_answer(const Call& call, const char* what, BodyView body) {

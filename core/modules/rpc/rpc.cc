@@ -8,7 +8,7 @@
 namespace aspen::rpc {
 namespace {
 
-class RpcModule final : public Rpc {
+class RpcModule final : public Rpc, public module::Inspected {
  public:
   RpcModule(const module::Context& context, mesh::Mesh& mesh)
       : identity_(context.identity), client_(context, mesh), server_(context, mesh) {
@@ -32,6 +32,13 @@ class RpcModule final : public Rpc {
     client_.report(counters);
     server_.report(counters);
     return counters;
+  }
+  void list_activities(module::Activities& into) override {
+    for (module::Activity& one : into) {
+      if (one.name.starts_with("rpc_call") || one.name == "rpc_open")
+        one.awaits = client_.knows_provider(one.object) ? "a reply" : "a provider; no node serves it";
+    }
+    server_.provider().list_handlers(into);
   }
   void on_connected(net::Connection& connection) override { client_.on_connected(connection); }
   void on_disconnected(net::Connection& connection, const Error& why) override {

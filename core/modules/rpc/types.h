@@ -33,6 +33,7 @@ struct Request {
   DurationNs timeout = 0;  // time left; 0: no deadline
   module::Headers headers = {};
   std::string idempotency_key = {};
+  uint64_t handler = 0;
 };
 
 enum class Routing : uint8_t { round_robin = 0, least_loaded = 1, nearest = 2 };

@@ -1,5 +1,5 @@
-// What a workflow's worker and the engine tell each other. docs/workflow-protocol.md describes the exchange,
-// and capi/api/jobs.toml each field.
+// What a workflow's worker and the engine tell each other. docs/reference/workflow-protocol.md describes the
+// exchange, and capi/api/jobs.toml each field.
 #pragma once
 
 #include "core/modules/jobs/types.h"

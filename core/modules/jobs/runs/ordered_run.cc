@@ -327,6 +327,7 @@ class OrderedRun final : public Run {
     advance.receipt = receipt_;
     advance.waits = turns_->commitments().describe_waits(board_now());
     send(std::move(advance), rt::Backoff(kRetryPause, kQuotaPauseMax));
+    worker_.on_write(receipt_.token);
   }
 
   void send(board::Operation advance, rt::Backoff backoff) {
@@ -369,10 +370,16 @@ class OrderedRun final : public Run {
   rt::Task<Result<>> make_call(rt::Cx& cx, uint64_t number, module::RecordedCall call) {
     Result<module::CallRecord> reply;
     module::RecordedCalls& actors = *worker_.services().actors();
+    calls_[number] = {.kind = module::Activity::Kind::operation,
+                      .name = "actor_call",
+                      .object = fmt::format("{}/{} {}", call.kind, call.id, call.method),
+                      .since = cx.now(),
+                      .awaits = "a reply"};
     const Result<> ended = co_await module::within(cx, kRunCallTime, [&](rt::Cx& task) -> rt::Task<Result<>> {
       reply = co_await actors.call_once(task, std::move(call));
       co_return reply ? Result<>() : std::unexpected(reply.error());
     });
+    calls_.erase(number);
     if (fenced_) co_return Result<>();
     if (reply && ended) {
       turns_->commitments().answer_call(number, *std::move(reply));

@@ -1,9 +1,11 @@
-// One attempt of a workflow whose worker takes turns (docs/workflow-protocol.md), in either stored format.
+// One attempt of a workflow whose worker takes turns (docs/reference/workflow-protocol.md), in either stored
+// format.
 //
 // Lifetime: its Worker, its tasks and a pending turn share ownership. It uses the Worker only until fence().
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/activity.h"
 #include "core/module/tasks.h"
 #include "core/modules/jobs/runs/commands.h"
 
@@ -33,6 +35,8 @@ class Run : public std::enable_shared_from_this<Run> {
   void fence();
   // Whether another attempt would only repeat the function's failure.
   virtual bool has_failed_for_good() const { return false; }
+  // Its pending calls of actors, by command.
+  const std::map<uint64_t, module::Activity>& calls() const { return calls_; }
 
  protected:
   Run(Worker& worker, const board::Delivery& delivery);
@@ -52,6 +56,7 @@ class Run : public std::enable_shared_from_this<Run> {
   bool revoked_ = false;
   bool fenced_ = false;
   rt::Notify changed_;
+  std::map<uint64_t, module::Activity> calls_;
 
  private:
   rt::Task<Result<std::vector<Action>>> await_actions(rt::Cx& cx);

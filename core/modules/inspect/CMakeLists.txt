@@ -1,0 +1,1 @@
+aspen_module(inspect aspen_mesh aspen_revocation aspen_jobs aspen_stores TEST_LINKS aspen_node)
