@@ -1,23 +1,38 @@
 #include "core/modules/daemon/cause.h"
 
-#include <fmt/ranges.h>
-
 #include <map>
+#include <span>
 
 #include "core/base/hash.h"
 
 namespace aspen::daemon {
-namespace {
-
-std::string hash_text(const Bytes& hash) {
-  return fmt::format("{:02x}", fmt::join(std::vector<uint8_t>(hash.begin(), hash.end()), ""));
-}
-
-}  // namespace
 
 Bytes output_hash(Cause cause, BytesView data) {
   cause.hash.clear();
+  cause.seal.reset();
   return Bytes(hash_view(hash("aspen daemon output", {codec::encode(cause), data})));
+}
+
+CausalLink link_of(const Cause& cause) {
+  return {cause.daemon,           cause.position,        cause.index,
+          cause.to.name,          hash_text(cause.hash), hash_text(cause.previous),
+          hash_text(cause.parent)};
+}
+
+std::vector<Bytes> seal_causes(const crypto::KeyPair& host, const Bytes& tenure, std::vector<Cause> causes) {
+  std::vector<Bytes> encoded;
+  while (encoded.size() < causes.size()) {
+    const std::span<Cause> batch = std::span(causes).subspan(
+        encoded.size(), std::min(causes.size() - encoded.size(), kSealedOutputsMax));
+    std::vector<Bytes> hashes;
+    for (const Cause& cause : batch) hashes.push_back(cause.hash);
+    std::vector<Seal> seals = make_seals(host, tenure, std::move(hashes));
+    for (size_t i = 0; i < batch.size(); ++i) {
+      batch[i].seal.emplace(std::move(seals[i]));
+      encoded.push_back(codec::encode(batch[i]));
+    }
+  }
+  return encoded;
 }
 
 Result<std::vector<CausalLink>> verify_chain(const std::vector<Bytes>& causes,
@@ -39,8 +54,7 @@ Result<std::vector<CausalLink>> verify_chain(const std::vector<Bytes>& causes,
                   cause->daemon, i);
     }
     head = cause->hash;
-    links.push_back({cause->daemon, cause->position, cause->index, cause->to.name, hash_text(cause->hash),
-                     hash_text(cause->previous), hash_text(cause->parent)});
+    links.push_back(link_of(*cause));
   }
   return links;
 }

@@ -4,6 +4,7 @@
 #include "core/modules/daemon/migration.h"
 #include "core/modules/daemon/placement/placer.h"
 #include "core/modules/daemon/sender.h"
+#include "core/modules/daemon/signing/notary.h"
 #include "core/modules/daemon/trouble.h"
 
 namespace aspen::daemon {
@@ -92,7 +93,11 @@ rt::Task<Result<Info>> Control::spawn_once(rt::Cx& cx, const Record& record, std
   for (;;) {
     chosen_.reset();
     ASPEN_CO_TRY(const Stored stored, overall(co_await storage_.read(cx)));
-    if (stored.record.epoch != 0 && stored.record.nonce == record.nonce) co_return describe(name_, stored);
+    if (stored.record.epoch != 0 && stored.record.nonce == record.nonce) {
+      Info info = describe(name_, stored);
+      info.identity = identity_of(services_, name_, stored);
+      co_return info;
+    }
     if (stored.exists())
       co_return fail(Code::ALREADY_EXISTS, "{} already exists; use it, or stop it first", label(name_));
     if (stored.life != 0 && !stored.owner)
@@ -118,7 +123,9 @@ rt::Task<Result<Info>> Control::spawn_once(rt::Cx& cx, const Record& record, std
       spawned.record.epoch = started->epoch;
       if (const mesh::Peer* peer = services_.mesh.peer(host))
         spawned.record.notes.version = offer_of(*peer, record.kind).version;
-      co_return describe(name_, spawned);
+      Info info = describe(name_, spawned);
+      if (life != kEndedLife) info.identity = identity_of(services_, name_, current);
+      co_return info;
     }
   }
 }
@@ -128,6 +135,32 @@ rt::Task<Result<Statistics>> Control::inspect(rt::Cx& cx) {
     ASPEN_CO_TRY(const Stored stored, co_await locate(cx));
     ASPEN_CO_TRY(const Answer answer, co_await ask(cx, stored.record.host, Inspect{stored.record.epoch}));
     if (const auto* statistics = std::get_if<Statistics>(&answer)) co_return *statistics;
+  }
+}
+
+rt::Task<Result<Certificate>> Control::certificate(rt::Cx& cx) {
+  ASPEN_CO_CHECK(co_await services_.mesh.enter(cx));
+  for (const TimeNs give_up = cx.after(2 * kLeaseTtl);;) {
+    ASPEN_CO_TRY(const Stored stored, co_await storage_.find(cx));
+    const Record& record = stored.record;
+    // A host that is about to restart it will know where its outputs end.
+    if (!stored.hosted() && record.phase != Phase::exited && !record.failure &&
+        !services_.placer->providers(record).empty() && cx.now() < give_up) {
+      ASPEN_CO_CHECK(co_await back_off(cx, why_unhosted(stored)));
+      continue;
+    }
+    if (!record.policy.is_signed())
+      co_return fail(Code::INVALID_ARGUMENT, "{} is not signed; register its kind as `signed`", label(name_));
+    std::optional<Summary> summary;
+    if (stored.hosted()) {
+      ASPEN_CO_TRY(const Answer answer, co_await ask(cx, record.host, Summarize{record.epoch}));
+      if (!std::holds_alternative<Reply>(answer)) continue;
+      ASPEN_CO_TRY(summary, codec::decode<Summary>(std::get<Reply>(answer).data, "summary"));
+    }
+    ASPEN_CO_TRY(Certificate certificate, co_await storage_.read_certificate(cx, record.epoch));
+    ASPEN_CO_CHECK(co_await services_.storage(name_, stored.life).find(cx));  // a stop deletes the rows
+    if (summary) certificate.summary = std::move(summary);
+    co_return certificate;
   }
 }
 

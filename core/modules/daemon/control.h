@@ -29,6 +29,7 @@ class Control {
   rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::optional<NodeId> to, bool or_other = false);
   rt::Task<Result<>> stop(rt::Cx& cx);
   rt::Task<Result<Statistics>> inspect(rt::Cx& cx);
+  rt::Task<Result<Certificate>> certificate(rt::Cx& cx);
   // Returns the daemon with a new checkpoint.
   rt::Task<Result<Stored>> save(rt::Cx& cx);
   // Makes this node's ticket the only author of the daemon ("") and of its subscriptions, where `wanted`.

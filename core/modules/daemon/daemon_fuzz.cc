@@ -6,6 +6,7 @@
 #include "core/modules/daemon/history.h"
 #include "core/modules/daemon/inbox.h"
 #include "core/modules/daemon/outputs.h"
+#include "core/modules/daemon/signing/verifier.h"
 #include "core/modules/daemon/timers.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -13,6 +14,17 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace aspen::daemon;
   const BytesView bytes = as_bytes(data, size);
   if (!codec::refused_or_canonical<Frame>(bytes) || !codec::refused_or_canonical<Row>(bytes)) std::abort();
+
+  if (!codec::refused_or_canonical<Signed>(bytes) || !codec::refused_or_canonical<Cause>(bytes)) std::abort();
+  if (Verifier({}).add_output(bytes, "")) std::abort();
+  if (const auto certificate = codec::decode<Certificate>(bytes, "input");
+      certificate && !certificate->attestations.empty()) {
+    crypto::initialize();
+    Verifier verifier({certificate->attestations[0].network});
+    for (const Attestation& one : certificate->attestations) std::ignore = verifier.add_attestation(one);
+    if (certificate->summary) std::ignore = verifier.add_summary(*certificate->summary);
+    std::ignore = verifier.finish(false);
+  }
 
   if (!codec::refused_or_canonical<ActorValue>(bytes)) std::abort();
   std::ignore = parse_actor_alarm(bytes);

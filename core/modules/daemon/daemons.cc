@@ -9,12 +9,14 @@
 #include "core/modules/daemon/placement/edit.h"
 #include "core/modules/daemon/sender.h"
 #include "core/modules/daemon/server.h"
+#include "core/modules/daemon/signing/notary.h"
+#include "core/modules/daemon/signing/verifier.h"
 #include "core/modules/daemon/snapshots.h"
 
 namespace aspen::daemon {
 namespace {
 
-class DaemonModule final : public Daemons {
+class DaemonModule final : public Daemons, public module::Inspected {
  public:
   DaemonModule(const module::Context& context, mesh::Mesh& mesh, channel::Channels& channels,
                blob::Blobs& blobs, const module::Authors& authors)
@@ -45,6 +47,8 @@ class DaemonModule final : public Daemons {
     services_.tasks.cancel();
     return host_.close(cx);
   }
+
+  void list_activities(module::Activities& into) override { host_.list_handlers(into); }
 
   module::Counters status() const override {
     module::Counters counters = host_.status();
@@ -81,6 +85,10 @@ class DaemonModule final : public Daemons {
     ASPEN_CO_CHECK(module::check_name("daemon kind", kind));
     ASPEN_CO_CHECK(check_kind_names(options.names));
     ASPEN_CO_CHECK(membership().require_some(crypto::Permission::daemon));
+    if (options.is_signed) {
+      const std::vector<Bytes> prefixes = membership().prefixes(crypto::Permission::daemon);
+      ASPEN_CO_CHECK(co_await services_.storage(prefixes.at(0)).check_stores_certificates(cx));
+    }
     ASPEN_CO_CHECK(co_await services_.drainer->wait_retired(cx, kind));
     ASPEN_CO_TRY(const uint64_t registration, host_.add_kind(kind, std::move(options)));
     Result<> announced = co_await services_.mesh.sync(cx);
@@ -245,6 +253,20 @@ class DaemonModule final : public Daemons {
     return module::ready(verify_chain(causes, data));
   }
 
+  rt::Task<Result<Bytes>> certificate(rt::Cx& cx, std::string name, uint64_t life) override {
+    ASPEN_CO_CHECK(check_daemon(membership(), name));
+    ASPEN_CO_TRY(const Certificate made, co_await Control(services_, name, life).certificate(cx));
+    co_return codec::encode(made);
+  }
+
+  rt::Task<Result<std::vector<SignedLink>>> verify_history(rt::Cx& cx, std::vector<std::string> networks,
+                                                           std::vector<Bytes> certificates,
+                                                           std::vector<Bytes> causes, std::vector<Bytes> data,
+                                                           bool partial) override {
+    return verify_signed(cx, std::move(networks), std::move(certificates), std::move(causes), std::move(data),
+                         partial);
+  }
+
   rt::Task<Result<std::vector<module::Belonging>>> made_by(rt::Cx& cx, std::string ticket_id,
                                                            size_t count_max) override {
     ASPEN_CO_TRY(const std::vector<Bytes> prefixes, listable_prefixes(membership()));
@@ -272,9 +294,14 @@ class DaemonModule final : public Daemons {
   // Also says if no host is left, or an author was revoked.
   rt::Task<Result<Info>> describe_fully(rt::Cx& cx, const std::string& name, const Stored& stored) {
     Info info = describe(name, stored);
+    info.identity = identity_of(services_, name, stored);
     if (!stored.owner && is_alive(stored) && info.problem.empty()) {
       ASPEN_CO_CHECK(co_await services_.mesh.enter(cx));
-      if (services_.mesh.providers(mesh::OfferKind::daemon_kind, info.kind).empty())
+      const auto hosts = services_.mesh.providers(mesh::OfferKind::daemon_kind, info.kind);
+      const auto signs = [&](const mesh::Peer* host) {
+        return offer_of(*host, info.kind).is_signed.has_value();
+      };
+      if (hosts.empty() || (stored.record.policy.is_signed() && std::ranges::none_of(hosts, signs)))
         info.problem = fmt::format("{} cannot start: {}", label(name), why_unhosted(stored));
     }
     for (const auto& [pattern, authority] : stored.authorities) {

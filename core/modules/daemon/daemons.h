@@ -129,6 +129,14 @@ class Daemons : public module::Module, public module::Belongings {
   // See verify_chain() in cause.h.
   virtual module::Ordered<std::vector<CausalLink>> verify(std::vector<Bytes> causes,
                                                           std::vector<Bytes> data) = 0;
+  // An encoded Certificate. Errors: INVALID_ARGUMENT unless the daemon is signed.
+  virtual rt::Task<Result<Bytes>> certificate(rt::Cx& cx, std::string name, uint64_t life) = 0;
+  // See signing/verifier.h.
+  virtual rt::Task<Result<std::vector<SignedLink>>> verify_history(rt::Cx& cx,
+                                                                   std::vector<std::string> networks,
+                                                                   std::vector<Bytes> certificates,
+                                                                   std::vector<Bytes> causes,
+                                                                   std::vector<Bytes> data, bool partial) = 0;
 };
 
 }  // namespace aspen::daemon

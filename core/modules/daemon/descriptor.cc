@@ -15,6 +15,7 @@ module::OnFullDisk accepted_if_small(bool needed, const kv::Op& put) {
                                                          : module::OnFullDisk::refused;
 }
 module::OnFullDisk outcomes_put(const kv::Op& put) {
+  if (is_certificate_key(put.key)) return accepted_if_small(true, put);
   return accepted_if_small(put.key.size() > 24 && put.key.substr(put.key.size() - 25, 17) == Bytes(17, '\0'),
                            put);
 }
@@ -37,6 +38,7 @@ void charge_record(BytesView key, BytesView value, std::vector<kv::Charge>& char
 
 uint32_t quarantine_version(const kv::Op& put) {
   if (!put.key.contains('\0')) return kv::kClusterVersionOrderedRuns;  // see storage_quarantine.cc
+  if (is_certificate_key(put.key)) return kv::kClusterVersionSignedDaemons;
   return is_headers_key(put.key) ? kv::kClusterVersionTeams : 0;
 }
 

@@ -5,6 +5,7 @@
 #include "core/modules/daemon/placement/placer.h"
 #include "core/modules/daemon/row_access.h"
 #include "core/net/limits.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::daemon {
 namespace {
@@ -68,7 +69,7 @@ void Host::avoid(const std::string& kind) {
   const DurationNs time = offers_.at(kind).avoid_time.next();
   set_avoided(*work, true);
   services_.tasks.spawn("daemon kind avoided", [this, work, time](rt::Cx& cx) -> rt::Task<Result<>> {
-    ASPEN_CO_CHECK(co_await cx.sleep(time));
+    ASPEN_CO_CHECK(co_await rt::program_sleep(cx, time));
     if (queue_of(work->kind()) == work) set_avoided(*work, false);
     co_return Result<>();
   });
@@ -90,6 +91,10 @@ std::vector<uint64_t> Host::registrations() const {
 rt::Task<Result<>> Host::close(rt::Cx& cx) {
   while (!queues_.empty()) remove_kind(queues_.begin()->first);
   return lease_.revoke(cx);
+}
+
+void Host::list_handlers(module::Activities& into) const {
+  for (const auto& [registration, work] : queues_) work->list_handlers(into);
 }
 
 module::Counters Host::status() const {

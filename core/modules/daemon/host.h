@@ -45,6 +45,7 @@ class Host {
 
   rt::Task<Result<>> close(rt::Cx& cx);
   module::Counters status() const;
+  void list_handlers(module::Activities& into) const;
 
  private:
   struct Failure {

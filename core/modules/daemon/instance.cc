@@ -2,6 +2,7 @@
 
 #include "core/base/printable.h"
 #include "core/module/disk.h"
+#include "core/modules/daemon/model_events.h"
 
 namespace aspen::daemon {
 
@@ -94,7 +95,7 @@ rt::Task<Result<>> Instance::run(rt::Cx& cx) {
   } else if (how_ == Start::standby) {
     ASPEN_CO_CHECK(co_await stand_by(cx));
     ASPEN_CO_CHECK(co_await open_gate(cx, Processor::kOpen));
-    ASPEN_CO_CHECK(co_await replay(cx, UINT64_MAX));
+    if (!ASPEN_MUTANT("daemon-serves-before-replay")) ASPEN_CO_CHECK(co_await replay(cx, UINT64_MAX));
     if (notes().unchecked) ASPEN_CO_CHECK(co_await settle(cx));
   } else {
     if (how_ == Start::follower) ASPEN_CO_CHECK(co_await await_promotion(cx));
@@ -103,6 +104,7 @@ rt::Task<Result<>> Instance::run(rt::Cx& cx) {
   ASPEN_CO_CHECK(cx.checkpoint());
 
   stage_ = Stage::serving;
+  ASPEN_INSTANCE_EVENT("serve");
   pause_ = cx.now() - acquire_began_;
   core_.defer_timers();
   feed_.open(from_.record.restart_epoch);
@@ -120,7 +122,9 @@ rt::Task<Result<>> Instance::run(rt::Cx& cx) {
 }
 
 rt::Task<Result<>> Instance::acquire(rt::Cx& cx, Stored from, Phase phase) {
+  ASPEN_CO_CHECK(apply_signing_option(from.record, cx.env()));
   stage_ = Stage::acquiring;
+  ASPEN_INSTANCE_EVENT("decide {} {}", from.revision, how_ == Start::standby ? migration_ : 0);
   ASPEN_CO_TRY(lease_id_, co_await lease_.get(cx));
   // A forced cutover can lose channel messages, like a restart.
   if (std::exchange(from.record.forced, false) || how_ != Start::standby)
@@ -243,7 +247,7 @@ rt::Task<Result<>> Instance::read_subscription(rt::Cx& cx, size_t index) {
       if (refuses(pattern, message)) continue;
       std::optional<Source> source;
       if (const auto& stamp = message.stamp)
-        source = Source{stamp->daemon, stamp->life, stamp->sequence, 0, stamp->cause};
+        source = Source{stamp->daemon, stamp->life ^ life_mask(), stamp->sequence, 0, stamp->cause};
       feed_.receive(
           {.origin = {.node = message.publisher, .session = message.session, .subscription = index + 1},
            .sequence = message.sequence,

@@ -23,6 +23,7 @@
 #include "core/modules/daemon/processor.h"
 #include "core/modules/daemon/services.h"
 #include "core/modules/daemon/work_queue.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::daemon {
 
@@ -42,6 +43,8 @@ class Instance : public std::enable_shared_from_this<Instance> {
   // Gives the program a control event, which is not logged. Ignored unless the instance serves.
   void control(EventKind kind);
   Statistics statistics() const { return core_.statistics(now()); }
+  // None unless it is signed, has its tenure and has replayed its log.
+  std::optional<Summary> summary() const;
 
   // These fail with the reason for end().
   rt::Task<Result<>> wait_running(rt::Cx& cx);
@@ -147,15 +150,26 @@ class Instance : public std::enable_shared_from_this<Instance> {
   void finish(Result<Bytes> result, std::vector<Effect> effects);
   void advance();
   void arm_timers();
+  rt::IdleWait follow_idle_time();
 
   // instance_outputs.cc
   void start_deliveries();
   bool deliverable(const std::string& queue) const;
+  // Whether it can be sent in one round behind so many outputs and bytes.
+  bool fits_window(const Output& output, size_t outputs, size_t bytes) const;
   rt::Task<Result<>> deliver(rt::Cx& cx, std::string queue);
   rt::Task<Result<>> send_outputs(rt::Cx& cx, std::string queue);
   rt::Task<Result<>> publish_outputs(rt::Cx& cx);
+  uint64_t life_mask() const;
   Result<> count_delivery(const Destination& to, const Result<>& outcome);
   rt::Task<Result<>> record_delivered(rt::Cx& cx);
+
+  // signing/instance_signing.cc
+  Result<> apply_signing_option(Record& record, rt::Env& env) const;
+  void claim_tenure();
+  bool awaits_tenure() const { return tenure_.empty() && from_.record.policy.is_signed(); }
+  // For the queue's next round. Empty unless the daemon is signed.
+  std::vector<Bytes> sealed_causes(const std::string& queue) const;
 
   // instance_state.cc: restoring and checkpoints.
   rt::Task<Result<>> load(rt::Cx& cx);
@@ -243,9 +257,13 @@ class Instance : public std::enable_shared_from_this<Instance> {
   rt::Timer alarm_;
   rt::Timer outcome_timer_;
   rt::Timer event_timer_;
+  rt::IdleWait idle_ = follow_idle_time();
 
   std::set<std::string> delivering_;
   bool recording_ = false;
+  bool claimed_tenure_ = false;
+  uint64_t inherited_ = 0;  // the end of the log at that time
+  Bytes tenure_;            // its digest, once it is stored
 
   std::optional<Result<Bytes>> initialized_;
   TimeNs initialize_by_ = 0;

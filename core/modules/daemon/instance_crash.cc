@@ -137,8 +137,10 @@ rt::Task<Result<>> Instance::exit(rt::Cx& cx, Verdict verdict) {
   last_reply_ = std::move(verdict.reply);
   start_deliveries();
   const TimeNs give_up = cx.after(kExitFlushTime);
-  while (core_.outputs.size() > 0 && cx.now() < give_up)
+  while ((core_.outputs.size() > 0 || awaits_tenure()) && cx.now() < give_up)
     ASPEN_CO_CHECK(co_await wait_until(cx, changed_, give_up));
+  if (const std::optional<Summary> last = summary())
+    std::ignore = co_await storage_.put_summary(cx, owner_, *last);
   co_return co_await release(cx, [&](Record& record) {
     record.exit_position = verdict.position;
     mark_exited(record, verdict.reason.empty() ? ExitKind::normal : ExitKind::error, verdict.reason);

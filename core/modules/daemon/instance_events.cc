@@ -2,6 +2,7 @@
 #include "core/base/printable.h"
 #include "core/modules/daemon/event_headers.h"
 #include "core/modules/daemon/instance.h"
+#include "core/modules/daemon/model_events.h"
 
 namespace aspen::daemon {
 
@@ -113,6 +114,7 @@ rt::Task<Result<>> Instance::write_log(rt::Cx& cx, bool with_inputs) {
   core_.commit_outcomes();
   if (!batch.inputs.empty()) {
     core_.inbox.commit(batch);
+    ASPEN_INSTANCE_EVENT("acknowledge {}", core_.inbox.durable());
     core_.dispatch(std::move(batch), true, now());
   }
   if (serving()) start_deliveries();
@@ -179,6 +181,23 @@ void Instance::finish(Result<Bytes> result, std::vector<Effect> effects) {
   }
   leaving_ = true;
   launch("daemon exit", [this, verdict = std::move(verdict)](rt::Cx& cx) { return leave(cx, verdict); });
+}
+
+rt::IdleWait Instance::follow_idle_time() {
+  const auto left = [this](DurationNs) -> DurationNs {
+    rt::Env& env = services_.node.executor.env();
+    if (outcome_timer_.armed() || (event_timer_.armed() && busy_since() != kNever)) return 0;
+    const bool rings = alarm_.armed() && core_.next_timer() != kNever;
+    const bool saves = checkpoint_timer_.armed() && core_.checkpoint_due() != kNever;
+    return std::min(rings ? core_.next_timer() - env.wall_now() : kNever,
+                    saves ? core_.checkpoint_due() - env.now() : kNever);
+  };
+  return rt::idle_wait(services_.node.executor, "daemon", left, [this](DurationNs time) {
+    core_.skip(time);
+    for (rt::Timer* timer : {&alarm_, &checkpoint_timer_}) {
+      if (timer->armed()) timer->arm(now());
+    }
+  });
 }
 
 void Instance::arm_timers() {

@@ -1,6 +1,7 @@
 // Reads the log into an Instance: after a restart, as the target of a migration, or as a follower.
 #include "core/kv/limits.h"
 #include "core/modules/daemon/instance.h"
+#include "core/modules/daemon/model_events.h"
 
 namespace aspen::daemon {
 
@@ -33,6 +34,7 @@ rt::Task<Result<>> Instance::replay_batch(rt::Cx& cx, Batch batch) {
     return core_.inbox.backlog() < kBacklogEventsMax && core_.inbox.backlog_bytes() < kBacklogBytesMax;
   }));
   ASPEN_CO_CHECK(core_.inbox.replay(batch));
+  ASPEN_INSTANCE_EVENT("replay {} {}", batch.first, core_.inbox.accepted());
   if (loaded_) feed_.replayed(batch);
   core_.dispatch(std::move(batch), true, now());
   advance();

@@ -1,6 +1,7 @@
 // Moves an Instance's state between the program and the store.
 #include "core/base/codes.h"
 #include "core/modules/daemon/instance.h"
+#include "core/modules/daemon/model_events.h"
 
 namespace aspen::daemon {
 
@@ -8,6 +9,7 @@ rt::Task<Result<>> Instance::load(rt::Cx& cx) {
   core_.outputs.skip_through(from_.record.delivered);
   ASPEN_CO_CHECK(co_await initialize(cx, Callback::constructor, work(WorkKind::create)));
   const CheckpointId id = from_.record.checkpoint;
+  ASPEN_INSTANCE_EVENT("restore {}", id.position);
   if (id.bytes == 0) co_return Result<>();
   ASPEN_CO_TRY(rt::Window::Permit permit,
                co_await services_.restoring.enter(cx, std::min<uint64_t>(id.bytes, kRestoringBytesMax / 4)));

@@ -1,4 +1,4 @@
-// The limits of daemons. docs/daemons.md lists those that a user can meet.
+// The limits of daemons. docs/guides/daemons.md lists those that a user can meet.
 #pragma once
 
 #include <cstddef>
@@ -37,6 +37,14 @@ inline constexpr size_t kChainsMax = 1024;  // of one daemon; the least recently
 inline constexpr size_t kCauseBytesMax = 1024;
 inline constexpr DurationNs kDeliveredDelay = kSecond;     // until a delivery is recorded
 inline constexpr DurationNs kExitFlushTime = 5 * kSecond;  // that an exit waits for outputs
+
+// Signed daemons.
+inline constexpr size_t kSealDepthMax = 5;  // a cause with the longest names has room for this path
+inline constexpr size_t kSealedOutputsMax = size_t{1} << kSealDepthMax;  // under one signature
+inline constexpr size_t kTenuresMax = 1024;               // of one daemon; the oldest is deleted
+inline constexpr size_t kVerifiedOutputsMax = 1'000'000;  // in one call
+inline constexpr DurationNs kAttestTimeMin = kSecond;     // that a host waits for one member; doubles
+inline constexpr DurationNs kAttestTimeMax = 8 * kSecond;
 
 // Events that crash their daemon.
 inline constexpr uint32_t kAttemptsMax = 100;

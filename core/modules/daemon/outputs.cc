@@ -15,8 +15,15 @@ void Outputs::restore(Checkpoint& checkpoint) {
   for (Output& output : checkpoint.outputs) push(std::move(output));
 }
 
+std::vector<ChainHead> Outputs::heads() const {
+  std::vector<ChainHead> all;
+  all.reserve(chains_.size());
+  for (const auto& [to, head] : chains_) all.push_back(head);
+  return all;
+}
+
 void Outputs::save(Checkpoint& checkpoint) const {
-  for (const auto& [to, head] : chains_) checkpoint.chains.push_back(head);
+  checkpoint.chains = heads();
   for (const auto& [name, queue] : queues_)
     checkpoint.outputs.insert(checkpoint.outputs.end(), queue.begin(), queue.end());
 }

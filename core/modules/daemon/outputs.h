@@ -33,6 +33,7 @@ class Outputs {
   // An earlier host has delivered the outputs up to `sequence`, even those that are not yet added.
   void skip_through(uint64_t sequence);
 
+  std::vector<ChainHead> heads() const;
   const Queues& queues() const { return queues_; }
   // The sequence number up to which all outputs have arrived.
   uint64_t delivered() const;

@@ -58,6 +58,12 @@ class Processor {
   // How long until fire_timers(); kNever if not before something changes.
   DurationNs timer_delay(TimeNs now, WallNs wall);
   void fire_timers(WallNs wall);
+  WallNs next_timer() const { return timers_.next(); }
+  // Counts time that a simulation has skipped towards the next checkpoint.
+  void skip(DurationNs time) {
+    if (unsaved_.since != kNever) unsaved_.since -= time;
+    rest_until_ -= time;
+  }
   // No timer fires until the inputs accepted so far are processed.
   void defer_timers() { timers_wait_for_ = inbox.accepted(); }
 

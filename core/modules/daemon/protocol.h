@@ -1,11 +1,11 @@
-// The messages of the daemon subprotocol; see docs/wire.md.
+// The messages of the daemon subprotocol; see docs/reference/wire.md.
 #pragma once
 
 #include <functional>
 
 #include "core/modules/daemon/actors/messages.h"
 #include "core/modules/daemon/placement/consult.h"
-#include "core/modules/daemon/rows.h"
+#include "core/modules/daemon/signing/statements.h"
 
 namespace aspen::daemon {
 
@@ -114,8 +114,28 @@ struct Save {
   static void fields(auto& self, auto& field) { field("timeout", self.timeout, {.max = kControlTimeMax}); }
 };
 
+// Asks a member for an Attestation, which is the Reply's data. From cluster version 5 on.
+struct Attest {
+  static constexpr uint64_t kKind = 8;
+  uint64_t life = 0;
+  Claim claim = {};
+
+  static void fields(auto& self, auto& field) {
+    field("life", self.life, {.min = 1});
+    field("claim", self.claim);
+  }
+};
+
+// Asks the host of a signed daemon for a Summary, which is the Reply's data.
+struct Summarize {
+  static constexpr uint64_t kKind = 9;
+  uint64_t epoch = 0;  // that the instance must have
+
+  static void fields(auto& self, auto& field) { field("epoch", self.epoch); }
+};
+
 using Command = std::variant<Event, Spawn, Subscribe, Migrate, Step, Inspect, Save, Rank, Probe, Close,
-                             ActorCall, ActorQuery, ActorCancel>;
+                             ActorCall, ActorQuery, ActorCancel, Attest, Summarize>;
 
 struct Request {
   static constexpr uint64_t kKind = 1;

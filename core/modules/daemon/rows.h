@@ -1,5 +1,5 @@
-// The rows that daemons store; see docs/wire.md. The kind is a row's format version: a changed layout takes a
-// new kind.
+// The rows that daemons store; see docs/reference/wire.md. The kind is a row's format version: a changed
+// layout takes a new kind.
 #pragma once
 
 #include "core/modules/daemon/authority.h"

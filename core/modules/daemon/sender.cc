@@ -28,8 +28,9 @@ std::string why_unhosted(const Stored& stored) {
   if (stored.record.phase == Phase::exited)
     return fmt::format("it has exited ({})", exit_text(stored.record.exit));
   if (const std::optional<Error> failure = failure_of(stored.record)) return failure->message;
-  return fmt::format("it has no host; a node has to register the kind {}",
-                     aspen::quoted(stored.record.kind, module::kNameBytesMax));
+  return fmt::format("it has no host; a node has to register the kind {}{}",
+                     aspen::quoted(stored.record.kind, module::kNameBytesMax),
+                     stored.record.policy.is_signed() ? " as `signed`" : "");
 }
 
 // A caller's place in the outbox.

@@ -6,6 +6,7 @@
 #include "core/modules/daemon/placement/placer.h"
 #include "core/modules/daemon/placement/shutdown.h"
 #include "core/modules/daemon/row_access.h"
+#include "core/modules/daemon/signing/notary.h"
 
 namespace aspen::daemon {
 namespace {
@@ -68,6 +69,13 @@ void Server::handle(const net::Connection& from, Request request, Respond respon
       return respond(not_here());
     return respond(instance->statistics());
   }
+  if (const auto* summarize = std::get_if<Summarize>(&request.command)) {
+    const std::shared_ptr<Instance> instance = addressee(request);
+    if (!instance || summarize->epoch != instance->owner().epoch) return respond(not_here());
+    const std::optional<Summary> summary = instance->summary();
+    return respond(summary ? Answer(Reply{codec::encode(*summary)})
+                           : Retry{"it is replaying its log, or waits for a member's signature"});
+  }
   if (services_.tasks.cancelled()) return respond(not_here());
   const Share share = services_.share_of(from.membership().share);
   if (running_.total() >= kControlRequestsMax ||
@@ -110,6 +118,8 @@ rt::Task<Result<Answer>> Server::control(rt::Cx& cx, module::Caller from, Reques
   ASPEN_CO_CHECK(cx.checkpoint());
   if (const auto* command = std::get_if<Spawn>(&request.command))
     co_return co_await spawn(cx, from, request.name, *command);
+  if (const auto* claim = std::get_if<Attest>(&request.command))
+    co_return co_await attest(cx, services_, from, request.name, *claim);
   if (const auto* step = std::get_if<Step>(&request.command))
     co_return co_await follow(cx, from.node, request.name, *step);
   if (const auto* rank = std::get_if<Rank>(&request.command)) {

@@ -3,6 +3,7 @@
 #include "core/module/lease.h"
 #include "core/modules/daemon/chunker.h"
 #include "core/modules/daemon/control.h"
+#include "core/modules/daemon/signing/notary.h"
 
 namespace aspen::daemon {
 namespace {
@@ -29,7 +30,8 @@ struct Upload {
     co_return std::unexpected(outcome.error());
   }
 
-  rt::Task<Result<>> claim(rt::Cx& cx, Owner owner) {
+  // Returns the life.
+  rt::Task<Result<uint64_t>> claim(rt::Cx& cx, Owner owner) {
     for (rt::Backoff backoff = kRetries;;) {
       ASPEN_CO_TRY(const Stored stored, co_await storage.read(cx));
       if (stored.exists())
@@ -43,8 +45,7 @@ struct Upload {
                                                       .phase = Phase::stopping,
                                                       .notes = {.state_version = parent.version}}},
                                                     owner, id, true);
-      if (claimed) co_return Result<>();
-      if (claimed.error().code != kFenced) co_return std::unexpected(claimed.error());
+      if (claimed || claimed.error().code != kFenced) co_return claimed;
       ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
     }
   }
@@ -52,7 +53,12 @@ struct Upload {
   rt::Task<Result<>> spawn(rt::Cx& cx) {
     if (record.nonce == 0) record.nonce = cx.env().random_u64();
     const Owner owner{.host = {}, .session = cx.env().random_u64()};
-    ASPEN_CO_CHECK(co_await claim(cx, owner));
+    ASPEN_CO_TRY(const uint64_t life, co_await claim(cx, owner));
+    if (parent.subject) {
+      const Attest descent{life, Descent{*parent.subject, parent.checkpoint.position}};
+      ASPEN_CO_TRY(Attestation attested, co_await get_attested(cx, services, storage.name(), descent));
+      ASPEN_CO_CHECK(co_await storage.put_attestation(cx, owner, std::move(attested)));
+    }
     CheckpointId& id = record.checkpoint;
     id = {.number = 1, .state_bytes = chunks.added() + parent.checkpoint.state_bytes};
     Storage source = services.storage(parent.name);
@@ -79,12 +85,14 @@ struct Upload {
 rt::Task<Result<Snapshot>> save_snapshot(rt::Cx& cx, Services& services, std::string name, uint64_t life) {
   ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, name));
   ASPEN_CO_TRY(const Stored stored, co_await Control(services, name, life).save(cx));
-  co_return Snapshot{name,
-                     stored.life,
-                     stored.read_revision,
-                     stored.record.checkpoint,
-                     stored.record.policy.ancestry,
-                     stored.record.notes.state_version};
+  co_return Snapshot{
+      name,
+      stored.life,
+      stored.read_revision,
+      stored.record.checkpoint,
+      stored.record.policy.ancestry,
+      stored.record.notes.state_version,
+      stored.record.policy.is_signed() ? std::optional(subject_of(services, name, stored)) : std::nullopt};
 }
 
 rt::Task<Result<Info>> spawn_from(rt::Cx& cx, Services& services, std::string name, Record record,
@@ -93,6 +101,7 @@ rt::Task<Result<Info>> spawn_from(rt::Cx& cx, Services& services, std::string na
   ancestry = parent.ancestry;
   ancestry.insert(ancestry.begin(), {parent.name, parent.life, parent.checkpoint.position});
   if (ancestry.size() > kAncestorsMax) ancestry.pop_back();
+  if (parent.subject) record.policy.placement.tags.emplace_back(kSignedTag);
   Upload upload{services, services.storage(name), std::move(record), on, wait, std::move(parent)};
   co_return co_await upload.run(cx);
 }

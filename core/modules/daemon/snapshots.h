@@ -20,6 +20,7 @@ struct Snapshot {
   CheckpointId checkpoint = {};
   std::vector<Ancestor> ancestry = {};   // of that daemon
   std::optional<uint32_t> version = {};  // of the code that took it; not one of its fields
+  std::optional<Subject> subject = {};   // if the daemon is signed; likewise
 
   static void fields(auto& self, auto& field) {
     field("name", self.name, kNameField);

@@ -50,6 +50,8 @@ void attach_notes(Stored& stored, const kv::Record* row);
 
 // Whether a key of the quarantine's area is that of a BatchHeaders.
 bool is_headers_key(BytesView key);
+// Or that of an Attestation or a Summary.
+bool is_certificate_key(BytesView key);
 
 using Listing = std::map<std::string, Stored>;
 
@@ -86,6 +88,10 @@ class Storage {
   rt::Task<Result<std::optional<Batch>>> appended(rt::Cx& cx, const kv::ChangeSet& changes);
   // Changes nothing. Errors: UNSUPPORTED while the cluster version is too low for inputs with headers.
   rt::Task<Result<>> check_stores_headers(rt::Cx& cx);
+  // The same for signed daemons.
+  rt::Task<Result<>> check_stores_certificates(rt::Cx& cx);
+  // Up to that epoch. It has a summary only if its last host stored one.
+  rt::Task<Result<Certificate>> read_certificate(rt::Cx& cx, uint64_t epoch);
   // These two fail with NOT_FOUND unless the daemon exists. No two daemons of one name share an id.
   rt::Task<Result<std::vector<QuarantinedEvent>>> read_quarantine(rt::Cx& cx, uint64_t after);
   rt::Task<Result<>> discard(rt::Cx& cx, uint64_t id);
@@ -113,6 +119,9 @@ class Storage {
   // Moves the input from the log to the quarantine, and leaves `error` in its place. False if it is not
   // logged.
   rt::Task<Result<bool>> quarantine(rt::Cx& cx, Owner owner, Quarantined row, std::string error);
+  // Deletes the tenures beyond kTenuresMax.
+  rt::Task<Result<>> put_attestation(rt::Cx& cx, Owner owner, Attestation attestation);
+  rt::Task<Result<>> put_summary(rt::Cx& cx, Owner owner, const Summary& summary);
 
  private:
   enum class GivesUp : uint8_t { never, at_quota, without_space };
@@ -126,6 +135,10 @@ class Storage {
   }
   // A batch's headers are by its first position, between those two.
   Bytes headers_key(uint64_t first) const { return key(module::Area::daemon_quarantine, {0, 1, first}); }
+  Bytes certificate_key(uint64_t slot) const {
+    return key(module::Area::daemon_quarantine, {0, 1, UINT64_MAX, slot});
+  }
+  rt::Task<Result<>> check_stores(rt::Cx& cx, Bytes unused);
   kv::Compare owned_by(const std::optional<Owner>& owner) const;
   kv::Transaction replace_record(const Stored& from) const;
   void put_authorities(kv::Transaction& transaction, const Authorities& authorities) const;

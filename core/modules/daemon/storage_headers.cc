@@ -11,9 +11,12 @@ bool is_headers_key(BytesView key) {
          key.substr(key.size() - kSuffixBytes).starts_with(Bytes(16, '\0') + '\1');
 }
 
-// The store checks a transaction's cluster version before its comparisons, which here cannot both hold.
 rt::Task<Result<>> Storage::check_stores_headers(rt::Cx& cx) {
-  const Bytes unused = headers_key(0);
+  return check_stores(cx, headers_key(0));
+}
+
+// The store checks a transaction's cluster version before its comparisons, which here cannot both hold.
+rt::Task<Result<>> Storage::check_stores(rt::Cx& cx, Bytes unused) {
   kv::Transaction probe{.compares = {kv::key_absent(unused), kv::key_present(unused)}};
   probe.then.push_back({.key = unused, .nested = {}});
   ASPEN_CO_CHECK(co_await store_.write(cx, std::move(probe)));

@@ -101,8 +101,10 @@ struct DaemonNode : node::TestNode {
     program->effects = effects;
     program->hangs = hangs;
     program->registration =
-        invoke(&Daemons::register_host, kPatience, "log",
-               KindOptions{.version = version, .names = names, .event_timeout = event_timeout})
+        invoke(
+            &Daemons::register_host, kPatience, "log",
+            KindOptions{
+                .version = version, .names = names, .event_timeout = event_timeout, .is_signed = is_signed})
             .value();
     begin<void>(
         [hosted = program](module::ModuleSet& modules) -> module::Ordered<> {
@@ -167,6 +169,7 @@ struct DaemonNode : node::TestNode {
   uint32_t version = 0;
   std::vector<std::string> names;
   DurationNs event_timeout = 0;
+  bool is_signed = false;
 };
 
 }  // namespace aspen::daemon

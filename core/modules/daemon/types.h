@@ -71,6 +71,7 @@ struct KindOptions {
   std::string pool = {};
   crypto::AllowList grant = {};
   DurationNs event_timeout = 0;  // an event that takes longer crashes its daemon; 0: no limit
+  bool is_signed = false;
 };
 
 struct Work {
@@ -91,6 +92,7 @@ struct Work {
   uint32_t version = 0;          // of the code that took the snapshot to restore
   Share share = kMembersShare;   // that the daemon counts against
   module::Headers headers = {};  // of an event; the same in a replay
+  uint64_t handler = 0;
 };
 
 struct EventOptions {
@@ -119,6 +121,7 @@ struct Info {
   std::string problem = {};
   bool revoked = false;  // the problem is a revoked ticket
   uint64_t life = 0;
+  std::string identity = {};
 };
 
 struct Migrated {
@@ -193,6 +196,15 @@ struct CausalLink {
   std::string hash;
   std::string previous;
   std::string parent;
+};
+
+struct SignedLink : CausalLink {
+  std::string identity = {};
+  std::string store = {};
+  NodeId host = {};
+  uint64_t epoch = 0;
+  std::string forked_from = {};
+  uint64_t forked_at = 0;
 };
 
 }  // namespace aspen::daemon

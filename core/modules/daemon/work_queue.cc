@@ -45,6 +45,7 @@ TimeNs WorkQueue::taken_at(uint64_t instance) const {
 
 void WorkQueue::submit(Work work, Done done, Transfer transfer) {
   work.id = ++last_id_;
+  work.handler = numbers_.of(work.id);
   if (done)
     open_.emplace(std::pair(work.instance, work.id), Open{work.kind, std::move(done), std::move(transfer)});
   ready_.push_back(std::move(work));
@@ -79,8 +80,8 @@ rt::Task<Result<std::vector<Work>>> WorkQueue::next(rt::Cx& cx) {
     const Work& work = batch.emplace_back(std::move(ready_.front()));
     ready_.pop_front();
     bytes += work.data.size();
-    if (work.kind == WorkKind::create) created_.insert(work.instance);
-    if (work.kind != WorkKind::destroy) taken_[work.id] = work.instance;
+    if (work.kind == WorkKind::create) created_.emplace(work.instance, work.name);
+    if (work.kind != WorkKind::destroy) taken_[work.id] = {work.instance, cx.now()};
     if (work.kind == WorkKind::process && options_.event_timeout != 0)
       open_.at({work.instance, work.id}).taken_at = cx.now();
     // An event loop may answer nothing until it has run the whole batch.
@@ -92,7 +93,7 @@ rt::Task<Result<std::vector<Work>>> WorkQueue::next(rt::Cx& cx) {
 void WorkQueue::answer(uint64_t work, Result<Bytes> result) {
   const auto taken = taken_.extract(work);
   if (!taken) return;
-  const uint64_t instance = taken.mapped();
+  const uint64_t instance = taken.mapped().instance;
   open_.at({instance, work}).result = std::move(result);
   for (;;) {
     const auto first = open_.lower_bound({instance, 0});
@@ -108,8 +109,16 @@ void WorkQueue::answer(uint64_t work, Result<Bytes> result) {
 WorkQueue::Open* WorkQueue::unanswered(uint64_t work, WorkKind kind) {
   const auto taken = taken_.find(work);
   if (taken == taken_.end()) return nullptr;
-  Open& open = open_.at({taken->second, work});
+  Open& open = open_.at({taken->second.instance, work});
   return open.kind == kind ? &open : nullptr;
+}
+
+void WorkQueue::list_handlers(module::Activities& into) const {
+  for (const auto& [work, taken] : taken_) {
+    if (const auto name = created_.find(taken.instance); name != created_.end())
+      into.push_back(
+          {.name = "daemon", .object = name->second, .since = taken.at, .origin = {numbers_.of(work)}});
+  }
 }
 
 void WorkQueue::emit(uint64_t work, Effect effect) {

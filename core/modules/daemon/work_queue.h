@@ -6,6 +6,7 @@
 
 #include <deque>
 
+#include "core/module/activity.h"
 #include "core/module/batch_pace.h"
 #include "core/modules/daemon/daemons.h"
 #include "core/rt/notify.h"
@@ -48,6 +49,7 @@ class WorkQueue {
   void emit(uint64_t work, Effect effect);
   // Errors: NOT_FOUND unless `work` is an unanswered item of that kind.
   rt::Task<Result<Bytes>> transfer(rt::Cx& cx, uint64_t work, WorkKind kind, Bytes part);
+  void list_handlers(module::Activities& into) const;
 
  private:
   struct Open {
@@ -60,6 +62,10 @@ class WorkQueue {
     std::optional<Result<Bytes>> result = {};
     TimeNs taken_at = kNever;  // only of an event, and only with an event timeout
   };
+  struct Taken {
+    uint64_t instance = 0;
+    TimeNs at = 0;
+  };
 
   Open* unanswered(uint64_t work, WorkKind kind);
 
@@ -67,8 +73,9 @@ class WorkQueue {
   KindOptions options_;
   std::deque<Work> ready_;
   std::map<std::pair<uint64_t, uint64_t>, Open> open_;  // by instance and id
-  std::map<uint64_t, uint64_t> taken_;                  // the instance of each item that awaits an answer
-  std::set<uint64_t> created_;
+  std::map<uint64_t, Taken> taken_;                     // the items that await an answer
+  std::map<uint64_t, std::string> created_;             // the daemons' names, by instance
+  module::HandlerNumbers numbers_;
   uint64_t last_id_ = 0;
   bool closed_ = false;
   TimeNs silent_since_ = kNever;  // a timeout, until the program asks for work again

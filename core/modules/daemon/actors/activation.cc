@@ -207,7 +207,8 @@ void Activation::dispatch() {
          .follows = follows,
          .timer = call.request.claims(ActorClaim::Kind::letter) ? call.request.claim->origin : call.timer,
          .headers = call.request.headers,
-         .timeout = timeout == 0 ? 0 : timeout + kActorCancelDelay});
+         .timeout = timeout == 0 ? 0 : timeout + kActorCancelDelay,
+         .handler = services_.numbers.of(call.work)});
   }
   spoiled_ = false;
   working_since_ = now();
@@ -337,6 +338,7 @@ void Activation::end_late_method() {
   // In a task, because the answer can end this object and its timer.
   launch("actor timeout", [this, work = running_.front().work](rt::Cx&) -> rt::Task<Result<>> {
     if (services_.running.erase(work) == 0) co_return Result<>();
+    services_.abandoned.add(work, handler_of(work));
     if (kind_->options.overdue_max != 0) kind_->overdue.insert(work);
     if (kind_->overdue.size() == kind_->options.overdue_max && kind_->is_clogged())
       log(LogLevel::error, "the actor kind {:?} takes no calls: {}", actor_.kind, kCloggedHost);
@@ -353,6 +355,17 @@ std::vector<std::string> Activation::chain(uint64_t work) {
   std::vector<std::string> names = running(work).request.chain;
   names.push_back(actor_.name);
   return names;
+}
+
+module::Activity Activation::handler_of(uint64_t work) {
+  const Call& call = running(work);
+  const DurationNs timeout = timeout_of(call);
+  return {.name = "actor",
+          .object = fmt::format("{} {}", actor_.name, call.request.method),
+          .since = working_since_,
+          .deadline = timeout != 0 ? working_since_ + timeout : kNever,
+          .origin = {services_.numbers.of(work)},
+          .caller = call.respond ? std::optional(call.sender) : std::nullopt};
 }
 
 void Activation::emit(uint64_t work, ActorMessage effect) {

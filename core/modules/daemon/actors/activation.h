@@ -12,10 +12,12 @@
 
 #include <list>
 
+#include "core/module/activity.h"
 #include "core/module/batch_pace.h"
 #include "core/modules/daemon/actors/actor_caller.h"
 #include "core/modules/daemon/actors/method_table.h"
 #include "core/modules/daemon/actors/output_backlog.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::daemon {
 
@@ -45,6 +47,8 @@ struct ActorServices {
   ActorTotals totals = {};
   std::map<uint64_t, std::shared_ptr<Activation>> running = {};  // by the id of their unanswered work
   uint64_t last_work = 0;
+  module::HandlerNumbers numbers = {};
+  module::AbandonedHandlers abandoned = {};
   TimeNs warn_after = 0;  // of a blocked output
   std::function<void(Activation&)> on_idle = {};
   bool has_claims = false;  // supports_claims() is known to hold
@@ -118,6 +122,7 @@ class Activation : public std::enable_shared_from_this<Activation> {
   void raise(uint64_t work, std::string_view message);
   // The chain of the calls that the work makes.
   std::vector<std::string> chain(uint64_t work);
+  module::Activity handler_of(uint64_t work);
 
   const ActorName& actor() const { return actor_; }
   ActorKind& kind() const { return *kind_; }
@@ -227,7 +232,7 @@ class Activation : public std::enable_shared_from_this<Activation> {
   rt::Triage triage_;
   size_t batch_max_ = kActorBatchGrowth;
   TimeNs working_since_ = 0;
-  rt::Timer timeout_{services_.daemons.node.executor, [this] { end_late_method(); }};
+  rt::ProgramTimer timeout_{services_.daemons.node.executor, [this] { end_late_method(); }};
   std::set<std::string> told_;  // the receivers that may have a mark of delivered outputs
   std::set<Queue> delivering_;
   std::set<Queue> blocked_;  // until the next wake()

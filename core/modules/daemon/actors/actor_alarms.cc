@@ -1,6 +1,7 @@
 #include "core/modules/daemon/actors/actor_alarms.h"
 
 #include "core/module/mirror.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::daemon {
 namespace {
@@ -95,7 +96,7 @@ struct AlarmWatch {
   rt::Task<Result<>> await_change(rt::Cx& cx, module::Span span, uint64_t revision, DurationNs delay) const {
     co_return co_await first_of(
         cx, [&](rt::Cx& task) { return module::await_change(task, *daemons.node.store, span, revision); },
-        [delay](rt::Cx& task) -> rt::Task<Result<>> { co_return co_await task.sleep(delay); });
+        [delay](rt::Cx& task) { return rt::program_sleep(task, delay, rt::ProgramTimer::Kind::lazy); });
   }
 };
 

@@ -1,6 +1,7 @@
 #include "core/modules/daemon/actors/actor_sweeper.h"
 
 #include "core/modules/daemon/actors/actor_edits.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::daemon {
 namespace {
@@ -142,7 +143,8 @@ rt::Task<Result<>> rest_for(rt::Cx& cx, DurationNs time) {
   const TimeNs end = cx.after(time);
   const WallNs wall_end = cx.env().wall_now() + time;
   while (cx.now() < end && cx.env().wall_now() < wall_end)
-    ASPEN_CO_CHECK(co_await cx.sleep(std::min(end - cx.now(), kTimerRecheckPeriod)));
+    ASPEN_CO_CHECK(co_await rt::program_sleep(cx, std::min(end - cx.now(), kTimerRecheckPeriod),
+                                              rt::ProgramTimer::Kind::lazy));
   co_return Result<>();
 }
 

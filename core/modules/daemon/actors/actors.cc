@@ -9,7 +9,7 @@
 namespace aspen::daemon {
 namespace {
 
-class ActorModule final : public Actors {
+class ActorModule final : public Actors, public module::Inspected {
  public:
   explicit ActorModule(Services& daemons) : daemons_(daemons) {
     daemons_.serve_actor = std::bind_front(&ActorHost::handle, &host_);
@@ -25,6 +25,11 @@ class ActorModule final : public Actors {
   }
 
   module::Counters status() const override { return host_.status(); }
+
+  void list_activities(module::Activities& into) override {
+    for (const auto& [work, actor] : services_.running) into.push_back(actor->handler_of(work));
+    services_.abandoned.list(into);
+  }
 
   rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override {
     module::Diagnosis found{"actors", ""};
@@ -254,6 +259,7 @@ class ActorModule final : public Actors {
   // Null if the work has timed out, or its registration has closed.
   std::shared_ptr<Activation> end_work(uint64_t registration, uint64_t work) {
     if (auto entry = services_.running.extract(work)) return std::move(entry.mapped());
+    services_.abandoned.answered(work);
     if (const std::shared_ptr<ActorKind> kind = host_.kind(registration)) kind->overdue.erase(work);
     return nullptr;
   }

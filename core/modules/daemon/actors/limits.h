@@ -1,4 +1,4 @@
-// The limits of actors. docs/actors.md lists those that a user can meet.
+// The limits of actors. docs/guides/actors.md lists those that a user can meet.
 #pragma once
 
 #include "core/modules/daemon/limits.h"

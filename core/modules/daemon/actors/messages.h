@@ -1,4 +1,5 @@
-// What actors add to the daemon subprotocol; see docs/wire.md. Only a node that offers a kind is sent these.
+// What actors add to the daemon subprotocol; see docs/reference/wire.md. Only a node that offers a kind is
+// sent these.
 #pragma once
 
 #include "core/module/call_record.h"

@@ -41,6 +41,7 @@ struct ActorWork {
   std::string timer = {};
   module::Headers headers = {};
   DurationNs timeout = 0;
+  uint64_t handler = 0;
 };
 
 struct ActorDeadLetter {

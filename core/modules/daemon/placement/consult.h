@@ -1,4 +1,4 @@
-// Questions that placement asks a host, on the daemon subprotocol; see docs/wire.md.
+// Questions that placement asks a host, on the daemon subprotocol; see docs/reference/wire.md.
 #pragma once
 
 #include "core/modules/daemon/placement/policy.h"

@@ -1,4 +1,5 @@
-// The limits of placement, supervision and groups. docs/supervision.md lists those that a user can meet.
+// The limits of placement, supervision and groups. docs/guides/supervision.md lists those that a user can
+// meet.
 #pragma once
 
 #include <cstddef>

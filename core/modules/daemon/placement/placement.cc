@@ -21,11 +21,14 @@ Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& rec
               const mesh::Predicate& where, const Rules& rules) {
   ASPEN_CHECK(module::authorize(peer.membership, module::Action::daemon, name));
   ASPEN_CHECK(authorize_record(peer.membership, record));
-  if (const KindOffer offer = offer_of(peer, record.kind); offer.names)
-    ASPEN_CHECK(check_offered(*offer.names, name));
+  const KindOffer offer = offer_of(peer, record.kind);
+  if (offer.names) ASPEN_CHECK(check_offered(*offer.names, name));
+  if (record.policy.is_signed() && !offer.is_signed.value_or(false))
+    return fail(Code::NOT_FOUND, "has not registered the kind as `signed`");
   const Placement& placement = record.policy.placement;
   for (const std::string& tag : placement.tags) {
-    if (!peer.record.tags.contains(tag) && tag != kCheckedTag && !tag.starts_with(kScopeTag))
+    if (!peer.record.tags.contains(tag) && tag != kCheckedTag && tag != kSignedTag &&
+        !tag.starts_with(kScopeTag))
       return fail(Code::NOT_FOUND, "lacks the required tag {}", aspen::quoted(tag, module::kNameBytesMax));
   }
   if (!where.matches(peer.record))
@@ -42,7 +45,8 @@ Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& rec
 
 mesh::Offer to_offer(const std::string& kind, const KindOptions& options, bool failing) {
   KindOffer offer{options.version, failing};
-  if (!options.names.empty()) offer.names.emplace(options.names);
+  if (!options.names.empty() || options.is_signed) offer.names.emplace(options.names);
+  if (options.is_signed) offer.is_signed.emplace(true);
   return {mesh::OfferKind::daemon_kind, kind,
           offer.version == 0 && !failing && !offer.names ? "" : codec::encode(offer)};
 }

@@ -34,11 +34,13 @@ struct KindOffer {
   uint32_t version = 0;
   bool failing = false;                               // a daemon of the kind has lately failed to start there
   codec::Added<std::vector<std::string>> names = {};  // as KindOptions::names
+  codec::Added<bool> is_signed = {};
 
   static void fields(auto& self, auto& field) {
     field("version", self.version);
     field("failing", self.failing);
     field("names", self.names, {.max = module::kNameBytesMax, .count = kKindNamesMax, .text = true});
+    field("signed", self.is_signed);
   }
 };
 mesh::Offer to_offer(const std::string& kind, const KindOptions& options = {}, bool failing = false);

@@ -51,6 +51,9 @@ inline constexpr std::string_view kCheckedTag = "needs-aspen-0.2";
 // releases look for it, which would not end the daemon with its scope.
 inline constexpr std::string_view kScopeTag = "aspen-scope:";
 
+// Marks a signed daemon, for the rest of its life. It also keeps away hosts of earlier releases.
+inline constexpr std::string_view kSignedTag = "aspen-signed";
+
 struct Placement {
   std::vector<std::string> tags = {};  // a host needs all of them
   std::string spread = {};             // KEY: each value of the hosts' tags KEY=VALUE is a failure domain
@@ -102,6 +105,7 @@ struct Policy {
   std::vector<Relation> relations = {};
   std::vector<NodeId> standbys = {};  // hosts that keep a warm copy
 
+  bool is_signed() const { return std::ranges::count(placement.tags, kSignedTag) > 0; }
   static void fields(auto& self, auto& field) {
     field("placement", self.placement);
     field("group", self.group, kPolicyName);

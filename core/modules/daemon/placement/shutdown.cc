@@ -1,12 +1,14 @@
 #include "core/modules/daemon/placement/shutdown.h"
 
 #include "core/modules/daemon/placement/edit.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::daemon {
 
 rt::Task<void> ask_to_shut_down(rt::Cx& cx, Services& services, std::string name, Stored known,
                                 DurationNs time, bool is_final) {
   const TimeNs end = cx.after(time);
+  const rt::IdleWait timed = rt::stay_busy(cx.executor(), time);
   std::ignore = co_await within(cx, time, [&](rt::Cx& task) -> rt::Task<Result<>> {
     for (rt::Backoff backoff = kRetries;;) {
       ASPEN_CO_TRY(const Stored stored, co_await services.storage(name).read(task));
