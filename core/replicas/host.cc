@@ -3,6 +3,7 @@
 #include <ranges>
 
 #include "core/base/log.h"
+#include "core/base/model_event.h"
 #include "core/module/tasks.h"
 
 namespace aspen::replicas {
@@ -141,6 +142,7 @@ std::set<raft::GroupId> Host::orphans() const {
 rt::Task<Result<>> Host::erase_replica(rt::Cx& cx, raft::GroupId group, bool deleted) {
   if (node.groups()->find(group) != nullptr)
     co_return fail(Code::IN_USE, "a program has a group of this number");
+  ASPEN_MODEL_EVENT("replica {} erase {}", group, context.identity.id().to_string());
   const Result<> left = co_await node.groups()->leave(cx, group);
   if (!left && left.error().code != Code::NOT_FOUND) co_return left;
   ASPEN_CO_CHECK(co_await erase_files(cx, group, deleted));

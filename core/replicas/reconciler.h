@@ -1,7 +1,7 @@
 // Decides when a replica is made, promoted, verified, dropped and erased. No I/O.
 //
 // The placement service only lists nodes in a catalog. Each listed member makes a replica (State), and the
-// group's leader brings the voters in line with the list (next_step). proofs/replicas.py proves these rules,
+// group's leader brings the voters in line with the list (next_step). proofs/models proves these rules,
 // and those of verdicts.h.
 //
 // Invariants: a voter is dropped only while a majority and a verified copy are on voters that stay. Files are

@@ -1,6 +1,7 @@
 #include "core/replicas/replica.h"
 
 #include "core/base/log.h"
+#include "core/base/model_event.h"
 #include "core/module/tasks.h"
 #include "core/replicas/host.h"
 #include "core/rt/timeout.h"
@@ -123,6 +124,7 @@ rt::Task<Event> Replica::take_part(rt::Cx& cx) {
 
 // Only a leader that a majority confirms answers with success, or that it does not know this member.
 rt::Task<Result<>> Replica::resign(rt::Cx& cx) {
+  ASPEN_MODEL_EVENT("replica {} resign {}", entry_.group, context_.identity.id().to_string());
   const node::Request request{.kind = node::RequestKind::remove_member,
                               .body = encode(node::MemberRequest{entry_.group, context_.identity.id()})};
   const auto ask = [&](rt::Cx& task) { return node_.groups()->change(task, entry_.group, request); };

@@ -44,6 +44,25 @@ bool may_hold_only_copy(const Object& object, const NodeId& member) {
          !object.entry.places_on(member) && quorum.count(Fitness::away) == quorum.count(Fitness::stopped);
 }
 
+// The same if the next members are silent too. A founder that is still listed has had a copy all along.
+bool may_be_handing_over(const Object& object, const NodeId& member) {
+  const Entry& entry = object.entry;
+  const auto has_founded = [&entry](const NodeId& node) { return entry.founders.find(node) != nullptr; };
+  return entry.durable && entry.is_placed() && object.quorum.newest == nullptr &&
+         !object.census->answers.contains(member) && !entry.places_on(member) &&
+         std::ranges::none_of(entry.nodes, has_founded);
+}
+
+// A damaged replica that has stopped never votes again.
+std::set<NodeId> with_the_damaged(const Quorum& quorum, std::set<NodeId> members) {
+  for (const auto* half : {&quorum.voters, &quorum.outgoing}) {
+    for (const Quorum::Voter& one : *half) {
+      if (one.fault != nullptr && one.fault->damaged) members.insert(one.node);
+    }
+  }
+  return members;
+}
+
 }  // namespace
 
 size_t Object::wanted() const {
@@ -124,11 +143,17 @@ Verdict judge_removal(const Object& object, const module::Departure& departure,
   if (entry.restored) return judge_health(object);
   if (entry.durable && may_hold_only_copy(object, member))
     return {Level::lost, "has no replica on the other members"};
+  if (may_be_handing_over(object, member))
+    return {Level::lacking, "may be moving to a member that does not answer"};
   const bool has_newest = quorum.newest != nullptr && quorum.holder == member;
   const bool listed = entry.places_on(member) && (entry.is_placed() || quorum.newest == nullptr);
   // A program's part that was dropped stays on its member.
   if (!listed && quorum.config.find(member) == nullptr && !(has_newest && entry.is_placed())) return {};
   if (!quorum.has_majority(Fitness::away)) {
+    // The others may only seem to be voters: they are listed and still empty, or were dropped.
+    if (entry.durable && entry.is_placed() && !object.census->answers.contains(member) &&
+        !ASPEN_MUTANT("replicas-silent-sole-voter-removed"))
+      return {Level::lost, "may have its only current replica on this member"};
     if (!entry.durable || !has_newest) return {};
     return {Level::lost, "has lost its majority, and should be recovered first"};
   }
@@ -151,7 +176,7 @@ Verdict judge_removal(const Object& object, const module::Departure& departure,
   }
   if (!entry.durable || ASPEN_MUTANT("replicas-removal-loses-majority")) return {};
   const std::set<NodeId> without =
-      ASPEN_MUTANT("replicas-two-removals-one-majority") ? std::set{member} : going;
+      ASPEN_MUTANT("replicas-two-removals-one-majority") ? std::set{member} : with_the_damaged(quorum, going);
   if (!quorum.has_majority(Fitness::away, without)) return loses_majority(object, without);
   if (quorum.has_majority(Fitness::stopped, without)) return {};
   return {Level::lacking, "needs another member, which does not answer, for its majority"};

@@ -71,6 +71,7 @@ TEST(Verdicts, TheFirstMemberLeavesOnceItIsDroppedOrNotNeeded) {
                             {"ssx", lacking, lost},
                             {"a-", lost, lost},
                             {"ar", lost, lost},
+                            {"ard", lost, lost},
                             {"rxx", lost, lost}});
 }
 
@@ -123,6 +124,16 @@ TEST(Verdicts, AnOnlyReplicaInMidMoveIsTiedToASilentMember) {
   EXPECT_EQ(remove_first(object).level, lost);
   EXPECT_EQ(judge_loss(object, {test_node(0)}).level, lost);
   EXPECT_EQ(judge_health(object_in(census_of("--"), entry)).level, lost);
+}
+
+TEST(Verdicts, AnOnlyReplicaStaysWhileItsSuccessorsAreEmptyOrSilent) {
+  const Entry growing{"orders", kTestGroup, 2, {test_node(0), test_node(1)}};
+  EXPECT_EQ(remove_first(object_in(census_of("a-"), growing)).level, lost);
+  const Census silent = census_of("aa-");
+  Entry moving{"orders", kTestGroup, 1, {test_node(1)}};
+  EXPECT_EQ(remove_first(object_in(silent, moving)).level, lacking);
+  moving.founders.members = {silent.members.members[1]};
+  EXPECT_EQ(remove_first(object_in(silent, moving)).level, fine);
 }
 
 TEST(Verdicts, AFounderThatHasNotStartedIsNotGone) {

@@ -74,7 +74,7 @@ class Blobs : public module::Module {
   virtual rt::Task<Result<Shortage>> await_shortage(rt::Cx& cx) = 0;
 
   // Adds a blob whose bytes stay in outside storage. `location` is "STORE:PATH", where STORE is an RPC
-  // service with the method `read` (docs/blobs.md).
+  // service with the method `read` (docs/guides/blobs.md).
   virtual rt::Task<Result<Info>> link(rt::Cx& cx, std::string location, PutOptions options) = 0;
   // Provides such a service for the files under `directory`.
   virtual rt::Task<Result<uint64_t>> serve_files(rt::Cx& cx, std::string store, std::string directory) = 0;

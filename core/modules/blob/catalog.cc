@@ -1,5 +1,6 @@
 #include "core/modules/blob/catalog.h"
 
+#include "core/base/model_event.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::blob {
@@ -145,6 +146,7 @@ rt::Task<Result<Entry>> Catalog::update(rt::Cx& cx, std::string digest, Edit edi
       if (!fresh->index.empty())
         change.then = {{.key = index_key(digest), .value = fresh->index, .nested = {}}};
     }
+    ASPEN_MODEL_EVENT("blob {} read {}", digest, change.compares[0].number);
     ASPEN_CO_TRY(const bool keep, edit(entry));
     if (keep) {
       change.then.push_back({.key = key, .value = encode_entry(entry), .nested = {}});

@@ -1,5 +1,6 @@
 #include "core/modules/blob/files.h"
 
+#include "core/base/model_event.h"
 #include "core/base/mutant.h"
 #include "core/modules/blob/limits.h"
 
@@ -74,6 +75,7 @@ rt::Task<Result<>> Files::load(rt::Cx& cx) {
   for (const auto& [name, size] : sizes) {
     account(name, size);
     keep_unlisted(name);
+    ASPEN_MODEL_EVENT("blob {} store {}", name, context_.identity.id().to_string());
   }
   loaded_ = true;
   co_return Result<>();
@@ -108,6 +110,7 @@ void Files::forget(const std::string& name) {
 void Files::remove(const std::string& name) {
   if (!has(name)) return;
   forget(name);
+  ASPEN_MODEL_EVENT("blob {} delete {}", name, context_.identity.id().to_string());
   // A file that stays is found at the next start.
   (void)writes_->submit([this, name] { (void)for_writes_->remove(name); }, [] {});
 }
@@ -185,6 +188,7 @@ rt::Task<Result<>> Files::install(rt::Cx& cx, journal::File& file, std::string f
   ASPEN_CO_CHECK(co_await writes_->run(cx, sync_and_rename));
   forget(from);
   account(layout.digest, layout.size);
+  ASPEN_MODEL_EVENT("blob {} store {}", layout.digest, context_.identity.id().to_string());
   co_return Result<>();
 }
 

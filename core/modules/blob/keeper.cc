@@ -2,6 +2,7 @@
 
 #include <cmath>
 
+#include "core/base/model_event.h"
 #include "core/base/mutant.h"
 #include "core/module/peer_table.h"
 #include "core/module/usage.h"
@@ -423,6 +424,7 @@ Result<> Keeper::enlist(Entry& entry) const {
   if (entry.holders.size() >= kHoldersMax && !available_.empty())
     std::erase_if(entry.holders, [this](const NodeId& node) { return !available_.contains(node); });
   entry.holders.insert(parts_.self());
+  ASPEN_MODEL_EVENT("blob {} ask_to_list {}", entry.digest, parts_.self().to_string());
   if (entry.holders.size() <= kHoldersMax) return {};
   return fail(Code::LIMIT_EXCEEDED, "blob {} has {} copies, which is the limit", entry.digest, kHoldersMax);
 }
@@ -460,6 +462,7 @@ rt::Task<Result<>> Keeper::hold(rt::Cx& cx, std::string digest, Chore chore) {
     co_return forward_error(std::move(written));
   (had ? parts_.totals.repaired_chunks : parts_.totals.fetched_chunks) += written.value_or(0);
   if (had && written.value_or(0) > 0) log(LogLevel::info, "repaired {} chunks of blob {}", *written, digest);
+  if (!written) ASPEN_MODEL_EVENT("blob {} lost {}", digest, parts_.self().to_string());
   const auto relist = [&](Entry& current) -> Result<bool> {
     current.holders.erase(parts_.self());
     if (written) ASPEN_CHECK(enlist(current));
@@ -560,9 +563,11 @@ rt::Task<Result<>> Keeper::drop_copy(rt::Cx& cx, const Entry& entry, const Domai
       return fail(Code::UNAVAILABLE, "too few other copies are confirmed{}",
                   last ? "" : ": " + last.error().message);
     current.holders.erase(parts_.self());
+    ASPEN_MODEL_EVENT("blob {} ask_to_unlist {}", entry.digest, parts_.self().to_string());
     return true;
   };
   ASPEN_CO_TRY(const auto lock, co_await parts_.files.lock(cx, entry.digest));
+  if (ASPEN_MUTANT("blob-deletes-before-unlisting")) parts_.files.remove(entry.digest);
   ASPEN_CO_CHECK(co_await parts_.catalog.update(cx, entry.digest, unlist));
   parts_.files.remove(entry.digest);
   ++parts_.totals.dropped_copies;

@@ -1,4 +1,4 @@
-// Limits and timeouts of blobs. docs/blobs.md says what happens when each is reached.
+// Limits and timeouts of blobs. docs/guides/blobs.md says what happens when each is reached.
 #pragma once
 
 #include <cstddef>

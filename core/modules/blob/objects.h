@@ -1,5 +1,5 @@
-// Blobs that the members have moved to outside storage (docs/blobs.md). Unlike a linked file, such an object
-// is the cluster's own: members read it for their callers, check it and delete it.
+// Blobs that the members have moved to outside storage (docs/guides/blobs.md). Unlike a linked file, such an
+// object is the cluster's own: members read it for their callers, check it and delete it.
 //
 //   copies --(row, write, read back)--> Entry::object --(each holder)--> no copies
 //

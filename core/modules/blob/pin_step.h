@@ -1,4 +1,4 @@
-// A step of a store transaction that adds or removes a pin (docs/blobs.md).
+// A step of a store transaction that adds or removes a pin (docs/guides/blobs.md).
 //
 // Its key is that of the blob's entry, which it rewrites in the transaction's revision. The collector erases
 // an entry only if it is unchanged since it was read, so either the pin keeps the blob or the step finds

@@ -1,5 +1,5 @@
-// The messages of the blob subprotocol (docs/wire.md). A stream carries one request to a member and its
-// reply. Chunks travel as frames of their own, without a header.
+// The messages of the blob subprotocol (docs/reference/wire.md). A stream carries one request to a member and
+// its reply. Chunks travel as frames of their own, without a header.
 #pragma once
 
 #include "core/modules/blob/entry.h"

@@ -20,6 +20,17 @@ Result<> authorize_upkeep(const crypto::Membership& who) {
   return fail(Code::PERMISSION_DENIED, "only members move and delete copies of blobs");
 }
 
+// A restore's pin must not be live for an instant, which is long on a member whose clock is behind.
+Result<> add_pin(Entry& entry, const std::string& name, DurationNs ttl, WallNs now,
+                 const crypto::Membership& who) {
+  const bool restores = ttl == kRestoreTtl && who.is_member();
+  const bool was_live =
+      std::ranges::any_of(entry.pins, [&](const Pin& one) { return one.name == name && one.live(now); });
+  ASPEN_CHECK(entry.pin(name, ttl, now, Pinner::of(who)));
+  if (restores && !was_live) entry.unpin(name, now);
+  return {};
+}
+
 }  // namespace
 
 void Server::accept(net::Stream& stream) {
@@ -201,13 +212,13 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
   const auto add = [&](Entry& entry) -> Result<bool> {
     // A put returns without its slowest holders, whose pin would then undo a later unpin.
     const bool late = parts_.wall_now() - received > kSilenceTime / 2 && entry.released >= received;
-    if (late || (entry.released != 0 && !call.pipe->take()))
+    if (!restores && (late || (entry.released != 0 && !call.pipe->take())))
       return fail(Code::UNAVAILABLE, "blob {} was unpinned during a slow put; put it again", entry.digest);
     entry.replicas = std::max(entry.replicas, request.replicas);
     entry.object.clear();
     if (entry.coding && request.replicas > entry.coding->code.replicas()) entry.coding->wanted = false;
     ASPEN_CHECK(keeper_.enlist(entry));
-    ASPEN_CHECK(entry.pin(request.pin, request.ttl, parts_.wall_now(), Pinner::of(call.who)));
+    ASPEN_CHECK(add_pin(entry, request.pin, request.ttl, parts_.wall_now(), call.who));
     return true;
   };
   ASPEN_CO_TRY(const auto lock, co_await files.lock(cx, layout.digest));
@@ -267,7 +278,7 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& re
         (entry.coding && entry.coding->count(members) >= entry.coding->code.data);
     if (!held && entry.location.empty() && entry.object.empty() && !entry.pinned(parts_.wall_now()))
       return no_such_blob(entry.digest);
-    ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now(), Pinner::of(call.who)));
+    ASPEN_CHECK(add_pin(entry, pin, request.ttl, parts_.wall_now(), call.who));
     return true;
   };
   ASPEN_CO_TRY(const Entry entry, co_await parts_.catalog.update(cx, request.digest, change));

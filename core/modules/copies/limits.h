@@ -1,5 +1,5 @@
-// Limits and timeouts of the census, of removals and of backups' sessions (docs/operation.md,
-// docs/backup.md).
+// Limits and timeouts of the census, of removals and of backups' sessions (docs/operating/operation.md,
+// docs/operating/backup.md).
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// The messages of the copies subprotocol ("Copies" in docs/wire.md). A stream carries one request to a
-// member, and its reply.
+// The messages of the copies subprotocol ("Copies" in docs/reference/wire.md). A stream carries one request
+// to a member, and its reply.
 #pragma once
 
 #include "core/base/limits.h"

@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/log.h"
+#include "core/base/model_event.h"
 #include "core/base/mutant.h"
 #include "core/rt/timeout.h"
 
@@ -119,6 +120,7 @@ void MemberRemoval::note_progress(const Report& report, TimeNs now) {
 }
 
 rt::Task<Result<bool>> MemberRemoval::remove(rt::Cx& cx) {
+  ASPEN_MODEL_EVENT("replica * clear {}", node_.to_string());
   const Result<bool> was_member = co_await rt::timeout(cx, kStoreAttemptTime, [this](rt::Cx& task) {
     return hosting_.node.remove_from_group(task, node::kStoreGroup, node_);
   });

@@ -1,4 +1,5 @@
-// The catalog entry of a log, and the frames of the event log subprotocol. docs/wire.md specifies the bytes.
+// The catalog entry of a log, and the frames of the event log subprotocol. docs/reference/wire.md specifies
+// the bytes.
 #pragma once
 
 #include "core/modules/eventlog/state.h"
@@ -107,6 +108,7 @@ struct Erase {
 };
 
 // For a backup: the state, or without `state` up to kChunkPages of the pages [page, end_page).
+// The replica keeps its pages for the next request, unless `page` is kNumberMax.
 struct Export {
   static constexpr uint64_t kKind = 6;
   uint64_t id = 0;

@@ -2,10 +2,13 @@
 #include "core/modules/eventlog/replica.h"
 
 #include "core/base/log.h"
+#include "core/base/mutant.h"
 #include "core/journal/volatile_directory.h"
 #include "core/module/usage.h"
 #include "core/modules/eventlog/host.h"
+#include "core/rt/idle_time.h"
 #include "core/rt/timeout.h"
+#include "core/store/reserve.h"
 
 namespace aspen::eventlog {
 namespace {
@@ -215,8 +218,29 @@ void Replica::check_space() {
   }
 }
 
+// The leader refuses appends for a follower that it needs. Any other gets them all, and has to stop by
+// itself. Half of the reserve is for the appends that are under way, which a trim has to follow.
+bool Replica::must_spare_disk() {
+  const node::Group* open = group();
+  if (open == nullptr) return false;
+  if (signals_->low_space || !open->is_voter() || storage_->received_bytes > 0) check_space();
+  if (!signals_->low_space || open->leads()) return false;
+  if (!open->is_voter()) return true;
+  const module::Disk& disk = *host_.context.disk;
+  return disk.free_bytes() < store::reserve_bytes(disk.disk_bytes()) / 2 &&
+         !ASPEN_MUTANT("eventlog-follower-takes-the-reserve");
+}
+
 rt::Task<Result<>> Replica::watch(rt::Cx& cx) {
   rt::Timer timer(cx.executor(), [this] { work_.notify_one(); });
+  const rt::IdleWait idle = rt::idle_wait(
+      cx.executor(), "log sync",
+      [&](DurationNs) { return sync_due_ == kNever ? kNever : sync_due_ - cx.env().now(); },
+      [&](DurationNs time) {
+        if (sync_due_ == kNever) return;
+        sync_due_ -= time;
+        timer.arm(cx.now());
+      });
   const bool is_first = std::ranges::find(log_.nodes, host_.self()) == log_.nodes.begin();
   for (TimeNs opened_at = kNever;;) {
     if (opened_ && !*opened_) co_return *opened_;
@@ -244,9 +268,7 @@ rt::Task<Result<>> Replica::tend_disk(rt::Cx& cx, StoragePtr storage) {
     ++host_.counts.damage_found;
     log(LogLevel::error, "{} is damaged on this member: {}", title(name()), report);
   }
-  const bool joins = group() != nullptr && !group()->is_voter();
-  if (signals_->low_space || joins) check_space();
-  storage->refuses_pages = joins && signals_->low_space;
+  storage->refuses_pages = must_spare_disk();
   if (cx.now() >= export_until_) export_pin_ = nullptr;
   Result<> done;
   if (cx.now() >= sync_due_) {

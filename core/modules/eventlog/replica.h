@@ -69,11 +69,13 @@ class Replica final : public replicas::Replica {
   rt::Task<Result<>> watch(rt::Cx& cx);
   rt::Task<Result<>> tend_disk(rt::Cx& cx, StoragePtr storage);
   void check_space();
+  bool must_spare_disk();
 
   // In replica_upkeep.cc.
   rt::Task<Result<>> keep_up(rt::Cx& cx) override;
   rt::Task<Result<>> await_work(rt::Cx& cx) override;
   rt::Task<Result<>> repair(rt::Cx& cx, StoragePtr storage, uint64_t page);
+  rt::Task<Result<>> catch_up_with_trims(rt::Cx& cx);
   rt::Task<Result<>> apply_retention(rt::Cx& cx);
   rt::Task<Result<>> update_entry(rt::Cx& cx);
   rt::Task<Result<uint64_t>> verify(rt::Cx& cx, uint64_t from) override;
@@ -115,6 +117,7 @@ class Replica final : public replicas::Replica {
   TimeNs checkpoint_after_ = 0;
   TimeNs space_checked_ = 0;
   TimeNs repair_after_ = 0;
+  TimeNs trims_after_ = 0;
   TimeNs lost_since_ = kNever;
   TimeNs scrub_after_ = 0;
   uint64_t scrub_page_ = 0;

@@ -260,8 +260,10 @@ rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const Export& wanted) {
   const auto first_page = [&] {
     return storage->inspect([](const State& state) { return state.first_page(); });
   };
-  export_until_ = cx.now() + kExportPinTime;
-  if (export_pin_ == nullptr) export_pin_ = storage->pin(first_page());
+  if (wanted.page < kNumberMax) {
+    export_until_ = cx.now() + kExportPinTime;
+    if (export_pin_ == nullptr) export_pin_ = storage->pin(first_page());
+  }
   if (wanted.state) co_return Data{storage->inspect([](const State& state) { return codec::encode(state); })};
   const Result<Pages> pages = co_await read_pages(cx, storage, wanted.page, wanted.end_page);
   if (pages) co_return Data{codec::encode(*pages)};

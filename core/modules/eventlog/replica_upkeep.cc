@@ -1,14 +1,18 @@
 // What a replica does in the background and needs other nodes for: repair, retention and its entry.
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/module/peer_table.h"
 #include "core/modules/eventlog/host.h"
 
 namespace aspen::eventlog {
 namespace {
 
 constexpr DurationNs kRepairPause = 2 * kSecond;  // after a page that could not be repaired
+constexpr DurationNs kTrimsPause = 2 * kSecond;
 constexpr DurationNs kPeerTime = kSecond;
 constexpr DurationNs kSurvivorTime = 10 * kSecond;  // for the other replica of two to go on alone
+// Of the subprotocol kStore. An older member holds back its own trims after every export of its state.
+constexpr uint32_t kStateAloneVersion = 5;
 
 }  // namespace
 
@@ -39,7 +43,7 @@ rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
   }
   if (!leading()) {
     reported_size.reset();
-    co_return Result<>();
+    co_return co_await catch_up_with_trims(cx);
   }
   const Result<> retained = co_await apply_retention(cx);
   ASPEN_CO_CHECK(co_await update_entry(cx));
@@ -72,6 +76,25 @@ rt::Task<Result<>> Replica::repair(rt::Cx& cx, StoragePtr storage, uint64_t page
                    repaired.error().message);
   }
   co_return outcome;
+}
+
+// A follower without room cannot reach the entry that would free it, so it asks what the leader still keeps.
+rt::Task<Result<>> Replica::catch_up_with_trims(rt::Cx& cx) {
+  const StoragePtr own = storage();
+  if (own == nullptr || !own->refuses_pages || cx.now() < trims_after_ ||
+      ASPEN_MUTANT("eventlog-full-follower-misses-trims"))
+    co_return Result<>();
+  const raft::Member* leader = group()->leader();
+  const net::Connection* connection = leader != nullptr ? host_.context.peers.find(leader->node) : nullptr;
+  if (connection == nullptr || connection->version(node::kStore) < kStateAloneVersion) co_return Result<>();
+  trims_after_ = cx.after(kTrimsPause);
+  const Request request = Export{.id = id(), .state = true, .page = kNumberMax};
+  const std::string log_name = name();
+  ASPEN_CO_TRY(const Data data,
+               expect<Data>(co_await host_.links.ask(cx, leader->node, log_name, request, kPeerTime)));
+  ASPEN_CO_TRY(const State state, codec::decode<State>(data.bytes, "state of a log"));
+  const uint64_t first_page = own->geometry.page_of(state.base.position);
+  co_return co_await host_.writes->run(cx, [&] { return own->remove_released(first_page); });
 }
 
 rt::Task<Result<>> Replica::apply_retention(rt::Cx& cx) {

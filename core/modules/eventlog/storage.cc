@@ -115,6 +115,11 @@ Result<> Storage::write_pages() {
   return write_recent();
 }
 
+Result<> Storage::write_new(uint64_t number, BytesView pages) {
+  if (refuses_pages) return fail(Code::OVERLOADED, "the disk is full, except for the store's reserve");
+  return files_->write_pages(geometry, number, pages);
+}
+
 Result<> Storage::write_recent() {
   std::unique_lock lock(mutex_);
   for (const uint64_t end = state_.end_page(); written_ < end;) {
@@ -126,7 +131,7 @@ Result<> Storage::write_recent() {
     Bytes bytes;
     bytes.reserve(count * geometry.page_bytes);
     for (const Page& page : pages) bytes.append(*page);
-    ASPEN_CHECK(noted(files_->write_pages(geometry, number, bytes)));
+    ASPEN_CHECK(noted(write_new(number, bytes)));
     lock.lock();
     written_ += count;
     while (recent_.size() > std::max<uint64_t>(kRecentPages, state_.end_page() - written_))
@@ -185,6 +190,11 @@ Result<> Storage::save(BytesView state, uint64_t first_page) {
   const std::lock_guard lock(mutex_);
   no_room_.reset();
   return {};
+}
+
+Result<> Storage::remove_released(uint64_t first_page) {
+  const std::lock_guard disk(disk_mutex_);
+  return remove_before(first_page);
 }
 
 Result<> Storage::remove_before(uint64_t first_page) {
@@ -252,10 +262,9 @@ Result<> Storage::repair(uint64_t number, BytesView page) {
 }
 
 Result<> Storage::put_pages(uint64_t number, BytesView pages) {
-  if (refuses_pages) return fail(Code::OVERLOADED, "the disk is full, except for the store's reserve");
   const std::lock_guard disk(disk_mutex_);
   ASPEN_CHECK(write_recent());
-  ASPEN_CHECK(files_->write_pages(geometry, number, pages));
+  ASPEN_CHECK(write_new(number, pages));
   received_bytes += pages.size();
   return {};
 }

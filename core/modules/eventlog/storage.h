@@ -54,6 +54,8 @@ class Storage : public std::enable_shared_from_this<Storage> {
   bool holds_resources() const;
   // Gives them up, for a log that is idle. Blocks. Errors: those of Files.
   Result<> release_resources();
+  // Removes pages that the group has released, before this replica has applied that. Blocks.
+  Result<> remove_released(uint64_t first_page);
   // Errors: OVERLOADED, after a write that failed.
   Result<> check_room() const;
 
@@ -73,7 +75,7 @@ class Storage : public std::enable_shared_from_this<Storage> {
 
   const Geometry geometry;
   std::atomic<uint64_t> received_bytes = 0;  // by put_pages()
-  std::atomic<bool> refuses_pages = false;   // makes that fail with OVERLOADED
+  std::atomic<bool> refuses_pages = false;   // writing new ones fails with OVERLOADED
 
  private:
   Page recent_page(uint64_t number) const;
@@ -82,6 +84,7 @@ class Storage : public std::enable_shared_from_this<Storage> {
   void note_damage(const Error& error);
   // These require disk_mutex_.
   Result<> write_recent();
+  Result<> write_new(uint64_t number, BytesView pages);
   Result<> save(BytesView state, uint64_t first_page);
   Result<> remove_before(uint64_t first_page);
   Result<> noted(Result<> result);
