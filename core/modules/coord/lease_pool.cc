@@ -2,6 +2,7 @@
 
 #include "core/kv/limits.h"
 #include "core/modules/coord/limits.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::coord {
 namespace {
@@ -21,7 +22,8 @@ rt::Task<Result<std::shared_ptr<SharedLease>>> LeasePool::get(rt::Cx& cx, Durati
         co_return fail(Code::OVERLOADED, "this node uses {} different ttls, which is the limit; reuse one",
                        kDistinctTtlsMax);
       }
-      const module::LeaseOptions options{ttl, std::min(ttl / 3, kRenewalPeriodMax), /*for_steps=*/true};
+      const module::LeaseOptions options{ttl, rt::renewal_period(std::min(ttl / 3, kRenewalPeriodMax)),
+                                         /*for_steps=*/true};
       const auto made = leases_[ttl] = std::make_shared<SharedLease>(*context_.store, options);
       context_.background.spawn("claim lease", [this, made](rt::Cx& task) { return keep(task, made); });
     }
@@ -51,6 +53,15 @@ rt::Task<Result<>> LeasePool::keep(rt::Cx& cx, std::shared_ptr<SharedLease> leas
 
 rt::Task<Result<>> LeasePool::renew(rt::Cx& cx, SharedLease& lease) {
   rt::Timer expiry(context_.executor, [&] { lose(lease); });
+  const auto is_cut_off = [&] {
+    return expiry.armed() && cx.env().now() - lease.renewer.due() > rt::IdleTime::kRenewalPeriod;
+  };
+  const rt::IdleWait idle = rt::idle_wait(
+      context_.executor, "claim",
+      [&](DurationNs) { return is_cut_off() ? lease.valid_until - cx.env().now() : kNever; },
+      [&](DurationNs time) {
+        if (is_cut_off()) expiry.arm(lease.valid_until -= time);
+      });
   do {
     ASPEN_CO_CHECK(co_await lease.renewer.renew(cx));
     if (is_lost(lease)) break;

@@ -31,17 +31,24 @@ Result<Bytes> grant_lock(Object& object, LockState& state, ClaimId id, uint64_t 
   return outcome;
 }
 
+// Returns whether it has. Unless `may_grant`, a tick does it.
+Result<bool> grant_to_first_waiter(Object& object, LockState& state, bool may_grant) {
+  ASPEN_TRY(const std::optional<Claim> next, object.first_waiter());
+  if (!next) return false;
+  ASPEN_TRY(const LockRequest request, codec::decode<LockRequest>(next->data, "lock request"));
+  if (request.count > state.permits - state.taken) return false;
+  if (!may_grant) {
+    object.set_due(object.now());
+    return false;
+  }
+  ASPEN_CHECK(grant_lock(object, state, next->id, next->position, request));
+  return true;
+}
+
 Result<> advance_lock_line(Object& object, LockState state) {
   for (size_t grants = 0; state.taken < state.permits; ++grants) {
-    ASPEN_TRY(const std::optional<Claim> next, object.first_waiter());
-    if (!next) break;
-    ASPEN_TRY(const LockRequest request, codec::decode<LockRequest>(next->data, "lock request"));
-    if (request.count > state.permits - state.taken) break;
-    if (grants == kLockGrantsMax) {
-      object.set_due(object.now());
-      break;
-    }
-    ASPEN_CHECK(grant_lock(object, state, next->id, next->position, request));
+    ASPEN_TRY(const bool granted, grant_to_first_waiter(object, state, grants < kLockGrantsMax));
+    if (!granted) break;
   }
   object.state() = object.claims() == 0 ? Bytes() : codec::encode(state);
   return {};

@@ -1,5 +1,6 @@
 #include "core/modules/coord/locks.h"
 
+#include "core/module/activity.h"
 #include "core/modules/coord/barrier_party.h"
 #include "core/modules/coord/leader_observer.h"
 #include "core/modules/coord/lock_listing.h"
@@ -14,7 +15,19 @@ constexpr DurationNs kTryTimeout = 10 * kSecond;
 // How long requests go without a claimant after an older cluster has refused one.
 constexpr DurationNs kUnnamedTime = 5 * kSecond;
 
-class LockModule final : public Locks {
+module::Activity hold_activity(const rt::Cx& cx, Kind kind, const LockRequest& request) {
+  module::Activity hold{
+      .kind = module::Activity::Kind::hold, .name = "election", .since = cx.now(), .origin = cx.origin};
+  if (kind == Kind::lock) hold.name = request.count == kLockPermits ? "lock" : "read_lock";
+  if (kind == Kind::semaphore) {
+    hold.name = "semaphore";
+    hold.units = request.count;
+    hold.capacity = request.permits;
+  }
+  return hold;
+}
+
+class LockModule final : public Locks, public module::Inspected {
  public:
   LockModule(const module::Context& context, Client& client) : context_(context), client_(client) {}
 
@@ -23,6 +36,12 @@ class LockModule final : public Locks {
             {"acquired", acquired_},
             {"observers", observers_.size()},
             {"barriers", barriers_.size()}};
+  }
+  void list_activities(module::Activities& into) override {
+    for (const auto& [id, held] : held_) {
+      if (held->released || held->hold->lost()) continue;
+      for (const std::string& name : held->names) into.emplace_back(held->activity).object = name;
+    }
   }
 
   rt::Task<Result<uint64_t>> lock(rt::Cx& cx, std::vector<std::string> names, DurationNs ttl, bool no_wait,
@@ -109,11 +128,12 @@ class LockModule final : public Locks {
  private:
   struct Held {
     std::unique_ptr<Hold> hold;
-    std::string name;
+    std::vector<std::string> names;
+    module::Activity activity;
     uint64_t token = 0;
     bool released = false;  // before it was lost
 
-    HeldInfo info() const { return {name, token, !released && hold->lost()}; }
+    HeldInfo info() const { return {names.front(), token, !released && hold->lost()}; }
     void end() {
       released = !info().lost;
       hold->drop();
@@ -136,7 +156,6 @@ class LockModule final : public Locks {
                      request.permits);
     }
     auto held = std::make_shared<Held>();
-    held->name = names.front();
     for (const std::string& name : names) ASPEN_CO_CHECK(client_.check(kind, name));
     if (cx.now() >= unnamed_until_)
       request.claimant.emplace(context_.identity.id(), context_.identity.process);
@@ -162,6 +181,8 @@ class LockModule final : public Locks {
     ASPEN_CO_CHECK(outcome);
     ASPEN_CO_TRY(const LockGrant grant, codec::decode<LockGrant>(*outcome, "lock grant"));
     held->token = grant.token;
+    held->names = std::move(names);
+    held->activity = hold_activity(cx, kind, request);
     held_.emplace(++last_id_, std::move(held));
     ++acquired_;
     co_return last_id_;

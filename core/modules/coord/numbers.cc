@@ -3,6 +3,7 @@
 #include "core/modules/coord/limits.h"
 #include "core/modules/coord/number_rules.h"
 #include "core/rt/event.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::coord {
 namespace {
@@ -87,7 +88,7 @@ rt::Task<Result<>> Numbers::take(rt::Cx& cx, std::string name, DurationNs interv
   ASPEN_CO_TRY(const Number delay, co_await run(cx, rate_step(name, {interval, burst, count, delay_max})));
   if (delay.value == 0) co_return Result<>();
   ++rate_limited_;
-  if (delay.value <= delay_max) co_return co_await cx.sleep(delay.value);
+  if (delay.value <= delay_max) co_return co_await rt::program_sleep(cx, delay.value);
   co_return std::unexpected(Error(Code::DEADLINE_EXCEEDED, Applied::NO,
                                   fmt::format("{} has the tokens in {} s, which is after the deadline",
                                               describe(Kind::rate_limiter, name), in_seconds(delay.value))));

@@ -161,6 +161,7 @@ struct Item {
   std::string receipt = {};      // not encoded: the client derives it
   module::Headers headers = {};  // encoded in Reply::headers
   std::string state = {};        // not encoded; of a peek
+  uint64_t handler = 0;          // not encoded; of a worker
 
   static void fields(auto& self, auto& field) {
     field("id", self.id);

@@ -52,6 +52,10 @@ rt::Task<Result<>> Queues::stop(rt::Cx& cx) {
   co_return Result<>();
 }
 
+void Queues::list_activities(module::Activities& into) {
+  for (const auto& [id, worker] : workers_) worker->list_handlers(into);
+}
+
 module::Counters Queues::status() const {
   module::Counters counters{{"workers", workers_.size()}, {"handlers_running", 0}};
   for (const auto& [id, worker] : workers_) counters["handlers_running"] += worker->running();

@@ -3,6 +3,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/activity.h"
 #include "core/module/usage.h"
 #include "core/modules/coord/client.h"
 #include "core/modules/queue/protocol.h"
@@ -48,7 +49,7 @@ struct Info {
 
 }  // namespace queue
 
-class Queues final : public module::Module {
+class Queues final : public module::Module, public module::Inspected {
  public:
   using Items = std::vector<queue::Item>;
 
@@ -59,6 +60,7 @@ class Queues final : public module::Module {
   rt::Task<Result<>> start(rt::Cx& cx) override;
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
+  void list_activities(module::Activities& into) override;
   rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override;
 
   module::Ordered<queue::Change> put(const std::string& name, std::vector<Bytes> items,

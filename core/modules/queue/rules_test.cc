@@ -1,5 +1,7 @@
 #include <gtest/gtest.h>
 
+#include <random>
+
 #include "core/base/codes.h"
 #include "core/base/crc32c.h"
 #include "core/kv/extension.h"
@@ -72,6 +74,54 @@ class QueueRules : public testing::Test, public TestMachine {
   ClaimId taker = enter(Open{});
   std::vector<Receipt> taken;
 };
+
+// proofs/rules/queue_items.cc assumes this of the lists and timers.
+TEST_F(QueueRules, ListsAndTimersHaveEachItemOnce) {
+  std::minstd_rand random(1);
+  std::set<uint64_t> unacknowledged;
+  for (int step = 0; step < 600; ++step) {
+    const uint64_t choice = random() % 10;
+    if (choice < 3) {
+      const Put put{{"x"}, random() % 3 == 0 ? kSecond : 0, std::string(random() % 3, 'k')};
+      unacknowledged.insert(one(put).first_id);
+    } else if (choice < 7 && !take(1 + (random() % 3)).empty()) {
+      std::ranges::shuffle(taken, random);
+      taken.resize(1 + (random() % taken.size()));
+      const auto action = static_cast<Action>(random() % 4);
+      ASSERT_EQ(settle(action), Code::OK);
+      for (const Receipt& receipt : taken) unacknowledged.erase(action == Action::ack ? receipt.id : 0);
+    } else if (choice == 7) {
+      for (const uint64_t id : unacknowledged) one(Redrive{{id}});
+    } else {
+      choice == 8 ? lose_taker() : advance(kSecond / 2);
+    }
+
+    const State stored = state();
+    const Bytes prefix = generation_prefix("q", stored.generation);
+    const Bytes held = claim(taker, "q").value_or(Claim()).data;
+    std::vector<List> lists{stored.ready, stored.orphans,
+                            codec::decode<TakerRow>(held, "taker").value().held};
+    std::map<uint64_t, ItemRow> items;
+    std::multiset<uint64_t> placed;
+    for (const auto& [key, record] : rows()) {
+      if (!key.starts_with(prefix)) continue;
+      const auto table = static_cast<Table>(key[prefix.size()]);
+      const uint64_t id = from_sortable(key.substr(key.size() - sizeof(uint64_t)));
+      if (table == Table::item) items[id] = codec::decode<ItemRow>(record.value, "item").value();
+      if (table == Table::key) lists.push_back(codec::decode<List>(record.value, "list").value());
+      if (table == Table::dead || table == Table::timer) placed.insert(id);
+    }
+    for (const List& list : lists) {
+      uint64_t previous = 0;
+      for (uint64_t id = list.head, left = list.size; left > 0; id = items.at(id).next, --left) {
+        ASSERT_EQ(items.at(id).previous, std::exchange(previous, id));
+        placed.insert(id);
+      }
+      ASSERT_EQ(previous, list.tail);
+    }
+    ASSERT_TRUE(std::ranges::equal(placed, unacknowledged)) << step;
+  }
+}
 
 TEST_F(QueueRules, ASecondAckIsRefusedWithItsWholeBatch) {
   one(Put{{"a", "b", "c"}});

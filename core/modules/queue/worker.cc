@@ -14,8 +14,9 @@ rt::Task<Result<std::vector<Item>>> Worker::next(rt::Cx& cx) {
     }
     Result<std::vector<Item>> items = co_await take(cx);
     for (size_t i = 0; items && i < items->size(); ++i) {
-      const Item& item = (*items)[i];
-      receipts_[item.token] = item.receipt;
+      Item& item = (*items)[i];
+      item.handler = numbers_.of(item.token);
+      receipts_[item.token] = {item.receipt, item.id, cx.now()};
       if (closed_) answer(item.token, Action::release, {});
     }
     if (closed_) continue;
@@ -53,7 +54,7 @@ void Worker::answer(uint64_t token, Action action, std::string reason) {
   if (draining_ && action == Action::retry && !ASPEN_MUTANT("queue-drain-uses-attempt"))
     action = Action::release;
   // It is sent without being awaited. FENCED would mean that the handler or another worker has dealt with it.
-  if (item) std::ignore = queues_.nack(name_, {item.mapped()}, action, std::move(reason), 0);
+  if (item) std::ignore = queues_.nack(name_, {item.mapped().receipt}, action, std::move(reason), 0);
   changed_.notify_all();
 }
 
@@ -69,6 +70,14 @@ size_t Worker::hand_back() {
   const Action action = ASPEN_MUTANT("queue-drain-uses-attempt") ? Action::retry : Action::release;
   while (!receipts_.empty()) answer(receipts_.rbegin()->first, action, {});
   return count;
+}
+
+void Worker::list_handlers(module::Activities& into) const {
+  for (const auto& [token, taken] : receipts_)
+    into.push_back({.name = "item",
+                    .object = fmt::format("{} {}", name_, taken.id),
+                    .since = taken.at,
+                    .origin = {numbers_.of(token)}});
 }
 
 void Worker::begin_drain() {

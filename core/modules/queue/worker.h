@@ -30,14 +30,22 @@ class Worker {
   const std::string& name() const { return name_; }
   size_t running() const { return receipts_.size(); }
   bool ended() const { return closed_ && receipts_.empty(); }
+  void list_handlers(module::Activities& into) const;
 
  private:
+  struct Taken {
+    std::string receipt;
+    uint64_t id = 0;
+    TimeNs at = 0;
+  };
+
   rt::Task<Result<std::vector<Item>>> take(rt::Cx& cx);
 
   Queues& queues_;
   const std::string name_;
   const TakeOptions options_;
-  std::map<uint64_t, std::string> receipts_;  // of unanswered items, by token
+  const module::HandlerNumbers numbers_;
+  std::map<uint64_t, Taken> receipts_;  // of unanswered items, by token
   rt::Region* taking_ = nullptr;
   rt::Notify changed_;
   bool closed_ = false;
