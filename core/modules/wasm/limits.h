@@ -1,4 +1,4 @@
-// The limits of WebAssembly guests. docs/webassembly.md lists those that a user can meet.
+// The limits of WebAssembly guests. docs/guides/webassembly.md lists those that a user can meet.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// What the WebAssembly module stores and sends (docs/wire.md).
+// What the WebAssembly module stores and sends (docs/reference/wire.md).
 #pragma once
 
 #include "core/module/access.h"

@@ -96,7 +96,10 @@ Errno Files::set_times(const WasiCall& call, size_t first, int fd) {
     times[i].tv_nsec = static_cast<int64_t>(time % kSecond);
     if ((flags & 1U) == 0) times[i].tv_nsec = (flags & 2U) != 0 ? UTIME_NOW : UTIME_OMIT;
   }
-  return outcome(::utimensat(fd, "", times.data(), AT_EMPTY_PATH));
+  const int result = ::utimensat(fd, "", times.data(), AT_EMPTY_PATH);
+  if (result == 0 || errno != EINVAL) return outcome(result);
+  // Linux before 5.8 lacks that flag.
+  return outcome(::utimensat(AT_FDCWD, ("/proc/self/fd/" + std::to_string(fd)).c_str(), times.data(), 0));
 }
 
 Files::Open* Files::find(uint64_t number) {

@@ -8,6 +8,7 @@
 
 #include <climits>
 
+#include "core/modules/wasm/beneath.h"
 #include "core/modules/wasm/wasi_files.h"
 
 namespace aspen::wasm {
@@ -41,7 +42,10 @@ std::expected<Files::Fd, Errno> Files::open_beneath(uint64_t directory, const st
   how.mode = (flags & O_CREAT) != 0 ? 0666 : 0;
   how.resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS;
   for (int attempt = 1;; ++attempt) {
-    const int64_t fd = ::syscall(SYS_openat2, find(directory)->fd.get(), path.c_str(), &how, sizeof how);
+    int64_t fd = ::syscall(SYS_openat2, find(directory)->fd.get(), path.c_str(), &how, sizeof how);
+    // Old container runtimes answer EPERM to a call that they do not know.
+    if (fd < 0 && (errno == ENOSYS || errno == EPERM))
+      fd = walk_beneath(find(directory)->fd.get(), path, flags);
     if (fd >= 0) return Fd(static_cast<int>(fd));
     if (errno != EAGAIN || attempt == kResolveAttempts)
       return std::unexpected(errno == EXDEV ? Errno::not_capable : outcome(fd));
