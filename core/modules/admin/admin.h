@@ -1,5 +1,5 @@
-// Forced actions, operators' signatures and the audit log (docs/administration.md). capi/api/admin.toml
-// documents the operations.
+// Forced actions, operators' signatures and the audit log (docs/operating/administration.md).
+// capi/api/admin.toml documents the operations.
 //
 // A caller only sends a request. The leader checks it and carries it out, so a modified client cannot skip
 // the signatures or the audit entry.

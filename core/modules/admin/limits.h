@@ -1,4 +1,4 @@
-// The limits of forced actions and of the audit log (docs/administration.md).
+// The limits of forced actions and of the audit log (docs/operating/administration.md).
 #pragma once
 
 #include <cstddef>

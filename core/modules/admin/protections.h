@@ -1,4 +1,4 @@
-// Prefixes whose keys only the holder of a lock may write (docs/administration.md).
+// Prefixes whose keys only the holder of a lock may write (docs/operating/administration.md).
 //
 // One row has them all. The leader checks each write against it before proposing, so the state machine knows
 // nothing of them, and a write that is under way when a protection begins may still be applied.

@@ -1,5 +1,5 @@
-// The messages of the admin subprotocol (docs/wire.md, "Administration"). A stream carries one request to the
-// leader, and its Outcome.
+// The messages of the admin subprotocol (docs/reference/wire.md, "Administration"). A stream carries one
+// request to the leader, and its Outcome.
 #pragma once
 
 #include "core/modules/admin/request.h"

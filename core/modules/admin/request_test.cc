@@ -25,7 +25,7 @@ TEST(OperatorTexts, ASecretGivenByMistakeIsNamedButNotRepeated) {
             "expected a public key, but this is a secret key");
 }
 
-// Computed from docs/wire.md by another implementation.
+// Computed from docs/reference/wire.md by another implementation.
 TEST(OperatorTexts, KeepTheirFormat) {
   crypto::initialize();
   const Request request =

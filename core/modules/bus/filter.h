@@ -1,4 +1,4 @@
-// Selects JSON events by their fields. docs/event-bus.md defines the language.
+// Selects JSON events by their fields. docs/guides/event-bus.md defines the language.
 //
 //   {"type": "order", "total": {"$gte": 100}, "$not": {"customer.tags.0": "test"}}
 #pragma once

@@ -1,4 +1,4 @@
-// Limits and timeouts of the event bus. docs/event-bus.md says what happens when each is reached.
+// Limits and timeouts of the event bus. docs/guides/event-bus.md says what happens when each is reached.
 #pragma once
 
 #include <cstddef>

@@ -64,7 +64,8 @@ class Channels : public module::Module {
   virtual rt::Task<Result<>> drain(rt::Cx& cx, uint64_t subscription) = 0;
   virtual void close(uint64_t subscription) = 0;
 
-  // Typed streams (docs/streams.md). A producer publishes on one channel; its consumers are subscriptions.
+  // Typed streams (docs/guides/streams.md). A producer publishes on one channel; its consumers are
+  // subscriptions.
   virtual rt::Task<Result<uint64_t>> produce(rt::Cx& cx, std::string channel, ProducerOptions options) = 0;
   virtual module::Ordered<> send(uint64_t producer, std::vector<Bytes> values, PublishOptions options) = 0;
   // A new consumer gets the last snapshot and all values since.

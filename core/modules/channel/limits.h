@@ -1,4 +1,4 @@
-// Limits of channels. docs/channels.md states them for users.
+// Limits of channels. docs/guides/channels.md states them for users.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// The frames of the channel subprotocol (docs/wire.md, "Channels").
+// The frames of the channel subprotocol (docs/reference/wire.md, "Channels").
 //
 // A publisher opens one stream to each subscribing node and sends Open, then Batches; the subscriber sends
 // Acks. The messages of one publisher session for one subscription form a feed, numbered by position.

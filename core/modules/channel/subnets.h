@@ -1,5 +1,5 @@
 // Subnets: ids of four levels that follow from nodes' tags, and the channels' visibility between them
-// (docs/capabilities.md, "Subnets").
+// (docs/guides/capabilities.md, "Subnets").
 #pragma once
 
 #include <array>

@@ -1,5 +1,5 @@
-// Replicated maps, sets, lists, cells and priority queues (docs/collections.md). A write is one step in the
-// log; reads and watches use the rows directly. capi/api/collection.toml describes the operations.
+// Replicated maps, sets, lists, cells and priority queues (docs/guides/collections.md). A write is one step
+// in the log; reads and watches use the rows directly. capi/api/collection.toml describes the operations.
 //
 // Thread safety: none; the engine thread.
 #pragma once

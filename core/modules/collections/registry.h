@@ -1,5 +1,5 @@
-// The service registry for outside endpoints (docs/collections.md). A background task per endpoint writes
-// its row, and writes it again if the lease is lost. capi/api/registry.toml describes the operations.
+// The service registry for outside endpoints (docs/guides/collections.md). A background task per endpoint
+// writes its row, and writes it again if the lease is lost. capi/api/registry.toml describes the operations.
 //
 // Thread safety: none; the engine thread.
 #pragma once

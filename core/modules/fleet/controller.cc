@@ -3,6 +3,7 @@
 #include "core/modules/daemon/control.h"
 #include "core/modules/daemon/placement/shutdown.h"
 #include "core/modules/fleet/relations.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::daemon {
 
@@ -28,7 +29,10 @@ rt::Task<Result<>> Controller::run(rt::Cx& cx) {
       ASPEN_CO_CHECK(co_await cx.sleep(kRestartDelayMax));
     }
     const TimeNs at = due.value_or(cx.after(kRecheckPeriod));
-    if (!dirty_ && at > cx.now()) ASPEN_CO_CHECK(co_await wait_until(cx, changed_, at));
+    if (dirty_ || at <= cx.now()) continue;
+    rt::ProgramTimer timer(cx.executor(), [this] { changed_.notify_all(); });
+    timer.arm(at);
+    ASPEN_CO_CHECK(co_await changed_.wait(cx));
   }
 }
 
@@ -62,7 +66,7 @@ rt::Task<Result<TimeNs>> Controller::reconcile(rt::Cx& cx) {
   const bool follows = group.spec.tree && supervisor_ && supervisor_->failure().empty();
   const auto built = std::exchange(built_for_, {term_, group.revision});
   if (built.first != term_ || (built.second != group.revision && !follows))
-    supervisor_.emplace(group, cx.env().random_u64(), cx.now());
+    supervisor_.emplace(group, cx.env().random_u64(), cx.now() + rt::skipped_time());
 
   Edit edit = guarded(group);
   if (!ASPEN_MUTANT("fleet-keeps-removed-child") && drop_removed(group, edit)) {
@@ -70,7 +74,7 @@ rt::Task<Result<TimeNs>> Controller::reconcile(rt::Cx& cx) {
     co_return dropped != 0 ? 0 : cx.after(kRetryDelayMax);
   }
   uint64_t restarts = 0;
-  for (const auto& [action, index] : supervisor_->step(group, cx.now())) {
+  for (const auto& [action, index] : supervisor_->step(group, cx.now() + rt::skipped_time())) {
     Stored& member = group.members[index];
     if (action == Supervisor::Action::Kind::start) {
       ASPEN_CO_CHECK(co_await start_member(cx, group, index, edit));
@@ -99,7 +103,10 @@ rt::Task<Result<TimeNs>> Controller::reconcile(rt::Cx& cx) {
     if (std::exchange(group.members[0].record.policy.standbys, standbys) != standbys)
       edit.update(name_, group.members[0]);
   }
-  if (edit.empty()) co_return std::min(co_await rebalance(cx, group), supervisor_->next_due());
+  if (edit.empty()) {
+    const TimeNs due = supervisor_->next_due();
+    co_return std::min(co_await rebalance(cx, group), due == kNever ? kNever : due - rt::skipped_time());
+  }
   ASPEN_CO_TRY(const uint64_t revision, co_await edit.commit(cx, store_));
   if (revision != 0) restarts_ += restarts;
   co_return revision != 0 ? 0 : cx.after(kRetryDelayMax);

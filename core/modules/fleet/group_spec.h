@@ -1,4 +1,4 @@
-// A supervisor or a group, as stored in Area::daemon_group; see docs/wire.md.
+// A supervisor or a group, as stored in Area::daemon_group; see docs/reference/wire.md.
 #pragma once
 
 #include "core/actor/supervision.h"

@@ -1,4 +1,4 @@
-// Local reads of a program's own Raft group, and waits for its state (docs/state-machines.md).
+// Local reads of a program's own Raft group, and waits for its state (docs/guides/state-machines.md).
 //
 // Errors: NOT_FOUND when the group is not open here, or is closed during a wait; UNSUPPORTED on a client; the
 // failure that stopped the group on this node.

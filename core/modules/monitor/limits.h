@@ -1,4 +1,4 @@
-// The limits of monitoring, and the thresholds of its checks (docs/monitoring.md).
+// The limits of monitoring, and the thresholds of its checks (docs/operating/monitoring.md).
 #pragma once
 
 #include <cstddef>

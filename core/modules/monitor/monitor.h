@@ -1,5 +1,6 @@
-// Health, diagnostics and metrics (docs/monitoring.md). Each node reports on itself to whoever asks,
-// directly, so all of it works without a quorum. A member also logs when it loses and regains the quorum.
+// Health, diagnostics and metrics (docs/operating/monitoring.md). Each node reports on itself to whoever
+// asks, directly, so all of it works without a quorum. A member also logs when it loses and regains the
+// quorum.
 //
 // Thread safety: none; the engine thread.
 #pragma once

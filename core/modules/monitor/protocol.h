@@ -1,4 +1,4 @@
-// The messages of the monitor subprotocol ("Monitoring" in docs/wire.md).
+// The messages of the monitor subprotocol ("Monitoring" in docs/reference/wire.md).
 #pragma once
 
 #include "core/base/limits.h"

@@ -173,7 +173,8 @@ Result<Holder*> NamedGroupsModule::holder_of(const std::string& name, const Grou
   const Bytes own = key.proof(self, self);
   if (const auto found = holders_.find(own); found != holders_.end()) return found->second.get();
   if (holders_.size() >= kGroupsMax) {
-    return fail(Code::LIMIT_EXCEEDED, "this node has opened {} named groups since it started, the limit",
+    return fail(Code::LIMIT_EXCEEDED,
+                "this node has opened {} named groups since it started, the limit; restart it to open others",
                 kGroupsMax);
   }
   std::string address = context_.peers.own_address();

@@ -1,4 +1,5 @@
-// The messages and limits of programs' groups that have a name and a key ("Named groups" in docs/wire.md).
+// The messages and limits of programs' groups that have a name and a key ("Named groups" in
+// docs/reference/wire.md).
 #pragma once
 
 #include "core/base/limits.h"

@@ -1,4 +1,4 @@
-// Limits and times of placement. docs/placement.md says what they mean for users.
+// Limits and times of placement. docs/operating/placement.md says what they mean for users.
 #pragma once
 
 #include <cstddef>

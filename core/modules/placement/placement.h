@@ -1,4 +1,4 @@
-// Shows and steers where the replicas and leaders of logs and named stores are (docs/placement.md).
+// Shows and steers where the replicas and leaders of logs and named stores are (docs/operating/placement.md).
 //
 // `kind` is "store" or "log". Calls work on any kind of node: a member does the work. They may fail with
 // INVALID_ARGUMENT, and with UNSUPPORTED while the members are too old.

@@ -1,4 +1,5 @@
-// The pins of a group, and the frames of the placement subprotocol. docs/wire.md specifies the bytes.
+// The pins of a group, and the frames of the placement subprotocol. docs/reference/wire.md specifies the
+// bytes.
 #pragma once
 
 #include "core/base/limits.h"

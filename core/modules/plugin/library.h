@@ -1,5 +1,5 @@
-// A plug-in's code, as the engine sees it. capi/plugin_library.cc implements it with dlopen, so the engine
-// and the simulator know neither shared libraries nor aspen.h.
+// A plug-in's code, as the engine sees it. capi/process/plugin_library.cc implements it with dlopen, so the
+// engine and the simulator know neither shared libraries nor aspen.h.
 #pragma once
 
 #include "core/module/headers.h"

@@ -1,4 +1,4 @@
-// The limits of plug-ins (docs/plugins.md).
+// The limits of plug-ins (docs/guides/plugins.md).
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// The JSON forms of the models, which docs/event-logs.md specifies: an event in the log, and a line of an
-// export or a checkpoint. A line is a `put` event without its type.
+// The JSON forms of the models, which docs/guides/event-logs.md specifies: an event in the log, and a line of
+// an export or a checkpoint. A line is a `put` event without its type.
 #pragma once
 
 #include <optional>

@@ -3,6 +3,7 @@
 #include "core/base/codes.h"
 #include "core/base/log.h"
 #include "core/base/printable.h"
+#include "core/rt/idle_time.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::projection {
@@ -260,8 +261,8 @@ rt::Task<Result<>> Fold::checkpoint_loop(rt::Cx& cx) {
       continue;
     }
     const DurationNs by_size = kCheckpointInterval * static_cast<DurationNs>(1 + (saved_bytes_ >> 20));
-    ASPEN_CO_CHECK(
-        co_await cx.sleep(options_.checkpoint_interval > 0 ? options_.checkpoint_interval : by_size));
+    ASPEN_CO_CHECK(co_await rt::program_sleep(
+        cx, options_.checkpoint_interval > 0 ? options_.checkpoint_interval : by_size));
     const Result<> saved =
         co_await rt::timeout(cx, kCheckpointTimeMax, [this](rt::Cx& own) { return save(own); });
     if (saved || stopped_) continue;

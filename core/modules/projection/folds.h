@@ -1,6 +1,6 @@
 // Folds: state that a node derives from an event log, with a program's function or with one of the two models
-// (docs/event-logs.md). Each open fold is local to its node; nodes share only the log and the checkpoints.
-// capi/api/fold.toml describes the operations.
+// (docs/guides/event-logs.md). Each open fold is local to its node; nodes share only the log and the
+// checkpoints. capi/api/fold.toml describes the operations.
 //
 // Thread safety: none; the engine thread.
 #pragma once

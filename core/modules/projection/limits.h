@@ -1,4 +1,4 @@
-// Limits and timeouts of folds and models. docs/event-logs.md says what happens when each is reached.
+// Limits and timeouts of folds and models. docs/guides/event-logs.md says what happens when each is reached.
 #pragma once
 
 #include <cstddef>

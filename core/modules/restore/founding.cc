@@ -5,6 +5,7 @@
 #include "core/module/steps/step.h"
 #include "core/modules/blob/objects.h"
 #include "core/modules/restore/blob_sender.h"
+#include "core/modules/restore/lost_objects.h"
 #include "core/modules/revocation/ids.h"
 #include "core/modules/revocation/protocol.h"
 
@@ -137,6 +138,10 @@ rt::Task<Result<>> spread_backup(rt::Cx& cx, const module::Context& context, mod
   ASPEN_CO_CHECK(co_await send_objects(cx, context, source, kStoresPart, targets));
   replicas::Catalog logs(context, module::Area::event_log, eventlog::decode_log);
   ASPEN_CO_TRY(targets, co_await awaited_in(cx, logs, "log", source.logs));
+  // One with a new group is being restored again, and must not begin empty.
+  std::erase_if(targets, [&](const auto& one) {
+    return one.first != eventlog::kFirstLogGroup + source.logs.at(one.second.name).id();
+  });
   ASPEN_CO_CHECK(co_await send_objects(cx, context, source, kLogsPart, targets));
 
   WantedBlobs wanted;
@@ -144,7 +149,8 @@ rt::Task<Result<>> spread_backup(rt::Cx& cx, const module::Context& context, mod
     wanted[digest] = {{entry.pins.empty() ? "" : entry.pins.front().name, blob::kRestoreTtl}};
   BlobSender blobs(context, node, source, std::move(wanted));
   ASPEN_CO_CHECK(co_await blobs.pin_present(cx));
-  co_return co_await blobs.put_saved(cx);
+  ASPEN_CO_CHECK(co_await blobs.put_saved(cx));
+  co_return co_await restore_lost_objects(cx, context, node, source);
 }
 
 }  // namespace aspen::restore

@@ -158,7 +158,8 @@ rt::Task<Result<>> ObjectRestore::read_data(rt::Cx& cx) {
     }
   }
   for (const auto& [group, title] : lacking) {
-    if (title == module::object_title(kind_, name_))
+    was_omitted_ = title == module::object_title(kind_, name_);
+    if (was_omitted_)
       co_return fail(Code::NOT_FOUND,
                      "the backup lists {}, but was made without its data; use another backup", title);
     outcome_.omitted.push_back(title);

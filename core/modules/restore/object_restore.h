@@ -22,6 +22,8 @@ class ObjectRestore {
                 std::string name, std::string new_name);
 
   rt::Task<Result<Restored>> run(rt::Cx& cx, std::string backup);
+  // Whether run() failed because the backup was made without the object's data.
+  bool was_omitted() const { return was_omitted_; }
 
  private:
   bool is_store() const { return kind_ == "store"; }
@@ -50,6 +52,7 @@ class ObjectRestore {
   uint64_t forwarded_ = 0;            // as stores::PinCursor
   Targets log_targets_;
   raft::GroupId reserved_ = 0;
+  bool was_omitted_ = false;
   Restored outcome_;
 };
 

@@ -1,4 +1,4 @@
-// The row of a cluster's restore, and the frames of the restore subprotocol (docs/wire.md).
+// The row of a cluster's restore, and the frames of the restore subprotocol (docs/reference/wire.md).
 //
 //   sender:  Receive, the records of one store or log, an empty frame
 //   member:  a Reply to each of those frames; the last one once the object has its group

@@ -1,4 +1,4 @@
-// Limits and timing of revocation. docs/tickets.md explains them to users.
+// Limits and timing of revocation. docs/operating/tickets.md explains them to users.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// The messages of the revocation subprotocol (docs/wire.md, "Revocation"). A stream carries one request and
-// its reply.
+// The messages of the revocation subprotocol (docs/reference/wire.md, "Revocation"). A stream carries one
+// request and its reply.
 #pragma once
 
 #include "core/module/codec.h"

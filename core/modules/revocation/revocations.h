@@ -1,4 +1,4 @@
-// Revocation of tickets and nodes (docs/tickets.md), and this node's own access to the network.
+// Revocation of tickets and nodes (docs/operating/tickets.md), and this node's own access to the network.
 //
 // The leader commits each revocation to the system keyspace. Members sign the list, every node passes it on
 // to the peers it is connected to, and every node closes and refuses connections with those on it.

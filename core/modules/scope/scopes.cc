@@ -9,6 +9,7 @@
 #include "core/modules/fleet/scoped.h"
 #include "core/modules/jobs/jobs.h"
 #include "core/modules/jobs/owned.h"
+#include "core/rt/idle_time.h"
 
 namespace aspen::scope {
 namespace {
@@ -27,7 +28,9 @@ std::unexpected<Error> lease_ended() {
 
 struct Scopes::Scope {
   Scope(module::SystemStore& store, DurationNs lease_ttl, std::string own_tag)
-      : ttl(lease_ttl), tag(std::move(own_tag)), lease(store, {lease_ttl}) {}
+      : ttl(lease_ttl),
+        tag(std::move(own_tag)),
+        lease(store, {lease_ttl, rt::renewal_period(lease_ttl / 4)}) {}
 
   rt::Task<Result<>> wait_idle(rt::Cx& cx) {
     while (users > 0) ASPEN_CO_CHECK(co_await idle.wait(cx));

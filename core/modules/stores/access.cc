@@ -41,6 +41,7 @@ rt::Task<Result<>> Access::start(rt::Cx& cx) {
       {node.executor, background_, node.identity, peers_, system_store_.get(), node.disk, &name_}, *this));
   subprotocols_ = modules_.subprotocols();
   background_.spawn("lease renewal", [this](rt::Cx& task) { return renewer_.run(task); });
+  background_.spawn("history holds", [this](rt::Cx& task) { return router_.history.run(task, router_); });
   if (replica_ == nullptr)
     background_.spawn("leader watch", [this](rt::Cx& task) { return router_.watch_leader(task); });
   co_return co_await modules_.start(cx);

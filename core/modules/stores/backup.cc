@@ -2,6 +2,7 @@
 
 #include "core/backup/backup_references.h"
 #include "core/backup/replayed_state.h"
+#include "core/base/mutant.h"
 #include "core/crypto/store_name.h"
 #include "core/module/disk.h"
 #include "core/modules/blob/store_pin.h"
@@ -20,7 +21,10 @@ class StoreCapture final : public module::Capture {
     if (!begin_.empty() || ended_) co_return std::exchange(begin_, {});
     raft::SnapshotSource* source = state_->source.get();
     if (source == nullptr) co_return fail(Code::SESSION_EXPIRED, "a store was closed during the backup");
-    ASPEN_CO_TRY(Bytes bytes, co_await lane_->run(cx, [source] { return source->next(); }));
+    Result<Bytes> read = co_await lane_->run(cx, [source] { return source->next(); });
+    if (!read && read.error().code == Code::CORRUPT && state_->source != nullptr && state_->damage != nullptr)
+      *state_->damage = read.error();
+    ASPEN_CO_TRY(Bytes bytes, std::move(read));
     ended_ = bytes.empty();
     co_return codec::encode(Chunk{std::move(bytes)});
   }
@@ -210,6 +214,7 @@ std::unique_ptr<module::Capture> Replica::capture() {
   const auto captured =
       std::make_shared<Captured>(machine.applied() < log.last_index() ? node::replayed_state(machine, log)
                                                                       : machine.snapshot().value_or(nullptr));
+  if (!ASPEN_MUTANT("stores-backup-hides-damage")) captured->damage = &damage_;
   std::erase_if(captures_, [](const auto& one) { return one.expired(); });
   captures_.push_back(captured);
   const WallNs time = machine.applied() < log.last_index()

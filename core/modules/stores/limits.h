@@ -1,4 +1,4 @@
-// Limits of named stores. docs/stores.md says what happens when each is reached.
+// Limits of named stores. docs/guides/stores.md says what happens when each is reached.
 #pragma once
 
 #include <cstddef>

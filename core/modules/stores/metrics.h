@@ -1,4 +1,4 @@
-// The metrics of named stores (docs/monitoring.md).
+// The metrics of named stores (docs/operating/monitoring.md).
 //
 // What a node runs in a named store counts in its usual metrics, with names as NAME@store=S. What a store
 // holds is reported by its leader, as metrics of this module with names as STORE/NAME.

@@ -1,5 +1,5 @@
-// The catalog of named stores, what a stream to one begins with, and their part of a backup. docs/wire.md
-// specifies the bytes.
+// The catalog of named stores, what a stream to one begins with, and their part of a backup.
+// docs/reference/wire.md specifies the bytes.
 #pragma once
 
 #include "core/group/groups.h"

@@ -37,6 +37,7 @@ class Replica final : public replicas::Replica {
   // A capture's state, which has to go before the machine.
   struct Captured {
     std::unique_ptr<raft::SnapshotSource> source;
+    std::optional<Error>* damage = nullptr;  // the replica's; valid while there is a source
   };
 
  private:

@@ -57,6 +57,7 @@ class StoresModule final : public Stores, public module::Belongings {
     co_return co_await measure_led_stores(cx, *host_, patience);
   }
   void count_usage(CountersByModule& by_module) override;
+  std::map<std::string, module::ModuleSet*> in_use() override;
   module::Custodian* custodian() override { return host_ ? &*host_ : nullptr; }
   rt::Task<Result<>> back_up(rt::Cx& cx, module::Backup& backup) override {
     return back_up_stores(cx, catalog_, backup);
@@ -93,6 +94,7 @@ class StoresModule final : public Stores, public module::Belongings {
   module::SystemStore& default_store() override { return *ground_.context.store; }
   std::vector<Access*> accesses();
   Result<> direct(net::Stream& stream, BytesView frame);
+  void open_to_attest(uint64_t id, const crypto::Membership& caller);
   void offer_operators();
   void on_catalog_changed();
   void end(uint64_t id, bool deleted);
@@ -106,6 +108,7 @@ class StoresModule final : public Stores, public module::Belongings {
   std::optional<rt::Region> closing_;  // of views; never cancelled
   std::optional<Host> host_;
   std::map<uint64_t, Used> used_;  // by id, until they have closed
+  std::set<uint64_t> opening_;     // to attest
   CountersByModule ended_totals_;  // of the stores that it no longer uses
   module::Responder responder_{
       ground_.context, {kRequestsPerPeerMax, kRequestTime}, std::bind_front(&StoresModule::answer, this)};
@@ -136,12 +139,28 @@ Result<> StoresModule::direct(net::Stream& stream, BytesView frame) {
   Access* access = replica != nullptr ? replica->access() : nullptr;
   if (const auto used = used_.find(header.store); for_daemons && used != used_.end())
     access = used->second.access.get();
+  if (access == nullptr && for_daemons && host_)
+    open_to_attest(header.store, stream.connection().membership());
   if (access == nullptr) return fail(Code::UNAVAILABLE, "the store is not open there");
   if (!crypto::may_use_store(stream.connection().membership(), access->name().name))
     return fail(Code::PERMISSION_DENIED, "the ticket does not allow this store");
   ASPEN_TRY(net::Stream * inner, access->streams().adopt(stream, header.subprotocol));
   for_daemons ? access->accept(*inner) : replica->accept(*inner);
   return {};
+}
+
+// A member uses a store once the host of a signed daemon needs its signature. The host asks again.
+void StoresModule::open_to_attest(uint64_t id, const crypto::Membership& caller) {
+  for (const auto& [name, row] : catalog_.entries()) {
+    if (id_of(row) != id || stopped_ || !crypto::may_use_store(caller, name) || !opening_.insert(id).second)
+      continue;
+    const auto open_it = [this, id, store = std::string(name)](rt::Cx& cx) -> rt::Task<Result<>> {
+      std::ignore = co_await open(cx, store);
+      opening_.erase(id);
+      co_return Result<>();
+    };
+    region_->spawn("open store", open_it);
+  }
 }
 
 void StoresModule::on_catalog_changed() {
@@ -200,6 +219,14 @@ void StoresModule::count_usage(CountersByModule& by_module) {
     if (!used.view->ended) add_usage(*used.access, by_module);
   }
   if (host_) add_hooks(*host_, by_module);
+}
+
+std::map<std::string, module::ModuleSet*> StoresModule::in_use() {
+  std::map<std::string, module::ModuleSet*> all;
+  for (const auto& [id, used] : used_) {
+    if (!used.view->ended) all[used.access->name().name] = used.view->client.modules;
+  }
+  return all;
 }
 
 void StoresModule::offer_operators() {

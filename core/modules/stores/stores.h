@@ -1,5 +1,5 @@
-// Named stores (docs/stores.md): each is a whole key-value state machine in a Raft group of its own, with its
-// own revisions, leases, objects, jobs and daemons.
+// Named stores (docs/guides/stores.md): each is a whole key-value state machine in a Raft group of its own,
+// with its own revisions, leases, objects, jobs and daemons.
 //
 //   ASPEN_CO_CHECK(co_await stores.create(cx, "orders", 3));
 //   ASPEN_CO_TRY(const std::shared_ptr<View> orders, co_await stores.open(cx, "orders"));
@@ -58,6 +58,8 @@ class Stores : public module::Module {
   virtual rt::Task<Result<>> hand_over(rt::Cx& cx) = 0;
   // Adds what this node's program does in named stores to the counters of its modules (metrics.h).
   virtual void count_usage(std::map<std::string, module::Counters>& by_module) = 0;
+  // The modules of the named stores that this node uses. Do not keep them across a suspension.
+  virtual std::map<std::string, module::ModuleSet*> in_use() = 0;
 
  private:
   virtual module::SystemStore& default_store() = 0;
