@@ -8,6 +8,7 @@
 #include "core/base/buggify.h"
 #include "core/crypto/key.h"
 #include "core/lab/workloads/scripts.h"
+#include "core/modules/mesh/mesh.h"
 
 namespace aspen::lab {
 namespace {
@@ -50,6 +51,27 @@ TEST(Cluster, AStaleReadFindsTheOnlyMemberInReach) {
     EXPECT_EQ(answered, 1) << "member " << near;
     EXPECT_TRUE(cluster.settle());
   }
+}
+
+TEST(Cluster, AClientThatLostItsMembersUsesOneThatItMetInTheMesh) {
+  bool answered = false;
+  World world({.seed = 8});
+  Cluster cluster(world, {.members = 1});
+  ASSERT_TRUE(cluster.form());
+  Machine& client = *cluster.client_machines().front();
+  auto enter = [&](rt::Cx& cx) { return client.engine()->modules().get<mesh::Mesh>().enter(cx); };
+  client.host()->deliver([&] { client.engine()->operations().spawn("enter", enter); });
+  world.run_for(kSecond);
+  world.network().partition({client.address()}, {cluster.member(0).address()});
+  cluster.add_member();
+  world.run_for(kConnectionsEnd);
+  auto read = [&](rt::Cx& cx) -> rt::Task<Result<>> {
+    answered = (co_await client.engine()->router().get(cx, {.key = "k"}, node::kAnyAge)).has_value();
+    co_return Result<>();
+  };
+  client.host()->deliver([&] { client.engine()->operations().spawn("read", read); });
+  EXPECT_TRUE(world.run_until([&] { return answered; }, kLimit));
+  EXPECT_TRUE(cluster.settle());
 }
 
 NodeId first_key() {

@@ -1,5 +1,5 @@
-// Why a quorum is never counted among those a leader observes (docs/consensus.md): five members, a fresh
-// leader whose committee of three has elected it, a write that two of the three have, and one crash.
+// Why a quorum is never counted among those a leader observes (docs/internals/consensus.md): five members, a
+// fresh leader whose committee of three has elected it, a write that two of the three have, and one crash.
 #include <gtest/gtest.h>
 
 #include "core/kv/command.h"

@@ -148,6 +148,29 @@ TEST_P(ScrubbedReplicas, DamageOfTheOnlyCopyIsReportedBeforeAnyRead) {
   EXPECT_THAT(problems(), testing::AllOf(HasSubstr(title()), HasSubstr("no intact copy")));
 }
 
+using StoreReplicas = ReplicaRules;
+INSTANTIATE_TEST_SUITE_P(Kinds, StoreReplicas, testing::Values("store"));
+
+TEST_P(StoreReplicas, DamageThatABackupMeetsIsReportedAtOnce) {
+  place({1});
+  ASSERT_TRUE(settles_on({1})) << problems();
+  damage(1);
+  Disk& disk = cluster.member(1).disk();
+  const Result<> backed_up = run(1, [&](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+    disk.set_faults({.damage_found = 1});
+    for (const auto& one : at.engine->modules().all()) {
+      module::Custodian* custodian = one->custodian();
+      const auto capture = custodian != nullptr ? custodian->capture(replica_on(1)->id()) : nullptr;
+      if (capture == nullptr) continue;
+      disk.set_faults({.damage_found = 0});
+      for (int chunks = 0; chunks < 3; ++chunks) ASPEN_CO_CHECK(co_await capture->next(cx));
+    }
+    co_return Result<>();
+  });
+  EXPECT_THAT(text_of(backed_up), HasSubstr("CORRUPT"));
+  EXPECT_THAT(problems(), HasSubstr("no intact copy"));
+}
+
 TEST_P(ReplicaRules, AReplicaGoesOnlyWhereItFits) {
   Disk& disk = cluster.member(4).disk();
   disk.capacity = 16U << 20;
@@ -270,6 +293,36 @@ TEST_P(OtherCopies, ALogInMemoryWithTwoReplicasOutlastsARollingRestart) {
   }
   ASSERT_TRUE(settles_on({1, 2})) << problems();
   EXPECT_EQ(read(), written);
+}
+
+TEST_P(OtherCopies, AFollowerSparesItsReserveAndFreesWhatIsTrimmed) {
+  write(1000);
+  world.run_for(5 * kSecond);
+  Disk& disk = cluster.member((*leader() % 3) + 1).disk();
+  const auto stored = [&disk] {
+    size_t bytes = 0;
+    for (const auto& [name, content] : disk.files_in(folder())) bytes += content.size();
+    return bytes;
+  };
+  const size_t before = stored();
+  disk.capacity = 16U << 20;
+  const uint64_t reserve = store::reserve_bytes(disk.capacity * kDiskScale) / kDiskScale;
+  disk.set_faults({.bytes_max = disk.bytes_used() + (reserve / 3)});
+  constexpr size_t kAppends = 24;
+  for (size_t i = 0; i < kAppends; ++i) {
+    ASSERT_TRUE(run(0, [](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+      auto& logs = operations::module_at<eventlog::EventLogs>(at);
+      ASPEN_CO_CHECK(co_await logs.append(kName, {Bytes(64U << 10, 'x')}, {})(cx));
+      co_return co_await cx.sleep(100 * kMillisecond);
+    }));
+  }
+  EXPECT_LT(stored(), 2 * before);
+
+  ASSERT_TRUE(call(0, &eventlog::EventLogs::trim, kName, written.size() + kAppends - 1, 0));
+  EXPECT_TRUE(eventually([&] { return stored() < before / 2; }, 20 * kSecond)) << stored();
+  disk.capacity = 0;
+  disk.set_faults({});
+  EXPECT_TRUE(becomes_healthy()) << problems();
 }
 
 TEST_P(OtherCopies, AFullMemberCollectsUnpinnedBlobsButNoneThatIsOpen) {

@@ -9,6 +9,7 @@
 #include <fstream>
 
 #include "core/lab/exploration/cancel_injection.h"
+#include "core/lab/model_events.h"
 #include "core/lab/operations/ageing/ageing.h"
 #include "core/lab/operations/blow_step.h"
 #include "core/lab/operations/operator.h"
@@ -36,6 +37,7 @@
 #include "core/lab/workloads/mesh_load.h"
 #include "core/lab/workloads/queue_load.h"
 #include "core/lab/workloads/quota_load.h"
+#include "core/lab/workloads/replica_load.h"
 #include "core/lab/workloads/revocation_load.h"
 #include "core/lab/workloads/rpc_load.h"
 #include "core/lab/workloads/scope_load.h"
@@ -516,6 +518,16 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .scales = true,
        .has_zones = true},
+      {.info = {"replicas", "a store's replicas move, rot and are lost, while members are removed"},
+       .nodes = 1,
+       .clients = 1,
+       .duration = 20 * kSecond,
+       .faults = only(
+           {Fault::partition, Fault::one_way, Fault::latency, Fault::reset, Fault::crash, Fault::power_cut}),
+       .cluster = {.client_machines = 0, .data_members = 5},
+       .pause_mean = 500 * kMillisecond,
+       .script = writer,
+       .load = load<ReplicaLoad>},
       {.info = {"ageing", "every capability, with weekly restarts; a virtual minute counts as 60 weeks"},
        .clients = 1,
        .duration = 3 * kSecond,
@@ -749,12 +761,15 @@ Result<RunReport> run_scenario(const RunOptions& options) {
   RunReport report{.scenario = options.scenario, .seed = options.seed};
   {
     Cluster cluster(world, cluster_options);
+    std::optional<ModelEvents> events;
+    if (!options.model_events_file.empty()) events.emplace(cluster, options.model_events_file);
     TimeNs begin = world.now();
     report.faults = found->injects_cancel ? inject_cancel(world, cluster, site.point)
                                           : run(world, cluster, *found, options);
     report.virtual_time = world.now() - begin;
     report.operations = cluster.operations();
     report.note = note_of(world, cluster);
+    if (events) ASPEN_CHECK(events->finish());
   }
   report.events = world.events().count();
   report.trace_hash = to_hex(world.trace().hash());

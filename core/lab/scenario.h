@@ -32,6 +32,7 @@ struct RunOptions {
   std::function<void(World&, Cluster&)> oracle = {};
   size_t history_max = kHistoryOperationsMax;  // operations; what meets these two is in RunReport::note
   size_t trace_lines_max = kTraceLinesMax;
+  std::string model_events_file = {};  // see model_events.h; empty: none
 };
 
 struct RunReport {

@@ -123,6 +123,8 @@ bool Console::insist(const char* oracle, const std::string& what, const VisitBod
     world.note(place.index(), "operator", "{}: {}", what, done ? "done" : done.error().to_string());
     if (done) return !world.violation();
     if (done.error().code != Code::SHUTDOWN) problem = done.error().to_string();
+    // A connection that is dropped many times a second completes no long request.
+    if (done.error().code == Code::DEADLINE_EXCEEDED) world.disable_site("node-router-drops-connection");
     if (faulty_) until = world.now() + patience;
     if (done.error().code == Code::INTERNAL || world.now() + kCommandPause > until)
       world.violate(oracle, fmt::format("{}: {}", what, problem));

@@ -1,4 +1,4 @@
-// The operator's changes of members, as docs/operation.md describes them.
+// The operator's changes of members, as docs/operating/operation.md describes them.
 //
 // Each requires a healthy cluster, and returns false after a violation.
 #pragma once

@@ -1,7 +1,7 @@
-// The `operations` scenario: an operator follows docs/operation.md while one application (application.h) uses
-// every capability. The cluster grows, shrinks and has every member replaced, is backed up, and has its disks
-// filled and freed. The operator waits for strict health before each step, and faults happen during each.
-// When health returns after a step, a member or a zone goes (blow_step.h).
+// The `operations` scenario: an operator follows docs/operating/operation.md while one application
+// (application.h) uses every capability. The cluster grows, shrinks and has every member replaced, is backed
+// up, and has its disks filled and freed. The operator waits for strict health before each step, and faults
+// happen during each. When health returns after a step, a member or a zone goes (blow_step.h).
 //
 // Oracles:
 //   "nothing is lost"        in the end each acknowledged item is there once, no refused or removed one is,

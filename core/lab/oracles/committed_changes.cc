@@ -10,13 +10,15 @@
 
 namespace aspen::lab {
 
-CommittedChanges::CommittedChanges() {
+CommittedChanges::CommittedChanges(kv::Keyspace keyspace) {
   auto machine = kv::StateMachine::open(store::open_memory(), &module::schema().extension());
   ASPEN_ASSERT(machine);
   machine_ = std::move(*machine);
-  machine_->on_changes([this](kv::Changes changes) {
-    for (kv::ChangeSet& set : changes.sets) sets_.push_back(std::move(set));
-  });
+  machine_->on_changes(
+      [this](kv::Changes changes) {
+        for (kv::ChangeSet& set : changes.sets) sets_.push_back(std::move(set));
+      },
+      keyspace);
 }
 
 CommittedChanges::~CommittedChanges() = default;

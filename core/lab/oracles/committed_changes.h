@@ -19,7 +19,7 @@ namespace aspen::lab {
 
 class CommittedChanges {
  public:
-  CommittedChanges();
+  explicit CommittedChanges(kv::Keyspace keyspace = kv::Keyspace::user);
   ~CommittedChanges();
 
   // Told of each entry when it has been carried out, with the reply to it; null: nobody asks.

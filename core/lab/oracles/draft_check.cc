@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 
 #include "core/lab/oracles/history_check.h"
 #include "core/lab/workloads/visit.h"
@@ -25,6 +26,26 @@ std::string check_reads(const DraftStory& story, const CommittedModel& committed
         committed.model().at(story.revision, read.request.start, read.request.end);
     std::string wrong = compare_page(read.request, read.page, read.staged.over(base));
     if (!wrong.empty()) return "of a page: " + wrong;
+  }
+  return {};
+}
+
+std::string check_diffs(const DraftStory& story, const CommittedModel& committed) {
+  for (const DraftStory::Diff& diff : story.diffs) {
+    kv::TestModel::State stored;
+    for (const Conflict& range : diff.after.ranges())
+      stored.merge(committed.model().at(story.revision, range.start, range.end));
+    std::map<Bytes, kv::Event> expected;
+    for (const auto& [key, record] : diff.before.over(stored))
+      expected[key] = {kv::Event::Kind::erase, key, {}, record};
+    for (const auto& [key, record] : diff.after.over(stored)) {
+      const std::optional<kv::Record> before = expected[key].previous;
+      expected[key] = {kv::Event::Kind::put, key, record, before};
+      if (before && before->value == record.value && before->lease == record.lease) expected.erase(key);
+    }
+    if (!std::ranges::equal(diff.events, std::views::values(expected)))
+      return fmt::format("its difference has {} keys of {}, or wrong ones", diff.events.size(),
+                         expected.size());
   }
   return {};
 }
@@ -191,6 +212,7 @@ std::string check_draft(const DraftStory& story, const CommittedModel& committed
                        story.acknowledged);
   }
   std::string wrong = check_reads(story, committed);
+  if (wrong.empty()) wrong = check_diffs(story, committed);
   if (wrong.empty() && story.tag != 0) wrong = check_commit(story, committed);
   return wrong.empty() ? wrong : fmt::format("draft {} of {}: {}", story.tag, story.revision, wrong);
 }

@@ -2,6 +2,7 @@
 //
 //   - a read sees the store at the draft's revision with the draft's own changes over it, and with those of
 //     the branches that it is a branch of;
+//   - a branch's difference has exactly the keys that its reads and its parent's would not agree on;
 //   - a commit that succeeded has changed what was staged and nothing else, at one revision, up to which
 //     nothing had changed that was read, or, by a branch, written: the drafts that were committed are
 //     serializable in the order of their revisions;
@@ -48,6 +49,12 @@ struct DraftStory {
     Staged staged;  // by the draft, and those that it is a branch of, until then
   };
 
+  struct Diff {
+    std::vector<kv::Event> events;
+    Staged before;  // by those that it is a branch of
+    Staged after;
+  };
+
   uint64_t tag = 0;  // of its commit to the store; 0: a branch of a branch
   bool branch = false;
   uint64_t acknowledged = 0;  // a revision that was told before it began
@@ -57,6 +64,7 @@ struct DraftStory {
   std::vector<Read> reads = {};
   bool committed = false;                                           // it was asked to be
   std::optional<Result<node::SharedDraft::Committed>> answer = {};  // none: its machine crashed
+  std::vector<Diff> diffs = {};
 
   bool changes_nothing() const { return staged.erased.empty() && staged.writes.empty(); }
   // What may not have changed since.

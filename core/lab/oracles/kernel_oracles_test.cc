@@ -5,7 +5,6 @@
 #include "core/rt/channel.h"
 #include "core/rt/event.h"
 #include "core/rt/race.h"
-#include "core/rt/scope.h"
 #include "core/rt/test_world.h"
 
 namespace aspen::lab {
@@ -517,8 +516,12 @@ TEST_F(FuturelockTest, ATimerOrADeadlineOrALeaseIsNone) {
   start_holder(ObligationKind::permit, world.env.time + 3600 * kSecond, for_event());
   start_holder(ObligationKind::lease, kNever, for_event());
   start_holder(ObligationKind::permit, kNever, [](Cx& cx) -> Task<Result<>> {
-    co_return co_await rt::scope(
-        cx, {}, [](Cx& cx, Region&) -> Task<Result<>> { co_return co_await cx.sleep(3600 * kSecond); });
+    Region inner(cx, {});
+    auto sleeper =
+        inner.spawn("sleeper", [](Cx& cx) -> Task<Result<>> { co_return co_await cx.sleep(3600 * kSecond); });
+    auto outcome = co_await sleeper.wait(cx);
+    co_await inner.close();
+    co_return std::move(outcome).result();
   });
   run_for(2 * kFuturelockAfter);
   end();

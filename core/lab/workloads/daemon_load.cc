@@ -3,7 +3,7 @@
 #include "core/base/codes.h"
 #include "core/base/crc32c.h"
 #include "core/modules/admin/admin.h"
-#include "core/modules/daemon/storage.h"
+#include "core/modules/daemon/services.h"
 
 namespace aspen::lab {
 namespace {
@@ -46,6 +46,7 @@ rt::Task<Result<bool>> has_orphan_rows(rt::Cx& cx, module::SystemStore& store, s
 }  // namespace
 
 void DaemonLoad::visit(Random& random) {
+  is_signed_ = world_.seed() % 3 == 0;
   start_programs();
   lab::visit(world_, cluster_, random, "daemon user", [this](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
     if (at.dead() || stopped_) co_return Result<>();
@@ -74,7 +75,12 @@ void DaemonLoad::start_programs() {
 rt::Task<Result<>> DaemonLoad::run_program(rt::Cx& cx, Visit at) {
   if (at.dead()) co_return Result<>();
   auto& daemons = at.engine->modules().get<Daemons>();
-  ASPEN_CO_TRY(const uint64_t registration, co_await daemons.register_kind(cx, kDaemonKind));
+  const daemon::KindOptions options{.is_signed = is_signed_};
+  Result<uint64_t> registered = co_await daemons.register_host(cx, kDaemonKind, options);
+  // A signed kind needs the store.
+  while (!registered && options.is_signed && co_await cx.sleep(100 * kMillisecond) && !at.dead())
+    registered = co_await daemons.register_host(cx, kDaemonKind, options);
+  ASPEN_CO_TRY(const uint64_t registration, std::move(registered));
   for (;;) {
     ASPEN_CO_TRY(const auto batch, co_await daemons.next_work(cx, registration));
     if (at.random.chance(0.2)) ASPEN_CO_CHECK(co_await cx.sleep(at.random.exponential(10 * kMillisecond)));
@@ -102,6 +108,7 @@ void DaemonLoad::add_effects(Daemons& daemons, uint64_t registration, const daem
   if (history_.try_emplace({work.name, work.position}, event).first->second != event)
     world_.violate("one history",
                    fmt::format("two instances of {} committed position {}", work.name, work.position));
+  if (!work.cause.empty()) forwarded_.try_emplace(work.position, work);
   if (work.name != kForwarder) return;
   ticks_ += work.event == daemon::EventKind::timer ? 1 : 0;
   if (work.position == 1)
@@ -270,12 +277,29 @@ rt::Task<Result<>> DaemonLoad::audit_effects(rt::Cx& cx, Visit at) {
   for (;;) {
     ASPEN_CO_TRY(const Bytes sent, co_await daemons.call(kForwarder, "")(cx));
     ASPEN_CO_TRY(const Bytes received, co_await daemons.call(kSinkDaemon, "")(cx));
-    if (sent == received) co_return Result<>();
+    if (sent == received) co_return co_await audit_signatures(cx, at);
     if (cx.now() > give_up)
       world_.violate("outputs arrive once",
                      fmt::format("{} bytes of outputs became {}", sent.size(), received.size()));
     ASPEN_CO_CHECK(co_await cx.sleep(kSecond));
   }
+}
+
+rt::Task<Result<>> DaemonLoad::audit_signatures(rt::Cx& cx, Visit at) {
+  if (!is_signed_) co_return Result<>();
+  auto& daemons = at.engine->modules().get<Daemons>();
+  std::vector<Bytes> causes;
+  std::vector<Bytes> data;
+  for (const auto& [position, work] : forwarded_) {
+    causes.push_back(work.cause);
+    data.push_back(work.data);
+  }
+  ASPEN_CO_TRY(const Bytes certificate, co_await daemons.certificate(cx, kForwarder, 0));
+  const std::string network = daemons.services().node.identity.network.to_string();
+  const auto verified = co_await daemons.verify_history(cx, std::vector(1, network),
+                                                        std::vector(1, certificate), causes, data, false);
+  if (!verified) world_.violate("histories verify", verified.error().message);
+  co_return Result<>();
 }
 
 rt::Task<Result<>> DaemonLoad::audit(rt::Cx& cx, Visit at) {

@@ -9,6 +9,7 @@
 //                          out of its sender's order, and every reply agrees with the list
 //   "one history"          all instances of a durable daemon get the same event and headers at each position
 //   "outputs arrive once"  the receiver's list equals the forwarding daemon's
+//   "histories verify"     in the seeds whose kind is signed, those outputs are the whole signed history
 //   "timers resume"        without any message, the timer fires
 //   "handles stay"         at all times: no operation for the life of a stopped daemon succeeds
 //   "no orphan rows"       only the current checkpoint is stored, and nothing once the daemons are stopped
@@ -56,6 +57,7 @@ class DaemonLoad : public Load {
   rt::Task<Result<>> stop_respawned(rt::Cx& cx, Visit at);
   rt::Task<Result<>> use_old_handle(rt::Cx& cx, Visit at);
   rt::Task<Result<>> audit_effects(rt::Cx& cx, Visit at);
+  rt::Task<Result<>> audit_signatures(rt::Cx& cx, Visit at);
   // Records a new event and returns its data.
   Bytes new_event(const Visit& at, const std::string& name, const char* route);
   rt::Task<Result<>> audit(rt::Cx& cx, Visit at);
@@ -64,6 +66,8 @@ class DaemonLoad : public Load {
   std::string check_events(const std::string& name, const Bytes& state, std::span<const Sent> required) const;
 
   std::map<std::pair<std::string, uint64_t>, Bytes> history_;  // by daemon and position
+  bool is_signed_ = false;
+  std::map<uint64_t, daemon::Work> forwarded_;  // by the receiver's position
   uint64_t ticks_ = 0;
   uint64_t stopped_life_ = 0;             // of a daemon whose name is spawned again
   std::map<uint64_t, Program> programs_;  // by machine

@@ -162,6 +162,7 @@ rt::Task<Result<>> DraftLoad::work(rt::Cx& cx, Visit& visit, Use& use, size_t de
     if (visit.random.chance(0.3)) ASPEN_CO_CHECK(co_await pause(cx, visit.random));
     if (visit.dead()) co_return Result<>();
   }
+  if (use.story->branch && visit.random.chance(0.5)) co_return co_await diff(cx, visit, use);
   co_return Result<>();
 }
 
@@ -206,6 +207,15 @@ rt::Task<Result<>> DraftLoad::range(rt::Cx& cx, Visit& visit, Use& use) {
   story.read.push_back({request.start, request.end});
   read.page = *std::move(page);
   told(visit, story, std::move(read));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> DraftLoad::diff(rt::Cx& cx, const Visit& visit, Use& use) {
+  Result<kv::ChangeSet> changes = co_await use.draft->diff(cx, visit.router());
+  if (visit.dead() || (!changes && changes.error().code == Code::COMPACTED)) co_return Result<>();
+  if (!changes) co_return forward_error(std::move(changes));
+  use.story->diffs.push_back({std::move(changes->events),
+                              use.parent != nullptr ? staged_by(*use.parent) : Staged(), staged_by(use)});
   co_return Result<>();
 }
 

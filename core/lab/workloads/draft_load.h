@@ -48,6 +48,7 @@ class DraftLoad final : public ModelLoad {
   rt::Task<Result<>> get(rt::Cx& cx, const Visit& visit, Use& use, Bytes key);
   rt::Task<Result<>> get_two(rt::Cx& cx, Visit& visit, Use& use);
   rt::Task<Result<>> range(rt::Cx& cx, Visit& visit, Use& use);
+  static rt::Task<Result<>> diff(rt::Cx& cx, const Visit& visit, Use& use);
   static Staged staged_by(const Use& use);
   void told(const Visit& visit, DraftStory& story, DraftStory::Read read);
   Result<> failed(const DraftStory& story, kv::RangeRequest request, const Error& error);

@@ -1,6 +1,7 @@
 #include "core/lab/workloads/health_load.h"
 
 #include "core/lab/workloads/visit.h"
+#include "core/modules/inspect/inspector.h"
 #include "core/modules/monitor/monitor.h"
 
 namespace aspen::lab {
@@ -17,10 +18,12 @@ monitor::Monitor& monitor_of(node::Engine* engine) {
 void HealthLoad::visit(Random& random) {
   lab::visit(world_, cluster_, random, "operator", [](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
     if (at.dead()) co_return Result<>();
-    const uint64_t choice = at.random.below(3);
+    const uint64_t choice = at.random.below(5);
     if (choice == 0) co_return co_await monitor_of(at.engine).ready(cx);
     if (choice == 1) ASPEN_CO_CHECK(co_await monitor_of(at.engine).diagnose(cx));
     if (choice == 2) ASPEN_CO_CHECK(co_await monitor_of(at.engine).metrics(cx, "peers"));
+    if (choice >= 3)
+      ASPEN_CO_CHECK(co_await at.engine->modules().get<inspect::Inspector>().inspect(cx, "all", choice == 4));
     co_return Result<>();
   });
 }

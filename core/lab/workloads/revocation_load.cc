@@ -12,7 +12,7 @@ constexpr const char* kGoesOnOracle = "other work goes on";
 constexpr uint64_t kTeamMachine = 300;
 constexpr DurationNs kTeamPatience = 5 * kSecond;
 constexpr DurationNs kTeamTimeMax = 60 * kSecond;
-constexpr DurationNs kRevocationSettles = 2 * kSecond;  // as docs/revocation.md promises
+constexpr DurationNs kRevocationSettles = 2 * kSecond;  // as docs/operating/revocation.md promises
 
 Bytes watched_key() {
   return Bytes(kLoadPrefix) + "watched";

@@ -130,6 +130,7 @@ rt::Task<Result<>> StorePinLoad::audit(rt::Cx& cx, Visit at) {
 
 void StorePinLoad::finish() {
   if (!created_) return;
+  world_.set_buggify(0, 0);  // leaders that keep changing can each miss their sweep
   world_.run_for(kLateCommitMax + stores::kHoldTime);
   const auto audited = std::make_shared<bool>(false);
   const auto body = [this, audited](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {

@@ -246,6 +246,11 @@ Result<> DiskStore::check_room_for_data(size_t /*bytes*/) const {
               "{}: the disk is full, except for the store's reserve; delete data, or free disk space", path_);
 }
 
+std::optional<uint64_t> DiskStore::little_room(size_t /*coming*/) const {
+  if (mount_->dead() || !mount_->exists(kLowSpaceFile)) return std::nullopt;
+  return 1U << 20;
+}
+
 Result<> DiskStore::flush() {
   ASPEN_CHECK(check_usable());
   ASPEN_CHECK(wal_ ? or_stop(mount_->sync(file_)) : write_out());

@@ -25,6 +25,8 @@ namespace aspen::lab {
 inline constexpr const char* kCorruptRemedy = "remove the node's directory and let it join again";
 // While a disk has this file, it is full except for the reserve of its stores.
 inline constexpr const char* kFillerFile = "filler";
+// While this file exists, a store says that its disk is nearly full.
+inline constexpr const char* kLowSpaceFile = "low-space";
 
 class DiskStore final : public store::Store {
  public:
@@ -46,6 +48,7 @@ class DiskStore final : public store::Store {
   Result<> write(store::Batch batch, store::Sync sync) override;
   Result<> flush() override;
   Result<> check_room_for_data(size_t bytes) const override;
+  std::optional<uint64_t> little_room(size_t coming) const override;
   uint64_t stored_bytes() const override { return image_bytes_ + log_bytes_ + unwritten_.size(); }
   Result<uint64_t> verify(uint64_t from) const override;
   // From memory with the next flush(), from the file with its next image.

@@ -90,10 +90,6 @@ void Network::set_faults(std::string_view from, std::string_view to, const Fault
   for_each_direction(from, to, [&](Direction& direction) { direction.faults = faults; });
 }
 
-void Network::clear_faults() {
-  for (auto& [ends, direction] : directions_) direction.faults.reset();
-}
-
 void Network::cut(std::string_view from, std::string_view to) {
   for_each_direction(from, to, [](Direction& direction) { direction.cut = true; });
 }

@@ -77,7 +77,6 @@ class Network {
   // Everywhere where set_faults says nothing else.
   Faults faults;
   void set_faults(std::string_view from, std::string_view to, const Faults& faults);
-  void clear_faults();  // of single links
 
   void cut(std::string_view from, std::string_view to);
   // Both ways, between each of `a` and each of `b`.

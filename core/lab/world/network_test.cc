@@ -118,7 +118,7 @@ TEST_F(PacketTest, FaultsOfOneLinkHoldForItAndItsDirectionOnly) {
   network.set_faults("10.0.0.1:1", "y", {.loss = 1});
   send_many(5);
   EXPECT_TRUE(arrived.empty());
-  network.clear_faults();
+  network.set_faults("10.0.0.1:1", "y", {});
   network.set_faults("y", "x", {.loss = 1});
   send_many(5);
   EXPECT_EQ(arrived.size(), 5u);
