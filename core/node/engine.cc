@@ -36,8 +36,8 @@ Engine::Engine(Platform& platform, const NodeOptions& options)
     : platform_(platform),
       env_(platform.executor().env()),
       options_(options),
-      background_(platform.executor()),
-      operations_(platform.executor()) {
+      background_(platform.executor(), {.name = "background"}),
+      operations_(platform.executor(), {.name = "operations"}) {
   crypto::initialize();
 }
 
@@ -185,12 +185,22 @@ Result<> Engine::make_modules() {
                              *this));
   gate_ = &modules_->get<module::Gate>();
   named_groups_ = &modules_->get<named_groups::NamedGroups>();
-  router_->may_retry = [this] { return check_grant(); };
+  router_->may_retry = [this]() -> Result<> {
+    ASPEN_CHECK(check_grant());
+    if (successors_ && !has_replica()) successors_->consider_neighbours();
+    const bool follows_addresses = options_.mode == Mode::client && !router_->members_are_searched;
+    return follows_addresses && successors_ ? successors_->check_not_replaced() : Result<>();
+  };
   return {};
 }
 
 module::Counters Engine::store_counters() const {
   return {{"requests_total", service_->requests()}, {"watches", watch_service_.user->watchers()}};
+}
+
+void Engine::list_operations(module::Activities& into) {
+  for (Operation* one = pending_operations.front(); one != nullptr; one = pending_operations.next(*one))
+    into.push_back(one->pending.door->describe(*one));
 }
 
 void Engine::cancel_operations() {
@@ -347,8 +357,8 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   if (may_restore()) ASPEN_CO_CHECK(co_await prepare_restore(cx));
   router_ = std::make_unique<Router>(platform_.executor(), key_->id(), module::schema());
   for (kv::Keyspace keyspace : kv::kKeyspaces) {
-    watch_client_[keyspace] =
-        std::make_unique<WatchClient>(*router_, key_->id(), keyspace, [this] { return check_grant(); });
+    watch_client_[keyspace] = std::make_unique<WatchClient>(*router_, key_->id(), keyspace,
+                                                            [this] { return router_->may_retry(); });
   }
   ASPEN_CO_CHECK(make_modules());
   make_forming();
@@ -405,6 +415,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
     background_.spawn("second cluster", [this](rt::Cx& cx) { return successors_->watch(cx); });
   renewer_ = std::make_unique<LeaseRenewer>(platform_.executor(), *router_);
   background_.spawn("lease renewal", [this](rt::Cx& cx) { return renewer_->run(cx); });
+  background_.spawn("history holds", [this](rt::Cx& cx) { return router_->history.run(cx, *router_); });
   background_.spawn("leader watch", [this](rt::Cx& cx) { return router_->watch_leader(cx); });
   if (!has_replica()) {
     background_.spawn("members", [this](rt::Cx& cx) { return router_->follow_members(cx); });

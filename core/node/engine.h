@@ -87,6 +87,7 @@ class Engine final : public module::Host {
   Result<std::string> ticket(const TicketOptions& wanted) const;
   rt::Task<Result<std::string>> ticket(rt::Cx& cx, TicketOptions wanted);
 
+  rt::List<Operation, Operation> pending_operations;
   // Operations that can be cancelled, by id.
   rt::CachedHashMap<uint64_t, rt::Join<>> cancels;
   void cancel(uint64_t operation) {
@@ -110,6 +111,7 @@ class Engine final : public module::Host {
   }
   module::Counters store_counters() const override;
   void cancel_operations() override;
+  void list_operations(module::Activities& into) override;
   rt::Task<Result<bool>> remove_from_group(rt::Cx& cx, raft::GroupId group, NodeId node) override;
 
   rt::Task<Result<Bytes>> change_members(rt::Cx& cx, raft::GroupId group, Request request);

@@ -274,6 +274,10 @@ rt::Task<Result<std::string>> Engine::ticket(rt::Cx& cx, TicketOptions wanted) {
   ASPEN_CO_TRY(MemberList list, decode_member_list(reply));
   std::vector<crypto::TicketPeer> peers;
   for (const LeaderHint& member : list.members) peers.push_back({member.node, member.address});
+  for (const auto& one : modules_->all()) {
+    ASPEN_CO_CHECK(co_await one->fetch_addresses(cx));
+    one->add_addresses(peers);
+  }
   co_return ticket(wanted, std::move(peers));
 }
 

@@ -1,5 +1,5 @@
 // How nodes that share a secret agree on a founder: single-decree Paxos, whose acceptors are the nodes at the
-// listed addresses. docs/wire.md specifies the bytes. No I/O.
+// listed addresses. docs/reference/wire.md specifies the bytes. No I/O.
 #pragma once
 
 #include "core/base/limits.h"

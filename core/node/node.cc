@@ -32,6 +32,12 @@ struct KeepBody {
   }
 };
 
+BytesView key_of(const kv::Transaction& transaction) {
+  const auto first =
+      std::ranges::find_if(transaction.then, [](const kv::Op& op) { return op.kind != kv::Op::Kind::step; });
+  return first != transaction.then.end() ? first->key : BytesView();
+}
+
 template <typename F>
 constexpr bool kMayWaitForEver = std::is_same_v<F, NextBody> || std::is_same_v<F, KeepBody>;
 
@@ -68,6 +74,14 @@ void Node::close(Done<void> done) {
 
 Node::OperationId Node::enqueue(const char* name, DurationNs timeout, bool waits,
                                 std::unique_ptr<Operation> operation) {
+  const Submitter& from = Submitter::here();
+  Operation::About& about = operation->about;
+  about.origin = {from.origin.handler, from.origin.task == 0 && from.blocks ? from.thread : from.origin.task};
+  if (from.lifetime != nullptr && !operation->essential) {
+    about.lifetime = from.lifetime;
+    about.thread = &thread_;
+    timeout = from.lifetime->limit(timeout);
+  }
   return thread_.enqueue(door_, name, timeout, waits, std::move(operation));
 }
 
@@ -79,6 +93,15 @@ template <typename T, typename F>
 Node::OperationId Node::submit(const char* name, DurationNs timeout, Done<T> done, F body, bool essential) {
   std::unique_ptr<Operation> operation(new TypedOperation<T, F>(std::move(body), std::move(done)));
   operation->essential = essential;
+  return enqueue(name, timeout, kMayWaitForEver<F>, std::move(operation));
+}
+
+template <typename T, typename F>
+Node::OperationId Node::submit_on(const ObjectLabel& key, const char* name, DurationNs timeout, Done<T> done,
+                                  F body) {
+  std::unique_ptr<Operation> operation(new TypedOperation<T, F>(std::move(body), std::move(done)));
+  operation->about.object = key;
+  operation->about.on_key = true;
   return enqueue(name, timeout, kMayWaitForEver<F>, std::move(operation));
 }
 
@@ -166,10 +189,11 @@ void Node::cancel(OperationId id) {
 }
 
 Node::OperationId Node::write(kv::Command command, DurationNs timeout, Done<kv::WriteReply> done) {
-  return submit<kv::WriteReply>("write", timeout, std::move(done),
-                                [command = std::move(command)](const Target& to, rt::Cx& cx) mutable {
-                                  return to.store.router->write(cx, std::move(command));
-                                });
+  const ObjectLabel label(key_of(command.transaction));
+  return submit_on<kv::WriteReply>(label, "write", timeout, std::move(done),
+                                   [command = std::move(command)](const Target& to, rt::Cx& cx) mutable {
+                                     return to.store.router->write(cx, std::move(command));
+                                   });
 }
 
 Node::OperationId Node::run(kv::Command command, DurationNs timeout, Done<kv::DoneReply> done) {
@@ -184,24 +208,28 @@ Node::OperationId Node::run(kv::Command command, DurationNs timeout, Done<kv::Do
 
 Node::OperationId Node::get(kv::GetRequest get, Freshness freshness, DurationNs timeout,
                             Done<kv::GetReply> done) {
-  return submit<kv::GetReply>("get", timeout, std::move(done),
-                              [get = std::move(get), freshness](const Target& to, rt::Cx& cx) mutable {
-                                return to.store.router->get(cx, std::move(get), freshness);
-                              });
+  const ObjectLabel label(get.key);
+  return submit_on<kv::GetReply>(label, "get", timeout, std::move(done),
+                                 [get = std::move(get), freshness](const Target& to, rt::Cx& cx) mutable {
+                                   return to.store.router->get(cx, std::move(get), freshness);
+                                 });
 }
 
 Node::OperationId Node::range(kv::RangeRequest range, Freshness freshness, DurationNs timeout,
                               Done<kv::RangeReply> done) {
-  return submit<kv::RangeReply>("range", timeout, std::move(done),
-                                [range = std::move(range), freshness](const Target& to, rt::Cx& cx) mutable {
-                                  return to.store.router->range(cx, std::move(range), freshness);
-                                });
+  const ObjectLabel label(range.start);
+  return submit_on<kv::RangeReply>(
+      label, "range", timeout, std::move(done),
+      [range = std::move(range), freshness](const Target& to, rt::Cx& cx) mutable {
+        return to.store.router->range(cx, std::move(range), freshness);
+      });
 }
 
 Node::OperationId Node::erase_range(kv::KeyRange range, DurationNs timeout, Done<RangeErased> done,
                                     std::vector<kv::Op> guards) {
-  return submit<RangeErased>(
-      "erase range", timeout, std::move(done),
+  const ObjectLabel label(range.start);
+  return submit_on<RangeErased>(
+      label, "erase range", timeout, std::move(done),
       [range = std::move(range), guards = std::move(guards)](const Target& to, rt::Cx& cx) mutable {
         return node::erase_range(cx, *to.store.router, std::move(range), std::move(guards));
       });
@@ -233,8 +261,9 @@ Node::OperationId Node::begin(std::shared_ptr<SharedDraft> draft, DurationNs tim
 
 Node::OperationId Node::get(std::shared_ptr<SharedDraft> draft, Bytes key, DurationNs timeout,
                             Done<kv::GetReply> done) {
-  return submit<kv::GetReply>(
-      "get", timeout, std::move(done),
+  const ObjectLabel label(key);
+  return submit_on<kv::GetReply>(
+      label, "get", timeout, std::move(done),
       [draft = std::move(draft), key = std::move(key)](const Target& to, rt::Cx& cx) mutable {
         return draft->get(cx, *to.store.router, std::move(key));
       });
@@ -242,11 +271,19 @@ Node::OperationId Node::get(std::shared_ptr<SharedDraft> draft, Bytes key, Durat
 
 Node::OperationId Node::range(std::shared_ptr<SharedDraft> draft, kv::RangeRequest range, DurationNs timeout,
                               Done<kv::RangeReply> done) {
-  return submit<kv::RangeReply>(
-      "range", timeout, std::move(done),
+  const ObjectLabel label(range.start);
+  return submit_on<kv::RangeReply>(
+      label, "range", timeout, std::move(done),
       [draft = std::move(draft), range = std::move(range)](const Target& to, rt::Cx& cx) mutable {
         return draft->range(cx, *to.store.router, std::move(range));
       });
+}
+
+Node::OperationId Node::diff(std::shared_ptr<SharedDraft> draft, DurationNs timeout,
+                             Done<kv::ChangeSet> done) {
+  return submit<kv::ChangeSet>(
+      "diff", timeout, std::move(done),
+      [draft = std::move(draft)](const Target& to, rt::Cx& cx) { return draft->diff(cx, *to.store.router); });
 }
 
 Node::OperationId Node::commit(std::shared_ptr<SharedDraft> draft, DurationNs timeout,
@@ -259,15 +296,17 @@ Node::OperationId Node::commit(std::shared_ptr<SharedDraft> draft, DurationNs ti
 
 Node::OperationId Node::open_watch(kv::WatchRequest request, size_t window_bytes, DurationNs timeout,
                                    Done<OpenWatches::Opened> done) {
-  return submit<OpenWatches::Opened>(
-      "open watch", timeout, std::move(done),
+  const ObjectLabel label(request.start);
+  return submit_on<OpenWatches::Opened>(
+      label, "open watch", timeout, std::move(done),
       [request = std::move(request), window_bytes](const Target& to, rt::Cx& cx) mutable {
         return to.store.watches->open(cx, std::move(request), window_bytes);
       });
 }
 
-Node::OperationId Node::next(uint64_t watch, Done<WatchBatch> done) {
-  return submit<WatchBatch>("watch", 0, std::move(done), NextBody{watch});
+Node::OperationId Node::next(uint64_t watch, Done<WatchBatch> done, BytesView first_key) {
+  const ObjectLabel label(first_key);
+  return submit_on<WatchBatch>(label, "watch", 0, std::move(done), NextBody{watch});
 }
 
 void Node::close_watch(uint64_t watch) {
@@ -330,7 +369,7 @@ Node::OperationId Node::leases(LeaseListRequest request, DurationNs timeout, Don
 }
 
 Node::OperationId Node::keep_lease(kv::LeaseId id, Done<void> done) {
-  return submit<void>("keep lease", 0, std::move(done), KeepBody{id});
+  return submit<void>("keep lease", 0, std::move(done), KeepBody{id}, true);
 }
 
 void Node::drop_lease(kv::LeaseId id) {

@@ -99,6 +99,7 @@ class Node {
   OperationId get(std::shared_ptr<SharedDraft> draft, Bytes key, DurationNs timeout, Done<kv::GetReply> done);
   OperationId range(std::shared_ptr<SharedDraft> draft, kv::RangeRequest range, DurationNs timeout,
                     Done<kv::RangeReply> done);
+  OperationId diff(std::shared_ptr<SharedDraft> draft, DurationNs timeout, Done<kv::ChangeSet> done);
   OperationId commit(std::shared_ptr<SharedDraft> draft, DurationNs timeout,
                      Done<SharedDraft::Committed> done);
   // A watch is named by the number that its open gives. next() waits without limit, and counts among neither
@@ -106,7 +107,7 @@ class Node {
   // asked for later, and may be asked for from the engine thread too.
   OperationId open_watch(kv::WatchRequest request, size_t window_bytes, DurationNs timeout,
                          Done<OpenWatches::Opened> done);
-  OperationId next(uint64_t watch, Done<WatchBatch> done);
+  OperationId next(uint64_t watch, Done<WatchBatch> done, BytesView first_key = {});
   void close_watch(uint64_t watch);
   OperationId open_directory(DirectoryRequest request, DurationNs timeout, Done<Directory> done);
   OperationId list_directory(DirectoryListRequest request, DurationNs timeout, Done<DirectoryList> done);
@@ -179,6 +180,8 @@ class Node {
   // `body(target, cx)` is the operation's task; `body.prepare(target, id)`, if it has that, comes before.
   template <typename T, typename F>
   OperationId submit(const char* name, DurationNs timeout, Done<T> done, F body, bool essential = false);
+  template <typename T, typename F>
+  OperationId submit_on(const ObjectLabel& key, const char* name, DurationNs timeout, Done<T> done, F body);
 
   const std::unique_ptr<EngineThread> own_thread_;  // null for a named store
   EngineThread& thread_;

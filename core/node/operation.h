@@ -7,12 +7,16 @@
 #include <optional>
 
 #include "core/kv_service/named_store.h"
+#include "core/node/lifetime.h"
+#include "core/node/object_label.h"
 #include "core/rt/cx.h"
 #include "core/rt/frame_cache.h"
 
 namespace aspen::node {
 
 class Engine;
+class EngineThread;
+class StoreDoor;
 
 // What an operation works on: the node, and the store that it was submitted to.
 struct Target {
@@ -20,7 +24,7 @@ struct Target {
   StoreClient store;
 };
 
-class Operation : public rt::HandedOver {
+class Operation : public rt::HandedOver, public rt::ListNode<Operation> {
  public:
   virtual ~Operation() = default;
   // Runs in the order of submission, before the task is spawned.
@@ -37,6 +41,22 @@ class Operation : public rt::HandedOver {
     size_t counts;  // against the limit of operations in flight: 0 or 1
   } submission{};
   bool essential = false;  // it ends or keeps other work, so that limit never refuses it
+
+  // Set before it is submitted.
+  struct About {
+    ObjectLabel object;
+    bool on_key = false;
+    rt::Origin origin;
+    std::shared_ptr<Lifetime> lifetime;
+    EngineThread* thread = nullptr;  // with a lifetime
+  } about;
+  // Set by its door.
+  struct Pending {
+    const StoreDoor* door = nullptr;
+    TimeNs since = 0;
+    TimeNs deadline = kNever;
+    std::unique_ptr<Lifetime::Tie> tie;
+  } pending;
 };
 
 template <typename T>

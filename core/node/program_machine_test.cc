@@ -73,7 +73,9 @@ class Single {
     queue = std::make_shared<JobQueue>();
     adder = {};
     auto post = [this](std::move_only_function<void()> work) { posted_.push_back(std::move(work)); };
-    ASPEN_TRY(machine, ProgramMachine::open(std::make_unique<Borrowed>(disk_), kGroup, queue, {post}));
+    ASPEN_TRY(machine,
+              ProgramMachine::open(std::make_unique<Borrowed>(disk_), kGroup, queue,
+                                   {.post = post, .available_bytes = [this] { return available_bytes; }}));
     next_ = machine->applied() + 1;
     return {};
   }
@@ -121,6 +123,7 @@ class Single {
   std::unique_ptr<ProgramMachine> machine;
   Adder adder;
   std::vector<Bytes> replies;
+  uint64_t available_bytes = UINT64_MAX;
 
  private:
   class Borrowed final : public journal::Directory {
@@ -254,6 +257,25 @@ TEST(ProgramMachine, AStateGoesToAnother) {
 }
 
 // Somebody may need a state before one is saved.
+// The driver tries again after OVERLOADED, and stops the group after any other error.
+TEST(ProgramMachine, AFullDiskOnlyPutsASaveOff) {
+  journal::MemoryDirectory disk;
+  Single one(disk);
+  ASSERT_TRUE(one.open_with_state());
+  ASSERT_TRUE(one.apply({"2"}));
+  one.work();
+  disk.bytes_max = disk.bytes_used();
+  EXPECT_EQ(one.save().error().code, Code::IO) << "space is not the cause";
+  one.available_bytes = 0;
+  EXPECT_EQ(one.save().error().code, Code::OVERLOADED);
+  EXPECT_EQ(disk.files().size(), 1u);
+  disk.bytes_max = UINT64_MAX;
+  ASSERT_TRUE(one.save());
+  ASSERT_TRUE(one.open());
+  one.work();
+  EXPECT_EQ(one.adder.sum, 7);
+}
+
 TEST(ProgramMachine, AStateIsSentThatIsOnNoDiskYet) {
   journal::MemoryDirectory disk, other_disk;
   Single one(disk), other(other_disk);

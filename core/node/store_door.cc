@@ -5,6 +5,7 @@
 #include "core/modules/stores/limits.h"
 #include "core/modules/stores/stores.h"
 #include "core/node/engine.h"
+#include "core/node/engine_thread.h"
 
 namespace aspen::node {
 namespace {
@@ -39,7 +40,33 @@ bool StoreDoor::is_open() {
   return target_.has_value();
 }
 
+module::Activity StoreDoor::describe(const Operation& operation) const {
+  const Router& router = target_ && !has_ended() ? *target_->store.router : engine_->router();
+  return {.kind = module::Activity::Kind::operation,
+          .name = operation.submission.name,
+          .object = std::string(operation.about.object.view()),
+          .since = operation.pending.since,
+          .deadline = operation.pending.deadline,
+          .origin = operation.about.origin,
+          .awaits = (target_ ? "" : "; its store has not been found yet") + router.obstacle(),
+          .on_key = operation.about.on_key,
+          .store = store_};
+}
+
+Result<> StoreDoor::make_pending(Operation& operation) {
+  const TimeNs now = engine_->operations().executor().now();
+  const DurationNs timeout = operation.submission.timeout;
+  operation.pending = {this, now, timeout > 0 && timeout < kNever - now ? now + timeout : kNever, nullptr};
+  engine_->pending_operations.push_back(operation);
+  if (operation.about.lifetime == nullptr) return {};
+  const auto cancel = [this, &operation] { operation.about.thread->cancel(*this, operation.submission.id); };
+  ASPEN_TRY(operation.pending.tie, operation.about.lifetime->tie(cancel));
+  return {};
+}
+
 void StoreDoor::finish(Operation& operation, Result<> result) {
+  operation.unlink();
+  operation.pending.tie.reset();
   in_flight_.fetch_sub(operation.submission.counts, std::memory_order_relaxed);
   operation.finish(std::move(result));
 }
@@ -54,6 +81,7 @@ void StoreDoor::submit(std::unique_ptr<Operation> operation) {
       !access && !works_without_access(engine, operation->submission.name)) {
     return refuse(access.error());
   }
+  if (Result<> alive = make_pending(*operation); !alive) return finish(*operation, std::move(alive));
   if (is_open()) return start(std::move(operation));
   rt::Executor& executor = engine.operations().executor();
   const Operation::Submission submission = operation->submission;
@@ -154,7 +182,11 @@ void StoreDoor::start(std::unique_ptr<Operation> operation) {
   rt::Region& region = *target_->store.operations;
   const TimeNs now = region.executor().now();
   auto join = region.spawn(
-      name, [&target = *target_, &running = *operation](rt::Cx& cx) { return running.run(target, cx); },
+      name,
+      [&target = *target_, &running = *operation](rt::Cx& cx) {
+        cx.origin = running.about.origin;
+        return running.run(target, cx);
+      },
       timeout > 0 && timeout < kNever - now ? now + timeout : kNever);
   engine.cancels.emplace(id, join);
   join.then([this, &engine, operation = std::move(operation)](rt::Outcome<> outcome) {

@@ -8,6 +8,7 @@
 #include <deque>
 #include <string>
 
+#include "core/module/activity.h"
 #include "core/node/operation.h"
 
 namespace aspen::stores {
@@ -30,6 +31,7 @@ class StoreDoor {
   void cancel(uint64_t operation);
   bool has_ended() const;
   uint64_t store_id() const;
+  module::Activity describe(const Operation& operation) const;
 
  private:
   struct Waiting {
@@ -40,6 +42,8 @@ class StoreDoor {
   };
 
   bool is_open();
+  // Errors: its lifetime has ended.
+  Result<> make_pending(Operation& operation);
   void start(std::unique_ptr<Operation> operation);
   void finish(Operation& operation, Result<> result);
   void find_store();

@@ -2,6 +2,7 @@
 
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/group/member_access.h"
 #include "core/module/tasks.h"
 
 namespace aspen::node {
@@ -12,6 +13,8 @@ constexpr DurationNs kExaminePeriod = kSecond;
 constexpr DurationNs kDialPollPeriod = 5 * kMillisecond;
 constexpr DurationNs kSightingTime = 10 * kSecond;  // for which a verdict or a second cluster is remembered
 constexpr DurationNs kSightingLogPeriod = 60 * kSecond;
+// Longer than the members of a restored cluster need to join it, and than a round of dials takes.
+constexpr DurationNs kReplacedTime = 15 * kSecond;
 
 std::set<NodeId> members_ever(const Roster& roster) {
   std::set<NodeId> nodes;
@@ -72,6 +75,7 @@ Error Successors::on_disconnected(net::Connection& connection, const Error& why)
   for (auto& [address, examined] : examined_) {
     if (!reached && examined.node == connection.peer()) examined.dial_error = why;
   }
+  if (!reached) replaced_.erase(connection.peer());
   if (!reached || *reached == context_.identity.id()) return why;
   const std::vector<crypto::TicketPeer> voters = node_.voters();
   const auto former = std::ranges::find(voters, connection.peer(), &crypto::TicketPeer::node);
@@ -80,8 +84,34 @@ Error Successors::on_disconnected(net::Connection& connection, const Error& why)
   const Examined& examined = examined_[former->address];
   if (examined.node != *reached || examined.verdict) return {Code::UNAVAILABLE, why.message};
   const Error& refusal = examined.verdict.error();
-  return {refusal.code == Code::WRONG_PEER ? why.code : Code::UNAVAILABLE,
-          fmt::format("{}, which {}", why.message, refusal.message)};
+  const std::string message = fmt::format("{}, which {}", why.message, refusal.message);
+  if (refusal.code != Code::WRONG_PEER) {
+    replaced_.erase(former->node);
+    return {Code::UNAVAILABLE, message};
+  }
+  note_replaced(former->node,
+                fmt::format("node {} has the address of member {}, {}, and {}", reached->short_string(),
+                            former->node.short_string(), former->address, refusal.message));
+  return {why.code, message};
+}
+
+void Successors::note_replaced(const NodeId& voter, std::string message) {
+  const TimeNs now = context_.executor.now();
+  std::erase_if(replaced_, [now](const auto& one) { return now - one.second.seen_at > kReplacedTime; });
+  Replaced& replaced = replaced_.try_emplace(voter, Replaced{now}).first->second;
+  replaced.seen_at = now;
+  replaced.message = std::move(message);
+}
+
+Result<> Successors::check_not_replaced() const {
+  if (replaced_.empty() || reaches_a_voter()) return {};
+  const auto is_replaced = [this](const crypto::TicketPeer& voter) {
+    const auto found = replaced_.find(voter.node);
+    return found != replaced_.end() && found->second.seen_at - found->second.since >= kReplacedTime &&
+           context_.executor.now() - found->second.seen_at <= kReplacedTime;
+  };
+  if (!std::ranges::all_of(node_.voters(), is_replaced)) return {};
+  return fail(Code::WRONG_PEER, "{}", replaced_.begin()->second.message);
 }
 
 bool Successors::consider(const crypto::TicketPeer& peer) {
@@ -99,6 +129,17 @@ bool Successors::consider(const crypto::TicketPeer& peer) {
     co_return Result<>();
   });
   return true;
+}
+
+void Successors::consider_neighbours() {
+  const TimeNs now = context_.executor.now();
+  if (now < neighbour_at_ || reaches_a_voter() || ASPEN_MUTANT("node-client-ignores-neighbours")) return;
+  neighbour_at_ = now + kExaminePeriod;
+  std::vector<net::Connection*> neighbours = context_.peers.connections();
+  std::erase_if(neighbours, [](const net::Connection* one) { return !one->membership().is_member(); });
+  if (neighbours.empty()) return;
+  const net::Connection& next = *neighbours[neighbour_turn_++ % neighbours.size()];
+  consider({next.peer(), next.remote_address()});
 }
 
 rt::Task<Result<>> Successors::examine(rt::Cx& cx, crypto::TicketPeer peer) {

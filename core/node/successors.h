@@ -39,7 +39,13 @@ class Successors {
   // Examines the node in the background, once it is connected. If no known voter is connected by then, a
   // successor's voters are learnt. False if that address was examined a moment ago.
   bool consider(const crypto::TicketPeer& peer);
+  // While no known voter is connected, considers one of the other connected nodes a second. The voters may
+  // all have left before this node heard of their successors.
+  void consider_neighbours();
   bool reaches_a_voter() const;
+  // Errors: WRONG_PEER if another cluster has had all voters' addresses for a while, and no relay leads to a
+  // voter. A single dial cannot tell that: where relays are known, it only times out.
+  Result<> check_not_replaced() const;
 
   // On a member: compares rosters with connected members that it does not list. Runs until cancelled.
   rt::Task<Result<>> watch(rt::Cx& cx);
@@ -54,6 +60,13 @@ class Successors {
     std::optional<Error> dial_error = {};
   };
 
+  struct Replaced {
+    TimeNs since = 0;
+    TimeNs seen_at = 0;
+    std::string message = {};
+  };
+
+  void note_replaced(const NodeId& voter, std::string message);
   rt::Task<Result<>> examine(rt::Cx& cx, crypto::TicketPeer peer);
   // Errors, whose messages continue "the node ...": WRONG_PEER; UNAVAILABLE if it may yet become a successor.
   rt::Task<Result<Roster>> roster_of(rt::Cx& cx, crypto::TicketPeer peer);
@@ -63,9 +76,12 @@ class Successors {
   const Node node_;
   module::Responder responder_;
   std::map<std::string, Examined> examined_;  // by address
+  std::map<NodeId, Replaced> replaced_;       // by voter
   std::string second_cluster_;
   TimeNs second_cluster_until_ = 0;
   TimeNs log_at_ = 0;
+  TimeNs neighbour_at_ = 0;
+  size_t neighbour_turn_ = 0;
 };
 
 }  // namespace aspen::node

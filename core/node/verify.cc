@@ -59,10 +59,9 @@ class Problems {
   std::optional<std::string> denied_;
 };
 
-Result<> check_backup(const std::string& path, Json& found, const std::function<bool()>& stop) {
-  ASPEN_TRY(auto reader, open_backup(path, [](const std::string& folder) {
-              return journal::PosixDirectory::existing(folder);
-            }));
+Result<> check_backup(const std::string& path, const OpenFolder& open_folder, Json& found,
+                      const std::function<bool()>& stop) {
+  ASPEN_TRY(auto reader, open_backup(path, open_folder));
   found["backup"] = Json::parse(summary(reader->manifest()), nullptr, false);
   BackupReferences references(module::schema());
   BackupCheck check(*reader, &references);
@@ -265,9 +264,15 @@ Result<VerifyReport> verify_directory(const std::string& path, const std::functi
   std::error_code error;
   if (fs::exists(path + "/node", error)) return verify_node(path, {{"kind", "node"}, {"path", path}}, stop);
   if (error) return fail(Code::IO, "cannot read {}: {}", path, error.message());
+  return verify_backup(
+      path, [](const std::string& folder) { return journal::PosixDirectory::existing(folder); }, stop);
+}
+
+Result<VerifyReport> verify_backup(const std::string& path, const OpenFolder& open_folder,
+                                   const std::function<bool()>& stop) {
   Problems problems;
   Json found = Json::object();
-  Result<> checked = check_backup(path, found, stop);
+  Result<> checked = check_backup(path, open_folder, found, stop);
   const bool unread = !checked && checked.error().code != Code::CORRUPT;
   if (unread && !check_backup_path(path)) return std::unexpected(checked.error());
   if (!checked && checked.error().code == Code::NOT_FOUND) {

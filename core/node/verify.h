@@ -14,6 +14,7 @@
 #include <optional>
 #include <string>
 
+#include "core/backup/backup_location.h"
 #include "core/base/error.h"
 
 namespace aspen::node {
@@ -30,5 +31,8 @@ struct VerifyReport {
 // Errors: NOT_FOUND when the directory holds neither, IN_USE naming the process, CANCELLED when `stop` says
 // so. What is wrong with the directory is in the report.
 Result<VerifyReport> verify_directory(const std::string& path, const std::function<bool()>& stop);
+// The same of a backup that `open_folder` finds.
+Result<VerifyReport> verify_backup(const std::string& path, const OpenFolder& open_folder,
+                                   const std::function<bool()>& stop);
 
 }  // namespace aspen::node
