@@ -1,11 +1,12 @@
-// The functions of aspen_sim.h, and the C API's way to the current run (capi/simulated.h).
+// The functions of aspen_sim.h, and the C API's way to the current run (capi/process/simulated.h).
 #include <fstream>
 #include <thread>
 
 #include "capi/include/aspen_sim.h"
 #include "capi/op.h"
 #include "capi/options.h"
-#include "capi/simulated.h"
+#include "capi/process/simulated.h"
+#include "capi/simulation/backups.h"
 #include "capi/simulation/run.h"
 
 struct aspen_sim {
@@ -74,6 +75,12 @@ class Current final : public capi::Simulated {
     run()->leaks.opened(handle, node.facts.id, kind);
   }
   void closed(const void* handle) override { run()->leaks.closed(handle); }
+  Result<node::VerifyReport> verify(const std::string& path) override { return verify_backup(*run(), path); }
+  void will_read(BytesView start, std::optional<BytesView> end) override {
+    Intent::announce_keys(start, end);
+  }
+  void will_write(const kv::Transaction& transaction) override { Intent::announce(transaction); }
+  void will_only_read() override { Intent::announce_read_only(); }
 
  private:
   std::shared_ptr<Run> run() {
@@ -133,6 +140,7 @@ Result<> configure(aspen_sim& sim, const aspen_sim_options_t* options) {
     return fail(Code::INVALID_ARGUMENT, "members is {}; 1 to {}", in.members, kMembersMax);
   if (in.busy_ns_max < 0) return fail(Code::INVALID_ARGUMENT, "the limit of busy time is negative");
   sim.options.scheduled = in.scheduled != 0;
+  sim.options.unordered = in.unordered != 0;
   if (in.members > 0) sim.options.members = in.members;
   if (in.busy_ns_max > 0) sim.options.busy_max = in.busy_ns_max;
   ASPEN_TRY(sim.search,
@@ -246,6 +254,10 @@ const char* aspen_sim_report(const aspen_sim_t* sim) {
   return sim->search ? sim->search->report().c_str() : sim->refusal.c_str();
 }
 
+const char* aspen_sim_summary(const aspen_sim_t* sim) {
+  return sim != nullptr && sim->search ? sim->search->summary().c_str() : "";
+}
+
 const char* aspen_sim_message() {
   return simulation::last_message.c_str();
 }
@@ -310,7 +322,7 @@ int32_t aspen_sim_start(aspen_sim_t* sim, const char* name, aspen_sim_program_fn
     return {};
   });
   if (status != ASPEN_OK) return status;
-  const int64_t end = aspen_sim_now(sim) + aspen::kSecond;
+  const int64_t end = aspen_sim_now(sim) + simulation::kStartTimeMax;
   while (aspen_sim_sleep(sim, simulation::kStartPeriod) == ASPEN_OK && aspen_sim_now(sim) < end) {
     if (*connected && aspen_sim_host_busy(sim, index) == 0) break;
   }
@@ -335,6 +347,7 @@ int32_t aspen_sim_faults(aspen_sim_t* sim, const char* kinds) {
 int32_t aspen_sim_add_host(aspen_sim_t* sim, const char* name, uint32_t* host) {
   return with_run(sim, [&](Run& run) -> Result<> {
     ASPEN_TRY(const uint32_t index, run.add_host(name != nullptr ? name : ""));
+    run.gate.pace.starting(index);
     if (host != nullptr) *host = index;
     return {};
   });
@@ -369,8 +382,19 @@ uint8_t aspen_sim_host_busy(aspen_sim_t* sim, uint32_t host) {
     run.take_inputs();
     for (const simulation::HostedNode* node : run.nodes())
       busy = busy || (node->host() == host && !node->calls().empty());
+    if (!busy) run.gate.pace.started(host);
   });
   return busy ? 1 : 0;
+}
+
+uint8_t aspen_sim_reorder(aspen_sim_t* sim, uint32_t number, const char* text) {
+  bool admitted = false;
+  with_run(sim, [&](Run& run) {
+    admitted = text != nullptr && run.faults.admit(number);
+    if (admitted)
+      run.note(simulation::host_in(sim->run), "order", fmt::format("{} (fault {})", text, number));
+  });
+  return admitted ? 1 : 0;
 }
 
 int32_t aspen_sim_advance(aspen_sim_t* sim, int64_t until_ns) {
@@ -389,6 +413,9 @@ int64_t aspen_sim_skip(aspen_sim_t* sim, int64_t duration_ns) {
 
 uint8_t aspen_sim_settle(aspen_sim_t* sim) {
   bool settled = true;
-  with_run(sim, [&](Run& run) { settled = run.leaks.settle(); });
+  with_run(sim, [&](Run& run) {
+    run.gate.open();
+    settled = run.leaks.settle();
+  });
   return settled ? 1 : 0;
 }

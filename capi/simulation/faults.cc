@@ -5,6 +5,7 @@
 #include <array>
 
 #include "capi/include/aspen_sim.h"
+#include "capi/simulation/retries.h"
 #include "capi/simulation/run.h"
 #include "core/base/utf8.h"
 #include "core/lab/world/disk_store.h"
@@ -12,13 +13,20 @@
 namespace aspen::simulation {
 namespace {
 
-constexpr std::array<std::string_view, 8> kKindNames = {"crash",   "pause", "partition", "loss",
-                                                        "latency", "reset", "slow-disk", "full-disk"};
+constexpr std::array<std::string_view, 9> kKindNames = {"crash", "pause",     "partition", "loss",  "latency",
+                                                        "reset", "slow-disk", "full-disk", "cancel"};
 constexpr std::array kGapMeans = {50 * kMillisecond, 300 * kMillisecond, 1500 * kMillisecond};
 constexpr double kKindKept = 0.6;               // faults hide each other, so each seed leaves some kinds out
 constexpr uint64_t kReserveBytes = 512U << 10;  // of a full disk; too little for logs and blobs
 constexpr DurationNs kLongTest = 300 * kSecond;
 constexpr DurationNs kMemberRecovery = 2 * kSecond;
+// In the exhaustive search, so that the engine's work ends well within a step.
+constexpr DurationNs kFastLink = 20 * kMicrosecond;
+constexpr double kFastDisk = 0.02;
+
+bool is_momentary(Faults::Kind kind) {
+  return kind == Faults::Kind::reset || kind == Faults::Kind::cancel;
+}
 
 }  // namespace
 
@@ -63,6 +71,13 @@ Result<> Faults::set_random(std::string_view kinds) {
     if (comma == std::string_view::npos) break;
     rest.remove_prefix(comma + 1);
   }
+  if (run_.gate.exhaustive()) {
+    refused_ = refused_ || !allowed.empty();
+    return {};
+  }
+  run_.take_inputs();
+  allowed_ = allowed;
+  run_.aims.reset();
   traps_.clear();
   end_if([](const Fault& one) { return one.number != 0; });
   lab::Random random = run_.world().random("faults", ++period_);
@@ -70,7 +85,7 @@ Result<> Faults::set_random(std::string_view kinds) {
   std::erase_if(kinds_, [&](Kind) { return !random.chance(kKindKept); });
   if (kinds_.empty()) kinds_ = allowed;
   if (kinds_.empty()) return {};
-  gap_mean_ = kGapMeans.at(random.below(kGapMeans.size()));
+  gap_mean_ = kGapMeans.at(run_.aims.wants_few_faults() ? 1 + random.below(kGapMeans.size() - 1) : 0);
   period_began_ = run_.now();
   plan(period_began_);
   return {};
@@ -112,14 +127,23 @@ void Faults::draw(lab::Random& random, uint32_t number, TimeNs time) {
   fault.lasts = (is_long ? random.between(11'000, 40'000) : random.between(20, 3000)) * kMillisecond;
   if (of_network) {
     fault.host = 0;
-  } else if (!of_program && fault.kind != Kind::reset) {
+  } else if (!of_program && !is_momentary(fault.kind)) {
     if (time < members_sound_at_) return;
     members_sound_at_ = time + fault.lasts + kMemberRecovery;
   }
-  if (only_ && !std::ranges::binary_search(*only_, number)) return;
-  injected_.push_back(number);
+  if (run_.aims.wants_calm() || !take(number)) return;
   if (!of_program || random.chance(0.5)) return begin(fault);
   traps_.insert_or_assign(fault.host, Trap{fault, 1 + random.below(4)});
+}
+
+bool Faults::take(uint32_t number) {
+  if (only_ && !std::ranges::binary_search(*only_, number)) return false;
+  injected_.insert(number);
+  return true;
+}
+
+bool Faults::may_cancel(DurationNs timeout) {
+  return timeout > 0 && timeout <= kCancelledTimeoutMax;
 }
 
 void Faults::count_call(uint32_t host) {
@@ -128,6 +152,9 @@ void Faults::count_call(uint32_t host) {
 }
 
 void Faults::spring_traps() {
+  for (const Fault& fault : std::exchange(aimed_, {})) {
+    if (allows(fault.kind)) begin(fault);
+  }
   for (auto trap = traps_.begin(); trap != traps_.end();) {
     if (trap->second.calls_left > 0) {
       ++trap;
@@ -146,16 +173,17 @@ std::string Faults::describe(const Fault& fault) {
 }
 
 void Faults::begin(const Fault& fault) {
+  if (fault.number != 0 && fault.host > run_.options().members && survey_retries(run_).last) return;
   if (fault.kind == Kind::crash)
     end_if([&](const Fault& one) { return one.kind == Kind::pause && one.host == fault.host; });
   const bool of_network = fault.kind >= Kind::partition && fault.kind <= Kind::reset;
   Undo undo = of_network ? impair_network(fault) : impair_host(fault);
   if (!undo) return;
-  const bool lasts = fault.lasts > 0 && fault.kind != Kind::reset;
+  const bool lasts = fault.lasts > 0 && !is_momentary(fault.kind);
   run_.note(fault.host, "fault",
-            describe(fault) + (lasts ? " for " + duration_text(fault.lasts) : "") +
+            describe(fault) + (lasts ? " for " + duration_text(fault.lasts) : "") + fault.moment +
                 (fault.number != 0 ? fmt::format(" (fault {})", fault.number) : ""));
-  if (fault.kind == Kind::reset) return;
+  if (is_momentary(fault.kind)) return;
   active_.emplace(++last_id_, Active{fault, std::move(undo)});
   if (fault.kind == Kind::partition) apply_cuts();
   if (lasts) run_.at(run_.now() + fault.lasts, [this, id = last_id_] { end(id); });
@@ -173,6 +201,8 @@ Faults::Undo Faults::impair_host(const Fault& fault) {
       if (host.down || host.paused) return nullptr;
       set_paused(index, true);
       return [this, index] { set_paused(index, false); };
+    case Kind::cancel:
+      return run_.is_member(index) ? nullptr : cancel_calls(index);
     case Kind::slow_disk:
       host.disk_slowness = 2 + 48 * fault.strength;
       apply_disk(index);
@@ -199,6 +229,15 @@ Faults::Undo Faults::impair_network(const Fault& fault) {
     }
   }
   return [this] { calm_network(); };
+}
+
+// Which provider has a call is not known here, so all callers on other hosts give up.
+Faults::Undo Faults::cancel_calls(uint32_t provider) {
+  size_t cancelled = 0;
+  for (HostedNode* node : run_.nodes()) {
+    if (node->host() != provider) cancelled += node->time_out_rpc_calls();
+  }
+  return cancelled > 0 ? Undo([] {}) : nullptr;
 }
 
 void Faults::end_if(const std::function<bool(const Fault&)>& chosen) {
@@ -229,6 +268,7 @@ void Faults::calm_network() {
   lab::Random random = run_.world().random("links");
   run_.world().network().faults = {.latency = random.between(50, 2000) * kMicrosecond,
                                    .jitter = random.between(10, 500) * kMicrosecond};
+  if (run_.gate.exhaustive()) run_.world().network().faults = {.latency = kFastLink, .jitter = 0};
 }
 
 void Faults::apply_cuts() {
@@ -250,7 +290,7 @@ void Faults::apply_cuts() {
 void Faults::apply_disk(uint32_t host) {
   const Host& owner = run_.hosts()[host];
   for (const Host::Slot& slot : owner.slots) {
-    lab::DiskFaults faults{.slowness = owner.disk_slowness};
+    lab::DiskFaults faults{.slowness = run_.gate.exhaustive() ? kFastDisk : owner.disk_slowness};
     lab::Disk& disk = slot.machine->disk();
     if (owner.disk_full) faults.bytes_max = disk.bytes_used() + kReserveBytes;
     disk.set_faults(faults);

@@ -5,13 +5,16 @@
 #include "core/base/limits.h"
 #include "core/kv_service/directories.h"
 #include "core/kv_service/range_eraser.h"
+#include "core/rt/event.h"
 
 namespace aspen::simulation {
 
 // An operation of the program's, with its line in the timeline.
 class HostedNode::Call final : public node::Operation {
  public:
-  Call(HostedNode& node, std::unique_ptr<node::Operation> inner) : node_(node), inner_(std::move(inner)) {}
+  Call(HostedNode& node, std::unique_ptr<node::Operation> inner) : node_(node), inner_(std::move(inner)) {
+    about = inner_->about;
+  }
   ~Call() override { finish(std::unexpected(Error(Code::SHUTDOWN, Applied::NO, "the node is closed"))); }
   Call(const Call&) = delete;
   Call& operator=(const Call&) = delete;
@@ -23,14 +26,23 @@ class HostedNode::Call final : public node::Operation {
     node_.calls_.emplace(submission.id, this);
     const std::string_view name = submission.name;
     if (name == "queue_take" || name == "queue_try_take") node_.takes_items = true;
+    lateness_ = node_.run_.aims.lateness(node_.host_, intent, submission.timeout);
   }
   void prepare(const node::Target& target, uint64_t id) override { inner_->prepare(target, id); }
-  rt::Task<Result<>> run(const node::Target& target, rt::Cx& cx) override { return inner_->run(target, cx); }
+  rt::Task<Result<>> run(const node::Target& target, rt::Cx& cx) override {
+    if (node_.run_.gate.exhaustive()) return run_gated(target, cx);
+    return lateness_ > 0 ? run_late(target, cx) : inner_->run(target, cx);
+  }
   void finish(Result<> outcome) override {
     if (std::exchange(finished_, true)) return;
     if (began != kNever) {
       node_.calls_.erase(submission.id);
+      node_.run_.gate.forget(node_, submission.id);
       if (node_.killed_.empty()) {
+        node_.run_.gate.completed(node_.host_, intent);
+        if (outcome && node_.run_.aims.after(node_.host_, intent, submission.timeout))
+          outcome = std::unexpected(Error(Code::DEADLINE_EXCEEDED, Applied::MAYBE,
+                                          "the deadline passed (the simulated fault `cancel`)"));
         node_.run_.called(node_.host_, submission.name, outcome, began);
       } else {
         outcome = std::unexpected(Error(Code::SHUTDOWN, Applied::MAYBE, node_.killed_));
@@ -39,13 +51,30 @@ class HostedNode::Call final : public node::Operation {
     inner_->finish(std::move(outcome));
   }
 
+  Intent intent;
   TimeNs began = kNever;  // until the engine has it
   TimeNs deadline = kNever;
   DurationNs skipped = 0;  // by the run, before it began
 
  private:
+  rt::Task<Result<>> run_late(const node::Target& target, rt::Cx& cx) {
+    Result<> outcome = co_await inner_->run(target, cx);
+    (void)co_await cx.sleep(lateness_);  // a cancellation only shortens it
+    co_return outcome;
+  }
+  rt::Task<Result<>> run_gated(const node::Target& target, rt::Cx& cx) {
+    Result<> outcome = co_await inner_->run(target, cx);
+    const auto delivered = std::make_shared<rt::Event>();
+    node_.run_.read_clock();
+    if (outcome &&
+        node_.run_.gate.holds_result(node_, submission.id, intent, [delivered] { delivered->set(); }))
+      (void)co_await delivered->wait(cx);  // a cancellation delivers it too
+    co_return outcome;
+  }
+
   HostedNode& node_;
   std::unique_ptr<node::Operation> inner_;
+  DurationNs lateness_ = 0;
   bool finished_ = false;
 };
 
@@ -73,6 +102,7 @@ class HostedNode::Thread final : public node::EngineThread {
     node_->closers_.push_back(std::move(done));
     if (!std::exchange(node_->accepting_, false)) return;
     run_->post([node = node_] {
+      node->run_.gate.flush(*node);
       if (node->machine_ != nullptr) node->machine_->stop();
     });
   }
@@ -82,6 +112,7 @@ class HostedNode::Thread final : public node::EngineThread {
     const bool refusable = !waits && !operation->essential;
     std::unique_ptr<Call> call(new Call(*node_, std::move(operation)));
     call->submission = {name, id, timeout, waits ? 0U : 1U};
+    call->intent = Intent::of(name, call->about.object.view(), waits);
     post(
         [&node = *node_, &door, refusable, call = std::move(call)]() mutable {
           if (refusable && node.in_flight_ >= limits::kOpsInFlightMax) {
@@ -90,7 +121,9 @@ class HostedNode::Thread final : public node::EngineThread {
           }
           node.in_flight_ += call->submission.counts;
           call->begin();
-          door.submit(std::move(call));
+          const Call& entering = *call;
+          node.run_.gate.enter(node, entering.submission.id, entering.intent,
+                               [&door, call = std::move(call)]() mutable { door.submit(std::move(call)); });
         },
         waits);
     return id;
@@ -100,10 +133,16 @@ class HostedNode::Thread final : public node::EngineThread {
     return node_->doors_.emplace_back(node_->engine_, node_->in_flight_, std::move(store));
   }
   void run(node::StoreDoor& door, node::StoreDoor::Work work) override {
-    post([&door, work = std::move(work)]() mutable { door.run(std::move(work)); });
+    post([&node = *node_, &door, work = std::move(work)]() mutable {
+      node.run_.gate.enter(node, 0, {},
+                           [&door, work = std::move(work)]() mutable { door.run(std::move(work)); });
+    });
   }
   void cancel(node::StoreDoor& door, node::Node::OperationId id) override {
-    post([&door, id] { door.cancel(id); });
+    post([&node = *node_, &door, id] {
+      node.run_.gate.flush(node, id);
+      door.cancel(id);
+    });
   }
   node::ProgramMachine::Ways machine_ways() override {
     // No patience: the engine cannot block for the program, which runs in turn with it.
@@ -134,13 +173,16 @@ std::unique_ptr<node::EngineThread> HostedNode::make(std::shared_ptr<Run> run, u
 void HostedNode::post(std::move_only_function<void()> work, bool waits) {
   run_.post(
       [self = shared_from_this(), work = std::move(work)]() mutable {
-        auto taken = std::move(work);  // goes before the node, which an operation refers to
-        if (self->machine_ == nullptr) return;
-        self->machine_->host()->deliver([node = self.get(), work = std::move(taken)]() mutable {
-          if (node->engine() != nullptr) work();
-        });
+        self->deliver(std::move(work));  // it goes before the node, which an operation refers to
       },
       waits);
+}
+
+void HostedNode::deliver(std::move_only_function<void()> work) {
+  if (machine_ == nullptr || machine_->host() == nullptr) return;
+  machine_->host()->deliver([this, work = std::move(work)]() mutable {
+    if (engine() != nullptr) work();
+  });
 }
 
 void HostedNode::open() {
@@ -171,6 +213,7 @@ void HostedNode::finish_open(Result<node::NodeFacts> facts) {
 
 void HostedNode::finish_close() {
   machine_ = nullptr;
+  run_.gate.flush(*this);
   std::unique_lock lock(mutex_);
   accepting_ = false;
   closed_ = true;
@@ -215,10 +258,21 @@ TimeNs HostedNode::next_deadline() const {
 }
 
 void HostedNode::enforce_deadlines() {
-  if (engine() == nullptr || machine_->paused()) return;
+  (void)time_out(
+      [&](const Call& call) { return call.skipped != run_.skipped() && call.deadline <= run_.now(); });
+}
+
+size_t HostedNode::time_out_rpc_calls() {
+  return time_out([](const Call& call) {
+    return call.intent.name == "rpc_call" && Faults::may_cancel(call.submission.timeout);
+  });
+}
+
+size_t HostedNode::time_out(const std::function<bool(const Call&)>& chosen) {
+  if (engine() == nullptr || machine_->paused()) return 0;
   std::vector<node::Operation::Submission> overdue;
   for (const auto& [id, call] : calls_) {
-    if (call->skipped != run_.skipped() && call->deadline <= run_.now()) overdue.push_back(call->submission);
+    if (chosen(*call)) overdue.push_back(call->submission);
   }
   for (const node::Operation::Submission& call : overdue) {
     machine_->host()->deliver([&] {
@@ -227,6 +281,7 @@ void HostedNode::enforce_deadlines() {
             {rt::CancelKind::deadline, fmt::format("task {}: the deadline passed", call.name)});
     });
   }
+  return overdue.size();
 }
 
 }  // namespace aspen::simulation

@@ -44,6 +44,10 @@ class HostedNode : public std::enable_shared_from_this<HostedNode> {
   TimeNs next_deadline() const;
   // The engine's timers do not count skipped time, so this ends operations that it would end too late.
   void enforce_deadlines();
+  // The fault `cancel`. Returns their number.
+  size_t time_out_rpc_calls();
+  // Runs `work` on the machine if the node serves then, and otherwise destroys it.
+  void deliver(std::move_only_function<void()> work);
 
   bool adopted = false;      // a binding closes it
   bool takes_items = false;  // of a queue, without a worker
@@ -56,7 +60,8 @@ class HostedNode : public std::enable_shared_from_this<HostedNode> {
   void look();
   void finish_open(Result<node::NodeFacts> facts);
   void finish_close();
-  // Runs `work` on the machine if the node serves then, and otherwise destroys it.
+  size_t time_out(const std::function<bool(const Call&)>& chosen);
+  // Like deliver(), from the program's side.
   void post(std::move_only_function<void()> work, bool waits = false);
 
   Run& run_;

@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 #include <unistd.h>
 
+#include "capi/simulation/backups.h"
 #include "core/base/printable.h"
 #include "core/lab/oracles/kernel_oracles.h"
 
@@ -29,7 +30,8 @@ bool is_fixed_address(std::string_view listen) {
 
 Run::Run(const RunOptions& options, const Trial& trial)
     : random(lab::Random(trial.seed).fork("program")),
-      faults(*this, trial.faults),
+      faults(*this, trial.faults, trial.varies && !trial.plan),
+      gate(*this, trial.plan),
       options_(options),
       seed_(trial.seed),
       world_(std::in_place, lab::WorldOptions{.seed = trial.seed}) {
@@ -112,6 +114,8 @@ Result<lab::Machine*> Run::place(const std::shared_ptr<HostedNode>& node) {
   }
   Host::Slot& slot = found != host.slots.end() ? *found : add_slot(node->host(), options.dir, listen);
   slot.node = node;
+  if (!options.restore_from.empty())
+    ASPEN_CHECK(bring_backup(*this, options.restore_from, slot.machine->disk()));
   start(node->host(), *slot.machine, options);
   return slot.machine.get();
 }
@@ -206,6 +210,7 @@ void Run::advance(TimeNs until) {
     if (stopped_) return;
     faults.spring_traps();
     if (handed_) return;
+    if (gate.release_due(until)) continue;
     if (!agenda_.empty() && agenda_.begin()->first <= now_) {
       agenda_.extract(agenda_.begin()).mapped()();
       continue;
@@ -230,15 +235,9 @@ DurationNs Run::skip(DurationNs most) {
   if (stopped_) return 0;
   const TimeNs next = agenda_.empty() ? kRunTimeMax : std::min(agenda_.begin()->first, kRunTimeMax);
   const DurationNs idle = std::max<DurationNs>(std::min(idle_.length(), next - now_), 0);
-  const DurationNs length = std::clamp<DurationNs>(most, 0, idle);
-  if (length == 0) return idle;
+  if (most <= 0 || idle == 0) return idle;
+  const DurationNs length = idle_.skip(std::min(most, idle));
   skipped_ += length;
-  idle_.count_skip();
-  for (const Host& host : hosts_) {
-    for (const Host::Slot& slot : host.slots) {
-      if (lab::Host* running = slot.machine->host()) running->jump_wall(length);
-    }
-  }
   read_clock();
   if (now_ >= kRunTimeMax || idle_.cost() > options_.busy_max)
     stop("the test is stuck: only timers have fired for too long" + describe_calls());
@@ -276,7 +275,7 @@ void Run::note(uint32_t host, std::string_view kind, std::string_view text, Dura
   std::string shown = printable_message(text.substr(0, kNoteBytesMax));
   world_->trace().add(now_, host, kind, shown);
   timeline_.add({now_, host, kind, std::move(shown), lasted});
-  if (kind != "note") idle_.disturb();
+  if (kind != "note" && kind != "order") idle_.disturb(host, kind, text);
 }
 
 void Run::called(uint32_t host, const char* name, const Result<>& outcome, TimeNs began) {
@@ -317,7 +316,14 @@ Outcome Run::end() {
   agenda_.clear();
   world_->events().clear();
   world_.reset();
-  return {failure_, trace_, faults.injected(), now_ - skipped_, std::move(timeline_)};
+  Idle::end();
+  return {failure_,
+          trace_,
+          faults.injected(),
+          now_ - skipped_,
+          std::move(timeline_),
+          gate.steps(),
+          faults.were_refused()};
 }
 
 }  // namespace aspen::simulation

@@ -9,7 +9,9 @@
 #include <map>
 #include <mutex>
 
+#include "capi/simulation/aims.h"
 #include "capi/simulation/faults.h"
+#include "capi/simulation/gate.h"
 #include "capi/simulation/hosted_node.h"
 #include "capi/simulation/idle.h"
 #include "capi/simulation/leaks.h"
@@ -23,7 +25,8 @@ namespace aspen::simulation {
 struct RunOptions {
   uint32_t members = 3;
   DurationNs busy_max = kBusyDefault;
-  bool scheduled = false;  // as in aspen_sim_options_t
+  bool scheduled = false;  // this and the next as in aspen_sim_options_t
+  bool unordered = false;
 };
 
 // What fails as one: the test, a member, or a program with all nodes that it opens.
@@ -68,6 +71,8 @@ class Run {
   void advance(TimeNs until);
   DurationNs skip(DurationNs most);
   DurationNs skipped() const { return skipped_; }
+  // Within an event of the world, now() lags until this.
+  void read_clock() { now_ = world_->now() - formed_ + skipped_; }
   void at(TimeNs time, std::function<void()> action) { agenda_.emplace(time, std::move(action)); }
 
   void fail(std::string_view reason);
@@ -99,6 +104,8 @@ class Run {
   std::mutex mutex;
   lab::Random random;  // the program's
   Faults faults;
+  Aims aims{*this};
+  Gate gate;
   Leaks leaks{*this};
 
  private:
@@ -114,7 +121,6 @@ class Run {
   void start_member(uint32_t host);
   void supervise(uint64_t round);
   std::string describe_calls();
-  void read_clock() { now_ = world_->now() - formed_ + skipped_; }
 
   const RunOptions options_;
   const uint64_t seed_;

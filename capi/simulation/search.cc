@@ -15,6 +15,7 @@ namespace aspen::simulation {
 namespace {
 
 constexpr size_t kFaultLinesMax = 20;
+constexpr size_t kStepLinesMax = 50;
 constexpr size_t kFileNameBytesMax = 150;
 constexpr const char* kCauses =
     "Look for state that outlives a run, and for real clocks, threads, files, sockets or unseeded "
@@ -38,26 +39,64 @@ std::string_view gist(std::string_view failure) {
   return failure.substr(0, failure.find_first_of("0123456789\n"));
 }
 
+bool parse_turns(std::string_view& text, Turns& turns) {
+  for (bool more = !take(text, "none"); more; more = take(text, ",")) {
+    uint32_t step = 0;
+    if (!take_number(text, step) || !take(text, ".") || !take_number(text, turns[step])) return false;
+  }
+  return true;
+}
+
+std::string step_lines(const std::vector<Step>& steps) {
+  std::string text = "in this order of operations:\n";
+  const size_t first = steps.size() - std::min(steps.size(), kStepLinesMax);
+  if (first > 0) text += fmt::format("  {} earlier ones, which the timeline has\n", first);
+  for (size_t at = first; at < steps.size(); ++at) text += fmt::format("  {}\n", steps[at].text);
+  return text;
+}
+
 }  // namespace
+
+bool Search::parse_seeds(std::string_view& text, Trial& trial) {
+  if (!take_number(text, trial.seed)) return false;
+  first_seed_ = last_seed_ = trial.seed;
+  if (take(text, "..")) return take_number(text, last_seed_) && last_seed_ >= trial.seed;
+  if (!take(text, ":")) return true;
+  std::vector<uint32_t>& faults = trial.faults.emplace();
+  for (bool more = !take(text, "none"); more; more = take(text, ",")) {
+    if (!take_number(text, faults.emplace_back())) return false;
+  }
+  std::ranges::sort(faults);
+  return true;
+}
+
+bool Search::parse_search(std::string_view& text, bool reduces) {
+  size_t runs = kSearchRunsDefault;
+  if (take(text, ":") && !take_number(text, runs)) return false;
+  explorer_.emplace(reduces, runs);
+  return runs > 0 && runs <= kSearchRunsMax;
+}
 
 Result<Search> Search::make(SearchOptions options) {
   Search search;
   Trial trial;
   std::string_view text = options.seeds;
-  bool valid = take_number(text, trial.seed);
-  search.first_seed_ = search.last_seed_ = trial.seed;
-  if (take(text, "..")) {
-    valid = valid && take_number(text, search.last_seed_) && search.last_seed_ >= trial.seed;
-  } else if (take(text, ":")) {
-    std::vector<uint32_t>& faults = trial.faults.emplace();
-    for (bool more = !take(text, "none"); more && valid; more = take(text, ","))
-      valid = take_number(text, faults.emplace_back());
-    std::ranges::sort(faults);
+  bool valid = false;
+  if (const bool reduces = take(text, "exhaustive"); reduces || take(text, "unreduced")) {
+    trial.plan.emplace();
+    valid = search.parse_search(text, reduces);
+  } else if (take(text, "order:")) {
+    valid = parse_turns(text, trial.plan.emplace().turns);
+  } else {
+    valid = search.parse_seeds(text, trial);
   }
   if (!valid || !text.empty()) {
-    return fail(Code::INVALID_ARGUMENT, "the seeds are {}; write them like 7, 1..200 or 7:2,5",
-                aspen::quoted(options.seeds, kHostNameBytesMax));
+    return fail(Code::INVALID_ARGUMENT,
+                "the seeds are {}; write them like 7, 1..200 or 7:2,5, or exhaustive, or exhaustive:N for 1 "
+                "to {} runs",
+                aspen::quoted(options.seeds, kHostNameBytesMax), kSearchRunsMax);
   }
+  if (trial.plan) search.phase_ = Phase::orders;
   search.options_ = std::move(options);
   search.trial_ = std::move(trial);
   return search;
@@ -67,8 +106,15 @@ void Search::record(Outcome outcome) {
   switch (phase_) {
     case Phase::seeds:
       return after_seed(std::move(outcome));
+    case Phase::orders:
+      return after_order(std::move(outcome));
     case Phase::repeat:
       if (outcome.failure.empty() && outcome.trace == kept_.trace) return after_seed(std::move(outcome));
+      // The variations depend on keys and on lines of code, which a harmless cache can change.
+      if (outcome.failure.empty() && std::exchange(trial_->varies, false)) {
+        phase_ = Phase::seeds;
+        return;
+      }
       kept_.failure = fmt::format("the program does not replay: two runs of this seed differ\n{}\n{}",
                                   kept_.timeline.difference(outcome.timeline), outcome.failure);
       return finish(kCauses);
@@ -104,7 +150,28 @@ void Search::after_seed(Outcome outcome) {
     return;
   }
   phase_ = Phase::seeds;
+  trial_->varies = true;
   if (trial_->seed++ == last_seed_) trial_.reset();
+}
+
+void Search::after_order(Outcome outcome) {
+  kept_trial_ = {.plan = Plan{turns_of(outcome.steps)}};
+  kept_ = std::move(outcome);
+  trial_.reset();
+  if (!explorer_) return kept_.failure.empty() ? void() : finish("");
+  const bool repeated = explorer_->record(kept_.steps);
+  if (!kept_.failure.empty()) {
+    explorer_->fall_short("it stopped at this failure");
+    phase_ = Phase::confirm;
+    trial_ = kept_trial_;
+  } else if (!repeated && !options_.unordered) {
+    kept_.failure = "the program does not replay: after the same operations, two runs began different ones";
+    phase_ = Phase::repeat;
+    finish(kCauses);
+  } else if (std::optional<Plan> plan = explorer_->next()) {
+    trial_ = {.plan = std::move(plan)};
+  }
+  summary_ = explorer_->summary() + (kept_.faults_refused ? "; it injected no random faults" : "");
 }
 
 void Search::shrink() {
@@ -123,27 +190,36 @@ void Search::shrink() {
   trial_ = {kept_trial_.seed, std::move(faults)};
 }
 
+std::string Search::replay_seeds() const {
+  // A difference between runs takes several to show.
+  if (phase_ == Phase::repeat) return kept_trial_.plan ? options_.seeds : std::to_string(kept_trial_.seed);
+  std::string list = fmt::format("{}", fmt::join(kept_.faults, ","));
+  for (const auto& [step, place] : turns_of(kept_.steps))
+    list += fmt::format("{}{}.{}", list.empty() ? "" : ",", step, place);
+  return fmt::format("{}:{}", kept_trial_.plan ? "order" : std::to_string(kept_trial_.seed),
+                     list.empty() ? "none" : list);
+}
+
 void Search::finish(const std::string& remark) {
   trial_.reset();
-  const std::string faults = kept_.faults.empty() ? "none" : fmt::format("{}", fmt::join(kept_.faults, ","));
-  // Without its faults, the seed runs twice again.
-  const std::string seeds =
-      fmt::format("{}{}", kept_trial_.seed, phase_ == Phase::repeat ? "" : ":" + faults);
   std::string command = options_.command;
   constexpr std::string_view kPlace = "{seeds}";
   if (const size_t at = command.find(kPlace); at != std::string::npos)
-    command.replace(at, kPlace.size(), seeds);
+    command.replace(at, kPlace.size(), replay_seeds());
 
-  report_ = fmt::format("seed {} failed: {}", kept_trial_.seed, kept_.failure);
+  report_ = (kept_trial_.plan ? "a schedule" : fmt::format("seed {}", kept_trial_.seed)) +
+            " failed: " + kept_.failure;
   if (!report_.ends_with('\n')) report_ += '\n';
   if (faults_at_first_ > kept_.faults.size())
     report_ += fmt::format("shrunk from {} random faults to {}\n", faults_at_first_, kept_.faults.size());
   size_t lines = 0;
   for (const Timeline::Event& event : kept_.timeline.events) {
-    if (event.kind == "fault" && ++lines <= kFaultLinesMax)
+    if ((event.kind == "fault" || event.kind == "order") && ++lines <= kFaultLinesMax)
       report_ += "  " + kept_.timeline.line(event) + "\n";
   }
   if (lines > kFaultLinesMax) report_ += fmt::format("  and {} more faults\n", lines - kFaultLinesMax);
+  if (!kept_.steps.empty()) report_ += step_lines(kept_.steps);
+  if (phase_ == Phase::confirm && explorer_) report_ += summary_ + "\n";
   if (!remark.empty()) report_ += remark + "\n";
   report_ +=
       printable_message(fmt::format("replay: {}\ntimeline: {}\n", command, write_timeline(command)), "\n");

@@ -3,6 +3,7 @@
 // The seeds run in order, the first one twice to see whether the program replays. After a failure, chunks of
 // its random faults are left out for as long as it still fails alike (after Zeller and Hildebrandt,
 // "Simplifying and isolating failure-inducing input", 2002). The smallest failing run is then repeated.
+// An exhaustive search has one seed, and gets its runs from an Explorer.
 //
 // Thread safety: none.
 #pragma once
@@ -11,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "capi/simulation/explorer.h"
 #include "capi/simulation/timeline.h"
 #include "core/base/error.h"
 
@@ -19,6 +21,8 @@ namespace aspen::simulation {
 struct Trial {
   uint64_t seed = 1;
   std::optional<std::vector<uint32_t>> faults = {};  // only these random faults, sorted
+  bool varies = true;                                // it has delays, thread switches and aimed faults
+  std::optional<Plan> plan = {};                     // of the exhaustive search
 };
 
 struct Outcome {
@@ -27,6 +31,8 @@ struct Outcome {
   std::vector<uint32_t> faults;
   DurationNs busy = 0;
   Timeline timeline;
+  std::vector<Step> steps;
+  bool faults_refused = false;
 };
 
 // As in aspen_sim_options_t, with the defaults filled in.
@@ -47,11 +53,17 @@ class Search {
   const std::optional<Trial>& trial() const { return trial_; }
   void record(Outcome outcome);
   const std::string& report() const { return report_; }
+  const std::string& summary() const { return summary_; }
 
  private:
-  enum class Phase : uint8_t { seeds, repeat, shrink, confirm };
+  enum class Phase : uint8_t { seeds, orders, repeat, shrink, confirm };
 
+  // These take what they understand from the front of the seeds.
+  bool parse_seeds(std::string_view& text, Trial& trial);
+  bool parse_search(std::string_view& text, bool reduces);
   void after_seed(Outcome outcome);
+  void after_order(Outcome outcome);
+  std::string replay_seeds() const;
   void shrink();
   void finish(const std::string& remark);
   std::string write_timeline(const std::string& command) const;
@@ -68,7 +80,9 @@ class Search {
   size_t from_ = 0;
   size_t shrink_runs_ = 0;
   DurationNs shrink_busy_ = 0;
+  std::optional<Explorer> explorer_;  // none in the replay of one order
   std::string report_;
+  std::string summary_;
 };
 
 }  // namespace aspen::simulation

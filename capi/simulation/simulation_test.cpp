@@ -4,6 +4,7 @@
 #include <aspen.hpp>
 #include <aspen/simulation.hpp>
 #include <filesystem>
+#include <set>
 
 namespace {
 
@@ -94,6 +95,21 @@ TEST(Simulation, AFailureIsShrunkToOneFaultAndReplays) {
   EXPECT_TRUE(std::filesystem::exists(word_after("timeline: "))) << report;
   const std::string again = report_of(test, word_after("ASPEN_SIM_SEEDS="));
   EXPECT_EQ(again.substr(again.find("\n  ")), report.substr(report.find("\n  ")));
+}
+
+TEST(Simulation, TheExhaustiveSearchTriesEveryOrder) {
+  std::set<std::string> last_values;
+  const auto test = [&](aspen::Simulation& simulation) {
+    const aspen::Node client = simulation.connect();
+    auto first = client.kv_put("k", "a");
+    auto second = client.kv_put("k", "b");
+    (void)first.get();
+    (void)second.get();
+    last_values.insert(client.kv_get("k").get()->value);
+  };
+  EXPECT_EQ(aspen::simulate(test, {.members = 1, .seeds = "exhaustive"}),
+            "2 distinct schedules in 2 runs; the search finished");
+  EXPECT_EQ(last_values, (std::set<std::string>{"a", "b"}));
 }
 
 TEST(Simulation, ATestThatWaitsForEverIsStuck) {

@@ -16,7 +16,7 @@ struct Timeline {
   struct Event {
     TimeNs time = 0;
     uint32_t host = 0;
-    std::string_view kind;  // call, error, note, fault, repair, cluster or failure; a literal
+    std::string_view kind;  // call, error, note, order, fault, repair, cluster or failure; a literal
     std::string text;
     DurationNs lasted = 0;  // of a call, which ended at `time`
 
