@@ -1,7 +1,7 @@
 # libaspen.so: the engine behind aspen.h. Only aspen_* is exported.
 set(exports ${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
-file(GLOB sources CONFIGURE_DEPENDS *.cc)
-file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_test.cc)
+file(GLOB sources CONFIGURE_DEPENDS *.cc calls/*.cc generated/*.cc process/*.cc)
+file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_test.cc tests/*_test.cc)
 list(FILTER sources EXCLUDE REGEX "/(test_[^/]*|[^/]*_test[._][^/]*)$")
 add_library(aspen_capi STATIC ${sources})
 target_link_libraries(aspen_capi PUBLIC aspen_options aspen_node nlohmann_json::nlohmann_json)
@@ -36,7 +36,7 @@ if(ASPEN_TESTS)
 
   add_custom_target(aspen_test_plugins)
   foreach(name probe entryless future newer)
-    add_library(test_plugin_${name} MODULE test_plugin.c)
+    add_library(test_plugin_${name} MODULE tests/test_plugin.c)
     target_link_libraries(test_plugin_${name} PRIVATE aspen aspen_options)
     target_compile_definitions(test_plugin_${name} PRIVATE NAME="${name}" FAULT_${name})
     # No search path for libaspen: they must bind to the one that is loaded.
@@ -53,7 +53,7 @@ if(ASPEN_TESTS)
   add_test(NAME capi_c COMMAND capi_c_test ${CMAKE_CURRENT_BINARY_DIR}/capi_c_test.data)
 
   if(NOT ASPEN_SANITIZE)  # sanitizers do not support new threads after a fork
-    add_executable(capi_fork_test fork_test.c)
+    add_executable(capi_fork_test tests/fork_test.c)
     target_link_libraries(capi_fork_test PRIVATE aspen aspen_options aspen_default_signals)
     add_test(NAME capi_fork COMMAND capi_fork_test)
   endif()
@@ -67,12 +67,14 @@ if(ASPEN_TESTS)
   add_test(NAME capi COMMAND capi_test --gtest_brief=1)
 
   # aspen.hpp as its users compile it: C++20, without the engine's precompiled headers.
-  add_executable(capi_hpp_test hpp_test.cpp hpp_actor_test.cpp hpp_workflow_test.cpp)
+  add_executable(capi_hpp_test tests/hpp_test.cpp tests/hpp_actor_test.cpp tests/hpp_origin_test.cpp
+    tests/hpp_workflow_test.cpp)
   target_link_libraries(capi_hpp_test PRIVATE aspen aspen_options aspen_default_signals GTest::gtest_main Threads::Threads)
   target_compile_options(capi_hpp_test PRIVATE -pedantic -O0)
   set_target_properties(capi_hpp_test PROPERTIES CXX_STANDARD 20)
   add_test(NAME capi_hpp COMMAND capi_hpp_test --gtest_brief=1)
   aspen_long_test(capi_hpp_actors capi_hpp_test --gtest_brief=1 --gtest_filter=HppActor.*)
+  aspen_long_test(explorer_long explorer_test --gtest_filter=ExplorerLong.*)
   set_tests_properties(capi capi_c capi_hpp PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX}
     ENVIRONMENT ASPEN_PLUGIN_PATH=${ASPEN_TEST_PLUGINS})
   add_dependencies(capi_c_test aspen_test_plugins)

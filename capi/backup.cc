@@ -4,8 +4,9 @@
 #include <string>
 #include <system_error>
 
-#include "capi/arguments.h"
+#include "capi/calls/arguments.h"
 #include "capi/kv_call.h"
+#include "capi/process/simulated.h"
 #include "core/backup/backups.h"
 #include "core/base/blocked_signals.h"
 #include "core/node/verify.h"
@@ -91,6 +92,10 @@ int32_t aspen_verify(const char* dir, aspen_cq_t* queue, uint64_t tag, aspen_op_
   *op = nullptr;
   if (dir == nullptr) return ASPEN_INVALID_ARGUMENT;
   auto state = aspen::capi::make_op(queue, tag, op);
+  if (aspen::capi::Simulated* simulation = aspen::capi::simulated) {  // a thread would not replay
+    complete(*state, simulation->verify(dir));
+    return ASPEN_OK;
+  }
   auto stop = std::make_shared<std::atomic<bool>>(false);
   state->set_cancel([stop] { *stop = true; });
   aspen::BlockedSignals blocked;

@@ -1,8 +1,8 @@
 // Transactions (aspen_batch_*, aspen_compare_*, aspen_kv_apply).
 #include <optional>
 
+#include "capi/calls/steps.h"
 #include "capi/kv_call.h"
-#include "capi/steps.h"
 #include "core/kv/limits.h"
 
 using aspen::Code;

@@ -138,7 +138,7 @@ static int pay_and_sleep(aspen_jobs_worker_t* worker, uint64_t token, int* steps
   return 1;
 }
 
-/* Follows docs/workflow-protocol.md. */
+/* Follows docs/reference/workflow-protocol.md. */
 static void workflow(aspen_node_t* node) {
   const aspen_bytes_t payload = {"", 0};
   aspen_jobs_work_options_t options;

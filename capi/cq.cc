@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "capi/simulated.h"
+#include "capi/process/simulated.h"
 #include "core/base/fork.h"
 #include "core/rt/spinner.h"
 

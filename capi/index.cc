@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "capi/kv_call.h"
-#include "capi/simulated.h"
+#include "capi/process/simulated.h"
 #include "core/base/wire.h"
 #include "core/kv/index_commands.h"
 #include "core/kv/index_limits.h"

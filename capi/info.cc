@@ -2,10 +2,10 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "capi/arguments.h"
+#include "capi/calls/arguments.h"
+#include "capi/generated/limits_gen.h"
 #include "capi/kv_call.h"
-#include "capi/limits_gen.h"
-#include "capi/simulated.h"
+#include "capi/process/simulated.h"
 #include "core/base/limits.h"
 #include "core/base/release.h"
 #include "core/crypto/statement.h"

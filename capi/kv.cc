@@ -1,9 +1,10 @@
 // The key-value store (aspen_kv_*); transactions are in batch.cc.
 #include <algorithm>
 
+#include "capi/calls/same_store.h"
+#include "capi/calls/steps.h"
 #include "capi/kv_call.h"
-#include "capi/same_store.h"
-#include "capi/steps.h"
+#include "capi/process/simulated.h"
 #include "core/kv_service/range_eraser.h"
 
 using aspen::Bytes;
@@ -47,6 +48,7 @@ int32_t aspen_kv_get(aspen_node_t* node, const void* key, size_t key_size,
     return ASPEN_OK;
   }
   Bytes copied = copy(key, key_size);
+  if (aspen::capi::Simulated* simulation = aspen::capi::simulated) simulation->will_read(copied, {});
   auto id = node->handle->node->get({copied, call.revision}, aspen::capi::freshness(call),
                                     aspen::capi::timeout_or_default(call.timeout_ns),
                                     aspen::capi::complete_get(state, copied));
@@ -157,6 +159,8 @@ int32_t aspen_kv_range(aspen_node_t* node, const aspen_range_options_t* options,
     complete_with_error(*state, valid ? range.error() : valid.error());
     return ASPEN_OK;
   }
+  if (aspen::capi::Simulated* simulation = aspen::capi::simulated)
+    simulation->will_read(range->start, range->end);
   auto id = node->handle->node->range(std::move(*range), aspen::capi::freshness(call),
                                       aspen::capi::timeout_or_default(copied.timeout_ns),
                                       aspen::capi::complete_range(state));

@@ -2,8 +2,9 @@
 
 #include <algorithm>
 
-#include "capi/same_store.h"
-#include "capi/steps.h"
+#include "capi/calls/same_store.h"
+#include "capi/calls/steps.h"
+#include "capi/process/simulated.h"
 #include "core/kv/limits.h"
 
 namespace aspen::capi {
@@ -273,6 +274,7 @@ int32_t submit_write(aspen_node_t* node, kv::Command command, const aspen_call_o
   if (valid) valid = check_store(*node->handle, "the fence", options.fence_token);
   if (valid) valid = check_store(*node->handle, command.transaction);
   if (!valid) return refuse(*state, valid.error());
+  if (Simulated* simulation = simulated) simulation->will_write(command.transaction);
   auto id = node->handle->node->write(std::move(command), timeout_or_default(options.timeout_ns),
                                       [state, keys = std::move(keys)](Result<kv::WriteReply> reply) {
                                         if (!reply) return complete_with_error(*state, reply.error());

@@ -9,10 +9,10 @@
 #include <memory>
 #include <system_error>
 
-#include "capi/arguments.h"
+#include "capi/calls/arguments.h"
 #include "capi/node_handle.h"
 #include "capi/options.h"
-#include "capi/plugin_library.h"
+#include "capi/process/plugin_library.h"
 #include "core/base/limits.h"
 #include "core/journal/limits.h"
 #include "core/modules/fleet/fleet.h"
@@ -147,6 +147,8 @@ Result<> convert_mesh_options(const aspen_node_options_t& in, NodeOptions& optio
   network.mdns = in.mdns != 0;
   network.dht_bootstrap = arguments.text_list("dht_bootstrap", in.dht_bootstrap, in.dht_bootstrap_count);
   network.peers_file = text_or_empty(in.peers_file);
+  network.listen_tcp = text_or_empty(in.listen_tcp);
+  network.advertise_tcp = text_or_empty(in.advertise_tcp);
   if (arguments.error()) return std::unexpected(*arguments.error());
   options.key_file = text_or_empty(in.key_file);
   if (options.key_file.empty() || in.mode == ASPEN_MODE_CLIENT) return {};

@@ -2,9 +2,9 @@
 
 #include <future>
 
-#include "capi/plugin_library.h"
-#include "capi/publish_buffer.h"
-#include "capi/simulated.h"
+#include "capi/calls/publish_buffer.h"
+#include "capi/process/plugin_library.h"
+#include "capi/process/simulated.h"
 #include "core/base/printable.h"
 
 namespace aspen::capi {
@@ -51,6 +51,7 @@ void WatchHandle::close() const {
 }
 
 std::shared_ptr<OpState> make_op(aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  node::Submitter::here().blocks = queue == nullptr;
   auto state = std::allocate_shared<OpState>(rt::HandedAllocator<OpState>(), queue, tag);
   *op = new aspen_op(state);
   state->set_handle(*op);

@@ -64,6 +64,7 @@ struct NodeHandle {
 struct WatchHandle {
   std::weak_ptr<NodeHandle> node;
   uint64_t id = 0;
+  Bytes first_key = {};
   // From any thread but the engine's.
   void close() const;
 };
@@ -76,6 +77,7 @@ struct ModuleHandle {
   std::weak_ptr<NodeHandle> node;
   const HandleKind* kind = nullptr;
   uint64_t id = 0;
+  std::string object = {};  // of the operation that opened it
   // From any thread but the engine's.
   void close() const;
 };

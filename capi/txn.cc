@@ -1,7 +1,7 @@
 // Optimistic transactions and branches (aspen_txn_*).
+#include "capi/calls/same_store.h"
+#include "capi/calls/steps.h"
 #include "capi/kv_call.h"
-#include "capi/same_store.h"
-#include "capi/steps.h"
 #include "core/kv_service/shared_draft.h"
 
 using aspen::Code;
@@ -147,6 +147,23 @@ int32_t aspen_txn_range(aspen_txn_t* txn, const aspen_range_options_t* options, 
   if (!valid || !range) return aspen::capi::refuse(*state, valid ? range.error() : valid.error());
   auto id = txn->node.handle->node->range(txn->draft, *std::move(range), timeout_or_default(call.timeout_ns),
                                           aspen::capi::complete_range(state));
+  aspen::capi::cancel_with(*state, txn->node.handle, id);
+  return ASPEN_OK;
+}
+
+int32_t aspen_txn_diff(aspen_txn_t* txn, const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                       aspen_op_t** op) {
+  aspen_call_options_t call;
+  auto state = begin(txn, options, &call, queue, tag, op);
+  if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
+  if (Result<> valid = aspen::capi::check_call(call); !valid)
+    return aspen::capi::refuse(*state, valid.error());
+  const auto fill = [](kv::ChangeSet& changes, OpResult& result) {
+    result.revision = changes.revision;
+    for (kv::Event& event : changes.events) result.events.push_back({0, std::move(event)});
+  };
+  auto id = txn->node.handle->node->diff(txn->draft, timeout_or_default(call.timeout_ns),
+                                         aspen::capi::complete<kv::ChangeSet>(state, fill));
   aspen::capi::cancel_with(*state, txn->node.handle, id);
   return ASPEN_OK;
 }

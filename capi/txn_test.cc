@@ -118,6 +118,18 @@ TEST_F(TxnTest, WhatIsRefusedIsNamed) {
   EXPECT_EQ(aspen_txn_reset(nullptr), ASPEN_INVALID_ARGUMENT);
 }
 
+TEST_F(TxnTest, OnlyABranchHasADifference) {
+  const auto diff = [](const Txn& txn) {
+    aspen_op_t* op = nullptr;
+    EXPECT_EQ(aspen_txn_diff(txn.get(), nullptr, nullptr, 0, &op), ASPEN_OK);
+    return finished(op);
+  };
+  const Txn txn = branch(nullptr, "p/");
+  EXPECT_EQ(set(txn, "p/a", "1"), ASPEN_OK);
+  EXPECT_EQ(aspen_op_event_count(diff(txn).get()), 1U);
+  EXPECT_EQ(aspen_op_status(diff(begin()).get()), ASPEN_INVALID_ARGUMENT);
+}
+
 TEST_F(TxnTest, ABranchNamesItsConflicts) {
   put(node_.get(), "p/a", "1");
   Txn txn = branch(nullptr, "p/");

@@ -1,6 +1,6 @@
 // Watches (aspen_watch_*).
 #include "capi/kv_call.h"
-#include "capi/simulated.h"
+#include "capi/process/simulated.h"
 #include "core/kv/limits.h"
 
 using aspen::Bytes;
@@ -112,10 +112,10 @@ int32_t aspen_watch_open(aspen_node_t* node, const aspen_watch_options_t* option
   if (!request) return aspen::capi::refuse(*state, request.error());
   const size_t window = copied.buffer_bytes > 0 ? copied.buffer_bytes : limits::kWatchWindowBytes;
   // The node outlives what it calls back.
-  auto opened = [state, raw = node->handle->node.get(),
+  auto opened = [state, key = request->start, raw = node->handle->node.get(),
                  handle = std::weak_ptr(node->handle)](Result<OpenWatches::Opened> opened) {
     if (!opened) return complete(*state, opened.error());
-    if (!state->hold_watch({handle, opened->id})) raw->close_watch(opened->id);
+    if (!state->hold_watch({handle, opened->id, key})) raw->close_watch(opened->id);
     OpResult result;
     result.succeeded = true;
     result.revision = opened->after;
@@ -148,10 +148,13 @@ int32_t aspen_watch_next(aspen_watch_t* watch, aspen_cq_t* queue, uint64_t tag, 
   if (node == nullptr) {
     return aspen::capi::refuse(*state, aspen::Error(Code::SHUTDOWN, "the node of the watch is closed"));
   }
-  auto id = node->node->next(watch->handle.id, [state](Result<WatchBatch> batch) {
-    if (!batch) return complete(*state, batch.error());
-    complete(*state, *std::move(batch));
-  });
+  auto id = node->node->next(
+      watch->handle.id,
+      [state](Result<WatchBatch> batch) {
+        if (!batch) return complete(*state, batch.error());
+        complete(*state, *std::move(batch));
+      },
+      watch->handle.first_key);
   aspen::capi::cancel_with(*state, node, id);
   return ASPEN_OK;
 }

@@ -225,6 +225,19 @@ ASPEN_API void aspen_op_cancel(aspen_op_t* op);
  * a pending aspen_node_open waits until what it began is undone. */
 ASPEN_API void aspen_op_free(aspen_op_t* op);
 
+/* A deadline and a cancellation that operations inherit, on any node. `timeout_ns` 0 is no deadline. _end
+ * cancels the pending operations, and later ones fail at once. _free also ends it. Operations that end or
+ * keep other work inherit nothing: releases, acks, the renewal of leases, and waits for incoming requests. */
+typedef struct aspen_lifetime aspen_lifetime_t;
+ASPEN_API aspen_lifetime_t* aspen_lifetime_new(int64_t timeout_ns);
+ASPEN_API void aspen_lifetime_end(aspen_lifetime_t* lifetime);
+ASPEN_API void aspen_lifetime_free(aspen_lifetime_t* lifetime);
+/* Applies to the operations that this thread starts from now on. `handler` is that field of the request that
+ * the thread works on, or 0. `task` is any number for a coroutine that does one thing at a time. If it is 0,
+ * an operation without a queue has the thread's id, and another has no task. aspen_inspect and the search for
+ * deadlocks use both numbers. `lifetime` may be NULL, and may be freed while it is set. */
+ASPEN_API void aspen_set_origin(uint64_t handler, uint64_t task, const aspen_lifetime_t* lifetime);
+
 /* The following read a completed operation; on a pending one they give the zero value (status: INTERNAL). */
 ASPEN_API int32_t aspen_op_status(const aspen_op_t* op);
 /* For people: which thing, which limit, what to do. Empty when the status is ASPEN_OK. */
@@ -280,10 +293,10 @@ typedef struct aspen_node_options {
   /* CLIENT only: a file that keeps the node's identity across restarts, created when absent. NULL: a new
    * identity each time. */
   const char* key_file;
-  /* Typed facts about this node (docs/capabilities.md). Each is NAME=VALUE or a JSON object. */
+  /* Typed facts about this node (docs/guides/capabilities.md). Each is NAME=VALUE or a JSON object. */
   const char* const* capabilities;
   size_t capabilities_count;
-  /* The rest is explained in docs/networking.md. */
+  /* The rest is explained in docs/operating/networking.md. */
   uint8_t relay;        /* 1: forwards encrypted packets between nodes that cannot dial each other */
   uint8_t port_mapping; /* 1: asks the router to forward the node's port, by NAT-PMP or UPnP */
   uint8_t mdns;         /* 1: finds members, and lets them be found, by multicast DNS */
@@ -295,7 +308,7 @@ typedef struct aspen_node_options {
   /* What all queues, collections, jobs and coordination objects may store while this member leads; 0: half of
    * its disk; at least 1 MiB. */
   uint64_t object_capacity_bytes;
-  /* The rest is explained in docs/scaling.md and docs/deployment.md. */
+  /* The rest is explained in docs/operating/scaling.md and docs/operating/deployment.md. */
   uint8_t data_only; /* JOIN only. 1: holds logs, blobs and named stores, but not the default store */
   /* JOIN and CLIENT, instead of a ticket: a file with the secret that all nodes of the network share. */
   const char* secret_file;
@@ -304,9 +317,14 @@ typedef struct aspen_node_options {
   size_t peers_count;
   uint64_t move_bytes_per_second; /* limits the copies that this member sends; 0: the default */
   /* With `restore_from` and JOIN. 1: the restored cluster is the backup's network, so its tickets stay valid.
-   * The ticket or the secret is a member's of that network (docs/backup.md). */
+   * The ticket or the secret is a member's of that network (docs/operating/backup.md). */
   uint8_t keep_tickets;
   uint8_t upgrade_hold; /* 1: as aspen_upgrade_hold, from the member's start on */
+  /* "host:port" for nodes whose UDP is blocked; NULL: none. It makes the node a relay
+   * (docs/operating/networking.md).
+   */
+  const char* listen_tcp;
+  const char* advertise_tcp; /* the "ws://" or "wss://" URL that leads there; NULL: made from the address */
 } aspen_node_options_t;
 
 ASPEN_API void aspen_node_options_init(aspen_node_options_t* options, size_t struct_size);
@@ -330,10 +348,10 @@ ASPEN_API const char* aspen_node_id(const aspen_node_t* node);
 ASPEN_API const char* aspen_node_address(const aspen_node_t* node);
 
 /* A handle to the same node whose keys, transactions, watches, leases, coordination objects, queues,
- * collections, jobs, daemons, actors and plug-ins are those of the named store (docs/stores.md); "" is the
- * default store. It does not wait: operations fail with NOT_FOUND while there is no such store, and for good
- * once the store that they have used is deleted. Free it with aspen_node_free; it is not closed by itself,
- * and keeps the node open as a transaction does. Errors: INVALID_ARGUMENT. */
+ * collections, jobs, daemons, actors and plug-ins are those of the named store (docs/guides/stores.md); "" is
+ * the default store. It does not wait: operations fail with NOT_FOUND while there is no such store, and for
+ * good once the store that they have used is deleted. Free it with aspen_node_free; it is not closed by
+ * itself, and keeps the node open as a transaction does. Errors: INVALID_ARGUMENT. */
 ASPEN_API int32_t aspen_node_store(aspen_node_t* node, const char* name, aspen_node_t** store);
 /* Borrowed from the handle; "" for the default store. */
 ASPEN_API const char* aspen_node_store_name(const aspen_node_t* node);
@@ -341,7 +359,7 @@ ASPEN_API const char* aspen_node_store_name(const aspen_node_t* node);
  */
 ASPEN_API uint64_t aspen_node_store_serial(const aspen_node_t* node);
 /* Which of `count` partitions has the key: 0 to count - 1, and 0 if `count` is 0. It is the same in every
- * release and language (docs/wire.md). */
+ * release and language (docs/reference/wire.md). */
 ASPEN_API uint32_t aspen_partition_of(const void* key, size_t key_size, uint32_t count);
 
 enum {
@@ -358,12 +376,12 @@ typedef struct aspen_ticket_options {
   const void* prefix; /* only keys that start with it; of CLIENT */
   size_t prefix_size; /* 0: all keys; at most 255 */
   int64_t timeout_ns; /* 0: 10 s */
-  /* Only these permissions, each "PERMISSION" or "PERMISSION:PREFIX" (docs/tickets.md), for a CLIENT without
-   * `prefix`. NULL: all that can be. An empty list is INVALID_ARGUMENT. */
+  /* Only these permissions, each "PERMISSION" or "PERMISSION:PREFIX" (docs/operating/tickets.md), for a
+   * CLIENT without `prefix`. NULL: all that can be. An empty list is INVALID_ARGUMENT. */
   const char* const* allow;
   size_t allow_count; /* at most 32 */
   /* The only tags that holders may claim, each TAG, PREFIX* or +TAG, which they always have
-   * (docs/capabilities.md). NULL: as this node's ticket. An empty list allows none. */
+   * (docs/guides/capabilities.md). NULL: as this node's ticket. An empty list allows none. */
   const char* const* tags;
   size_t tags_count; /* at most 16 */
 } aspen_ticket_options_t;
@@ -797,13 +815,13 @@ ASPEN_API int32_t aspen_op_lease_at(const aspen_op_t* op, size_t index, aspen_le
  * the keys as they were when it was made with its own changes over them, checks at its commit also the keys
  * that it writes, and names those that are in conflict. A branch may have branches, which read through it and
  * are committed into it; at most ASPEN_LIMIT_BRANCH_DEPTH deep. To discard one, free it; its branches are
- * over then, as they are after its commit. The oldest revision that is kept bounds how long it can be read:
- * after that its reads and its commit fail with COMPACTED.
+ * over then, as they are after its commit. An open branch holds back automatic compaction for an hour,
+ * unless a disk is nearly full. Once its revision is compacted, its reads and its commit fail with COMPACTED.
  *
  * What is read and changed may come to ASPEN_LIMIT_TRANSACTION_OPS comparisons and operations and
- * ASPEN_LIMIT_TRANSACTION_BYTES; of a branch each key that was read counts twice, and each that was
- * changed three times. A transaction is used by one thread at a time; its operations may be under way
- * together. */
+ * ASPEN_LIMIT_TRANSACTION_BYTES. A branch may change ASPEN_LIMIT_REVISION_KEYS keys, and come to 32,768
+ * operations; a changed key counts twice. A transaction is used by one thread at a time; its operations may
+ * be under way together. */
 ASPEN_API int32_t aspen_txn_new(aspen_node_t* node, aspen_txn_t** out);
 /* Makes a branch of the store (`parent` NULL) or of another branch; take it with aspen_op_take_txn. The
  * operation's revision is the branch's. Errors: INVALID_ARGUMENT when the prefix is not within the parent's,
@@ -825,6 +843,12 @@ ASPEN_API int32_t aspen_txn_get(aspen_txn_t* txn, const void* key, size_t key_si
                                 aspen_op_t** op);
 ASPEN_API int32_t aspen_txn_range(aspen_txn_t* txn, const aspen_range_options_t* options, aspen_cq_t* queue,
                                   uint64_t tag, aspen_op_t** op);
+/* How a branch differs from the store at its revision, or from its parent: one aspen_op_watch_event for each
+ * key, in key order, with the previous entry and a revision of 0. Keys that keep their value and lease are
+ * left out. Errors: INVALID_ARGUMENT on a transaction; COMPACTED; LIMIT_EXCEEDED if the branch replaces more
+ * than a commit may. */
+ASPEN_API int32_t aspen_txn_diff(aspen_txn_t* txn, const aspen_call_options_t* options, aspen_cq_t* queue,
+                                 uint64_t tag, aspen_op_t** op);
 /* Changes are kept until the commit. They return ASPEN_OK, INVALID_ARGUMENT or LIMIT_EXCEEDED, and
  * aspen_txn_message says what was wrong. */
 ASPEN_API int32_t aspen_txn_put(aspen_txn_t* txn, const void* key, size_t key_size, const void* value,
@@ -1036,8 +1060,8 @@ ASPEN_API const uint8_t* aspen_op_index_value(const aspen_op_t* op, size_t entry
  *   aspen_op_entry(op, 0, &entry);        entry.value is the prefix
  *
  * A path is a packed tuple of texts, of 1 to 255 bytes each, at most 32 of them. Directories lie under the
- * byte fe (docs/wire.md section 14), which programs leave alone. Each call is one step, whatever others do at
- * the same time; OVERLOADED when they are faster again and again. */
+ * byte fe (docs/reference/wire.md section 14), which programs leave alone. Each call is one step, whatever
+ * others do at the same time; OVERLOADED when they are faster again and again. */
 
 enum {
   ASPEN_DIRECTORY_OPEN = 1,          /* NOT_FOUND when it is not there */
@@ -1226,7 +1250,7 @@ ASPEN_API void aspen_backup_options_init(aspen_backup_options_t* options, size_t
  *
  * To restore one, open a node with `restore_from`: a new network with its keys, leases (with their full
  * time), quotas and indexes. Its revisions go on far above the backup's, so that none is used twice; earlier
- * ones cannot be read or watched (COMPACTED). docs/backup.md has the whole of it. */
+ * ones cannot be read or watched (COMPACTED). docs/operating/backup.md has the whole of it. */
 ASPEN_API int32_t aspen_backup(aspen_node_t* node, const char* dir, const aspen_backup_options_t* options,
                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -1243,8 +1267,8 @@ ASPEN_API int32_t aspen_verify(const char* dir, aspen_cq_t* queue, uint64_t tag,
 /* ---- tuples ----------------------------------------------------------------------------------------- */
 
 /* Keys of typed values, in the order of the values: packed, ("user", 9) is below ("user", 10), and everything
- * that begins with ("user", 9) is one range of keys. docs/wire.md section 13 has the bytes, which are those
- * of FoundationDB's tuple layer; the other languages' packages pack and unpack the same.
+ * that begins with ("user", 9) is one range of keys. docs/reference/wire.md section 13 has the bytes, which
+ * are those of FoundationDB's tuple layer; the other languages' packages pack and unpack the same.
  *
  *   aspen_tuple_t* tuple;
  *   const uint8_t* key;
@@ -1409,6 +1433,7 @@ typedef struct aspen_actor_work {
   size_t headers_count;
   int64_t timeout_ns; /* after this time in its method, the call has failed and the method may be cancelled;
                          or 0 */
+  uint64_t handler;   /* for aspen_set_origin */
 } aspen_actor_work_t;
 ASPEN_API const aspen_actor_work_t* const* aspen_op_actor_work_list(const aspen_op_t* op, size_t* count);
 
@@ -2724,6 +2749,7 @@ typedef struct aspen_daemon_work {
   uint32_t version;              /* of the code that took the snapshot to restore */
   const aspen_header_t* headers; /* of the event; the same in a replay */
   size_t headers_count;
+  uint64_t handler; /* for aspen_set_origin */
 } aspen_daemon_work_t;
 ASPEN_API const aspen_daemon_work_t* const* aspen_op_daemon_work_list(const aspen_op_t* op, size_t* count);
 
@@ -2744,6 +2770,7 @@ typedef struct aspen_daemon_info {
   uint64_t parent_position; /* the parent's last event in that state */
   uint32_t version;         /* of the code that ran it last */
   const char* problem;      /* what is wrong with it and what to do, or empty */
+  const char* identity;     /* of a signed daemon, for its whole life; otherwise empty */
   uint64_t life;            /* tells it from earlier and later daemons of its name; restarts keep it */
 } aspen_daemon_info_t;
 ASPEN_API const aspen_daemon_info_t* aspen_op_daemon_info(const aspen_op_t* op);
@@ -2823,6 +2850,24 @@ typedef struct aspen_causal_link {
 } aspen_causal_link_t;
 ASPEN_API const aspen_causal_link_t* const* aspen_op_causal_link_list(const aspen_op_t* op, size_t* count);
 
+/* Where an output of a verified history came from. */
+typedef struct aspen_signed_link {
+  const char* daemon; /* the daemon that made the output */
+  uint64_t position;  /* the event that it was processing */
+  uint64_t index;     /* counts that event's outputs, from 0 */
+  const char* target; /* a channel or a daemon */
+  const char* hash;
+  const char* previous;    /* the hash of its previous output to that target, or empty */
+  const char* parent;      /* the hash of the output that caused this one, or empty */
+  const char* identity;    /* the daemon's */
+  const char* store;       /* the daemon's; empty: the default store */
+  const char* host;        /* a node id; the node that signed the output */
+  uint64_t epoch;          /* in which that node was the host */
+  const char* forked_from; /* the identity of the daemon whose state it began with, or empty */
+  uint64_t forked_at;      /* that daemon's last event in that state */
+} aspen_signed_link_t;
+ASPEN_API const aspen_signed_link_t* const* aspen_op_signed_link_list(const aspen_op_t* op, size_t* count);
+
 /* This node's registration as a host of one kind. After a close, work continues while its daemons move
  * away. */
 typedef struct aspen_daemon_host aspen_daemon_host_t;
@@ -2838,6 +2883,7 @@ typedef struct aspen_daemon_register_options {
   const char* const* names; /* hosts only daemons whose names have one of these prefixes; empty: any */
   size_t names_count;
   int64_t event_timeout_ns; /* an event that takes longer is quarantined; 0: no limit */
+  uint8_t is_signed;        /* its daemons get identities and sign their outputs */
 } aspen_daemon_register_options_t;
 ASPEN_API void aspen_daemon_register_options_init(aspen_daemon_register_options_t* options,
                                                   size_t struct_size);
@@ -3030,6 +3076,31 @@ ASPEN_API int32_t aspen_daemon_verify(aspen_node_t* node, const aspen_bytes_t* c
                                       const aspen_bytes_t* data, size_t data_count,
                                       const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                       aspen_op_t** op);
+
+/* Returns a signed daemon's certificate, which names its hosts so far, its parent and its latest outputs.
+ * Result: aspen_op_reply. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_certificate(aspen_node_t* node, const char* name,
+                                           const aspen_daemon_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_daemon_verify_history_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint8_t partial;    /* the history may begin late, end early and leave out targets */
+} aspen_daemon_verify_history_options_t;
+ASPEN_API void aspen_daemon_verify_history_options_init(aspen_daemon_verify_history_options_t* options,
+                                                        size_t struct_size);
+
+/* Checks signed daemons' outputs, in order of arrival, against their certificates and the ids of the
+ * `networks` in which they ran. It works on any node and uses no network. Result:
+ * aspen_op_signed_link_list. Errors: CORRUPT, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_daemon_verify_history(aspen_node_t* node, const char* const* networks,
+                                              size_t networks_count, const aspen_bytes_t* certificates,
+                                              size_t certificates_count, const aspen_bytes_t* causes,
+                                              size_t causes_count, const aspen_bytes_t* data,
+                                              size_t data_count,
+                                              const aspen_daemon_verify_history_options_t* options,
+                                              aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* ---- Event logs ------------------------------------------------------------------------------------- */
 
@@ -3865,6 +3936,44 @@ ASPEN_API int32_t aspen_group_wait(aspen_node_t* node, uint64_t group, int32_t c
                                    const aspen_group_wait_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                    aspen_op_t** op);
 
+/* ---- Inspector -------------------------------------------------------------------------------------- */
+
+/* What programs are doing and waiting for. It needs no quorum, and shows no payloads. */
+
+/* A pending operation, a running handler or something that is held. Each is followed by its children. */
+typedef struct aspen_activity {
+  uint32_t id;        /* counts the rows of this listing, from 1 */
+  uint32_t parent;    /* the handler that started it, or what it is below in the engine; or 0 */
+  const char* kind;   /* operation, handler or hold; region, task or obligation; unknown for a gap */
+  const char* name;   /* such as lock_acquire for an operation, job for a handler, lock for a hold */
+  const char* object; /* its name or key, or empty */
+  const char* store;  /* empty: the default store */
+  int64_t age_ns;
+  int64_t time_left_ns; /* until its deadline; 0: it has none */
+  const char* awaits;   /* for people; of a gap, the reason */
+  uint64_t task;        /* the program's thread or coroutine; 0: not known */
+  const char* caller;   /* a node id; of a handler, or empty */
+  const char* node;     /* a node id */
+  const char* host;     /* this and the next two as the node states them */
+  const char* program;
+  uint32_t pid;
+} aspen_activity_t;
+ASPEN_API const aspen_activity_t* const* aspen_op_activity_list(const aspen_op_t* op, size_t* count);
+
+typedef struct aspen_inspect_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  const char* of;     /* self (the default), all, or a node id or its beginning */
+  uint8_t engine;     /* lists the engine's regions, tasks and obligations instead */
+} aspen_inspect_options_t;
+ASPEN_API void aspen_inspect_options_init(aspen_inspect_options_t* options, size_t struct_size);
+
+/* Lists the activities of nodes, the oldest first. A node answers its own ticket, those that it was made
+ * from, and tickets with the admin permission. Result: aspen_op_activity_list. Errors: NOT_FOUND,
+ * PERMISSION_DENIED, UNAVAILABLE, UNSUPPORTED. */
+ASPEN_API int32_t aspen_inspect(aspen_node_t* node, const aspen_inspect_options_t* options, aspen_cq_t* queue,
+                                uint64_t tag, aspen_op_t** op);
+
 /* ---- Jobs ------------------------------------------------------------------------------------------- */
 
 /* Durable jobs, workflows, schedules and hooks. A job's id is KIND/NUMBER. `json` says that a value is a
@@ -4114,7 +4223,8 @@ typedef struct aspen_jobs_request {
   int64_t tick_ms;      /* the tick for which a schedule submitted it */
   const aspen_header_t* headers;
   size_t headers_count;
-  uint8_t ordered; /* the run replays its outcomes in order; 0 for a run of an earlier release */
+  uint8_t ordered;  /* the run replays its outcomes in order; 0 for a run of an earlier release */
+  uint64_t handler; /* for aspen_set_origin */
 } aspen_jobs_request_t;
 ASPEN_API const aspen_jobs_request_t* const* aspen_op_jobs_request_list(const aspen_op_t* op, size_t* count);
 
@@ -4775,7 +4885,7 @@ enum {
 typedef struct aspen_peer {
   const char* id;               /* a node id */
   int32_t state;                /* ASPEN_PEER_STATE_* */
-  const char* const* addresses; /* each is host:port */
+  const char* const* addresses; /* each is host:port, or the URL of its TCP listener */
   size_t addresses_count;
   const char* const* tags;
   size_t tags_count;
@@ -4784,6 +4894,7 @@ typedef struct aspen_peer {
   const char* host;         /* this and the next two as the peer states them; empty from older releases */
   const char* program;      /* the name of its executable, or of an interpreter's script */
   uint32_t pid;             /* its process id */
+  const char* path; /* from this node: direct, tcp, relayed or local; empty: not connected, or from a watch */
 } aspen_peer_t;
 ASPEN_API const aspen_peer_t* const* aspen_op_peer_list(const aspen_op_t* op, size_t* count);
 
@@ -5244,6 +5355,7 @@ typedef struct aspen_queue_item {
   const aspen_header_t* headers;
   size_t headers_count;
   const char* state; /* waiting, delayed, in_flight or dead; empty in a delivery */
+  uint64_t handler;  /* for aspen_set_origin; 0 unless a worker took it */
 } aspen_queue_item_t;
 ASPEN_API const aspen_queue_item_t* const* aspen_op_queue_item_list(const aspen_op_t* op, size_t* count);
 
@@ -5537,7 +5649,8 @@ ASPEN_API int32_t aspen_registry_watch_next(aspen_registry_watch_t* registry_wat
 enum {
   ASPEN_PATH_KIND_DIRECT = 0,  /* straight to its address */
   ASPEN_PATH_KIND_RELAYED = 1, /* through one or two relays */
-  ASPEN_PATH_KIND_LOCAL = 2    /* it is this node */
+  ASPEN_PATH_KIND_LOCAL = 2,   /* it is this node */
+  ASPEN_PATH_KIND_TCP = 3      /* in a WebSocket between the two nodes */
 };
 
 /* How a node's NAT maps its address. */
@@ -5550,10 +5663,11 @@ enum {
 
 /* One round trip to a peer. */
 typedef struct aspen_ping {
-  const char* node;          /* a node id */
-  int64_t round_trip_ns;     /* without the time to connect */
-  int32_t path;              /* ASPEN_PATH_KIND_* */
-  const char* address;       /* host:port of a direct path, or empty */
+  const char* node;      /* a node id */
+  int64_t round_trip_ns; /* without the time to connect */
+  int32_t path;          /* ASPEN_PATH_KIND_* */
+  const char*
+      address; /* host:port of a direct path, the URL at which this node reaches the first hop, or empty */
   const char* const* relays; /* node ids; of a relayed path, the nearest first */
   size_t relays_count;
 } aspen_ping_t;
@@ -5809,6 +5923,7 @@ typedef struct aspen_rpc_request {
   const aspen_header_t* headers;
   size_t headers_count;
   const char* idempotency_key; /* empty: none */
+  uint64_t handler;            /* for aspen_set_origin */
 } aspen_rpc_request_t;
 ASPEN_API const aspen_rpc_request_t* const* aspen_op_rpc_request_list(const aspen_op_t* op, size_t* count);
 

@@ -1,4 +1,4 @@
-// aspen for C++20: header-only over aspen.h. docs/cpp.md is the guide.
+// aspen for C++20: header-only over aspen.h. docs/start/cpp.md is the guide.
 //
 //   aspen::Node node = aspen::open("data").get();
 //   node.kv_put("greeting", "hello").get();

@@ -1,4 +1,4 @@
-/* The host functions of a WebAssembly guest, for C and C++. docs/webassembly.md is the guide.
+/* The host functions of a WebAssembly guest, for C and C++. docs/guides/webassembly.md is the guide.
  *
  * They are imports of the module "aspen". Bytes are an i32 address and an i32 size, every other parameter is
  * an i64, and so is every result. A negative result is an error code of aspen.h, negated.

@@ -1,6 +1,6 @@
 /* The interface between aspen and a plug-in, a shared library named aspen-NAME.so. Write plug-ins with
- * aspen/plugin.hpp, which implements this; docs/plugins.md is the guide. aspen.h has the functions that load
- * and call them.
+ * aspen/plugin.hpp, which implements this; docs/guides/plugins.md is the guide. aspen.h has the functions
+ * that load and call them.
  *
  * Structs that aspen passes in only grow at the end. No exception may leave a plug-in's function.
  */

@@ -1,5 +1,5 @@
 /* Tests a program on a simulated cluster, in virtual time. Link libaspen_sim (pkg-config aspen-sim) in place
- * of libaspen: it has all of aspen.h too. docs/simulation.md is the guide.
+ * of libaspen: it has all of aspen.h too. docs/guides/simulation.md is the guide.
  *
  *   aspen_sim_t* sim;
  *   aspen_sim_new(NULL, &sim);
@@ -41,7 +41,9 @@ typedef struct aspen_sim_options {
   uint32_t members; /* 1 to 9; 0: 3 */
   const char* name; /* of the test, for its timeline's file */
   /* "7", "1..200", or from a replay command "7:2,5" or "7:none", which has only those of the seed's random
-   * faults. NULL: "1..10". $ASPEN_SIM_SEEDS overrides it. */
+   * faults. "exhaustive" tries the orders of the program's operations instead, in at most 1,000 runs, and
+   * "exhaustive:N" in N; "unreduced" also tries the equivalent ones (docs/guides/races.md).
+   * NULL: "1..10". $ASPEN_SIM_SEEDS overrides it. */
   const char* seeds;
   const char* command;   /* runs this test, with {seeds} for the seeds; NULL: this process's command line */
   const char* timelines; /* a directory; NULL: $ASPEN_SIM_TIMELINES, or else "aspen-timelines" */
@@ -67,6 +69,9 @@ ASPEN_API void aspen_sim_fail(aspen_sim_t* sim, const char* reason);
 /* After the last run: the failure, its seed and faults, the replay command and the timeline's path. Empty if
  * the test has passed. */
 ASPEN_API const char* aspen_sim_report(const aspen_sim_t* sim);
+/* After the last run of an exhaustive search: how many distinct schedules it saw, and whether it finished.
+ * Empty after seeds. */
+ASPEN_API const char* aspen_sim_summary(const aspen_sim_t* sim);
 /* Of the last call on this thread that was refused. */
 ASPEN_API const char* aspen_sim_message(void);
 
@@ -108,7 +113,7 @@ enum {
 ASPEN_API int32_t aspen_sim_inject(aspen_sim_t* sim, int32_t action, uint32_t host, uint32_t other,
                                    int64_t duration_ns);
 /* From now on faults come at random: "all", or some of "crash,pause,partition,loss,latency,reset,slow-disk,
- * full-disk". "none" ends them, also those in progress. Errors: INVALID_ARGUMENT. */
+ * full-disk,cancel". "none" ends them, also those in progress. Errors: INVALID_ARGUMENT. */
 ASPEN_API int32_t aspen_sim_faults(aspen_sim_t* sim, const char* kinds);
 
 /* ---- for bindings, which schedule the program themselves ---------------------------------------------- */
@@ -123,6 +128,9 @@ ASPEN_API void aspen_sim_adopt(aspen_sim_t* sim, const char* node_id);
 ASPEN_API int64_t aspen_sim_host_state(aspen_sim_t* sim, uint32_t host);
 /* Whether it has an operation in flight other than a wait for incoming work. */
 ASPEN_API uint8_t aspen_sim_host_busy(aspen_sim_t* sim, uint32_t host);
+/* Whether the binding may change the order of its threads as `text` says. The change then counts as the
+ * random fault `number`, which is 1,000,000 or more and the same in each run of the seed. */
+ASPEN_API uint8_t aspen_sim_reorder(aspen_sim_t* sim, uint32_t number, const char* text);
 /* Runs the world until an operation completes, a host's state changes or the time is `until_ns`; negative:
  * no limit. SHUTDOWN once the run is stuck, over its limit or ended. */
 ASPEN_API int32_t aspen_sim_advance(aspen_sim_t* sim, int64_t until_ns);

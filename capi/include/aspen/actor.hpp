@@ -77,6 +77,7 @@ class ActorDispatcher {
     }
     pool.post(batch_->key,
               [this, &host, batch = batch_, work = std::move(work)](std::stop_token token) mutable {
+                const OriginScope scope(work.handler);
                 const ActorCall call(std::move(work), host, std::move(token));
                 try {
                   run(host, *batch, call);

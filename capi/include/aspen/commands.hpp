@@ -1,5 +1,5 @@
 // The commands of one attempt of a workflow: reports them to the engine, runs the tries of their steps, and
-// keeps their outcomes. docs/workflow-protocol.md has the rules.
+// keeps their outcomes. docs/reference/workflow-protocol.md has the rules.
 //
 // Thread safety: under the lock of its WorkflowRun, which is released while the program's code runs.
 #pragma once
@@ -149,6 +149,7 @@ class Commands {
   // Runs a try on another thread.
   void post_try(Awaited& step, JobsAction action) {
     pool_->post(key_of(step), [this, &step, action = std::move(action)](const std::stop_token& stop) {
+      const OriginScope scope(handler_);
       Lock lock(mutex_);
       run_try(lock, step, action, stop);
     });
@@ -214,6 +215,7 @@ class Commands {
 
   const JobsWorker& worker_;
   const uint64_t token_;
+  const uint64_t handler_ = current_origin().handler;
   std::mutex& mutex_;
   std::vector<std::unique_ptr<Awaited>> all_;  // by number, from 1
   std::condition_variable try_ended_;

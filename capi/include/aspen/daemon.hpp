@@ -74,6 +74,7 @@ class DaemonDispatcher {
     auto job = [this, &host, instance, work = std::move(work)](std::stop_token token) mutable {
       const Event event(std::move(work), host, std::move(token));
       if (event.cancelled()) return;
+      const OriginScope scope(event.handler);
       replayer = event.replaying ? std::string_view(event.name) : std::string_view();
       try {
         host.answer(event.id, perform(*instance, host, event));

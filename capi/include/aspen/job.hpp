@@ -47,6 +47,7 @@ struct JobDispatcher {
     const uint64_t token = request.token;
     if (request.cancel) return pool.cancel(token);
     pool.post(token, [this, &worker, token, request = std::move(request)](std::stop_token stop) mutable {
+      const OriginScope scope(request.handler);
       // Destroyed after the answer, because a Workflow then waits for the steps that ignore their stop.
       Attempt attempt(std::move(request), worker, std::move(stop));
       try {

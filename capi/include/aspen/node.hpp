@@ -50,6 +50,8 @@ struct NodeOptions {
   uint64_t move_bytes_per_second{};
   bool keep_tickets{};
   bool upgrade_hold{};
+  std::string listen_tcp{};
+  std::string advertise_tcp{};
 };
 
 // aspen_ticket_options_t explains each field.
@@ -120,11 +122,12 @@ class Node : public detail::StoreOperations {
   // The functions below wait until the handlers are announced, and throw if that fails.
 
   // Provides a service. When it is closed, running calls have the grace period, and are then cancelled.
-  Server serve(std::string_view name, Methods methods, const ServeOptions& options = {}) const {
+  Server serve(std::string_view name, Methods methods, const ServeOptions& options = {},
+               MethodOptions method_options = {}) const {
     Strings names;
     for (const auto& method : methods) names.push_back(method.first);
     return detail::run_server(rpc_serve(name, names, options).get(),
-                              detail::ServiceDispatcher{std::move(methods)});
+                              detail::ServiceDispatcher{std::move(methods), method_options});
   }
 
   // Hosts a kind of actors. When the host is closed, running calls end and further ones go to other hosts.
@@ -178,6 +181,7 @@ class Node : public detail::StoreOperations {
     auto dispatch = [handler = std::move(handler)](const Worker& worker, detail::Pool& pool,
                                                    const QueueItem& item) {
       pool.post(item.token, [&handler, &worker, item](const std::stop_token&) {
+        const detail::OriginScope scope(item.handler);
         try {
           handler(item);
           worker.finish(item.token);
@@ -279,6 +283,8 @@ inline Op<Node> open_node(const NodeOptions& options) {
     c.nat = in.optional_text(options.nat);
     c.dht_bootstrap = in.text_list(options.dht_bootstrap),
     c.dht_bootstrap_count = options.dht_bootstrap.size();
+    c.listen_tcp = in.optional_text(options.listen_tcp);
+    c.advertise_tcp = in.optional_text(options.advertise_tcp);
     c.peers_file = in.optional_text(options.peers_file);
     c.data_only = options.data_only;
     c.secret_file = in.optional_text(options.secret_file);

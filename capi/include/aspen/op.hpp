@@ -6,7 +6,7 @@
 #include <map>
 #include <stop_token>
 
-#include "values.hpp"
+#include "origin.hpp"
 
 namespace aspen::inline v1 {
 
@@ -30,7 +30,10 @@ class Loop {
     // the caller.
     aspen_event_t event;
     for (int i = 0; i < 256 && aspen_cq_poll(queue_.handle(), &event, 1) == 1; ++i) {
-      if (auto entry = waiting_.extract(event.tag)) entry.mapped().resume();
+      if (auto entry = waiting_.extract(event.tag)) {
+        const detail::OriginScope scope(std::move(entry.mapped().origin));
+        entry.mapped().coroutine.resume();
+      }
     }
   }
 
@@ -48,7 +51,7 @@ class Loop {
       tag_ = ++loop_->last_tag_;
       detail::check(aspen_op_set_queue(op_, loop_->queue_.handle(), tag_),
                     "the operation is awaited already");
-      loop_->waiting_.emplace(tag_, coroutine);
+      loop_->waiting_.emplace(tag_, Waiter{coroutine, detail::origin_of_this_coroutine()});
     }
     void await_resume() { loop_ = nullptr; }
 
@@ -59,6 +62,11 @@ class Loop {
   };
 
  private:
+  struct Waiter {
+    std::coroutine_handle<> coroutine;
+    detail::Origin origin;
+  };
+
   Loop() {
     aspen_cq_t* queue = nullptr;
     detail::check(aspen_cq_new(&queue), "the process is out of file descriptors");
@@ -67,7 +75,7 @@ class Loop {
 
   using Queue = detail::Handle<aspen_cq_t, aspen_cq_free>;
   Queue queue_{nullptr};
-  std::map<uint64_t, std::coroutine_handle<>> waiting_;
+  std::map<uint64_t, Waiter> waiting_;
   uint64_t last_tag_ = 0;
 };
 

@@ -59,6 +59,7 @@ struct ActorWork {
   Headers headers{};
   Duration
       timeout{};  // after this time in its method, the call has failed and the method may be cancelled; or 0
+  uint64_t handler{};  // for aspen_set_origin
 };
 
 template <>
@@ -74,7 +75,8 @@ struct detail::From<ActorWork> {
             static_cast<bool>(c.follows),
             c.timer,
             to_header_list(c.headers, c.headers_count),
-            static_cast<Duration>(c.timeout_ns)};
+            static_cast<Duration>(c.timeout_ns),
+            c.handler};
   }
   static constexpr auto list = aspen_op_actor_work_list;
 };
@@ -1267,6 +1269,7 @@ struct DaemonWork {
   bool replaying{};      // the event has been processed before
   uint32_t version{};    // of the code that took the snapshot to restore
   Headers headers{};     // of the event; the same in a replay
+  uint64_t handler{};    // for aspen_set_origin
 };
 
 template <>
@@ -1287,7 +1290,8 @@ struct detail::From<DaemonWork> {
             c.size,
             static_cast<bool>(c.replaying),
             c.version,
-            to_header_list(c.headers, c.headers_count)};
+            to_header_list(c.headers, c.headers_count),
+            c.handler};
   }
   static constexpr auto list = aspen_op_daemon_work_list;
 };
@@ -1308,20 +1312,21 @@ struct DaemonInfo {
   uint64_t parent_position{};  // the parent's last event in that state
   uint32_t version{};          // of the code that ran it last
   std::string problem{};       // what is wrong with it and what to do, or empty
+  std::string identity{};      // of a signed daemon, for its whole life; otherwise empty
   uint64_t life{};             // tells it from earlier and later daemons of its name; restarts keep it
 };
 
 template <>
 struct detail::From<DaemonInfo> {
   static DaemonInfo convert(const aspen_daemon_info_t& c) {
-    return {c.name,    c.kind,
-            c.host,    c.epoch,
-            c.phase,   to_text_list(c.subscriptions, c.subscriptions_count),
-            c.target,  static_cast<bool>(c.is_volatile),
-            c.group,   c.exit_reason,
-            c.parent,  c.parent_position,
-            c.version, c.problem,
-            c.life};
+    return {c.name,     c.kind,
+            c.host,     c.epoch,
+            c.phase,    to_text_list(c.subscriptions, c.subscriptions_count),
+            c.target,   static_cast<bool>(c.is_volatile),
+            c.group,    c.exit_reason,
+            c.parent,   c.parent_position,
+            c.version,  c.problem,
+            c.identity, c.life};
   }
   static DaemonInfo read(aspen_op_t* op) { return convert(*aspen_op_daemon_info(op)); }
   static constexpr auto list = aspen_op_daemon_info_list;
@@ -1461,6 +1466,32 @@ struct detail::From<CausalLink> {
   static constexpr auto list = aspen_op_causal_link_list;
 };
 
+// Where an output of a verified history came from.
+struct SignedLink {
+  std::string daemon{};  // the daemon that made the output
+  uint64_t position{};   // the event that it was processing
+  uint64_t index{};      // counts that event's outputs, from 0
+  std::string target{};  // a channel or a daemon
+  std::string hash{};
+  std::string previous{};     // the hash of its previous output to that target, or empty
+  std::string parent{};       // the hash of the output that caused this one, or empty
+  std::string identity{};     // the daemon's
+  std::string store{};        // the daemon's; empty: the default store
+  std::string host{};         // the node that signed the output
+  uint64_t epoch{};           // in which that node was the host
+  std::string forked_from{};  // the identity of the daemon whose state it began with, or empty
+  uint64_t forked_at{};       // that daemon's last event in that state
+};
+
+template <>
+struct detail::From<SignedLink> {
+  static SignedLink convert(const aspen_signed_link_t& c) {
+    return {c.daemon,   c.position, c.index, c.target, c.hash,        c.previous, c.parent,
+            c.identity, c.store,    c.host,  c.epoch,  c.forked_from, c.forked_at};
+  }
+  static constexpr auto list = aspen_op_signed_link_list;
+};
+
 struct DaemonOptions {
   Duration timeout{};  // 0: the default
   uint64_t life{};     // if not 0, NOT_FOUND unless the daemon has this life
@@ -1506,6 +1537,7 @@ struct DaemonRegisterOptions {
   uint32_t version{};        // of the kind's code; with 0, a replay is checked only for raising
   Strings names{};           // hosts only daemons whose names have one of these prefixes; empty: any
   Duration event_timeout{};  // an event that takes longer is quarantined; 0: no limit
+  bool is_signed{};          // its daemons get identities and sign their outputs
 };
 
 namespace detail {
@@ -1519,6 +1551,7 @@ inline aspen_daemon_register_options_t daemon_register_options(Arguments& in,
   c.names = in.text_list(options.names);
   c.names_count = options.names.size();
   c.event_timeout_ns = options.event_timeout.count();
+  c.is_signed = options.is_signed;
   return c;
 }
 }  // namespace detail
@@ -1582,6 +1615,22 @@ inline aspen_spawn_options_t spawn_options(Arguments& in, const SpawnOptions& op
   c.spread = in.optional_text(options.spread);
   c.where = in.optional_text(options.where);
   c.wait = options.wait;
+  return c;
+}
+}  // namespace detail
+
+struct DaemonVerifyHistoryOptions {
+  Duration timeout{};  // 0: the default
+  bool partial{};      // the history may begin late, end early and leave out targets
+};
+
+namespace detail {
+inline aspen_daemon_verify_history_options_t daemon_verify_history_options(
+    Arguments&, const DaemonVerifyHistoryOptions& options) {
+  aspen_daemon_verify_history_options_t c;
+  aspen_daemon_verify_history_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.partial = options.partial;
   return c;
 }
 }  // namespace detail
@@ -2317,6 +2366,64 @@ inline aspen_group_wait_options_t group_wait_options(Arguments& in, const GroupW
 }
 }  // namespace detail
 
+// A pending operation, a running handler or something that is held. Each is followed by its children.
+struct Activity {
+  uint32_t id{};         // counts the rows of this listing, from 1
+  uint32_t parent{};     // the handler that started it, or what it is below in the engine; or 0
+  std::string kind{};    // operation, handler or hold; region, task or obligation; unknown for a gap
+  std::string name{};    // such as lock_acquire for an operation, job for a handler, lock for a hold
+  std::string object{};  // its name or key, or empty
+  std::string store{};   // empty: the default store
+  Duration age{};
+  Duration time_left{};  // until its deadline; 0: it has none
+  std::string awaits{};  // for people; of a gap, the reason
+  uint64_t task{};       // the program's thread or coroutine; 0: not known
+  std::string caller{};  // of a handler, or empty
+  std::string node{};
+  std::string host{};  // this and the next two as the node states them
+  std::string program{};
+  uint32_t pid{};
+};
+
+template <>
+struct detail::From<Activity> {
+  static Activity convert(const aspen_activity_t& c) {
+    return {c.id,
+            c.parent,
+            c.kind,
+            c.name,
+            c.object,
+            c.store,
+            static_cast<Duration>(c.age_ns),
+            static_cast<Duration>(c.time_left_ns),
+            c.awaits,
+            c.task,
+            c.caller,
+            c.node,
+            c.host,
+            c.program,
+            c.pid};
+  }
+  static constexpr auto list = aspen_op_activity_list;
+};
+
+struct InspectOptions {
+  Duration timeout{};  // 0: the default
+  std::string of{};    // self (the default), all, or a node id or its beginning
+  bool engine{};       // lists the engine's regions, tasks and obligations instead
+};
+
+namespace detail {
+inline aspen_inspect_options_t inspect_options(Arguments& in, const InspectOptions& options) {
+  aspen_inspect_options_t c;
+  aspen_inspect_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.of = in.optional_text(options.of);
+  c.engine = options.engine;
+  return c;
+}
+}  // namespace detail
+
 // What a workflow can ask for. All but `defer`, `set` and `continue_as_new` have an outcome.
 enum class JobsCommand : int32_t {
   kStep = ASPEN_JOBS_COMMAND_STEP,          // run the step `name`
@@ -2683,7 +2790,8 @@ struct JobsRequest {
   bool compensating{};  // the workflow is replayed only to compensate its steps
   int64_t tick_ms{};    // the tick for which a schedule submitted it
   Headers headers{};
-  bool ordered{};  // the run replays its outcomes in order; 0 for a run of an earlier release
+  bool ordered{};      // the run replays its outcomes in order; 0 for a run of an earlier release
+  uint64_t handler{};  // for aspen_set_origin
 };
 
 template <>
@@ -2698,7 +2806,8 @@ struct detail::From<JobsRequest> {
             static_cast<bool>(c.compensating),
             c.tick_ms,
             to_header_list(c.headers, c.headers_count),
-            static_cast<bool>(c.ordered)};
+            static_cast<bool>(c.ordered),
+            c.handler};
   }
   static constexpr auto list = aspen_op_jobs_request_list;
 };
@@ -3128,13 +3237,14 @@ enum class PeerState : int32_t {
 struct Peer {
   std::string id{};
   PeerState state{};
-  Strings addresses{};  // each is host:port
+  Strings addresses{};  // each is host:port, or the URL of its TCP listener
   Strings tags{};
   std::string capabilities{};  // a JSON object with dotted names
   Duration round_trip{};       // 0: not connected, this node, or from a watch
   std::string host{};          // this and the next two as the peer states them; empty from older releases
   std::string program{};       // the name of its executable, or of an interpreter's script
   uint32_t pid{};              // its process id
+  std::string path{};  // from this node: direct, tcp, relayed or local; empty: not connected, or from a watch
 };
 
 template <>
@@ -3148,7 +3258,8 @@ struct detail::From<Peer> {
             static_cast<Duration>(c.round_trip_ns),
             c.host,
             c.program,
-            c.pid};
+            c.pid,
+            c.path};
   }
   static constexpr auto list = aspen_op_peer_list;
 };
@@ -3526,6 +3637,7 @@ struct QueueItem {
   std::string reason{};   // why the last attempt failed
   Headers headers{};
   std::string state{};  // waiting, delayed, in_flight or dead; empty in a delivery
+  uint64_t handler{};   // for aspen_set_origin; 0 unless a worker took it
 };
 
 template <>
@@ -3535,7 +3647,7 @@ struct detail::From<QueueItem> {
             c.key,    c.attempt,
             c.token,  c.receipt,
             c.reason, to_header_list(c.headers, c.headers_count),
-            c.state};
+            c.state,  c.handler};
   }
   static constexpr auto list = aspen_op_queue_item_list;
 };
@@ -3764,6 +3876,7 @@ enum class PathKind : int32_t {
   kDirect = ASPEN_PATH_KIND_DIRECT,    // straight to its address
   kRelayed = ASPEN_PATH_KIND_RELAYED,  // through one or two relays
   kLocal = ASPEN_PATH_KIND_LOCAL,      // it is this node
+  kTcp = ASPEN_PATH_KIND_TCP,          // in a WebSocket between the two nodes
 };
 
 // How a node's NAT maps its address.
@@ -3779,8 +3892,9 @@ struct Ping {
   std::string node{};
   Duration round_trip{};  // without the time to connect
   PathKind path{};
-  std::string address{};  // host:port of a direct path, or empty
-  Strings relays{};       // of a relayed path, the nearest first
+  std::string
+      address{};     // host:port of a direct path, the URL at which this node reaches the first hop, or empty
+  Strings relays{};  // of a relayed path, the nearest first
 };
 
 template <>
@@ -4035,6 +4149,7 @@ struct RpcRequest {
   Duration timeout{};  // time left; 0: no deadline
   Headers headers{};
   std::string idempotency_key{};  // empty: none
+  uint64_t handler{};             // for aspen_set_origin
 };
 
 template <>
@@ -4048,7 +4163,8 @@ struct detail::From<RpcRequest> {
             c.caller,
             static_cast<Duration>(c.timeout_ns),
             to_header_list(c.headers, c.headers_count),
-            c.idempotency_key};
+            c.idempotency_key,
+            c.handler};
   }
   static constexpr auto list = aspen_op_rpc_request_list;
 };
@@ -6455,6 +6571,29 @@ class ModuleOperations {
     });
   }
 
+  // Returns a signed daemon's certificate, which names its hosts so far, its parent and its latest outputs.
+  // Errors: NOT_FOUND, PERMISSION_DENIED.
+  Op<std::string> daemon_certificate(std::string_view name, const DaemonOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::daemon_options(in, options);
+      return aspen_daemon_certificate(handle(), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
+  // Checks signed daemons' outputs, in order of arrival, against their certificates and the ids of the
+  // `networks` in which they ran. It works on any node and uses no network. Errors: CORRUPT,
+  // LIMIT_EXCEEDED.
+  Op<std::vector<SignedLink>> daemon_verify_history(const Strings& networks, const Strings& certificates,
+                                                    const Strings& causes, const Strings& data,
+                                                    const DaemonVerifyHistoryOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::daemon_verify_history_options(in, options);
+      return aspen_daemon_verify_history(
+          handle(), in.text_list(networks), networks.size(), in.bytes_list(certificates), certificates.size(),
+          in.bytes_list(causes), causes.size(), in.bytes_list(data), data.size(), &c, nullptr, 0, op);
+    });
+  }
+
   // Appends records at consecutive offsets, all or none. A node's appends to one log keep their order.
   // Errors: FENCED, NOT_FOUND, LIMIT_EXCEEDED, OVERLOADED, PERMISSION_DENIED.
   Op<LogAppended> event_log_append(std::string_view name, const Strings& records,
@@ -6861,6 +7000,16 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::group_wait_options(in, options);
       return aspen_group_wait(handle(), group, static_cast<int32_t>(condition), &c, nullptr, 0, op);
+    });
+  }
+
+  // Lists the activities of nodes, the oldest first. A node answers its own ticket, those that it was made
+  // from, and tickets with the admin permission. Errors: NOT_FOUND, PERMISSION_DENIED, UNAVAILABLE,
+  // UNSUPPORTED.
+  Op<std::vector<Activity>> inspect(const InspectOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::inspect_options(in, options);
+      return aspen_inspect(handle(), &c, nullptr, 0, op);
     });
   }
 

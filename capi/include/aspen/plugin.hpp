@@ -1,4 +1,4 @@
-// For the authors of plug-ins. docs/plugins.md is the guide.
+// For the authors of plug-ins. docs/guides/plugins.md is the guide.
 //
 //   struct Greeter {
 //     explicit Greeter(aspen::PluginCall& start) : greeting(start.setting("greeting")) {}

@@ -151,19 +151,33 @@ class Method {
 
 using Methods = std::map<std::string, Method>;
 
+struct MethodOptions {
+  // Every operation of a method gets its call's deadline, and is cancelled when the call ends. See
+  // detached().
+  bool inherit_lifetime = false;
+};
+
 namespace detail {
 
 struct ServiceDispatcher {
   void operator()(const Service& service, Pool& pool, RpcRequest request) const {
     const uint64_t id = request.call;
     if (request.kind == RequestKind::kCancel) return pool.cancel(id);
-    pool.post(id, [this, &service, request = std::move(request)](std::stop_token token) mutable {
+    Origin origin{request.handler};
+    if (options.inherit_lifetime)
+      origin.lifetime.reset(aspen_lifetime_new(request.timeout.count()), aspen_lifetime_free);
+    pool.post(id, [this, &service, origin, request = std::move(request)](std::stop_token token) mutable {
+      const OriginScope scope(origin);
+      const auto end = [&] { aspen_lifetime_end(origin.lifetime.get()); };
+      const std::stop_callback on_cancel(origin.lifetime ? token : std::stop_token(), end);
       Call call(std::move(request), service, std::move(token));
       methods.at(call.method).answer(call, service);
+      end();
     });
   }
 
   Methods methods;
+  MethodOptions options{};
 };
 
 }  // namespace detail

@@ -115,7 +115,9 @@ class Simulation {
 };
 
 // Calls `test` once for each run. A run fails if it throws. Throws SimulationFailed.
-inline void simulate(const std::function<void(Simulation&)>& test, const SimulationOptions& options = {}) {
+// Returns the summary of an exhaustive search, and an empty text after seeds.
+inline std::string simulate(const std::function<void(Simulation&)>& test,
+                            const SimulationOptions& options = {}) {
   aspen_sim_options_t c;
   aspen_sim_options_init(&c, sizeof c);
   c.members = options.members;
@@ -136,6 +138,7 @@ inline void simulate(const std::function<void(Simulation&)>& test, const Simulat
     }
   }
   if (const char* report = aspen_sim_report(made); *report != '\0') throw SimulationFailed(report);
+  return aspen_sim_summary(made);
 }
 
 }  // namespace aspen::inline v1

@@ -47,6 +47,7 @@ class Strands {
   // Starts a thread that calls `body` under the lock, when it is the branch's time to run.
   void start(Strand& branch, std::mutex& mutex, std::function<void(Lock&)> body) {
     branch.thread = std::thread([this, &branch, &mutex, body = std::move(body)] {
+      const OriginScope scope(handler_);
       Lock lock(mutex);
       while (running_ != &branch) branch.changed.wait(lock);
       body(lock);
@@ -126,6 +127,7 @@ class Strands {
   }
 
   std::function<void(Lock&)> turn_;
+  const uint64_t handler_ = current_origin().handler;
   Strand root_;
   Strand* running_ = &root_;
   std::vector<Strand*> live_{&root_};  // the last unwinds first

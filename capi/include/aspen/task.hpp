@@ -36,13 +36,20 @@ template <class T = void>
 class [[nodiscard("destroying a Task cancels it; call get(), or co_await it")]] Task {
  public:
   struct promise_type : detail::Returned<T> {
+    // Runs the body up to its first wait, under its own origin.
+    struct Initial : std::suspend_always {
+      void await_suspend(std::coroutine_handle<> self) {
+        const detail::OriginScope scope(detail::origin_of_new_coroutine());
+        self.resume();
+      }
+    };
     struct Final : std::suspend_always {
       std::coroutine_handle<> await_suspend(std::coroutine_handle<promise_type> self) noexcept {
         return self.promise().continuation;
       }
     };
     Task get_return_object() { return Task(std::coroutine_handle<promise_type>::from_promise(*this)); }
-    std::suspend_never initial_suspend() { return {}; }
+    Initial initial_suspend() { return {}; }
     Final final_suspend() noexcept { return {}; }
     void unhandled_exception() { exception = std::current_exception(); }
 
@@ -87,9 +94,17 @@ class [[nodiscard("destroying a Task cancels it; call get(), or co_await it")]] 
     // The task may outlive a coroutine that is destroyed while it awaits.
     ~Awaiter() { task.coroutine_.promise().continuation = std::noop_coroutine(); }
     bool await_ready() const { return task.done(); }
-    void await_suspend(std::coroutine_handle<> caller) { task.coroutine_.promise().continuation = caller; }
-    T await_resume() { return task.get(); }
+    void await_suspend(std::coroutine_handle<> caller) {
+      task.coroutine_.promise().continuation = caller;
+      origin = detail::origin_of_this_coroutine();
+    }
+    T await_resume() {
+      // Without a number it was not the Loop that resumed the task, and nobody would undo this.
+      if (origin.task != 0 && detail::current_origin().task != 0) detail::set_origin(std::move(origin));
+      return task.get();
+    }
     Task& task;
+    detail::Origin origin;
   };
 
   explicit Task(std::coroutine_handle<promise_type> coroutine) : coroutine_(coroutine) {}

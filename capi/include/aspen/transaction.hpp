@@ -2,6 +2,7 @@
 #pragma once
 
 #include "store_types.hpp"
+#include "watch.hpp"
 
 namespace aspen::inline v1 {
 
@@ -140,6 +141,12 @@ class Transaction : public detail::Handle<aspen_txn_t, aspen_txn_free> {
     return detail::start([&](detail::Arguments&, aspen_op_t** op) {
       const aspen_range_options_t c = detail::to_c(options);
       return aspen_txn_range(handle(), &c, nullptr, 0, op);
+    });
+  }
+  // Of a branch: one event for each key that differs from the store at its revision, or from its parent.
+  Op<WatchBatch> diff(const KvOptions& options = {}) {
+    return detail::start(options, [&](detail::Arguments&, const aspen_call_options_t* c, aspen_op_t** op) {
+      return aspen_txn_diff(handle(), c, nullptr, 0, op);
     });
   }
   void put(std::string_view key, std::string_view value, uint64_t lease = 0) {

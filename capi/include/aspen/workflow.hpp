@@ -1,4 +1,4 @@
-// Functions as workflows (Node::workflow). docs/workflows.md is the guide.
+// Functions as workflows (Node::workflow). docs/guides/workflows.md is the guide.
 //
 //   node.workflow("order", [](aspen::Workflow& flow) {
 //     flow.step("charge", {.attempts_max = 5}, [&] { return charge(flow.payload, aspen::current_step().key);

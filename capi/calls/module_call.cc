@@ -1,0 +1,145 @@
+#include "capi/calls/module_call.h"
+
+#include <cstring>
+
+#include "capi/process/simulated.h"
+#include "core/module/status.h"
+
+namespace aspen::capi {
+namespace {
+
+void post_close(node::Node& node, const HandleKind* kind, uint64_t id) {
+  node.post([kind, id](module::ModuleSet& modules) { kind->close(modules, id); });
+}
+
+}  // namespace
+
+void ModuleHandle::close() const {
+  if (auto owner = node.lock(); owner != nullptr && !owner->forked()) post_close(*owner->node, kind, id);
+}
+
+OpenHandle::OpenHandle(ModuleHandle handle) : handle_(std::move(handle)) {
+  if (Simulated* simulation = simulated) {
+    if (const auto owner = handle_.node.lock()) simulation->opened(this, *owner, handle_.kind->name);
+  }
+  const std::string_view kind = handle_.kind->name;
+  if (kind != "daemon host" && kind != "wasm host") return;
+  if (const auto owner = handle_.node.lock()) owner->root.hosts_daemons = true;
+}
+
+void OpenHandle::close() {
+  if (closed_.exchange(true)) return;
+  if (Simulated* simulation = simulated) simulation->closed(this);
+  handle_.close();
+}
+
+bool OpenHandle::begin_wait(const std::shared_ptr<OpState>& state) {
+  const std::lock_guard lock(mutex_);
+  const std::shared_ptr<OpState> other = waiting_.lock();
+  if (other != nullptr && !other->done() && !other->cancel_requested()) return false;
+  waiting_ = state;
+  return true;
+}
+
+void ModuleCompletion::fail(Error error) const {
+  if (read_only) error.applied = Applied::NO;
+  // The runtime names the task, which means nothing to a user.
+  const std::string internal = fmt::format("task {}: the deadline passed", name);
+  if (const size_t at = error.message.find(internal); at != std::string::npos) {
+    error.message.replace(at, internal.size(),
+                          waits ? "nothing arrived before the deadline" : "the deadline passed");
+  }
+  error.message = repaired_text(error.message);  // part of it may come from a peer
+  OpResult result;
+  result.error = std::move(error);
+  state->complete(std::move(result));
+}
+
+void ModuleCompletion::succeed() const {
+  state->pending_result().succeeded = true;
+  state->complete();
+}
+
+void ModuleCompletion::succeed(Plain, Bytes reply) const {
+  state->pending_result().reply = std::move(reply);
+  succeed();
+}
+
+void ModuleCompletion::succeed(const HandleKind* kind, uint64_t id, std::string_view object) const {
+  if (!state->hold_handle({state->owner(), kind, id, std::string(object)})) post_close(*node, kind, id);
+  succeed();
+}
+
+ModuleTarget::ModuleTarget(aspen_node_t* node) {
+  if (node == nullptr || node->handle->forked()) {
+    set_malformed("node");
+  } else {
+    node_ = node->handle;
+  }
+}
+
+ModuleTarget::ModuleTarget(OpenHandle* handle) : handle_(handle) {
+  if (handle != nullptr) node_ = handle->get().node.lock();
+  if (handle == nullptr || handle->forked() || (node_ != nullptr && node_->forked())) {
+    node_ = nullptr;
+    set_malformed("handle");
+  }
+}
+
+void ModuleCall::about(std::initializer_list<const char*> parts) {
+  for (const char* part : parts) {
+    if (part != nullptr) object_.append({part, strnlen(part, node::ObjectLabel::kBytesMax)});
+  }
+}
+
+std::vector<std::string> ModuleCall::about_all(std::vector<std::string> names) {
+  for (const std::string& name : names) about({object_.view().empty() ? "" : " ", name.c_str()});
+  return names;
+}
+
+std::optional<ModuleCompletion> ModuleCall::admit() {
+  if (op_ == nullptr) {
+    set_malformed("op");
+    return std::nullopt;
+  }
+  *op_ = nullptr;
+  if (malformed()) return std::nullopt;
+  ModuleCompletion completion{make_op(queue_, tag_, op_), nullptr, traits_.name, traits_.waits,
+                              traits_.read_only};
+  if (const std::optional<Error>& refused = error()) {
+    completion.fail(*refused);
+  } else if (node_ == nullptr) {
+    completion.fail({Code::SHUTDOWN, Applied::NO, "the node is closed"});
+  } else if (traits_.waits && !handle_->begin_wait(completion.state)) {
+    completion.fail({Code::INVALID_ARGUMENT,
+                     fmt::format("this {} already has a pending `next`; wait for that one or cancel it",
+                                 handle_->get().kind->name)});
+  } else {
+    completion.node = node_->node.get();
+    completion.state->set_owner(node_);
+    return completion;
+  }
+  return std::nullopt;
+}
+
+void ModuleCall::enqueue(OpState& state, std::unique_ptr<node::Operation> operation) {
+  operation->essential = traits_.essential;
+  if (handle_ != nullptr && object_.view().empty()) object_.append(handle_->get().object);
+  operation->about.object = std::move(object_);
+  if (Simulated* simulation = simulated; simulation != nullptr && traits_.read_only)
+    simulation->will_only_read();
+  const node::Node::OperationId id = node_->node->enqueue(
+      traits_.name, timeout_ns_, traits_.waits || traits_.uncounted, std::move(operation));
+  // Unlike cancel_with(), this leaves the engine thread no reference to drop, whose counter all calls share.
+  state.set_cancel([&state, id] {
+    if (auto owner = state.owner().lock(); owner != nullptr && !owner->forked()) owner->node->cancel(id);
+  });
+  node_->publishes->seal();
+}
+
+}  // namespace aspen::capi
+
+uint32_t aspen_op_application_status(const aspen_op_t* op) {
+  const auto* result = aspen::capi::result_of(op);
+  return result != nullptr && result->error ? aspen::module::status_of(*result->error) : 0;
+}
