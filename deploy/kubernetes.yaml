@@ -1,4 +1,4 @@
-# Three members, from the image of deploy/Dockerfile. docs/deployment.md has the steps.
+# Three members, from the image of deploy/Dockerfile. docs/operating/deployment.md has the steps.
 apiVersion: v1
 kind: Service
 metadata:

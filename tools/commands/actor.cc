@@ -6,7 +6,7 @@ namespace {
 
 constexpr const char* kActorHelp =
     R"(An actor is an object with methods, whose state is stored after each call. It runs in a program that has
-registered its kind, and its first call creates it (docs/actors.md).)";
+registered its kind, and its first call creates it (docs/guides/actors.md).)";
 
 struct ActorArguments {
   std::string kind;

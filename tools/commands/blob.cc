@@ -266,7 +266,7 @@ Result<int> with_blob_hint(Result<int> result) {
   if (result) return result;
   Failure& failure = result.error();
   if (failure.code == ASPEN_CORRUPT || failure.code == ASPEN_QUOTA_EXCEEDED)
-    failure.hint = "`aspen blob list -o json` shows each blob's holders and pins; see docs/blobs.md";
+    failure.hint = "`aspen blob list -o json` shows each blob's holders and pins; see docs/guides/blobs.md";
   if (failure.code == ASPEN_DEADLINE_EXCEEDED)
     failure.hint = "see `aspen status`; --timeout allows more time";
   return result;
@@ -275,9 +275,9 @@ Result<int> with_blob_hint(Result<int> result) {
 }  // namespace
 
 void add_blob(Program& program) {
-  CLI::App* group =
-      program.group("blob", "store and fetch large files",
-                    "A blob is named by its BLAKE3 digest, and is kept while it has a pin (docs/blobs.md).");
+  CLI::App* group = program.group(
+      "blob", "store and fetch large files",
+      "A blob is named by its BLAKE3 digest, and is kept while it has a pin (docs/guides/blobs.md).");
   auto arguments = std::make_shared<BlobArguments>();
   const auto add = [&](const char* name, const char* description, decltype(&blob_put) run,
                        const char* examples) {

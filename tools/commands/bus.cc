@@ -72,7 +72,7 @@ class BusClient {
  private:
   // The usual hints are about the cluster.
   static Result<Op> advised(Result<Op> op) {
-    if (!op && !op.error().message.contains("ticket")) op.error().hint = "see docs/event-bus.md";
+    if (!op && !op.error().message.contains("ticket")) op.error().hint = "see docs/guides/event-bus.md";
     return op;
   }
 
@@ -191,7 +191,7 @@ Result<int> bus_read(const Common& common, const BusArguments& arguments) {
 
 void add_bus(Program& program) {
   CLI::App* group = program.group("bus", "emit and read the JSON events of an event bus",
-                                  "A bus is kept in event logs, Redis or NATS (docs/event-bus.md).");
+                                  "A bus is kept in event logs, Redis or NATS (docs/guides/event-bus.md).");
   auto arguments = std::make_shared<BusArguments>();
   const auto add = [&](const char* name, const char* description, const char* help, decltype(&bus_emit) run) {
     CLI::App* command = program.command(group, name, description, help, [&program, arguments, run] {

@@ -19,7 +19,7 @@ Examples:
 constexpr const char* kSubHelp =
     R"(In a pattern, * matches one segment and a final > one or more; quote them for the shell. Prints a line
 for each message, and reports lost messages on stderr. With -o json each line is {"channel","data",
-"data_base64","publisher","sequence","missed","kind","headers"}.
+"data_base64","publisher","sequence","missed","kind","headers"}. A daemon's output also has "cause_base64".
 
 Examples:
   aspen sub 'sensors/*/temp'
@@ -103,6 +103,8 @@ std::string message_line(const aspen_channel_message_t& message, Format format) 
   document["headers"] = Json::object();
   for (const aspen_header_t& header : std::span(message.headers, message.headers_count))
     document["headers"][header.name] = header.value;
+  if (message.cause_size > 0)
+    document["cause_base64"] = to_base64({static_cast<const char*>(message.cause), message.cause_size});
   return json_text(document) + "\n";
 }
 

@@ -7,7 +7,7 @@ namespace {
 
 constexpr const char* kDaemonHelp =
     R"(A daemon is a named, stateful event processor. It runs in a program that has registered its kind, and
-restarts in another one when that program dies (docs/daemons.md).)";
+restarts in another one when that program dies (docs/guides/daemons.md).)";
 
 struct DaemonArguments {
   std::string name;
@@ -49,7 +49,8 @@ Json daemon_json(const aspen_daemon_info_t& info) {
           {"parent", daemon_text(info.parent)},
           {"parent_position", info.parent_position},
           {"version", info.version},
-          {"problem", daemon_text(info.problem)}};
+          {"problem", daemon_text(info.problem)},
+          {"identity", daemon_text(info.identity)}};
 }
 
 int daemon_answer(const Common& common, const Json& document, const std::string& text) {
@@ -379,6 +380,7 @@ void add_daemon(Program& program) {
       ->transform(Program::whole_number())
       ->excludes("--retry")
       ->option_text("ID");
+  add_daemon_history(program, group);
   named(add("stop", "stop a daemon and delete its state", "visits", stop_daemon));
 }
 

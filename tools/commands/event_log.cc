@@ -360,7 +360,7 @@ CLI::Option* add_given(CLI::App* command, const char* name, const char* shown,
 void add_event_log(Program& program) {
   CLI::App* group =
       program.group("log", "append to, read and manage event logs",
-                    "A log is durable, and is created by its first append (docs/event-logs.md).");
+                    "A log is durable, and is created by its first append (docs/guides/event-logs.md).");
   auto arguments = std::make_shared<EventLogArguments>();
   const auto add = [&](const char* name, const char* description, decltype(&event_log_read) run,
                        const char* help) {

@@ -9,7 +9,7 @@
 #include "tools/support/json_input.h"
 #include "tools/support/named_stores.h"
 #include "tools/support/node_ids.h"
-#include "tools/support/temp_dir.h"
+#include "tools/support/offline_node.h"
 
 namespace aspen::tools {
 namespace {
@@ -64,33 +64,6 @@ Result<std::string> read_operator_file(const std::string& path) {
   TOOLS_TRY(const std::string bytes, read_file(path, kOperatorFileBytesMax));
   return decode_text_file(bytes).value_or(bytes);
 }
-
-// Keys and signatures need a node but no network, so they use an embedded one that stores nothing of them.
-class OfflineNode {
- public:
-  static Result<OfflineNode> open() {
-    TOOLS_TRY(TempDir dir, TempDir::make(""));
-    aspen_node_options_t options;
-    aspen_node_options_init(&options, sizeof options);
-    options.mode = ASPEN_MODE_EMBEDDED;
-    options.dir = dir.path().c_str();
-    TOOLS_TRY(const Op op,
-              call(Kind::READ, [&](aspen_op_t** out) { return aspen_node_open(&options, nullptr, 0, out); }));
-    return OfflineNode(std::move(dir), Node(aspen_op_take_node(op.get())));
-  }
-
-  template <typename Function, typename... Arguments>
-  Result<Op> run(Function function, Arguments... arguments) const {
-    return call(Kind::READ, [&](aspen_op_t** out) {
-      return function(node_.get(), arguments..., nullptr, nullptr, 0, out);
-    });
-  }
-
- private:
-  OfflineNode(TempDir dir, Node node) : dir_(std::move(dir)), node_(std::move(node)) {}
-  TempDir dir_;
-  Node node_;
-};
 
 Json request_json(const aspen_forced_action_t& action) {
   return {{"action", action.action},

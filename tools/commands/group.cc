@@ -40,8 +40,9 @@ Result<int> recover_group(const Common& common, uint64_t number) {
 }  // namespace
 
 void add_group(Program& program) {
-  CLI::App* group = program.group("group", "manage programs' Raft groups",
-                                  "A group replicates a program's state machine (docs/state-machines.md).");
+  CLI::App* group =
+      program.group("group", "manage programs' Raft groups",
+                    "A group replicates a program's state machine (docs/guides/state-machines.md).");
   auto number = std::make_shared<uint64_t>();
   const auto add = [&](const char* name, const char* description, auto run, const char* help) {
     CLI::App* command = program.command(group, name, description, help,

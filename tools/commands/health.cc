@@ -115,7 +115,8 @@ Result<int> run_doctor(const Common& common, bool strict) {
     }
   } else {
     add("reachability", ASPEN_VERDICT_FAILURE, "", silence(op.error()),
-        "start the members and open their UDP ports, or use a ticket that names a running member");
+        "start the members and open their UDP ports, or use a ticket that names a running member; where UDP "
+        "is blocked, a member needs --listen-tcp");
   }
   if (common.format == Format::JSON) print_json({{"findings", rows}});
   if (problems == 0) return kExitOk;

@@ -376,7 +376,7 @@ Result<int> job_kinds(const Common& common, JobArguments& /*arguments*/) {
 
 void add_jobs(Program& program) {
   CLI::App* group = program.group("job", "submit, inspect, retry and cancel jobs",
-                                  "Programs and `aspen worker` run the jobs (docs/jobs.md).");
+                                  "Programs and `aspen worker` run the jobs (docs/guides/jobs.md).");
   auto arguments = std::make_shared<JobArguments>();
   const auto add = [&](const char* name, const char* description, decltype(&job_get) run,
                        const std::string& help) {

@@ -147,7 +147,7 @@ void add_job_triggers(Program& program) {
   };
 
   group = program.group("schedule", "submit jobs by interval or cron expression",
-                        "The cluster fires each tick once, whichever member leads (docs/jobs.md).");
+                        "The cluster fires each tick once, whichever member leads (docs/guides/jobs.md).");
   CLI::App* set = named(add("set", "create or replace a schedule", schedule_set, kScheduleSetHelp));
   arguments->payload.add_to(set);
   Program::add_time(set, "--every", arguments->every_ns, "the interval");
@@ -171,8 +171,9 @@ void add_job_triggers(Program& program) {
       ->option_text("N")
       ->transform(Program::whole_number());
 
-  group = program.group("hook", "submit jobs when keys or members change",
-                        "The cluster submits one job per change, whichever member leads (docs/jobs.md).");
+  group =
+      program.group("hook", "submit jobs when keys or members change",
+                    "The cluster submits one job per change, whichever member leads (docs/guides/jobs.md).");
   set = named(add("set", "create or replace a hook", hook_set, kHookSetHelp));
   set->add_option_function<std::string>(
          "--prefix", [arguments](const std::string& text) { arguments->prefix = text; },

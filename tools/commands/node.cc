@@ -11,6 +11,7 @@
 
 #include "tools/commands/repair.h"
 #include "tools/commands/serve.h"
+#include "tools/commands/tcp_options.h"
 #include "tools/support/backup_source.h"
 #include "tools/support/log.h"
 #include "tools/support/mesh_client.h"
@@ -155,13 +156,13 @@ Result<Json> status_of(const Node& node) {
   return status;
 }
 
-// Whom a ticket names.
+// Whom a ticket names, and a number that changes with its URLs.
 std::string members_of(const Json& status) {
   std::string members;
   for (const Json& member : status.value("members", Json::array())) {
     members += member.value("node_id", "") + " " + member.value("address", "") + "\n";
   }
-  return members;
+  return members + status.value(Json::json_pointer("/modules/relay/urls_learned_total"), Json()).dump();
 }
 
 // A member that has stopped for good serves nobody: who runs it has to know. `trouble` begins with the name
@@ -294,6 +295,7 @@ Result<int> configure_and_run(Program& program, Common& common, const NodeArgume
   }
   common.format = program.common().format;
   if (!arguments.check) return run_and_repair(common, arguments);
+  TOOLS_CHECK(check_tcp_options(arguments.options));
   print_rows(program.common().format, "settings", settings, {"setting", "value", "source"});
   return kExitOk;
 }
@@ -326,6 +328,14 @@ void add_network_options(CLI::App* command, NodeOptions& options) {
                    "bytes per second that --relay forwards (default: 16 MiB)")
       ->option_text("SIZE")
       ->transform(Program::byte_size());
+  command
+      ->add_option("--listen-tcp", options.listen_tcp,
+                   "accept nodes whose UDP is blocked, over WebSocket; implies --relay")
+      ->option_text("ADDRESS");
+  command
+      ->add_option("--advertise-tcp", options.advertise_tcp,
+                   "the ws:// or wss:// URL that leads to --listen-tcp")
+      ->option_text("URL");
   command->add_option("--nat", options.nat, "this node's NAT class (default: detected)")
       ->option_text("open|cone|symmetric|off");
   command->add_flag("--port-mapping", options.port_mapping,

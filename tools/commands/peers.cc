@@ -6,6 +6,7 @@ namespace {
 
 constexpr const char* kPeersHelp =
     R"(A peer is alive, suspect (it missed a probe), failed, or has left. The command's own node is not listed.
+The path from this host is direct, tcp or relayed. It is shown for the peers that the command is connected to.
 
 Examples:
   aspen peers
@@ -32,10 +33,11 @@ Result<int> list_peers(const Common& common, const PeersArguments& arguments) {
                     {"tags", tags},
                     {"host", peer->host},
                     {"program", peer->program},
-                    {"pid", peer->pid != 0 ? Json(peer->pid) : Json()}});
+                    {"pid", peer->pid != 0 ? Json(peer->pid) : Json()},
+                    {"path", peer->path}});
   }
   print_rows(common.format, "peers", rows,
-             {"node_id", "state", "addresses", "tags", "host", "pid", "program"});
+             {"node_id", "state", "addresses", "tags", "host", "pid", "program", "path"});
   return kExitOk;
 }
 

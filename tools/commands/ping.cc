@@ -7,7 +7,7 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kPingHelp =
-    R"(Prints a line for each round trip from this host. A path may begin on a relay and then become direct.
+    R"(Prints a line for each round trip from this host. A path may begin on a relay or TCP and then become direct.
 
 Examples:
   aspen ping tg63d4he
@@ -29,20 +29,22 @@ struct PingArguments {
 
 void print_ping(Format format, const aspen_ping_t& ping) {
   const bool relayed = ping.path == ASPEN_PATH_KIND_RELAYED;
+  const char* unrelayed = ping.path == ASPEN_PATH_KIND_TCP ? "tcp" : "direct";
   std::vector<std::string> relays = texts(ping.relays, ping.relays_count);
   const double round_trip_ms = static_cast<double>(ping.round_trip_ns) / 1e6;
   if (format == Format::JSON) {
     return print_json({{"node_id", ping.node},
                        {"round_trip_ms", round_trip_ms},
-                       {"path", relayed ? "relayed" : "direct"},
+                       {"path", relayed ? "relayed" : unrelayed},
                        {"address", ping.address},
                        {"relays", relays}});
   }
   constexpr size_t kShortId = 8;
   for (std::string& relay : relays) relay.resize(kShortId);
+  const std::string tunnel = *ping.address != '\0' ? fmt::format(", over tcp to {}", ping.address) : "";
   fmt::print("{:.{}}  {:.3f} ms  {}\n", ping.node, kShortId, round_trip_ms,
-             relayed ? fmt::format("relayed by {}", fmt::join(relays, " and "))
-                     : fmt::format("direct to {}", ping.address));
+             relayed ? fmt::format("relayed by {}{}", fmt::join(relays, " and "), tunnel)
+                     : fmt::format("{} to {}", unrelayed, ping.address));
   std::fflush(stdout);
 }
 

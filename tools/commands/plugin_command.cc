@@ -341,11 +341,13 @@ std::map<std::string, std::string> plugin_commands() {
       commands[name] = fmt::format("cannot be used; `aspen {}` says why", name);
       continue;
     }
-    if (!command_item(**manifest, name)) commands[name] = (*manifest)->summary;
+    bool listed = false;
     for (const aspen_plugin_item_t& item : items_of(**manifest)) {
-      if (item.kind == ASPEN_PLUGIN_COMMAND && (item.name == name || !commands.contains(item.name)))
-        commands[item.name] = item.summary;
+      if (item.kind != ASPEN_PLUGIN_COMMAND || *item.summary == '\0') continue;
+      listed = true;
+      if (item.name == name || !commands.contains(item.name)) commands[item.name] = item.summary;
     }
+    if (!listed) commands[name] = (*manifest)->summary;
   }
   return commands;
 }

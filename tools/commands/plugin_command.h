@@ -10,7 +10,7 @@ namespace aspen::tools {
 // to parse. Otherwise returns `words`. Fails if the plug-in of that name cannot be used.
 Result<Words> add_plugin_command(Program& program, Words words);
 
-// For the help: the plug-ins' commands with their summaries, by name.
+// For the help: the plug-ins' commands that have a summary, by name, and the plug-ins that have none.
 std::map<std::string, std::string> plugin_commands();
 
 // What the method `health` reports of each plug-in that has the keys NAME/ in the cluster, with that name.

@@ -144,6 +144,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_lease(*this);
   add_lock(*this);
   add_locks(*this);
+  add_inspect(*this);
   add_bench(*this);
   add_backup(*this);
   add_verify(*this);

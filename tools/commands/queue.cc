@@ -240,7 +240,7 @@ Result<int> queue_delete(const Common& common, const QueueArguments& arguments) 
 void add_queue(Program& program) {
   CLI::App* group =
       program.group("queue", "put, take and inspect the items of work queues",
-                    "A queue is durable, and is created by its first put or take (docs/queues.md).");
+                    "A queue is durable, and is created by its first put or take (docs/guides/queues.md).");
   auto arguments = std::make_shared<QueueArguments>();
   const auto add = [&](const char* name, const char* description, decltype(&queue_put) run,
                        std::string help = {}) {

@@ -75,13 +75,19 @@ Result<> await_clearance(const NodeOptions& member, const std::string& ticket) {
   }
 }
 
+// A member may be listed with several addresses.
+bool names_several_members(const std::string& ticket) {
+  const Json peers = ticket_contents(ticket).value("peers", Json::array());
+  return std::ranges::any_of(
+      peers, [&](const Json& peer) { return peer.at("node_id") != peers.front().at("node_id"); });
+}
+
 }  // namespace
 
 Result<std::string> prepare_repair(const NodeOptions& member, const std::string& ticket_file) {
   namespace fs = std::filesystem;
   std::string ticket = member.ticket;
-  if (member.secret_file.empty() && !ticket_file.empty() &&
-      ticket_contents("@" + ticket_file).value("peers", Json::array()).size() > 1) {
+  if (member.secret_file.empty() && !ticket_file.empty() && names_several_members("@" + ticket_file)) {
     TOOLS_TRY(ticket, read_ticket("@" + ticket_file));
   }
   if (ticket.empty() && member.peers.empty()) {

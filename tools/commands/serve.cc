@@ -72,6 +72,8 @@ Result<std::vector<Node>> open_nodes(std::span<const NodeOptions> all, aspen_cq_
     options.move_bytes_per_second = one.move_bytes_per_second;
     options.keep_tickets = one.keep_tickets;
     options.upgrade_hold = one.upgrade_hold;
+    options.listen_tcp = one.listen_tcp.c_str();
+    options.advertise_tcp = one.advertise_tcp.c_str();
     options.lease_reads = one.lease_reads;
     options.member_reads = one.member_reads;
     options.data_only = one.data_only;

@@ -47,6 +47,8 @@ struct NodeOptions {
   std::vector<std::string> peers = {};
   bool keep_tickets = false;
   bool upgrade_hold = false;
+  std::string listen_tcp = {};
+  std::string advertise_tcp = {};
 };
 
 // True when a node was made in `dir` before.

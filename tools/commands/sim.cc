@@ -44,6 +44,7 @@ struct SimArguments {
   uint64_t ops = 0;
   uint64_t jobs = 0;
   std::string trace;
+  std::string model_events;
   std::string against;
   bool list = false;
   bool explore = false;
@@ -179,6 +180,7 @@ Result<lab::RunOptions> first_options(const SimArguments& arguments) {
   }
   lab::RunOptions options{.nodes = arguments.nodes, .operations_max = arguments.ops};
   options.trace_file = arguments.trace;
+  options.model_events_file = arguments.model_events;
   options.verbose = arguments.log;
   // Rounded, so that the replay command's decimal gives the same number again.
   options.duration = std::llround(arguments.minutes_virtual * 60e9);
@@ -246,6 +248,8 @@ Result<> check(const SimArguments& arguments, Seeds seeds, lab::RunOptions optio
   if (!arguments.against.empty() && arguments.trace.empty()) {
     return fail(ASPEN_INVALID_ARGUMENT, "--against needs --trace: where to write this run's events");
   }
+  if (!arguments.model_events.empty() && seeds.first != seeds.last)
+    return fail(ASPEN_INVALID_ARGUMENT, "--model-events takes one seed, not {}", arguments.seeds);
   if (arguments.trace.empty()) return {};
   if (seeds.first != seeds.last) {
     return fail(ASPEN_INVALID_ARGUMENT, "--trace takes one seed, not {}", arguments.seeds);
@@ -372,6 +376,8 @@ void add_sim(Program& program) {
   command->add_option("--jobs", arguments->jobs, "runs at a time; 0: one for each core")
       ->transform(Program::whole_number());
   command->add_option("--trace", arguments->trace, "write the run's events to this file, one a line");
+  command->add_option("--model-events", arguments->model_events,
+                      "write the events that the proofs' models check to this file");
   command->add_option("--against", arguments->against,
                       "with --trace: compare with this earlier trace, and fail where they differ");
   command->add_flag("--shrink", arguments->shrink, "look for a smaller run with the same failure");

@@ -191,9 +191,9 @@ Result<int> store_move(const Common& common, const StoreArguments& arguments) {
 }  // namespace
 
 void add_stores(Program& program) {
-  CLI::App* group =
-      program.group("store", "manage named stores, and place them and logs on members",
-                    "A named store has its own Raft group on some of the members (docs/placement.md).");
+  CLI::App* group = program.group(
+      "store", "manage named stores, and place them and logs on members",
+      "A named store has its own Raft group on some of the members (docs/operating/placement.md).");
   auto arguments = std::make_shared<StoreArguments>();
   const auto add = [&](const char* name, const char* description, auto run, const char* help) {
     CLI::App* command = program.command(group, name, description, help, [&program, arguments, run] {

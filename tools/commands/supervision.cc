@@ -328,7 +328,7 @@ void SupervisionCommands::add_groups(CLI::App* daemon) {
   CLI::App* group = daemon->add_subcommand("group", "manage supervisors and replica, fork and standby groups")
                         ->require_subcommand(1)
                         ->group("Commands");
-  group->footer("See docs/supervision.md.");
+  group->footer("See docs/guides/supervision.md.");
   const auto creates = [&](const char* name, const char* description, const char* example, auto function) {
     const bool forks = function == aspen_daemon_fork_group;
     CLI::App* command =

@@ -179,7 +179,7 @@ void add_grant_options(CLI::App* command, WasmArguments& arguments, const char* 
 void add_wasm(Program& program) {
   CLI::App* group = program.group("wasm", "run sandboxed WebAssembly guests",
                                   "A guest runs on a host of its pool, and may do only what --allow grants "
-                                  "(docs/webassembly.md).");
+                                  "(docs/guides/webassembly.md).");
   auto arguments = std::make_shared<WasmArguments>();
   const auto add = [&](const char* name, const char* description, decltype(&wasm_run) run,
                        const char* examples, const char* timeout = "for the whole command") {

@@ -119,7 +119,12 @@ uint64_t ProcessTree::memory_bytes(bool exact) const {
     if (exact && syscall(SYS_kcmp, id, process.parent, KCMP_VM, 0, 0) == 0) continue;  // within vfork
     std::optional<uint64_t> bytes;
     if (exact) bytes = proc_bytes(process.folder + "/smaps_rollup", {"Pss_Anon", "Pss_Shmem", "SwapPss"});
-    if (!bytes) bytes = proc_bytes(process.folder + "/status", {"RssAnon", "RssShmem", "VmSwap"});
+    if (!bytes) {
+      bytes = proc_bytes(process.folder + "/status", {"RssAnon", "RssShmem", "VmSwap"});
+      // Linux before 5.3 has only the share that includes mapped files. Both figures are upper bounds.
+      const auto share = exact ? proc_bytes(process.folder + "/smaps_rollup", {"Pss", "SwapPss"}) : bytes;
+      if (share) bytes = std::min(bytes, share);
+    }
     sum += bytes.value_or(0);
   }
   return sum;

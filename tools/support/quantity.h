@@ -1,4 +1,5 @@
-// The parsers of the command line's counts, sizes and durations (docs/command-line.md). All fail with kUsage.
+// The parsers of the command line's counts, sizes and durations (docs/operating/command-line.md). All fail
+// with kUsage.
 #pragma once
 
 #include <string_view>

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -14,6 +13,7 @@
 #include "tools/support/job_options.h"
 #include "tools/support/process_tree.h"
 #include "tools/support/sandbox_system.h"
+#include "tools/support/spawn.h"
 
 namespace aspen::tools {
 namespace {
@@ -95,29 +95,17 @@ struct SandboxStreams {
 
 Result<pid_t> spawn_sandbox(const std::vector<std::string>& words,
                             const std::vector<std::string>& environment, SandboxStreams& streams) {
-  posix_spawn_file_actions_t files;
-  posix_spawn_file_actions_init(&files);
-  for (int fd = 0; fd < kSandboxFds; ++fd)
-    posix_spawn_file_actions_adddup2(&files, streams.theirs[fd].get(), fd);
-  posix_spawn_file_actions_addclosefrom_np(&files, kSandboxFds);
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  // Its own group keeps a terminal's Ctrl-C from it, so the worker can let it finish.
-  posix_spawnattr_setflags(&attributes,
-                           POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-  sigset_t signals;
-  sigemptyset(&signals);
-  posix_spawnattr_setsigmask(&attributes, &signals);
-  sigfillset(&signals);
-  posix_spawnattr_setsigdefault(&attributes, &signals);
   std::vector<const char*> arguments = c_strings(words), variables = c_strings(environment);
   arguments.push_back(nullptr);
   variables.push_back(nullptr);
+  // Its own group keeps a terminal's Ctrl-C from it, so the worker can let it finish.
+  ChildProgram program{.path = arguments[0],
+                       .arguments = const_cast<char**>(arguments.data()),
+                       .environment = const_cast<char**>(variables.data()),
+                       .own_group = true};
+  for (const Descriptor& end : streams.theirs) program.descriptors.push_back(end.get());
   pid_t child = -1;
-  const int error = posix_spawnp(&child, arguments[0], &files, &attributes,
-                                 const_cast<char**>(arguments.data()), const_cast<char**>(variables.data()));
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&files);
+  const int error = spawn_child(program, child);
   for (Descriptor& end : streams.theirs) end.reset();
   if (error == 0) return child;
   return fail_hint(error == ENOENT ? ASPEN_UNSUPPORTED : ASPEN_IO,

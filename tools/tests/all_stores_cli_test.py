@@ -310,7 +310,7 @@ class WithoutQuorum(ThreeStores):
             "do not answer: t/west",
         )
         self.assertNotIn("earlier release", text)
-        self.expect(f"backup {self.dir}/full", 1, 'store "t/west".*stale backup')
+        self.expect(f"backup {self.dir}/full", 1, "store t/west.*stale backup")
         self.expect(
             f"backup --stale {self.dir}/stale", 0, "^t/east +95 ", "lacks store t/west"
         )

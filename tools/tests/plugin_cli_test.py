@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The commands of plug-ins, with those of capi/test_plugin.c. usage: plugin_cli_test.py ASPEN"""
+"""The commands of plug-ins, with those of capi/tests/test_plugin.c. usage: plugin_cli_test.py ASPEN"""
 
 import json
 import os
@@ -18,7 +18,8 @@ class Plugins(Case):
     def test_help_needs_no_cluster(self):
         text = aspen("help").stdout.decode()
         self.assertRegex(text, r"\nKeys and data:\n  kv ")
-        self.assertRegex(text, r"\nPlug-ins:\n(.+\n)*  future +cannot be used.*\n(.+\n)*  probe .*\n  probe_args ")
+        self.assertRegex(text, r"\nPlug-ins:\n(.+\n)*  future +cannot be used.*\n(.+\n)*  probe_args ")
+        self.assertNotRegex(text, r"\n  (probe|console|docs|forge|fuse|secrets|git_remote) ")
         self.assertRegex(text, r"\nOther commands:\n  completion .*\n  help .*\n  version .*\n\n")
         self.assertRegex(aspen("help", "probe").stdout.decode(), r"Methods:\n  echo (.*\n)*Settings:\n  fail_in ")
 
