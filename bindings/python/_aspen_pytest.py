@@ -22,12 +22,18 @@ class _Placeholder:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    help = "the seeds of tests that use the fixture `simulation`: 7, 1..200, or from a replay command (default: 1..10)"
+    help = "the seeds of simulated tests: 7, 1..200, exhaustive, or from a replay command (default: 1..10)"
     parser.getgroup("aspen").addoption("--aspen-seeds", metavar="SEEDS", help=help)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "aspen(seeds, members, busy_max, allow_io): options of the fixture `simulation`")
+
+
+def pytest_terminal_summary(terminalreporter: Any) -> None:
+    for report in terminalreporter.stats.get("passed", ()):
+        if summary := dict(getattr(report, "user_properties", ())).get("aspen_search"):
+            terminalreporter.write_line(f"{report.nodeid}: {summary}", yellow="NOT finish" in summary)
 
 
 @pytest.fixture
@@ -59,5 +65,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
         options["seeds"] = seeds
     name = f"{os.path.relpath(pyfuncitem.path)}::{pyfuncitem.nodeid.partition('::')[2]}"
     hashing = f"PYTHONHASHSEED={shlex.quote(given)} " if (given := os.environ.get("PYTHONHASHSEED")) else ""
-    run(test, name=name, command=f"{hashing}pytest {shlex.quote(name)} --aspen-seeds {{seeds}}", **options)
+    command = f"{hashing}pytest {shlex.quote(name)} --aspen-seeds {{seeds}}"
+    if summary := run(test, name=name, command=command, **options):
+        pyfuncitem.user_properties.append(("aspen_search", summary))
     return True

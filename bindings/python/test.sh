@@ -2,12 +2,14 @@
 # Installs the package from the repository root into an environment of its own and runs its tests against what was
 # installed. Uses the engine of build/release when it is built (ASPEN_LIB_DIR names another), else builds one.
 # With ASPEN_TEST_STORE=NAME the tests run in that named store. Without it and without arguments, a sample does afterwards.
+# PYTHON names the interpreter, and ASPEN_TEST_VENV the environment, which is replaced.
+# ASPEN_TEST_FILES is a regular expression that selects test files.
 #
 # usage: bindings/python/test.sh [pytest arguments]
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 root="$(cd "$here/../.." && pwd)"
-venv="$root/build/python/venv"
+venv="${ASPEN_TEST_VENV:-$root/build/python/venv}"
 export PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore
 
 say() { echo "python: $*"; }
@@ -20,14 +22,18 @@ if [ -z "${ASPEN_LIB_DIR:-}" ] && [ -e "$root/build/release/lib/libaspen.so" ]; 
 fi
 say "engine: ${ASPEN_LIB_DIR:-built from the repository}"
 
-say "a clean environment in build/python/venv ($("$python" --version))"
+say "a clean environment in $venv ($("$python" --version))"
 rm -rf "$venv"
 "$python" -m venv "$venv"
 "$venv/bin/pip" install --quiet 'pytest>=7' 'mypy>=1.8' uvicorn==0.54.0 gunicorn==27.0.1 gevent==26.9.0 pydantic==2.14.3
-"$venv/bin/pip" install --quiet opentelemetry-api==1.45.2 opentelemetry-sdk==1.45.2 automerge==1.0.0rc1
+"$venv/bin/pip" install --quiet opentelemetry-api==1.45.2 opentelemetry-sdk==1.45.2
+mapfile -t files < <(cd "$here" && printf '%s\n' tests/test_*.py | grep -E "${ASPEN_TEST_FILES:-}")
+if [[ "${files[*]}" = *test_docs.py* ]]; then
+  "$venv/bin/pip" install --quiet automerge==1.0.0rc1  # compiled with Rust where it has no wheel
+fi
 
 say "pip install ."
-log="$root/build/python/install.log"
+log="${venv%/*}/install.log"
 (cd "$root" && "$venv/bin/pip" install -v .) >"$log" 2>&1 || { tail -n 60 "$log"; exit 1; }
 
 # The working directory and the import path hold nothing of the source tree: what is tested is what was installed.
@@ -47,9 +53,9 @@ cd "$work"
 run_pytest() {
   PYTHONDONTWRITEBYTECODE=1 PYTHONPATH='' "$venv/bin/python" -m pytest -q -p no:cacheprovider -p no:aspen --rootdir "$work" "$@"
 }
-run_pytest -ra "$@" tests
+run_pytest -ra "$@" "${files[@]}"
 
-if [ $# = 0 ] && [ -z "${ASPEN_TEST_STORE:-}" ]; then
+if [ $# = 0 ] && [ -z "${ASPEN_TEST_STORE:-}${ASPEN_TEST_FILES:-}" ]; then
   say "a sample in a named store"
   export ASPEN_TEST_STORE=tested
   mapfile -t sample < <(run_pytest --collect-only tests | grep '^tests/.*::' |

@@ -94,6 +94,7 @@ from ._node._placement import Placement, Recovery
 from ._base._keys import KeyRange
 from ._kv._lease import Lease
 from ._kv._leases import LeaseInfo
+from ._monitor._inspector import Activity
 from ._monitor._log import log_to_logging
 from ._groups._machine import Command, GroupLeader, StateMachine
 from ._mesh._mesh import ConnectionEvent, FindOptions, MeshPeer, PeerVerdict, verify_signature
@@ -118,7 +119,6 @@ from ._mesh._revocation import Belonging, Revocation, RevokedMember
 from ._rpc._rpc import ServiceInfo
 from ._rpc._rpc_all import Reply
 from ._rpc._rpc_context import CallContext, StatusError, current_call
-from ._rpc._rpc_nested import detached
 from ._rpc._rpc_node import Duplex, Service, Stream
 from ._rpc._rpc_options import CallOptions
 from ._scope._scope import Scope
@@ -127,9 +127,13 @@ from ._stores._store_calls import StoreInfo, partition_of
 from ._stores._stores import Store
 from ._payload._codec import decode, encode
 from ._payload._faults import DecodeError, EncodeError
+from ._daemons._signing import SignedLink
 from ._daemons._supervision import DaemonExits, DaemonGroup
 from ._kv._transaction import Branch, Transaction
 from ._channels._typed_streams import ConsumerInfo, TypedMessage
+from ._base._origin import detached
+from ._base._public import publish as _publish
+from ._base._public import resolve_annotations as _resolve_annotations
 from ._base._types import (
     BatchResult,
     Bytes,
@@ -284,6 +288,7 @@ __all__ = [
     "ConsumerInfo",
     "Corrupt",
     "Counter",
+    "Activity",
     "ActorContext",
     "ActorDeadLetter",
     "ActorInfo",
@@ -464,6 +469,7 @@ __all__ = [
     "ServiceInfo",
     "SessionExpired",
     "Shutdown",
+    "SignedLink",
     "SqlRows",
     "SqlSummary",
     "StateMachine",
@@ -515,4 +521,5 @@ __all__ = [
 
 for _public in map(globals().get, __all__):
     if callable(_public) and _public.__module__.startswith(("aspen._", "aspen.tuple")):
-        _public.__module__ = __name__  # where users find them, and what pickles name
+        _publish(_public, __name__)
+_resolve_annotations(Conflict, __name__)  # its module cannot import KeyRange

@@ -59,6 +59,7 @@ from ._scope._aio_scope import Scope
 from ._stores._aio_partitions import PartitionedHost, PartitionedQueue, PartitionedWorker, Partitions
 from ._stores._aio_stores import Store
 from ._base._aio_run import Items, Range
+from ._base._public import publish as _publish
 from ._daemons._aio_supervision import DaemonExits, DaemonGroup
 from ._kv._aio_transaction import Branch, Transaction
 from ._wasm._aio_wasm import Wasm, WasmHost
@@ -155,4 +156,4 @@ __all__ = [
 ]
 
 for _class in map(globals().get, __all__):
-    _class.__module__ = __name__  # where users find them
+    _publish(_class, __name__)

@@ -9,6 +9,7 @@
 Elsewhere, set ASPEN_SIMULATION=1 and call `run`.
 """
 
+from ._base._public import publish as _publish
 from ._simulation._runner import SimulationFailed, run
 from ._simulation._scheduler import NotReplayable
 from ._simulation._simulation import Host, Simulation
@@ -16,4 +17,4 @@ from ._simulation._simulation import Host, Simulation
 __all__ = ["Host", "NotReplayable", "Simulation", "SimulationFailed", "run"]
 
 for _public in map(globals().__getitem__, __all__):
-    _public.__module__ = __name__
+    _publish(_public, __name__)

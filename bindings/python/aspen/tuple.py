@@ -8,7 +8,7 @@
     users = aspen.Subspace(("app", "users"))             # a part of the key space
     node.kv.put(users.pack((42, "name")), "ada")
 
-Packed, ("user", 9) is below ("user", 10). The bytes are the same in every language (docs/wire.md section 13).
+Packed, ("user", 9) is below ("user", 10). The bytes are the same in every language (docs/reference/wire.md section 13).
 
 An item is None, bytes (bytearray and memoryview too), str, int from -2^63 to 2^64-1, float (as a double), `Float32`,
 bool, `uuid.UUID`, or a tuple or list of items. It comes back with its type: bytes-likes as bytes, lists as tuples.

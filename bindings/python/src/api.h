@@ -120,6 +120,23 @@ py::list read_records(const Op& op) {
   return list;
 }
 
+// The result of `body` for a function that Python calls directly: a new reference, or null with an error set.
+template <typename Body>
+PyObject* raising(Body body) {
+  try {
+    return body().release().ptr();
+  } catch (py::error_already_set& error) {
+    error.restore();
+  } catch (const py::builtin_exception& error) {
+    error.set_error();
+  } catch (const std::bad_alloc&) {
+    PyErr_NoMemory();
+  } catch (const std::exception& error) {
+    PyErr_SetString(PyExc_RuntimeError, error.what());
+  }
+  return nullptr;
+}
+
 // One argument of a call, converted as pybind11 converts it for a parameter of type T.
 template <typename T>
 class Argument {

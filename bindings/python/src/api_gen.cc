@@ -11,7 +11,7 @@ py::tuple actor_work_tuple(const aspen_actor_work_t& from) {
                         to_python(from.params, from.params_size), to_python(from.state, from.state_size),
                         to_python(from.is_new), to_python(from.version), to_python(from.follows),
                         to_python(from.timer), to_python(from.headers, from.headers_count),
-                        to_python(from.timeout_ns));
+                        to_python(from.timeout_ns), to_python(from.handler));
 }
 
 py::tuple actor_dead_letter_tuple(const aspen_actor_dead_letter_t& from) {
@@ -1375,7 +1375,8 @@ py::tuple daemon_work_tuple(const aspen_daemon_work_t& from) {
                         to_python(from.position), to_python(from.missed), to_python(from.event),
                         to_python(from.source), to_python(from.cause, from.cause_size),
                         to_python(from.time_ns), to_python(from.size), to_python(from.replaying),
-                        to_python(from.version), to_python(from.headers, from.headers_count));
+                        to_python(from.version), to_python(from.headers, from.headers_count),
+                        to_python(from.handler));
 }
 
 py::tuple daemon_info_tuple(const aspen_daemon_info_t& from) {
@@ -1384,7 +1385,7 @@ py::tuple daemon_info_tuple(const aspen_daemon_info_t& from) {
                         to_python(from.subscriptions, from.subscriptions_count), to_python(from.target),
                         to_python(from.is_volatile), to_python(from.group), to_python(from.exit_reason),
                         to_python(from.parent), to_python(from.parent_position), to_python(from.version),
-                        to_python(from.problem), to_python(from.life));
+                        to_python(from.problem), to_python(from.identity), to_python(from.life));
 }
 
 py::tuple migration_tuple(const aspen_migration_t& from) {
@@ -1420,14 +1421,23 @@ py::tuple causal_link_tuple(const aspen_causal_link_t& from) {
                         to_python(from.parent));
 }
 
+py::tuple signed_link_tuple(const aspen_signed_link_t& from) {
+  return py::make_tuple(to_python(from.daemon), to_python(from.position), to_python(from.index),
+                        to_python(from.target), to_python(from.hash), to_python(from.previous),
+                        to_python(from.parent), to_python(from.identity), to_python(from.store),
+                        to_python(from.host), to_python(from.epoch), to_python(from.forked_from),
+                        to_python(from.forked_at));
+}
+
 Op daemon_register(Node& node, const py::str& kind, bool stream_restore, uint32_t version,
-                   const std::vector<py::str>& names, int64_t event_timeout_ns, int64_t timeout_ns,
-                   Queue* queue, uint64_t tag) {
+                   const std::vector<py::str>& names, int64_t event_timeout_ns, bool is_signed,
+                   int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_stream_restore = static_cast<uint8_t>(stream_restore);
   const auto c_version = version;
   const auto c_names = c_text_list("names", names);
   const auto c_event_timeout_ns = event_timeout_ns;
+  const auto c_is_signed = static_cast<uint8_t>(is_signed);
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_register_options_t options;
   aspen_daemon_register_options_init(&options, sizeof options);
@@ -1437,6 +1447,7 @@ Op daemon_register(Node& node, const py::str& kind, bool stream_restore, uint32_
   options.names = c_names.data();
   options.names_count = c_names.size();
   options.event_timeout_ns = c_event_timeout_ns;
+  options.is_signed = c_is_signed;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_register(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
@@ -1782,6 +1793,43 @@ Op daemon_verify(Node& node, const std::vector<py::bytes>& causes, const std::ve
   const int32_t status = aspen_daemon_verify(node.handle(), c_causes.data(), c_causes.size(), c_data.data(),
                                              c_data.size(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_verify");
+}
+
+Op daemon_certificate(Node& node, const py::str& name, uint64_t life, int64_t timeout_ns, Queue* queue,
+                      uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_life = life;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_certificate(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_certificate");
+}
+
+Op daemon_verify_history(Node& node, const std::vector<py::str>& networks,
+                         const std::vector<py::bytes>& certificates, const std::vector<py::bytes>& causes,
+                         const std::vector<py::bytes>& data, bool partial, int64_t timeout_ns, Queue* queue,
+                         uint64_t tag) {
+  const auto c_networks = c_text_list("networks", networks);
+  const auto c_certificates = c_bytes_list(certificates);
+  const auto c_causes = c_bytes_list(causes);
+  const auto c_data = c_bytes_list(data);
+  const auto c_partial = static_cast<uint8_t>(partial);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_verify_history_options_t options;
+  aspen_daemon_verify_history_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.partial = c_partial;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_verify_history(node.handle(), c_networks.data(), c_networks.size(), c_certificates.data(),
+                                  c_certificates.size(), c_causes.data(), c_causes.size(), c_data.data(),
+                                  c_data.size(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_verify_history");
 }
 
 using LogReader = Handle<aspen_log_reader_t, aspen_log_reader_free>;
@@ -2962,6 +3010,28 @@ Op group_wait(Node& node, uint64_t group, int32_t condition, const py::str& know
   return made(status, op, "aspen_group_wait");
 }
 
+py::tuple activity_tuple(const aspen_activity_t& from) {
+  return py::make_tuple(to_python(from.id), to_python(from.parent), to_python(from.kind),
+                        to_python(from.name), to_python(from.object), to_python(from.store),
+                        to_python(from.age_ns), to_python(from.time_left_ns), to_python(from.awaits),
+                        to_python(from.task), to_python(from.caller), to_python(from.node),
+                        to_python(from.host), to_python(from.program), to_python(from.pid));
+}
+
+Op inspect(Node& node, const py::str& of, bool engine, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_of = c_text("of", of);
+  const auto c_engine = static_cast<uint8_t>(engine);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_inspect_options_t options;
+  aspen_inspect_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.of = c_of;
+  options.engine = c_engine;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_inspect(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_inspect");
+}
+
 using JobsWorker = Handle<aspen_jobs_worker_t, aspen_jobs_worker_free>;
 
 py::tuple jobs_action_tuple(const aspen_jobs_action_t& from) {
@@ -3045,7 +3115,8 @@ py::tuple jobs_request_tuple(const aspen_jobs_request_t& from) {
   return py::make_tuple(to_python(from.token), to_python(from.cancel), to_python(from.id),
                         to_python(from.payload, from.payload_size), to_python(from.json),
                         to_python(from.attempt), to_python(from.compensating), to_python(from.tick_ms),
-                        to_python(from.headers, from.headers_count), to_python(from.ordered));
+                        to_python(from.headers, from.headers_count), to_python(from.ordered),
+                        to_python(from.handler));
 }
 
 py::tuple jobs_step_tuple(const aspen_jobs_step_t& from) {
@@ -4023,7 +4094,7 @@ py::tuple peer_tuple(const aspen_peer_t& from) {
   return py::make_tuple(
       to_python(from.id), to_python(from.state), to_python(from.addresses, from.addresses_count),
       to_python(from.tags, from.tags_count), to_python(from.capabilities), to_python(from.round_trip_ns),
-      to_python(from.host), to_python(from.program), to_python(from.pid));
+      to_python(from.host), to_python(from.program), to_python(from.pid), to_python(from.path));
 }
 
 py::tuple connection_event_tuple(const aspen_connection_event_t& from) {
@@ -4496,7 +4567,7 @@ py::tuple queue_item_tuple(const aspen_queue_item_t& from) {
   return py::make_tuple(to_python(from.id), to_python(from.data, from.data_size), to_python(from.key),
                         to_python(from.attempt), to_python(from.token), to_python(from.receipt),
                         to_python(from.reason), to_python(from.headers, from.headers_count),
-                        to_python(from.state));
+                        to_python(from.state), to_python(from.handler));
 }
 
 py::tuple queue_change_tuple(const aspen_queue_change_t& from) {
@@ -5103,7 +5174,8 @@ py::tuple rpc_request_tuple(const aspen_rpc_request_t& from) {
   return py::make_tuple(to_python(from.call), to_python(from.kind), to_python(from.method),
                         to_python(from.data, from.data_size), to_python(from.encoding),
                         to_python(from.caller), to_python(from.timeout_ns),
-                        to_python(from.headers, from.headers_count), to_python(from.idempotency_key));
+                        to_python(from.headers, from.headers_count), to_python(from.idempotency_key),
+                        to_python(from.handler));
 }
 
 py::tuple allowed_prefix_tuple(const aspen_allowed_prefix_t& from) {
@@ -6130,6 +6202,7 @@ void bind_api(py::module_& module) {
   module.def("read_quarantined_event_list",
              &read_records<aspen_op_quarantined_event_list, quarantined_event_tuple>);
   module.def("read_causal_link_list", &read_records<aspen_op_causal_link_list, causal_link_tuple>);
+  module.def("read_signed_link_list", &read_records<aspen_op_signed_link_list, signed_link_tuple>);
   module.def("daemon_register", &unpacked<daemon_register>);
   module.def("daemon_host_next", &unpacked<daemon_host_next>);
   module.def("daemon_host_answer", &unpacked<daemon_host_answer>);
@@ -6152,6 +6225,8 @@ void bind_api(py::module_& module) {
   module.def("daemon_quarantined", &unpacked<daemon_quarantined>);
   module.def("daemon_discard", &unpacked<daemon_discard>);
   module.def("daemon_verify", &unpacked<daemon_verify>);
+  module.def("daemon_certificate", &unpacked<daemon_certificate>);
+  module.def("daemon_verify_history", &unpacked<daemon_verify_history>);
   module.attr("LOG_DURABILITY_UNSPECIFIED") = 0;
   module.attr("LOG_DURABILITY_SYNCED") = 1;
   module.attr("LOG_DURABILITY_INTERVAL") = 2;
@@ -6267,6 +6342,8 @@ void bind_api(py::module_& module) {
   module.def("read_group_leader", &read_record<aspen_op_group_leader, group_leader_tuple>);
   module.def("group_query_local", &unpacked<group_query_local>);
   module.def("group_wait", &unpacked<group_wait>);
+  module.def("read_activity_list", &read_records<aspen_op_activity_list, activity_tuple>);
+  module.def("inspect", &unpacked<inspect>);
   module.attr("JOBS_COMMAND_STEP") = 1;
   module.attr("JOBS_COMMAND_SLEEP") = 2;
   module.attr("JOBS_COMMAND_DEADLINE") = 3;
@@ -6493,6 +6570,7 @@ void bind_api(py::module_& module) {
   module.attr("PATH_KIND_DIRECT") = 0;
   module.attr("PATH_KIND_RELAYED") = 1;
   module.attr("PATH_KIND_LOCAL") = 2;
+  module.attr("PATH_KIND_TCP") = 3;
   module.attr("NAT_CLASS_UNKNOWN") = 0;
   module.attr("NAT_CLASS_OPEN") = 1;
   module.attr("NAT_CLASS_CONE") = 2;

@@ -20,6 +20,7 @@
 #include "lease.h"
 #include "machine.h"
 #include "objects.h"
+#include "origin.h"
 #include "watch.h"
 
 namespace aspen::python {
@@ -254,6 +255,7 @@ void bind_txn(py::module_& module) {
       .def("ack", txn_change<const char*, const char*>(aspen_txn_ack))
       .def("pin", txn_change<const char*, const char*, int64_t>(aspen_txn_pin))
       .def("unpin", txn_change<const char*, const char*>(aspen_txn_unpin))
+      .def("diff", operation<Txn>(C_FUNCTION(aspen_txn_diff)))
       .def("commit", operation<Txn>(C_FUNCTION(aspen_txn_commit)));
 }
 
@@ -293,6 +295,8 @@ py::class_<Node> bind_node(py::module_& module) {
       .def_readwrite("mdns", &NodeOptions::mdns)
       .def_readwrite("dht_bootstrap", &NodeOptions::dht_bootstrap)
       .def_readwrite("peers_file", &NodeOptions::peers_file)
+      .def_readwrite("listen_tcp", &NodeOptions::listen_tcp)
+      .def_readwrite("advertise_tcp", &NodeOptions::advertise_tcp)
       .def_readwrite("open_timeout_ns", &NodeOptions::open_timeout_ns)
       .def_readwrite("heartbeat_ns", &NodeOptions::heartbeat_ns)
       .def_readwrite("election_ns", &NodeOptions::election_ns)
@@ -379,6 +383,7 @@ PYBIND11_MODULE(_native, module) {
   bind_index(module, node, op);
   bind_channel(module);
   bind_item_iterator(module);
+  bind_origin(module);
   bind_api(module);
   bind_constants(module);
   module.def("ticket_inspect", &ticket_inspect);

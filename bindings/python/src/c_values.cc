@@ -1,5 +1,7 @@
 #include "c_values.h"
 
+#include "origin.h"
+
 namespace aspen::python {
 
 Slice slice(const py::bytes& bytes) {
@@ -23,6 +25,7 @@ py::tuple to_tuple(const aspen_entry_t& entry, uint64_t lease) {
 }
 
 aspen_cq_t* queue_of(Completion to) {
+  apply_origin(current_task());
   return to.queue == nullptr ? nullptr : to.queue->get();
 }
 

@@ -16,6 +16,7 @@ void set_slice(const std::optional<py::bytes>& bytes, const void** data, size_t*
 py::bytes to_bytes(const uint8_t* data, size_t size);
 py::tuple to_tuple(const aspen_entry_t& entry, uint64_t lease);
 
+// Every operation asks for this as it starts, so it also sets the origin.
 aspen_cq_t* queue_of(Completion to);
 // Borrows the bytes of what it is given.
 aspen_call_options_t c_options(CallOptions options);

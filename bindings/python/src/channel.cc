@@ -1,10 +1,10 @@
 #include "channel.h"
 
-#include <structmember.h>
-
 #include <array>
 
 #include "api.h"
+#include "message_batch.h"
+#include "origin.h"
 
 namespace aspen::python {
 namespace {
@@ -31,6 +31,14 @@ std::optional<int64_t> plain_timeout_ns(PyObject* timeout) {
   return std::nullopt;
 }
 
+// A plain cast would look the class up by its name each time.
+Node& node_of(py::handle node) {
+  static const py::detail::type_info* const type = py::detail::get_type_info(typeid(Node));
+  py::detail::type_caster_generic caster(type);
+  if (!caster.load(node, false)) throw_wrong_argument(node, 0);
+  return *static_cast<Node*>(caster.value);
+}
+
 py::object try_publish(py::handle node, PyObject* channel, PyObject* data, PyObject* timeout) {
   const auto name = plain_text(channel);
   const auto message = PyBytes_CheckExact(data)
@@ -42,8 +50,9 @@ py::object try_publish(py::handle node, PyObject* channel, PyObject* data, PyObj
   aspen_publish_options_t options;
   aspen_publish_options_init(&options, sizeof options);
   options.timeout_ns = *timeout_ns;
+  apply_origin(0);
   aspen_op_t* started = nullptr;
-  const int32_t status = aspen_channel_publish(node.cast<Node&>().handle(), name->data(), message->data(),
+  const int32_t status = aspen_channel_publish(node_of(node).handle(), name->data(), message->data(),
                                                message->size(), &options, nullptr, 0, &started);
   Op op = made(status, started, "aspen_channel_publish");
   if (aspen_op_status(started) == ASPEN_OK) return py::bool_(true);
@@ -51,79 +60,11 @@ py::object try_publish(py::handle node, PyObject* channel, PyObject* data, PyObj
 }
 
 PyObject* call_try_publish(PyObject* /*module*/, PyObject* const* arguments, Py_ssize_t count) {
-  try {
+  return raising([&] {
     if (count != 4) throw std::runtime_error("try_publish takes 4 arguments");
-    return try_publish(arguments[0], arguments[1], arguments[2], arguments[3]).release().ptr();
-  } catch (py::error_already_set& error) {
-    error.restore();
-  } catch (const std::bad_alloc&) {
-    PyErr_NoMemory();
-  } catch (const std::exception& error) {
-    PyErr_SetString(PyExc_RuntimeError, error.what());
-  }
-  return nullptr;
+    return try_publish(arguments[0], arguments[1], arguments[2], arguments[3]);
+  });
 }
-
-// Makes instances of the dataclass aspen.Message by filling their slots, as its __init__ would.
-class MessageReader {
- public:
-  MessageReader(py::type message, py::tuple kinds) : message_(std::move(message)), kinds_(std::move(kinds)) {
-    for (size_t i = 0; i < kFields.size(); ++i) {
-      const py::object slot = message_.attr(kFields[i]);
-      if (!Py_IS_TYPE(slot.ptr(), &PyMemberDescr_Type))
-        throw py::type_error(std::string(kFields[i]) + " must be a slot of the message class");
-      offsets_[i] = reinterpret_cast<PyMemberDescrObject*>(slot.ptr())->d_member->offset;
-    }
-  }
-
-  py::list read(const Op& op) const {
-    size_t count = 0;
-    const aspen_channel_message_t* const* records = aspen_op_channel_message_list(op.get(), &count);
-    auto* type = reinterpret_cast<PyTypeObject*>(message_.ptr());
-    py::list messages(count);
-    py::object channel, publisher, session;  // neighbours usually have the same, and then share them
-    for (size_t i = 0; i < count; ++i) {
-      const aspen_channel_message_t& from = *records[i];
-      const aspen_channel_message_t* last = i == 0 ? nullptr : records[i - 1];
-      if (last == nullptr || std::strcmp(last->channel, from.channel) != 0) channel = to_python(from.channel);
-      if (last == nullptr || last->publisher != from.publisher) publisher = to_python(from.publisher);
-      if (last == nullptr || last->session != from.session) session = py::int_(from.session);
-      PyObject* message = checked(type->tp_alloc(type, 0));
-      PyList_SET_ITEM(messages.ptr(), static_cast<Py_ssize_t>(i), message);
-      auto set = [&, offset = offsets_.begin()](PyObject* value) mutable {
-        *reinterpret_cast<PyObject**>(reinterpret_cast<char*>(message) + *offset++) = checked(value);
-      };
-      set(Py_NewRef(channel.ptr()));
-      set(new_bytes(from.data, from.data_size));
-      set(Py_NewRef(publisher.ptr()));
-      set(Py_NewRef(session.ptr()));
-      set(PyLong_FromUnsignedLongLong(from.sequence));
-      set(PyLong_FromUnsignedLongLong(from.missed));
-      set(Py_XNewRef(PyTuple_GetItem(kinds_.ptr(), from.kind)));
-      set(from.headers_count == 0 ? PyDict_New()
-                                  : to_python(from.headers, from.headers_count).release().ptr());
-      set(new_bytes(from.cause, from.cause_size));
-    }
-    return messages;
-  }
-
- private:
-  // In the order in which read() sets them.
-  static constexpr std::array kFields = {"channel", "data", "publisher", "session", "sequence",
-                                         "missed",  "kind", "headers",   "cause"};
-
-  static PyObject* checked(PyObject* made) {
-    if (made == nullptr) throw py::error_already_set();
-    return made;
-  }
-  static PyObject* new_bytes(const void* data, size_t size) {
-    return PyBytes_FromStringAndSize(static_cast<const char*>(data), static_cast<Py_ssize_t>(size));
-  }
-
-  py::type message_;
-  py::tuple kinds_;
-  std::array<Py_ssize_t, kFields.size()> offsets_{};
-};
 
 }  // namespace
 
@@ -132,9 +73,7 @@ void bind_channel(py::module_& module) {
       {{"try_publish", reinterpret_cast<PyCFunction>(reinterpret_cast<void*>(call_try_publish)),
         METH_FASTCALL, nullptr}}};
   if (PyModule_AddFunctions(module.ptr(), functions.data()) != 0) throw py::error_already_set();
-  py::class_<MessageReader>(module, "MessageReader")
-      .def(py::init<py::type, py::tuple>())
-      .def("read", &MessageReader::read);
+  bind_message_batch(module);
 }
 
 }  // namespace aspen::python

@@ -9,7 +9,7 @@ namespace {
 // Python allocates it, filled with zeros.
 struct ItemIterator {
   PyObject head;
-  PyObject* items;    // a deque, or null
+  PyObject* items;    // a deque, a MessageBatch, or null
   PyObject* popleft;  // its method
   double due;         // as time.monotonic(); from then on the reader is asked
   uint32_t generation;

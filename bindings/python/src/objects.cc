@@ -212,6 +212,8 @@ Op Node::open(const NodeOptions& options, Completion to) {
   out.dht_bootstrap = dht_bootstrap.data();
   out.dht_bootstrap_count = options.dht_bootstrap.size();
   if (options.peers_file) out.peers_file = options.peers_file->c_str();
+  if (options.listen_tcp) out.listen_tcp = options.listen_tcp->c_str();
+  if (options.advertise_tcp) out.advertise_tcp = options.advertise_tcp->c_str();
   out.history_revisions = options.history_revisions;
   out.history_ns = options.history_ns;
   out.dead_voter_ns = options.dead_voter_ns;

@@ -133,7 +133,8 @@ def _patch(module):
 
     @functools.wraps(close)
     def close_checked(node):
-        _look()
+        with aspen.detached():
+            _look()
         return close(node)
 
     @functools.wraps(ticket)

@@ -62,7 +62,8 @@ def test_a_backup_as_a_stream(tmp_path: Path) -> None:
         os.close(write_end)
         reader.join()
     with tarfile.open(fileobj=io.BytesIO(received)) as archive:
-        archive.extractall(tmp_path / "backup", filter="data")
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Debian 12's Python has none
+        archive.extractall(tmp_path / "backup")
     assert aspen.verify(tmp_path / "backup")
     with aspen.open(tmp_path / "b", restore_from=tmp_path / "backup") as restored:
         assert {entry.key: entry.value for entry in restored.kv.range()} == before

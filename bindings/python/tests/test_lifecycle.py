@@ -359,6 +359,7 @@ def test_a_signal_handler_runs_and_the_wait_goes_on(tmp_path: Path) -> None:
     assert time.monotonic() - started > 0.3
 
 
+@pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
 def test_a_forked_child_cannot_use_the_parents_node(embedded: aspen.Node) -> None:
     embedded.kv.put("k", "parent")
     kept = embedded.kv.batch().put("a", "1")

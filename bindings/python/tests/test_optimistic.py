@@ -267,6 +267,39 @@ class TestBranches:
         with pytest.raises(aspen.InvalidArgument, match="over"):
             again.commit()
 
+    def test_its_difference(self, node: Any) -> None:
+        def diff(branch: Any) -> list[tuple[bytes, bytes | None, bytes | None]]:
+            return [(e.key, e.previous and e.previous.value, e.entry and e.entry.value) for e in branch.diff()]
+
+        for key in ("p/changed", "p/gone", "p/same"):
+            node.kv.put(key, "1")
+        branch = node.kv.branch("p/")
+        assert branch.diff() == ()
+        node.kv.put("p/changed", "later")
+        branch.delete_range("p/")
+        for key, value in (("p/changed", "2"), ("p/new", "2"), ("p/same", "1")):
+            branch.put(key, value)
+        assert diff(branch) == [(b"p/changed", b"1", b"2"), (b"p/gone", b"1", None), (b"p/new", None, b"2")]
+        inner = branch.branch()
+        inner.delete("p/gone")
+        inner.delete_range("p/n")
+        assert diff(inner) == [(b"p/new", b"2", None)]
+
+    def test_ten_thousand_keys(self, node: Any) -> None:
+        keys = [b"p/%05d" % i for i in range(10_000)]
+        first, second = node.kv.branch("p/"), node.kv.branch("p/")
+        for key in keys:
+            first.put(key, "1")
+            second.put(key, "2")
+        with pytest.raises(aspen.LimitExceeded, match="at most 10000 keys"):
+            first.put("p/more", "")
+        assert [event.key for event in first.diff()] == keys
+        revision = first.commit()
+        with pytest.raises(aspen.Conflict) as caught:
+            second.commit()
+        assert [one.key for one in caught.value.conflicts] == keys
+        assert [entry.mod_revision for entry in node.kv.range("p/")] == [revision] * len(keys)
+
     def test_branches_of_branches(self, node: Any) -> None:
         with node.kv.branch("p/") as outer:
             outer.put("p/x/1", "outer")

@@ -34,6 +34,18 @@ def test_nodes_that_cannot_dial_each_other_use_the_relay(tmp_path):
             assert relay.mesh.nat().forwarded_bytes > 100_000
 
 
+def test_a_member_that_udp_does_not_reach_is_reached_over_tcp(tmp_path):
+    with socket.socket(type=socket.SOCK_DGRAM) as mute:
+        mute.bind(("127.0.0.1", 0))
+        hidden = {"listen": "127.0.0.1:0", "advertise": f"127.0.0.1:{mute.getsockname()[1]}"}
+        with aspen.found(tmp_path, listen_tcp="127.0.0.1:0", **hidden) as member:
+            url = f"wss://{hidden['advertise']}/aspen"
+            with aspen.connect(member.ticket(), listen_tcp="127.0.0.1:0", advertise_tcp=url) as client:
+                peers = {peer.id: peer for peer in client.mesh.peers()}
+                assert url in peers[client.id].addresses
+                assert peers[member.id].path in ("tcp", "direct")  # hole punching finds the real port
+
+
 def test_the_class_can_be_set(tmp_path):
     with aspen.found(tmp_path / "a", listen="127.0.0.1:0", nat="symmetric") as node:
         status = node.mesh.nat()

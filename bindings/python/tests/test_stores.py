@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import gc
 import queue
+import threading
 
 import aspen
 import pytest
@@ -50,6 +51,21 @@ def test_the_same_names_stay_apart(node):
     again.jobs.submit("kind")
     assert again.kv.get("k") is None
     assert error_code(orders.kv.get, "k") == error_code(again.jobs.get(job.id).info) == "NOT_FOUND"
+
+
+@pytest.mark.parametrize("closed", [False, True])
+def test_a_host_ends_with_its_store_and_logs_that_unless_it_was_closed(embedded, caplog, monkeypatch, closed):
+    uncaught = []
+    monkeypatch.setattr(threading, "excepthook", uncaught.append)
+    before = set(threading.enumerate())
+    host = embedded.create_store("orders").actors.register(Tally)
+    (fetcher,) = (one for one in set(threading.enumerate()) - before if one.name == "aspen tally")
+    if closed:
+        host.close()
+    embedded.delete_store("orders")
+    fetcher.join(WAIT)
+    assert not fetcher.is_alive() and not uncaught
+    assert ('tally stopped: store "orders" was deleted' in caplog.text) != closed
 
 
 def test_objects_of_two_stores_are_not_combined(embedded):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
 from pathlib import Path
 
@@ -255,3 +256,24 @@ def _wait(condition: object, seconds: float = 60) -> None:
     while not condition():  # type: ignore[operator]
         assert time.monotonic() < deadline
         time.sleep(0.02)
+
+
+def test_readers_that_compete_get_each_event_once(tmp_path: Path) -> None:
+    got: list[bytes] = []
+    keys = [b"k%03d" % number for number in range(200)]
+
+    def read() -> None:
+        deadline = time.monotonic() + SECONDS
+        while keys[-1] not in got and time.monotonic() < deadline:
+            try:
+                got.extend(event.key for event in watch.next(timeout=0.002).events)
+            except (aspen.errors.InvalidArgument, aspen.errors.DeadlineExceeded):
+                time.sleep(0.0005)
+
+    with aspen.open(tmp_path) as node, node.kv.watch("k") as watch, ThreadPoolExecutor() as pool:
+        readers = [pool.submit(read) for _ in range(3)]
+        for key in keys:
+            node.kv.put(key, "")
+        for reader in readers:
+            reader.result()
+    assert sorted(got) == keys

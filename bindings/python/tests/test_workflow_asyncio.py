@@ -1,6 +1,7 @@
 """asyncio's own means inside a workflow, and what other tasks of its event loop see."""
 
 import asyncio
+import contextvars
 import inspect
 import time
 
@@ -245,3 +246,26 @@ def test_a_call_without_a_host_gives_way_to_a_timeout_and_to_compensation(host):
             job.result(WAIT)
     assert undone == [0]
     assert ["has no effect" in text for _, text in events(job, "error")] == [True, True]
+
+
+def test_a_replay_lets_other_callbacks_run(host):
+    async def count(_, flow):
+        ran = []
+        asyncio.get_running_loop().call_soon(ran.append, True, context=contextvars.Context())
+        for number in range(3):
+            await flow.step("count", int, number)
+        assert ran
+        await flow.sleep(0.05)
+
+    run(host, count)
+
+
+def test_a_pending_cancellation_is_raised_in_the_function_and_not_in_its_step(host):
+    async def quit_early(_, flow):
+        function, callers = asyncio.current_task(), []
+        function.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await flow.step("work", lambda: callers.append(asyncio.current_task()))
+        assert function not in callers
+
+    run(host, quit_early)

@@ -1,1 +1,1 @@
-"""Actors: objects with methods, whose state is stored after each call. See docs/actors.md."""
+"""Actors: objects with methods, whose state is stored after each call. See docs/guides/actors.md."""

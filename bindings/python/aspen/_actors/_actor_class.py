@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, TypeVar
 from .._base._arguments import to_name
 from .._base._calls import to_nanoseconds
 from .._coord._coord_calls import to_integer
-from .._payload._annotations import declares_containers
+from .._payload._annotations import declares_containers, signature
 from .._payload._codec import decoder, parse
 from .._payload._encoder import to_json
 from .._payload._faults import DecodeError
@@ -96,7 +96,7 @@ class Method:
     def __init__(self, owner: type, name: str, function: Callable[..., object]) -> None:
         self.name = name
         self.function = function
-        parameters = list(inspect.signature(function).parameters.values())[1:]
+        parameters = list(signature(function).parameters.values())[1:]
         self._signature = inspect.Signature(parameters)
         self._names = Names(self._signature.parameters)
         try:
@@ -178,7 +178,7 @@ class ActorClass:
 
     def check_constructor(self) -> None:
         try:
-            inspect.signature(self._cls).bind()
+            signature(self._cls).bind()
         except TypeError as error:
             raise TypeError(f"a new actor is {self._cls.__name__}(), so give each field a default: {error}") from None
 

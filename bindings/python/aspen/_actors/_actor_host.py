@@ -6,10 +6,12 @@ import asyncio
 import inspect
 import os
 import threading
+from contextvars import Context
 from functools import partial
 from typing import NamedTuple
 
 from .. import _native
+from .._base import _origin
 from .._base._callables import Bridge, awaited
 from .._base._calls import Call, to_nanoseconds
 from .._base._dispatcher import Dispatcher, Loop, describe
@@ -42,6 +44,7 @@ class _Work(NamedTuple):
     timer: str
     headers: dict[str, str]
     timeout_ns: int
+    handler: int
 
 
 class Host(Dispatcher):
@@ -73,12 +76,13 @@ class Host(Dispatcher):
             batches[-1].append(work)
         for batch in batches:
             if kept is None or kept:
-                self._pool.submit(batch[0].id, partial(self._work, batch))
+                self._pool.submit(batch[0].id, partial(Context().run, self._work, batch))
             else:
                 kept.append(batch)
         return bool(batches)
 
     def _work(self, first: list[_Work]) -> None:
+        """Requires: a context of its own, so that an idle thread keeps nothing alive."""
         pid, kept = os.getpid(), [first]
         while kept:
             self._work_off(kept.pop())
@@ -106,7 +110,9 @@ class Host(Dispatcher):
             context = ActorContext(
                 self.name, work.actor, work.timer or None, work.headers, self.node._native, work.id, effects
             )
-            entered = in_actor.set(context)
+            lifetime = _native.Lifetime(work.handler, work.timeout_ns) if self.inherit_lifetime else None
+            in_actor.set(context)
+            _origin.handler.set(lifetime or work.handler)
             try:
                 reply, after = self._run(work, state, version)
                 for effect in effects:
@@ -121,7 +127,8 @@ class Host(Dispatcher):
                 self._failures.report(f"{work.method!r} of the actor {self.name + '/' + work.actor!r}", error)
             finally:
                 context._effects = None
-                in_actor.reset(entered)
+                if lifetime is not None:
+                    lifetime.end()
 
     def _run(self, work: _Work, state: bytes | None, version: int) -> tuple[bytes, bytes]:
         method = self._class.method(work.method)

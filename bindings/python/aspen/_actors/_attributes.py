@@ -13,7 +13,7 @@ from collections import deque
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from .._payload._annotations import is_dataclass, is_model
+from .._payload._annotations import is_dataclass, is_model, own_annotations
 from .._payload._encoder import _LEAVES
 
 MUTABLE = (list, dict, set, bytearray, deque)
@@ -77,7 +77,7 @@ def class_defaults(kind: Any) -> list[str]:
     """The names of class-level values that an object may make its own. Constants and ClassVar stay with the class."""
     if is_model(kind):
         return []  # pydantic allows only ClassVar
-    hints = {name: hint for base in kind.__mro__[::-1] for name, hint in inspect.get_annotations(base).items()}
+    hints = {name: hint for base in kind.__mro__[::-1] for name, hint in own_annotations(base).items()}
     names = {name: None for base in kind.__mro__ for name in vars(base) if not name.startswith(("__", "_abc_"))}
     return [
         name

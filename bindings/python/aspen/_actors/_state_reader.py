@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import inspect
 import typing
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterable
@@ -90,7 +89,7 @@ class StateReader(Compiler):
 
     def _dataclass(self, declared: Any) -> Decoder:
         record, hints = typing.get_origin(declared) or declared, _annotations.field_hints(declared)
-        parameters = inspect.signature(record).parameters
+        parameters = _annotations.signature(record).parameters
         takes_any = any(one.kind is one.VAR_KEYWORD for one in parameters.values())
         fields, late = [], {}
         for field in dataclasses.fields(record):
@@ -189,7 +188,7 @@ def _with_maps(record: Any, maps: dict[str, Any]) -> Any:
 
 def _private_hint(model: Any, name: str) -> Any:
     for base in model.__mro__:
-        if name in (hints := inspect.get_annotations(base)):
+        if name in (hints := _annotations.own_annotations(base)):
             holder = type("Holder", (), {"__annotations__": {name: hints[name]}, "__module__": base.__module__})
             with contextlib.suppress(NameError):
                 return typing.get_type_hints(holder)[name]

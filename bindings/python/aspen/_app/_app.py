@@ -48,9 +48,13 @@ class App:
     `python -m aspen run MODULE:app` or `start` serves them. Plain handlers run on threads, and async ones on one event
     loop. A handler's first parameter is decoded by its annotation. The decorators return the function unchanged.
     The jobs, workflows, consumers and actors are those of `store`, or else of $ASPEN_STORE; "" is the default store.
+    With `inherit_lifetime`, every operation in a method, a job or an actor's method ends with that call or attempt.
     """
 
-    def __init__(self, *, interceptors: Iterable[Interceptor] = (), store: str | None = None) -> None:
+    def __init__(
+        self, *, interceptors: Iterable[Interceptor] = (), store: str | None = None, inherit_lifetime: bool = False
+    ) -> None:
+        self._inherit_lifetime = inherit_lifetime
         self._store = None if store is None else to_name(store, "store name")
         self._interceptors = list(interceptors)
         self._methods: dict[str, dict[str, Handler]] = {}  # by service
@@ -131,7 +135,7 @@ class App:
             raise TypeError('app.actor takes a class: write @app.actor above @aspen.actor("KIND")')
         title = f"actor {kind_of(cls)}"
         self._check(cls, title, title in self._handlers)
-        self._handlers[title] = partial(_handlers.actor, cls)
+        self._handlers[title] = partial(_handlers.actor, cls, self._inherit_lifetime)
         return cls
 
     def on_start(self, function: F) -> F:
@@ -214,7 +218,9 @@ class App:
 
         def declare(function: F) -> F:
             self._check(function, title, f"job {kind}" in self._handlers or f"workflow {kind}" in self._handlers)
-            self._handlers[title] = partial(_handlers.job, kind, function, workflow, options)
+            self._handlers[title] = partial(
+                _handlers.job, kind, function, workflow, options, inherit_lifetime=self._inherit_lifetime
+            )
             return function
 
         return declare
@@ -234,8 +240,9 @@ class App:
     def _services(self) -> dict[str, Start]:
         if unused := self._service_options.keys() - self._methods.keys():
             raise InvalidArgument(f"the service {min(unused)!r} has options but no method; declare one with app.method")
+        defaults = {"inherit_lifetime": self._inherit_lifetime}
         return {
-            f"service {name}": partial(_handlers.service, name, methods, self._service_options.get(name, {}))
+            f"service {name}": partial(_handlers.service, name, methods, defaults | self._service_options.get(name, {}))
             for name, methods in self._methods.items()
         }
 

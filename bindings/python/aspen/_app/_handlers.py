@@ -43,15 +43,19 @@ async def service(name: str, methods: Mapping[str, Handler], options: Options, n
     return Started(served._fetcher, served.drain)
 
 
-async def job(kind: str, handler: Handler, workflow: bool, options: Options, node: Views, grace: float) -> Started:
+async def job(
+    kind: str, handler: Handler, workflow: bool, options: Options, node: Views, grace: float, *, inherit_lifetime: bool
+) -> Started:
     work = node.stored.jobs.workflow if workflow else node.stored.jobs.worker
     defaults: Options = {"typed": True, "strict": True} if workflow else {"typed": True}
     worker = await work(kind, handler, **{**defaults, **options})
+    worker._dispatcher.inherit_lifetime = inherit_lifetime and not workflow  # a workflow finishes its step
     return Started(worker._fetcher, partial(worker.drain, grace))
 
 
-async def actor(cls: type, node: Views, grace: float) -> Started:
+async def actor(cls: type, inherit_lifetime: bool, node: Views, grace: float) -> Started:
     host = await node.stored.actors.register(cls)
+    host._dispatcher.inherit_lifetime = inherit_lifetime
 
     async def drain() -> None:
         host.close()

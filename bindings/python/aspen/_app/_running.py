@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, Self
 
 from .._base._callables import awaited
 from .._base._dispatcher import log
+from .._base._origin import detached
 from ..errors import AspenError, Shutdown, Unavailable
 from ._handlers import Start, Started
 from ._views import Views
@@ -45,7 +46,8 @@ class RunningApp:
         self._started, self._ended = _pending(), _pending()  # each with its error, if any
         self._observed = loop is None  # someone will hear of a failed start
         self._stopping = False  # used on the loop only
-        self._task = self._loop.create_task(self._run(), name="aspen app")
+        with detached():
+            self._task = self._loop.create_task(self._run(), name="aspen app")
         self._task.add_done_callback(self._on_done)
         if loop is None:
             threading.Thread(target=self._run_loop, name="aspen app", daemon=True).start()
@@ -133,6 +135,7 @@ class RunningApp:
         on_stop: list[Callable[[], object]] = []
         error = None
         try:
+            await asyncio.sleep(0)  # an eager task factory would run the hooks before the App knows of this object
             for hook in self._plan.on_start:
                 await awaited(hook())
             on_stop = self._plan.on_stop

@@ -20,6 +20,8 @@ from ._types import Entry
 
 T = TypeVar("T")
 
+_IN_PLACE_NS = 200_000  # covers waking the engine, and is too short to delay other tasks noticeably
+
 
 class Completions:
     """The operations in flight of one event loop. Used on that loop's thread only."""
@@ -110,6 +112,14 @@ async def run_read(call: _calls.Call[T]) -> T:
     if not op.spin():
         await completions_here().of(partial(_calls.adopt, op))
     return call.finish(op)
+
+
+async def completed_in_place(submit: Callable[[_native.Queue | None, int], _native.Op]) -> _native.Op:
+    """Like `Completions.of`, but first holds up the loop for a moment, unless the task is being cancelled."""
+    op, task = submit(None, 0), asyncio.current_task()
+    if task is None or task.cancelling() or not op.wait(_IN_PLACE_NS):
+        await completions_here().of(partial(_calls.adopt, op))
+    return op
 
 
 def handler_loop() -> asyncio.AbstractEventLoop:

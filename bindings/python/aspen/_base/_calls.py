@@ -279,6 +279,8 @@ def _set_network(given: _native.NodeOptions, network: NetworkOptions) -> None:
     given.mdns = network.get("mdns", False)
     given.dht_bootstrap = to_addresses(network.get("dht_bootstrap"), "dht_bootstrap")
     given.peers_file = to_optional_text(network.get("peers_file"), "peers_file")
+    given.listen_tcp = to_optional_text(network.get("listen_tcp"), "listen_tcp")
+    given.advertise_tcp = to_optional_text(network.get("advertise_tcp"), "advertise_tcp")
 
 
 def open_node(

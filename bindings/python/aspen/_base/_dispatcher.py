@@ -15,13 +15,14 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from typing import Any
 
-from ..errors import GrantExpired, Overloaded, PermissionDenied, Shutdown
+from ..errors import AspenError, Overloaded, Shutdown
 from . import _aio_run, _run
 from ._callables import Loop as Loop
 from ._callables import is_async as is_async
 from ._calls import Call
 from ._handles import AsyncHandle, Closable, Handle
 from ._lifetime import NodeBase
+from ._origin import detached
 
 log = logging.getLogger("aspen")
 
@@ -45,10 +46,13 @@ def check_function(function: object, what: str) -> None:
 
 
 class Dispatcher(ABC):
+    inherit_lifetime = False  # for services, jobs and actors; set it before it runs
+
     def __init__(self, node: NodeBase, name: str, handle: Closable, loop: Loop) -> None:
         self.node = node
         self.name = name
-        self.close = handle.close
+        self._close_handle = handle.close
+        self._is_closed = False
         self._loop = loop
         self._tasks: set[asyncio.Task[Any]] = set()
 
@@ -59,6 +63,15 @@ class Dispatcher(ABC):
     @abstractmethod
     def _abandon(self) -> None:
         """Drops waiting work and cancels running work."""
+
+    def close(self) -> None:
+        self._is_closed = True
+        self._close_handle()
+
+    def _report(self, error: AspenError) -> None:
+        """After closing it, the program may delete the store before the last fetch has ended."""
+        if not self._is_closed:
+            log.error("%s stopped: %s", self.name, error)
 
     async def _contained(self, job: Callable[[], Awaitable[None]], fail: Callable[[BaseException], None]) -> None:
         """The body of a task that runs `job`. `fail` gets what it raises, unless the task is cancelled."""
@@ -94,8 +107,8 @@ class Dispatcher(ABC):
                     time.sleep(_POLL_SECONDS)
         except Shutdown:
             pass
-        except (GrantExpired, PermissionDenied) as error:
-            log.error("%s stopped: %s", self.name, error)
+        except AspenError as error:
+            self._report(error)
         finally:
             self.close()
             self._abandon()
@@ -110,8 +123,8 @@ class Dispatcher(ABC):
                     await asyncio.sleep(_POLL_SECONDS)
         except Shutdown:
             pass
-        except (GrantExpired, PermissionDenied) as error:
-            log.error("%s stopped: %s", self.name, error)
+        except AspenError as error:
+            self._report(error)
         finally:
             self.close()
             self._abandon()
@@ -130,7 +143,8 @@ class Serving(Handle):
         self._dispatcher = dispatcher
         self.name = dispatcher.name
         thread = _Fetcher(target=dispatcher.run, name=f"aspen {self.name}", daemon=True)
-        thread.start()
+        with detached():
+            thread.start()
         dispatcher.node._workers.add(thread)
 
     def _close(self) -> None:
@@ -141,7 +155,8 @@ class AsyncServing(AsyncHandle):
     def __init__(self, dispatcher: Dispatcher) -> None:
         self._dispatcher = dispatcher
         self.name = dispatcher.name
-        self._fetcher = task = asyncio.create_task(dispatcher.run_async(), name=f"aspen {self.name}")
+        with detached():
+            self._fetcher = task = asyncio.create_task(dispatcher.run_async(), name=f"aspen {self.name}")
         _fetchers.add(task)
         task.add_done_callback(_fetchers.discard)
         dispatcher.node._workers.add(task)

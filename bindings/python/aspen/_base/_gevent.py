@@ -15,6 +15,11 @@ def _is_patched() -> bool:
     return MONKEY in sys.modules and bool(sys.modules[MONKEY].is_module_patched("threading"))
 
 
+def current() -> object:
+    """The running greenlet, or None without gevent."""
+    return sys.modules["gevent"].getcurrent() if _is_patched() else None
+
+
 def refuse(what: str) -> None:
     if _is_patched():
         raise Unsupported(

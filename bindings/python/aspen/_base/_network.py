@@ -30,6 +30,10 @@ class NetworkOptions(TypedDict, total=False):
     """The "host:port" of BitTorrent DHT nodes, through which members are found."""
     peers_file: str | os.PathLike[str] | None
     """Remembers peers' addresses across restarts. The default is in `dir`, or beside `key_file`."""
+    listen_tcp: str | None
+    """The "host:port" for nodes whose UDP is blocked. It makes this node a relay."""
+    advertise_tcp: str | None
+    """The ws:// or wss:// URL that leads to `listen_tcp`. The default is made from the address."""
 
 
 def check_network(options: NetworkOptions) -> None:

@@ -35,12 +35,12 @@ class Source(Generic[T]):
     description: str
     handle: Closable
     submit: Callable[[int, _native.Queue | None, int], _native.Op]
-    read: Callable[[_native.Op], list[T]]
+    read: Callable[[_native.Op], list[T] | _native.MessageBatch]
     finite: bool = False  # it has an end of its own, so the node's shutdown truncates it
     fetch_ns: int = 0  # the timeout of a fetch if the read has none
     closed: bool = False
     draining: bool = False  # its end closes it
-    items: deque[T] = field(default_factory=deque)
+    items: deque[T] | _native.MessageBatch = field(default_factory=deque)
     due: float = math.inf  # from this monotonic time on, call `ready` before taking an item
     on_end: Callable[[BaseException | None], None] | None = None  # for interceptors; may be called repeatedly
     _finished: bool = False
@@ -55,7 +55,8 @@ class Source(Generic[T]):
             self._op.wait(-1)
         # The result is collected here, not by the fetch: a cancelled fetch can still succeed.
         if self._op is not None and self._op.status() == 0:
-            items = deque(self.read(self._op))
+            batch = self.read(self._op)
+            items = deque(batch) if isinstance(batch, list) else batch
             # No call between the assignments, where Ctrl-C would leave the batch to be collected twice.
             self.items, self._finished, self._op = items, not items, None
         self._op = None

@@ -18,7 +18,7 @@ from .._base._reader import Source
 T = TypeVar("T")
 
 PACED_BATCHES = 0  # as count_max: the engine sizes each batch to the reader's pace
-_LARGE_BATCHES = 256  # twice as many would start a garbage collection with each
+_LARGE_BATCHES = 1024
 _STREAK_MIN = 1024  # messages read at a fast pace, before batches become large
 _FAST_SECONDS = 100e-6  # for each message
 _SLACK_SECONDS = 0.005  # for each batch

@@ -52,7 +52,7 @@ class Message:
     """Of a daemon's output; otherwise empty."""
 
 
-_read_messages = _native.MessageReader(Message, _KINDS).read  # src/channel.cc lists the fields too
+_read_messages = _native.MessageReader(Message, _KINDS).read  # src/message_batch.cc lists the fields too
 
 
 @dataclass(frozen=True, slots=True)

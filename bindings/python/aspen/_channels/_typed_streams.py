@@ -15,7 +15,13 @@ from .._payload._annotations import declares_containers
 from .._payload._codec import decoder, parse
 from .._payload._encoder import to_json
 from .._payload._faults import DecodeError, Decoder
-from ._channels import Message, Options, publish_options, to_count
+from ._channels import (
+    Message,
+    MessageKind,  # noqa: F401 - the constructor of TypedMessage inherits this annotation
+    Options,
+    publish_options,
+    to_count,
+)
 
 T = TypeVar("T")
 S = TypeVar("S")

@@ -29,8 +29,12 @@ class Held(calls.HeldBase, AsyncHandle):
 
     async def wait_lost(self, timeout: float | None = None) -> bool:
         """As `aspen.Held.wait_lost`."""
-        with suppress(DeadlineExceeded, Shutdown):
-            await run(self._wait_lost(timeout))
+        try:
+            with suppress(Shutdown):
+                await run(self._wait_lost(timeout))
+        except DeadlineExceeded:
+            if timeout is None:
+                raise
         return self.lost
 
     def _close(self) -> None:

@@ -35,8 +35,12 @@ class Held(calls.HeldBase, Handle):
 
     def wait_lost(self, timeout: float | None = None) -> bool:
         """Waits until it is lost or released, or `timeout` passes, and returns `lost`."""
-        with suppress(DeadlineExceeded, Shutdown):
-            run(self._wait_lost(timeout))
+        try:
+            with suppress(Shutdown):
+                run(self._wait_lost(timeout))
+        except DeadlineExceeded:
+            if timeout is None:  # the deadline is a handler's
+                raise
         return self.lost
 
     # asyncio: def _close(self) -> None:

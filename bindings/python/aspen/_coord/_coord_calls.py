@@ -16,6 +16,7 @@ from .._base._calls import Call, _nothing, to_nanoseconds
 from .._base._fence import Fence
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
+from .._base._origin import number_task
 from .._base._reader import Source
 from .._base._types import Bytes
 from ..errors import AspenError, Fenced, InvalidArgument
@@ -57,6 +58,7 @@ def acquiring(submit: Submit) -> Iterator[Call[_native.Held]]:
     taken: list[_native.Held] = []
 
     def start(queue: _native.Queue | None, tag: int) -> _native.Op:
+        number_task()
         ops.append(submit(queue, tag))
         return ops[0]
 

@@ -12,10 +12,11 @@ from .._base._lifetime import NodeBase
 from .._base._types import Bytes
 from .._channels._channels import Headers
 from .._tracing._interceptors import Sending
-from . import _daemon_host, _daemons
+from . import _daemon_host, _daemons, _signing
 from ._aio_supervision import Supervised, Supervising
 from ._daemon_host import Factory
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
+from ._signing import SignedLink
 
 
 class Registration(AsyncServing):
@@ -79,6 +80,10 @@ class DaemonHandle(Supervised, AsyncHandle):
             _daemons.snapshot_to_blob(self._node, self.name, self._life, replicas, code, pin, ttl, timeout)
         )
 
+    async def certificate(self, *, timeout: float | None = None) -> bytes:
+        """As `aspen.DaemonHandle.certificate`."""
+        return await run(_signing.certificate(self._node, self.name, self._life, timeout))
+
     async def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
         """As `aspen.DaemonHandle.quarantined`."""
         return [
@@ -109,10 +114,12 @@ class Daemons(Supervising):
         version: int = 0,
         names: Iterable[str] = (),
         event_timeout: float | None = None,
+        signed: bool = False,
         timeout: float | None = None,
     ) -> Registration:
         """As `aspen.Daemons.register`. `async def` methods run on this event loop, plain ones on threads."""
-        call = _daemon_host.register(self._node, kind, factory, version, names, event_timeout, handler_loop(), timeout)
+        options = (version, names, event_timeout, signed)
+        call = _daemon_host.register(self._node, kind, factory, *options, handler_loop(), timeout)
         return Registration(await run(call))
 
     @opening
@@ -136,6 +143,18 @@ class Daemons(Supervising):
     async def verify(self, outputs: Iterable[Output], *, timeout: float | None = None) -> list[CausalLink]:
         """As `aspen.Daemons.verify`."""
         return await run(_daemons.verify(self._node, outputs, timeout))
+
+    async def verify_history(
+        self,
+        outputs: Iterable[Output | tuple[bytes, bytes]],
+        certificates: Iterable[bytes],
+        *,
+        network: str | Iterable[str],
+        partial: bool = False,
+        timeout: float | None = None,
+    ) -> list[SignedLink]:
+        """As `aspen.Daemons.verify_history`."""
+        return await run(_signing.verify_history(self._node, outputs, certificates, network, partial, timeout))
 
     async def list(self, *, timeout: float | None = None) -> list[DaemonInfo]:
         """As `aspen.Daemons.list`."""

@@ -11,11 +11,13 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Iterable
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
+from contextvars import Context
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, BinaryIO, NamedTuple
 
 from .. import _native
+from .._base import _origin
 from .._base._arguments import to_name, to_prefixes
 from .._base._callables import Bridge, awaited
 from .._base._calls import Call, to_nanoseconds
@@ -114,6 +116,7 @@ class _Work(NamedTuple):
     replaying: bool
     version: int
     headers: dict[str, str]
+    handler: int
 
 
 @dataclass(slots=True)
@@ -188,17 +191,17 @@ class Host(Dispatcher):
             if scheduled:
                 continue
             if kept is None or kept:
-                self._pool.submit(work.instance, partial(self._work, instance))
+                self._pool.submit(work.instance, partial(Context().run, self._work, instance))
             else:
                 kept.append(instance)
         return bool(batch)
 
     def _work(self, first: _Instance) -> None:
+        """Requires: a context of its own, so that an idle thread keeps nothing alive."""
         pid, kept = os.getpid(), [first]
         while kept:
-            entered = in_daemon.set(kept[-1])
+            in_daemon.set(kept[-1])
             self._work_off(kept.pop())
-            in_daemon.reset(entered)  # an idle thread must not keep a daemon alive
             # After a fork in a handler, the work is the parent's.
             if self._intake is None or os.getpid() != pid or not self._lingering.acquire(blocking=False):
                 return
@@ -232,6 +235,7 @@ class Host(Dispatcher):
                     return
                 work = instance.queue.popleft()
                 instance.controls -= work.kind == _native.WORK_KIND_CONTROL
+            _origin.handler.set(work.handler)
             try:
                 result = self._invoke(instance, work)
                 if result is not None and not isinstance(result, (bytes, str)) and inspect.isawaitable(result):
@@ -332,6 +336,7 @@ def register(
     version: int,
     names: Iterable[str],
     event_timeout: float | None,
+    signed: bool,
     loop: Loop,
     timeout: float | None,
 ) -> Call[Host]:
@@ -341,8 +346,8 @@ def register(
     if isinstance(factory, type):
         _check_methods(factory, factory.__name__)
     arguments = to_name(kind, "kind"), True, to_integer(version, "version", low=0), to_prefixes(names)
-    times = to_nanoseconds(event_timeout, "event_timeout"), to_nanoseconds(timeout)
+    options = to_nanoseconds(event_timeout, "event_timeout"), bool(signed), to_nanoseconds(timeout)
     return Call(
-        partial(_native.daemon_register, node._native, *arguments, *times),
+        partial(_native.daemon_register, node._native, *arguments, *options),
         lambda op: Host(node, kind, _native.take_daemon_host(op), factory, loop),
     )

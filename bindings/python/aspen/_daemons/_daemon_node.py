@@ -15,9 +15,10 @@ from .._base._run import handler_loop, run, walk
 from .._base._types import Bytes
 from .._channels._channels import Headers
 from .._tracing._interceptors import Sending
-from . import _daemon_host, _daemons
+from . import _daemon_host, _daemons, _signing
 from ._daemon_host import Factory
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
+from ._signing import SignedLink
 from ._supervision import Supervised, Supervising
 
 
@@ -86,6 +87,10 @@ class DaemonHandle(Supervised, Handle):
         """Like `snapshot`, but stores the state as a blob, with the options of `blobs.put`. Returns its digest."""
         return run(_daemons.snapshot_to_blob(self._node, self.name, self._life, replicas, code, pin, ttl, timeout))
 
+    def certificate(self, *, timeout: float | None = None) -> bytes:
+        """Of a signed daemon: names its hosts so far, its parent and its latest outputs. Keep it with the outputs."""
+        return run(_signing.certificate(self._node, self.name, self._life, timeout))
+
     def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
         """The events that were set aside because they crashed the daemon or took too long, oldest first."""
         return list(walk(_daemons.Quarantine(self._node, self.name, self._life, timeout)))
@@ -113,6 +118,7 @@ class Daemons(Supervising):
         version: int = 0,
         names: Iterable[str] = (),
         event_timeout: float | None = None,
+        signed: bool = False,
         timeout: float | None = None,
     ) -> Registration:
         # asyncio doc: {} `async def` methods run on this event loop, plain ones on threads.
@@ -125,9 +131,12 @@ class Daemons(Supervising):
 
         An event that takes longer than `event_timeout` seconds is quarantined, and its daemon restarts without it.
 
+        With `signed`, its daemons get identities and sign their outputs; see `verify_history`.
+
         Up to 1,024 daemons of a kind run at once, on threads. Errors: AlreadyExists, TypeError (a missing method).
         """
-        call = _daemon_host.register(self._node, kind, factory, version, names, event_timeout, handler_loop(), timeout)
+        options = version, names, event_timeout, signed
+        call = _daemon_host.register(self._node, kind, factory, *options, handler_loop(), timeout)
         return Registration(run(call))
 
     def spawn(
@@ -152,6 +161,23 @@ class Daemons(Supervising):
     def verify(self, outputs: Iterable[Output], *, timeout: float | None = None) -> list[CausalLink]:
         """Checks daemons' outputs, in order of arrival. Raises Corrupt if one is changed, missing or repeated."""
         return run(_daemons.verify(self._node, outputs, timeout))
+
+    def verify_history(
+        self,
+        outputs: Iterable[Output | tuple[bytes, bytes]],
+        certificates: Iterable[bytes],
+        *,
+        network: str | Iterable[str],
+        partial: bool = False,
+        timeout: float | None = None,
+    ) -> list[SignedLink]:
+        """Checks signed daemons' outputs, in order of arrival, against their certificates and the network's id.
+
+        An output is a message, an event or the pair of its `cause` and `data`. The check uses no network, so an
+        embedded node will do. A `partial` history may begin late, end early and leave out targets.
+        Raises Corrupt, naming the output that is changed, missing, out of order or forged. It has no default timeout.
+        """
+        return run(_signing.verify_history(self._node, outputs, certificates, network, partial, timeout))
 
     def list(self, *, timeout: float | None = None) -> list[DaemonInfo]:
         """All daemons, sorted by name."""

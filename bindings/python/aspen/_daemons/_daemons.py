@@ -47,6 +47,8 @@ class DaemonInfo:
     """Of the code that ran it last."""
     problem: str = ""
     """What is wrong with it and what to do, or empty."""
+    identity: str = ""
+    """Of a signed daemon, for its whole life; otherwise empty."""
 
 
 class SpawnOptions(TypedDict, total=False):

@@ -6,6 +6,7 @@ import asyncio
 
 from .. import _native
 from .._base._aio_run import completions_here
+from .._base._origin import detached
 from . import _machine
 from ._machine import StateMachine
 
@@ -37,7 +38,8 @@ async def ended(worker: asyncio.Task[None], timeout: float | None = None) -> Non
 
 
 def start(machine: StateMachine, jobs: _native.Machine) -> Worker:
-    return asyncio.create_task(_work_until_closed(machine, jobs))
+    with detached():
+        return asyncio.create_task(_work_until_closed(machine, jobs))
 
 
 async def stop(worker: Worker) -> None:

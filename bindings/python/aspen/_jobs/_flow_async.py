@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-from collections.abc import Awaitable, Callable, Coroutine, Generator, Mapping
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Any, NoReturn, Unpack
@@ -100,8 +100,11 @@ class AsyncWorkflow(FlowBase):
 
     _routine: Routine
     _event_loop: asyncio.AbstractEventLoop
+    _real: WrappedLoop
+    _last_turn: _native.Op
     _in_own_turn = False
-    _calls: itertools.count[int]
+    _waited_in_place = False
+    _calls: Iterator[int]
     _tries: dict[int, tuple[StepAttempt, asyncio.Task[None]]]  # by command
 
     def step(
@@ -220,26 +223,47 @@ class AsyncWorkflow(FlowBase):
         return FlowCall(self._perform(command), next(self._calls), command)
 
     async def _perform(self, command: Command) -> Any:
-        routine, turn = self._routine, self._commands.turn
+        routine = self._routine
         routine.issue(command, False)
         if routine.solo is None:
             return await self._result_of(command)
         token = scope.set(None)
+        is_local = command.step is not None and command.compensate is None  # it may begin without a commit
         try:
             while not command.order and routine.solo is not None and not self._cancelled:
                 self._in_own_turn = True
-                actions = turn.finish(await _aio_run.completions_here().of(turn.submit))
-                self._in_own_turn = False
+                actions = self._commands.turn.finish(await self._turn(is_local))
+                self._in_own_turn = is_local = False
                 if len(actions) == 1 and actions[0][0] < _native.JOBS_ACTION_KIND_RUN:
                     routine.deliver_solo(actions[0])
                 elif len(actions) == 1 and actions[0][8] and command.step is not None:
                     await self._try(actions[0], command.step, StepAttempt(self, actions[0][5], actions[0][7]))
                 else:
                     routine.end_solo(actions)
+        except asyncio.CancelledError:  # the turn may have succeeded anyway, and the engine does not repeat its actions
+            if self._in_own_turn:
+                self._commands.set_withdrawn(command, True, _native.JOBS_CHANGE_ABANDON)
+                routine.end_solo(_native.read_jobs_action_list(self._last_turn))
+            raise
         finally:
             self._in_own_turn = False
             scope.reset(token)
         return command.result() if command.order else await self._result_of(command)
+
+    def _turn(self, is_local: bool) -> Awaitable[_native.Op]:
+        """`is_local`: the engine is likely to answer from memory.
+
+        A lone run then waits in place, which saves two iterations of the loop; concurrent runs share those. It never
+        does so twice in a row, so that a replay lets other tasks run.
+        """
+        self._waited_in_place = is_local and not self._waited_in_place and self._real.has_one_run()
+        if self._waited_in_place:
+            return _aio_run.completed_in_place(self._submit_turn)
+        return _aio_run.completions_here().of(self._submit_turn)
+
+    def _submit_turn(self, queue: _native.Queue | None, tag: int) -> _native.Op:
+        self._last_turn = self._commands.turn.submit(queue, tag)
+        return self._last_turn
 
     def _cancel(self) -> None:
         super()._cancel()
@@ -286,7 +310,7 @@ class AsyncWorkflow(FlowBase):
         self._calls = itertools.count()
         self._tries = {}
         self._event_loop = asyncio.get_running_loop()
-        real = WrappedLoop.acquire(self._event_loop)
+        self._real = real = WrappedLoop.acquire(self._event_loop)
         is_cancelled = True
         try:
             self._routine = Routine(self, real, function, True)
@@ -319,7 +343,7 @@ class AsyncWorkflow(FlowBase):
                 else:
                     return action
             await self._routine.until_blocked()
-            actions = await _aio_run.run(self._commands.turn)
+            actions = self._commands.turn.finish(await self._turn(self._routine.outcome.order != 0))
 
     async def _compensate(self, action: Action) -> None:
         running_step.set(StepAttempt(self, action[5], 1))

@@ -1,4 +1,4 @@
-"""What a workflow tells the engine, and the outcomes that it gets (docs/workflow-protocol.md)."""
+"""What a workflow tells the engine, and the outcomes that it gets (docs/reference/workflow-protocol.md)."""
 
 from __future__ import annotations
 

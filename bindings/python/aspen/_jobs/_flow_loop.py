@@ -14,6 +14,8 @@ from typing import Any, Protocol
 
 
 class Follower(Protocol):
+    is_ordered: bool
+
     def scheduled(self, callback: object, is_foreign: bool) -> None: ...
     def create_task(self, coroutine: Coroutine[Any, Any, Any], options: dict[str, Any]) -> asyncio.Task[Any]: ...
     def add_timer(
@@ -64,6 +66,9 @@ class WrappedLoop:
             _wrapped[loop] = WrappedLoop(loop)
         _wrapped[loop]._users += 1
         return _wrapped[loop]
+
+    def has_one_run(self) -> bool:
+        return self._users == 1
 
     def release(self) -> None:
         self._users -= 1

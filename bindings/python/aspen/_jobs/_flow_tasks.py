@@ -14,6 +14,7 @@ from typing import Any
 
 from .. import _native
 from .._base._callables import awaited
+from . import _flow_python311
 from ._flow_base import FlowBase
 from ._flow_commands import Action, Command, Outcome
 from ._flow_loop import Scope, WrappedLoop, scope
@@ -81,7 +82,8 @@ class Routine:
     """Runs `body` in a task. The tasks that it creates belong to it too."""
 
     def __init__(self, flow: FlowBase, real: WrappedLoop, body: Callable[[], object], is_function: bool) -> None:
-        self._is_ordered = flow._ordered
+        _flow_python311.install()
+        self.is_ordered = flow._ordered
         self._commands = flow._commands
         self._real = real
         self._loop = asyncio.get_running_loop()
@@ -146,6 +148,7 @@ class Routine:
             self._real.call_soon(self._watch, context=Context())
 
     def create_task(self, coroutine: Coroutine[Any, Any, Any], options: dict[str, Any]) -> asyncio.Task[Any]:
+        self.end_solo()  # an eager task runs before anything is scheduled
         task = Branch(coroutine, len(self._tasks), self._salt, loop=self._loop, **options)
         if self._tasks:
             task.unordered = getattr(asyncio.current_task(self._loop), "unordered", None)
@@ -183,7 +186,7 @@ class Routine:
 
     def _on_blocked(self) -> None:
         self._busy, self._scheduled, self._watched = False, False, 0
-        is_durable = self._is_ordered and not self._commands.fenced
+        is_durable = self.is_ordered and not self._commands.fenced
         self._timers.on_blocked(self._issue_timer if is_durable else None, self._sleeps_are_durable)
 
     def _issue_timer(self, command: Command) -> None:

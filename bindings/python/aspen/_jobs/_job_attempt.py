@@ -9,7 +9,7 @@ from .. import _native
 from .._base._callables import Bridge, Loop
 from ._job_calls import current, to_time
 
-Request = tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool]
+Request = tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int]
 
 
 class PermanentError(Exception):
@@ -25,6 +25,7 @@ class JobAttempt:
 
     _typed = False  # whether annotations give the types of steps
     _owner: object = None  # the native node
+    _lifetime: _native.Lifetime | None = None  # if its operations end with it
 
     def __init__(self, handle: _native.JobsWorker, request: Request, loop: Loop) -> None:
         self._handle = handle
@@ -32,6 +33,7 @@ class JobAttempt:
         (self._token, _, self.id, self._payload, self._json, self.attempt, _, self._tick_ms) = request[:8]
         #: Those that the job was submitted with.
         self.headers = request[8]
+        self._number = request[10]
         self._cancelled = False
         self._running = threading.Lock()  # held until a cancellation; cheaper than an Event
         self._running.acquire()
@@ -66,6 +68,11 @@ class JobAttempt:
             self._running.release()
             if type(self) is JobAttempt:  # a workflow finishes its step
                 self._bridge.cancel()
+                self._end_lifetime()
+
+    def _end_lifetime(self) -> None:
+        if self._lifetime is not None:
+            self._lifetime.end()
 
 
 def current_job() -> JobAttempt:

@@ -13,6 +13,7 @@ from functools import partial
 from typing import Any
 
 from .. import _native
+from .._base import _origin
 from .._base._arguments import to_name, to_tags
 from .._base._callables import awaited
 from .._base._calls import Call, to_nanoseconds
@@ -92,6 +93,8 @@ class JobRunner(Dispatcher):
 
     def _start(self, request: Request) -> None:
         attempt = self._attempts[request[0]] = self._attempt_type(self._handle, request, self._loop)
+        if self.inherit_lifetime:
+            attempt._lifetime = _native.Lifetime(attempt._number, 0)
         if self._async:  # an asyncio node dispatches on its event loop
             job = self._contained(partial(self._run_async, attempt), partial(self._fail, attempt))
             task = self._running[attempt._token] = asyncio.create_task(job)
@@ -112,6 +115,7 @@ class JobRunner(Dispatcher):
 
     def _enter(self, attempt: JobAttempt) -> AbstractContextManager[None]:
         current.set(attempt)
+        _origin.handler.set(attempt._lifetime or attempt._number)
         if not self.node._interceptors:
             return nullcontext()
         operation = Operation("job_attempt", self.name, attempt.headers, id=attempt.id, attempt=attempt.attempt)
@@ -145,6 +149,7 @@ class JobRunner(Dispatcher):
     def _succeed(self, attempt: JobAttempt, result: object) -> None:
         body = encode(result, "result", self._types.returns_containers)
         _native.jobs_worker_succeed(self._handle, attempt._token, *body)
+        attempt._end_lifetime()
         self._attempts.pop(attempt._token, None)
 
     def _fail(self, attempt: JobAttempt, error: BaseException) -> None:
@@ -154,6 +159,7 @@ class JobRunner(Dispatcher):
             trace = stack_of(error)
         permanent = isinstance(error, PermanentError) or is_permanent(error)
         _native.jobs_worker_fail_traced(self._handle, attempt._token, describe(error), trace, False, permanent)
+        attempt._end_lifetime()
         self._attempts.pop(attempt._token, None)
 
     def _abandon(self) -> None:

@@ -11,6 +11,7 @@ from .._base._lifetime import ExcType, NodeBase, Traceback
 from .._base._types import Bytes, Entry
 from ..errors import Compacted
 from . import _draft
+from ._changes import Event
 
 T = TypeVar("T")
 
@@ -73,6 +74,10 @@ class Branch(_Reads):
     async def branch(self, prefix: Bytes | None = None, *, timeout: float | None = None) -> Branch:
         """As `aspen.Branch.branch`."""
         return await open_branch(self._node, self, self.prefix if prefix is None else prefix, timeout)
+
+    async def diff(self, *, timeout: float | None = None) -> tuple[Event, ...]:
+        """As `aspen.Branch.diff`."""
+        return await run(self._diff_call(timeout))
 
     async def commit(self, *, timeout: float | None = None) -> int:
         """As `aspen.Branch.commit`."""

@@ -23,9 +23,11 @@ class Watch(_changes.WatchBase):
         """As `aspen.Watch.next`; `asyncio.timeout` bounds it."""
         if kept := self._kept():
             return kept
+        self._claim(object())
         try:
             return await run(self._next_call())
         finally:
+            del self._reading["by"]
             self._interrupted()
 
     def __aiter__(self) -> Self:

@@ -39,7 +39,7 @@ class WatchBatch(NamedTuple):
 class WatchBase:
     """What both flavours share: what was told and not given yet."""
 
-    __slots__ = ("_closed", "_native", "_node", "_op", "_pending", "_told")
+    __slots__ = ("_closed", "_native", "_node", "_op", "_pending", "_reading", "_told")
 
     def __init__(self, node: NodeBase, native: _native.Watch, revision: int) -> None:
         self._node = node  # keeps it open
@@ -48,6 +48,7 @@ class WatchBase:
         self._pending: deque[Event] = deque()
         self._closed = False
         self._op: _native.Op | None = None
+        self._reading: dict[str, object] = {}
 
     @property
     def revision(self) -> int:
@@ -59,6 +60,11 @@ class WatchBase:
         self._closed = True
         self._native.close()
 
+    def _claim(self, reader: object) -> None:
+        """Until `_reading` is cleared. Unlike a lock, this does not shut its own thread out after a signal."""
+        if self._reading.setdefault("by", reader) != reader:
+            raise InvalidArgument("another call waits for this watch; give each reader its own", applied="no")
+
     def _next_call(self) -> Call[WatchBatch]:
         def submit(queue: _native.Queue | None, tag: int) -> _native.Op:
             return submit_and_keep(self, self._native.next, queue, tag)
@@ -66,7 +72,7 @@ class WatchBase:
         return Call(submit, self._take)
 
     def _take(self, op: _native.Op) -> WatchBatch:
-        batch = WatchBatch(op.revision(), tuple(map(_event, op.events())))
+        batch = WatchBatch(op.revision(), events_of(op))
         self._told, self._op = batch.revision, None
         return batch
 
@@ -88,6 +94,10 @@ class WatchBase:
 
 
 _Row = tuple[int, int, tuple[bytes, bytes, int, int, int, int], tuple[bytes, bytes, int, int, int, int] | None]
+
+
+def events_of(op: _native.Op) -> tuple[Event, ...]:
+    return tuple(map(_event, op.events()))
 
 
 def _event(row: _Row) -> Event:

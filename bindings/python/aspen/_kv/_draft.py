@@ -18,6 +18,7 @@ from .._blobs._blob_calls import to_pin
 from .._queue._queue_calls import AnyQueue, ItemBase, ack_step, enqueue_step
 from .._base._types import Bytes, Entry
 from ..errors import Conflict, InvalidArgument, make
+from ._changes import Event, events_of
 
 T = TypeVar("T")
 D = TypeVar("D", bound="Draft")
@@ -141,6 +142,10 @@ class Draft:
             return self._draft.range(*arguments)  # type: ignore[arg-type]
 
         return Scan(submit, prefix, start, end, limit, reverse, keys_only, self._timeout_ns(timeout))
+
+    def _diff_call(self, timeout: float | None) -> Call[tuple[Event, ...]]:
+        draft, timeout_ns = self._draft, self._timeout_ns(timeout)
+        return Call(lambda queue, tag: draft.diff(timeout_ns, queue, tag), events_of)
 
     def _commit_call(self, timeout: float | None) -> Call[tuple[bool, int, tuple[KeyRange, ...]]]:
         """Whether it succeeded, its revision, and, of a branch, where it did not."""

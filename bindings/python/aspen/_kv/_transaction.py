@@ -14,6 +14,7 @@ from .._base._lifetime import ExcType, NodeBase, Traceback
 from .._base._run import result_of, run, sleep, walk
 from .._base._types import Bytes, Entry
 from ..errors import Compacted
+from ._changes import Event
 
 T = TypeVar("T")
 
@@ -86,8 +87,8 @@ class Branch(_Reads):
     others have meanwhile changed what it read or changed.
 
     A branch may have branches, which read through it and are committed into it, at most
-    `aspen.LIMITS["BRANCH_DEPTH"]` deep. Of the limits of a transaction each key that was read takes two, and each
-    that was changed three. Reads and the commit raise Compacted when it lives longer than old revisions are kept.
+    `aspen.LIMITS["BRANCH_DEPTH"]` deep. It changes at most 10,000 keys. It holds back compaction for an hour, unless a
+    disk is nearly full. Once its revision is compacted, reads and the commit raise Compacted.
     """
 
     __slots__ = {"prefix": "What its keys begin with."}
@@ -98,6 +99,13 @@ class Branch(_Reads):
     def branch(self, prefix: Bytes | None = None, *, timeout: float | None = None) -> Branch:
         """A branch of this one; of all its keys, or of those with a longer `prefix`."""
         return open_branch(self._node, self, self.prefix if prefix is None else prefix, timeout)
+
+    def diff(self, *, timeout: float | None = None) -> tuple[Event, ...]:
+        """One event for each key that differs from the snapshot, or from the parent branch, in key order.
+
+        `previous` is the entry before and `entry` the one after; None means absent. `revision` is 0.
+        """
+        return run(self._diff_call(timeout))
 
     def commit(self, *, timeout: float | None = None) -> int:
         """Makes the changes, and gives their revision; of a branch of a branch, in that. The branch is then over.

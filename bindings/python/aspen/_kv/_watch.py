@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from threading import get_ident
 from typing import Self
 
 from . import _changes
@@ -33,6 +34,13 @@ class Watch(_changes.WatchBase):
         Errors: DeadlineExceeded after `timeout` seconds (nothing is lost by that), Compacted, LimitExceeded (one
         revision that is too large), PermissionDenied, Shutdown, Cancelled when it is closed meanwhile.
         """
+        self._claim(_gevent.current() or get_ident())
+        try:
+            return self._next_batch(timeout)
+        finally:
+            del self._reading["by"]
+
+    def _next_batch(self, timeout: float | None) -> WatchBatch:
         if kept := self._kept():
             return kept
         call = self._next_call()
@@ -41,7 +49,8 @@ class Watch(_changes.WatchBase):
             if not _gevent.wait(op, -1 if timeout is None else to_nanoseconds(timeout)):
                 op.cancel()
                 op.wait(-1)
-            return self._finish(call, timeout)
+                return self._finish(call, timeout)
+            return call.finish(op)
         except BaseException:  # a signal handler's, such as KeyboardInterrupt
             if (unread := self._op) is not None:
                 unread.cancel()
@@ -62,14 +71,17 @@ class Watch(_changes.WatchBase):
         return self
 
     def __next__(self) -> Event:
-        while not self._pending:
-            try:
-                self._keep(self.next())
-            except (Cancelled, InvalidArgument):
-                if self._closed:
-                    raise StopIteration from None
-                raise
-        return self._pending.popleft()
+        self._claim(_gevent.current() or get_ident())
+        try:
+            while not self._pending:
+                self._keep(self._next_batch(None))
+            return self._pending.popleft()
+        except (Cancelled, InvalidArgument):
+            if self._closed:
+                raise StopIteration from None
+            raise
+        finally:
+            del self._reading["by"]
 
     def __enter__(self) -> Self:
         return self

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Literal, TypedDict
 
@@ -36,7 +36,7 @@ class MeshPeer:
     state: PeerState
     tags: list[str]
     addresses: list[str]
-    """Each is host:port."""
+    """Each is host:port, or the URL of its TCP listener."""
     capabilities: dict[str, Any]
     """By dotted names, such as "gpu.count"."""
     round_trip: float | None
@@ -45,6 +45,8 @@ class MeshPeer:
     """Like `program` and `pid`, as the peer states it. Older releases state none."""
     program: str = ""
     pid: int = 0
+    path: str = field(default="", compare=False)
+    """From this node: "direct", "tcp", "relayed" or "local". Empty if it is not connected, and in a watch."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,8 +85,8 @@ class FindOptions(TypedDict, total=False):
 
 def _peers(op: _native.Op) -> list[MeshPeer]:
     return [
-        MeshPeer(id, _STATES[state], tags, addresses, json.loads(facts), round_trip / 1e9 or None, host, program, pid)
-        for id, state, addresses, tags, facts, round_trip, host, program, pid in _native.read_peer_list(op)
+        MeshPeer(id, _STATES[state], tags, addresses, json.loads(facts), rtt / 1e9 or None, host, program, pid, path)
+        for id, state, addresses, tags, facts, rtt, host, program, pid, path in _native.read_peer_list(op)
     ]
 
 

@@ -11,12 +11,13 @@ from .._base._arguments import to_name
 from .._base._calls import Call, to_nanoseconds
 from .._base._lifetime import NodeBase
 
-PathKind = Literal["direct", "relayed", "local"]
+PathKind = Literal["direct", "relayed", "local", "tcp"]
 NatClass = Literal["unknown", "open", "cone", "symmetric"]
 
 _PATHS: dict[int, PathKind] = {
     _native.PATH_KIND_DIRECT: "direct",
     _native.PATH_KIND_RELAYED: "relayed",
+    _native.PATH_KIND_TCP: "tcp",
     _native.PATH_KIND_LOCAL: "local",
 }
 _CLASSES: dict[int, NatClass] = {
@@ -36,7 +37,7 @@ class Ping:
     """In seconds, without the time to connect."""
     path: PathKind
     address: str | None
-    """The host:port of a direct path."""
+    """The host:port of a direct path, or the URL at which this node reaches the first hop."""
     relays: list[str]
     """The node ids of a relayed path, the nearest first."""
 

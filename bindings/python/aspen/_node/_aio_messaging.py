@@ -12,7 +12,8 @@ from .._event_log._aio_event_log import EventLogs
 from .._mesh import _mesh, _revocation
 from .._mesh._aio_mesh_node import ConnectionWatch, Mesh
 from .._mesh._revocation import Belonging, Revocation, RevokedMember
-from .._monitor import _monitor
+from .._monitor import _inspector, _monitor
+from .._monitor._inspector import Activity
 from .._monitor._monitor import Finding, Health
 from .._rpc._aio_rpc_node import RpcMethods
 from .._tracing._intercepting import Intercepting
@@ -53,6 +54,10 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
     async def diagnose(self, *, timeout: float | None = None) -> list[Finding]:
         """As `aspen.Node.diagnose`."""
         return await run(_monitor.diagnose(self, timeout))
+
+    async def inspect(self, of: str = "self", *, engine: bool = False, timeout: float | None = None) -> list[Activity]:
+        """As `aspen.Node.inspect`."""
+        return await run(_inspector.inspect(self, of, engine, timeout))
 
     async def metrics(self, of: str = "self", *, timeout: float | None = None) -> str:
         """As `aspen.Node.metrics`."""

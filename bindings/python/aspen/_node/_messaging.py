@@ -14,7 +14,8 @@ from .._event_log._event_log import EventLogs
 from .._mesh import _mesh, _revocation
 from .._mesh._mesh_node import ConnectionWatch, Mesh
 from .._mesh._revocation import Belonging, Revocation, RevokedMember
-from .._monitor import _monitor
+from .._monitor import _inspector, _monitor
+from .._monitor._inspector import Activity
 from .._monitor._monitor import Finding, Health
 from .._rpc._rpc_node import RpcMethods
 from .._tracing._intercepting import Intercepting
@@ -56,6 +57,14 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
     def diagnose(self, *, timeout: float | None = None) -> list[Finding]:
         """Runs the checks of `aspen doctor`."""
         return run(_monitor.diagnose(self, timeout))
+
+    def inspect(self, of: str = "self", *, engine: bool = False, timeout: float | None = None) -> list[Activity]:
+        """The pending operations, running handlers and holds of "self", "all" or a node id. It needs no quorum.
+
+        Each row is followed by its children. With `engine`, it lists the engine's regions, tasks and obligations.
+        Errors: NotFound, PermissionDenied (another team's node needs `admin`), Unavailable, Unsupported.
+        """
+        return run(_inspector.inspect(self, of, engine, timeout))
 
     def metrics(self, of: str = "self", *, timeout: float | None = None) -> str:
         """Metrics in Prometheus's text format, of "self", "members", "peers" (all other nodes) or a node id."""

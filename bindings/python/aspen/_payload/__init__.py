@@ -1,1 +1,1 @@
-"""The payload rule: how values become JSON, and get their types back. See docs/payloads.md."""
+"""The payload rule: how values become JSON, and get their types back. See docs/concepts/payloads.md."""

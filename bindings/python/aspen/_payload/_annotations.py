@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import collections.abc
 import dataclasses
+import inspect
+import sys
 import types
 import typing
 from typing import Annotated, Any, Literal, TypeVar, Union
@@ -13,6 +15,19 @@ LISTS = (list, tuple, collections.abc.Sequence)
 SETS = (set, frozenset, collections.abc.Set)
 MAPS = (dict, collections.abc.Mapping)
 _QUALIFIERS = ("Required", "NotRequired", "ReadOnly", "Final")  # by name, because typing_extensions has its own
+
+# Python 3.14 evaluates all annotations of an object when one is read. Those that nobody needs must not raise NameError.
+if sys.version_info >= (3, 14):
+    from annotationlib import Format, get_annotations
+
+    def signature(function: Any) -> inspect.Signature:
+        return inspect.signature(function, annotation_format=Format.FORWARDREF)
+
+    def own_annotations(owner: type) -> dict[str, Any]:
+        return get_annotations(owner, format=Format.FORWARDREF)
+else:
+    signature = inspect.signature
+    own_annotations = inspect.get_annotations
 
 
 def is_dataclass(declared: Any) -> bool:

@@ -201,7 +201,7 @@ class Compiler:
         ):
             if recognises(origin):
                 return self._once(declared, make)
-        supported = "a dataclass, a TypedDict, a pydantic model or another type of docs/payloads.md"
+        supported = "a dataclass, a TypedDict, a pydantic model or another type of docs/concepts/payloads.md"
         raise TypeError(f"cannot decode {declared!r}; use {supported}")
 
     def _once(self, declared: Any, make: Callable[[Any], Decoder]) -> Decoder:

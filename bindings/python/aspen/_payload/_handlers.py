@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from types import SimpleNamespace
 from typing import Any
 
-from ._annotations import declares_containers
+from ._annotations import declares_containers, signature
 from ._codec import body_decoder
 from ._scalars import unchanged
 
@@ -25,13 +25,14 @@ def _resolve(function: Any, annotation: object) -> Any:
     while isinstance(function, functools.partial):
         function = inspect.unwrap(function.func)
     names = getattr(function, "__globals__", None) or vars(sys.modules[function.__module__])
-    return typing.get_type_hints(SimpleNamespace(__annotations__={"it": annotation}), names)["it"]
+    variables = {one.__name__: one for one in getattr(function, "__type_params__", ())} or None
+    return typing.get_type_hints(SimpleNamespace(__annotations__={"it": annotation}), names, variables)["it"]
 
 
 def parameter_type(function: Function) -> Any:
     """The annotation of the first parameter, or Any. Errors: NameError."""
     try:
-        annotation = next(iter(inspect.signature(function).parameters.values())).annotation
+        annotation = next(iter(signature(function).parameters.values())).annotation
     except (StopIteration, TypeError, ValueError):  # a builtin without a signature
         return Any
     return _resolve(function, annotation)
@@ -40,7 +41,7 @@ def parameter_type(function: Function) -> Any:
 def return_type(function: Function) -> Any:
     """The annotation of the result, once awaited, or Any. Errors: NameError."""
     try:
-        annotation = inspect.signature(function).return_annotation
+        annotation = signature(function).return_annotation
     except (TypeError, ValueError):
         return Any
     if isinstance(function, type):  # the annotation is that of __init__

@@ -18,7 +18,7 @@ from .._base._types import Bytes
 from .._tracing._interceptors import Operation, Sending
 from ..errors import Cancelled, InvalidArgument
 
-Row = tuple[int, bytes, str, int, int, str, str, dict[str, str], str]
+Row = tuple[int, bytes, str, int, int, str, str, dict[str, str], str, int]
 Headers = Mapping[str, str] | None
 ItemState = Literal["waiting", "delayed", "in_flight"]
 
@@ -90,7 +90,8 @@ class ItemBase:
         self._node = node
         self._queue = queue
         self._settled = False
-        self.id, self.data, key, self.attempt, self.token, self._receipt, self.reason, self.headers, _ = row
+        self.id, self.data, key, self.attempt, self.token, self._receipt, self.reason, self.headers = row[:8]
+        self._handler = row[9]
         self.key = key or None
 
     def __repr__(self) -> str:
@@ -217,7 +218,7 @@ class QueueBase(Generic[ItemT]):
         def items(op: _native.Op) -> list[PeekedItem]:
             return [
                 PeekedItem(id, data, key or None, attempt, reason, headers, cast(ItemState, state))
-                for id, data, key, attempt, _, _, reason, headers, state in _native.read_queue_item_list(op)
+                for id, data, key, attempt, _, _, reason, headers, state, _ in _native.read_queue_item_list(op)
             ]
 
         arguments = self.name, to_number(after, "after"), _positive(limit, "limit"), to_nanoseconds(timeout)
@@ -260,7 +261,7 @@ def ack_step(store: str, item: ItemBase) -> tuple[str, str]:
 
 
 def _dead_letter(row: Row) -> DeadLetter:
-    id, data, key, attempt, _, _, reason, headers, _ = row
+    id, data, key, attempt, _, _, reason, headers, _, _ = row
     letter = DeadLetter(id, data, key or None, attempt, reason)
     letter.headers = headers
     return letter

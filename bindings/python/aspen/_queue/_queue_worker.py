@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 from .. import _native
+from .._base import _origin
 from .._base._callables import Bridge, awaited, require_run
 from .._base._calls import Call
 from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async
@@ -55,6 +56,7 @@ class Runner(Dispatcher):
         return bool(items)
 
     def _run(self, item: ItemBase) -> None:
+        entered = _origin.handler.set(item._handler)
         try:
             if self.node._interceptors:
                 result = _deferred.handle(self.node, item._operation(), partial(self._handler, item))
@@ -68,6 +70,8 @@ class Runner(Dispatcher):
                 _native.worker_finish(self._handle, item.token)
         except BaseException as error:
             self._fail(item, error)
+        finally:
+            _origin.handler.reset(entered)
 
     async def _await(self, item: ItemBase, result: Awaitable[object]) -> None:
         try:

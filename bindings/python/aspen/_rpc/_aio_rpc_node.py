@@ -64,6 +64,7 @@ class RpcMethods(NodeBase):
         typed: bool = False,
         grace: float | None = None,
         inherit_deadline: bool = False,
+        inherit_lifetime: bool = False,
         send_stacks: bool = False,
         timeout: float | None = None,
     ) -> Service:
@@ -76,7 +77,8 @@ class RpcMethods(NodeBase):
         self._has_served = True
         limits = _rpc_server.to_limits(concurrency_max, queue_max, grace)
         server = await run(_rpc_server.serve(self, name, handlers, handler_loop(), limits, timeout, typed))
-        server.inherit_deadline, server.send_stacks = (inherit_deadline, send_stacks)
+        server.inherit_deadline = inherit_deadline or inherit_lifetime
+        server.inherit_lifetime, server.send_stacks = (inherit_lifetime, send_stacks)
         return Service(server)
 
     @overload

@@ -40,10 +40,11 @@ class CallContext:
     """The call that a handler is serving: `aspen.current_call()`."""
 
     def __init__(
-        self, request: tuple[int, int, str, bytes, int, str, int, dict[str, str], str], service: _native.Service
+        self, request: tuple[int, int, str, bytes, int, str, int, dict[str, str], str, int], service: _native.Service
     ) -> None:
         self._service = service
-        self._id, kind, method, _, _, caller, timeout_ns, headers, idempotency_key = request
+        self._id, kind, method, _, _, caller, timeout_ns, headers, idempotency_key, handler = request
+        self._origin: int | _native.Lifetime = handler
         self.method = method
         #: The caller's node id, proven by the connection's handshake.
         self.caller = caller

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import contextvars
 import time
 import weakref
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from typing import TypeVar
 
 from .. import _native
 from .._base._calls import to_nanoseconds
+from .._base._origin import parent
 from ..errors import Cancelled, DeadlineExceeded
 
 T = TypeVar("T")
@@ -23,11 +22,12 @@ _LAST_MOMENT_SECONDS = 0.05
 class Parent:
     """A call whose handler's own calls inherit its deadline and end with it. Thread-safe."""
 
-    __slots__ = ("_children", "deadline", "ended")
+    __slots__ = ("_children", "deadline", "ended", "lifetime")
 
     def __init__(self, deadline: float | None) -> None:
         self.deadline = deadline
         self.ended = False
+        self.lifetime: _native.Lifetime | None = None  # if all other operations inherit too
         self._children: dict[weakref.ref[_native.Op | _native.RpcStream], None] = {}  # ordered, for replays
 
     def adopt(self, child: _native.Op | _native.RpcStream) -> None:
@@ -37,6 +37,8 @@ class Parent:
 
     def end(self) -> None:
         self.ended = True
+        if self.lifetime is not None:
+            self.lifetime.end()
         if not self._children:
             return
         if self.deadline is not None and self.deadline - time.monotonic() < _LAST_MOMENT_SECONDS:
@@ -47,19 +49,6 @@ class Parent:
                 child.cancel()
             elif child is not None:
                 child.close()
-
-
-parent: contextvars.ContextVar[Parent | None] = contextvars.ContextVar("aspen.parent_call", default=None)
-
-
-@contextmanager
-def detached() -> Iterator[None]:
-    """Calls and tasks started in this block do not inherit the handler's deadline, and may outlive its call."""
-    token = parent.set(None)
-    try:
-        yield
-    finally:
-        parent.reset(token)
 
 
 def time_limit_ns(target: str, timeout: float | None) -> int:

@@ -74,6 +74,7 @@ class RpcMethods(NodeBase):
         typed: bool = False,
         grace: float | None = None,
         inherit_deadline: bool = False,
+        inherit_lifetime: bool = False,
         send_stacks: bool = False,
         timeout: float | None = None,
     ) -> Service:
@@ -90,17 +91,19 @@ class RpcMethods(NodeBase):
         `grace` is the time that running calls get after a close: by default 5 s, or 2 s when the node closes.
 
         With `inherit_deadline`, a handler's own calls get its deadline and end with its call; see `aspen.detached`.
+        With `inherit_lifetime`, all its operations do, such as reads, writes and waits for locks.
         A handler's traceback goes to the logger "aspen", and with `send_stacks` also to the caller.
 
         Without `typed`, only dataclasses, enums and the types of JSON are decoded. With it, so are pydantic models,
-        TypedDicts, datetimes and the rest of docs/payloads.md, and any other annotation raises TypeError.
+        TypedDicts, datetimes and the rest of docs/concepts/payloads.md, and any other annotation raises TypeError.
 
         Errors: AlreadyExists (this node serves the name), InvalidArgument, PermissionDenied.
         """
         self._has_served = True
         limits = _rpc_server.to_limits(concurrency_max, queue_max, grace)
         server = run(_rpc_server.serve(self, name, handlers, handler_loop(), limits, timeout, typed))
-        server.inherit_deadline, server.send_stacks = inherit_deadline, send_stacks
+        server.inherit_deadline = inherit_deadline or inherit_lifetime
+        server.inherit_lifetime, server.send_stacks = inherit_lifetime, send_stacks
         return Service(server)
 
     @overload

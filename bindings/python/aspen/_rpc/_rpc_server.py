@@ -18,6 +18,8 @@ from .._base._calls import Call, _nothing, to_nanoseconds
 from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
 from .._base._failure import FailureLog, stack_of
 from .._base._lifetime import NodeBase
+from .._base._origin import handler as running_handler
+from .._base._origin import parent
 from .._base._pool import Pool
 from .._base._reader import Source
 from .._tracing import _deferred
@@ -25,7 +27,7 @@ from .._tracing._interceptors import Operation
 from ..errors import BadRequest, Cancelled, Shutdown
 from ._rpc import decode, encode, read_parts
 from ._rpc_context import CallContext, StatusError, current
-from ._rpc_nested import Parent, parent
+from ._rpc_nested import Parent
 from ._rpc_options import to_count
 from ._rpc_requests import RequestType
 
@@ -34,6 +36,7 @@ Methods = dict[str, tuple[Callable[[Any], object], RequestType]]
 Limits = tuple[int, int, int]  # concurrency, queue, grace period in nanoseconds
 
 METHOD_THREADS_MAX = 256  # per method, so that one that hangs cannot starve the others
+_PLAIN_REPLIES = frozenset((type(None), bool, int, float, str, bytes, list, dict))  # skip the slow isinstance checks
 
 
 class Server(Dispatcher):
@@ -72,6 +75,8 @@ class Server(Dispatcher):
             call = self._calls[id] = CallContext(request, self._handle)
             if self.inherit_deadline:
                 call._as_parent = Parent(call._deadline)
+                if self.inherit_lifetime:
+                    call._origin = call._as_parent.lifetime = _native.Lifetime(request[9], request[6])
             invoke = partial(self._intercept if self.node._interceptors else self._invoke, call, data, encoding)
             if pool := self._pools.get(method):
                 try:
@@ -104,13 +109,15 @@ class Server(Dispatcher):
 
     def _intercept(self, call: CallContext, data: bytes, encoding: int) -> object:
         current.set(call)
+        running_handler.set(call._origin)
         parent.set(call._as_parent)
         operation = Operation("method", f"{self.name}.{call.method}", call.headers, call.caller)
         return _deferred.handle(self.node, operation, partial(self._invoke, call, data, encoding), call._streams_reply)
 
     def _invoke(self, call: CallContext, data: bytes, encoding: int) -> object:
         current.set(call)
-        if parent.get() is not call._as_parent:
+        running_handler.set(call._origin)
+        if call._as_parent is not None:
             parent.set(call._as_parent)
         handler, takes = self._handlers[call.method]
         if call._streams_request:
@@ -124,7 +131,9 @@ class Server(Dispatcher):
     def _answer(self, call: CallContext, invoke: Callable[[], object]) -> None:
         try:
             result = invoke()
-            if inspect.isawaitable(result) or isinstance(result, AsyncIterator):
+            if type(result) in _PLAIN_REPLIES:
+                self._reply(call, result)
+            elif inspect.isawaitable(result) or isinstance(result, AsyncIterator):
                 self._move_to_loop(call, lambda: result)
             elif isinstance(result, Iterator):
                 try:
@@ -158,6 +167,8 @@ class Server(Dispatcher):
 
     async def _answer_async(self, call: CallContext, invoke: Callable[[], object]) -> None:
         result = await awaited(invoke())
+        if type(result) in _PLAIN_REPLIES:
+            return self._reply(call, result)
         if isinstance(result, Iterator):
             result = _as_async(result)
         if isinstance(result, AsyncIterator):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import selectors
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from ._scheduler import Fiber, NotReplayable, Scheduler, current
@@ -12,6 +13,8 @@ from ._scheduler import Fiber, NotReplayable, Scheduler, current
 # A task that polls with `sleep(0)` would stop the clock, so this many iterations without a wait take a millisecond.
 _BUSY_ITERATIONS_MAX = 1000
 _UNWINDING_ITERATIONS_MAX = 200
+
+_select = selectors.EpollSelector.select
 
 
 class _Task(asyncio.Task[Any]):
@@ -43,7 +46,7 @@ class _Selector(selectors.EpollSelector):
         self._unwinding = 0
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        fiber, poll = current(), super().select
+        fiber, poll = current(), partial(_select, self)
         if fiber is None:
             return poll(timeout)
         self._busy = self._busy + 1 if timeout == 0 else 0
@@ -75,7 +78,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
 
     def call_soon_threadsafe(self, callback: Callable[..., object], *args: Any, context: Any = None) -> asyncio.Handle:  # type: ignore[override]
         if current() is None:
-            advice = "start threads and thread pools inside the test"
+            advice = "start threads inside the test"
             self.scheduler.fail(NotReplayable(f"a thread from outside the simulation woke an event loop; {advice}"))
         return super().call_soon_threadsafe(callback, *args, context=context)
 

@@ -8,67 +8,34 @@ from __future__ import annotations
 
 import _thread
 import asyncio
-import ctypes
 import functools
 import gc
-import os
-import queue
-import random
+import importlib
+import re
 import select
+import selectors
 import sys
 import threading
-import time
-from collections.abc import Callable
+from collections import defaultdict
+from concurrent import futures
 from contextlib import ExitStack, suppress
-from datetime import UTC, datetime, tzinfo
-from types import BuiltinFunctionType, FunctionType, ModuleType, SimpleNamespace
+from types import ModuleType, SimpleNamespace
 from typing import Any
 
 from .. import _native
 from .._app._app import App
 from .._base import _intake
+from .._base._lifetime import NodeBase
+from . import _locks, _sources
 from ._loop import VirtualLoop
+from ._patching import Function, PerProcess, on_fibers, put, wrap
 from ._scheduler import Fiber, NotReplayable, current
 
-_UPTIME_NS = 1000 * 10**9  # code takes a monotonic time of zero for "never"
-_ABSENT = object()
 _FORBIDDEN = {
     **dict.fromkeys(("socket.bind", "socket.connect", "socket.sendto", "socket.getaddrinfo"), "uses a real socket"),
     **dict.fromkeys(("subprocess.Popen", "os.system", "os.posix_spawn", "os.fork"), "starts a process"),
     **dict.fromkeys(("_thread.start_new_thread", "_thread.start_joinable_thread"), "starts a thread with _thread"),
 }
-
-
-def _on_fibers(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[..., Any]:
-    """`simulated` gets the fiber, and then the arguments."""
-
-    @functools.wraps(real)
-    def either(*arguments: Any, **options: Any) -> Any:
-        fiber = current()
-        return real(*arguments, **options) if fiber is None else simulated(fiber, *arguments, **options)
-
-    return either
-
-
-class _Lock:
-    def __init__(self) -> None:
-        self._lock = lock = _thread.allocate_lock()
-        self.release, self.locked = lock.release, lock.locked
-
-    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
-        fiber = current()
-        if fiber is None or not blocking:
-            return self._lock.acquire(blocking, timeout)
-        take = functools.partial(self._lock.acquire, False)
-        return take() or fiber.park(take, None if timeout < 0 else timeout)
-
-    __enter__ = acquire
-
-    def __exit__(self, *exception: object) -> None:
-        self._lock.release()
-
-    def _at_fork_reinit(self) -> None:
-        self._lock._at_fork_reinit()  # type: ignore[attr-defined]
 
 
 class _Poller:
@@ -85,42 +52,11 @@ class _Poller:
         return fiber.park(functools.partial(self._epoll.poll, 0, count), timeout)
 
 
-class _PerProcess:
-    """An attribute of App that each start of a host has for itself, so that one App can run on several."""
-
-    def __init__(self, name: str, initial: Callable[[], object]) -> None:
-        self._name = name
-        self._initial = initial
-
-    def __get__(self, app: App, owner: type) -> object:
-        fiber = current()
-        if fiber is None:
-            return vars(app)[self._name]
-        return fiber.process.kept.setdefault((app, self._name), self._initial())
-
-    def __set__(self, app: App, value: Any) -> None:
-        fiber = current()
-        if fiber is None:
-            vars(app)[self._name] = value
-            return
-        vars(app).setdefault(self._name, self._initial())
-        fiber.process.kept[app, self._name] = value
-        if self._name == "_own" and value is not None:  # an App closes its own node when the process exits
+class _OwnNode(PerProcess):
+    def __set__(self, instance: object, value: Any) -> None:
+        super().__set__(instance, value)
+        if value is not None and (fiber := current()):  # an App closes its own node when the process exits
             fiber.scheduler.world.adopt(value.blocking.id.encode())
-
-
-def _monotonic_ns(fiber: Fiber) -> int:
-    return _UPTIME_NS + int(fiber.scheduler.world.now())
-
-
-def _time_ns(fiber: Fiber) -> int:
-    return fiber.scheduler.epoch_ns + int(fiber.scheduler.world.now())
-
-
-def _sleep(fiber: Fiber, seconds: float) -> None:
-    if seconds < 0:
-        raise ValueError("sleep length must be non-negative")
-    fiber.park(bool, max(seconds, 1e-6))
 
 
 def _start(fiber: Fiber, thread: threading.Thread) -> None:
@@ -133,13 +69,15 @@ def _join(fiber: Fiber, thread: threading.Thread, timeout: float | None = None) 
     fiber.park(lambda: not thread.is_alive(), timeout)
 
 
-def _now(fiber: Fiber, cls: type[datetime], tz: tzinfo | None = None) -> datetime:
-    return cls.fromtimestamp(_time_ns(fiber) / 1e9, tz)
+def _is_alive(real: Function, fiber: Fiber, thread: threading.Thread) -> bool:
+    return not own.done if (own := vars(thread).get("_aspen_fiber")) else bool(real(thread))
 
 
-def _at_now(real: Callable[..., Any]) -> Callable[..., Any]:
-    """For a function whose argument is a Unix time, by default the present."""
-    return lambda fiber, seconds=None: real(_time_ns(fiber) / 1e9 if seconds is None else seconds)
+def _select(real: Function, fiber: Fiber, selector: selectors.BaseSelector, timeout: float | None = None) -> Any:
+    if timeout == 0 or (fiber.scheduler.allow_io and selector.get_map()):
+        return real(selector, timeout)
+    fiber.park(lambda: real(selector, 0), timeout)
+    return real(selector, 0)
 
 
 def _wait(fiber: Fiber, op: _native.Op, timeout_ns: int = -1) -> bool:
@@ -156,102 +94,73 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
         raise error
 
 
+def _keep_handle(real: Function, fiber: Fiber, op: _native.Op) -> object:
+    """A handle that the test drops would be closed by the garbage collector, which would hide the leak."""
+    handle = real(op)
+    if fiber.process.host == 0:
+        fiber.scheduler.kept[handle] = None
+    return handle
+
+
+def _keep_node(real: Function, fiber: Fiber, node: NodeBase, native: _native.Node) -> None:
+    real(node, native)
+    if fiber.process.host == 0:
+        fiber.scheduler.kept[node] = None
+
+
+def _hash_by_serial(undo: ExitStack, cls: type) -> None:
+    """Gives sets of its new objects the same order in every run."""
+    serials: dict[int, int] = {}  # by address
+
+    def construct(real: Function, fiber: Fiber, instance: object, /, *arguments: Any, **options: Any) -> None:
+        serials[id(instance)] = next(fiber.scheduler.serials)
+        real(instance, *arguments, **options)
+
+    wrap(undo, cls, "__init__", construct)
+    put(undo, cls, "__hash__", lambda instance: serials.get(id(instance), object.__hash__(instance)))
+
+
 @functools.cache
 def _replacements() -> dict[int, object]:
     """By the id of what they replace."""
     sys.addaudithook(_audit)
-    strftime, asctime = time.strftime, time.asctime
-    functions: dict[Callable[..., Any], Callable[..., Any]] = {
-        **{real: _at_now(real) for real in (time.gmtime, time.localtime, time.ctime)},
-        strftime: lambda fiber, format, when=None: strftime(format, when or time.localtime()),
-        asctime: lambda fiber, when=None: asctime(when or time.localtime()),
-        time.time_ns: _time_ns,
-        time.time: lambda fiber: _time_ns(fiber) / 1e9,
-        **dict.fromkeys((time.monotonic_ns, time.perf_counter_ns), _monotonic_ns),
-        **dict.fromkeys((time.monotonic, time.perf_counter), lambda fiber: _monotonic_ns(fiber) / 1e9),
-        time.sleep: _sleep,
-        os.urandom: lambda fiber, size: fiber.scheduler.entropy.randbytes(size),
-        asyncio.new_event_loop: lambda fiber: VirtualLoop(fiber.scheduler),
-    }
     return {
-        **{id(real): _on_fibers(real, simulated) for real, simulated in functions.items()},
-        **dict.fromkeys((id(threading.Lock), id(_thread.allocate_lock)), _Lock),
-        id(queue.SimpleQueue): vars(queue)["_PySimpleQueue"],
+        id(asyncio.new_event_loop): on_fibers(asyncio.new_event_loop, lambda fiber: VirtualLoop(fiber.scheduler)),
+        **dict.fromkeys((id(threading.Lock), id(_thread.allocate_lock)), _locks.Lock),
     }
-
-
-def _set(undo: ExitStack, target: Any, name: str, value: object) -> None:
-    before = vars(target).get(name, _ABSENT)
-    setattr(target, name, value)
-    if before is _ABSENT:
-        undo.callback(delattr, target, name)
-    else:
-        undo.callback(setattr, target, name, before)
-
-
-def _set_on_datetime(name: str, value: object) -> None:
-    """The class is immutable, and a subclass in its place would not be the class of existing values."""
-    gc.get_referents(vars(datetime))[0][name] = value
-    ctypes.pythonapi.PyType_Modified(ctypes.py_object(datetime))
-
-
-def _replace_captured(undo: ExitStack, replacements: dict[int, Any]) -> None:
-    """Reaches `def f(clock=time.time)` and a dataclass's `default_factory=datetime.now`."""
-
-    def replaced(value: Any) -> Any:
-        if type(value) is not BuiltinFunctionType:
-            return value
-        if value.__self__ is datetime and value.__name__ in ("now", "utcnow"):
-            return getattr(datetime, value.__name__)
-        return replacements.get(id(value), value)
-
-    def put(target: object, name: str, before: object, after: object) -> None:
-        setattr(target, name, after)
-        undo.callback(setattr, target, name, before)
-
-    for function in gc.get_objects():
-        if type(function) is not FunctionType or function.__code__.co_filename == __file__:
-            continue
-        if (defaults := function.__defaults__) and any(replaced(one) is not one for one in defaults):
-            put(function, "__defaults__", defaults, tuple(map(replaced, defaults)))
-        if (named := function.__kwdefaults__) and any(replaced(one) is not one for one in named.values()):
-            put(function, "__kwdefaults__", named, {name: replaced(one) for name, one in named.items()})
-        for cell in function.__closure__ or ():
-            with suppress(ValueError):  # it is empty
-                if (after := replaced(cell.cell_contents)) is not cell.cell_contents:
-                    put(cell, "cell_contents", cell.cell_contents, after)
 
 
 def install(undo: ExitStack) -> None:
+    objects: dict[type, list[Any]] = defaultdict(list)
+    for one in gc.get_objects():
+        if type(type(one)) is type:  # another metaclass may make its classes unhashable
+            objects[type(one)].append(one)
+    _sources.install(undo, objects)
+    _locks.install(undo, objects)
     replacements = _replacements()
-    for module_name, module in list(sys.modules.items()):  # also where `from time import time` has put them
-        if type(module) is ModuleType and module_name not in ("_thread", "_queue"):
+    for module_name, module in list(sys.modules.items()):  # also where `from threading import Lock` has put them
+        if type(module) is ModuleType and module_name != "_thread":
             for name in [name for name, value in list(vars(module).items()) if id(value) in replacements]:
-                _set(undo, module, name, replacements[id(vars(module)[name])])
-    _set(undo, threading, "_CRLock", None)  # RLock is then made of a Lock
-    _set(undo, _intake, "select", SimpleNamespace(**{**vars(select), "epoll": _Poller}))
+                put(undo, module, name, replacements[id(vars(module)[name])])
+    put(undo, _intake, "select", SimpleNamespace(**{**vars(select), "epoll": _Poller}))
+    for selector in (selectors.EpollSelector, selectors.PollSelector):
+        wrap(undo, selector, "select", _select)
 
-    is_alive = threading.Thread.is_alive
+    put(undo, threading.Thread, "start", on_fibers(threading.Thread.start, _start))
+    put(undo, threading.Thread, "join", on_fibers(threading.Thread.join, _join))
+    wrap(undo, threading.Thread, "is_alive", _is_alive)
+    for cls in (threading.Thread, futures.Future, vars(asyncio.tasks)["_GatheringFuture"]):
+        _hash_by_serial(undo, cls)
+    if "anyio" in sys.modules:  # it cancels nested scopes in the order of a set
+        with suppress(ImportError, AttributeError):
+            _hash_by_serial(undo, importlib.import_module("anyio._backends._asyncio").CancelScope)
 
-    def lives(fiber: Fiber, thread: threading.Thread) -> bool:
-        return not own.done if (own := vars(thread).get("_aspen_fiber")) else is_alive(thread)
-
-    methods: dict[str, Callable[..., Any]] = {"start": _start, "join": _join, "is_alive": lives}
-    for name, simulated in methods.items():
-        _set(undo, threading.Thread, name, _on_fibers(getattr(threading.Thread, name), simulated))
-    _set(undo, _native.Op, "wait", _on_fibers(_native.Op.wait, _wait))
-    for name in ("_given", "_own", "_running"):
-        _set(undo, App, name, _PerProcess(name, lambda: None))
-    _set(undo, App, "_lock", _PerProcess("_lock", threading.RLock))
-    methods = {"now": _now, "utcnow": lambda fiber, cls: _now(fiber, cls, UTC).replace(tzinfo=None)}
-    for name, simulated in methods.items():
-        real = vars(datetime)[name]
-        undo.callback(_set_on_datetime, name, real)
-        _set_on_datetime(name, classmethod(_on_fibers(real, simulated)))
-    seed = random.Random.seed
-
-    def seeded(fiber: Fiber, generator: random.Random, a: Any = None, version: int = 2) -> None:
-        seed(generator, fiber.scheduler.entropy.getrandbits(128) if a is None else a, version)
-
-    _set(undo, random.Random, "seed", _on_fibers(seed, seeded))
-    _replace_captured(undo, replacements)
+    put(undo, _native.Op, "wait", on_fibers(_native.Op.wait, _wait))
+    for owner in (_native, _native.Op):
+        for name in [name for name in vars(owner) if re.fullmatch("take_.*(subscription|watch)", name)]:
+            wrap(undo, owner, name, _keep_handle)
+    wrap(undo, NodeBase, "__init__", _keep_node)
+    for name in ("_given", "_running"):  # so that one App can run on several hosts
+        put(undo, App, name, PerProcess(name, lambda _: None))
+    put(undo, App, "_own", _OwnNode("_own", lambda _: None))
+    put(undo, App, "_lock", PerProcess("_lock", lambda _: threading.RLock()))

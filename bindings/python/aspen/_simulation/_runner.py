@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import itertools
 import logging
 import os
 import random
@@ -17,7 +18,7 @@ from unittest import SkipTest, mock
 from .._base import _lifetime
 from .._base._calls import to_nanoseconds
 from ..errors import InvalidArgument
-from . import _patches
+from . import _patches, _sources
 from ._scheduler import Process, Scheduler
 from ._simulation import Simulation
 from ._world import World
@@ -25,7 +26,10 @@ from ._world import World
 Test = Callable[[Simulation], Awaitable[object]]
 
 _SETTLE_SECONDS = 0.1
+_RUNS_PER_COLLECTION = 20
 _PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
+
+_runs = itertools.count(1)  # of all tests
 
 
 class SimulationFailed(AssertionError):
@@ -41,11 +45,14 @@ def run(
     allow_io: bool = False,
     name: str | None = None,
     command: str | None = None,
-) -> None:
+) -> str:
     """Awaits `test(simulation)` once for each seed, and more often to shrink a failure. Raises SimulationFailed.
 
     A run fails after `busy_max` virtual seconds that could not be skipped, by default an hour. `allow_io` permits
     real sockets and processes. `command` replays the test, with {seeds} in place of the seeds.
+
+    The seeds "exhaustive" try the orders of the program's operations. The result then says how many schedules there
+    were and whether the search finished; otherwise it is empty.
     """
     __tracebackhide__ = True
     if type(members) is not int or not 0 < members < 2**32:
@@ -67,9 +74,13 @@ def run(
             error = _run_once(world, test, members, allow_io)
             if isinstance(error, KeyboardInterrupt | SkipTest) or type(error).__name__ in ("Skipped", "XFailed"):
                 raise error  # type: ignore[misc]
+            if next(_runs) % _RUNS_PER_COLLECTION == 0:
+                gc.collect()  # the garbage of runs holds file descriptors
         report = world.report().decode(errors="replace")
+        summary: str = world.summary().decode()
     if report:
         raise SimulationFailed(report.rstrip()) from error
+    return summary
 
 
 def _run_once(world: World, test: Test, members: int, allow_io: bool) -> BaseException | None:
@@ -78,7 +89,8 @@ def _run_once(world: World, test: Test, members: int, allow_io: bool) -> BaseExc
     scheduler.allow_io = allow_io
     simulation = Simulation(scheduler, members)
     random.seed(world.random())
-    with mock.patch.dict(os.environ, ASPEN_TICKET=simulation.ticket, ASPEN_STORE=""):
+    with mock.patch.dict(os.environ, ASPEN_TICKET=simulation.ticket, ASPEN_STORE=""), ExitStack() as undo:
+        _sources.begin_run(undo, scheduler)
         thread = threading.Thread(target=lambda: asyncio.run(_main(scheduler, simulation, test)), name="test")
         scheduler.start(Process(0), thread)
         try:
@@ -94,6 +106,7 @@ def _run_once(world: World, test: Test, members: int, allow_io: bool) -> BaseExc
 
 def _end(scheduler: Scheduler) -> None:
     scheduler.stopping = True
+    scheduler.join_ended()
     scheduler.world.end()
     for node in list(_lifetime._open):
         node._mark_closed()

@@ -19,10 +19,12 @@ import threading
 import time
 import traceback
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, NoReturn
 
+from ._switches import Switches
 from ._world import World, to_c
 
 BLOCKED_SECONDS_MAX = 10  # of real time, for a fiber that neither parks nor computes
@@ -33,6 +35,7 @@ _SECONDS_MAX = 4e9  # longer than a run can last
 
 _fibers: dict[int, Fiber] = {}  # by thread
 _start_thread = threading.Thread.start
+_join_thread = threading.Thread.join
 
 
 class NotReplayable(RuntimeError):
@@ -48,12 +51,24 @@ def current() -> Fiber | None:
     return _fibers.get(_thread.get_ident())
 
 
+@contextmanager
+def _outside() -> Iterator[None]:
+    """For a wait in real time."""
+    me = _fibers.pop(_thread.get_ident(), None)
+    try:
+        yield
+    finally:
+        if me is not None:
+            _fibers[me.thread] = me
+
+
 @dataclass(eq=False)
 class Process:
     """One start of a host."""
 
     host: int
     runs: bool = True
+    crashed: bool = False
     kept: dict[object, Any] = field(default_factory=dict)  # its node, and its part of shared objects
 
 
@@ -68,6 +83,10 @@ class Fiber:
         self.ready: Callable[[], object] = lambda: True
         self.deadline = math.inf
         self.was_ready = False
+        self.rank = 0.0  # the lowest runs first; this and the next three belong to Switches
+        self.is_main = True  # of its process
+        self.traced = False
+        self.switched = False  # it is parked at a change point
         self._unwinding_waits = 0
 
     def park(self, ready: Callable[[], object], seconds: float | None = None) -> bool:
@@ -80,6 +99,7 @@ class Fiber:
             scheduler.parked.append(self)
             scheduler.pass_baton()
             self.baton.acquire()
+            scheduler.join_ended()
             self.ready = bool  # lets go of what the condition refers to
         if scheduler.ended:
             self.unwind()
@@ -95,11 +115,14 @@ class Fiber:
     def run(self, function: Callable[[], object]) -> None:
         scheduler = self.scheduler
         self.baton.acquire()
+        scheduler.join_ended()
         self.thread = _thread.get_ident()
         _fibers[self.thread] = self
         scheduler.world.enter(self.process.host)
         try:
             if not scheduler.ended:
+                if not self.is_main:
+                    scheduler.switches.trace(self)
                 contextvars.Context().run(function)
         except SystemExit:
             pass
@@ -107,6 +130,7 @@ class Fiber:
             scheduler.fail(error)
         finally:
             self.done = True
+            scheduler.ending = threading.current_thread()
             scheduler.pass_baton()
             del _fibers[self.thread]
 
@@ -120,7 +144,10 @@ class Scheduler:
         self.entropy = random.Random(world.random())
         self.serials = itertools.count()
         self.parked: list[Fiber] = []
+        self.switches = Switches(self)
         self.tasks: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()  # by serial
+        self.kept: dict[object, Any] = {}  # by the patches, until the run is over
+        self.ending: threading.Thread | None = None  # of the fiber that has just ended
         self.after_advance: Callable[[], None] = lambda: None
         self.allow_io = False
         self.error: BaseException | None = None
@@ -140,14 +167,19 @@ class Scheduler:
 
         thread.run = run  # type: ignore[method-assign]
         thread.daemon = True
-        me = _fibers.pop(_thread.get_ident(), None)  # the start has to wait in real time
-        try:
+        with _outside():
             _start_thread(thread)
-        finally:
-            if me is not None:
-                _fibers[me.thread] = me
+        if (me := current()) is not None and me.process is process:
+            self.switches.add(me, fiber)
         self.parked.append(fiber)
         return fiber
+
+    def join_ended(self) -> None:
+        """A thread frees its objects after it has passed the baton, which may close handles. Nothing may run beside."""
+        if (thread := self.ending) is not None:
+            self.ending = None
+            with _outside():
+                _join_thread(thread, BLOCKED_SECONDS_MAX)
 
     def fail(self, error: BaseException) -> None:
         """The run ends when the running fiber parks."""
@@ -175,8 +207,9 @@ class Scheduler:
             gc.collect(0)  # at fixed points, because collecting a handle closes it
         while not self.stopping:
             now, until = self.world.now(), math.inf
+            self.switches.sort(self.parked, now)
             for index, fiber in enumerate(self.parked):
-                if fiber.process.runs:
+                if fiber.process.runs or fiber.switched:
                     fiber.was_ready = bool(fiber.ready())
                     if fiber.was_ready or fiber.deadline <= now:
                         return self.parked.pop(index)
@@ -205,7 +238,7 @@ class Scheduler:
             if blocked == BLOCKED_SECONDS_MAX or computing == COMPUTING_SECONDS_MAX:
                 self._holder = None
                 what = "blocks outside the simulation" if blocked == BLOCKED_SECONDS_MAX else "computes without waiting"
-                advice = "create locks, queues and thread pools inside the test, and replace other I/O"
+                advice = "replace that wait or I/O with a fake"
                 self.fail(NotReplayable(f"a thread {what}, so virtual time cannot pass; {advice}\n{stack[-2000:]}"))
                 return
 
@@ -216,4 +249,6 @@ class Scheduler:
             self._holder = self.parked.pop()
             self._holder.baton.release()
             self.supervisor.acquire(timeout=BLOCKED_SECONDS_MAX)
+            self.join_ended()
+        self.kept.clear()
         self._holder = None

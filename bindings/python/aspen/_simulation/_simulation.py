@@ -18,7 +18,7 @@ from .._base._calls import to_nanoseconds
 from .._base._lifetime import NodeBase
 from .._node import _aio_node, _node
 from ..errors import AspenError, DeadlineExceeded, Fenced
-from ._scheduler import Process, Scheduler
+from ._scheduler import Process, Scheduler, current
 from ._world import to_c
 
 _CRASH, _RESTART, _PAUSE, _RESUME, _PARTITION, _HEAL, _FILL_DISK, _FREE_DISK = range(1, 9)
@@ -116,7 +116,7 @@ class Simulation:
     def faults(self, kinds: str | Iterable[str] = "all") -> Iterator[None]:
         """Injects faults at random during the block, and ends them after it.
 
-        The kinds are crash, pause, partition, loss, latency, reset, slow-disk and full-disk.
+        The kinds are crash, pause, partition, loss, latency, reset, slow-disk, full-disk and cancel.
         """
         outer = self._faults
         self._set_faults(kinds if isinstance(kinds, str) else ",".join(kinds))
@@ -174,6 +174,8 @@ class Simulation:
 
     def _inject(self, action: int, host: Place, other: Place, seconds: float | None = None) -> None:
         duration_ns = 1 if seconds == 0 else to_nanoseconds(seconds, "the duration")
+        if (fiber := current()) is not None:
+            self._scheduler.switches.finish(fiber)
         self._world.check(self._world.inject(action, self._index_of(host), self._index_of(other), duration_ns))
         self._faulted = True
         self._follow_hosts()
@@ -189,6 +191,7 @@ class Simulation:
             state = self._world.host_state(host._index)
             if host._process is not None:
                 host._process.runs = state == host.starts
+                host._process.crashed = abs(state) != host.starts
             if abs(state) > host.starts and host._program is not None:
                 host.starts, host._process = abs(state), Process(host._index, runs=state > 0)
                 thread = threading.Thread(target=host._program, args=(host._process,), name=host.name)

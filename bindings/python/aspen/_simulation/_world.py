@@ -18,6 +18,7 @@ _FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "end": (None,),
     "fail": (None, c_char_p),
     "report": (c_char_p,),
+    "summary": (c_char_p,),
     "seed": (c_uint64,),
     "ticket": (c_char_p,),
     "trace": (c_char_p,),
@@ -33,6 +34,7 @@ _FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "adopt": (None, c_char_p),
     "host_state": (c_int64, c_uint32),
     "host_busy": (c_uint8, c_uint32),
+    "reorder": (c_uint8, c_uint32, c_char_p),
     "advance": (c_int32, c_int64),
     "settle": (c_uint8,),
 }
