@@ -2,7 +2,7 @@
 # Tests the Node.js package as users get it: packed, installed into an empty project, and used from there.
 # The engine is build/release/lib/libaspen.so, built before (make build); ASPEN_LIB_DIR names another place.
 # Tests of real processes use build/release/bin/aspen, or $ASPEN_BIN, when it is there.
-# Arguments are passed to `node --test`.
+# Arguments are passed to `node --test`. ASPEN_TEST_FILES is a regular expression that selects test files.
 # With ASPEN_TEST_STORE=NAME the tests run in that named store. Without it and without arguments, a sample does afterwards.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -47,7 +47,8 @@ node_modules/.bin/tsc -p test/types
 
 echo "node: running the tests (node $(node --version), engine $ASPEN_LIB_DIR, command ${ASPEN_BIN:-none})"
 run_tests() {
-  local options=(--test --test-reporter=spec --test-concurrency=1)
+  local options=(--test --test-reporter=spec)
+  if node --test-concurrency=1 -e 0 2>/dev/null; then options+=(--test-concurrency=1); fi  # Node.js 18.18 lacks it
   if [ -n "${ASPEN_TEST_STORE:-}" ]; then
     export NODE_OPTIONS="${NODE_OPTIONS:-} --import $project/test/in_store.mjs"
     # A test also runs if the name of its parent matches, and that is <root>.
@@ -55,9 +56,10 @@ run_tests() {
   fi
   node "${options[@]}" "$@"
 }
-run_tests "$@" test/*.test.mjs
+mapfile -t files < <(printf '%s\n' test/*.test.mjs | grep -E "${ASPEN_TEST_FILES:-}")
+run_tests "$@" "${files[@]}"
 
-if [ $# = 0 ] && [ -z "${ASPEN_TEST_STORE:-}" ]; then
+if [ $# = 0 ] && [ -z "${ASPEN_TEST_STORE:-}${ASPEN_TEST_FILES:-}" ]; then
   echo "node: a sample in a named store"
   export ASPEN_TEST_STORE=tested
   mapfile -t sample < <(printf '%s\n' test/*.test.mjs | "$root/scripts/store_sample" 2 /actor.test /workflows.test)

@@ -6,14 +6,14 @@
 'use strict';
 
 const native = require('./native.js');
-const { pinStep } = require('./blob.js');
+const { pinStep } = require('./storage/blob.js');
 const { attachedLease, bytes, checkOptions, leaseNumber } = require('./call.js');
 const { AspenError } = require('./error.js');
 const { comparison } = require('./compare.js');
 const { bounds, rangeRequest } = require('./keys.js');
-const { QueueItem, enqueueStep } = require('./queue.js');
+const { QueueItem, enqueueStep } = require('./coordination/queue.js');
 const { outcome } = require('./result.js');
-const { warnUnknown } = require('./options.js');
+const { warnUnknown } = require('./base/options.js');
 
 // A batch of the addon, and whose turn it is.
 class Assembly {

@@ -4,6 +4,7 @@
 const { setImmediate } = require('node:timers');  // not the global one, which a program's tests may replace
 const native = require('./native.js');
 const { AspenError, errorClass } = require('./error.js');
+const { applyOrigin } = require('./base/origin.js');
 
 const MS_MAX = 9e12;  // as nanoseconds within 63 bits
 
@@ -112,7 +113,9 @@ function checkSignal(signal) {
   }
 }
 
+// For the operation that starts next, whose origin it also sets.
 function newTag() {
+  applyOrigin();
   return nextTag++;
 }
 
@@ -158,6 +161,6 @@ function collectSoon() {
 }
 
 module.exports = {
-  attachedLease, bytes, text, nanoseconds, uint64, count, checkOptions, checkSignal, collectSoon, fenceOf, leaseNumber,
-  newTag, run, runOn,
+  attachedLease, bytes, text, nanoseconds, uint64, count, checkOptions, checkSignal, collect, collectSoon, fenceOf,
+  leaseNumber, newTag, run, runOn,
 };

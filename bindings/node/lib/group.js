@@ -1,13 +1,13 @@
 // Groups, which replicate a state machine of the program's own. See group.d.ts.
 'use strict';
 
-const api = require('./api_gen.js');
+const api = require('./generated/api_gen.js');
 const native = require('./native.js');
 const { bytes, checkOptions, runOn, uint64 } = require('./call.js');
 const { AspenError } = require('./error.js');
 const { Loop } = require('./machine.js');
-const { invoke, knownOptions } = require('./operation.js');
-const { warnUnknown } = require('./options.js');
+const { invoke, knownOptions } = require('./base/operation.js');
+const { warnUnknown } = require('./base/options.js');
 
 const METHODS = ['apply', 'query', 'save', 'load'];
 const TIMER_MS_MAX = 2 ** 31 - 1;  // a longer one would end at once

@@ -18,7 +18,7 @@ import type { Directory, DirectoryOptions } from './directory.js';
 import type { Group, GroupOptions, StateMachine } from './group.js';
 import type { IndexEntry, IndexInfo, IndexScanOptions } from './index_scan.js';
 import type { Quota, QuotaLimits } from './keeping.js';
-import type { MoveOptions, Placement, PlacementListOptions, Recovery } from './placement.js';
+import type { MoveOptions, Placement, PlacementListOptions, Recovery } from './cluster/placement.js';
 import type { BackupManifest, Verification } from './keeping.js';
 import type { Lease, LeaseInfo } from './lease.js';
 import type { Watch, WatchOptions } from './watch.js';
@@ -58,8 +58,8 @@ export { Directory, type DirectoryOptions } from './directory.js';
 export { type Command, Group, type GroupLeader, type GroupOptions, type GroupQueryOptions, type StateMachine } from './group.js';
 export { type IndexEntry, type IndexInfo, type IndexScanOptions } from './index_scan.js';
 export { type Quota, type QuotaLimits } from './keeping.js';
-export { type MoveOptions, type Placement, type PlacementOptions } from './placement.js';
-export { type PlacementListOptions, type Recovery } from './placement.js';
+export { type MoveOptions, type Placement, type PlacementOptions } from './cluster/placement.js';
+export { type PlacementListOptions, type Recovery } from './cluster/placement.js';
 export { type BackupManifest, type Verification } from './keeping.js';
 export { Lease, type LeaseInfo } from './lease.js';
 export { Watch, type WatchBatch, type WatchEvent, type WatchOptions } from './watch.js';
@@ -734,7 +734,7 @@ export interface TicketInfo {
 export function inspectTicket(ticket: string): TicketInfo;
 
 /** The engine's bounds; sizes in bytes. */
-export const limits: import('./limits_gen.js').ModuleLimits & {
+export const limits: import('./generated/limits_gen.js').ModuleLimits & {
   readonly keyBytes: number;
   readonly valueBytes: number;
   readonly transactionOps: number;

@@ -3,13 +3,13 @@
 const native = require('./native.js');
 const { AspenError, ConflictError, RemoteError, errors } = require('./error.js');
 const { Node, open, found, join, connect } = require('./node.js');
-const { partitionOf } = require('./partitions.js');
-const { StatusError, typed, typedParts } = require('./rpc_handler.js');
-const { detached } = require('./rpc_nested.js');
-const { decode, encode } = require('./payload.js');
-const { PermanentError, currentStep } = require('./job_attempt.js');
-const { StepError } = require('./workflow_step.js');
-const { App } = require('./app.js');
+const { partitionOf } = require('./storage/partitions.js');
+const { StatusError, typed, typedParts } = require('./rpc/rpc_handler.js');
+const { detached } = require('./base/origin.js');
+const { decode, encode } = require('./payload/payload.js');
+const { PermanentError, currentStep } = require('./jobs/job_attempt.js');
+const { StepError } = require('./workflows/workflow_step.js');
+const { App } = require('./app/app.js');
 const { KV } = require('./kv.js');
 const { Batch } = require('./batch.js');
 const { Branch, Transaction } = require('./transaction.js');
@@ -17,13 +17,13 @@ const { Watch } = require('./watch.js');
 const { Lease } = require('./lease.js');
 const { Directory } = require('./directory.js');
 const { Group } = require('./group.js');
-const { currentActor } = require('./actor_host.js');
-const { Daemon } = require('./daemon.js');
+const { currentActor } = require('./actors/actor_host.js');
+const { Daemon } = require('./daemons/daemon.js');
 const { verify } = require('./keeping.js');
 const { tuple, Subspace } = require('./tuple.js');
 const { parseNodeId, formatNodeId, inspectTicket, verifySignature } = require('./identifiers.js');
 const { logToStderr } = require('./log.js');
-const { logToCallback } = require('./monitor.js');
+const { logToCallback } = require('./monitoring/monitor.js');
 
 // KEY_BYTES -> keyBytes
 const camel = (name) => name.toLowerCase().replace(/_([a-z])/g, (_, letter) => letter.toUpperCase());

@@ -1,13 +1,13 @@
 // What keeps a store in order: its history, quotas, members, backups and their verification. See keeping.d.ts.
 'use strict';
 
-const api = require('./api_gen.js');
+const api = require('./generated/api_gen.js');
 const native = require('./native.js');
 const { bytes, checkOptions, count, runOn, uint64 } = require('./call.js');
 const { run, text } = require('./call.js');
-const { refuseInDaemon } = require('./daemon_event.js');
-const { invoke } = require('./operation.js');
-const { warnUnknown } = require('./options.js');
+const { refuseInDaemon } = require('./daemons/daemon_event.js');
+const { invoke } = require('./base/operation.js');
+const { warnUnknown } = require('./base/options.js');
 
 const QUOTA_SIZE = 7;
 

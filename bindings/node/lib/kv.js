@@ -13,7 +13,7 @@ const { pages } = require('./pages.js');
 const { firstEntry, outcome } = require('./result.js');
 const { openBranch, transact } = require('./transaction.js');
 const { openWatch } = require('./watch.js');
-const { warnUnknown } = require('./options.js');
+const { warnUnknown } = require('./base/options.js');
 
 // The store of a node. See index.d.ts.
 class KV {

@@ -4,7 +4,8 @@
 const native = require('./native.js');
 const { attachedLease, bytes, nanoseconds, run, runOn, uint64 } = require('./call.js');
 const { entryAt, entryCount, outcome } = require('./result.js');
-const { warnUnknown } = require('./options.js');
+const { warnUnknown } = require('./base/options.js');
+const { detached } = require('./base/origin.js');
 
 const LEASE_SIZE = 4;
 
@@ -56,12 +57,12 @@ class Lease {
     const keeping = {};
     this.#keeping = keeping;
     this.#lost = false;
-    run((tag) => native.leaseKeep(this.#handle, tag, 0, false, this.id)).catch((error) => {
+    detached(() => run((tag) => native.leaseKeep(this.#handle, tag, 0, false, this.id)).catch((error) => {
       if (this.#keeping !== keeping) return;
       this.#keeping = null;
       this.#lost = true;
       onLost?.(error);
-    });
+    }));
     return this;
   }
 

@@ -5,6 +5,7 @@ const { format } = require('node:util');
 
 const native = require('./native.js');
 const { bytes, run } = require('./call.js');
+const { detached } = require('./base/origin.js');
 
 const JOB_SIZE = 4;
 const LOAD = 1;
@@ -42,7 +43,7 @@ class Loop {
   constructor(machine) {
     this.#machine = machine;
     this.handle = native.newMachine();
-    this.ended = this.#run();
+    this.ended = detached(() => this.#run());
   }
 
   // Whether the machine is asked for nothing any more.

@@ -7,7 +7,7 @@ const file = path.join(__dirname, '..', 'build', 'aspen.node');
 
 // A program that imports aspen/simulation gets the simulation library. The modules of an import graph are all in the
 // cache before the first one runs, so the order of the imports does not matter.
-const simulated = require.resolve('./simulation.js') in require.cache ? require('./simulated/patches.js') : undefined;
+const simulated = require.resolve('./simulated/index.js') in require.cache ? require('./simulated/patches.js') : undefined;
 
 let native;
 try {

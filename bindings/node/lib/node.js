@@ -1,32 +1,32 @@
 'use strict';
 
-const api = require('./api_gen.js');
+const api = require('./generated/api_gen.js');
 const native = require('./native.js');
 const { bytes, text, nanoseconds, checkOptions, count, run, runOn } = require('./call.js');
-const { beforeClose } = require('./before_close.js');
-const channels = require('./channel.js');
-const typedStreams = require('./typed_stream.js');
-const { openBus } = require('./bus.js');
-const { handOver } = require('./supervision.js');
-const { EventLog, listEventLogs } = require('./event_log.js');
-const { Memories, Tasks } = require('./model.js');
+const { beforeClose } = require('./base/before_close.js');
+const channels = require('./messaging/channel.js');
+const typedStreams = require('./messaging/typed_stream.js');
+const { openBus } = require('./messaging/bus.js');
+const { handOver } = require('./daemons/supervision.js');
+const { EventLog, listEventLogs } = require('./event_log/event_log.js');
+const { Memories, Tasks } = require('./event_log/model.js');
 const { openGroup } = require('./group.js');
 const { backup, forgetGroup, removeMember, transferLeadership } = require('./keeping.js');
-const { moveReplicas, placements, recoverGroup, recoverStore } = require('./placement.js');
-const { Blobs } = require('./blob.js');
-const { Mesh, capabilityJson, watchConnection } = require('./mesh.js');
-const { invoke, knownOptions, tagList } = require('./operation.js');
-const monitor = require('./monitor.js');
-const revocation = require('./revocation.js');
-const rpc = require('./rpc.js');
-const { callAll } = require('./rpc_all.js');
-const { drainServices, serve } = require('./service.js');
-const { warnUnknown } = require('./options.js');
-const { handling, install } = require('./interceptors.js');
-const { QueueItem, itemDetails } = require('./queue.js');
-const { Stored, Stores } = require('./store.js');
-const { openPartitions } = require('./partitions.js');
-const { Wasm } = require('./wasm.js');
+const { moveReplicas, placements, recoverGroup, recoverStore } = require('./cluster/placement.js');
+const { Blobs } = require('./storage/blob.js');
+const { Mesh, capabilityJson, watchConnection } = require('./cluster/mesh.js');
+const { invoke, knownOptions, tagList } = require('./base/operation.js');
+const monitor = require('./monitoring/monitor.js');
+const revocation = require('./cluster/revocation.js');
+const rpc = require('./rpc/rpc.js');
+const { callAll } = require('./rpc/rpc_all.js');
+const { drainServices, serve } = require('./rpc/service.js');
+const { warnUnknown } = require('./base/options.js');
+const { handling, install } = require('./monitoring/interceptors.js');
+const { QueueItem, itemDetails } = require('./coordination/queue.js');
+const { Stored, Stores } = require('./storage/store.js');
+const { openPartitions } = require('./storage/partitions.js');
+const { Wasm } = require('./plugins/wasm.js');
 
 const EMBEDDED = 0;
 const FOUND = 1;
@@ -180,6 +180,10 @@ class Node extends Stored {
 
   async checkReady(options) {
     return monitor.checkReady(this.#owner, options);
+  }
+
+  async inspect(options) {
+    return monitor.inspect(this.#owner, options);
   }
 
   async diagnose(options) {
@@ -412,6 +416,8 @@ async function openNode(mode, names, options) {
   if (options.secretFile !== undefined) request.secretFile = text(options.secretFile, 'secretFile');
   if (options.nat !== undefined) request.nat = text(options.nat, 'nat');
   if (options.peersFile !== undefined) request.peersFile = text(options.peersFile, 'peersFile');
+  if (options.listenTcp !== undefined) request.listenTcp = text(options.listenTcp, 'listenTcp');
+  if (options.advertiseTcp !== undefined) request.advertiseTcp = text(options.advertiseTcp, 'advertiseTcp');
   const bySecret = options.secretFile !== undefined && options.ticket === undefined;
   for (const name of names) if (name !== 'ticket' || !bySecret) request[name] = text(options[name], name);
   if (options.advertise !== undefined) request.advertise = text(options.advertise, 'advertise');

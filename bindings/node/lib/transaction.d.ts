@@ -3,6 +3,7 @@
 import type { LeaseOptions, Keys, RangeSelection } from './batch.js';
 import type { Bytes, CallOptions, Entry, Fence, FenceOptions } from './index.js';
 import type { EnqueueOptions, Queue, QueueItem } from './types/queue.js';
+import type { WatchEvent } from './watch.js';
 
 /** What transactions and branches share: changes that are kept until the commit, and reads that are remembered. */
 export interface Draft {
@@ -57,9 +58,9 @@ export class Transaction {
  * ```
  *
  * It sees the keys as they were when it was made, with its own changes over them. A branch may have branches, which
- * read through it and are committed into it, at most `limits.branchDepth` deep. Of the limits of a transaction each
- * key that was read takes two, and each that was changed three. Reads and the commit fail with COMPACTED when it
- * lives longer than old revisions are kept. `using branch = await ...` discards it when it was not committed.
+ * read through it and are committed into it, at most `limits.branchDepth` deep. It changes at most 10,000 keys.
+ * It holds back compaction for an hour, unless a disk is nearly full. Once its revision is compacted, reads and the
+ * commit fail with COMPACTED. `using branch = await ...` discards it when it was not committed.
  */
 export interface Branch extends Draft {}
 export class Branch {
@@ -68,6 +69,11 @@ export class Branch {
   readonly prefix: Buffer;
   /** A branch of this one: of all its keys, or of those with a longer prefix. */
   branch(prefix?: Bytes, options?: CallOptions): Promise<Branch>;
+  /**
+   * One event for each key that differs from the snapshot, or from the parent branch, in key order. `previous` is the
+   * entry before and `entry` the one after; null means absent. `revision` is 0n.
+   */
+  diff(options?: CallOptions): Promise<WatchEvent[]>;
   /**
    * Makes the changes, in one step, and resolves with their revision; of a branch of a branch, in that. The branch is
    * then over. Fails with a {@link ConflictError}, and changes nothing, when others have meanwhile changed what it

@@ -4,14 +4,15 @@
 const { setTimeout: sleep } = require('node:timers/promises');
 
 const native = require('./native.js');
-const { pinStep } = require('./blob.js');
+const { pinStep } = require('./storage/blob.js');
 const { bytes, checkOptions, checkSignal, count, fenceOf, leaseNumber, runOn } = require('./call.js');
 const { AspenError, ConflictError } = require('./error.js');
 const { bounds } = require('./keys.js');
 const { pages } = require('./pages.js');
-const { QueueItem, enqueueStep } = require('./queue.js');
+const { QueueItem, enqueueStep } = require('./coordination/queue.js');
 const { firstEntry } = require('./result.js');
-const { warnUnknown } = require('./options.js');
+const { eventsOf } = require('./watch.js');
+const { warnUnknown } = require('./base/options.js');
 
 const ATTEMPTS = 32;
 const PAUSE_FIRST_MS = 1;
@@ -179,6 +180,12 @@ class Branch extends Draft {
   async branch(prefix, options) {
     warnUnknown('branch.branch', options);
     return this._branch(prefix ?? this.prefix, options);
+  }
+
+  async diff(options) {
+    warnUnknown('branch.diff', options);
+    const [, flat] = await this._run(options, (draft, ...call) => native.txnDiff(...call, draft));
+    return eventsOf(flat);
   }
 
   async commit(options) {

@@ -1,4 +1,4 @@
-// Tuples and subspaces: docs/wire.md section 13, in JavaScript's types. See index.d.ts.
+// Tuples and subspaces: docs/reference/wire.md section 13, in JavaScript's types. See index.d.ts.
 'use strict';
 
 const { AspenError } = require('./error.js');

@@ -6,10 +6,14 @@ const { bytes, checkOptions, count, nanoseconds, run, runOn, uint64 } = require(
 const { AspenError } = require('./error.js');
 const { keyRange } = require('./keys.js');
 const { entryAt } = require('./result.js');
-const { warnUnknown } = require('./options.js');
+const { warnUnknown } = require('./base/options.js');
 
 const EVENT_SIZE = 9;
 const PUT = 1;
+
+function eventsOf(flat) {
+  return Array.from({ length: flat.length / EVENT_SIZE }, (_, i) => eventAt(flat, i));
+}
 
 function eventAt(flat, index) {
   const at = EVENT_SIZE * index;
@@ -54,7 +58,7 @@ class Watch {
     }
     const [revision, flat] = await run((tag) => native.watchNext(this.#watch, tag), signal);
     this.#told = revision;
-    return { revision, events: Array.from({ length: flat.length / EVENT_SIZE }, (_, i) => eventAt(flat, i)) };
+    return { revision, events: eventsOf(flat) };
   }
 
   async *[Symbol.asyncIterator]() {
@@ -109,4 +113,4 @@ async function openWatch(handle, options) {
   return new Watch(opened, signal);
 }
 
-module.exports = { Watch, openWatch };
+module.exports = { Watch, eventsOf, openWatch };

@@ -21,6 +21,7 @@
 #include "instance.h"
 #include "keeping.h"
 #include "lease.h"
+#include "origin.h"
 #include "result.h"
 #include "txn.h"
 #include "watch.h"
@@ -44,7 +45,8 @@ struct TextList {
 // open({mode, dir, listen, advertise, ticket, restoreFrom, openTimeoutNs, heartbeatNs, electionNs,
 // historyRevisions, historyNs, deadVoterNs, journalSegmentBytes, cacheBytes, clockDriftPpmMax, leaseReads,
 // memberReads, tags, keyFile, capabilities, relay, relayBytesPerSecond, nat, portMapping, mdns, dhtBootstrap,
-// peersFile, dataOnly, secretFile, expect, peers, moveBytesPerSecond, upgradeHold}, tag)
+// peersFile, dataOnly, secretFile, expect, peers, moveBytesPerSecond, upgradeHold, listenTcp,
+// advertiseTcp}, tag)
 Napi::Value open(Info info) {
   Napi::Env env = info.Env();
   if (!info[0].IsObject()) return type_error(env, "open: options");
@@ -97,6 +99,10 @@ Napi::Value open(Info info) {
   options.dht_bootstrap_count = dht_bootstrap.texts.size();
   auto peers_file = get_text(object.Get("peersFile"));
   options.peers_file = peers_file ? peers_file->c_str() : nullptr;
+  auto listen_tcp = get_text(object.Get("listenTcp"));
+  options.listen_tcp = listen_tcp ? listen_tcp->c_str() : nullptr;
+  auto advertise_tcp = get_text(object.Get("advertiseTcp"));
+  options.advertise_tcp = advertise_tcp ? advertise_tcp->c_str() : nullptr;
   options.data_only = get_flag(object.Get("dataOnly")) ? 1 : 0;
   auto secret_file = get_text(object.Get("secretFile"));
   options.secret_file = secret_file ? secret_file->c_str() : nullptr;
@@ -410,6 +416,7 @@ Napi::Object init(Napi::Env env, Napi::Object exports) {
   add_txn_functions(exports);
   add_watch_functions(exports);
   add_lease_functions(exports);
+  add_origin_functions(exports);
   add_keeping_functions(exports);
   add_index_functions(exports);
   add_group_functions(exports);

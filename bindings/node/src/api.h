@@ -102,7 +102,7 @@ class Inputs {
   std::forward_list<std::string> texts_;
 };
 
-// The fields of records, one after the other; lib/api_gen.js makes objects of them.
+// The fields of records, one after the other; lib/generated/api_gen.js makes objects of them.
 class FlatArray {
  public:
   explicit FlatArray(Napi::Env env) : env_(env), array_(Napi::Array::New(env)) {}

@@ -15,6 +15,7 @@ void flatten_actor_work(FlatArray& to, const aspen_actor_work_t& from) {
   to.add(from.timer);
   to.add(from.headers, from.headers_count);
   to.add(from.timeout_ns);
+  to.add(from.handler);
 }
 
 void flatten_actor_dead_letter(FlatArray& to, const aspen_actor_dead_letter_t& from) {
@@ -1773,6 +1774,7 @@ void flatten_daemon_work(FlatArray& to, const aspen_daemon_work_t& from) {
   to.add(from.replaying);
   to.add(from.version);
   to.add(from.headers, from.headers_count);
+  to.add(from.handler);
 }
 
 void flatten_daemon_info(FlatArray& to, const aspen_daemon_info_t& from) {
@@ -1790,6 +1792,7 @@ void flatten_daemon_info(FlatArray& to, const aspen_daemon_info_t& from) {
   to.add(from.parent_position);
   to.add(from.version);
   to.add(from.problem);
+  to.add(from.identity);
   to.add(from.life);
 }
 
@@ -1852,6 +1855,22 @@ void flatten_causal_link(FlatArray& to, const aspen_causal_link_t& from) {
   to.add(from.parent);
 }
 
+void flatten_signed_link(FlatArray& to, const aspen_signed_link_t& from) {
+  to.add(from.daemon);
+  to.add(from.position);
+  to.add(from.index);
+  to.add(from.target);
+  to.add(from.hash);
+  to.add(from.previous);
+  to.add(from.parent);
+  to.add(from.identity);
+  to.add(from.store);
+  to.add(from.host);
+  to.add(from.epoch);
+  to.add(from.forked_from);
+  to.add(from.forked_at);
+}
+
 Napi::Value daemon_register(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -1862,6 +1881,7 @@ Napi::Value daemon_register(Info info) {
   const auto c_version = in.number<uint32_t>("version");
   const auto c_names = in.text_list("names");
   const auto c_event_timeout_ns = in.number<int64_t>("eventTimeoutNs");
+  const auto c_is_signed = in.flag("isSigned");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_register_options_t options;
   aspen_daemon_register_options_init(&options, sizeof options);
@@ -1871,6 +1891,7 @@ Napi::Value daemon_register(Info info) {
   options.names = c_names.data();
   options.names_count = c_names.size();
   options.event_timeout_ns = c_event_timeout_ns;
+  options.is_signed = c_is_signed;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_register(node, c_kind, &options, queue, tag, op);
   };
@@ -2291,6 +2312,48 @@ Napi::Value daemon_verify(Info info) {
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_records<aspen_op_causal_link_list, flatten_causal_link>, start);
+}
+
+Napi::Value daemon_certificate(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_life = in.bigint("life");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_certificate(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
+}
+
+Napi::Value daemon_verify_history(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_networks = in.text_list("networks");
+  const auto c_certificates = in.bytes_list("certificates");
+  const auto c_causes = in.bytes_list("causes");
+  const auto c_data = in.bytes_list("data");
+  const auto c_partial = in.flag("partial");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_verify_history_options_t options;
+  aspen_daemon_verify_history_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.partial = c_partial;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_verify_history(node, c_networks.data(), c_networks.size(), c_certificates.data(),
+                                       c_certificates.size(), c_causes.data(), c_causes.size(), c_data.data(),
+                                       c_data.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_signed_link_list, flatten_signed_link>, start);
 }
 
 void flatten_log_record(FlatArray& to, const aspen_log_record_t& from) {
@@ -3731,6 +3794,44 @@ Napi::Value group_wait(Info info) {
       .promise_on(*handle, c_tag, convert_record<aspen_op_group_leader, flatten_group_leader>, start);
 }
 
+void flatten_activity(FlatArray& to, const aspen_activity_t& from) {
+  to.add(from.id);
+  to.add(from.parent);
+  to.add(from.kind);
+  to.add(from.name);
+  to.add(from.object);
+  to.add(from.store);
+  to.add(from.age_ns);
+  to.add(from.time_left_ns);
+  to.add(from.awaits);
+  to.add(from.task);
+  to.add(from.caller);
+  to.add(from.node);
+  to.add(from.host);
+  to.add(from.program);
+  to.add(from.pid);
+}
+
+Napi::Value inspect(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_of = in.text("of");
+  const auto c_engine = in.flag("engine");
+  if (!in.valid()) return in.throw_error();
+  aspen_inspect_options_t options;
+  aspen_inspect_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.of = c_of;
+  options.engine = c_engine;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_inspect(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_activity_list, flatten_activity>, start);
+}
+
 void flatten_jobs_action(FlatArray& to, const aspen_jobs_action_t& from) {
   to.add(from.kind);
   to.add(from.command);
@@ -3864,6 +3965,7 @@ void flatten_jobs_request(FlatArray& to, const aspen_jobs_request_t& from) {
   to.add_signed(from.tick_ms);
   to.add(from.headers, from.headers_count);
   to.add(from.ordered);
+  to.add(from.handler);
 }
 
 void flatten_jobs_step(FlatArray& to, const aspen_jobs_step_t& from) {
@@ -5127,6 +5229,7 @@ void flatten_peer(FlatArray& to, const aspen_peer_t& from) {
   to.add(from.host);
   to.add(from.program);
   to.add(from.pid);
+  to.add(from.path);
 }
 
 void flatten_connection_event(FlatArray& to, const aspen_connection_event_t& from) {
@@ -5755,6 +5858,7 @@ void flatten_queue_item(FlatArray& to, const aspen_queue_item_t& from) {
   to.add(from.reason);
   to.add(from.headers, from.headers_count);
   to.add(from.state);
+  to.add(from.handler);
 }
 
 void flatten_queue_change(FlatArray& to, const aspen_queue_change_t& from) {
@@ -6550,6 +6654,7 @@ void flatten_rpc_request(FlatArray& to, const aspen_rpc_request_t& from) {
   to.add(from.timeout_ns);
   to.add(from.headers, from.headers_count);
   to.add(from.idempotency_key);
+  to.add(from.handler);
 }
 
 void flatten_allowed_prefix(FlatArray& to, const aspen_allowed_prefix_t& from) {
@@ -7652,6 +7757,8 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "daemonQuarantined", daemon_quarantined);
   add_function(exports, "daemonDiscard", daemon_discard);
   add_function(exports, "daemonVerify", daemon_verify);
+  add_function(exports, "daemonCertificate", daemon_certificate);
+  add_function(exports, "daemonVerifyHistory", daemon_verify_history);
   add_function(exports, "daemonHostClose", close_handle<aspen_daemon_host_t, aspen_daemon_host_close>);
   add_function(exports, "eventLogAppend", event_log_append);
   add_function(exports, "eventLogRead", event_log_read);
@@ -7719,6 +7826,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "modelWatchClose", close_handle<aspen_model_watch_t, aspen_model_watch_close>);
   add_function(exports, "groupQueryLocal", group_query_local);
   add_function(exports, "groupWait", group_wait);
+  add_function(exports, "inspect", inspect);
   add_function(exports, "jobsSubmit", jobs_submit);
   add_function(exports, "jobsResult", jobs_result);
   add_function(exports, "jobsCancel", jobs_cancel);

@@ -1,4 +1,5 @@
-// What lib/channel.js calls instead of the generated functions, for the two that run once per message.
+// What lib/messaging/channel.js calls instead of the generated functions, for the two that run once per
+// message.
 #pragma once
 
 #include <napi.h>

@@ -72,14 +72,15 @@ Napi::Value range(Info info) {
                        });
 }
 
-// txnCommit(node, tag, timeoutNs, consistency, draft)
-Napi::Value commit(Info info) {
+// txnCommit and txnDiff(node, tag, timeoutNs, consistency, draft)
+template <auto Function, auto Convert>
+Napi::Value ask(Info info) {
   auto call = Call::from(info);
   Draft* draft = get_draft(info[4]);
-  if (!call || draft == nullptr) return type_error(info.Env(), "commit: arguments");
-  return call->promise(info.Env(), convert_commit,
+  if (!call || draft == nullptr) return type_error(info.Env(), "transaction: arguments");
+  return call->promise(info.Env(), Convert,
                        [&](aspen_node_t*, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_txn_commit(draft->txn, &call->options, queue, tag, op);
+                         return Function(draft->txn, &call->options, queue, tag, op);
                        });
 }
 
@@ -124,7 +125,8 @@ void add_txn_functions(Napi::Object exports) {
   add_function(exports, "discard", discard);
   add_function(exports, "txnGet", get);
   add_function(exports, "txnRange", range);
-  add_function(exports, "txnCommit", commit);
+  add_function(exports, "txnCommit", ask<aspen_txn_commit, convert_commit>);
+  add_function(exports, "txnDiff", ask<aspen_txn_diff, convert_events>);
   // (key, value, lease)
   add_change<aspen_txn_put, get_bytes, get_bytes, get_uint64>(exports, "txnPut", "put");
   add_change<aspen_txn_delete, get_bytes>(exports, "txnDelete", "delete");  // key

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -149,7 +149,9 @@ test('a second signal makes the runner hand back a job that hangs', async (t) =>
   assert.equal((await job.info()).state, 'ready');
 });
 
-test('SIGTERM to npx stops the runner in order', async (t) => {
+const deafNpx = parseInt(execFileSync('npx', ['--version'])) < 10 && 'this npx ignores SIGTERM';
+
+test('SIGTERM to npx stops the runner in order', { skip: deafNpx }, async (t) => {
   const run = runner(t, "app.job('any', () => {});", ['shop.mjs', '--embedded', 'data'], {}, '', ['npx', '--offline', 'aspen']);
   await run.says('aspen: serving');
   run.child.kill('SIGTERM');

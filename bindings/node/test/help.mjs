@@ -123,8 +123,9 @@ export async function memberProcesses(t, size) {
 // ---- programs
 
 // Runs a program of its own, in this package's place; gives {code, signal, out}.
-export async function program(source, { timeoutMs = 30_000, flags = [] } = {}) {
+export async function program(source, { timeoutMs = 30_000, flags = [], env = process.env } = {}) {
   const child = spawn(process.execPath, [...flags, '--input-type=module', '--eval', source], {
+    env,
     cwd: import.meta.dirname ?? path.dirname(new URL(import.meta.url).pathname),
     stdio: ['ignore', 'pipe', 'pipe'],
   });

@@ -18,7 +18,7 @@ const planted = new Set();
 
 async function check() {
   for (const changes of planted) {
-    const found = await changes().catch((error) => {
+    const found = await aspen.detached(changes).catch((error) => {
       if (!ENDED.includes(error.code)) throw error;
       planted.delete(changes);  // the test has ended their node or their quorum
       return [];

@@ -24,3 +24,16 @@ test('nodes that cannot dial each other use the relay', async (t) => {
   await rejects(a.mesh.ping('nobody'), { code: 'INVALID_ARGUMENT' });
   await assert.rejects(a.mesh.ping(7), /must be a string/);
 });
+
+test('a member that UDP does not reach is reached over TCP', async (t) => {
+  const mute = dgram.createSocket('udp4').bind(0, '127.0.0.1').unref();
+  await once(mute, 'listening');
+  const [listen, advertise] = ['127.0.0.1:0', `127.0.0.1:${mute.address().port}`];
+  const member = closing(t, await aspen.found({ dir: directory(t), listen, advertise, listenTcp: listen }));
+  const advertiseTcp = `wss://${advertise}/aspen`;
+  const node = await client(t, await member.ticket(), { listenTcp: listen, advertiseTcp });
+
+  const peers = new Map((await node.mesh.peers()).map((peer) => [peer.id, peer]));
+  assert.ok(peers.get(node.id).addresses.includes(advertiseTcp));
+  assert.match(peers.get(member.id).path, /^(tcp|direct)$/); // hole punching finds the real port
+});

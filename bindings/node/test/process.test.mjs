@@ -174,6 +174,8 @@ test('a node that is dropped without close is closed by the collector', { timeou
 // Runs a program that opens `node` and defines `round`, and asserts that many more rounds take no memory. A leak of
 // all it is sent or sends must be far more than `allowedMib`.
 async function leavesNoMemory(t, definitions, { rounds, allowedMib }) {
+  const flags = ['--expose-gc', '--max-semi-space-size=8'];  // in Node.js 26 the young generation grows beyond 50 MiB
+  const env = { ...process.env, MALLOC_MMAP_THRESHOLD_: '131072' };  // or glibc keeps about 100 MiB of freed batches
   const result = await program(`
     import { open } from 'aspen';
     const node = await open(${JSON.stringify(path.join(directory(t), 'data'))});
@@ -187,7 +189,7 @@ async function leavesNoMemory(t, definitions, { rounds, allowedMib }) {
     for (let i = 0; i < ${rounds}; ++i) await round();
     const after = await used();
     console.log(JSON.stringify({ before, after }));
-    await node.close();`, { flags: ['--expose-gc'], timeoutMs: 150_000 });
+    await node.close();`, { flags, env, timeoutMs: 150_000 });
   ended(result);
   const { before, after } = JSON.parse(result.out);
   t.diagnostic(`resident MiB: ${before.toFixed(1)} after warming up, ${after.toFixed(1)} after the calls`);

@@ -228,6 +228,22 @@ test('a branch is committed, or discarded', async (t) => {
   assert.equal((await kv.get('p/a')).value.toString(), '2');
 });
 
+test('a branch of 10,000 keys shows its difference', async (t) => {
+  const { kv } = await embedded(t);
+  await kv.put('p/a', '1');
+  await kv.put('p/b', '1');
+  const branch = await kv.branch('p/');
+  branch.put('p/a', '2');
+  branch.delete('p/b');
+  for (let i = 2; i < 10_000; ++i) branch.put(`p/c${i}`, '3');
+  const diff = await branch.diff();
+  assert.equal(diff.length, 10_000);
+  assert.deepEqual(diff.slice(0, 3).map(({ key, previous, entry }) => `${key} ${previous?.value} ${entry?.value}`),
+    ['p/a 1 2', 'p/b 1 undefined', 'p/c10 undefined 3']);
+  await branch.commit();
+  await rejects(branch.diff(), over);
+});
+
 test('the conflicts of a branch are named', async (t) => {
   const { kv } = await embedded(t);
   await kv.put('p/a', '1');

@@ -1,4 +1,4 @@
-// A decoder of the wire format, from docs/wire.md sections 1 and 2, of types as the fixtures write them. It
+// A decoder of the wire format, from docs/reference/wire.md sections 1 and 2, of types as the fixtures write them. It
 // exists for the tests: the package itself decodes nothing.
 
 export class Refused extends Error {}

@@ -22,6 +22,7 @@ const lost = (what) => ({ name: 'TypeError', message: new RegExp(`step "load".*$
 
 inBothModes('values that JSON lacks are kept', async (t) => {
   const values = [undefined, null, NaN, -Infinity, -0, 5n, 2n ** 70n, new Date(1), Buffer.from('a'), new Float32Array([1.5]),
+    new (globalThis.Float16Array ?? Float64Array)([1.5]),
     new Map([[{ key: 1n }, new Set([new Date(2), undefined])]]), Object.assign(Object.create(null), { a: 1 }),
     { b: undefined, 2: [undefined, 'NaN'], a: new Uint8Array([1]), c: new ArrayBuffer(2), ['__proto__']: Buffer.alloc(0) },
     Array.from({ length: 20_000 }, (_, id) => ({ at: id % 3 ? new Date(id) : null }))];

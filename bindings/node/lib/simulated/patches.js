@@ -5,6 +5,7 @@
 const crypto = require('node:crypto');
 const { existsSync } = require('node:fs');
 const { syncBuiltinESMExports } = require('node:module');
+const os = require('node:os');
 const path = require('node:path');
 const timers = require('node:timers');
 const timerPromises = require('node:timers/promises');
@@ -32,12 +33,14 @@ try {
  */
 function replace(target, name, simulated) {
   const real = target[name];
+  if (real === undefined) return;  // a later Node.js has it
   /** @type {(this: unknown, ...parameters: unknown[]) => unknown} */
   const either = function (...parameters) {
     const owner = processes.getStore();
     return owner === undefined ? real.apply(this, parameters) : simulated(owner, ...parameters);
   };
-  target[name] = Object.defineProperties(either, Object.getOwnPropertyDescriptors(real));
+  const value = Object.defineProperties(either, Object.getOwnPropertyDescriptors(real));
+  Object.defineProperty(target, name, { value, writable: true, configurable: true });  // Node.js 18 refuses some assignments
 }
 
 /** @type {(ms: unknown) => bigint} as Node.js reads a delay */
@@ -84,6 +87,7 @@ function replaceTimers() {
     for (;;) yield await sleep(owner, delayOf(ms), value, options);
   });
   replace(timerPromises.scheduler, 'wait', (owner, ms, options) => sleep(owner, delayOf(ms), undefined, options));
+  replace(timerPromises.scheduler, 'yield', (owner) => sleep(owner, 0n, undefined));
   replace(AbortSignal, 'timeout', (owner, ms) => {
     const controller = new AbortController();
     const abort = () => controller.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError'));
@@ -101,26 +105,106 @@ function replaceClocks() {
     apply: () => new Date().toString(),
   });
   replace(performance, 'now', (owner) => Number(UPTIME_NS + now(owner)) / 1e6);
+  for (const target of [process, os]) replace(target, 'uptime', (owner) => Number(UPTIME_NS + now(owner)) / 1e9);
   replace(process.hrtime, 'bigint', (owner) => UPTIME_NS + now(owner));
   replace(process, 'hrtime', (owner, [seconds, rest] = [0, 0]) => {
     const passed = UPTIME_NS + now(owner) - BigInt(seconds) * 1_000_000_000n - BigInt(rest);
     return [Number(passed / 1_000_000_000n), Number(passed % 1_000_000_000n)];
   });
+  replace(process, 'cpuUsage', () => ({ user: 0, system: 0 }));  // computing takes no time
+  const [origin, mark] = [performance.timeOrigin, performance.mark.bind(performance)];
+  replace(performance, 'mark', (_, name, options) => mark(name, { startTime: performance.now(), ...options }));
+  Object.defineProperty(performance, 'timeOrigin', {
+    configurable: true,
+    get() {
+      const owner = processes.getStore();
+      return owner === undefined ? origin : Number(owner.scheduler.epoch - UPTIME_NS) / 1e6;
+    },
+  });
+  const { Now, Instant } = Reflect.get(globalThis, 'Temporal') ?? {};
+  if (Now === undefined) return;
+  replace(Now, 'instant', (owner) => new Instant(owner.scheduler.epoch + now(owner)));
+  replace(Now, 'zonedDateTimeISO', (_, zone = Now.timeZoneId()) => Now.instant().toZonedDateTimeISO(zone));
+  for (const type of ['DateTime', 'Date', 'Time']) {
+    replace(Now, `plain${type}ISO`, (_, zone) => Now.zonedDateTimeISO(zone)[`toPlain${type}`]());
+  }
+}
+
+// Without a date, they read the clock.
+function replaceDateFormats() {
+  const { prototype } = Intl.DateTimeFormat;
+  const { format, formatToParts } = /** @type {any} */ (Object.getOwnPropertyDescriptors(prototype));
+  Object.defineProperty(prototype, 'format', {
+    get() {
+      const real = format.get.call(this);
+      return (date = Date.now()) => real(date);
+    },
+  });
+  prototype.formatToParts = function (date = Date.now()) {
+    return formatToParts.value.call(this, date);
+  };
+}
+
+/** The nearest caller outside this file and Node.js, without its directory. */
+function callingPlace() {
+  const { prepareStackTrace, stackTraceLimit } = Error;
+  Error.prepareStackTrace = (_, sites) => sites.find((site) => !/^node:|^$/.test(site.getFileName() ?? '') && site.getFileName() !== __filename);
+  Error.stackTraceLimit = 10;
+  const site = /** @type {any} */ (new Error().stack);
+  Object.assign(Error, { prepareStackTrace, stackTraceLimit });
+  return `${path.basename(site?.getFileName?.() ?? '')}:${site?.getFunctionName?.()}`;
+}
+
+/**
+ * Each calling function has its own sequence. Otherwise a library that draws when it is first used, as Fastify does,
+ * would change all later values of the first run.
+ * @type {(owner: Process, size: number) => Buffer}
+ */
+function draw({ scheduler: { draws, entropy } }, size) {
+  const place = callingPlace();
+  draws.set(place, (draws.get(place) ?? 0) + 1);
+  const key = crypto.createHash('sha256').update(`${entropy} ${place} ${draws.get(place)}`).digest();
+  return crypto.createCipheriv('aes-256-ctr', key, Buffer.alloc(16)).update(Buffer.alloc(size));
 }
 
 function replaceRandomness() {
   /** @type {(owner: Process) => number} */
-  const random = ({ scheduler }) => (scheduler.stopping ? 0 : Number(scheduler.world.random() >> 11n) / 2 ** 53);
+  const random = (owner) => Number(draw(owner, 8).readBigUInt64LE() >> 11n) / 2 ** 53;
   replace(Math, 'random', random);
-  /** @type {(owner: Process, from: number, count: number) => string} */
-  const digit = (owner, from, count) => (from + Math.floor(random(owner) * count)).toString(16);
-  for (const target of [crypto, crypto.webcrypto]) {
-    replace(target, 'randomUUID', (owner) => 'xxxxxxxx-xxxx-4xxx-yxxx-xxxxxxxxxxxx'
-      .replace(/[xy]/g, (letter) => (letter === 'x' ? digit(owner, 0, 16) : digit(owner, 8, 4))));
+  const web = Object.getPrototypeOf(crypto.webcrypto);
+  for (const target of [crypto, web]) {
+    replace(target, 'randomUUID', (owner) => {
+      const bytes = draw(owner, 16);
+      bytes[8] = 0x80 | (bytes[8] & 0x3f);
+      return bytes.toString('hex').replace(/(.{8})(.{4}).(.{3})(.{4})/, '$1-$2-4$3-$4-');
+    });
   }
-  replace(crypto, 'randomBytes', (owner, size, callback) => {
-    const bytes = Buffer.from(Buffer.alloc(size).map(() => random(owner) * 256));
-    return callback === undefined ? bytes : void startTimer(owner, callback, [null, bytes], 0n);
+  replace(crypto, 'randomUUIDv7', () => {
+    const time = Date.now().toString(16).padStart(12, '0');
+    return `${time.slice(0, 8)}-${time.slice(8)}-7${crypto.randomUUID().slice(15)}`;
+  });
+  /** @type {(owner: Process, target: any, offset?: number, count?: number) => unknown} in elements of `target` */
+  function fill(owner, target, offset = 0, count = undefined) {
+    const width = target.BYTES_PER_ELEMENT ?? 1;
+    const whole = Buffer.from(target.buffer ?? target, target.byteOffset, target.byteLength);
+    const size = count === undefined ? whole.length - offset * width : count * width;
+    whole.set(draw(owner, size), offset * width);
+    return target;
+  }
+  /** @type {(name: string, make: (owner: Process, ...parameters: any[]) => unknown) => void} */
+  const replaceWithCallback = (name, make) => replace(crypto, name, (owner, ...parameters) => {
+    const callback = typeof parameters.at(-1) === 'function' ? parameters.pop() : undefined;
+    const value = make(owner, ...parameters);
+    return callback === undefined ? value : void startTimer(owner, callback, [null, value], 0n);
+  });
+  replace(web, 'getRandomValues', (owner, target) => fill(owner, target));
+  replace(crypto, 'randomFillSync', fill);
+  replaceWithCallback('randomFill', fill);
+  replaceWithCallback('randomBytes', (owner, size) => fill(owner, Buffer.alloc(size)));
+  replaceWithCallback('randomInt', (owner, first, second) => {
+    const [min, max] = second === undefined ? [0, first] : [first, second];
+    if (![min, max].every(Number.isSafeInteger) || min >= max) throw new RangeError('randomInt needs integers with min < max');
+    return min + Math.floor(random(owner) * (max - min));
   });
 }
 
@@ -153,6 +237,7 @@ function replaceOperations(native) {
 function install(native) {
   replaceTimers();
   replaceClocks();
+  replaceDateFormats();
   replaceRandomness();
   replaceOperations(native);
   syncBuiltinESMExports();

@@ -97,6 +97,10 @@ class Timer {
     return this.#referenced;
   }
 
+  [Symbol.dispose]() {
+    this.close();
+  }
+
   [Symbol.toPrimitive]() {
     return this.id;
   }
@@ -114,12 +118,17 @@ class Scheduler {
   /** @type {unknown[]} the native nodes among them */
   nodes = [];
   afterAdvance = () => {};
+  /** Node.js itself, or a library that was loaded before aspen, has called the real setImmediate. */
+  hasRealImmediate = false;
+  /** @type {Map<string, number>} how often each place in the code has drawn random bytes */
+  draws = new Map();
 
   /** @param {World} world */
   constructor(world) {
     this.world = world;
     /** @type {bigint} */
     this.epoch = world.epoch();
+    this.entropy = String(world.random());
   }
 
   /** @param {unknown} error */
@@ -136,10 +145,18 @@ class Scheduler {
     for (let busy = 1; ; ++busy) {
       await new Promise((resolve) => realImmediate(resolve));  // after all promise jobs
       if (this.stopping) return;
+      const polls = this.hasRealImmediate;
+      if (polls) {
+        this.hasRealImmediate = false;
+        if (busy % BUSY_STEPS_MAX !== 0) continue;
+        this.#advance(this.world.now() + 1_000_000n);
+        ++busy;
+      }
       if (drain() > 0) continue;
       // aspen's own immediates serve all processes, and must not be lost with one.
       const next = this.timers.find(({ owner, delay }) => owner.state === 'running' || delay === 0n);
       const now = this.world.now();
+      if (polls && (next === undefined || next.due > now)) continue;
       if (next === undefined || next.due > now) {
         busy = 0;
         this.#advance(next?.due ?? -1n);

@@ -1,15 +1,15 @@
-// What a test sees of one run: hosts, programs and faults. See ../simulation.d.ts.
+// What a test sees of one run: hosts, programs and faults. See index.d.ts.
 'use strict';
 
-const { App } = require('../app.js');
+const { App } = require('../app/app.js');
 const { nanoseconds, text } = require('../call.js');
 const { AspenError } = require('../error.js');
 const errorTable = require('../errors.js');
 const { Node, connect } = require('../node.js');
-const { nodeOf } = require('../same_store.js');
+const { nodeOf } = require('../storage/same_store.js');
 const { Process, Timer, processes } = require('./scheduler.js');
 
-/** @import * as types from '../simulation.js' */
+/** @import * as types from './index.js' */
 /** @import { Scheduler } from './scheduler.js' */
 
 const [CRASH, RESTART, PAUSE, RESUME, PARTITION, HEAL, FILL_DISK, FREE_DISK] = [1, 2, 3, 4, 5, 6, 7, 8];

@@ -111,7 +111,7 @@ export interface ActorHost {
   [Symbol.dispose](): void;
 }
 
-/** Objects with methods, whose state is stored after each call. See docs/actors.md. */
+/** Objects with methods, whose state is stored after each call. See docs/guides/actors.md. */
 export interface Actors {
   /** Makes this node a host of `kind`. */
   register(kind: string, Class: ActorClass, options?: CallOptions & ActorOptions): Promise<ActorHost>;

@@ -12,6 +12,8 @@ export interface AppOptions {
   interceptors?: readonly Interceptor[];
   /** The store of the app's jobs, workflows, consumers and actors; '' is the default store. Default: $ASPEN_STORE. */
   store?: string | undefined;
+  /** Every operation in a method, a job or an actor's method ends with that call or attempt. See `detached`. */
+  inheritLifetime?: boolean;
 }
 
 export type ConsumerHandler = ((item: QueueItem) => unknown) | TypedHandler<QueueItem>;

@@ -87,6 +87,8 @@ export interface RegisterOptions extends CallOptions {
   names?: readonly string[] | undefined;
   /** An event that takes longer is quarantined, and its daemon restarts without it. By default there is no limit. */
   eventTimeoutMs?: number | undefined;
+  /** Its daemons get identities and sign their outputs; see `verifyHistory`. */
+  signed?: boolean | undefined;
 }
 
 export interface SpawnOptions extends CallOptions {
@@ -174,6 +176,29 @@ export interface CausalLink {
   readonly parent: string;
 }
 
+/** Where an output of a verified history came from. */
+export interface SignedLink extends CausalLink {
+  /** The daemon's identity. */
+  readonly identity: string;
+  /** The daemon's store; empty for the default store. */
+  readonly store: string;
+  /** The node that signed the output. */
+  readonly host: string;
+  /** The epoch in which that node was the host. */
+  readonly epoch: bigint;
+  /** The identity of the daemon whose state it began with, or empty. */
+  readonly forkedFrom: string;
+  /** That daemon's last event in that state. */
+  readonly forkedAt: bigint;
+}
+
+export interface VerifyHistoryOptions extends CallOptions {
+  /** The id of the network in which the daemons ran, or several ids. */
+  network: string | readonly string[];
+  /** The history may begin late, end early and leave out targets. */
+  partial?: boolean | undefined;
+}
+
 /** A daemon and where it runs. */
 export interface DaemonInfo {
   readonly name: string;
@@ -199,6 +224,8 @@ export interface DaemonInfo {
   readonly version: number;
   /** What is wrong with it and what to do. */
   readonly problem: string | null;
+  /** Of a signed daemon, for its whole life. */
+  readonly identity: string | null;
 }
 
 /** A completed migration. */
@@ -232,6 +259,8 @@ export interface DaemonHandle extends Handle, Supervised {
   snapshotParts(options?: CallOptions): AsyncIterable<Buffer>;
   /** Like `snapshot`, but stores the state as a blob, and resolves with its digest. */
   snapshotToBlob(options?: Omit<BlobPutOptions, 'channel'>): Promise<string>;
+  /** Of a signed daemon: names its hosts so far, its parent and its latest outputs. Keep it with the outputs. */
+  certificate(options?: CallOptions): Promise<Buffer>;
   /** The events that were set aside because they crashed the daemon or took too long, oldest first. */
   quarantined(options?: CallOptions): Promise<QuarantinedEvent[]>;
   /** Deletes a quarantined event. */
@@ -255,6 +284,15 @@ export interface Daemons extends Supervising {
   get(name: string, options?: CallOptions): Promise<DaemonHandle>;
   /** Checks daemons' outputs, in order of arrival. Fails with CORRUPT if one is changed, missing or repeated. */
   verify(outputs: readonly { cause: Uint8Array; data: Bytes }[], options?: CallOptions): Promise<CausalLink[]>;
+  /**
+   * Checks signed daemons' outputs, in order of arrival, against their certificates and the network's id. It uses no
+   * network, so an embedded node will do. CORRUPT names the output that is changed, missing, out of order or forged.
+   */
+  verifyHistory(
+    outputs: readonly { cause: Uint8Array; data: Bytes }[],
+    certificates: readonly Uint8Array[],
+    options: VerifyHistoryOptions,
+  ): Promise<SignedLink[]>;
   /** All daemons, by name. */
   list(options?: CallOptions): Promise<DaemonInfo[]>;
 }

@@ -26,6 +26,10 @@ export interface NetworkOptions {
   dhtBootstrap?: readonly string[] | undefined;
   /** Remembers peers' addresses across restarts. Default: in `dir`, or beside `keyFile`. */
   peersFile?: string | undefined;
+  /** The "host:port" for nodes whose UDP is blocked. It makes this node a relay. */
+  listenTcp?: string | undefined;
+  /** The ws:// or wss:// URL that leads to `listenTcp`. Default: made from the address. */
+  advertiseTcp?: string | undefined;
 }
 
 /** A node of the mesh. */
@@ -43,6 +47,8 @@ export interface Peer {
   readonly host: string;
   readonly program: string;
   readonly pid: number;
+  /** From this node: "direct", "tcp", "relayed" or "local". Empty if it is not connected, and in a watch. */
+  readonly path?: string;
 }
 
 /** The node has lost the cluster, or has it back. */

@@ -22,7 +22,45 @@ export interface MetricsOptions extends CallOptions {
   of?: string;
 }
 
+/** A pending operation, a running handler or something that is held. */
+export interface Activity {
+  /** Counts the rows of its listing, from 1. */
+  id: number;
+  /** The id of the handler that started it, or of what it is below in the engine. */
+  parent: number | null;
+  /** An `unknown` row is a gap in the listing, and `awaits` has the reason. */
+  kind: 'operation' | 'handler' | 'hold' | 'region' | 'task' | 'obligation' | 'unknown';
+  /** Such as `lock_acquire` for an operation, `job` for a handler and `lock` for a hold. */
+  name: string;
+  /** Its name or key, or empty. */
+  object: string;
+  /** Empty for the default store. */
+  store: string;
+  ageMs: number;
+  /** Until its deadline. */
+  timeLeftMs: number | null;
+  /** For people; the wording may change. */
+  awaits: string;
+  /** The program's thread or coroutine, if that is known. */
+  task: string | null;
+  /** The node that called a handler. */
+  caller: string | null;
+  node: string;
+  host: string;
+  program: string;
+  pid: number;
+}
+
+export interface InspectOptions extends CallOptions {
+  /** `self` (the default), `all`, or a node id or its beginning. */
+  of?: string;
+  /** Lists the engine's regions, tasks and obligations instead. */
+  engine?: boolean;
+}
+
 export interface MonitorMethods {
+  /** What nodes are doing; each row is followed by its children. It needs no quorum. Another team's node needs `admin`. */
+  inspect(options?: InspectOptions): Promise<Activity[]>;
   /** Asks every member to confirm the quorum. An unreachable member is a result, not an error. */
   health(options?: CallOptions): Promise<Health>;
   /** Rejects with UNAVAILABLE and the cause unless this node can use the store now. */

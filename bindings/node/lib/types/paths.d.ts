@@ -1,5 +1,5 @@
 /** A node reaches itself by a local path. */
-export type PathKind = 'direct' | 'relayed' | 'local';
+export type PathKind = 'direct' | 'relayed' | 'local' | 'tcp';
 
 export type NatClass = 'unknown' | 'open' | 'cone' | 'symmetric';
 
@@ -9,7 +9,7 @@ export interface Ping {
   /** Without the time to connect. */
   readonly roundTripMs: number;
   readonly path: PathKind;
-  /** The "host:port" of a direct path. */
+  /** The "host:port" of a direct path, or the URL at which this node reaches the first hop. */
   readonly address: string | undefined;
   /** The node ids of a relayed path, the nearest first. */
   readonly relays: readonly string[];

@@ -42,7 +42,7 @@ export type Reply<Value = unknown> =
   | { readonly node: string, readonly value: Value, readonly error: undefined }
   | { readonly node: string, readonly value: undefined, readonly error: AspenError };
 
-/** Calls that `work` starts, now or later, do not inherit the handler's deadline, and may outlive its call. */
+/** Operations that `work` starts, now or later, do not inherit the handler's deadline, and may outlive its call. */
 export function detached<Result>(work: () => Result): Result;
 
 /** The options of a service. */
@@ -54,6 +54,8 @@ export interface ServeOptions extends CallOptions {
   graceMs?: number;
   /** A handler's own calls get its deadline, and are cancelled when its call ends. See `detached`. */
   inheritDeadline?: boolean;
+  /** The same for all of a handler's operations, such as reads, writes and waits for locks. */
+  inheritLifetime?: boolean;
   /** A handler's stack trace goes to the caller, as well as to standard error. */
   sendStacks?: boolean;
 }

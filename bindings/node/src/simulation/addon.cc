@@ -98,6 +98,7 @@ Napi::Object init_simulation(Napi::Env env, Napi::Object exports) {
   add(exports, "end", aspen_sim_end);
   add(exports, "fail", aspen_sim_fail);
   add(exports, "report", aspen_sim_report);
+  add(exports, "summary", aspen_sim_summary);
   add(exports, "message", message);
   add(exports, "seed", aspen_sim_seed);
   add(exports, "ticket", aspen_sim_ticket);

@@ -1,0 +1,306 @@
+// Makes an actor's object from its stored JSON, and the JSON from the object. A state that would not load again as it is
+// is refused with the name of the field.
+//
+// A field that the JSON lacks gets its default. So a field that has lost its default is listed under UNSET, which hosts
+// that do not know it keep like any unknown field. The entry counts only while the field is null or absent:
+//
+//     this.coupon = undefined        {"coupon":null,"$aspenUnset":{"coupon":"undefined"}}
+'use strict';
+
+const { HiddenState, notSaved, refusePrivateFields } = require('./actor_hidden.js');
+const { Names, fieldsOf, isOwnRecord, isRecord, rename, respeller } = require('./actor_names.js');
+const { OWN_FORMAT, copyOf, difference, isObject, isPlain, jsonForm } = require('./actor_value.js');
+const { bytes } = require('../call.js');
+const { parse } = require('../payload/json_reader.js');
+const { toJson } = require('../payload/json_writer.js');
+const { Mismatch, encodeError } = require('../payload/payload_errors.js');
+const { decoder } = require('../payload/schema.js');
+
+/** @import * as aspen from '../index.js' */
+/** @typedef {Record<string, any>} Fields */
+/**
+ * @typedef {{ load(state: Buffer | undefined, version: number): { actor: any, state?: Buffer | undefined },
+ *   save(loaded: { actor: any, state?: Buffer | undefined }): Buffer }} StateFormat
+ */
+/**
+ * @typedef {object} Loaded
+ * @property {any} actor
+ * @property {Set<string>} defaulted  the fields that need an entry under UNSET when they have no value
+ * @property {string[]} present  the fields that had a value, if there is a schema
+ * @property {[name: string, spelling: string][]} spellings  of the fields that were stored under another name
+ * @property {ReturnType<HiddenState['watch']>} watched
+ */
+
+const UNSET = '$aspenUnset';
+
+/**
+ * Removes the UNSET entries, and makes their fields undefined. Returns the entries that count.
+ * @type {(stored: Fields) => Map<string, unknown>}
+ */
+function takeUnset(stored) {
+  const entries = Object.entries(stored?.[UNSET] ?? {}).filter(([name]) => !Object.hasOwn(stored, name) || stored[name] === null);
+  if (stored?.[UNSET] !== undefined) delete stored[UNSET];
+  for (const [name] of entries) stored[name] = undefined;
+  return new Map(entries);
+}
+
+/** @type {(name: string, found: Mismatch) => TypeError} */
+function notPlain(name, found) {
+  const remedy = "declare its type in the class's static schema, such as 'instant', 'bigint' or (list) => new Map(list)";
+  return new TypeError(`the field ${name}${found.path} is not plain JSON: ${found.message}; ${remedy}, or ${OWN_FORMAT}`);
+}
+
+/** @type {(what: string, reason: Error) => TypeError} */
+const notFitting = (what, { message }) => new TypeError(
+  `${what} does not fit the class's schema: ${message}; change the value or the schema`);
+
+class JsonState {
+  #Class;
+  #version;
+  #decode;
+  #respell;
+  /** @type {{ hidden: HiddenState, names: Names } | undefined} */
+  #layout;
+
+  /**
+   * Throws if the class can never work.
+   * @param {aspen.ActorClass} Class
+   * @param {number} version
+   */
+  constructor(Class, version) {
+    refusePrivateFields(Class);
+    this.#Class = Class;
+    this.#version = version;
+    this.#decode = Class.schema === undefined ? undefined : decoder(Class.schema);
+    this.#respell = respeller(Class.schema);
+    let hidden;
+    try {
+      hidden = new HiddenState(Class);
+    } catch {
+      return;  // the constructor may need currentActor(), so the first call inspects the class
+    }
+    this.#layout = this.#layoutOf(hidden);
+  }
+
+  #inspect() {
+    return (this.#layout ??= this.#layoutOf(new HiddenState(this.#Class)));
+  }
+
+  /** @param {HiddenState} hidden */
+  #layoutOf(hidden) {
+    hidden.check();
+    // A scalar default, such as Infinity, may be replaced by the first call.
+    for (const [name, value] of Object.entries(hidden.sample)) {
+      if (typeof value === 'function') throw new TypeError(`the field ${name} is a function; make it a method`);
+      if (this.#decode || !isObject(value) || isPlain(value)) continue;
+      throw notPlain(name, new Mismatch(`its default is a ${value.constructor?.name}`));
+    }
+    return { hidden, names: new Names([...hidden.names, ...fieldsOf(this.#Class.schema).map(([name]) => name)]) };
+  }
+
+  /** @type {(state: Buffer | undefined, version: number) => Loaded} */
+  load(state, version) {
+    const { hidden, names } = this.#inspect();
+    /** @type {any} */
+    const actor = new this.#Class();
+    const defaulted = new Set(Object.keys(actor).filter((name) => actor[name] !== undefined));
+    const current = version === this.#version;
+    let stored = /** @type {Fields} */ (state === undefined ? {} : parse(state));
+    const unset = takeUnset(stored);
+    const upgrades = state !== undefined && version < this.#version && this.#Class.upgrade;
+    if (upgrades) stored = copyOf(this.#Class.upgrade?.(stored, version));  // it may return shared defaults
+    stored ??= {};
+    const spellings = names.spellingsIn(stored).filter(([, spelling]) => !(spelling in actor));
+    for (const [name, spelling] of spellings) {
+      rename(stored, spelling, name);
+      if (unset.has(spelling)) unset.set(name, unset.get(spelling));
+    }
+    const cleared = [...unset].filter(([name]) => Object.hasOwn(stored, name) && stored[name] === undefined);
+    for (const [name] of cleared) delete stored[name];
+    if (state !== undefined) this.#assign(actor, stored, current);
+    for (const [name, how] of cleared) {
+      defaulted.add(name);
+      if (how !== 'deleted' || !Reflect.deleteProperty(actor, name)) actor[name] = undefined;
+    }
+    this.#copyDefaults(actor, stored);
+    const watched = hidden.watch(actor, (name) => Object.hasOwn(stored, name) || unset.has(name));
+    const present = this.#decode ? Object.keys(actor).filter((name) => actor[name] !== undefined) : [];
+    return { actor, defaulted, present, spellings: current ? spellings : [], watched };
+  }
+
+  /** @type {(actor: any, stored: Fields, current: boolean) => void} */
+  #assign(actor, stored, current) {
+    const { sample, names } = this.#inspect().hidden;
+    this.#respell?.(stored);
+    const decoded = this.#decode?.(stored);
+    // Other code of the same version may have fields that the schema and the class lack.
+    const kept = current || !this.#decode ? stored
+      : Object.fromEntries(Object.entries(stored).filter(([name, value]) => value !== undefined && names.includes(name)));
+    Object.assign(actor, kept, decoded);
+    // A dictionary from Object.create(null) must not inherit keys such as "constructor".
+    for (const name of Object.keys(sample)) {
+      const bare = isObject(sample[name]) && Object.getPrototypeOf(sample[name]) === null;
+      if (bare && isRecord(actor[name]) && isPlain(actor[name])) Object.setPrototypeOf(actor[name], null);
+    }
+  }
+
+  /**
+   * A default may be an object that all actors share.
+   * @type {(actor: any, stored: Fields) => void}
+   */
+  #copyDefaults(actor, stored) {
+    for (const name of Object.keys(actor)) {
+      if (!isObject(actor[name]) || Object.hasOwn(stored, name)) continue;
+      /** @type {object[]} */
+      const opaque = [];
+      actor[name] = copyOf(actor[name], opaque);
+      if (opaque.length > 0) actor[name] = this.#rebuilt(actor, name) ?? actor[name];
+    }
+  }
+
+  /** @type {(actor: any, name: string) => unknown} a field as the schema makes it, which also copies private contents */
+  #rebuilt(actor, name) {
+    try {
+      const type = fieldsOf(this.#Class.schema).find(([field]) => field === name)?.[1];
+      const value = type ? decoder(type)(jsonForm(actor[name])) : this.#decode?.(jsonForm({ ...actor }))[name];
+      return difference(actor[name], value, true) ? undefined : value;
+    } catch {
+      return undefined;  // the call may still replace it, and save() judges the result
+    }
+  }
+
+  /** @type {(loaded: Loaded) => Buffer} */
+  save(loaded) {
+    try {
+      return this.#save(loaded);
+    } catch (error) {
+      throw error instanceof Mismatch ? encodeError(error) : error;
+    }
+  }
+
+  /** @type {(loaded: Loaded) => Buffer} */
+  #save(loaded) {
+    const { actor } = loaded;
+    const { hidden } = this.#inspect();
+    /** @type {Fields} */
+    const fields = { ...actor };
+    for (const symbol of Object.getOwnPropertySymbols(fields)) Reflect.deleteProperty(fields, symbol);
+    for (const name of hidden.changed(actor, loaded.watched)) fields[name] = actor[name];
+    if (Object.hasOwn(fields, UNSET)) throw new TypeError(`the field ${UNSET} is reserved; rename it`);
+    const form = jsonForm(fields);
+    const unset = this.#unset(loaded, fields, form);
+    const state = Buffer.from(toJson(this.#document(form, unset, loaded.spellings)));
+    // Equal bytes prove nothing with a schema: 20 and 20n have the same JSON.
+    if (form !== fields || this.#decode) this.#verify(fields, form, unset);
+    if (hidden.accessors.length > 0) {
+      const next = this.load(state, this.#version).actor;
+      const lost = hidden.accessors.find((name) => difference(actor[name], next[name]));
+      if (lost !== undefined) throw notSaved(`the accessor ${lost}`);
+    }
+    return state;
+  }
+
+  /**
+   * The fields without a value that loading would otherwise fill.
+   * @type {(loaded: Loaded, fields: Fields, form: Fields) => [name: string, how: string][]}
+   */
+  #unset({ defaulted, present }, fields, form) {
+    const { hidden, names } = this.#inspect();
+    const filled = new Set(defaulted);
+    for (const name of hidden.names) if (Object.hasOwn(fields, name) && hidden.sample[name] !== undefined) filled.add(name);
+    // The schema may have a default of its own.
+    for (const name of present) if (fields[name] === undefined && this.#decodeSaved(form)[name] !== undefined) filled.add(name);
+    // An undeclared field must not be taken for a declared one that has no value.
+    for (const key in fields) {
+      const name = names.find(key);
+      if (name !== undefined && name !== key) filled.add(name);
+    }
+    return [...filled].filter((name) => !Object.hasOwn(fields, name) || fields[name] === undefined).sort()
+      .map((name) => [name, Object.hasOwn(fields, name) ? 'undefined' : 'deleted']);
+  }
+
+  /**
+   * What is stored. A field keeps its stored spelling, for the hosts that wrote it.
+   * @type {(form: Fields, unset: [string, string][], spellings: [string, string][]) => Fields}
+   */
+  #document(form, unset, spellings) {
+    if (unset.length === 0 && spellings.length === 0) return form;
+    const { schema } = this.#Class;
+    const document = { ...form };
+    // With null, a host that does not know UNSET does not bring the default back either.
+    for (const [name] of unset) {
+      if (schema === undefined || (isOwnRecord(schema) && !Object.hasOwn(Object(schema), name))) document[name] = null;
+      else delete document[name];
+    }
+    const spelled = new Map(spellings.filter(([, spelling]) => !Object.hasOwn(form, spelling)));
+    /** @type {(entries: [string, unknown][]) => Fields} */
+    const respelled = (entries) => Object.fromEntries(entries.map(([name, value]) => [spelled.get(name) ?? name, value]));
+    return { ...respelled(Object.entries(document)), [UNSET]: unset.length > 0 ? respelled(unset) : undefined };
+  }
+
+  /**
+   * Throws unless loading gives the same fields.
+   * @type {(fields: Fields, form: Fields, unset: [string, string][]) => void}
+   */
+  #verify(fields, form, unset) {
+    const decoded = this.#decodeSaved(form);
+    if (unset.length > 0) this.#requireLoadable(form, unset);
+    for (const name of Object.keys(fields)) {
+      if (fields[name] === undefined) continue;
+      const declared = Object.hasOwn(decoded, name);
+      const found = difference(fields[name], declared ? decoded[name] : form[name], true);
+      if (!found) continue;
+      if (!declared) throw notPlain(name, found);
+      // The schema may convert a default, such as 0 to 0n.
+      if (!isObject(fields[name]) && fields[name] === this.#inspect().hidden.sample[name]) continue;
+      throw notFitting(`the field ${name}${found.path}`, found);
+    }
+  }
+
+  /**
+   * A host that does not know UNSET passes it to the schema, which may be strict.
+   * @type {(form: Fields, unset: [string, string][]) => void}
+   */
+  #requireLoadable(form, unset) {
+    try {
+      this.#decode?.(this.#document(form, unset, []));
+    } catch (cause) {
+      const remedy = 'use null, or let the schema accept unknown fields';
+      throw new TypeError(`the field ${unset[0][0]} would get its default back; ${remedy}`, { cause });
+    }
+  }
+
+  /** @type {(form: Fields) => Fields} */
+  #decodeSaved(form) {
+    try {
+      return { ...this.#decode?.(Object.fromEntries(Object.entries(form).filter(([, value]) => value !== undefined))) };
+    } catch (error) {
+      throw notFitting('the state', /** @type {Error} */ (error));
+    }
+  }
+}
+
+/**
+ * The state of a class with snapshot() and restore(), which decides for itself what lasts.
+ * @type {(Class: aspen.ActorClass, ownVersion: number) => StateFormat}
+ */
+const ownFormat = (Class, ownVersion) => ({
+  load(state, version) {
+    /** @type {any} */
+    const actor = new Class();
+    if (state !== undefined) actor.restore(state, version);
+    return { actor, state };
+  },
+  save(loaded) {
+    const state = Buffer.from(bytes(loaded.actor.snapshot(), 'the result of snapshot()'));
+    if (loaded.state?.equals(state)) return state;
+    try {
+      this.load(state, ownVersion);
+    } catch (cause) {
+      throw new TypeError(`its state would not load again; restore() threw ${String(cause)}`, { cause });
+    }
+    return state;
+  },
+});
+
+module.exports = { JsonState, ownFormat };

@@ -1,0 +1,238 @@
+// Converts, copies and compares the values in an actor's fields.
+'use strict';
+
+const { isAnyArrayBuffer, isDate, isMap, isSet, isUint8Array } = require('node:util/types');
+const { DEPTH_MAX, receivedInstants, requireRecord, writeInstant } = require('../payload/json_writer.js');
+const { Mismatch, TooDeep } = require('../payload/payload_errors.js');
+
+const OWN_FORMAT = 'define snapshot() and restore()';
+// A use of a #private field, its declaration, and its use after TypeScript or esbuild turned it into a WeakMap.
+const PRIVATE_USE = /\bthis\.(#[\w$]+)(?![\w$]|\s*\()/;
+const PRIVATE_DECLARATION = /[{};\n]\s*(#[\w$]+)\s*[=;\n](?=[^]*\.\1(?![\w$]|\s*\())/;
+const COMPILED_USE = /(?:PrivateFieldGet\)?|__privateGet)\(this, ([\w$]+)(?:, "f")?\)/;
+
+/** @type {(this: object, key: string) => unknown} several times faster than reading the descriptor */
+const getterOf = Reflect.get(Object.prototype, '__lookupGetter__');
+
+/** @type {WeakMap<object, boolean>} by prototype */
+const privateClasses = new WeakMap();
+
+/** @type {(value: unknown) => value is Record<PropertyKey, any>} */
+const isObject = (value) => typeof value === 'object' && value !== null;
+
+/** @type {(value: unknown) => boolean} */
+const isScalar = (value) => typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';
+
+/** @type {(value: object) => boolean} */
+function isPlain(value) {
+  if (Array.isArray(value)) return value.constructor === Array;
+  const prototype = Object.getPrototypeOf(value);
+  return prototype === Object.prototype || prototype === null;
+}
+
+/** @type {(value: unknown) => boolean} whether it is a function, or an instance of a class that is no container */
+const hasBehaviour = (value) => typeof value === 'function'
+  || (isObject(value) && !(isPlain(value) || isMap(value) || isSet(value) || isDate(value) || isUint8Array(value)));
+
+/** @type {(value: any, seen?: Set<unknown>) => boolean} */
+function isData(value, seen = new Set()) {
+  if (hasBehaviour(value)) return false;
+  if (!isObject(value) || seen.has(value) || isUint8Array(value)) return true;
+  seen.add(value);
+  return (isMap(value) || isSet(value) ? [...value] : Object.values(value)).every((item) => isData(item, seen));
+}
+
+/** @type {(Class: unknown, patterns?: RegExp[]) => string | undefined} */
+function privateFieldOf(Class, patterns = [PRIVATE_USE, PRIVATE_DECLARATION]) {
+  if (typeof Class !== 'function') return undefined;
+  const source = Function.prototype.toString.call(Class);
+  return patterns.map((pattern) => pattern.exec(source)?.[1]).find(Boolean)
+    ?? privateFieldOf(Object.getPrototypeOf(Class), patterns);
+}
+
+/** @type {(instance: object) => boolean} */
+function hasPrivateFields(instance) {
+  const prototype = Object.getPrototypeOf(instance);
+  if (!privateClasses.has(prototype)) {
+    privateClasses.set(prototype, Boolean(privateFieldOf(prototype.constructor, [PRIVATE_USE, COMPILED_USE])));
+  }
+  return Boolean(privateClasses.get(prototype));
+}
+
+/** @type {(key: PropertyKey, what: string) => Mismatch} */
+const notSaved = (key, what) => new Mismatch(`${what} would not be saved; use an ordinary field of an object`).under(key);
+
+/** @type {(list: any[], depthLeft: number) => unknown[]} */
+function listForm(list, depthLeft) {
+  let form = list;
+  for (let i = 0; i < list.length; i++) {
+    const value = list[i];
+    if (value === undefined) throw new Mismatch('undefined has no JSON form; use null instead').under(i);
+    if (isScalar(value)) continue;
+    const item = memberForm(i, value, depthLeft);
+    if (item === value) continue;
+    if (form === list) form = Array.from(list);
+    form[i] = item;
+  }
+  // The result of String.match has properties too, but programs store it for its items.
+  if (Object.values(list).length === list.length || ('index' in list && 'input' in list)) return form;
+  throw notSaved(Object.keys(list)[list.length], 'a property of an array');
+}
+
+/** @type {(record: Record<string, any>, depthLeft: number) => object} */
+function recordForm(record, depthLeft) {
+  let form = record;
+  let count = 0;
+  for (const key in record) {
+    count++;
+    if (getterOf.call(record, key)) throw notSaved(key, 'a getter');
+    const value = record[key];
+    if (isScalar(value)) continue;
+    const item = memberForm(key, value, depthLeft);
+    if (item === value) continue;
+    if (form === record) form = { ...record };
+    form[key] = item;
+  }
+  if (Object.getOwnPropertyNames(record).length <= count && Object.getOwnPropertySymbols(record).length === 0) return form;
+  const hidden = Reflect.ownKeys(record).find((key) => typeof key === 'symbol' || !Object.keys(record).includes(key));
+  throw notSaved(hidden ?? '', 'a symbol or a property that is not enumerable');
+}
+
+/** @type {(key: string | number, value: unknown, depthLeft: number) => unknown} */
+function memberForm(key, value, depthLeft) {
+  try {
+    return jsonForm(value, depthLeft - 1);
+  } catch (error) {
+    throw error instanceof Mismatch ? error.under(key) : error;
+  }
+}
+
+/**
+ * What parsing the value's JSON would give, which is the value itself if it is plain JSON. A Set is a list of its items,
+ * and a Map of its entries. Scalars without a JSON form are left for toJson to refuse.
+ * @type {(value: any, depthLeft?: number) => any}
+ */
+function jsonForm(value, depthLeft = DEPTH_MAX) {
+  if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : value;
+  if (typeof value === 'function') throw new Mismatch('a function would not be saved; make it a method');
+  if (!isObject(value)) return value;
+  if (depthLeft <= 0) throw new TooDeep(`nested more than ${DEPTH_MAX} levels deep, or circular`);
+  if (isPlain(value)) return Array.isArray(value) ? listForm(value, depthLeft) : recordForm(value, depthLeft);
+  if (isDate(value)) return writeInstant(value).slice(1, -1);
+  if (isUint8Array(value) || isAnyArrayBuffer(value)) return Buffer.from(/** @type {any} */ (value)).toString('base64');
+  if (typeof value.toJSON === 'function') {
+    const json = value.toJSON();
+    return jsonForm(json === value ? { ...value } : json, depthLeft);
+  }
+  if (isMap(value) || isSet(value) || Array.isArray(value)) return listForm([...value], depthLeft);
+  requireRecord(value, Object.keys(value));
+  if (hasPrivateFields(value)) throw new Mismatch('its #private fields would not be saved; give its class a toJSON()');
+  return recordForm(Object.fromEntries(Object.entries(value)), depthLeft);
+}
+
+/**
+ * A deep copy. An object whose contents are out of reach is used as it is, and added to `opaque`.
+ * @type {(value: any, opaque?: object[], copies?: Map<object, unknown>) => any}
+ */
+function copyOf(value, opaque = [], copies = new Map()) {
+  if (!isObject(value)) return value;
+  if (copies.has(value)) return copies.get(value);
+  if (isUint8Array(value)) return Uint8Array.prototype.slice.call(value);
+  const builtIn = Object.prototype.toString.call(value) !== '[object Object]' && !Array.isArray(value);
+  if (!isPlain(value) && ((builtIn && hasBehaviour(value)) || hasPrivateFields(value))) {
+    opaque.push(value);
+    return value;
+  }
+  const copy = isDate(value) ? new Date(value) : isMap(value) ? new Map() : isSet(value) ? new Set()
+    : Array.isArray(value) ? new Array(value.length) : {};
+  copies.set(value, copy);
+  /** @type {(item: unknown) => unknown} */
+  const inner = (item) => copyOf(item, opaque, copies);
+  if (isMap(copy)) for (const [key, item] of /** @type {any} */ (value)) copy.set(inner(key), inner(item));
+  if (isSet(copy)) for (const item of /** @type {any} */ (value)) copy.add(inner(item));
+  if (isDate(value) && isDate(copy) && receivedInstants.has(value)) receivedInstants.set(copy, `${receivedInstants.get(value)}`);
+  for (const key of Reflect.ownKeys(value)) {
+    if (key === 'length' && Array.isArray(value)) continue;
+    const found = /** @type {PropertyDescriptor} */ (Object.getOwnPropertyDescriptor(value, key));
+    if ('value' in found) Object.assign(found, { value: inner(found.value), writable: true, configurable: true });
+    Object.defineProperty(copy, key, found);
+  }
+  return Object.setPrototypeOf(copy, Object.getPrototypeOf(value));
+}
+
+/** @type {(value: any) => string} */
+function describeType(value) {
+  if (value === null || value === undefined) return String(value);
+  return isObject(value) ? value.constructor?.name ?? 'Object' : typeof value;
+}
+
+/** @type {(left: unknown, loaded: unknown) => Mismatch} */
+function changed(left, loaded) {
+  const [was, is] = [describeType(left), describeType(loaded)];
+  return new Mismatch(was === is ? `the ${was} would be loaded with another value` : `${was} would be loaded as ${is}`);
+}
+
+/**
+ * How `loaded` differs from what a call `left`. As in every payload, undefined is the same as an absent field.
+ * `lenient` accepts what a schema does by the payload rule: toJSON() decides.
+ * @type {(left: any, loaded: any, lenient?: boolean, outer?: object[]) => Mismatch | undefined}
+ */
+function difference(left, loaded, lenient = false, outer = []) {
+  if (Object.is(left, loaded)) return undefined;
+  if (typeof left !== 'object' || typeof loaded !== 'object' || left === null || loaded === null) return changed(left, loaded);
+  const { constructor } = left;
+  const common = constructor === loaded.constructor && (constructor === Object || constructor === Array);
+  const plain = common || (isPlain(left) && isPlain(loaded) && Array.isArray(left) === Array.isArray(loaded));
+  if (plain && lenient) return jsonDifference(left, loaded);
+  if (!plain) {
+    if (isUint8Array(left) && isUint8Array(loaded)) return Buffer.compare(left, loaded) ? changed(left, loaded) : undefined;
+    if (Object.getPrototypeOf(left) !== Object.getPrototypeOf(loaded)) return changed(left, loaded);
+    if (isDate(left)) return Object.is(left.getTime(), loaded.getTime()) ? undefined : changed(left, loaded);
+    if (lenient && typeof left.toJSON === 'function') return difference(jsonForm(left), jsonForm(loaded), true);
+  }
+  if (outer.includes(left)) return undefined;
+  outer.push(left);
+  const found = !plain && (isMap(left) || isSet(left))
+    ? difference([...left], [.../** @type {any} */ (loaded)], lenient, outer)
+    : memberDifference(left, loaded, lenient, outer);
+  outer.pop();
+  return found;
+}
+
+/** @type {(left: any, loaded: any, lenient: boolean, outer: object[]) => Mismatch | undefined} */
+function memberDifference(left, loaded, lenient, outer) {
+  for (const key of new Set([...Reflect.ownKeys(left), ...Reflect.ownKeys(loaded)])) {
+    const found = difference(left[key], loaded[key], lenient, outer);
+    if (found) return found.under(key);
+  }
+  return undefined;
+}
+
+/**
+ * The fast case of memberDifference. Requires: jsonForm has found no cycle and no hidden property in `left`.
+ * @type {(left: any, loaded: any) => Mismatch | undefined}
+ */
+function jsonDifference(left, loaded) {
+  if (Array.isArray(left)) {
+    for (let i = 0; i < left.length || i < loaded.length; i++) {
+      const found = Object.is(left[i], loaded[i]) ? undefined : difference(left[i], loaded[i], true);
+      if (found) return found.under(i);
+    }
+    return undefined;
+  }
+  for (const key in left) {
+    const value = left[key];
+    const other = loaded[key];
+    if (Object.is(value, other)) continue;
+    const found = difference(value, other, true);
+    if (found) return found.under(key);
+  }
+  for (const key in loaded) {
+    if (!(key in left) && loaded[key] !== undefined) return changed(undefined, loaded[key]).under(key);
+  }
+  return undefined;
+}
+
+module.exports = {
+  OWN_FORMAT, copyOf, difference, hasBehaviour, hasPrivateFields, isData, isObject, isPlain, jsonForm, privateFieldOf,
+};

@@ -1,0 +1,61 @@
+// Plug-ins. See types/plugin.d.ts.
+'use strict';
+
+const api = require('../generated/api_gen.js');
+const { nanoseconds, text } = require('../call.js');
+const { headerList, invoke, knownOptions } = require('../base/operation.js');
+const { decode, encode, readParts } = require('../rpc/rpc.js');
+
+/** @import * as aspen from '../index.js' */
+/** @import { Owner } from '../base/operation.js' */
+
+/** @type {(body: api.PluginBody) => api.RpcBody} */
+const toBody = ({ data, json }) => ({ data, encoding: json ? api.ENCODING_JSON : api.ENCODING_RAW });
+
+/** @implements {aspen.Plugins} */
+class Plugins {
+  #owner;
+
+  /** @param {Owner} owner */
+  constructor(owner) {
+    this.#owner = owner;
+  }
+
+  /** @type {aspen.Plugins['load']} */
+  async load(name, options) {
+    const given = knownOptions(options, 'settings', 'version', 'path', 'alias');
+    const { settings, version = '', path = '', alias = '', timeoutMs, signal } = given;
+    return invoke(api.pluginLoad, this.#owner.handle, { timeoutMs, signal }, text(name, 'name'), headerList(settings),
+      text(version, 'version'), text(path, 'path'), text(alias, 'alias'));
+  }
+
+  /** @type {aspen.Plugins['unload']} */
+  async unload(name, options) {
+    return invoke(api.pluginUnload, this.#owner.handle, options, text(name, 'name'));
+  }
+
+  /** @type {aspen.Plugins['call']} */
+  async call(target, request, options) {
+    const { load = false, ...common } = knownOptions(options, 'load');
+    const [data, encoding] = encode(request);
+    return decode(toBody(await invoke(api.pluginCall, this.#owner.handle, common, text(target, 'target'), data,
+      encoding === api.ENCODING_JSON, Boolean(load), 0)));
+  }
+
+  /** @type {aspen.Plugins['callStream']} */
+  callStream(target, request, options) {
+    const { load = false, ...common } = knownOptions(options, 'load');
+    const [data, encoding] = encode(request);
+    const copy = Buffer.from(data);  // the call starts only at the first read
+    const [owner, name] = [this.#owner, text(target, 'target')];
+    const durationNs = nanoseconds(common.timeoutMs, 'timeoutMs');
+    return (async function* () {
+      const stream = await invoke(api.pluginCallStream, owner.handle, common, name, copy,
+        encoding === api.ENCODING_JSON, Boolean(load), durationNs);
+      const next = async () => (await invoke(api.pluginStreamNext, stream, { signal: common.signal })).map(toBody);
+      yield* readParts(owner, next, () => api.pluginStreamClose(stream), common.signal);
+    })();
+  }
+}
+
+module.exports = { Plugins };

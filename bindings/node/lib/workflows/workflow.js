@@ -1,0 +1,220 @@
+// The `flow` object: turns a workflow's calls into commands. See types/workflow.d.ts.
+'use strict';
+
+const { methodProxy } = require('../actors/actor.js');
+const { encodeArguments } = require('../actors/actor_host.js');
+const api = require('../generated/api_gen.js');
+const { nanoseconds, text } = require('../call.js');
+const { Attempt, decodeValue, encodeValue } = require('../jobs/job_attempt.js');
+const { POLICY, policy, stepPolicy } = require('../jobs/job_policy.js');
+const { knownOptions } = require('../base/operation.js');
+const { bodyDecoder, replyReader } = require('../payload/payload.js');
+const { decodeStepValue, encodeStepValue } = require('./step_value.js');
+const { Step } = require('./workflow_step.js');
+
+/** @import * as aspen from '../index.js' */
+/** @import { Request, WorkflowRun } from './workflow_run.js' */
+/** @typedef {Partial<aspen.Returns<aspen.Schema>> & aspen.CallOptions} Typed */
+/** @typedef {aspen.StepOptions<any> & Typed} StepOptions */
+/** @typedef {aspen.ChildOptions & aspen.Compensated<any> & Typed} ChildOptions */
+/** @typedef {(action: api.JobsAction) => unknown} Reader */
+
+/** @type {(returns: unknown) => Reader} */
+function reader(returns) {
+  const read = replyReader(returns);
+  return ({ data, json }) => read(data, json);
+}
+
+/** @type {(compensate: unknown, read: Reader) => Reader | undefined} */
+function compensation(compensate, read) {
+  if (compensate === undefined) return undefined;
+  if (typeof compensate !== 'function') throw new TypeError('a compensation must be a function');
+  return async (action) => compensate(await read(action));
+}
+
+/** @type {(request: Request) => Request} */
+const concurrent = (request) => ({ ...request, concurrent: true });
+
+/**
+ * @param {boolean} ordered
+ * @param {string} name
+ * @param {() => unknown} run
+ * @param {unknown} third the compensation, or the options
+ * @param {StepOptions} [fourth]
+ * @returns {Request}
+ */
+function stepRequest(ordered, name, run, third, fourth) {
+  const short = typeof third === 'object' && third !== null && fourth === undefined;
+  const options = knownOptions(short ? /** @type {StepOptions} */ (third) : fourth, 'returns', 'policy', 'compensate');
+  if (typeof run !== 'function') throw new TypeError('a step must be a function');
+  const check = options.returns == null ? undefined : bodyDecoder(options.returns);
+  /** @type {Reader} */
+  const read = (action) => (check ? check(decodeValue(action)) : decodeStepValue(action, name));
+  return {
+    kind: api.JOBS_COMMAND_STEP,
+    name: text(name, 'name'),
+    policy: options.policy === undefined ? undefined : stepPolicy(options.policy),
+    step: new Step(run, ordered && !check ? encodeStepValue : (value) => [...encodeValue(value), '']),
+    read,
+    compensate: compensation(short || third === undefined ? options.compensate : third, read),
+  };
+}
+
+/** @type {(ms: number) => Request} */
+function sleepRequest(ms) {
+  if (typeof ms !== 'number') throw new TypeError('ms must be a number of milliseconds');
+  return { kind: api.JOBS_COMMAND_SLEEP, durationNs: ms <= 0 ? 0 : nanoseconds(ms, 'ms') };
+}
+
+/** @type {(name: string, options?: Typed) => Request} */
+function waitRequest(name, options) {
+  const { returns, timeoutMs } = knownOptions(options, 'returns');
+  const durationNs = typeof timeoutMs === 'number' && timeoutMs <= 0 ? 1 : nanoseconds(timeoutMs, 'timeoutMs');
+  return { kind: api.JOBS_COMMAND_WAIT, name: text(name, 'name'), durationNs, read: reader(returns) };
+}
+
+/** @type {(kind: string, payload: unknown, options?: ChildOptions) => Request} */
+function childRequest(kind, payload, options) {
+  const given = knownOptions(options, ...POLICY, 'returns', 'compensate');
+  const read = reader(given.returns);
+  return {
+    kind: api.JOBS_COMMAND_CHILD,
+    name: text(kind, 'kind'),
+    value: encodeValue(payload),
+    policy: policy(given),
+    read,
+    compensate: compensation(given.compensate, read),
+  };
+}
+
+/** @implements {aspen.Workflow} */
+class Workflow extends Attempt {
+  #run;
+
+  /**
+   * @param {api.JobsWorkerHandle} handle
+   * @param {api.JobsRequest} request
+   * @param {AbortController} controller
+   * @param {WorkflowRun} run
+   */
+  constructor(handle, request, controller, run) {
+    super(handle, request, controller);
+    this.#run = run;
+  }
+
+  /** @type {(name: string, run: () => unknown, compensate?: unknown, options?: StepOptions) => Promise<any>} */
+  step(name, run, compensate, options) {
+    return this.#run.ask(this.step, () => stepRequest(this.#run.ordered, name, run, compensate, options));
+  }
+
+  /** @type {(name: string, run: () => unknown, compensate?: unknown, options?: StepOptions) => aspen.FlowHandle<any>} */
+  stepOf(name, run, compensate, options) {
+    return this.#run.ask(this.stepOf, () => concurrent(stepRequest(this.#run.ordered, name, run, compensate, options)));
+  }
+
+  /** @type {aspen.Workflow['sleep']} */
+  sleep(ms) {
+    return this.#run.ask(this.sleep, () => sleepRequest(ms));
+  }
+
+  /** @type {aspen.Workflow['timer']} */
+  timer(ms) {
+    return this.#run.ask(this.timer, () => concurrent(sleepRequest(ms)));
+  }
+
+  /** @type {(name: string, options?: Typed) => Promise<any>} */
+  wait(name, options) {
+    return this.#run.ask(this.wait, () => waitRequest(name, options));
+  }
+
+  /** @type {(name: string, options?: Typed) => aspen.FlowHandle<any>} */
+  signalOf(name, options) {
+    return this.#run.ask(this.signalOf, () => concurrent(waitRequest(name, options)));
+  }
+
+  /** @type {(kind: string, payload?: unknown, options?: ChildOptions) => Promise<any>} */
+  child(kind, payload, options) {
+    return this.#run.ask(this.child, () => childRequest(kind, payload, options));
+  }
+
+  /** @type {(kind: string, payload?: unknown, options?: ChildOptions) => aspen.FlowHandle<any>} */
+  childOf(kind, payload, options) {
+    return this.#run.ask(this.childOf, () => concurrent(childRequest(kind, payload, options)));
+  }
+
+  /** @type {aspen.Workflow['select']} */
+  select(choices) {
+    return this.#run.select(choices);
+  }
+
+  /** @type {aspen.Workflow['start']} */
+  start(kind, payload, options) {
+    return this.#run.ask(this.start, () => ({
+      kind: api.JOBS_COMMAND_START,
+      name: text(kind, 'kind'),
+      value: encodeValue(payload),
+      policy: policy(knownOptions(/** @type {aspen.JobOptions} */ (options), ...POLICY)),
+      read: (action) => String(decodeValue(action)),
+      skipped: '',
+    }));
+  }
+
+  /** @type {(child: string, options?: Typed) => Promise<any>} */
+  join(child, options) {
+    return this.#run.ask(this.join, () => ({
+      kind: api.JOBS_COMMAND_JOIN, name: text(child, 'a job id'), read: reader(knownOptions(options, 'returns').returns),
+    }));
+  }
+
+  /** @type {aspen.Workflow['actor']} */
+  actor(kind, id, options) {
+    const actor = { target: text(kind, 'kind'), id: text(id, 'id') };
+    const read = replyReader(knownOptions(/** @type {Typed} */ (options), 'returns').returns);
+    return methodProxy((method) => {
+      /** @type {(...args: unknown[]) => Promise<unknown>} */
+      const call = (...args) => this.#run.ask(call, () => ({
+        kind: api.JOBS_COMMAND_CALL,
+        name: text(method, 'method'),
+        ...actor,
+        value: [encodeArguments(args), true],
+        read: ({ data }) => read(data.length > 0 ? data : Buffer.from('null'), true),
+      }));
+      return call;
+    });
+  }
+
+  /** @type {aspen.Workflow['signalJob']} */
+  signalJob(job, name, value) {
+    return this.#run.ask(this.signalJob, () => (
+      { kind: api.JOBS_COMMAND_SEND, target: text(job, 'a job id'), name: text(name, 'name'), value: encodeValue(value) }));
+  }
+
+  /** @type {aspen.Workflow['set']} */
+  set(name, value) {
+    this.#run.tell(this.set, { kind: api.JOBS_COMMAND_SET, name: text(name, 'name'), value: encodeValue(value) });
+  }
+
+  /** @type {aspen.Workflow['defer']} */
+  defer(name, compensate) {
+    if (typeof compensate !== 'function') throw new TypeError('a compensation must be a function');
+    this.#run.tell(this.defer, { kind: api.JOBS_COMMAND_DEFER, name: text(name, 'name'), compensate: () => compensate() });
+  }
+
+  /** @type {aspen.Workflow['version']} */
+  version(name) {
+    return this.#run.ask(this.version, () => (
+      { kind: api.JOBS_COMMAND_VERSION, name: text(name, 'name'), read: decodeValue, skipped: false }));
+  }
+
+  /** @type {aspen.Workflow['renamed']} */
+  renamed(former, name) {
+    this.#run.renamed(text(former, 'former'), text(name, 'name'));
+  }
+
+  /** @type {(payload?: unknown) => any} the command stays open until the attempt ends */
+  continueAsNew(payload) {
+    return this.#run.ask(this.continueAsNew, () => ({ kind: api.JOBS_COMMAND_CONTINUE_AS_NEW, value: encodeValue(payload) }));
+  }
+}
+
+module.exports = { Workflow };

@@ -1,0 +1,139 @@
+// Something that a workflow has asked for, and the promise of its outcome.
+'use strict';
+
+const api = require('../generated/api_gen.js');
+
+/** @import * as aspen from '../index.js' */
+/** @import { PromiseWatch } from './workflow_promises.js' */
+/** @import { Routine } from './workflow_routine.js' */
+
+const { then } = Promise.prototype;
+
+/** @type {WeakMap<object, Command>} by their handles */
+const commands = new WeakMap();
+
+/** @type {(handle: Handle) => Command} */
+const commandOf = (handle) => /** @type {Command} */ (commands.get(handle));
+
+/**
+ * `await` calls the `then` of a subclass, and so resumes a command that was withdrawn.
+ * @extends {Promise<any>}
+ * @implements {aspen.FlowHandle<any>}
+ */
+class Handle extends Promise {
+  static get [Symbol.species]() {
+    return Promise;
+  }
+
+  /** @type {Promise<any>['then']} */
+  then(onValue, onError) {
+    commandOf(this).join();
+    return super.then(onValue, onError);
+  }
+
+  get done() {
+    return commandOf(this).done;
+  }
+
+  result() {
+    return this.then();
+  }
+
+  cancel() {
+    commandOf(this).cancel();
+  }
+}
+
+class Command {
+  done = false;
+  takesSignal = false;
+  #withdrawn = false;
+  #waiters = 0;
+  #change;
+  /** @type {(value: unknown) => void} */
+  #resolve = () => {};
+  /** @type {(error: unknown) => void} */
+  #reject = () => {};
+  handle = new Handle((resolve, reject) => ([this.#resolve, this.#reject] = [resolve, reject]));
+
+  /**
+   * @param {Routine} routine
+   * @param {(change: number) => void} change tells the engine
+   */
+  constructor(routine, change) {
+    this.routine = routine;
+    this.#change = change;
+    commands.set(this.handle, this);
+    then.call(this.handle, undefined, () => {});  // also for one that is made after the attempt
+    routine.promises.add(this.handle);
+  }
+
+  /** @param {unknown} value */
+  succeed(value) {
+    this.#close();
+    this.#resolve(value);
+  }
+
+  /** @param {unknown} error */
+  fail(error) {
+    this.#close();
+    this.#reject(error);
+  }
+
+  #close() {
+    this.done = true;
+    this.routine.open.delete(this);
+  }
+
+  /** Something begins to wait for the outcome. */
+  join() {
+    this.#waiters++;
+    if (this.done || !this.#withdrawn) return;
+    if (this.routine.state !== 'running') return this.routine.refuse(this);
+    this.#withdrawn = false;
+    this.routine.open.add(this);
+    this.#change(api.JOBS_CHANGE_RESUME);
+  }
+
+  /** A select stops waiting. Another branch may still wait. */
+  leave() {
+    if (--this.#waiters > 0 || this.done || this.routine.state !== 'running') return;
+    this.#withdrawn = true;
+    this.routine.open.delete(this);
+    this.#change(api.JOBS_CHANGE_WITHDRAW);
+  }
+
+  cancel() {
+    if (this.done || this.routine.state !== 'running') return;
+    this.routine.promises.awaited(this.handle);  // its error is no news
+    this.#change(api.JOBS_CHANGE_CANCEL);
+  }
+}
+
+/** @type {(choices: Record<string, any>, promises: PromiseWatch) => Promise<any>} */
+async function select(choices, promises) {
+  const entries = Object.entries(choices ?? {});
+  if (entries.length === 0 || entries.some(([, choice]) => typeof choice?.then !== 'function')) {
+    throw new TypeError('select takes handles or promises by name, such as { late: flow.timer(1000) }');
+  }
+  const joined = entries.flatMap(([, choice]) => commands.get(choice) ?? []);
+  entries.sort(([, one], [, other]) => promises.rank(one) - promises.rank(other));
+  for (const command of joined) command.join();
+  try {
+    return await Promise.race(entries.map(([name, choice]) => (
+      then.call(commands.has(choice) ? choice : Promise.resolve(choice), (value) => ({ name, value })))));
+  } finally {
+    for (const command of joined) command.leave();
+  }
+}
+
+/**
+ * Withdraws the waits for signals that lose a `Promise.race`, which would take the next ones unseen.
+ * @type {(racers: unknown[], raced: Promise<unknown>) => Promise<unknown>}
+ */
+function withdrawLosers(racers, raced) {
+  const waits = racers.flatMap((racer) => commands.get(Object(racer)) ?? []).filter((command) => command.takesSignal);
+  return waits.length === 0 ? raced : raced.finally(() => waits.forEach((command) => command.leave()));
+}
+
+module.exports = { Command, Handle, select, withdrawLosers };
