@@ -59,7 +59,7 @@ func (a *Actors) Call(ctx context.Context, kind, id, method string, args ...any)
 	caller := a.caller(ctx)
 	op := Operation{Kind: OperationActorCall, Name: kind + "." + method}
 	reply, err := sendFor(ctx, a.node, op, func(ctx context.Context, out outgoing) ([]byte, error) {
-		return apiActorCall(ctx, a.node, kind, id, method, params, caller, out.headers, key)
+		return apiActorCall(asWaiter(ctx), a.node, kind, id, method, params, caller, out.headers, key)
 	})
 	if err == nil && len(reply) == 0 {
 		reply = []byte("null")

@@ -150,7 +150,7 @@ func (h *ActorHost) workOff(ctx context.Context, batch []apiActorWork, before ap
 	for ; len(batch) > 0; batch = batch[1:] {
 		work := batch[0]
 		containWithStack(func() error {
-			reply, state, err := h.run(ctx, work, before)
+			reply, state, err := h.run(inHandler(ctx, work.handler), work, before)
 			if err != nil {
 				return err
 			}

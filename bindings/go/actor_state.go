@@ -152,7 +152,7 @@ func (s *actorState) snapshot(format ActorFormat) ([]byte, error) {
 		return state, err
 	}
 	if other, ok := s.class.create().(ActorFormat); ok {
-		if err = other.Restore(bytes.Clone(state)); err != nil {
+		if err = other.Restore(append(state[:0:0], state...)); err != nil {
 			return nil, fmt.Errorf("its state would not load again; Restore failed: %w", err)
 		}
 	}

@@ -35,6 +35,7 @@ type apiActorWork struct {
 	timer   string
 	headers map[string]string
 	timeout time.Duration
+	handler uint64
 }
 
 func apiCopyActorWork(from *C.aspen_actor_work_t, texts *apiTexts) apiActorWork {
@@ -50,6 +51,7 @@ func apiCopyActorWork(from *C.aspen_actor_work_t, texts *apiTexts) apiActorWork 
 		texts.get(2, from.timer),
 		apiHeaders(from.headers, from.headers_count),
 		time.Duration(from.timeout_ns),
+		uint64(from.handler),
 	}
 }
 

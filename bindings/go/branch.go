@@ -22,9 +22,9 @@ const conflictsShown = 3
 //	revision, err := branch.Commit(ctx)
 //
 // It sees the keys as they were when it was made, with its own changes over them. A branch may have branches, which
-// read through it and are committed into it, at most Limits().BranchDepth deep. Of the limits of a transaction each
-// key that was read takes two, and each that was changed three. Reads and the commit give ErrCompacted when it lives
-// longer than old revisions are kept. It may be used by any number of goroutines.
+// read through it and are committed into it, at most Limits().BranchDepth deep. It changes at most 10,000 keys.
+// It holds back compaction for an hour, unless a disk is nearly full. Once its revision is compacted, reads and the
+// commit give ErrCompacted. It may be used by any number of goroutines.
 type Branch struct {
 	draft
 	prefix []byte
@@ -73,6 +73,19 @@ func (n *Node) takeBranch(op *operation, prefix []byte) (*Branch, error) {
 
 // Prefix is what its keys begin with.
 func (b *Branch) Prefix() []byte { return clone(b.prefix) }
+
+// Diff gives one event for each key that differs from the snapshot, or from the parent branch, in key order. Previous
+// is the entry before and Entry the one after; nil means absent. Revision is 0.
+func (b *Branch) Diff(ctx context.Context) ([]Event, error) {
+	op, err := b.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_txn_diff(b.pointer, c.options(ctx), c.queue, c.tag, &c.op)
+	}))
+	if err != nil {
+		return nil, err
+	}
+	defer op.free()
+	return op.events(), nil
+}
 
 // Commit makes the changes, in one step, and gives their revision; of a branch of a branch, in that. The branch is
 // then over. Errors: a *ConflictError when others have meanwhile changed what it read or changed: then nothing is

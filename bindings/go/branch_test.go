@@ -35,6 +35,23 @@ func commit(t testing.TB, branch *Branch) {
 	}
 }
 
+func TestBranchOfTenThousandKeysShowsItsDifference(t *testing.T) {
+	kv := embedded(t).KV()
+	put(t, kv, "p/0", "old")
+	branch := branchOf(t, kv, []byte("p/"))
+	for i := 0; i < 10000; i++ {
+		set(t, branch, fmt.Sprint("p/", i), "new")
+	}
+	diff, err := branch.Diff(background(t))
+	if err != nil || len(diff) != 10000 {
+		t.Fatal(len(diff), err)
+	}
+	if string(diff[0].Previous.Value) != "old" || string(diff[0].Entry.Value) != "new" || diff[1].Previous != nil {
+		t.Fatal(diff[:2])
+	}
+	commit(t, branch)
+}
+
 func TestBranchIsCommittedOrDiscarded(t *testing.T) {
 	ctx, kv := background(t), embedded(t).KV()
 	put(t, kv, "p/a", "1")

@@ -27,6 +27,8 @@ static void read_result(const aspen_event_t* event, aspen_go_result_t* result) {
   result->tag = event->tag;
   result->op = event->op;
   result->status = event->status;
+  if (event->status == ASPEN_OK) result->body = aspen_op_rpc_body(op);
+  if (result->body != NULL) return;
   result->message = aspen_op_message(op);
   result->applied = aspen_op_applied(op);
   result->retryable = aspen_op_retryable(op);
@@ -88,6 +90,19 @@ aspen_go_started_t aspen_go_publish(aspen_node_t* node, const char* channel, siz
     aspen_op_free(started.op);
     started.op = NULL;
   }
+  return started;
+}
+
+aspen_go_started_t aspen_go_call(aspen_node_t* node, const char* target, size_t target_size,
+                                 const uint8_t* request, size_t request_size, int32_t encoding,
+                                 int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
+  char name[ASPEN_GO_TARGET_BYTES_MAX + 1];
+  memcpy(name, target, target_size);
+  name[target_size] = '\0';
+  const aspen_rpc_call_options_t options = {.struct_size = sizeof options, .timeout_ns = timeout_ns};
+  aspen_go_started_t started = {NULL, 0};
+  started.status =
+      aspen_rpc_call(node, name, request, request_size, encoding, &options, queue, tag, &started.op);
   return started;
 }
 

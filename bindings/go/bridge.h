@@ -31,7 +31,8 @@ typedef struct aspen_go_result {
   size_t continuation_size;
   size_t entry_count;
   size_t result_count;
-  aspen_go_entry_t first; /* zero without entries */
+  aspen_go_entry_t first;       /* zero without entries */
+  const aspen_rpc_body_t* body; /* a call's reply; with one, only tag and op are set too */
   uint64_t revision;
   int64_t failed_condition;
   int32_t status;
@@ -127,6 +128,13 @@ aspen_go_started_t aspen_go_index_scan(aspen_node_t* node, const char* name, con
 enum { ASPEN_GO_CHANNEL_BYTES_MAX = 255 };
 aspen_go_started_t aspen_go_publish(aspen_node_t* node, const char* channel, size_t channel_size,
                                     const uint8_t* message, size_t message_size, int64_t timeout_ns);
+
+// A call without options. `target` needs no NUL after it. Requires: it has at most ASPEN_GO_TARGET_BYTES_MAX
+// bytes.
+enum { ASPEN_GO_TARGET_BYTES_MAX = 255 };
+aspen_go_started_t aspen_go_call(aspen_node_t* node, const char* target, size_t target_size,
+                                 const uint8_t* request, size_t request_size, int32_t encoding,
+                                 int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
 
 // What aspen.h wants as a struct of pointers, which Go may not fill with its own. A negative size is as
 // above.

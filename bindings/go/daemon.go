@@ -11,6 +11,7 @@ import (
 type Daemons struct {
 	node         *Node
 	eventTimeout time.Duration
+	signed       bool
 }
 
 // Daemons gives access to the network's daemons.
@@ -161,11 +162,11 @@ func (h *DaemonHandle) WithHeaders(headers map[string]string) *DaemonHandle {
 // ErrRemote, ErrNotFound, ErrLimitExceeded.
 func (h *DaemonHandle) Call(ctx context.Context, data []byte) ([]byte, error) {
 	if !h.node.intercepts() {
-		return apiDaemonCall(ctx, h.node, h.name, data, replayer(ctx), h.headers, false, h.life)
+		return apiDaemonCall(asWaiter(ctx), h.node, h.name, data, replayer(ctx), h.headers, false, h.life)
 	}
 	op := Operation{Kind: OperationDaemonCall, Name: h.name, Headers: h.headers}
 	return sendFor(ctx, h.node, op, func(ctx context.Context, out outgoing) ([]byte, error) {
-		return apiDaemonCall(ctx, h.node, h.name, data, replayer(ctx), out.headers, out.optional, h.life)
+		return apiDaemonCall(asWaiter(ctx), h.node, h.name, data, replayer(ctx), out.headers, out.optional, h.life)
 	})
 }
 

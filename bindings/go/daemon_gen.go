@@ -68,6 +68,7 @@ type apiDaemonWork struct {
 	replaying bool
 	version   uint32
 	headers   map[string]string
+	handler   uint64
 }
 
 func apiCopyDaemonWork(from *C.aspen_daemon_work_t, texts *apiTexts) apiDaemonWork {
@@ -88,6 +89,7 @@ func apiCopyDaemonWork(from *C.aspen_daemon_work_t, texts *apiTexts) apiDaemonWo
 		apiBool(from.replaying),
 		uint32(from.version),
 		apiHeaders(from.headers, from.headers_count),
+		uint64(from.handler),
 	}
 }
 
@@ -107,6 +109,7 @@ type apiDaemonInfo struct {
 	parentPosition uint64
 	version        uint32
 	problem        string
+	identity       string
 	life           uint64
 }
 
@@ -126,6 +129,7 @@ func apiCopyDaemonInfo(from *C.aspen_daemon_info_t, texts *apiTexts) apiDaemonIn
 		uint64(from.parent_position),
 		uint32(from.version),
 		texts.get(8, from.problem),
+		texts.get(9, from.identity),
 		uint64(from.life),
 	}
 }
@@ -266,6 +270,41 @@ func apiCopyCausalLink(from *C.aspen_causal_link_t, texts *apiTexts) apiCausalLi
 	}
 }
 
+// Where an output of a verified history came from.
+type apiSignedLink struct {
+	daemon     string
+	position   uint64
+	index      uint64
+	target     string
+	hash       string
+	previous   string
+	parent     string
+	identity   string
+	store      string
+	host       string
+	epoch      uint64
+	forkedFrom string
+	forkedAt   uint64
+}
+
+func apiCopySignedLink(from *C.aspen_signed_link_t, texts *apiTexts) apiSignedLink {
+	return apiSignedLink{
+		texts.get(0, from.daemon),
+		uint64(from.position),
+		uint64(from.index),
+		texts.get(1, from.target),
+		texts.get(2, from.hash),
+		texts.get(3, from.previous),
+		texts.get(4, from.parent),
+		texts.get(5, from.identity),
+		texts.get(6, from.store),
+		texts.get(7, from.host),
+		uint64(from.epoch),
+		texts.get(8, from.forked_from),
+		uint64(from.forked_at),
+	}
+}
+
 // This node's registration as a host of one kind. After a close, work continues while its daemons move
 // away. Only its finalizer frees it, so close may race with any call.
 type apiDaemonHost struct {
@@ -281,7 +320,7 @@ func (h *apiDaemonHost) close() {
 func (h *apiDaemonHost) free() { C.aspen_daemon_host_free(h.pointer) }
 
 // apiDaemonRegister makes this node a host of the daemon kind `kind`.
-func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamRestore bool, version uint32, names []string, eventTimeout time.Duration) (result *apiDaemonHost, err error) {
+func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamRestore bool, version uint32, names []string, eventTimeout time.Duration, isSigned bool) (result *apiDaemonHost, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -289,11 +328,13 @@ func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamResto
 	cVersion := C.uint32_t(version)
 	cNames := in.textList("names", names)
 	cEventTimeoutNs := C.int64_t(eventTimeout)
+	cIsSigned := apiFlag(isSigned)
 	options := C.aspen_daemon_register_options_t{struct_size: C.sizeof_aspen_daemon_register_options_t, timeout_ns: timeout(ctx)}
 	options.stream_restore = cStreamRestore
 	options.version = cVersion
 	options.names, options.names_count = cNames, C.size_t(len(names))
 	options.event_timeout_ns = cEventTimeoutNs
+	options.is_signed = cIsSigned
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_register(node.pointer, cKind, &options, queue, tag, op)
 	})
@@ -733,4 +774,49 @@ func apiDaemonVerify(ctx context.Context, node *Node, causes [][]byte, data [][]
 	var count C.size_t
 	items := C.aspen_op_causal_link_list(op.result.op, &count)
 	return apiRecords(items, count, apiCopyCausalLink), nil
+}
+
+// apiDaemonCertificate returns a signed daemon's certificate, which names its hosts so far, its parent
+// and its latest outputs.
+func apiDaemonCertificate(ctx context.Context, node *Node, name string, life uint64) (result []byte, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cName := in.text("name", name)
+	cLife := C.uint64_t(life)
+	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_certificate(node.pointer, cName, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_reply(op.result.op, &count)
+	return apiBytes(unsafe.Pointer(items), count), nil
+}
+
+// apiDaemonVerifyHistory checks signed daemons' outputs, in order of arrival, against their certificates
+// and the ids of the `networks` in which they ran. It works on any node and uses no network.
+func apiDaemonVerifyHistory(ctx context.Context, node *Node, networks []string, certificates [][]byte, causes [][]byte, data [][]byte, partial bool) (result []apiSignedLink, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cNetworks := in.textList("networks", networks)
+	cCertificates := in.bytesList("certificates", certificates)
+	cCauses := in.bytesList("causes", causes)
+	cData := in.bytesList("data", data)
+	cPartial := apiFlag(partial)
+	options := C.aspen_daemon_verify_history_options_t{struct_size: C.sizeof_aspen_daemon_verify_history_options_t, timeout_ns: timeout(ctx)}
+	options.partial = cPartial
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_verify_history(node.pointer, cNetworks, C.size_t(len(networks)), cCertificates, C.size_t(len(certificates)), cCauses, C.size_t(len(causes)), cData, C.size_t(len(data)), &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_signed_link_list(op.result.op, &count)
+	return apiRecords(items, count, apiCopySignedLink), nil
 }

@@ -69,7 +69,7 @@ type RegisterOptions struct {
 // WithEventTimeout returns Daemons whose registrations limit the time of one event. An event that takes longer is
 // quarantined, its context is cancelled, and its daemon restarts without it.
 func (d *Daemons) WithEventTimeout(limit time.Duration) *Daemons {
-	return &Daemons{node: d.node, eventTimeout: limit}
+	return &Daemons{node: d.node, eventTimeout: limit, signed: d.signed}
 }
 
 // RegisterWith is Register with options.
@@ -77,7 +77,7 @@ func (d *Daemons) RegisterWith(ctx context.Context, kind string, o RegisterOptio
 	if create == nil {
 		return nil, localError(ErrInvalidArgument, "Register needs a function that creates the daemon")
 	}
-	handle, err := apiDaemonRegister(ctx, d.node, kind, true, o.Version, o.Names, d.eventTimeout)
+	handle, err := apiDaemonRegister(ctx, d.node, kind, true, o.Version, o.Names, d.eventTimeout, d.signed)
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +179,7 @@ var daemonFailures failureLog
 func (i *daemonInstance) process(work apiDaemonWork) ([]byte, error) {
 	event := toDaemonEvent(work, &openDaemonEvent{host: i.host.handle, work: work.id})
 	defer event.open.ended.Store(true)
-	ctx := i.ctx
+	ctx := inHandler(i.ctx, work.handler)
 	if work.replaying {
 		ctx = context.WithValue(ctx, replayKey{}, event)
 	}
@@ -229,7 +229,7 @@ func (i *daemonInstance) perform(work apiDaemonWork) (err error) {
 		answer, err = i.process(work)
 	case apiWorkKindControl:
 		if handler, ok := i.daemon.(ControlHandler); ok {
-			handler.OnControl(i.ctx, toDaemonEvent(work, nil))
+			handler.OnControl(inHandler(i.ctx, work.handler), toDaemonEvent(work, nil))
 		}
 	}
 	if err != nil {

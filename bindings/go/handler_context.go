@@ -13,6 +13,7 @@ import (
 type handlerContext struct {
 	parent   context.Context
 	call     *incomingCall
+	origin   origin
 	deadline time.Time // zero: none
 
 	mu       sync.Mutex
@@ -28,6 +29,9 @@ func (c *handlerContext) Err() error                  { return c.standard().Err(
 func (c *handlerContext) Value(key any) any {
 	if key == (incomingCallKey{}) {
 		return c.call
+	}
+	if key == (originKey{}) {
+		return &c.origin
 	}
 	return c.standard().Value(key) // which lets derived contexts attach without a goroutine
 }
@@ -58,7 +62,12 @@ type detachedContext struct{ values context.Context }
 func (detachedContext) Deadline() (time.Time, bool) { return time.Time{}, false }
 func (detachedContext) Done() <-chan struct{}       { return nil }
 func (detachedContext) Err() error                  { return nil }
-func (c detachedContext) Value(key any) any         { return c.values.Value(key) }
+func (c detachedContext) Value(key any) any {
+	if key == (originKey{}) {
+		return nil // the handler does not wait for this work
+	}
+	return c.values.Value(key)
+}
 
 // interrupt cancels the context of a running handler.
 func (c *handlerContext) interrupt() {

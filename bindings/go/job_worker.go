@@ -106,7 +106,7 @@ func (j *Jobs) work(ctx context.Context, kind string, o JobWorkerOptions, workfl
 			go func() {
 				defer cancel()
 				defer cancels.Delete(request.token)
-				answerJob(ctx, handle, request, run, &failures)
+				answerJob(inHandler(ctx, request.handler), handle, request, run, &failures)
 			}()
 		})
 	}()

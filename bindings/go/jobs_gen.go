@@ -379,6 +379,7 @@ type apiJobsRequest struct {
 	tickMs       int64
 	headers      map[string]string
 	ordered      bool
+	handler      uint64
 }
 
 func apiCopyJobsRequest(from *C.aspen_jobs_request_t, texts *apiTexts) apiJobsRequest {
@@ -393,6 +394,7 @@ func apiCopyJobsRequest(from *C.aspen_jobs_request_t, texts *apiTexts) apiJobsRe
 		int64(from.tick_ms),
 		apiHeaders(from.headers, from.headers_count),
 		apiBool(from.ordered),
+		uint64(from.handler),
 	}
 }
 

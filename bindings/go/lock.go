@@ -36,7 +36,9 @@ func newHeld(handle *apiHeld, err error) (*Held, error) {
 		return nil, err
 	}
 	held := &Held{Fence{state.name, state.token}, handle, make(chan struct{})}
+	holds.Add(1)
 	go func() { // also keeps the garbage collector from releasing it
+		defer holds.Add(-1)
 		if end, err := apiHeldWaitLost(context.Background(), handle); err != nil || end.lost {
 			close(held.lost)
 		}
@@ -70,7 +72,7 @@ func (n *Node) TryLock(ctx context.Context, name string, options LockOptions) (*
 
 // LockAll acquires all of the locks or none. Such calls cannot deadlock each other, whatever the order of the names.
 func (n *Node) LockAll(ctx context.Context, names []string, options LockOptions) (*Held, error) {
-	return newHeld(apiLockAcquire(ctx, n, names, options.TTL, options.NoWait, options.Shared))
+	return newHeld(apiLockAcquire(asGoroutine(ctx), n, names, options.TTL, options.NoWait, options.Shared))
 }
 
 // A Semaphore is a number of permits, granted in the order of the requests.
@@ -88,12 +90,12 @@ func (n *Node) Semaphore(name string, permits uint32, options HoldOptions) *Sema
 
 // Acquire waits for count permits. Errors: as Node.Lock.
 func (s *Semaphore) Acquire(ctx context.Context, count uint32) (*Held, error) {
-	return newHeld(apiSemaphoreAcquire(ctx, s.node, s.name, s.permits, count, s.ttl, false))
+	return newHeld(apiSemaphoreAcquire(asGoroutine(ctx), s.node, s.name, s.permits, count, s.ttl, false))
 }
 
 // TryAcquire fails with ErrInUse instead of waiting.
 func (s *Semaphore) TryAcquire(ctx context.Context, count uint32) (*Held, error) {
-	return newHeld(apiSemaphoreAcquire(ctx, s.node, s.name, s.permits, count, s.ttl, true))
+	return newHeld(apiSemaphoreAcquire(asGoroutine(ctx), s.node, s.name, s.permits, count, s.ttl, true))
 }
 
 // An Election lets candidates lead one at a time, in the order in which they campaigned.
@@ -122,7 +124,7 @@ func (n *Node) Election(name string, options HoldOptions) *Election {
 
 // Campaign waits to become the leader, and publishes value. Errors: as Node.Lock.
 func (e *Election) Campaign(ctx context.Context, value []byte) (*Leadership, error) {
-	held, err := newHeld(apiElectionCampaign(ctx, e.node, e.name, value, e.ttl, false))
+	held, err := newHeld(apiElectionCampaign(asGoroutine(ctx), e.node, e.name, value, e.ttl, false))
 	if err != nil {
 		return nil, err
 	}

@@ -52,11 +52,13 @@ type MeshPeer struct {
 	Host         string        // like Program and PID, as the peer states it; older releases state none
 	Program      string
 	PID          int
+	Path         PathKind // from this node; empty if it is not connected, and in a watch
 }
 
 func toMeshPeer(p apiPeer) MeshPeer {
 	peer := MeshPeer{ID: p.id, State: peerStates[p.state], Tags: p.tags, Addresses: p.addresses, RoundTrip: p.roundTrip}
 	peer.Host, peer.Program, peer.PID = p.host, p.program, int(p.pid)
+	peer.Path = PathKind(p.path)
 	_ = json.Unmarshal([]byte(p.capabilities), &peer.Capabilities) // the engine wrote it
 	return peer
 }

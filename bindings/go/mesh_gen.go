@@ -31,6 +31,7 @@ type apiPeer struct {
 	host         string
 	program      string
 	pid          uint32
+	path         string
 }
 
 func apiCopyPeer(from *C.aspen_peer_t, texts *apiTexts) apiPeer {
@@ -44,6 +45,7 @@ func apiCopyPeer(from *C.aspen_peer_t, texts *apiTexts) apiPeer {
 		texts.get(2, from.host),
 		texts.get(3, from.program),
 		uint32(from.pid),
+		texts.get(4, from.path),
 	}
 }
 

@@ -82,7 +82,7 @@ func TestMeshPeersJoinLeaveAndReturn(t *testing.T) {
 	wantEqual(t, found, []MeshPeer{{
 		ID: client.ID(), State: PeerAlive, Tags: gpu, Addresses: []string{client.Address()},
 		Capabilities: found[0].Capabilities, RoundTrip: found[0].RoundTrip,
-		Host: found[0].Host, Program: found[0].Program, PID: os.Getpid(),
+		Host: found[0].Host, Program: found[0].Program, PID: os.Getpid(), Path: found[0].Path,
 	}})
 	wantEqual(t, client.Close(ctx), nil)
 	until(t, "the departure", func() bool { return must(changes.Next(ctx)).State == PeerLeft })

@@ -76,6 +76,8 @@ type NetworkOptions struct {
 	MDNS                bool     // finds members, and lets them be found, by multicast DNS on the local network
 	DHTBootstrap        []string // "host:port" of BitTorrent DHT nodes, through which members are found
 	PeersFile           string   // remembers peers' addresses across restarts; empty: in Dir, or beside KeyFile
+	ListenTCP           string   // "host:port" for nodes whose UDP is blocked; it makes this node a relay
+	AdvertiseTCP        string   // the ws:// or wss:// URL that leads to ListenTCP; empty: made from the address
 }
 
 // A SharedSecret admits a node in place of a ticket.
@@ -177,6 +179,8 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 	capabilities := in.textList("the capabilities", described)
 	network := options.Mesh.Network
 	nat, peersFile := in.optionalText("NAT", network.NAT), in.optionalText("PeersFile", network.PeersFile)
+	listenTCP := in.optionalText("ListenTCP", network.ListenTCP)
+	advertiseTCP := in.optionalText("AdvertiseTCP", network.AdvertiseTCP)
 	dhtBootstrap := in.textList("an address", network.DHTBootstrap)
 	var secret SharedSecret
 	if options.Secret != nil {
@@ -214,6 +218,8 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 			dht_bootstrap:          dhtBootstrap,
 			dht_bootstrap_count:    C.size_t(len(network.DHTBootstrap)),
 			peers_file:             peersFile,
+			listen_tcp:             listenTCP,
+			advertise_tcp:          advertiseTCP,
 			data_only:              flag(options.DataOnly),
 			secret_file:            secretFile,
 			expect:                 C.uint32_t(secret.Expect),

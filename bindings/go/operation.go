@@ -6,6 +6,7 @@ import "C"
 import (
 	"context"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unsafe"
@@ -114,7 +115,7 @@ func complete(ctx context.Context, begin start) (*operation, error) {
 		return nil, err
 	}
 	op, tag := q.expect()
-	started := begin(q.cq, tag)
+	started := beginWithOrigin(ctx, begin, q.cq, tag)
 	if started.status != C.ASPEN_OK {
 		q.forget(tag)
 		if started.status == finishedUnqueued {
@@ -143,6 +144,15 @@ func (op *operation) wait(ctx context.Context, started *C.aspen_op_t) {
 }
 
 func (op *operation) free() { C.aspen_op_free(op.result.op) }
+
+var spareOperations = sync.Pool{New: func() any { return new(operation) }}
+
+// recycle is free for a caller that reads nothing of op afterwards.
+func (op *operation) recycle() {
+	op.free()
+	*op = operation{}
+	spareOperations.Put(op)
+}
 
 func (op *operation) err(ctx context.Context) *Error {
 	err := &Error{

@@ -14,12 +14,14 @@ type PathKind string
 const (
 	PathDirect  PathKind = "direct"
 	PathRelayed PathKind = "relayed"
+	PathTCP     PathKind = "tcp"   // in a WebSocket between the two nodes
 	PathLocal   PathKind = "local" // the peer is this node
 )
 
 var pathKinds = map[int32]PathKind{
 	apiPathKindDirect:  PathDirect,
 	apiPathKindRelayed: PathRelayed,
+	apiPathKindTcp:     PathTCP,
 	apiPathKindLocal:   PathLocal,
 }
 
@@ -46,7 +48,7 @@ type Ping struct {
 	Node      string
 	RoundTrip time.Duration // without the time to connect
 	Path      PathKind
-	Address   string   // the "host:port" of a direct path
+	Address   string   // the "host:port" of a direct path, or the URL at which this node reaches the first hop
 	Relays    []string // the node ids of a relayed path, the nearest first
 }
 

@@ -23,3 +23,20 @@ func TestNodesThatCannotDialEachOtherUseTheRelay(t *testing.T) {
 	wantEqual(t, status.Relays, []string{relay.ID()})
 	wantEqual(t, status.RelayedConnections, uint64(1))
 }
+
+func TestAGatewayAdvertisesItsURL(t *testing.T) {
+	ctx := background(t)
+	_, nodes, ticket := network(t, 1)
+	mute := must(net.Listen("tcp", anyPort))
+	t.Cleanup(func() { _ = mute.Close() })
+	url := "wss://" + mute.Addr().String() + "/aspen"
+	gateway := meshClient(t, ticket, ClientOptions{Network: NetworkOptions{ListenTCP: anyPort, AdvertiseTCP: url}})
+
+	peers := map[string]MeshPeer{}
+	for _, peer := range must(gateway.Mesh().Peers(ctx)) {
+		peers[peer.ID] = peer
+	}
+	addresses := peers[gateway.ID()].Addresses
+	wantEqual(t, addresses[len(addresses)-1], url)
+	wantEqual(t, peers[nodes[0].ID()].Path, PathDirect)
+}

@@ -93,17 +93,20 @@ func (q *queue) drain(conn syscall.RawConn) {
 	panic("aspen: the completion queue cannot be waited for: " + err.Error())
 }
 
+// deliver wakes the goroutines after it has unlocked, because most of them start another operation at once.
 func (q *queue) deliver(results []C.aspen_go_result_t) {
+	var finished [resultsPerDrain]*operation
 	q.mu.Lock()
-	defer q.mu.Unlock()
 	for i := range results {
-		op, ok := q.waiting[results[i].tag]
-		if !ok {
-			continue
-		}
+		finished[i] = q.waiting[results[i].tag]
 		delete(q.waiting, results[i].tag)
-		op.result = results[i]
-		op.done <- struct{}{}
+	}
+	q.mu.Unlock()
+	for i, op := range finished[:len(results)] {
+		if op != nil {
+			op.result = results[i]
+			op.done <- struct{}{}
+		}
 	}
 }
 
@@ -114,7 +117,8 @@ func (q *queue) expect() (*operation, C.uint64_t) {
 	if simulated != nil {
 		simulated.wake()
 	}
-	op := &operation{done: doneChannels.Get().(chan struct{})}
+	op := spareOperations.Get().(*operation)
+	op.done = doneChannels.Get().(chan struct{})
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.lastTag++

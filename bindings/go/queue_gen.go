@@ -28,6 +28,7 @@ type apiQueueItem struct {
 	reason  string
 	headers map[string]string
 	state   string
+	handler uint64
 }
 
 func apiCopyQueueItem(from *C.aspen_queue_item_t, texts *apiTexts) apiQueueItem {
@@ -41,6 +42,7 @@ func apiCopyQueueItem(from *C.aspen_queue_item_t, texts *apiTexts) apiQueueItem 
 		texts.get(2, from.reason),
 		apiHeaders(from.headers, from.headers_count),
 		texts.get(3, from.state),
+		uint64(from.handler),
 	}
 }
 

@@ -16,6 +16,8 @@ const apiPathKindRelayed = 1 // through one or two relays
 
 const apiPathKindLocal = 2 // it is this node
 
+const apiPathKindTcp = 3 // in a WebSocket between the two nodes
+
 const apiNatClassUnknown = 0 // too few peers have observed it
 
 const apiNatClassOpen = 1 // peers see its own address

@@ -84,6 +84,9 @@ func encodeBody(value any) (apiRpcBody, error) {
 // Errors: ErrRemote or ErrBadRequest from the handler, ErrNotFound for an unknown method, ErrOverloaded if it was shed.
 // Error.Applied says whether it may have run.
 func (n *Node) Call(ctx context.Context, target string, request, reply any) error {
+	if !n.intercepts() {
+		return n.call(ctx, target, request, reply, nil)
+	}
 	return n.CallWith(ctx, target, request, reply, CallOptions{})
 }
 
@@ -106,9 +109,7 @@ func (n *Node) call(ctx context.Context, target string, request, reply any, o *C
 	if err != nil {
 		return err
 	}
-	body, err = apiRpcCall(ctx, n, target, body.data, body.encoding, 0,
-		o.headersWithTrace(ctx), int32(o.Routing), o.Key, o.Provider, o.Tags, o.IdempotencyKey,
-		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown, o.Where)
+	body, err = n.exchange(ctx, target, body, o)
 	if err != nil || reply == nil {
 		return err
 	}

@@ -81,6 +81,7 @@ type apiRpcRequest struct {
 	timeout        time.Duration
 	headers        map[string]string
 	idempotencyKey string
+	handler        uint64
 }
 
 func apiCopyRpcRequest(from *C.aspen_rpc_request_t, texts *apiTexts) apiRpcRequest {
@@ -94,6 +95,7 @@ func apiCopyRpcRequest(from *C.aspen_rpc_request_t, texts *apiTexts) apiRpcReque
 		time.Duration(from.timeout_ns),
 		apiHeaders(from.headers, from.headers_count),
 		texts.get(2, from.idempotency_key),
+		uint64(from.handler),
 	}
 }
 

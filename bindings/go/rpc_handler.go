@@ -54,9 +54,22 @@ func Unary[Request, Reply any](handle func(ctx context.Context, request Request)
 	if handle == nil {
 		return Handler{}
 	}
-	handler := Streaming(replyOnce(handle))
-	handler.streamsReply = false
-	return handler
+	run := func(ctx context.Context, call *incomingCall) error {
+		request, err := decodeRequest[Request](apiRpcBody{call.data, call.encoding})
+		if err != nil {
+			return err
+		}
+		call.started = true
+		reply, err := handle(ctx, request)
+		if err != nil {
+			return err
+		}
+		if raw, ok := any(reply).([]byte); ok { // send would move it to the heap
+			return call.sendBody(ctx, apiRpcBody{raw, apiEncodingRaw})
+		}
+		return call.send(ctx, reply)
+	}
+	return Handler{run: run, check: checkRequest[Request]}
 }
 
 // Streaming is like Unary for a method that replies in parts. Its send waits while the caller is behind, and fails once
@@ -120,9 +133,16 @@ func replyOnce[In, Out any](handle func(context.Context, In) (Out, error)) func(
 }
 
 func decodeRequest[T any](received apiRpcBody) (request T, err error) {
-	body := toBody(received)
+	if raw, ok := any(&request).(*[]byte); ok { // convertRequest would move it to the heap
+		*raw = received.data
+		return request, nil
+	}
+	return convertRequest[T](toBody(received))
+}
+
+func convertRequest[T any](body Body) (request T, err error) {
 	switch any(&request).(type) {
-	case *Body, *[]byte:
+	case *Body:
 		err = body.Decode(&request)
 		return request, err
 	case *any:
@@ -179,6 +199,10 @@ func (c *incomingCall) send(ctx context.Context, value any) error {
 	if err != nil {
 		return err
 	}
+	return c.sendBody(ctx, body)
+}
+
+func (c *incomingCall) sendBody(ctx context.Context, body apiRpcBody) error {
 	if c.streamsReply() {
 		return apiServiceSend(ctx, c.service, c.call, body.data, body.encoding)
 	}

@@ -46,8 +46,8 @@ func (e *FieldError) asError(code Code, prefix string) *Error {
 
 func (e *FieldError) badRequest() error { return e.asError(ErrBadRequest, "") }
 
-// decodeTyped is json.Unmarshal with the rules that all languages share (docs/payloads.md): a field is required unless
-// it is a pointer, an interface or tagged omitempty, and an error has the field's whole path.
+// decodeTyped is json.Unmarshal with the rules that all languages share (docs/concepts/payloads.md): a field is
+// required unless it is a pointer, an interface or tagged omitempty, and an error has the field's whole path.
 func decodeTyped[T any](data []byte) (T, error) {
 	var value, zero T
 	if fault := decodeInto(data, &value); fault != nil {

@@ -96,31 +96,41 @@ func (s *Service) serve() {
 }
 
 func (s *Service) dispatch(ctx context.Context, request apiRpcRequest) {
+	call := s.admit(ctx, request)
+	if call == nil {
+		return
+	}
+	select { // without the lock, because waking a thread takes longer than a short handler
+	case s.next <- call:
+	default:
+		go s.work(call)
+	}
+}
+
+// admit returns the call to run; nil for a cancellation or a refusal.
+func (s *Service) admit(ctx context.Context, request apiRpcRequest) *incomingCall {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if request.kind == apiRequestKindCancel {
 		if call := s.calls[request.call]; call != nil {
 			call.context.interrupt()
 		}
-		return
+		return nil
 	}
 	if s.running[request.method] == methodGoroutinesMax {
 		_ = apiServiceFail(s.handle, request.call, fmt.Sprintf(
 			"error: %d handlers have not returned; they must return when their context is done", methodGoroutinesMax))
-		return
+		return nil
 	}
 	s.running[request.method]++
 	call := &incomingCall{apiRpcRequest: request, service: s.handle}
 	call.context.parent, call.context.call = ctx, call
+	call.context.origin.handler = request.handler
 	if call.timeout != 0 {
 		call.context.deadline = time.Now().Add(call.timeout)
 	}
 	s.calls[call.call] = call
-	select {
-	case s.next <- call:
-	default:
-		go s.work(call)
-	}
+	return call
 }
 
 // work answers call, and then waits for more: growing a new goroutine's stack costs as much as the rest of a call.

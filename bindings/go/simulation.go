@@ -117,7 +117,7 @@ func (s *Simulation) Start(name string, program Program) Host {
 }
 
 // Faults injects faults at random from now on: "all", or some of
-// "crash,pause,partition,loss,latency,reset,slow-disk,full-disk". "none" ends them.
+// "crash,pause,partition,loss,latency,reset,slow-disk,full-disk,cancel". "none" ends them.
 func (s *Simulation) Faults(kinds string) {
 	s.faulted.Store(true)
 	s.must(func() C.int32_t {

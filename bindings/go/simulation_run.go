@@ -28,13 +28,14 @@ const (
 
 // SimulationOptions are how a test is simulated.
 type SimulationOptions struct {
-	Seeds   string        // such as "7" or "1..200"; empty: "1..10". $ASPEN_SIM_SEEDS overrides it.
+	Seeds   string        // such as "7", "1..200" or "exhaustive"; empty: "1..10". $ASPEN_SIM_SEEDS overrides it.
 	Members uint32        // 1 to 9; 0: 3
 	BusyMax time.Duration // a run fails after this much virtual time that could not be skipped; 0: an hour
 }
 
 // Simulate runs test on a simulated cluster once for each seed, and more often to shrink a failure. A run fails if
 // test returns an error or panics. The result has the seed, the replay command and the timeline's path.
+// An exhaustive search logs how many schedules it saw, and whether it finished.
 //
 // It needs the build tag aspensim. Each run is a bubble of testing/synctest, so timers and contexts follow virtual
 // time. A seed repeats its faults, but not the order of goroutines. The test must not be parallel.
@@ -68,6 +69,9 @@ func Simulate(t *testing.T, options SimulationOptions, test func(context.Context
 	}
 	if report := C.GoString(C.aspen_sim_report(sim)); report != "" {
 		return errors.New(strings.TrimSpace(report))
+	}
+	if summary := C.GoString(C.aspen_sim_summary(sim)); summary != "" {
+		t.Log(summary)
 	}
 	return nil
 }

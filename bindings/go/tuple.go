@@ -85,7 +85,8 @@ func rangeOf(packed []byte, err error) (KeyRange, error) {
 	return KeyRange{append(clone(packed), tupleEnd), append(packed, tupleEscape)}, nil
 }
 
-// The format is docs/wire.md section 13. An integer of n bytes has the code tupleZero+n, a negative one tupleZero-n.
+// The format is docs/reference/wire.md section 13. An integer of n bytes has the code tupleZero+n, a negative one
+// tupleZero-n.
 const (
 	tupleBytesMax = 65536
 	tupleDepthMax = 32

@@ -9,14 +9,14 @@ import (
 	"unicode/utf8"
 )
 
-// A decoder of the wire format, from docs/wire.md sections 1 and 2, of types as the fixtures write them. It exists
-// for the tests: the package itself decodes nothing.
+// A decoder of the wire format, from docs/reference/wire.md sections 1 and 2, of types as the fixtures write them. It
+// exists for the tests: the package itself decodes nothing.
 type decoder struct {
 	data      []byte
 	newerPeer bool
 }
 
-// A refused is the word docs/wire.md has for what is wrong with an encoding.
+// A refused is the word docs/reference/wire.md has for what is wrong with an encoding.
 type refused string
 
 func (r refused) Error() string { return string(r) }

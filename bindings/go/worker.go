@@ -85,7 +85,7 @@ func (q *Queue) Work(ctx context.Context, concurrency int,
 			go containWithStack(func() error {
 				taken := q.toItem(item)
 				run := func(ctx context.Context) error { return handler(ctx, taken) }
-				if err := q.node.Process(running, taken, run); err != nil {
+				if err := q.node.Process(inHandler(running, item.handler), taken, run); err != nil {
 					quiet = errors.Is(err, ErrShutdown)
 					if isPermanentPayload(err) {
 						settle = apiWorkerReject

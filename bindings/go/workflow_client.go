@@ -85,7 +85,7 @@ type jobWaiter struct {
 func (j *Job) await(ctx context.Context) (apiJobsValue, error) {
 	if w, ok := ctx.Value(jobWaiterKey{}).(jobWaiter); ok && w.node.storeHandle == j.node.storeHandle &&
 		strings.HasPrefix(j.ID, w.prefix) {
-		return apiJobsWorkerResult(ctx, w.handle, w.token, j.ID)
+		return apiJobsWorkerResult(asWaiter(ctx), w.handle, w.token, j.ID)
 	}
-	return apiJobsResult(ctx, j.node, j.ID)
+	return apiJobsResult(asWaiter(ctx), j.node, j.ID)
 }

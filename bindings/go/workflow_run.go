@@ -11,7 +11,7 @@ import (
 
 const rootBranch = 1
 
-// A workflowRun performs the engine's actions for one attempt of a workflow; see docs/workflow-protocol.md.
+// A workflowRun performs the engine's actions for one attempt of a workflow; see docs/reference/workflow-protocol.md.
 type workflowRun struct {
 	attempt   *JobAttempt
 	abandoned *atomic.Int32 // the worker's steps that were stopped and have not returned

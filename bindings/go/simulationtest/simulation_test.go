@@ -139,6 +139,31 @@ func TestASeedHasTheSameFaults(t *testing.T) {
 	}
 }
 
+func TestTheExhaustiveSearchFindsAnOrderThatReplays(t *testing.T) {
+	test := func(ctx context.Context, sim *aspen.Simulation) error {
+		client, err := sim.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		stored := make(chan string)
+		for _, key := range []string{"a", "b", "c"} {
+			go func(key string) {
+				_, _ = client.KV().Put(ctx, []byte(key), nil)
+				stored <- key
+			}(key)
+		}
+		if <-stored+<-stored+<-stored == "cba" {
+			return errors.New("backwards")
+		}
+		return nil
+	}
+	report := simulate(t, "exhaustive", test)
+	order := regexp.MustCompile(`order:\S+`).FindString(report)
+	if order == "" || !strings.Contains(simulate(t, order, test), "backwards") {
+		t.Fatal(report)
+	}
+}
+
 func TestLeaksFail(t *testing.T) {
 	for want, test := range map[string]func(context.Context, *aspen.Simulation) error{
 		"goroutines are still blocked": func(context.Context, *aspen.Simulation) error {

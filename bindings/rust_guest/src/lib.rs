@@ -1,4 +1,5 @@
-//! The host functions of a WebAssembly guest. aspen_guest.h documents each, and docs/webassembly.md is the guide.
+//! The host functions of a WebAssembly guest. aspen_guest.h documents each, and docs/guides/webassembly.md is the
+//! guide.
 //!
 //! Build for wasm32-wasip1. A program with a `main` function runs as a job. For services, daemons and children, build a
 //! `cdylib` with `#[no_mangle] pub extern "C"` functions. A call that the grant does not allow ends the guest.

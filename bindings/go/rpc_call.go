@@ -1,0 +1,34 @@
+package aspen
+
+// #include "bridge.h"
+import "C"
+
+import (
+	"context"
+	"strings"
+	"unsafe"
+)
+
+// exchange makes a unary call. Without options, for which o is nil, it allocates only the reply.
+func (n *Node) exchange(ctx context.Context, target string, request apiRpcBody, o *CallOptions) (apiRpcBody, error) {
+	ctx = asWaiter(ctx)
+	usual := target != "" && len(target) <= C.ASPEN_GO_TARGET_BYTES_MAX && strings.IndexByte(target, 0) < 0
+	if o == nil && (!usual || CallHeaders(ctx) != nil) {
+		o = &CallOptions{}
+	}
+	if o != nil {
+		return apiRpcCall(ctx, n, target, request.data, request.encoding, 0,
+			o.headersWithTrace(ctx), int32(o.Routing), o.Key, o.Provider, o.Tags, o.IdempotencyKey,
+			o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown, o.Where)
+	}
+	name := *(**C.char)(unsafe.Pointer(&target)) // unsafe.StringData needs Go 1.20
+	op, err := n.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
+		return C.aspen_go_call(n.pointer, name, C.size_t(len(target)), first(request.data), C.size_t(len(request.data)),
+			C.int32_t(request.encoding), timeout(ctx), queue, tag)
+	})
+	if err != nil {
+		return apiRpcBody{}, err
+	}
+	defer op.recycle()
+	return apiCopyRpcBody(op.result.body, nil), nil
+}
