@@ -23,7 +23,7 @@ NodeId id_of(const Json& text);
 // The time at which a fixture's rows are judged.
 WallNs now_of(const std::string& name);
 
-// Whether the engine refused for what docs/wire.md calls `reason`.
+// Whether the engine refused for what docs/reference/wire.md calls `reason`.
 bool says(const Error& error, const std::string& reason);
 
 }  // namespace aspen

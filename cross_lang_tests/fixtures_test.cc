@@ -1,5 +1,6 @@
-// The engine reads the fixtures of docs/wire.md sections 1 to 8 (protocol_fixtures_test.cc has the others):
-// what is valid is read and written back to the same bytes, what is not is refused for the stated reason.
+// The engine reads the fixtures of docs/reference/wire.md sections 1 to 8 (protocol_fixtures_test.cc has the
+// others): what is valid is read and written back to the same bytes, what is not is refused for the stated
+// reason.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -1,4 +1,5 @@
-// The forms of what is asked about leases (docs/wire.md section 11), as protocol_forms.h has the others.
+// The forms of what is asked about leases (docs/reference/wire.md section 11), as protocol_forms.h has the
+// others.
 #pragma once
 
 #include <map>

@@ -1,5 +1,5 @@
-// The engine reads the fixtures of docs/wire.md sections 9 to 11: connections, consensus, the key-value
-// protocol.
+// The engine reads the fixtures of docs/reference/wire.md sections 9 to 11: connections, consensus, the
+// key-value protocol.
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,5 +1,5 @@
-// The forms of docs/wire.md sections 9 to 11 as the fixtures have them: each is a decoder of the engine, what
-// it read spelled with the document's names, and that written back.
+// The forms of docs/reference/wire.md sections 9 to 11 as the fixtures have them: each is a decoder of the
+// engine, what it read spelled with the document's names, and that written back.
 #pragma once
 
 #include <functional>

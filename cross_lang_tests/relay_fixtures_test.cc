@@ -7,6 +7,8 @@ TEST(RelayFixture, Messages) {
   check_message_fixture<Envelope>("relay", "envelope");
   check_message_fixture<NatMessage>("relay", "nat");
   check_message_fixture<Knock>("relay", "knock");
+  check_message_fixture<TunnelProbe>("relay", "tunnel_probe");
+  check_message_fixture<GatewayUrls>("relay", "gateway_urls");
 }
 
 TEST(RelayFixture, Proofs) {

@@ -1,5 +1,6 @@
-// The engine reads tuple.json (docs/wire.md section 13): tuples pack to the stated bytes and come back, bytes
-// and tuples that are none are refused with the code and the message that every language has for them.
+// The engine reads tuple.json (docs/reference/wire.md section 13): tuples pack to the stated bytes and come
+// back, bytes and tuples that are none are refused with the code and the message that every language has for
+// them.
 #include <gtest/gtest.h>
 
 #include <bit>

@@ -1,4 +1,4 @@
-// The forms of watches (docs/wire.md section 11), as protocol_forms.h has the others.
+// The forms of watches (docs/reference/wire.md section 11), as protocol_forms.h has the others.
 #pragma once
 
 #include <map>

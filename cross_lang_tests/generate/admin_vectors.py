@@ -1,4 +1,4 @@
-"""admin.json: the requests of "Administration" in docs/wire.md."""
+"""admin.json: the requests of "Administration" in docs/reference/wire.md."""
 
 from membership_vectors import NOW, key
 from messages import Fixed, Row, Some, invalid, valid

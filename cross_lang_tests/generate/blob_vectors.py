@@ -1,4 +1,4 @@
-"""blob.json: "Blobs" in docs/wire.md."""
+"""blob.json: "Blobs" in docs/reference/wire.md."""
 
 from membership_vectors import NOW, key
 from messages import Fixed, Row, invalid, valid

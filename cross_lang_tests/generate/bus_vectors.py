@@ -1,4 +1,4 @@
-"""The event bus's filters (docs/event-bus.md). Events and filters are JSON text; `matches` lists event indexes."""
+"""The event bus's filters (docs/guides/event-bus.md). Events and filters are JSON; `matches` lists event indexes."""
 
 EVENTS = [
     '{"type":"order","total":250,"customer":{"name":"Zoë","tags":["new","eu"]}}',

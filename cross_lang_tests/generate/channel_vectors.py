@@ -1,4 +1,4 @@
-"""channel.json: "Channels" in docs/wire.md. Bindings replay "names" and "matches" through their API."""
+"""channel.json: "Channels" in docs/reference/wire.md. Bindings replay "names" and "matches" through their API."""
 
 from messages import Fixed, Row, invalid, valid
 

@@ -1,4 +1,4 @@
-"""collection.json: "Collections and the registry" in docs/wire.md."""
+"""collection.json: "Collections and the registry" in docs/reference/wire.md."""
 
 from messages import Row, invalid, valid
 

@@ -1,4 +1,4 @@
-"""hello.json: docs/wire.md section 9."""
+"""hello.json: docs/reference/wire.md section 9."""
 
 from aspen_wire import domain_hash, varint
 from membership_vectors import ADMIN, NETWORK, NODE, NOW, encode_chain, grant, key, seed
@@ -85,7 +85,8 @@ def hellos():
         ),
     ]
     return {
-        "about": "docs/wire.md section 9. `ours` judges a hello of the holder of key `peer` at the time `now`.",
+        "about": "docs/reference/wire.md section 9. `ours` judges a hello of the holder of key `peer` "
+        "at the time `now`.",
         "ours": hello(OURS).hex(),
         "peer": key("node").hex(),
         "now": str(NOW),

@@ -1,4 +1,4 @@
-"""raft.json: docs/wire.md section 10."""
+"""raft.json: docs/reference/wire.md section 10."""
 
 from aspen_wire import varint
 from membership_vectors import key
@@ -342,7 +342,7 @@ INVALID = [
 
 def rafts():
     return {
-        "about": "docs/wire.md section 10. Peers are spelled as integers.",
+        "about": "docs/reference/wire.md section 10. Peers are spelled as integers.",
         "valid": valid(ENCODERS, VALID),
         "invalid": invalid(ENCODERS, INVALID),
     }

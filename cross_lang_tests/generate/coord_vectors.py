@@ -1,4 +1,4 @@
-"""coord.json: "Coordination steps" in docs/wire.md."""
+"""coord.json: "Coordination steps" in docs/reference/wire.md."""
 
 from messages import Fixed, Row, Some, encode, invalid, valid
 

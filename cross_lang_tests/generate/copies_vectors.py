@@ -1,4 +1,4 @@
-"""copies.json: "Copies" in docs/wire.md."""
+"""copies.json: "Copies" in docs/reference/wire.md."""
 
 from membership_vectors import NOW, key
 from messages import Fixed, Row, Some, invalid, valid

@@ -1,4 +1,4 @@
-"""daemon.json: "Daemons" in docs/wire.md."""
+"""daemon.json: "Daemons" in docs/reference/wire.md."""
 
 from messages import Fixed, Row, Some, invalid, valid
 

@@ -1,4 +1,4 @@
-"""discovery.json: "Discovery" in docs/wire.md."""
+"""discovery.json: "Discovery" in docs/reference/wire.md."""
 
 import struct
 from base64 import b32encode

@@ -1,4 +1,4 @@
-"""eventlog.json: "Event logs" in docs/wire.md."""
+"""eventlog.json: "Event logs" in docs/reference/wire.md."""
 
 from messages import Fixed, Row, Some, invalid, valid
 

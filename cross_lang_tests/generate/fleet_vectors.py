@@ -1,4 +1,4 @@
-"""fleet.json: "Placement and groups" in docs/wire.md."""
+"""fleet.json: "Placement and groups" in docs/reference/wire.md."""
 
 from daemon_vectors import NODE, RAISED, request, response
 from messages import Row, Some, invalid, valid

@@ -1,4 +1,4 @@
-"""jobs.json: "Jobs" in docs/wire.md."""
+"""jobs.json: "Jobs" in docs/reference/wire.md."""
 
 from messages import Fixed, Row, Some, invalid, valid
 

@@ -1,4 +1,4 @@
-"""kv.json: docs/wire.md section 11, without its requests."""
+"""kv.json: docs/reference/wire.md section 11, without its requests."""
 
 from aspen_wire import domain_hash, varint
 from forms import plain
@@ -336,6 +336,7 @@ KV_VALID = [
     ("write_reply", "done", done(None, 7, 0, MOST)),
     ("write_reply", "nothing to do", done(revision=0)),
     ("write_reply", "not done, no record", not_done(0, None)),
+    ("write_reply", "a large branch not done", not_done(32767, None)),
     ("write_reply", "not done", not_done(4095, ENTRY, results=[change(300)])),
     ("write_reply", "every result", done(*EVERY_RESULT)),
     ("write_reply", "eight inside each other", done(deep_result(8))),
@@ -413,8 +414,8 @@ KV_INVALID = [
     ("command", "a key over the limit", write([PUT | {"key": b"k" * 4097}]), "limit"),
     ("command", "a compare's key over the limit", write([], [ABSENT | {"key": b"k" * 4098}]), "limit"),
     ("command", "a value over the limit", message(2, bytes(4) + b"\1\1\1k" + LONG_VALUE), "limit"),
-    ("command", "4,097 operations", message(2, bytes(4) + varint(4097) + bytes(5000)), "limit"),
-    ("command", "4,097 compares", message(2, bytes(3) + varint(4097) + bytes(5000)), "limit"),
+    ("command", "32,769 operations", message(2, bytes(4) + varint(32769) + bytes(5000)), "limit"),
+    ("command", "32,769 compares", message(2, bytes(3) + varint(32769) + bytes(5000)), "limit"),
     ("command", "more operations than bytes", message(2, bytes(4) + varint(3) + b"\2\0"), "truncated"),
     ("write_reply", "kind 0", message(0, reply_fields(done())), "kind"),
     ("write_reply", "kind 5", message(5, reply_fields(done())), "kind"),
@@ -442,8 +443,8 @@ KV_INVALID = [
     ("write_reply", "a field after an error", message(1, error(failure()) + b"\0"), "left_over"),
     ("write_reply", "bytes after an error", reply(failure()) + b"\0", "left_over"),
     ("write_reply", "a field too many", message(2, reply_fields(done(None)) + b"\0"), "left_over"),
-    ("write_reply", "compare 4096 failed", not_done(4096, None), "limit"),
-    ("write_reply", "4,097 results", message(2, b"\1\0" + varint(4097) + bytes(4097)), "limit"),
+    ("write_reply", "compare 32768 failed", not_done(32768, None), "limit"),
+    ("write_reply", "32,769 results", message(2, b"\1\0" + varint(32769) + bytes(4097)), "limit"),
     ("write_reply", "succeeded 2", message(2, b"\2\0\0"), "boolean"),
     ("range_request", "a start over the limit", ASK | {"start": b"a" * 4098}, "limit"),
     ("range_request", "an end over the limit", ASK | {"end": b"a" * 4098}, "limit"),
@@ -717,7 +718,7 @@ def invalid_snapshots():
 
 def kvs():
     return {
-        "about": "docs/wire.md section 11, without requests. A snapshot is read as one of `index`.",
+        "about": "docs/reference/wire.md section 11, without requests. A snapshot is read as one of `index`.",
         "valid": valid(KV_ENCODERS, KV_VALID),
         "invalid": invalid(KV_ENCODERS, KV_INVALID),
         "snapshots": snapshots(),

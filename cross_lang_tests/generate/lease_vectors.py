@@ -1,4 +1,4 @@
-"""lease.json: docs/wire.md section 11, leases."""
+"""lease.json: docs/reference/wire.md section 11, leases."""
 
 from aspen_wire import varint
 from packing import boolean, invalid, listed, text, valid
@@ -67,7 +67,7 @@ INVALID = [
 
 def leases():
     return {
-        "about": "docs/wire.md section 11: what is asked about leases.",
+        "about": "docs/reference/wire.md section 11: what is asked about leases.",
         "valid": valid(ENCODERS, VALID),
         "invalid": invalid(ENCODERS, INVALID),
     }

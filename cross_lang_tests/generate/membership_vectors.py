@@ -1,4 +1,4 @@
-"""grant.json and ticket.json: docs/wire.md sections 6 and 7."""
+"""grant.json and ticket.json: docs/reference/wire.md sections 6 and 7."""
 
 import ed25519
 from aspen_wire import domain_hash, encode_rights, signed_hash, varint
@@ -239,7 +239,7 @@ def grants():
         *malformed_permissions(),
     ]
     return {
-        "about": "docs/wire.md section 6. A chain shown by the peer `subject` to a member of `network` at the time `now`.",
+        "about": "docs/reference/wire.md section 6. A chain shown by the peer `subject` to a member of `network` at the time `now`.",
         "network": NETWORK.hex(),
         "subject": key("node").hex(),
         "now": str(NOW),
@@ -367,7 +367,7 @@ def tickets():
         ),
     ]
     return {
-        "about": "docs/wire.md section 7. Tickets as read at the time `now`.",
+        "about": "docs/reference/wire.md section 7. Tickets as read at the time `now`.",
         "now": str(NOW),
         "valid": [
             {

@@ -1,4 +1,4 @@
-"""mesh.json: "The mesh" in docs/wire.md."""
+"""mesh.json: "The mesh" in docs/reference/wire.md."""
 
 import struct
 from itertools import groupby

@@ -1,4 +1,4 @@
-"""monitor.json: "Monitoring" in docs/wire.md."""
+"""monitor.json: "Monitoring" in docs/reference/wire.md."""
 
 from membership_vectors import NOW, key
 from messages import Fixed, Row, Some, invalid, valid

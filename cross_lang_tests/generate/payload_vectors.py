@@ -1,4 +1,4 @@
-"""payload.json: the JSON forms of docs/payloads.md.
+"""payload.json: the JSON forms of docs/concepts/payloads.md.
 
 Each binding declares a record with an optional field of each `type`. It decodes {TYPE: JSON}, and encodes the result.
 That gives {TYPE: WRITTEN}, or an error whose path is `field`.
@@ -79,7 +79,8 @@ def payloads() -> Row:
     valid = [(kind, text, text) for kind, texts in UNCHANGED.items() for text in texts] + REWRITTEN
     invalid = [(kind, text, kind) for kind, texts in REFUSED.items() for text in texts] + REFUSED_INSIDE
     return {
-        "about": "docs/payloads.md. {TYPE: JSON} decodes and is encoded as {TYPE: WRITTEN}, or is refused at `field`.",
+        "about": "docs/concepts/payloads.md. {TYPE: JSON} decodes and is encoded as {TYPE: WRITTEN}, "
+        "or is refused at `field`.",
         "valid": [{"type": kind, "json": text, "written": written} for kind, text, written in valid],
         "invalid": [{"type": kind, "json": text, "field": field} for kind, text, field in invalid],
         "not_json": [{"hex": data.hex()} for data in NOT_JSON],

@@ -1,4 +1,4 @@
-"""placement.json: "Placement" in docs/wire.md."""
+"""placement.json: "Placement" in docs/reference/wire.md."""
 
 from membership_vectors import key
 from messages import Fixed, Row, Some, invalid, valid

@@ -1,4 +1,4 @@
-"""predicate.json: "Predicates" in docs/capabilities.md. The outcomes are stated, not computed."""
+"""predicate.json: "Predicates" in docs/guides/capabilities.md. The outcomes are stated, not computed."""
 
 from messages import Row
 

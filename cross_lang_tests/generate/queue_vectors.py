@@ -1,4 +1,4 @@
-"""queue.json: "Queues" in docs/wire.md."""
+"""queue.json: "Queues" in docs/reference/wire.md."""
 
 from messages import Row, invalid, valid
 

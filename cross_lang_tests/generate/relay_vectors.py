@@ -1,4 +1,4 @@
-"""relay.json: "Relays and NAT traversal" in docs/wire.md."""
+"""relay.json: "Relays and NAT traversal" in docs/reference/wire.md."""
 
 import hashlib
 
@@ -25,6 +25,9 @@ def relay() -> Row:
     knock: Row = {"message": 1, "token": bytes(16), "answer": True, "nonce": 2**63, "proof": bytes(range(16))}
     observed: Row = {"message": 2, "address": "198.18.0.7:4000", "relay": True}
     punch: Row = {"message": 3, "answer": False, "addresses": ["198.18.0.7:4000", "[2001:db8::7]:4000"]}
+    inline: Row = {"answer": True, "round": 3, "proof": bytes(range(16))}
+    moving: Row = {"message": 2, "sender": a, "probe": inline}
+    gateway: Row = {"node": near, "url": "wss://aspen.example/tunnel"}
     return {
         "valid": [
             valid("envelope", "packet", envelope([a, near, b], packet)),
@@ -35,6 +38,8 @@ def relay() -> Row:
             valid("nat", "observed", observed | {"hints": [{"node": near, "address": "relay.example:7000"}]}),
             valid("nat", "punch", punch),
             valid("knock", "knock", knock),
+            valid("tunnel_probe", "probe in a tunnel", moving),
+            valid("gateway_urls", "one gateway", {"message": 1, "gateways": [gateway]}),
         ],
         "invalid": [
             invalid("envelope", "three relays", envelope([a, near, far, third, b], packet), "too many"),
@@ -42,6 +47,8 @@ def relay() -> Row:
             invalid("envelope", "round 0", envelope([a, near, b], probe | {"round": 0}), "out of range"),
             invalid("nat", "nine addresses", punch | {"addresses": ["10.0.0.1:1"] * 9}, "too many"),
             invalid("knock", "a long proof", knock | {"proof": bytes(17)}, "too long"),
+            invalid("tunnel_probe", "round 0", moving | {"probe": inline | {"round": 0}}, "out of range"),
+            invalid("gateway_urls", "33 gateways", {"message": 1, "gateways": [gateway] * 33}, "too many"),
         ],
         "proofs": [
             proof(bytes(range(32)), "probe", a, 300, near + far),

@@ -1,4 +1,4 @@
-"""request.json: docs/wire.md section 11, requests and responses."""
+"""request.json: docs/reference/wire.md section 11, requests and responses."""
 
 from aspen_wire import varint
 from consensus_vectors import peer
@@ -130,6 +130,7 @@ VALID = [
     ("request", "quotas by kind", ask(7, body=b"by kind")),
     ("request", "index_scan", ask(8, body=index_scan_request(SCAN))),
     ("request", "indexes", ask(9)),
+    ("request", "hold_history", ask(18, body=b"\0\7")),
     ("request", "join", ask(6, body=join_request(JOIN))),
     *[("request", name, ask(kind, body=b"\1\7")) for kind, name in ((10, "lease_keep_alive"), (11, "lease_info"), (12, "lease_list"))],
     ("request", "group_command", ask(13, body=group_command({"group": 7, "command": b"count"}))),
@@ -259,7 +260,7 @@ INVALID = [
 
 def requests():
     return {
-        "about": "docs/wire.md section 11: requests, responses and what they carry.",
+        "about": "docs/reference/wire.md section 11: requests, responses and what they carry.",
         "valid": valid(ENCODERS, VALID),
         "invalid": invalid(ENCODERS, INVALID),
     }

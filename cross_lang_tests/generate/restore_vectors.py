@@ -1,4 +1,4 @@
-"""restore.json: "Restores" in docs/wire.md."""
+"""restore.json: "Restores" in docs/reference/wire.md."""
 
 from membership_vectors import key
 from messages import Fixed, Row, invalid, valid

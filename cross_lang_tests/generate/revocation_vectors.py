@@ -1,4 +1,4 @@
-"""revocation.json: "Revocation" in docs/wire.md."""
+"""revocation.json: "Revocation" in docs/reference/wire.md."""
 
 from base64 import b32encode
 

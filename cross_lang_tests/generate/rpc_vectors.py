@@ -1,4 +1,4 @@
-"""rpc.json: "RPC" in docs/wire.md.
+"""rpc.json: "RPC" in docs/reference/wire.md.
 
 "services", "targets", "json" and "traceparents" are arguments for serve() and call(), each with its error or null.
 """

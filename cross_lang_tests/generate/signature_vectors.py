@@ -1,4 +1,4 @@
-"""signature.json: "Signatures of programs" in docs/wire.md."""
+"""signature.json: "Signatures of programs" in docs/reference/wire.md."""
 
 import ed25519
 from aspen_wire import domain_hash

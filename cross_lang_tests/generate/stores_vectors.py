@@ -1,4 +1,4 @@
-"""stores.json: "Named stores" in docs/wire.md."""
+"""stores.json: "Named stores" in docs/reference/wire.md."""
 
 from membership_vectors import NOW, key
 from messages import Fixed, Row, invalid, valid

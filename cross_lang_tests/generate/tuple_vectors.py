@@ -1,4 +1,4 @@
-"""tuple.json: docs/wire.md section 13.
+"""tuple.json: docs/reference/wire.md section 13.
 
 Items are spelled as in aspen_tuple.py, so that no language's own types come between the fixture and the bytes.
 """
@@ -240,7 +240,7 @@ SUBSPACES = [
     (b"p", [b(b"a")], [], [b"p\1a\0\xff\0", b"p\1a", b"\1a\0", b"p\1b\0"]),
 ]
 
-# Name, bytes, the word docs/wire.md has for what is wrong, and the byte at which the faulty item begins.
+# Name, bytes, the word docs/reference/wire.md has for what is wrong, and the byte at which the faulty item begins.
 INVALID = [
     ("an integer without its byte", "15", "truncated", 0),
     ("an integer of 7 bytes of 8", "1c01020304050607", "truncated", 0),
@@ -327,7 +327,7 @@ def subspace(prefix, made_of, value, outside):
 def tuples():
     assert [pack(value) for value in ORDER] == sorted(set(pack(value) for value in ORDER))
     return {
-        "about": "docs/wire.md section 13; values are spelled as in cross_lang_tests/python/aspen_tuple.py.",
+        "about": "docs/reference/wire.md section 13; values are spelled as in cross_lang_tests/python/aspen_tuple.py.",
         "valid": [{"name": name, "value": value, "hex": pack(value).hex()} for name, value in VALID],
         "nans": [{"value": [value], "hex": pack([value]).hex()} for value in NANS],
         "order": [{"value": value, "hex": pack(value).hex()} for value in ORDER],

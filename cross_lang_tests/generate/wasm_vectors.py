@@ -1,4 +1,4 @@
-"""wasm.json: "WebAssembly" in docs/wire.md, and small guests with what running them gives."""
+"""wasm.json: "WebAssembly" in docs/reference/wire.md, and small guests with what running them gives."""
 
 from messages import Row, encode, invalid, valid
 

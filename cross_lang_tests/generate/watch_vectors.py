@@ -1,4 +1,4 @@
-"""watch.json: docs/wire.md section 11, watches."""
+"""watch.json: docs/reference/wire.md section 11, watches."""
 
 from aspen_wire import varint
 from kv_vectors import BARE, RECORD, failure, record
@@ -118,7 +118,7 @@ INVALID = [
 
 def watches():
     return {
-        "about": "docs/wire.md section 11: watches.",
+        "about": "docs/reference/wire.md section 11: watches.",
         "valid": valid(ENCODERS, VALID),
         "invalid": invalid(ENCODERS, INVALID),
     }

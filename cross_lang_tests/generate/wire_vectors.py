@@ -1,4 +1,4 @@
-"""wire.json, node_id.json and hash.json: docs/wire.md sections 1 to 5."""
+"""wire.json, node_id.json and hash.json: docs/reference/wire.md sections 1 to 5."""
 
 import ed25519
 from aspen_wire import domain_hash, varint
@@ -66,7 +66,7 @@ WIRE_VALID = [
     (NESTED, [1, ["inner"], [[], []], True]),
 ]
 
-# Type, encoding, and the word docs/wire.md has for what is wrong.
+# Type, encoding, and the word docs/reference/wire.md has for what is wrong.
 WIRE_INVALID = [
     ("u8", "", "truncated"),
     ("u8", "0000", "left_over"),
@@ -163,7 +163,7 @@ WIRE_NEWER_INVALID = [
 
 def wire():
     return {
-        "about": "docs/wire.md sections 1 and 2. Integers are decimal strings, bytes hexadecimal ones.",
+        "about": "docs/reference/wire.md sections 1 and 2. Integers are decimal strings, bytes hexadecimal ones.",
         "valid": [{"type": t, "value": plain(v), "hex": encode(t, v).hex()} for t, v in WIRE_VALID],
         "invalid": [{"type": t, "hex": h, "reason": r} for t, h, r in WIRE_INVALID],
         "newer_peer_valid": [{"type": t, "value": plain(v), "hex": h} for t, h, v in WIRE_NEWER],
@@ -194,7 +194,7 @@ def node_id():
         ("7" * 52, "incomplete"),
     ]
     return {
-        "about": "docs/wire.md section 4: node ids and network ids as text.",
+        "about": "docs/reference/wire.md section 4: node ids and network ids as text.",
         "valid": [{"hex": key.hex(), "text": base32(key)} for key in keys],
         "invalid": [{"text": text, "reason": reason} for text, reason in invalid],
     }
@@ -218,7 +218,7 @@ def hashes():
         ("é", [b"\xc3\xa9"]),
     ]
     return {
-        "about": "docs/wire.md section 5: H(domain, part...). No two of them are equal.",
+        "about": "docs/reference/wire.md section 5: H(domain, part...). No two of them are equal.",
         "valid": [
             {
                 "domain": domain,

@@ -27,7 +27,7 @@ REASONS = {
         service_reject worker_fail worker_reject
     """,
     "lists or describes objects, without their data": """
-        audit_list belongings blob_list channel_policies daemon_group_list daemon_group_members daemon_list
+        inspect audit_list belongings blob_list channel_policies daemon_group_list daemon_group_members daemon_list
         event_log_cursors event_log_list health_check health_diagnose health_ready host_list jobs_hooks jobs_kinds
         jobs_list jobs_waits lock_list metrics_samples metrics_text object_list operator_list placement_list queue_list
         revocations rpc_services store_list store_partitions subnet_get_rules subnet_nodes wasm_deployments

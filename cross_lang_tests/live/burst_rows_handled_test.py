@@ -281,6 +281,26 @@ async def daemon_outputs(burst: Burst) -> None:
     await burst.run(lambda n: burst.node.daemons.verify([messages[n]], timeout=WAIT))
 
 
+@row("daemon_certificate daemon_verify_history")
+async def signed_daemon(burst: Burst) -> None:
+    class Publisher(Keeper):
+        def process(self, event):
+            event.publish(NAME, burst.value(int(event.data)))
+
+    await burst.peer.daemons.register(NAME, Publisher, signed=True, timeout=WAIT)
+    daemon = await burst.node.daemons.spawn(NAME, NAME, timeout=WAIT)
+    async with burst.node.subscribe(NAME, delivery="reliable", timeout=WAIT) as subscription:
+        sends = burst.run(lambda n: daemon.send(str(n), timeout=WAIT))
+        _, messages = await asyncio.gather(sends, collect(subscription, len(burst.numbers)))
+    network = (await burst.node.status(timeout=WAIT)).network_id
+
+    async def verify(n: int) -> None:
+        certificates = [await daemon.certificate(timeout=WAIT)]
+        await burst.node.daemons.verify_history([messages[n]], certificates, network=network, partial=True)
+
+    await burst.run(verify)
+
+
 @row("daemon_quarantined")
 async def daemon_quarantine(burst: Burst) -> None:
     class Crasher(Keeper):

@@ -51,7 +51,7 @@ def bring_up(device: str, own: str, other: str) -> None:
 
 @contextlib.contextmanager
 def slow_link() -> Iterator[int]:
-    """Puts this thread at the near end of bench/link.cc. Yields the id of a process at the far end."""
+    """Puts this thread at the near end of bench/cpp/link.cc. Yields the id of a process at the far end."""
     if not shutil.which("ip") or not os.access("/dev/net/tun", os.R_OK | os.W_OK):
         pytest.skip("the slow link needs `ip` and /dev/net/tun")
     command = [f"{BUILD}/bin/bench_link", "forward", *LINK.split()]

@@ -24,20 +24,23 @@ from demo_support import BUILD, WORK, Cluster, checked  # noqa: E402
 sys.path += map(str, Path(WORK).glob("venv/lib/*/site-packages"))  # for the tests that import aspen themselves
 
 SOURCES = Path(__file__).parent / "programs"
-collect_ignore = ["simulated"]  # test_simulation.py runs these under the plug-in
+DEFAULT_INTERPRETERS = {"python": f"{WORK}/venv/bin/python", "node": "node"}
+PYTHON = os.environ.get("ASPEN_TEST_PYTHON", DEFAULT_INTERPRETERS["python"])  # scripts/test_version sets these
+NODE = os.environ.get("ASPEN_TEST_NODE", DEFAULT_INTERPRETERS["node"])
+collect_ignore = ["simulated", "races"]  # test_simulation.py and test_races.py run these under the plug-in
 
 
 @functools.cache
 def command(language: str, name: str) -> list[str]:
     """Builds a program once, and returns the command that runs it."""
     if language == "python":
-        return [f"{WORK}/venv/bin/python", f"{SOURCES}/{name}.py"]
+        return [PYTHON, f"{SOURCES}/{name}.py"]
     if language == "node":
         for source in SOURCES.glob("*.mjs"):
             target = Path(WORK, "node", source.name)
             if not target.exists() or target.read_bytes() != source.read_bytes():
                 shutil.copy(source, target)
-        return ["node", f"{WORK}/node/{name}.mjs"]
+        return [NODE, f"{WORK}/node/{name}.mjs"]
     program = f"{WORK}/{name}-{language}"
     if language == "go":
         go = shutil.which("go") or "/usr/local/go/bin/go"
@@ -57,9 +60,12 @@ class Programs:
         self.environment = {**os.environ, "ASPEN_TICKET": ticket}
         self.started: list[subprocess.Popen[str]] = []
 
-    def start(self, language: str, name: str, *arguments: object, **options: Any) -> subprocess.Popen[str]:
+    def start(
+        self, language: str, name: str, *arguments: object, interpreter: str | None = None, **options: Any
+    ) -> subprocess.Popen[str]:
         options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "env": self.environment, **options}
-        process = subprocess.Popen([*command(language, name), *map(str, arguments)], encoding="utf-8", **options)
+        program, *rest = command(language, name)
+        process = subprocess.Popen([interpreter or program, *rest, *map(str, arguments)], encoding="utf-8", **options)
         self.started.append(process)
         return process
 

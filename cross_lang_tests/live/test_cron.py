@@ -1,4 +1,4 @@
-"""Compares the ticks of random cron expressions with croniter's. docs/jobs.md lists the differences."""
+"""Compares the ticks of random cron expressions with croniter's. docs/guides/jobs.md lists the differences."""
 
 import random
 from datetime import UTC, datetime, timedelta

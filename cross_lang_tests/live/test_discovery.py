@@ -75,7 +75,8 @@ def test_a_cluster_whose_members_all_moved_forms_again(home, source, numbers):
         home.move(host, number)
     members = [home.member(host, *flags) for host in "abc"]
     fresh = [read_json(member) for member in members]
-    assert is_lost(home, ticket)
+    if 11 not in numbers:  # otherwise the member at the founder's old address leads to the others
+        assert is_lost(home, ticket)
     assert home.aspen("d", ticket, "kv", "get", "k", *flags) == "v"
 
     def recorded():

@@ -2,19 +2,10 @@
 
 import itertools
 import json
-import os
-import subprocess
-import sys
-import time
 
 import pytest
-from conftest import BUILD, ROOT, command
+from nat_support import World
 
-sys.path.insert(0, str(ROOT / "torture"))
-
-from nat_network import NatNetwork, why_unavailable  # noqa: E402
-
-ASPEN = f"{BUILD}/bin/aspen"
 CLASSES = ["open", "cone", "symmetric"]
 PEERS = {f"{side}_{kind}": kind for side in "ab" for kind in CLASSES}
 RELAYS = ["relay1", "relay2"]
@@ -22,75 +13,15 @@ RELAYS = ["relay1", "relay2"]
 pytestmark = pytest.mark.long
 
 
-class World:
-    """A member that does not relay, two storeless relays, and two nodes of each class."""
-
-    def __init__(self, directory):
-        self.network = NatNetwork(PEERS | dict.fromkeys(["member", *RELAYS], "open") | {"hidden": "symmetric"})
-        self.directory = directory
-        self.environment = dict(os.environ)
-        self.processes = {}
-        self.ids = {}
-
-    def start(self, host, *words):
-        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
-        self.processes[host] = subprocess.Popen([*self.network.inside(host), *words], env=self.environment, **pipes)
-
-    def start_member(self, host, *words):
-        where = ["--dir", str(self.directory / host), "--listen", f"{self.network.private[host]}:7000"]
-        self.start(host, ASPEN, "node", *where, *words, "-o", "json")
-        ready = json.loads(self.processes[host].stdout.readline())
-        self.ids[host] = ready["node_id"]
-        return ready["ticket"]
-
-    def start_peers(self, hosts, **options):
-        for host in hosts:
-            self.start(host, *command("python", "nat_peer"), host, json.dumps(options))
-        self.ids |= {host: self.answer(host) for host in hosts}
-
-    def answer(self, host):
-        said = json.loads(self.processes[host].stdout.readline())
-        assert "error" not in said, f"{host}: {said['error']}"
-        return said["result"]
-
-    def ask(self, host, *request):
-        print(json.dumps(request), file=self.processes[host].stdin, flush=True)
-        return self.answer(host)
-
-    def ping(self, host, other):
-        return self.ask(host, "ping", self.ids[other])
-
-    def wait_for_path(self, host, other, path):
-        deadline = time.monotonic() + 40
-        while self.ping(host, other)["path"] != path:
-            assert time.monotonic() < deadline, f"{host} to {other} is not {path}"
-            time.sleep(0.05)
-
-    def aspen(self, host, *words):
-        words = [*self.network.inside(host), ASPEN, *words]
-        return subprocess.run(words, env=self.environment, capture_output=True, text=True, timeout=60)
-
-    def kill(self, host):
-        process = self.processes.pop(host)
-        process.kill()
-        process.communicate()
-
-
 @pytest.fixture(scope="module")
 def world(tmp_path_factory):
-    if reason := why_unavailable():
-        pytest.skip(reason)
-    made = World(tmp_path_factory.mktemp("nat"))
-    try:
-        made.network.up()
+    """A member that does not relay, two storeless relays, and two nodes of each class."""
+    hosts = PEERS | dict.fromkeys(["member", *RELAYS], "open") | {"hidden": "symmetric"}
+    with World(tmp_path_factory.mktemp("nat"), hosts) as made:
         made.environment["ASPEN_TICKET"] = made.start_member("member", "--bootstrap")
         made.start_peers(RELAYS, relay=True)
         made.start_peers(PEERS)
         yield made
-    finally:
-        for host in list(made.processes):
-            made.kill(host)
-        made.network.down()
 
 
 @pytest.mark.parametrize("kind", CLASSES)

@@ -13,11 +13,13 @@ from concurrent.futures import ThreadPoolExecutor
 import aspen
 import pytest
 import random_workflows
+from conftest import DEFAULT_INTERPRETERS, NODE, PYTHON
 
 FIRST_SEED = int(os.environ.get("ASPEN_WORKFLOW_SEED", "1"))
 LANGUAGES = {"asyncio": 1000, "node": 1000, "go": 1000, "python": 200, "cpp": 200}  # programs of a long test
 MODES = "plain", "leaving", "crashing"
 QUICK_PROGRAMS = 20
+MIXED_PROGRAMS = 100
 RUNS_AT_ONCE = 16
 WAIT = 180
 
@@ -45,12 +47,14 @@ def node(cluster):
 class Interpreter:
     """A worker process, and the effects that it and its predecessors have printed."""
 
-    def __init__(self, programs, language, kind, leaving):
+    def __init__(self, programs, language, kind, leaving, effects, interpreter=None):
         environment = {**programs.environment, "ASPEN_REPLAY_ALWAYS": str(int(leaving))}
         arguments = (environment["ASPEN_TICKET"], kind, *(["asyncio"] if language == "asyncio" else []))
         source = "python" if language == "asyncio" else language
-        self._launch = lambda: programs.start(source, "workflow_interpreter", *arguments, env=environment)
-        self.effects = defaultdict(random_workflows.Effects)
+        options = {"interpreter": interpreter, "env": environment}
+        self._launch = lambda: programs.start(source, "workflow_interpreter", *arguments, **options)
+        self.effects = effects
+        self.jobs = set()
         self.start()
 
     def start(self):
@@ -65,6 +69,7 @@ class Interpreter:
             ready.set()
             if line.startswith("effect "):
                 _, job, label, key, attempt = line.split()
+                self.jobs.add(job)
                 self.effects[job].steps[label].append((key, int(attempt)))
 
     def kill(self):
@@ -89,7 +94,10 @@ def execute(node, kind, seed):
 
 def run_programs(node, programs, language, mode, count):
     kind, seeds = f"{language}-{mode}-{count}", range(FIRST_SEED, FIRST_SEED + count)
-    interpreter = Interpreter(programs, language, kind, mode == "leaving")
+    effects_of = defaultdict(random_workflows.Effects)
+    interpreter = Interpreter(programs, language, kind, mode in ("leaving", "mixed"), effects_of)
+    default = DEFAULT_INTERPRETERS["node" if language == "node" else "python"]
+    others = [Interpreter(programs, language, kind, True, effects_of, default)] if mode == "mixed" else []
     with ThreadPoolExecutor(RUNS_AT_ONCE) as pool:
         running = [pool.submit(execute, node, kind, seed) for seed in seeds]
         for progress in running[2 :: max(count // 5, 10)] if mode == "crashing" else ():
@@ -97,9 +105,11 @@ def run_programs(node, programs, language, mode, count):
             interpreter.kill()
             interpreter.start()
         runs = [one.result() for one in running]
-    interpreter.kill()
+    for one in (interpreter, *others):
+        one.kill()
+    assert all(len(one.jobs & interpreter.jobs) >= count // 10 for one in others), "few runs have changed versions"
     for seed, (program, job, value) in zip(seeds, runs, strict=True):
-        effects = interpreter.effects[job.id]
+        effects = effects_of[job.id]
         effects.calls = node.actors.get(Ledger, job.id).read()
         children = [event.name for event in job.history() if event.kind == "child"]
         effects.children.update(node.jobs.get(child).info().payload for child in children)
@@ -115,6 +125,14 @@ def run_programs(node, programs, language, mode, count):
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_a_sample_of_programs(node, programs, language, mode):
     run_programs(node, programs, language, mode, QUICK_PROGRAMS)
+
+
+if {"python": PYTHON, "node": NODE} != DEFAULT_INTERPRETERS:  # under scripts/test_version
+
+    @pytest.mark.parametrize("language", ["asyncio", "python", "node"])
+    def test_two_versions_replay_each_others_histories(node, programs, language):
+        """Their workers share the runs, and leave each run after every turn."""
+        run_programs(node, programs, language, "mixed", MIXED_PROGRAMS)
 
 
 @pytest.mark.long

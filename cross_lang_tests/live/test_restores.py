@@ -79,6 +79,41 @@ def add_at(cluster, address, *how):
     return node
 
 
+class Relay(aspen.Daemon):
+    def process(self, event):
+        event.publish("heard" if event.channel else "said", event.data)
+
+    def snapshot(self):
+        return b""
+
+    def restore(self, state):
+        pass
+
+
+def test_subscribers_get_every_new_output_of_a_restored_daemon(clusters, tmp_path):
+    home, backup = clusters(), tmp_path / "backup"
+    home.add()
+    with aspen.connect(home.ticket) as node, node.subscribe("said") as said, node.subscribe("heard") as heard:
+
+        def check(daemons, word, listeners):
+            daemons.get("speaker").call(word, timeout=60)
+            assert said.next(timeout=30).data == word
+            assert [heard.next(timeout=30).data for _ in range(listeners)] == [word] * listeners
+
+        original = node.create_store("shop").daemons
+        with original.register("relay", Relay):
+            original.spawn("relay", "speaker")
+            original.spawn("relay", "listener").subscribe("said")
+            home.json("backup", backup)
+            check(original, b"before", 1)
+            home.json("store", "restore", "shop", "--from", backup, "--as", "copy")
+            copy = node.store("copy").daemons
+            copy.register("relay", Relay)
+            copy.get("listener").subscribe("said", timeout=60)  # waits until it listens again
+            for daemons, word in (copy, b"one"), (copy, b"two"), (original, b"three"):
+                check(daemons, word, 2)
+
+
 def test_one_store_or_log_comes_back_under_any_name_in_any_cluster(clusters, tmp_path):
     home, other, backup = clusters(), clusters(), tmp_path / "backup"
     home.add(), home.add(), home.add(), other.add()
@@ -254,7 +289,51 @@ def test_a_restored_cluster_deletes_only_the_objects_that_it_made(clusters, tmp_
 
 
 def test_the_recovery_drill_of_the_manual(tmp_path):
-    script, output = re.findall(r"```(?:sh|text)\n(.*?)```", Path(ROOT, "docs/backup.md").read_text(), re.S)
+    script, output = re.findall(r"```(?:sh|text)\n(.*?)```", Path(ROOT, "docs/operating/backup.md").read_text(), re.S)
     environment = {**os.environ, "PATH": f"{Path(ASPEN).parent}:{os.environ['PATH']}"}
     command = ["timeout", "--signal=KILL", "180", "bash", "-euo", "pipefail", "-c", script]
     assert subprocess.check_output(command, cwd=tmp_path, env=environment, text=True) == output
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("options", [[], ["--relay"], ["--listen-tcp", "127.0.0.1:0"]], ids=["direct", "relay", "tcp"])
+def test_a_watch_ends_when_another_cluster_has_taken_the_addresses(clusters, options):
+    first, second = clusters(), clusters()
+    first.add("--bootstrap", *options), first.add(), first.add()
+    first.wait_until_healthy()
+    with aspen.connect(first.ticket) as node:
+        node.mesh.peers()
+        watches = node.kv.watch("k"), node.create_store("shop").kv.watch("k")
+        first.stop()
+        for member in first.all:
+            add_at(second, member.listen, "--bootstrap")
+        for watch in watches:
+            with watch, pytest.raises(aspen.WrongPeer):
+                watch.next(timeout=90)
+
+
+@pytest.mark.long
+def test_what_a_lost_member_held_is_restored_again(clusters, tmp_path):
+    old, new, backup = clusters(), clusters(), tmp_path / "backup"
+    names = [f"lone{number}" for number in range(4)]
+    old.add()
+    with aspen.connect(old.ticket) as node:
+        digest = node.blobs.put(LARGE, replicas=1)
+        for name in names:
+            node.create_store(name, replicas=1).kv.put("name", name)
+            node.event_log(name).configure(replicas=1)
+            node.event_log(name).append_many(RECORDS)
+    old.json("backup", backup)
+    # The restore waits after the stores and logs, because the blob fits on none of these members.
+    small = "--blob-capacity", "1MiB"
+    founder = new.add("--restore-from", str(backup), "--expect", "3", *small)
+    ticket = new.ticket
+    others = [new.add("--join", ticket, *small) for _ in range(2)]
+    until(lambda: "cannot restore blob" in Path(founder.log.name).read_text())
+    max(others, key=lambda member: len(list(Path(member.directory).glob("stores/*")))).kill()
+    new.add("--join", ticket)
+    with aspen.connect(ticket, timeout=600) as node:
+        assert node.blobs.get(digest) == LARGE
+        for name in names:
+            assert node.store(name).kv.get("name").value == name.encode()
+            check_log(node, name)

@@ -47,3 +47,23 @@ def test_a_mistake_is_refused_with_its_line(tmp_path, line, message):
 def test_a_bad_variable_is_named():
     assert "ASPEN_ELECTION: election" in run("aspen", "node", status=2, ASPEN_ELECTION="soon")
     assert "Z WARN  ASPEN_LISEN is not a setting" in run("aspen", "node", status=2, ASPEN_LISEN="x")
+
+
+@pytest.mark.parametrize(
+    ("listen", "url"),
+    [
+        *((listen, "") for listen in ("8080", ":8080", "127.0.0.1:70000", "::1:80", "ws://127.0.0.1:80")),
+        *(("127.0.0.1:0", url) for url in ("https://a", "ws://", "ws://a:0", "ws://0.0.0.0", "wss://u:p@a")),
+        ("", "ws://a"),
+    ],
+)
+def test_the_check_refuses_the_tcp_options_that_a_start_refuses(tmp_path, listen, url):
+    node = "aspen", "node", "--bootstrap", "--dir", tmp_path / "node", "--listen", "127.0.0.1:0"
+    variables = {"ASPEN_LISTEN_TCP": listen, "ASPEN_ADVERTISE_TCP": url}
+    assert "-tcp " in run(*node, "--check", status=2, **variables)
+    run(*node, status=1, **variables)
+
+
+@pytest.mark.parametrize("url", ["ws://a:81", "wss://a.example/x:y?z", "wss://[::1]", "ws://[::1]:81/"])
+def test_the_check_accepts_good_tcp_options(url):
+    assert settings("--dir", "d", "--listen", "a:1", "--listen-tcp", "[::]:0", "--advertise-tcp", url)

@@ -6,17 +6,19 @@ import re
 import shlex
 import shutil
 import subprocess
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from conftest import ROOT, WORK
+from conftest import NODE, PYTHON, ROOT, WORK
 
 SOURCES = Path(__file__).parent / "simulated"
-PYTEST = [f"{WORK}/venv/bin/python", "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider"]
+PYTEST = [PYTHON, "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider"]
 ONE_TRACE = {
     "python": [*PYTEST, "-s", "test_features.py::test_a_seed_gives_one_trace"],
-    "node": ["node", "--test", "--test-name-pattern=one trace", "features.test.mjs"],
+    "node": [NODE, "--test", "--test-name-pattern=one trace", "features.test.mjs"],
 }
+WEB = {"python": [*PYTEST, "test_web.py"], "node": [NODE, "--test", "web.test.mjs"]}
 BUGS = ["test_every_deposit_counts", "test_a_refund_is_paid_once", "test_every_order_has_one_invoice"]
 
 
@@ -25,7 +27,9 @@ def run(tmp_path):
     """Runs a command in a user's project, which has these tests and the example."""
     for source in (*SOURCES.glob("*.*"), *ROOT.glob("examples/bank/*.py")):
         shutil.copy(source, tmp_path)
-    (tmp_path / "node_modules").symlink_to(f"{WORK}/node/node_modules")
+    (tmp_path / "node_modules").mkdir()
+    (tmp_path / "node_modules/aspen").symlink_to(f"{WORK}/node/node_modules/aspen")
+    (tmp_path / "node_modules/fastify").symlink_to(f"{ROOT}/build/node_modules/fastify")
 
     def run(*command, status=0, **variables):
         options = {"cwd": tmp_path, "env": {**os.environ, **variables}, "timeout": 3000}
@@ -42,8 +46,37 @@ def traces_in(output):
 
 @pytest.mark.parametrize("language", ONE_TRACE)
 def test_features(run, language):
-    everything = {"python": [*PYTEST, "-s", "-W", "error", "test_features.py"], "node": ["node", "--test"]}
+    everything = {
+        "python": [*PYTEST, "-s", "-W", "error", "test_features.py", "test_sources.py"],
+        "node": [NODE, "--test", "features.test.mjs", "sources.test.mjs"],
+    }
     assert traces_in(run(*everything[language])) == traces_in(run(*ONE_TRACE[language]))
+
+
+@pytest.mark.parametrize("language", WEB)
+def test_web_frameworks(run, language):
+    if language == "python" and "ASPEN_TEST_PYTHON" in os.environ:
+        pytest.skip("only the demo's Python has the frameworks")
+    run(*WEB[language])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("language", "runs_per_client"), [("python", 84), ("node", 168)])
+def test_correct_applications_pass_500_runs_on_a_busy_machine(run, language, runs_per_client):
+    spin = f"import os\nwhile os.getppid() == {os.getpid()}: pass"
+    with ExitStack() as stack:
+        for _ in range(len(os.sched_getaffinity(0)) - int(os.getloadavg()[0])):  # the idle cores
+            stack.callback(stack.enter_context(subprocess.Popen([PYTHON, "-c", spin])).kill)
+        run(*WEB[language], RUNS=str(runs_per_client))
+
+
+def test_idle_time(run):
+    run(*PYTEST, "test_idle.py", "--aspen-seeds", "1:none", "-k", "by_daemon or not (over_a_year or among_faults)")
+
+
+@pytest.mark.long
+def test_idle_time_with_default_options(run):
+    run(*PYTEST, "test_idle.py")
 
 
 def test_actors_over_days(run):
@@ -66,7 +99,7 @@ def find_and_replay(run, tmp_path, bug):
 
 
 def test_the_example_passes_ordinary_tests_and_its_fixed_version_some_seeds(run):
-    assert "5 passed" in run(*PYTEST, "test_bank.py", "-k", "ordinary or fixed", "--aspen-seeds", "1..2")
+    assert "6 passed" in run(*PYTEST, "test_bank.py", "-k", "ordinary or fixed", "--aspen-seeds", "1..2")
 
 
 @pytest.mark.parametrize("bug", [BUGS[1], *(pytest.param(bug, marks=pytest.mark.long) for bug in BUGS[::2])])
@@ -89,4 +122,4 @@ def test_go(run):
 
 @pytest.mark.long
 def test_all_examples_of_the_guide(run):
-    assert "(go): ok" in run(f"{ROOT}/scripts/check_docs", f"{ROOT}/docs/simulation.md")
+    assert "(go): ok" in run(f"{ROOT}/scripts/check_docs", f"{ROOT}/docs/guides/simulation.md")

@@ -1,4 +1,4 @@
-"""docs/wire.md section 11: the timeouts and withdrawals of requests."""
+"""docs/reference/wire.md section 11: the timeouts and withdrawals of requests."""
 
 from aspen_protocol import FORMS, FRAME, Row, fields, message, require
 from aspen_wire import Decoder

@@ -1,5 +1,5 @@
-"""A decoder of what is asked about leases (docs/wire.md section 11), written from the document alone. It adds its
-forms to aspen_protocol's."""
+"""A decoder of what is asked about leases (docs/reference/wire.md section 11), written from the document alone. It adds
+its forms to aspen_protocol's."""
 
 from aspen_protocol import BOUND, FORMS, KEY, Decoder, Row, ascending, fields, items, require
 

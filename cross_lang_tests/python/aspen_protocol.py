@@ -1,4 +1,4 @@
-"""A decoder of docs/wire.md sections 8 to 11, written from the document alone; aspen_wire.py has the rest.
+"""A decoder of docs/reference/wire.md sections 8 to 11, written from the document alone; aspen_wire.py has the rest.
 
 Every form is a function from a Decoder to a dict of the document's field names. FORMS has them by the names
 that the fixtures use.
@@ -327,8 +327,8 @@ def operation(depth: int) -> Callable[[Decoder], Row]:
 
 
 def transaction(d: Decoder, depth: int = 0) -> Row:
-    row: Row = {"compares": items(d, 4096, compare), "then": items(d, 4096, operation(depth))}
-    return {**row, "otherwise": items(d, 4096, operation(depth))}
+    row: Row = {"compares": items(d, 32768, compare), "then": items(d, 32768, operation(depth))}
+    return {**row, "otherwise": items(d, 32768, operation(depth))}
 
 
 def leases(d: Decoder) -> Row:
@@ -472,9 +472,9 @@ def operation_result(depth: int) -> Callable[[Decoder], Row]:
 def write_result(d: Decoder) -> Row:
     row = fields(d, succeeded="bool", revision="u64")
     if not row["succeeded"]:
-        row["failed_compare"] = d.limited(4095)
+        row["failed_compare"] = d.limited(32767)
         row["current"] = optional(d, range_entry)
-    row["results"] = items(d, 4096, operation_result(0))
+    row["results"] = items(d, 32768, operation_result(0))
     return row
 
 
@@ -543,7 +543,7 @@ def get_reply(d: Decoder) -> Row:
 
 def request(d: Decoder) -> Row:
     form = lambda d: fields(d, id="u64", freshness={"u64": {"max": 2}}, age_max={"u64": {"max": 2**63 - 1}}, body=FRAME)
-    row = message(d, {kind: form for kind in (*range(1, 16), 65, 66, 67, 74, 80)})
+    row = message(d, {kind: form for kind in (*range(1, 16), 18, 65, 66, 67, 74, 80)})
     require(row["kind"] in (2, 3, 66, 67) or row["freshness"] == 0)
     require(row["freshness"] == 1 or row["age_max"] == 0)
     require(row["kind"] not in (4, 5, 9) or row["body"] == b"")

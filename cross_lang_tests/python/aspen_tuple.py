@@ -1,4 +1,4 @@
-"""A decoder of packed tuples, written from docs/wire.md section 13 and from nothing else of the engine.
+"""A decoder of packed tuples, written from docs/reference/wire.md section 13 and from nothing else of the engine.
 
 Items are as the fixtures spell them: null, true and false; {"int": "-7"}; {"text": "t"}; {"bytes": "00ff"} and
 {"uuid": ...} in hexadecimal; {"float": ...} and {"double": ...} as the hexadecimal bits of their IEEE 754 forms;

@@ -1,4 +1,4 @@
-"""A decoder of watches (docs/wire.md section 11), written from the document alone. It adds its forms to
+"""A decoder of watches (docs/reference/wire.md section 11), written from the document alone. It adds its forms to
 aspen_protocol's."""
 
 from aspen_protocol import BOUND, FORMS, KEY, Decoder, Row, ascending, error, fields, items, message, optional, record, require

@@ -1,4 +1,4 @@
-"""A decoder of aspen's wire format, written from docs/wire.md and from nothing else of the engine.
+"""A decoder of aspen's wire format, written from docs/reference/wire.md and from nothing else of the engine.
 
 It is here to disagree: when the engine and the document drift apart, the fixtures fail on one side. Section
 numbers are those of the document. Types are written as in the fixtures:
@@ -18,7 +18,7 @@ ALPHABET = "abcdefghijklmnopqrstuvwxyz234567"
 
 
 class Refused(Exception):
-    """The input is not the encoding of a value; `reason` is the word docs/wire.md gives it."""
+    """The input is not the encoding of a value; `reason` is the word docs/reference/wire.md gives it."""
 
     def __init__(self, reason: str):
         super().__init__(reason)

@@ -19,7 +19,7 @@ class Tape extends aspen.Daemon {
 }
 
 const node = await aspen.connect();
-await node.daemons.register(process.argv[2], Tape);
+await node.daemons.register(process.argv[2], Tape, { signed: process.argv[2].startsWith('signed') });
 console.log(`${node.id}\nready`);
 await once(process.stdin.resume(), 'end');
 await node.close();

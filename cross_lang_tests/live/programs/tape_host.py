@@ -1,6 +1,7 @@
 """Hosts a daemon kind whose state is its events, concatenated. Prints the node's id and runs until its input ends.
 
 Each event is answered with the size of the state, which is also published on the channel of the daemon's name.
+A kind whose name starts with "signed" is signed.
 """
 
 import os
@@ -37,6 +38,6 @@ class Tape(aspen.Daemon):
 
 with aspen.connect() as node:
     print(node.id, flush=True)
-    node.daemons.register(sys.argv[1], Tape)
+    node.daemons.register(sys.argv[1], Tape, signed=sys.argv[1].startswith("signed"))
     print("ready", flush=True)
     sys.stdin.read()

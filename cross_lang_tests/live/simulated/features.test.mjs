@@ -1,6 +1,6 @@
 // Run by ../test_simulation.py, with the installed package.
 import assert from 'node:assert/strict';
-import { randomUUID } from 'node:crypto';
+import crypto, { randomUUID } from 'node:crypto';
 import { createServer } from 'node:net';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
@@ -114,6 +114,24 @@ test('a failure is shrunk, and its command replays it', async (t) => {
   const [, seeds] = /ASPEN_SIM_SEEDS=(\S+) node --test --test-name-pattern='\^a failure is shrunk/.exec(report);
   await assert.rejects(simulate(t, body, { seeds }), /it was restarted/);
 });
+
+test('all clocks and random sources follow the seed', (t) => simulate(t, async (simulation) => {
+  const part = crypto.randomFillSync(new Uint32Array(4).subarray(1), 1, 1);
+  assert.deepEqual([...part].map(Boolean), [false, true, false]);
+  assert.equal(crypto.randomInt(5, 6), 5);
+  const filled = await new Promise((resolve) => crypto.randomFill(Buffer.alloc(4), (_, bytes) => resolve(bytes)));
+  simulation.note([...part, ...filled, ...crypto.getRandomValues(new Uint8Array(4)), crypto.randomInt(1e9), process.uptime()]);
+  if (crypto.randomUUIDv7) {
+    const id = crypto.randomUUIDv7();
+    assert.match(id, /^\w{8}-\w{4}-7\w{3}-[89ab]\w{3}-\w{12}$/);
+    assert.equal(parseInt(id.replace('-', '').slice(0, 12), 16), Date.now());
+  }
+  if (globalThis.Temporal) {
+    assert.equal(globalThis.Temporal.Now.instant().epochMilliseconds, Date.now());
+    assert.equal(String(globalThis.Temporal.Now.plainDateISO('UTC')), new Date().toISOString().slice(0, 10));
+  }
+  setInterval(assert.fail, 1)[Symbol.dispose]();
+}, { seeds: 1 }));
 
 let runs = 0;
 for (const [text, body] of Object.entries({

@@ -293,6 +293,15 @@ async def test_captured_clocks_and_new_generators_follow_the_seed(simulation, cl
     simulation.note(random.Random().random())
 
 
+@pytest.mark.aspen(seeds="1")
+async def test_dates_and_all_uuids_follow_the_seed(simulation, today=datetime.date.today):
+    assert today() == datetime.date.today() == datetime.datetime.today().date() == datetime.datetime.now().date()
+    assert time.clock_gettime(time.CLOCK_REALTIME) == time.time()
+    assert time.clock_gettime(time.CLOCK_MONOTONIC) == monotonic()
+    for name in ("uuid1", "uuid4", "uuid6", "uuid7", "uuid8"):
+        simulation.note(getattr(uuid, name, uuid.uuid4)())
+
+
 @pytest.mark.parametrize(
     ("body", "text"),
     [

@@ -9,6 +9,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"strings"
 )
 
 type tape struct{ data []byte }
@@ -39,7 +40,11 @@ func main() {
 		log.Fatal(err)
 	}
 	defer node.Close(ctx)
-	if _, err := node.Daemons().Register(ctx, os.Args[1], func() aspen.Daemon { return &tape{} }); err != nil {
+	daemons := node.Daemons()
+	if strings.HasPrefix(os.Args[1], "signed") {
+		daemons = daemons.WithSigning()
+	}
+	if _, err := daemons.Register(ctx, os.Args[1], func() aspen.Daemon { return &tape{} }); err != nil {
 		log.Fatal(err)
 	}
 	fmt.Printf("%s\nready\n", node.ID())
