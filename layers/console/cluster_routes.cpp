@@ -1,4 +1,4 @@
-// Members, peers, health, metrics, locks, quotas and the audit log.
+// Members, peers, health, metrics, the inspector, locks, quotas and the audit log.
 #include <set>
 #include <sstream>
 
@@ -91,6 +91,42 @@ Json ready(const Request& r) {
   return {{"latency_ms", milliseconds(std::chrono::steady_clock::now() - began)}};
 }
 
+// By a row's id: whether it matches, or is above or below one that does.
+std::vector<bool> matching(const std::vector<aspen::Activity>& rows, const std::string& prefix) {
+  std::vector<bool> kept(rows.size() + 1);
+  for (const aspen::Activity& row : rows) {
+    kept[row.id] = kept[row.parent] || row.kind.starts_with(prefix) || row.name.starts_with(prefix) ||
+                   row.object.starts_with(prefix) || row.program.starts_with(prefix);
+  }
+  for (size_t id = rows.size(); id > 0; --id) {
+    if (kept[id]) kept[rows[id - 1].parent] = true;
+  }
+  return kept;
+}
+
+Json activities(const Request& r) {
+  const std::string node = r.text("node"), own = r.node.id();
+  const std::vector<aspen::Activity> rows =
+      r.wait(r.node.store("").inspect({r.timeout, node.empty() ? "all" : node, r.flag("engine")}));
+  const std::vector<bool> kept = matching(rows, r.text("prefix"));
+  const uint64_t after = r.number("after");
+  const size_t limit = r.limit();
+  std::vector<int> depths{-1};  // by id
+  Json items = Json::array();
+  for (const aspen::Activity& row : rows) {
+    depths.push_back(depths[row.parent] + 1);
+    if (row.id <= after || !kept[row.id] || (node.empty() && row.node == own)) continue;
+    if (items.size() == limit) return page_json(items, items.back()["id"]);
+    Json& made = items.emplace_back(
+        CONSOLE_FIELDS(row, id, parent, kind, name, object, store, awaits, caller, node, host, program, pid));
+    made["depth"] = depths.back();
+    made["task"] = row.task != 0 ? std::to_string(row.task) : "";
+    made["age_ms"] = milliseconds(row.age);
+    made["time_left_ms"] = milliseconds(row.time_left);
+  }
+  return page_json(std::move(items));
+}
+
 Json locks(const Request& r) {
   return page_by_name(r, "name", [&r](const std::string& after) {
     return json_list(r.wait(r.node.lock_list(r.text("prefix"), after, {r.timeout})), [](const auto& claim) {
@@ -140,6 +176,8 @@ void add_cluster_routes(Routes& routes) {
                                   {"cluster/ready", kReads, "", ready},
                                   {"cluster/doctor", kReads, "", doctor},
                                   {"cluster/metrics", kReads, "names?", metrics},
+                                  {"inspector/list", kReads,
+                                   "node? engine:flag? prefix? after:number? limit:number?", activities},
                                   {"locks/list", kReads, "prefix? after? limit:number?", locks},
                                   {"quotas/list", kReads, "", quotas},
                                   {"audit/list", kReads, "after:number? limit:number?", audit},

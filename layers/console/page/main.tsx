@@ -14,6 +14,7 @@ import { Audit, Locks, Quotas } from './views/admin';
 import { Daemon, Daemons } from './views/daemons';
 import { Blob, Blobs, Key, Keys, Log, Logs } from './views/data';
 import { Commit, Commits, Files, Repos } from './views/forge';
+import { Inspector } from './views/inspector';
 import { Job } from './views/job';
 import { Jobs, Schedules } from './views/jobs';
 import { Channels, Services } from './views/messages';
@@ -65,6 +66,7 @@ const SECTIONS: Record<string, Section[]> = {
     ],
   ],
   Cluster: [
+    ['Inspector', { '/inspector': Inspector }],
     ['Mirrors', { '/mirrors': Mirrors }],
     ['Locks', { '/locks': Locks }],
     ['Quotas', { '/quotas': Quotas }],

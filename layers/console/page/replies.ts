@@ -15,6 +15,8 @@ export type Peer = Texts<'id' | 'state' | 'host' | 'program'> & { pid: number; a
 export type Path = Texts<'node' | 'path'> & { round_trip_ms?: number };
 export type Finding = Texts<'check' | 'verdict' | 'node' | 'detail' | 'remedy'>;
 export type Samples = Record<string, Record<string, Record<string, number>>>; // by node, metric and label
+export type Activity = Record<'kind' | 'name' | 'object' | 'store' | 'awaits' | 'node' | 'host' | 'program', string> &
+  Record<'depth' | 'pid' | 'age_ms' | 'time_left_ms', number>;
 export type Claim = Texts<'name' | 'kind' | 'node' | 'host' | 'program'> &
   Numbers<'token' | 'since_ms' | 'pid' | 'holders' | 'waiters'> & { waiting: boolean; shared: boolean };
 export type Quota = Numbers<'bytes' | 'bytes_max' | 'keys' | 'keys_max'> & {
@@ -85,6 +87,7 @@ export interface Replies {
   'cluster/ready': { latency_ms: number };
   'cluster/doctor': Page<Finding>;
   'cluster/metrics': { nodes: Samples };
+  'inspector/list': Page<Activity>;
   'locks/list': Page<Claim>;
   'quotas/list': Page<Quota>;
   'audit/list': Page<Audited>;

@@ -33,6 +33,16 @@ class Api(unittest.TestCase):
         real = {route["name"]: (route["writes"], its) for route, its in zip(self.routes, names, strict=True)}
         self.assertEqual(documented, real)
 
+    def test_the_inspector_shows_what_the_ticket_may_see(self):
+        until(lambda: len(self.console.get("inspector/list", prefix="deploy/shop")["items"]) == 2)
+        (wait,) = self.console.get("inspector/list", prefix="lock_acquire")["items"]
+        self.assertIn("deploy/shop is held by", wait["awaits"])
+        tree = self.console.all("inspector/list", node=wait["node"], engine=True, limit=20)
+        self.assertTrue(len(tree) > 20 and tree[0]["depth"] == 0 and any(row["depth"] > 1 for row in tree))
+        other = self.cluster.ok("ticket", "create", "--allow", "kv-read:other/").strip()
+        self.assertEqual([row for row in self.console.all("inspector/list", token=other) if row["name"]], [])
+        self.assertRegex(self.console.refusal("inspector/list", token=other, node=wait["node"]), "^40[34] ")
+
     def test_every_route_needs_a_token(self):
         for route in self.routes:
             self.assertEqual(self.console.refusal(route["name"], token=""), "401 UNAUTHENTICATED")

@@ -65,6 +65,15 @@ test("quick: finds a failed job's stack trace, and retries it", async () => {
   await sees('"receipt": "r-1042"', region('Result'));
 });
 
+test('quick: finds what a program waits for, and opens its engine', async () => {
+  await link('Inspector').click();
+  await page.getByRole('searchbox').fill('lock_acquire');
+  await page.getByRole('row', { name: /deploy\/shop is held by/ }).getByRole('link').click();
+  await link('Engine').click();
+  await sees('region');
+  assert.match(page.url(), /node=\w+&engine=true/);
+});
+
 async function staysText(path, search, text = scene.hostile) {
   await visit(path, search);
   await sees(text);
@@ -102,7 +111,7 @@ test('quick: a mirror without a runner shows its lag and that it had no contact'
 
 test('they do so in every other view', async () => {
   const name = scene.hostile;
-  for (const path of ['/jobs', '/daemons', '/actors', '/actors/dead', '/queues', '/logs', '/locks', '/repos']) await staysText(path);
+  for (const path of ['/jobs', '/daemons', '/actors', '/actors/dead', '/queues', '/logs', '/locks', '/inspector', '/repos']) await staysText(path);
   await staysText('/actor', { kind: 'cart', id: name }, '"items"');
   await staysText('/log', { name }, 'Offset');
   await staysText('/sql', { query: `select value as "<img src=x>" from kv where key glob '<*'` });

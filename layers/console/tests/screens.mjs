@@ -55,7 +55,7 @@ await shoot('log', '/log', { name: 'orders' });
 await shoot('blobs', '/blobs');
 await shoot('blob', '/blobs', {}, () => page.getByRole('row', { name: /reports/ }).getByRole('link').click());
 await shoot('sql', '/sql', { query: 'select kind, state, count(*) as jobs\nfrom jobs\ngroup by kind, state' });
-for (const name of ['locks', 'mirrors', 'quotas', 'audit', 'repos']) await shoot(name, `/${name}`);
+for (const name of ['inspector', 'locks', 'mirrors', 'quotas', 'audit', 'repos']) await shoot(name, `/${name}`);
 for (const name of ['repo', 'commits', 'issues', 'patches', 'pipelines']) await shoot(name, `/${name}`, { repo });
 await shoot('repo-file', '/repo', { repo, file: 'src/prices.py' });
 await shoot('commit', '/commit', { repo, rev: 'free-shipping' });

@@ -132,8 +132,6 @@ def add_rest():
     web.jobs.submit("report", {"day": "monday"})
     web.jobs.submit("fulfil", {"order": 1041}).signal("approval", "grace")
     web.jobs.submit("fulfil", {"order": 1043})
-    kept.append(web.lock("deploy/shop"))
-    threading.Thread(target=lambda: worker.lock("deploy/shop"), daemon=True).start()
 
 
 def traffic():
@@ -166,6 +164,8 @@ charged = web.jobs.submit("charge", {"order": 1042, "card": "4242", "cents": 199
 ended(charged)
 mail = dead_letters("mail", ['{"to": "ada@exampel.org"}', '{"to": "root@invalid"}'], "550 no such domain")
 mail.put('{"to": "grace@example.org", "template": "receipt"}')
+kept.append(web.lock("deploy/shop"))
+threading.Thread(target=lambda: worker.lock("deploy/shop"), daemon=True).start()
 if "hostile" in sys.argv:
     add_hostile()
 if "traffic" in sys.argv:
