@@ -1,4 +1,4 @@
-# Every folder here that has a CMakeLists.txt is a layer (docs/plugins.md).
+# Every folder here that has a CMakeLists.txt is a layer (docs/guides/plugins.md).
 include(${CMAKE_SOURCE_DIR}/cmake/layer.cmake)
 aspen_layer_support()
 

@@ -55,6 +55,14 @@ async def test_every_deposit_counts(bank, simulation):
     assert len(confirmed) <= bank.number(await client.kv.get("balance")) <= 6
 
 
+@pytest.mark.aspen(seeds="exhaustive", members=1)
+async def test_two_deposits_count_in_every_order(bank, simulation):
+    await simulation.start(bank.app)
+    client = await simulation.connect()
+    await asyncio.gather(client.call("bank.deposit", 1), client.call("bank.deposit", 2))
+    assert bank.number(await client.kv.get("balance")) == 3
+
+
 async def test_a_refund_is_paid_once(bank, simulation):
     for _ in range(2):
         await simulation.start(bank.app)

@@ -1,11 +1,9 @@
 #include "layers/ci/folder.hpp"
 
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -101,8 +99,14 @@ void Folder::sweep(const string& parent) {
 }
 
 layers::Fd Folder::open(const string& relative) const {
-  open_how how{O_RDONLY | O_CLOEXEC | O_NONBLOCK, 0, RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS};
-  layers::Fd fd(static_cast<int>(syscall(SYS_openat2, lock_.get(), relative.c_str(), &how, sizeof how)));
+  // One name at a time, so that no link is followed.
+  layers::Fd fd;
+  for (const std::filesystem::path& name : std::filesystem::path(relative).lexically_normal()) {
+    if (name.is_absolute() || name == "..") return layers::Fd();
+    fd = layers::Fd(
+        openat((fd ? fd : lock_).get(), name.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW));
+    if (!fd) return fd;
+  }
   struct stat found = {};
   return fd && fstat(fd.get(), &found) == 0 && S_ISREG(found.st_mode) ? std::move(fd) : layers::Fd();
 }

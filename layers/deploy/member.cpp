@@ -101,8 +101,12 @@ void Member::add_peers(layers::Spawn& spawn) const {
   words.insert(words.end(), {"--timeout", "24h"});
   if (!other_peers_.empty()) words.push_back("--peer=" + other_peers_);
   const Json peers = layers::parse_json(aspen::ticket_inspect(ticket()).get()).at("peers");
-  for (size_t i = 0; i < std::min(peers.size(), kAddedMax); ++i)
-    words.push_back("--peer=" + peers[i].at("address").get<std::string>());
+  size_t added = 0;
+  for (const Json& peer : peers) {
+    const auto address = peer.at("address").get<std::string>();
+    const bool is_url = address.find("://") != std::string::npos;
+    if (!is_url && added++ < kAddedMax) words.push_back("--peer=" + address);
+  }
 }
 
 // `bootstrap` excludes `join`, wherever it is set.

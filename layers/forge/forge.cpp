@@ -204,7 +204,7 @@ aspen::Plugin<State> forge_plugin() {
       .command("repo", repo_command, "manage git repositories")
       .command("issue", issue_command, "track a repository's issues")
       .command("patch", patch_command, "propose, review and merge changes")
-      .command("git_remote", remote_helper, "what git runs for aspen:// URLs");
+      .command("git_remote", remote_helper, "");  // only git runs it, so help does not list it
 }
 
 }  // namespace

@@ -24,7 +24,8 @@ Report::Report(Definition of, Status last, int64_t now_ms)
   if (status.written_ms != 0 && since(status.written_ms) <= kRunnerSilenceMaxMs) return;
   status.state = "waiting";
   status.runner.clear();
-  status.cause = "no runner reports on it; start `aspen mirror run`, or see its output";
+  status.cause =
+      "no runner reports on it; start `aspen mirror run`, or see its output, as a full disk blocks reports";
 }
 
 string Report::problem(Duration lag_max) const {

@@ -1,4 +1,5 @@
-// `aspen offsite serve`: storage as the RPC service that keeps blobs outside the cluster (docs/blobs.md).
+// `aspen offsite serve`: storage as the RPC service that keeps blobs outside the cluster
+// (docs/guides/blobs.md).
 #pragma once
 
 #include "layers/offsite/storage.hpp"

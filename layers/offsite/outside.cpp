@@ -3,7 +3,7 @@
 namespace offsite {
 namespace {
 
-constexpr uint64_t kPartBytes = 3 * kMiB;  // docs/blobs.md, "Moving cold blobs out"
+constexpr uint64_t kPartBytes = 3 * kMiB;  // docs/guides/blobs.md, "Moving cold blobs out"
 constexpr std::chrono::seconds kStatTime(60), kStatAttemptTime(15);
 constexpr uint32_t kStatAttemptsMax = 4;
 constexpr uint64_t kNamedMax = 100;

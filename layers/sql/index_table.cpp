@@ -31,7 +31,7 @@ Value term_of(const aspen::TupleItem& item) {
   return {};
 }
 
-// The items below follow "Indexes" in docs/wire.md.
+// The items below follow "Indexes" in docs/reference/wire.md.
 aspen::Tuple json_items(std::string_view value, const std::string& pointer, bool only_numbers) {
   if (value.size() > kDocumentBytesMax || value.starts_with('\xef')) return {};
   const Json document = Json::parse(value, nullptr, false);

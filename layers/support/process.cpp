@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -12,6 +11,8 @@
 #include <array>
 #include <aspen/error.hpp>
 #include <system_error>
+
+#include "tools/support/spawn.h"
 
 namespace layers {
 namespace {
@@ -134,24 +135,11 @@ Process::Process(const Spawn& spawn) : own_group_(spawn.own_group) {
 
   const std::vector<std::string> environment = environment_of(spawn);
   const std::vector<char*> argv = pointers_to(spawn.arguments), envp = pointers_to(environment);
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  for (int target = 0; target < count; ++target)
-    posix_spawn_file_actions_adddup2(&actions, ends[target].get(), target);
-  posix_spawn_file_actions_addclosefrom_np(&actions, count);
-  if (!spawn.directory.empty()) posix_spawn_file_actions_addchdir_np(&actions, spawn.directory.c_str());
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  sigset_t signals;
-  sigemptyset(&signals);
-  posix_spawnattr_setsigmask(&attributes, &signals);
-  sigfillset(&signals);
-  posix_spawnattr_setsigdefault(&attributes, &signals);
-  posix_spawnattr_setflags(
-      &attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | (own_group_ ? POSIX_SPAWN_SETPGROUP : 0));
-  const int error = posix_spawn(&pid_, path.c_str(), &actions, &attributes, argv.data(), envp.data());
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&actions);
+  aspen::tools::ChildProgram program{
+      .path = path.c_str(), .arguments = argv.data(), .environment = envp.data(), .own_group = own_group_};
+  for (const Fd& end : ends) program.descriptors.push_back(end.get());
+  if (!spawn.directory.empty()) program.directory = spawn.directory.c_str();
+  const int error = aspen::tools::spawn_child(program, pid_);
   if (error != 0) cannot_start(name, error);
 }
 

@@ -1,4 +1,5 @@
-// Text as the `aspen` command reads and prints it (docs/command-line.md), for the commands of layers.
+// Text as the `aspen` command reads and prints it (docs/operating/command-line.md), for the commands of
+// layers.
 //
 // The parsers throw aspen::UsageError, which names the cause.
 #pragma once

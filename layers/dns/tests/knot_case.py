@@ -72,6 +72,9 @@ def comparable(reply: Reply) -> Reply:
         sorted({record.lower() for record in section}) for section in (reply.answer, reply.authority, reply.additional)
     )
     if reply.question.endswith(" ANY") and (answer or "tc" in reply.flags):
+        # ANY matches the CNAME that a DNAME makes, but Knot follows it.
+        if any(" dname " in record for record in answer):
+            reply = replace(reply, status="NOERROR", authority=[])
         return replace(reply, flags=reply.flags.replace(" tc", ""), answer=["some"], additional=[])
     return replace(reply, answer=answer, authority=authority, additional=additional)
 

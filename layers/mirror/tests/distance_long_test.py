@@ -16,9 +16,9 @@ from sites import Site
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "bench"))
 
-from harness import Trial  # noqa: E402
-from link import FAR, NEAR, Link  # noqa: E402
-from namespaces import ip, isolate  # noqa: E402
+from measuring.harness import Trial  # noqa: E402
+from measuring.link import FAR, NEAR, Link  # noqa: E402
+from measuring.namespaces import ip, isolate  # noqa: E402
 
 
 def link_bytes():

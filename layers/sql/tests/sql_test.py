@@ -477,11 +477,12 @@ print(*db.execute({query!r}).fetchone(), sep="|")"""
         def watches():
             return sum(map(int, re.findall(r"(?m)^aspen_stores?_watches\S* (\d+)", self.cluster.ok("metrics"))))
 
-        before, programs, outputs = watches(), [], []
+        until(lambda: watches() == 0)  # the watch of an earlier query can outlast its process
+        programs, outputs = [], []
         for order in "asc", "desc":
             programs.append(self.cluster.start("sql", query + order, "-o", "csv", "--federate", "never", "--stats"))
             outputs.append(self.enterContext(os.fdopen(os.dup(programs[-1].process.stdout.fileno()))))
-        until(lambda: watches() >= before + 2)
+        until(lambda: watches() == 2)
         for value in b"{}", b"[]":
             keys = [b"long/%05d%s" % (n, end) for n in range(0, 6000, 7) for end in (b"", b"x")]
             oracle.put_all(self.cluster, dict.fromkeys(keys, value))
