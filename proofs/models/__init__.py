@@ -1,0 +1,1 @@
+"""Models of protocols, and their proofs."""

@@ -1,0 +1,1 @@
+"""Runs C++ on symbolic numbers: every path through the unoptimised LLVM IR that clang makes of it."""
