@@ -4,12 +4,12 @@
 # batch that has become slow, or to separate files that define the same file-local name.
 
 aspen_batch(capi backup batch directory housekeeping index info lease machine members node tuple txn watch)
-aspen_batch(capi daemon_gen fleet_gen jobs_gen queue_gen scope_gen wasm_gen)
+aspen_batch(capi/generated daemon_gen fleet_gen jobs_gen queue_gen scope_gen wasm_gen)
 aspen_batch(capi backup_test directory_test housekeeping_test transaction_test txn_test)
 aspen_batch(capi capi_test lease_test tuple_test)
 aspen_batch(capi index_test machine_test members_test watch_test)
-aspen_batch(core/actor call_test link_test mailbox_test relations_test supervision_model_test system_test)
-aspen_batch(core/actor registry_test supervision_test)
+aspen_batch(core/actor link_test mailbox_test supervision_model_test system_test)
+aspen_batch(core/actor supervision_test)
 aspen_batch(core/backup backup_test)
 aspen_batch(core/base assert_test base32_test bytes_test crc32c_test error_test hash_test log_test node_id_test)
 aspen_batch(core/base utf8_test wire_test)
@@ -57,11 +57,11 @@ aspen_batch(core/raft driver_disk_test driver_snapshot_test driver_test durabili
   unfinished_snapshots_test)
 aspen_batch(core/rt all_test blocking_test budget_test cancel_reason_test channel_test combinator_test env_test
   event_test frame_cache_test hedge_test join_test loop_test mutex_test notify_test observer_test oneshot_test
-  policy_test quorum_test quota_test ref_test region_test retry_test scope_test semaphore_test spinner_test task_test
+  policy_test quorum_test quota_test ref_test region_test retry_test semaphore_test spinner_test task_test
   timeout_test timer_wheel_test)
 aspen_batch(core/rt allocation_test callback_test cancel_injection_test cancel_test circuit_breaker_test cleanup_test
   cx_test executor_test hand_over_test list_test obligation_test once_test outcome_test race_test rate_limit_test
-  ring_test rwlock_test wait_queue_test watchdog_test)
+  ring_test wait_queue_test watchdog_test)
 aspen_batch(core/store disk_space_test rocksdb_test tree_test)
 aspen_batch(core/store gaps_test row_cache_test store_test)
 aspen_batch(cross_lang_tests fixture lease_forms protocol_fixtures_test tuple_fixtures_test)

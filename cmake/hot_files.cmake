@@ -5,7 +5,8 @@ set(ASPEN_HOT base group journal kv module net raft rpc rt store lab_world)
 list(TRANSFORM ASPEN_HOT PREPEND aspen_)
 
 # The hot files of other libraries. Those of one library are one batch.
-aspen_hot(capi actors_gen arguments channel_gen cq kv kv_call module_call op publish_buffer rpc_gen same_store)
+aspen_hot(capi cq kv kv_call op calls/arguments calls/module_call calls/origin calls/publish_buffer calls/same_store
+  generated/actors_gen generated/channel_gen generated/rpc_gen)
 aspen_hot(core/kv_service authorization cold_reads member_router member_streams read_queue replica request_streams
   router service step_service system_client watch_client watch_cursor watch_protocol watch_service write_sessions)
 aspen_hot(core/modules/channel channels inbox outbox pattern payload publisher router router_groups sender subscriber
@@ -19,4 +20,4 @@ aspen_hot(core/modules/jobs/board board protocol rows rules runs workers)
 aspen_hot(core/modules/jobs/runs commitments ordered_run run run_log turn_order turns)
 aspen_hot(core/modules/mesh catalog peer_index predicate term)
 aspen_hot(core/modules/queue backlog pipeline protocol rows rules)
-aspen_hot(core/node engine_thread node store_door)
+aspen_hot(core/node engine_thread lifetime node store_door)

@@ -1,4 +1,4 @@
-# The functions of layers/*/CMakeLists.txt (docs/plugins.md).
+# The functions of layers/*/CMakeLists.txt (docs/guides/plugins.md).
 
 cmake_path(GET CMAKE_CURRENT_LIST_DIR PARENT_PATH ASPEN_ROOT)
 if(ASPEN_TESTS)
@@ -10,7 +10,7 @@ endif()
 # layers/support, with the command's own parsers so that all commands read values alike.
 function(aspen_layer_support)
   set(own basics.cpp cli.cpp json.cpp process.cpp text.cpp)
-  set(borrowed bytes_text.cc json_input.cc output.cc process_tree.cc quantity.cc)
+  set(borrowed bytes_text.cc json_input.cc output.cc process_tree.cc quantity.cc spawn.cc)
   list(TRANSFORM own PREPEND ${ASPEN_ROOT}/layers/support/)
   list(TRANSFORM borrowed PREPEND ${ASPEN_ROOT}/tools/support/)
   add_library(aspen_layer_support STATIC EXCLUDE_FROM_ALL ${own} ${borrowed})

@@ -10,14 +10,15 @@ import shutil
 import sys
 from pathlib import Path
 
-from common import CROSS, RELEASE, ROOT, SONAME, SYSROOT, run
+from common import MANYLINUX, PLATFORM, RELEASE, ROOT, SONAME, SYSROOT, run
 
 SIMULATOR = "libaspen_sim.so.0"
 HEADER_ONLY_PACKAGES = {"libcli11-dev", "nlohmann-json3-dev"}
 NOTICE = """\
 aspen includes the libraries below. Each one's licence is in the file named after its Debian package; the texts that
-those files refer to are in common-licenses/. The shared libraries are Debian's builds with changed sonames and search
-paths, and you may replace them with compatible builds. These commands download their source code:
+those files refer to are in common-licenses/. The shared libraries have changed sonames and search paths, and you may
+replace them with compatible builds. They are Debian's builds, or are made from Debian's packages by the script
+packaging/manylinux/libraries in aspen's sources. These commands download their source code:
 
 """
 
@@ -34,7 +35,7 @@ class Bundle:
 
     def _debian_packages(self) -> set[str]:
         bundled = {re.sub(r"-[0-9a-f]{8}(?=\.)", "", path.name) for path in self.libraries.iterdir()}
-        if CROSS:  # ldd cannot read another architecture's files
+        if PLATFORM:  # ldd would find this machine's libraries
             loaded = {"/" / path.relative_to(SYSROOT) for path in SYSROOT.glob("**/lib/*-linux-gnu/*.so*")}
         else:
             needed = run("ldd", RELEASE / "bin/aspen", *RELEASE.glob("lib/aspen-*.so"))
@@ -60,6 +61,8 @@ class Bundle:
             name = package.partition(":")[0]
             shutil.copy(SYSROOT / f"usr/share/doc/{name}/copyright", folder / name)
         shutil.copytree("/usr/share/common-licenses", folder / "common-licenses", dirs_exist_ok=True)
+        if MANYLINUX:  # parts of it are linked statically
+            shutil.copy(SYSROOT / "usr/share/doc/gcc-12-base/copyright", folder / "libstdc++")
         # BLAKE3 is compiled from the downloaded crate, else from Debian's. A shared one is among the packages.
         debian = Path("/usr/share/doc").glob("librust-blake3-dev/copyright")
         for licence in [*RELEASE.glob("blake3/blake3-*/LICENSE_CC0"), *debian][:1]:

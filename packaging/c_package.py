@@ -7,7 +7,7 @@ from pathlib import Path
 
 import simulation_package
 from bundle import Bundle
-from common import CROSS, OUT, PROJECT, RELEASE, ROOT, SONAME, VERSION, run, write_tarball
+from common import CROSS, MANYLINUX, OUT, PROJECT, RELEASE, ROOT, SONAME, VERSION, run, write_tarball
 
 
 def at_least_installed(package: str, architecture: str) -> str:
@@ -19,14 +19,17 @@ def write_deb(tree: Path, root: Path) -> None:
     shutil.copytree(tree, root / "usr", symlinks=True)
     shutil.copy(ROOT / "LICENSE", root / "usr/share/doc/aspen/copyright")
     architecture = CROSS or run("dpkg", "--print-architecture")
-    runtime = [at_least_installed(package, architecture) for package in ("libc6", "libstdc++6")]
+    if MANYLINUX:
+        runtime = ["libc6 (>= 2.28)", "libstdc++6 (>= 7.5)"]
+    else:
+        runtime = [*(at_least_installed(package, architecture) for package in ("libc6", "libstdc++6")), "zlib1g"]
     fields = {
         "Package": "aspen",
         "Version": VERSION,
         "Architecture": architecture,
         "Maintainer": "The aspen maintainers",
         "Installed-Size": run("du", "-sk", root).split()[0],
-        "Depends": ", ".join([*runtime, "libgcc-s1", "zlib1g"]),
+        "Depends": ", ".join([*runtime, "libgcc-s1 | libgcc1"]),
         "Suggests": "libtorrent-rasterbar2.0, libnatpmp1, libminiupnpc17 | libminiupnpc18, "
         "libhiredis0.14, libnats3.4, bubblewrap, tzdata, fuse3, git, openssh-client",
         "Section": "database",

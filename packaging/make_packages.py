@@ -1,21 +1,27 @@
-"""Packages the engine in build/release for Python, Node.js, C and Go, into dist/. Run it with `make packages`."""
+"""Packages the engine for Python, Node.js, C and Go, into dist/. Run it with `make packages`."""
 
 import argparse
 import os
 import shutil
 import sys
+from pathlib import Path
 
 import c_package
 import go_package
+import names
 import node_package
 import python_package
-from common import CROSS, OUT, ROOT, WORK
+from common import CROSS, MANYLINUX, OUT, PLATFORM, PYTHON_VERSIONS, ROOT, WORK, conda_interpreter
 
 
 def interpreter(name: str) -> str:
     if path := shutil.which(name):
         return path
     raise argparse.ArgumentTypeError(f"{name!r} is not installed")
+
+
+def default_pythons() -> list[str]:
+    return [str(conda_interpreter("python", version)) for version in PYTHON_VERSIONS] if MANYLINUX else [sys.executable]
 
 
 def say(text: str) -> None:
@@ -25,7 +31,9 @@ def say(text: str) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--go-module", type=go_package.module_path, default="example.com/aspen", help="import path")
-    parser.add_argument("--python", type=interpreter, nargs="+", default=[sys.executable], help="one wheel for each")
+    parser.add_argument("--python", type=interpreter, nargs="+", help="the interpreters that the wheel supports")
+    parser.add_argument("--pypi-name", type=names.pypi_name, default="aspen", help="name of the Python distribution")
+    parser.add_argument("--npm-name", type=names.npm_name, default="aspen", help="name of the npm package")
     options = parser.parse_args()
     if not shutil.which("dpkg-query"):
         sys.exit("packages: run this on Debian or Ubuntu; the bundled libraries' licences come from dpkg")
@@ -33,9 +41,8 @@ def main() -> None:
     shutil.rmtree(WORK, ignore_errors=True)
     OUT.mkdir(parents=True)
 
-    for number, python in enumerate(options.python):
-        say(f"Python ({python})")
-        bundle = python_package.write_wheel(python, WORK / f"python{number}")
+    say("Python")
+    bundle = python_package.write_wheel(options.python or default_pythons(), WORK / "python")
     python_package.write_sdist()
     say("Node.js")
     node_package.write(bundle, WORK / "node")
@@ -43,14 +50,17 @@ def main() -> None:
     c_package.write(bundle, WORK / "c")
     say(f"Go ({options.go_module})")
     go_package.write(options.go_module, WORK / "go")
+    names.rename_all(OUT, options.pypi_name, options.npm_name)
 
     dist = ROOT / "dist" / CROSS
-    for outdated in dist.glob("aspen[-_]*"):
-        if outdated.is_file():
+    for stem in "aspen", names.python_stem(options.pypi_name), names.npm_stem(options.npm_name):
+        for outdated in filter(Path.is_file, [*dist.glob(f"{stem}[-_]*"), *dist.glob(f"simulation/{stem}[-_]*")]):
             outdated.unlink()
     shutil.copytree(OUT, dist, dirs_exist_ok=True)
-    for file in sorted([*OUT.glob("aspen*"), *OUT.rglob("*.zip")]):
+    for file in sorted([*OUT.glob("*.*"), *OUT.rglob("*.zip")]):
         say(f"{file.stat().st_size / 1e6:5.1f} MB  {dist.relative_to(ROOT) / file.relative_to(OUT)}")
+    if not PLATFORM:
+        say("these need this machine's glibc or a newer one; for glibc 2.28, build on x86-64 Debian 12 with micromamba")
 
 
 if __name__ == "__main__":

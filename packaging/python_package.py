@@ -1,16 +1,26 @@
-"""The manylinux wheels and the sdist."""
+"""The manylinux wheel and the sdist.
 
+pybind11 does not support Python's stable ABI. So the wheel has one small extension for each version, and one engine.
+"""
+
+import re
 import shutil
 import sys
+import zipfile
 from importlib import metadata
 from pathlib import Path
 
 import simulation_package
 from bundle import Bundle
-from common import CROSS, OUT, ROOT, SYSROOT, VERSION, run
+from common import CROSS, MANYLINUX, OUT, PLATFORM, ROOT, SYSROOT, SYSROOT_CXX, VERSION, run
 
-# Only the DHT plug-in needs these, and takes them from the system.
+# The DHT plug-in takes these from the system. So does Debian's own build of libcurl, through libssh2.
 NOT_BUNDLED = ("libtorrent-rasterbar.so.*", "libssl.so.*", "libcrypto.so.*")
+MANYLINUX_VARIABLES = [
+    f"SKBUILD_CMAKE_DEFINE=CMAKE_CXX_COMPILER={SYSROOT_CXX}",
+    "SKBUILD_BUILD_DIR=build/manylinux/python/{wheel_tag}",
+    "CXXFLAGS=-idirafter /usr/include",  # for the pyconfig.h of Debian's Python
+]
 
 
 def cross_variables(python: str) -> list[str]:
@@ -28,16 +38,43 @@ def cross_variables(python: str) -> list[str]:
     ]
 
 
-def write_wheel(python: str, work: Path) -> Bundle:
-    pip = ["env", *(cross_variables(python) if CROSS else []), sys.executable, "-m", "pip", "--python", python]
-    run(*pip, "wheel", "--no-deps", "--wheel-dir", work / "built", ROOT)
-    repair = ["auditwheel", "repair", "--zip-compression-level=0", *(f"--exclude={name}" for name in NOT_BUNDLED)]
-    if CROSS:
-        folders = f"{SYSROOT}/usr/lib/aarch64-linux-gnu:{SYSROOT}/lib/aarch64-linux-gnu"
-        repair = ["env", f"AUDITWHEEL_LD_LIBRARY_PATH={folders}", *repair]
-    run(*repair, "-w", work / "repaired", *work.glob("built/*.whl"))
+def build(python: str, folder: Path, *options: str) -> Path:
+    variables = cross_variables(python) if CROSS else MANYLINUX_VARIABLES if MANYLINUX else []
+    pip = ["env", *variables, sys.executable, "-m", "pip", "--python", python]
+    run(*pip, "wheel", "--no-deps", "--wheel-dir", folder, *options, ROOT)
+    return next(folder.glob("*.whl"))
+
+
+def repair(wheel: Path, work: Path) -> Path:
+    """Returns the unpacked wheel with its libraries."""
+    command = ["auditwheel", "repair", "--zip-compression-level=0"]
+    if PLATFORM:
+        folders = [*SYSROOT.glob("lib64"), *SYSROOT.glob("usr/lib/*-linux-gnu"), *SYSROOT.glob("lib/*-linux-gnu")]
+        command = ["env", f"AUDITWHEEL_LD_LIBRARY_PATH={':'.join(map(str, folders))}", *command]
+    if MANYLINUX:  # fails if a library needs more
+        command += ["--plat=manylinux_2_28_x86_64", "--only-plat"]
+    else:
+        command += [f"--exclude={name}" for name in NOT_BUNDLED]
+    run(*command, "-w", work / "repaired", wheel)
     run("wheel", "unpack", "--dest", work, *work.glob("repaired/*.whl"))
-    tree = work / f"aspen-{VERSION}"
+    return work / f"aspen-{VERSION}"
+
+
+def add_extension(tree: Path, wheel: Path) -> None:
+    """Takes the extension of another Python's wheel. It links only to the engine, so it needs no repair."""
+    with zipfile.ZipFile(wheel) as archive:
+        archive.extractall(tree, [name for name in archive.namelist() if name.startswith("aspen/_native.")])
+    info = tree / f"aspen-{VERSION}.dist-info/WHEEL"
+    text, python = info.read_text().rstrip(), "-".join(wheel.name.split("-")[2:4])
+    platforms = sorted(set(re.findall(r"Tag: .*-(.+)", text)))
+    info.write_text(text + "".join(f"\nTag: {python}-{platform}" for platform in platforms) + "\n")
+
+
+def write_wheel(pythons: list[str], work: Path) -> Bundle:
+    tree = repair(build(pythons[0], work / "built"), work)
+    for number, python in enumerate(pythons[1:]):
+        without_engine = "--config-settings=wheel.exclude=aspen/*aspen*"
+        add_extension(tree, build(python, work / f"built{number}", without_engine))
     bundle = Bundle(tree)
     licences = tree / f"aspen-{VERSION}.dist-info/licenses"
     bundle.copy_licences(licences)

@@ -3,12 +3,14 @@
 import os
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 HERE = Path(__file__).parent
 ROOT = HERE.parent.parent
+sys.path.append(str(HERE.parent))
 # Changes go to an overlay. The mounts and the processes end with the namespaces, whose only network is loopback.
 ENTER = """
 mkdir work root

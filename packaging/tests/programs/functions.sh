@@ -45,7 +45,7 @@ run_examples() {
 # self_contained PROGRAM: only the C and C++ runtimes and zlib come from the system. (Even a minimal root has GnuTLS.)
 self_contained() {
   ldd "$1" >libraries
-  ! grep -E 'not found|-linux-gnu/' libraries | grep -vE '^\s*lib(c|m|z|pthread|gcc_s|stdc\+\+)\.so'
+  ! grep -E 'not found|-linux-gnu/' libraries | grep -vE '^\s*lib(c|m|z|dl|rt|resolv|pthread|gcc_s|stdc\+\+)\.so'
 }
 
 licensed() {
