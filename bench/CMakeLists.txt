@@ -7,14 +7,14 @@ foreach(name fdatasync round_trip leader_reads)
 endforeach()
 
 # The link of bench/distance, and its thousand peers.
-add_executable(bench_link link.cc)
+add_executable(bench_link cpp/link.cc)
 target_link_libraries(bench_link PRIVATE aspen_options)
-add_executable(slow_peers slow_peers.cc)
+add_executable(slow_peers cpp/slow_peers.cc)
 target_link_libraries(slow_peers PRIVATE aspen_group)
 
 # aspen's loads in bench/vs_grpc, vs_nats, scale, distance, frozen, overload, idle_logs and stores.
 foreach(name rpc_load channel_load scale_load distance_load frozen_load overload_load many_logs many_stores)
-  add_executable(${name} ${name}.cc)
+  add_executable(${name} cpp/${name}.cc)
   target_link_libraries(${name} PRIVATE aspen_tools)
   set_target_properties(${name} PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib")
 endforeach()
@@ -35,15 +35,15 @@ add_executable(groups_bench groups_bench.cc)
 target_link_libraries(groups_bench PRIVATE aspen_node nlohmann_json::nlohmann_json)
 
 # bench/networking runs it.
-add_executable(find_bench find_bench.cc)
+add_executable(find_bench cpp/find_bench.cc)
 target_link_libraries(find_bench PRIVATE aspen_mesh)
 
 # bench/wasm runs it.
-add_executable(wasm_start wasm_start.cc)
+add_executable(wasm_start cpp/wasm_start.cc)
 target_link_libraries(wasm_start PRIVATE aspen aspen_wasm)
 
 # bench/mesh runs it.
-add_executable(mesh_sim mesh_sim.cc)
+add_executable(mesh_sim cpp/mesh_sim.cc)
 target_link_libraries(mesh_sim PRIVATE aspen_lab ${CMAKE_DL_LIBS})
 aspen_use_pch(mesh_sim aspen_engine_pch)
 
@@ -74,6 +74,6 @@ if(ASPEN_TESTS)
   set_tests_properties(bench PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
   aspen_long_test(bench_all ${bench_test})
   aspen_long_test(bench_mesh ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/mesh --quick --build ${CMAKE_BINARY_DIR})
-  add_test(NAME bench_harness COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/harness_test.py)
-  set_tests_properties(bench_harness PROPERTIES SKIP_RETURN_CODE 77)
+  add_test(NAME bench_harness COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/measuring/harness_test.py)
+  set_tests_properties(bench_harness PROPERTIES SKIP_RETURN_CODE 77 ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR})
 endif()

@@ -10,7 +10,7 @@ import sys
 import tempfile
 import unittest
 
-from namespaces import NO_NAMESPACE
+from measuring.namespaces import NO_NAMESPACE
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PEERS = os.path.join(os.path.dirname(HERE), "build", "peers")
@@ -151,6 +151,11 @@ class BenchTest(unittest.TestCase):
         document = run("frozen", [0, 1], "--only", "follower", "--only", "and the store")
         self.assertEqual([limit["value"] > 0 for limit in document["limits"]], [True] * 4)
 
+    def test_without_udp(self):
+        document = run("without_udp", [0, 1], "--skip", "blob")
+        self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True] * 6)
+        self.assertEqual([limit["value"] > 0 for limit in document["limits"]], [True] * 3)
+
     def test_overload(self):
         document = run("overload", [0, 1], "--only", "10x")
         self.assertEqual((len(document["rows"]), len(document["limits"])), (6, 18))
@@ -160,7 +165,7 @@ class BenchTest(unittest.TestCase):
 
     def test_overload_baseline(self):
         document = run("overload", [0, 1], "--baseline", BUILD)
-        self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True] * 6)
+        self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True] * 8)
 
     def test_scale(self):
         for row in run("scale", [0], "--only", ": 3 peers")["rows"].values():

@@ -18,8 +18,8 @@ import statistics
 import sys
 import tempfile
 
-from harness import Trial
-from namespaces import isolate
+from measuring.harness import Trial
+from measuring.namespaces import isolate
 from report import ROOT, load_before, print_markdown
 
 BODY_MIB = 64

@@ -1,4 +1,4 @@
-// The options and the measuring loop of the Node loads. bench/harness.py describes what they print.
+// The options and the measuring loop of the Node loads. bench/measuring/harness.py describes what they print.
 'use strict';
 
 const { parseArgs } = require('node:util');

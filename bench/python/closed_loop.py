@@ -1,4 +1,4 @@
-"""The options and the measuring loop of the Python loads. bench/harness.py describes what they print."""
+"""The options and the measuring loop of the Python loads. bench/measuring/harness.py describes what they print."""
 
 import argparse
 import asyncio

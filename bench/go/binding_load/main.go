@@ -1,5 +1,5 @@
 // Command binding_load is an echo service, its callers, gets and channel loads. It uses aspen, or grpc-go when
-// built with `-tags grpc`. bench/harness.py describes what it prints.
+// built with `-tags grpc`. bench/measuring/harness.py describes what it prints.
 //
 // usage: binding_load serve|call|get|channel [options]
 package main

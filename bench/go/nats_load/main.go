@@ -85,7 +85,7 @@ func publish(connection *nats.Conn) {
 	}
 }
 
-// meter returns the subscription's handler, which prints the two lines of bench/harness.py.
+// meter returns the subscription's handler, which prints the two lines of bench/measuring/harness.py.
 func meter() nats.MsgHandler {
 	length := time.Duration(*seconds * float64(time.Second))
 	var since time.Time

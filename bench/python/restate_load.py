@@ -6,8 +6,8 @@ from contextlib import suppress
 from importlib import import_module
 from typing import Any
 
-from clusters import free_ports
 from job_load import report
+from ports import free_port
 
 aiohttp, granian, restate = map(import_module, ("aiohttp", "granian.server.embed", "restate"))
 
@@ -56,6 +56,6 @@ async def serve(app: Any, ingress: Post, admin: Post) -> None:
         await until_accepted(ingress, "/tally/probe/add", 1)
         report(ready=True)
 
-    (port,) = free_ports(1)
+    port = free_port()
     server = granian.Server(app, address="127.0.0.1", port=port, interface="asginl", http="2", log_enabled=False)
     await asyncio.gather(server.serve(), register())

@@ -5,7 +5,7 @@
 #include <CLI/CLI.hpp>
 #include <cstring>
 
-#include "bench/mesh_load.h"
+#include "bench/cpp/mesh_load.h"
 
 namespace {
 

@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "bench/operations.h"
+#include "bench/cpp/operations.h"
 
 namespace aspen::bench::ours {
 namespace {

@@ -5,8 +5,8 @@
 
 from dataclasses import dataclass
 
-from harness import Trial, program
-from namespaces import MTU, ip
+from measuring.harness import Trial, program
+from measuring.namespaces import MTU, ip
 
 NEAR, FAR = "10.77.0.1", "10.77.0.2"
 DEVICE_PACKETS = 20_000  # that a device holds until the forwarder reads them

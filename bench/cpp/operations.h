@@ -5,7 +5,7 @@
 #include <deque>
 #include <span>
 
-#include "bench/load.h"
+#include "bench/cpp/load.h"
 #include "capi/include/aspen.h"
 
 namespace aspen::bench::ours {
@@ -56,6 +56,8 @@ inline aspen_node_t* open_node(const LoadOptions& given) {
   options.advertise = text("--unreachable-at");
   if (options.advertise != nullptr) options.nat = "off";
   options.listen = given.has("--listen") ? text("--listen") : "127.0.0.1:0";
+  options.listen_tcp = text("--listen-tcp");
+  if (options.listen_tcp != nullptr) options.relay_bytes_per_second = 1'000'000'000;
   return aspen_op_take_node(await(aspen_node_open, &options));
 }
 

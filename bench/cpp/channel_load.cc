@@ -4,7 +4,7 @@
 #include <cstring>
 #include <thread>
 
-#include "bench/mesh_load.h"
+#include "bench/cpp/mesh_load.h"
 
 namespace {
 

@@ -9,10 +9,10 @@ import ssl
 import sys
 import unittest
 
-import pages
-from harness import Goal, Installed, Limit, Result, Row, Trial, argument_parser, run
-from headlines import Headlines
-from namespaces import isolate
+from measuring.harness import Goal, Installed, Limit, Result, Row, Trial, argument_parser, run
+from measuring.namespaces import isolate
+from publishing import pages
+from publishing.headlines import Headlines
 
 IP_MTU = 14
 LOAD = """

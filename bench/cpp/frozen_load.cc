@@ -7,7 +7,7 @@
 #include <future>
 #include <thread>
 
-#include "bench/operations.h"
+#include "bench/cpp/operations.h"
 
 namespace aspen::bench::ours {
 namespace {

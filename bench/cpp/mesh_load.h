@@ -1,5 +1,5 @@
-// What the programs of bench/vs_nats and bench/scale share. They print the lines of bench/harness.py, and run
-// until they are killed or an operation fails.
+// What the programs of bench/vs_nats and bench/scale share. They print the lines of
+// bench/measuring/harness.py, and run until they are killed or an operation fails.
 #pragma once
 
 #include <aspen.h>

@@ -13,7 +13,7 @@
 #include <fstream>
 #include <iterator>
 
-#include "bench/load.h"
+#include "bench/cpp/load.h"
 #include "core/module/shared_library.h"
 #include "core/modules/wasm/wasmtime.h"
 

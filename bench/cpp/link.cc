@@ -1,4 +1,5 @@
-// A network link with delay, loss and a bottleneck, for kernels without netem. bench/link.py runs it.
+// A network link with delay, loss and a bottleneck, for kernels without netem. bench/measuring/link.py runs
+// it.
 //
 //   bench_link forward --round-trip-ms 30 --loss 0.01 --mbit 200 --queue-bytes 750000 --seed 1
 //
@@ -23,7 +24,7 @@
 #include <system_error>
 #include <thread>
 
-#include "bench/load.h"
+#include "bench/cpp/load.h"
 
 namespace aspen::bench {
 namespace {

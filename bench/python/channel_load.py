@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
-from clusters import free_ports
+from ports import free_port
 
 CHANNEL = "bench"
 UNTIMED = b"0" * 128  # text, because net-mesh returns a str
@@ -78,7 +78,7 @@ def run_aspen(options: argparse.Namespace) -> None:
 def run_zenoh(options: argparse.Namespace) -> None:
     import zenoh  # type: ignore[import-not-found]
 
-    endpoints = [options.target or f"tcp/127.0.0.1:{free_ports(1)[0]}"]
+    endpoints = [options.target or f"tcp/127.0.0.1:{free_port()}"]
     config = {
         "mode": "peer",
         "listen": {"endpoints": [] if options.subscribe else endpoints},

@@ -8,7 +8,7 @@
 #include <future>
 #include <vector>
 
-#include "bench/operations.h"
+#include "bench/cpp/operations.h"
 
 namespace aspen::bench::ours {
 namespace {

@@ -14,8 +14,8 @@
 #include <random>
 #include <thread>
 
-#include "bench/mesh_load.h"
-#include "bench/operations.h"
+#include "bench/cpp/mesh_load.h"
+#include "bench/cpp/operations.h"
 
 namespace aspen::bench::ours {
 namespace {

@@ -5,12 +5,12 @@
 //   many_stores put|get --target TICKET --stores N --in-flight N --seconds S
 //
 // With --rate it prints how many writes were acknowledged, and how long they took in all. With --in-flight it
-// is a load of bench/harness.py.
+// is a load of bench/measuring/harness.py.
 #include <deque>
 #include <thread>
 #include <vector>
 
-#include "bench/operations.h"
+#include "bench/cpp/operations.h"
 
 namespace aspen::bench::ours {
 namespace {

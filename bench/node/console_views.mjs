@@ -1,6 +1,6 @@
 // For bench/console: loads each view from each cluster in turn, and prints the milliseconds to its first screen.
 import children from 'node:child_process';
-import { launch } from '../layers/console/tests/browser.mjs';
+import { launch } from '../../layers/console/tests/browser.mjs';
 
 /** @type {{ url: string, host: string }[]} */
 const clusters = JSON.parse(process.argv[2]);

@@ -15,7 +15,7 @@
 #include <sstream>
 #include <thread>
 
-#include "bench/load.h"
+#include "bench/cpp/load.h"
 
 namespace aspen::bench::theirs {
 namespace {

@@ -1,6 +1,6 @@
 """The members that the storeless nodes of a benchmark join."""
 
-from harness import Process, Trial, program
+from measuring.harness import Process, Trial, program
 
 
 def start_members(trial: Trial, build: str, count: int, host: str = "127.0.0.1") -> tuple[str, dict[str, Process]]:

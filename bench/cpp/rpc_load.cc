@@ -2,15 +2,18 @@
 // work. bench/blob_transfer.py runs the blob loads.
 //
 //   rpc_load serve --dir DIR | --target TICKET
+//   rpc_load relay --target TICKET --listen-tcp HOST:PORT
 //   rpc_load echo|count --target TICKET --bytes N --in-flight N --seconds S
 //   rpc_load upload|blob-get|blob-put --target TICKET --bytes N --parts N --seconds S
 //
 // --unreachable-at HOST:PORT, an address that never answers, leaves other nodes only relayed paths.
+#include <unistd.h>
+
 #include <array>
 #include <span>
 #include <vector>
 
-#include "bench/operations.h"
+#include "bench/cpp/operations.h"
 
 namespace aspen::bench::ours {
 namespace {
@@ -41,6 +44,13 @@ void answer(aspen_service_t* service, const aspen_rpc_request_t& request) {
     for (const aspen_rpc_request_t* request : std::span(requests, count)) answer(service, *request);
     begin(queue, tag, aspen_service_next, service, nullptr);
   });
+}
+
+[[noreturn]] void relay(aspen_node_t* node) {
+  await(aspen_mesh_peers, node, nullptr);  // the member learns the URL
+  std::printf("{\"target\": \"%s\"}\n", aspen_op_text(await(aspen_ticket_new, node, nullptr)));
+  std::fflush(stdout);
+  for (;;) pause();
 }
 
 [[noreturn]] void call(aspen_node_t* node, const LoadOptions& options) {
@@ -86,5 +96,6 @@ int main(int argc, char** argv) {
   const aspen::bench::LoadOptions options(argc, argv);
   if (options.command == "serve") ours::serve(options);
   aspen_node_t* node = ours::open_node(options);
+  if (options.command == "relay") ours::relay(node);
   options.has("--parts") ? ours::transfer(node, options) : ours::call(node, options);
 }

@@ -11,7 +11,7 @@
 #include <deque>
 #include <ranges>
 
-#include "bench/load.h"
+#include "bench/cpp/load.h"
 #include "core/crypto/ticket.h"
 #include "core/group/protocol.h"
 #include "core/kv/read.h"

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from functools import cache, partial
 from pathlib import Path
 
-from harness import Goal, Installed, Result, Row, System, Trial
+from measuring.harness import Goal, Installed, Result, Row, System, Trial
 from report import ROOT, say
 
 sys.path.append(f"{ROOT}/scripts")

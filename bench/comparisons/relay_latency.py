@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from harness import QUICK_SECONDS, SECONDS, Result, Trial, measure_row, summary
+from measuring.harness import QUICK_SECONDS, SECONDS, Result, Trial, measure_row, summary
 
 
 def calls(command: str, relayed: bool, trial: Trial) -> Result:

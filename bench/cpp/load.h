@@ -1,4 +1,4 @@
-// The options and the output of a load program of bench/harness.py.
+// The options and the output of a load program of bench/measuring/harness.py.
 //
 // Thread safety: none.
 #pragma once

@@ -1,14 +1,14 @@
-"""Writes the results of bench/publish between the markers of docs/benchmarks.md and README.md."""
+"""Writes the results of bench/publish between the markers of docs/reference/benchmarks.md and README.md."""
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-import cold_store
-from chart import draw
-from harness import HEADINGS, number
-from headlines import Headlines, Rows
+from comparisons import cold_store
+from measuring.harness import HEADINGS, number
+from publishing.chart import draw
+from publishing.headlines import Headlines, Rows
 from report import ROOT
 
 
@@ -87,7 +87,9 @@ def write(documents: Mapping[str, Any], folder: Path) -> None:
     peers = {row: rows["distance"].pop(row) for row in list(rows["distance"]) if row.startswith("memory")}
     rows["logs"] = rows.pop("event_logs") | rows.pop("coordination")
     blocks |= {name: table_of(each) for name, each in (rows | {"memory": peers}).items()}
-    (folder / "docs").mkdir(exist_ok=True)
-    for page, texts in ("docs/benchmarks.md", blocks), ("README.md", {"headlines": markdown(headlines.table())}):
+    (folder / "docs/reference").mkdir(parents=True, exist_ok=True)
+    machine = documents["vs_grpc"]["machine"].partition(" TCP's")[0]
+    summary = {"headlines": f"{markdown(headlines.table())}\n\n{machine}"}
+    for page, texts in ("docs/reference/benchmarks.md", blocks), ("README.md", summary):
         (folder / page).write_text(filled(Path(ROOT, page).read_text(), texts))
-    (folder / "docs/benchmarks.svg").write_text(draw(headlines.bars))
+    (folder / "docs/reference/benchmarks.svg").write_text(draw(list(headlines.bars())))

@@ -1,0 +1,1 @@
+"""Rows and tables that the benchmark commands include."""

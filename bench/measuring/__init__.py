@@ -1,0 +1,1 @@
+"""What benchmarks run on: the harness, networks and servers."""

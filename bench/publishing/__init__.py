@@ -1,0 +1,1 @@
+"""Turns the results of bench/publish into the manual's tables and chart."""
