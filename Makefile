@@ -8,7 +8,14 @@ CROSS := $(if $(ARCH),$(filter-out $(shell dpkg --print-architecture),$(patsubst
 ifneq ($(filter-out arm64,$(CROSS)),)
 $(error cannot build for ARCH=$(ARCH) here; use ARCH=arm64, or leave it out to build for this machine)
 endif
-.PHONY: install packages test-packages command-arm64 dogfood
+# Packages are for glibc 2.28 wherever its sysroot can be made. GLIBC=system packages build/release instead.
+GLIBC = $(shell grep -qsx VERSION_CODENAME=bookworm /etc/os-release && [ "$$(uname -m)" = x86_64 ] && \
+  command -v micromamba >/dev/null && echo 2.28 || echo system)
+ifneq ($(filter-out 2.28 system,$(GLIBC)),)
+$(error cannot build for GLIBC=$(GLIBC); use GLIBC=2.28 or GLIBC=system)
+endif
+PLATFORM := $(or $(CROSS),$(if $(filter 2.28,$(GLIBC)),manylinux))
+.PHONY: install packages test-packages command-arm64 command-manylinux dogfood site
 .PHONY: help setup configure command build test test-long lint demo demo-kv torture soak proofs mutants asan tsan fuzz bench bench-etcd format clean
 
 help: ## list the targets
@@ -31,20 +38,23 @@ install: command ## install the command, the library and the header (PREFIX=/usr
 	@cmake --install build/release --prefix "$(patsubst ~/%,$(HOME)/%,$(PREFIX))"
 	@if [ -z "$(DESTDIR)" ] && [ "$$(id -u)" = 0 ]; then /sbin/ldconfig; fi
 
-command-arm64:
-	@scripts/setup --arm64
-	@echo "build: arm64 into build/arm64/release"
-	@cmake --preset arm64 >build/arm64/cmake.log 2>&1 || { cat build/arm64/cmake.log; exit 1; }
-	@cmake --build --preset arm64 --target aspen_command aspen_plugins
+command-arm64 command-manylinux: command-%:
+	@scripts/setup --$*
+	@echo "build: $* into build/$*/release"
+	@cmake --preset $* >build/$*/cmake.log 2>&1 || { cat build/$*/cmake.log; exit 1; }
+	@cmake --build --preset $* --target aspen_command aspen_plugins
 
-packages: export ASPEN_CROSS = $(CROSS)
-packages: command$(CROSS:%=-%) ## write the Python, Node.js, C and Go packages to dist/ (ARCH=arm64, GO_MODULE=host/path, PYTHONS=...)
+packages: export ASPEN_PLATFORM = $(PLATFORM)
+packages: command$(PLATFORM:%=-%) ## write the Python, Node.js, C and Go packages to dist/ (ARCH, GLIBC, PYTHONS, PYPI_NAME, NPM_NAME, GO_MODULE)
 	@scripts/setup --packages
-	@build/venv/bin/python -B packaging/make_packages.py $${GO_MODULE:+--go-module "$$GO_MODULE"} $${PYTHONS:+--python $$PYTHONS}
+	@build/venv/bin/python -B packaging/make_packages.py $${GO_MODULE:+--go-module "$$GO_MODULE"} $${PYTHONS:+--python $$PYTHONS} \
+	  $${PYPI_NAME:+--pypi-name "$$PYPI_NAME"} $${NPM_NAME:+--npm-name "$$NPM_NAME"}
 
 test-packages: command packages ## install and run each package in a minimal Debian root; needs root (ARCH=arm64: in qemu)
 ifeq ($(CROSS),)
-	@build/venv/bin/python -B -m pytest -v -s -p no:cacheprovider packaging/tests --ignore packaging/tests/test_arm64.py
+	@scripts/setup --lint
+	@build/venv/bin/python -B -m pytest -v -s -p no:cacheprovider packaging/tests --ignore packaging/tests/test_arm64.py \
+	  $(if $(PLATFORM),,--ignore packaging/tests/test_old_linux.py)
 else
 	@cmake --build --preset arm64 --target fixtures_test
 	@build/venv/bin/python -B -m pytest -v -p no:cacheprovider packaging/tests/test_arm64.py
@@ -55,6 +65,10 @@ test: setup ## build, lint, and run the tests in every language
 
 test-long: setup ## run the slow tests: thousands of simulations, exhaustive explorations, a rolling upgrade
 	@scripts/test build demo long
+
+site: build demo ## build the manual, with search and the API references, into build/site
+	@scripts/setup --site
+	@scripts/site/run
 
 lint: ## run the linters and type checkers
 	@scripts/setup --lint
@@ -81,7 +95,7 @@ torture: build ## real processes under kills, partitions, full disks, clock jump
 soak: build ## simulate clusters under faults until interrupted or a seed fails (SEEDS=A..B)
 	@build/release/bin/aspen sim --scenario all --seeds $(SEEDS) --faults all --stop
 
-proofs: ## prove the models with Z3, and refute their planted bugs
+proofs: build ## prove the rules and the models with Z3, and check the lab's runs against the models
 	@scripts/setup --lint
 	@build/venv/bin/python -B proofs/run
 

@@ -15,6 +15,9 @@ TORTURE_SECONDS = 300
 # Items that run in several parts. Each part of a scenario adds seeds; the others divide their tests.
 PARTS = {"sim/operations": 9, "sim/scaling": 9, "sim/bursts": 9, "live/bursts": 16}
 PARTS |= {"asan/node": 4, "asan/lab": 4, "tsan/node": 4}
+# Besides those of `make test`. docs/start/install.md lists them.
+VERSIONS = ("python 3.15", "node 18.18", "node 26")
+VERSIONS_BETWEEN = ("python 3.12", "python 3.13", "python 3.14", "node 22", "node 24")
 
 BUILD_FILES = ("CMakeLists.txt", "CMakePresets.json", "cmake")
 ENGINE = (*BUILD_FILES, "core", "capi")
@@ -26,7 +29,7 @@ EVERYTHING = (*PROGRAMS, "layers", "Makefile", "LICENSE", ".ci")
 ALSO_READS = {
     "core/modules/blob": ("cross_lang_tests/reedsolomon",),
     "live/bursts": ("layers/sql", "layers/support"),
-    "live/simulation": ("docs/simulation.md",),
+    "live/simulation": ("docs/guides/simulation.md",),
 }
 # These count only where an item names the very file. What matters of the scripts here is in the items themselves.
 INCIDENTAL = re.compile(r".*\.md|scripts/(check|check_(items|results|test)\.\w+|mutants\.txt)")
@@ -155,14 +158,28 @@ def in_store() -> Iterator[Item]:
         yield Item(f"in-store/{name}", switched, EVERYTHING, LONG, may_skip=True)
 
 
+def versions() -> Iterator[Item]:
+    for version in (*VERSIONS, *VERSIONS_BETWEEN) if find("scripts/test_version") else ():
+        command = f"scripts/test_version {version}{' --quick' if version in VERSIONS_BETWEEN else ''}"
+        # The suites end with a sample in a named store, which skips the tests of the default store.
+        yield Item(f"versions/{version.replace(' ', '-')}", command, EVERYTHING, DEMO, may_skip=True)
+
+
 def proofs() -> Iterator[Item]:
     if find("proofs/run"):
-        yield Item("proofs/models", "make proofs", ("proofs",))
+        yield Item("proofs/models", "make proofs", ("proofs", *COMMAND))
 
 
 def benchmarks() -> Iterator[Item]:
     if find("bench/publish"):
         yield Item("bench/publish", "bench/publish --quick", EVERYTHING, ("scripts/setup --bench", *LONG))
+
+
+def site() -> Iterator[Item]:
+    if find("scripts/site/run"):
+        pages = map(str, find("*.md", "docs/**/*.md", "layers/*/*.md", "bindings/*/*.md", "examples/*/*.md"))
+        builds = ("scripts/setup --site", *DEMO, *build("release", "product"))
+        yield Item("docs/site", "scripts/site/run", (*EVERYTHING, "docs", *pages), builds)
 
 
 def live_tests() -> Iterator[Item]:
@@ -228,11 +245,14 @@ def packages() -> Iterator[Item]:
     for path in find("packaging/tests/test_*.py"):
         name = path.stem.removeprefix("test_")
         cross = ("make packages ARCH=arm64", "cmake --build --preset arm64 --target fixtures_test")
-        builds = ("make command", *cross) if name == "arm64" else ("make packages",)
-        yield Item(f"packages/{name}", f"{PYTEST} {path}", EVERYTHING, builds)
+        builds = ("make command", *cross) if name == "arm64" else ("scripts/setup --lint", "make packages")
+        yield Item(f"packages/{name}", f"{PYTEST} {path}", (*EVERYTHING, "README.md"), builds)
+    if find("scripts/fresh_debian"):  # the builds fill the compiler cache; tests that need root skip themselves
+        whole = ("scripts/setup --packages", *DEMO, *build("release", "all"))
+        yield Item("packages/fresh-debian", "scripts/fresh_debian", (*EVERYTHING, "proofs"), whole, may_skip=True)
 
 
 def items() -> list[Item]:
     kinds = simulations, long_tests, live_tests, in_store, proofs, torture, mutants, sanitizers, fuzzers, packages
-    every = [item for kind in (*kinds, benchmarks) for item in kind()]
+    every = [item for kind in (*kinds, versions, benchmarks, site) for item in kind()]
     return sorted(every, key=lambda item: item.name == "packages/arm64")  # last, as it needs a build tree of its own

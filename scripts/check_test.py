@@ -96,6 +96,15 @@ class CheckTest(unittest.TestCase):
             self.write("build/hooks/asan/raft", "")
             self.assertEqual(self.run_items(*THREE), ["asan/raft", "asan/kv"])
 
+    def test_long_items_run_together_and_each_gets_its_own_result(self):
+        os.mkfifo(self.root / "pipe")
+        self.write("layers/dns/other_long_test.py", "")
+        self.write("build/hooks/long/layer_dns_knot_long_test", "timeout 60 cat pipe")
+        self.write("build/hooks/long/layer_dns_other_long_test", "timeout 60 tee pipe; false")
+        self.run_items("--jobs=2", "long", status=1)
+        self.assertEqual(self.items_in("passed"), {"long/layer_dns_knot_long_test"})
+        self.assertEqual(self.items_in("failed"), {"long/layer_dns_other_long_test"})
+
     def test_an_edit_in_a_layer_keeps_the_results_of_the_engine(self):
         self.run_items()
         self.write("layers/dns/zone.cpp", "new")

@@ -20,7 +20,7 @@ ASPEN = os.path.join(BUILD, "bin", "aspen")
 WORK = os.path.join(ROOT, "build", "demo")  # the installed packages
 NODES = 3
 READY_SECONDS_MAX = 60
-# Followed by -o FILE.wasm FILE.c; docs/webassembly.md has the same command.
+# Followed by -o FILE.wasm FILE.c; docs/guides/webassembly.md has the same command.
 COMPILE_GUEST = ["clang-19", "--target=wasm32-wasi", "-mexec-model=reactor", "-O2", f"-I{ROOT}/capi/include"]
 os.environ.setdefault("ASPEN_WASMTIME", os.path.join(ROOT, "build", "venv", "lib", "libwasmtime.so"))
 os.environ.setdefault("ASPEN_WASM_CACHE", "off")

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 FENCE = r"^ *```(?P<language>[^\n]*)\n(?P<code>.*?)^ *```$"
+TAB = re.compile(r"<details(?: open)?><summary>(?P<label>[^<]*)</summary>\n(?P<body>.*?)</details>\n*", re.DOTALL)
 PARTS = re.compile(
     FENCE + r"|^<!-- prints: (?P<prints>[^\n]*) -->$|^(?P<section>## )|^(?P<indented> {4})(?!make )",
     re.MULTILINE | re.DOTALL,

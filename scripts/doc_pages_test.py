@@ -5,7 +5,7 @@ import unittest
 from pathlib import Path
 
 from doc_pages import broken_links, missing_devices, snippets
-
+from doc_tutorial import follow
 
 class PagesTest(unittest.TestCase):
     def test_output_belongs_to_the_snippets_of_its_section(self):
@@ -26,6 +26,21 @@ class PagesTest(unittest.TestCase):
             page = Path(folder, "a.md")
             page.write_text("# C and C++\n[a](a.md#c-and-c) [b](#go) [`c`](b.md) [d](https://example.org) `e[0](f)`")
             self.assertEqual(list(broken_links(page)), ["#go", "b.md"])
+
+    def test_a_tutorial_fails_unless_each_step_does_what_it_says(self):
+        start = "```python\n# f\na\n```\n```diff\n# f\n-a\n+b\n```\n"
+        start += "<details><summary>Node</summary>\n```sh\nfalse\n```\n</details>\n"
+        for commands, claim, passes in (
+            ("tail -1 f", "```text\nb\n```", True),
+            ("tail -1 f", "```text\na\n```", False),
+            ("false; true", "", False),
+            ("echo no; false", "<!-- fails: no -->", True),
+            ("echo no", "<!-- fails: no -->", False),
+            ("false", "<!-- fails: no -->", False),
+        ):
+            with self.subTest(commands), tempfile.TemporaryDirectory() as folder:
+                problem = follow(f"{start}```sh\n{commands}\n```\n{claim}\n", "Python", Path(folder), Path(folder))
+                self.assertEqual(not problem, passes, problem)
 
 
 if __name__ == "__main__":

@@ -45,7 +45,7 @@ errors = ["NOT_FOUND"]
 # The text to replace, its replacement, and what the error must say.
 MISTAKES = [
     ('title = "Mail"', "title = Mail", "mail.toml: Invalid value (at line 2"),
-    ("shape =", "shap =", "mail.toml: operations.inbox_next: unknown key 'shap'; expected one of: args,"),
+    ("shape =", "shap =", "mail.toml: operations.inbox_next: unknown key 'shap'; expected one of: about, args,"),
     ('doc = "An inbox."', "", "mail.toml: handles.inbox: 'doc' is missing"),
     ('["NOT_FOUND"]', '"NOT_FOUND"', "'errors' must be of type list"),
     ('"NOT_FOUND"', '"LOST"', "unknown error 'LOST'"),

@@ -25,7 +25,7 @@ CLEAN = {
     "capi/include/aspen.h": "#pragma once\n\nint aspen_version(void);\n",
     "bindings/python/src/module.cc": "#include <aspen.h>\n\nint version() {\n  return aspen_version();\n}\n",
     "bindings/go/aspen.go": 'package aspen\n\n// #include "aspen.h"\nimport "C"\n\nfunc f() {\n\tC.aspen_version()\n}\n',
-    "docs/architecture.md": "| folder | |\n|---|---|\n| `core/base`, `core/{rt,raft,store,lab}` | a |\n"
+    "docs/internals/architecture.md": "| folder | |\n|---|---|\n| `core/base`, `core/{rt,raft,store,lab}` | a |\n"
     "| `capi`, `bindings/{python,go}` | b |\n| `docs` | c |\n",
     "Makefile": "all:\n\techo\n",
 }
@@ -200,13 +200,13 @@ class TidyTest(unittest.TestCase):
         self.plant("tools/commands/a.cc", "int x;\n")
         self.expect(
             "architecture",
-            "docs/architecture.md:1: the folder table does not name `core/modules`",
-            "docs/architecture.md:1: the folder table does not name `tools`",
+            "docs/internals/architecture.md:1: the folder table does not name `core/modules`",
+            "docs/internals/architecture.md:1: the folder table does not name `tools`",
         )
 
     def test_planted_bugs_and_their_table(self):
         self.plant("scripts/mutants.txt", "# comment\nrt-a | rt_test A | a\nrt-b | rt_test B | b\nrt-a | rt_test A | a\n")
-        self.plant("docs/architecture.md", CLEAN["docs/architecture.md"] + "| `scripts` | d |\n")
+        self.plant("docs/internals/architecture.md", CLEAN["docs/internals/architecture.md"] + "| `scripts` | d |\n")
         self.plant(
             "core/rt/a.cc",
             'int a() {\n  return ASPEN_MUTANT("rt-a");\n}\nint b() {\n  return ASPEN_MUTANT("rt-a");\n}\n'
@@ -220,8 +220,8 @@ class TidyTest(unittest.TestCase):
         )
 
     def test_no_architecture(self):
-        os.remove(os.path.join(self.root, "docs/architecture.md"))
-        self.expect("architecture", "docs/architecture.md:1: is missing; its table names every folder")
+        os.remove(os.path.join(self.root, "docs/internals/architecture.md"))
+        self.expect("architecture", "docs/internals/architecture.md:1: is missing; its table names every folder")
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
-"""The implementation of the C functions, on capi/module_call.h."""
+"""The implementation of the C functions, on capi/calls/module_call.h."""
 
+import re
 from collections.abc import Iterator
 
 from .c_header import init_signature, reader_signature, signature
@@ -55,6 +56,11 @@ def operation(module: Module, op: Operation) -> Iterator[str]:
         yield f"if (capi::{op.shortcut}({given})) return ASPEN_OK;"
     yield f"capi::ModuleCall in({{{commas(*traits)}}}, {op.on}, queue, tag, op);"
     yield f"{'const auto given = ' if op.option_fields else ''}in.options(options);"
+    if op.about and op.args[0].type == "text_list":
+        inputs[0] = f"in.about_all({inputs[0]})"
+    elif op.about:
+        parts = (part if part.isidentifier() else f'"{part}"' for part in re.split(r"(\W)", op.about))
+        yield f"in.about({{{commas(*parts)}}});"
     yield f"return in.{op.submit}({method}, std::tuple{{{commas(*inputs)}}}, {result});\n}}"
 
 
@@ -76,7 +82,7 @@ def handle_functions(handle: Handle) -> Iterator[str]:
 
 def source(module: Module) -> Iterator[str]:
     yield f"// {NOTICE}"
-    yield from (f'#include "{path}"' for path in ["capi/module_call.h", *module.includes])
+    yield from (f'#include "{path}"' for path in ["capi/calls/module_call.h", *module.includes])
     yield "\nnamespace capi = aspen::capi;\n"
     yield from (f"static_assert(ASPEN_{each.name} == static_cast<int>({each.engine}));" for each in module.constants)
     yield "\nnamespace {"
@@ -106,5 +112,5 @@ def limit_table(modules: list[Module]) -> Iterator[str]:
 
 
 def files(modules: list[Module]) -> dict[str, str]:
-    sources = {f"capi/{module.name}_gen.cc": clang_format(source(module)) for module in modules}
-    return sources | {"capi/limits_gen.h": clang_format(limit_table(modules))}
+    sources = {f"capi/generated/{module.name}_gen.cc": clang_format(source(module)) for module in modules}
+    return sources | {"capi/generated/limits_gen.h": clang_format(limit_table(modules))}

@@ -13,6 +13,7 @@ from .output import ROOT, GeneratorError
 T = TypeVar("T")
 
 # Generated functions use these names for their own variables.
+OBJECT_ARGUMENTS = {"name", "kind", "id", "channel", "pattern", "service"}  # never a secret or a payload
 RESERVED = {"args", "ctx", "err", "handle", "in", "info", "node", "op", "options", "queue", "status", "tag"}
 
 
@@ -123,20 +124,24 @@ def parse_operation(
     for record in module.records:
         results |= {each.name: each for each in (model.Records(record, False), model.Records(record, True))}
     shape = table.choice("shape", model.SHAPES)
+    args = parse_fields(module, table, "args", model.INPUT_TYPES)
+    first = next((field.name for field in args if field.type == "text"), "")
+    on_node = table.get("on", str, "node") == "node"
     op = model.Operation(
         name=name,
         doc=f"{table.doc()} {model.SHAPES[shape]}".strip(),
         shape=shape,
         engine=table.get("engine", str),
         on=table.choice("on", ["node", *(handle.name for handle in module.handles)], "node"),
-        args=parse_fields(module, table, "args", model.INPUT_TYPES),
+        args=args,
         options=table.lookup("options", {options.name: options for options in [*shared, *module.options]}),
         result=table.lookup("result", results),
         errors=[table.known("error", error, errors) for error in table.get("errors", list, [])],
         read_only=table.get("read_only", bool, shape in ("paged", "stream", "inbound")),
         blocks=table.get("blocks", bool, False),
         uncounted=table.get("uncounted", bool, False),
-        essential=table.get("essential", bool, False),
+        essential=table.get("essential", bool, shape == "inbound"),
+        about=table.get("about", str, first if on_node and first in OBJECT_ARGUMENTS else ""),
         submit=table.get("submit", str, "submit"),
         shortcut=table.get("shortcut", str, ""),
         default_timeout=table.get("default_timeout", str, ""),
@@ -183,7 +188,7 @@ def parse_module(path: Path, errors: list[str], shared: list[model.Options]) -> 
         only = tuple(table.get("only", list, []))
         module.options.append(model.Options(name, fields, table.get("engine", str, ""), only))
     operation_keys = "doc shape engine on args options result errors read_only blocks uncounted essential"
-    operation_keys += " submit shortcut default_timeout"
+    operation_keys += " about submit shortcut default_timeout"
     for name, table in top.sections("operations", operation_keys):
         module.operations.append(parse_operation(module, name, table, errors, shared))
     for options in module.options:

@@ -24,4 +24,7 @@ def node_types(docs: dict[str, str]) -> str:
 
 def files(modules: list[Module]) -> dict[str, str]:
     docs = {limit.name.lower().removeprefix("limit_"): limit.doc for module in modules for limit in module.limits}
-    return {"bindings/go/limits_gen.go": go_source(docs), "bindings/node/lib/limits_gen.d.ts": node_types(docs)}
+    return {
+        "bindings/go/limits_gen.go": go_source(docs),
+        "bindings/node/lib/generated/limits_gen.d.ts": node_types(docs),
+    }

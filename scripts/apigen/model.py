@@ -143,6 +143,7 @@ class Operation:
     blocks: bool  # it waits for a condition, so it has no default timeout
     uncounted: bool  # its module bounds it, so the limit of operations in flight does not apply
     essential: bool  # it ends or keeps other work, so that limit never refuses it
+    about: str  # its object for the inspector: names of arguments, with separators between them
     submit: str  # the method of capi::ModuleCall that starts it
     shortcut: str  # a function of capi with the same parameters, which returns true if it has done the call
     default_timeout: str  # a C++ constant; empty: that of all calls

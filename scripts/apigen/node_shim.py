@@ -128,13 +128,13 @@ def declarations(module: Module) -> Iterator[str]:
 
 def files(modules: list[Module]) -> dict[str, str]:
     js = [f"// {NOTICE}\n'use strict';\n"]
-    js.append("const native = /** @type {Record<string, Function>} */ (require('./native.js'));")
+    js.append("const native = /** @type {Record<string, Function>} */ (require('../native.js'));")
     types = [f"// {NOTICE}\n\nexport interface NodeHandle {{ readonly opaque: 'node' }}"]
     for module in modules:
         js += script(module)
         types += declarations(module)
     return {
         "bindings/node/src/api_gen.cc": clang_format(source(modules)),
-        "bindings/node/lib/api_gen.js": text_of(js),
-        "bindings/node/lib/api_gen.d.ts": text_of(types),
+        "bindings/node/lib/generated/api_gen.js": text_of(js),
+        "bindings/node/lib/generated/api_gen.d.ts": text_of(types),
     }

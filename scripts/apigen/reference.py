@@ -1,4 +1,4 @@
-"""The tables of docs/reference.md."""
+"""The tables of docs/reference/c.md."""
 
 import re
 from collections.abc import Iterable, Iterator
@@ -7,7 +7,7 @@ from .c_header import reader_name
 from .model import FORMS, Field, Module, Operation
 from .output import ROOT, commas, text_of, with_region, wrap
 
-PATH = "docs/reference.md"
+PATH = "docs/reference/c.md"
 
 
 def table(headings: list[str], rows: Iterable[list[str]]) -> Iterator[str]:
@@ -50,7 +50,7 @@ def handwritten_functions() -> Iterator[str]:
     for part in header.split("\n/* ---- ")[1:]:
         if names := re.findall(r"^ASPEN_API [^(]*\b(aspen_\w+)\(", part, re.MULTILINE):
             rows.append([part.split(" --")[0], commas(*(f"`{name}`" for name in names))])
-    yield "\n## Store and node functions\n\n[`aspen.h`](../capi/include/aspen.h) documents each of these."
+    yield "\n## Store and node functions\n\n[`aspen.h`](../../capi/include/aspen.h) documents each of these."
     yield from table(["Section of the header", "Functions"], rows)
 
 
