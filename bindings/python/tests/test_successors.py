@@ -21,6 +21,7 @@ DAEMON_OPERATIONS = {
     "snapshot": lambda old, _: old.snapshot(),
     "snapshot_to": lambda old, _: old.snapshot_to(io.BytesIO()),
     "snapshot_to_blob": lambda old, _: old.snapshot_to_blob(),
+    "certificate": lambda old, _: old.certificate(),
     "quarantined": lambda old, _: old.quarantined(),
     "discard": lambda old, _: old.discard(1),
     "stop": lambda old, _: old.stop(),
