@@ -112,12 +112,13 @@ rt::Task<Result<>> Admission::report_size(rt::Cx& cx, Replica& log) {
   const uint64_t wanted = host_.hosting.quotas_over(row.name).empty() ? 0 : size;
   log.reported_size = wanted;
   if (wanted == stored) co_return Result<>();
+  // The quotas lack the growth until this member's copy of the store has the write.
+  log.reported_size.reset();
   const Bytes entry_key = module::system_key(module::Area::event_log, row.name);
   kv::Transaction change{.compares = {kv::mod_revision_is(entry_key, row.revision)},
                          .then = {{.key = size_key(row.name), .value = coord::sortable(wanted)}}};
-  const Result<kv::WriteReply> reply = co_await host_.context.store->write(cx, std::move(change));
-  if (!reply || !reply->succeeded) log.reported_size.reset();
-  ASPEN_CO_CHECK(reply);
+  ASPEN_CO_CHECK(co_await host_.context.store->write(cx, std::move(change)));
+  if (stored_size(log.listing().name) == wanted) log.reported_size = wanted;
   co_return Result<>();
 }
 

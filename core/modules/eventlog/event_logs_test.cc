@@ -350,5 +350,24 @@ TEST_F(EventLogsTest, AQuotaLimitsTheLogsOfItsPrefixTogether) {
   EXPECT_TRUE(save(0));
 }
 
+TEST_F(EventLogsTest, AQuotaCountsALogWhileItsSizeIsBeingStored) {
+  TestNode member = open(options(Mode::found, "a"));
+  ASSERT_TRUE(member.run(
+      {.kind = kv::Command::Kind::quota_set, .prefix = "a/", .bytes_max = 100'000, .covers_all = true}));
+  const auto stored_bytes = [&] {
+    const auto list = node::wait_for<node::QuotaList>(
+        [&](auto done) { member.node->quotas(node::kCallTimeout, std::move(done)); });
+    return list.value().quotas.at(0).total_bytes();
+  };
+  ASSERT_TRUE(append(member, "a/two", {"x"}));
+  ASSERT_TRUE(append(member, "a/one", {Bytes(60'000, 'x')}));
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+  while (stored_bytes() < 60'000) {
+    ASSERT_TRUE(std::chrono::steady_clock::now() < deadline) << "the size was never stored";
+    for (int attempt = 0; attempt < 100; ++attempt)
+      ASSERT_EQ(code_of(append(member, "a/two", {Bytes(10'000, 'x')})), Code::QUOTA_EXCEEDED);
+  }
+}
+
 }  // namespace
 }  // namespace aspen::eventlog
