@@ -88,6 +88,10 @@ Quorum quorum_of(const Census& census, const Entry& entry, Targets* targets) {
     if (one.fitness != Fitness::current || ASPEN_MUTANT("replicas-health-ignores-lag")) return one;
     const Part& part = *census.part(member.node, entry.group);
     if (end_of(part) < target) one.lag = target.second - std::min(part.last_index, target.second - 1);
+    // With an older configuration it may count on a voter that is gone.
+    if (one.lag == 0 && quorum.newest != nullptr && end_of(part) < end_of(*quorum.newest) &&
+        part.config != quorum.newest->config)
+      one.lag = 1;
     if (one.lag > 0 || one.fault != nullptr) one.fitness = Fitness::behind;
     return one;
   };

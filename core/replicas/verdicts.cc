@@ -196,6 +196,21 @@ Verdict judge_readiness(const Object& object, const NodeId& member) {
   return opens || catches_up ? Verdict{Level::lacking, "is not in step: " + describe(*own)} : Verdict();
 }
 
+Verdict judge_doubt(const Object& object, const NodeId& member) {
+  const Entry& entry = object.entry;
+  const Quorum& quorum = object.quorum;
+  if (entry.restored || judge_health(object).level == Level::lost || ASPEN_MUTANT("replicas-ready-in-doubt"))
+    return {};
+  // The member may not have been chosen yet.
+  if (entry.is_placed() && quorum.count(Fitness::away) < object.wanted())
+    return {Level::lacking, "is waiting for another replica"};
+  const Quorum::Voter* own = quorum.find(member);
+  const bool runs = own != nullptr && own->fitness <= Fitness::behind;
+  if (!runs && !(entry.is_placed() && entry.places_on(member))) return {};
+  if (!quorum.has_leader) return {Level::lacking, "has no leader that answers"};
+  return quorum.config.joint() ? Verdict{Level::lacking, "is moving"} : Verdict();
+}
+
 Result<RecoveryPlan> plan_recovery(Census census, const Entry& entry) {
   raft::Term term = 0;
   for (auto& [node, answer] : census.answers) {

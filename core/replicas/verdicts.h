@@ -37,6 +37,8 @@ Verdict judge_removal(const Object& object, const module::Departure& departure,
                       const std::set<NodeId>& going);
 // `lacking` while the member's replica is still to open or to catch up, and can.
 Verdict judge_readiness(const Object& object, const NodeId& member);
+// `lacking` if the census does not show that the member has all that it is to have. That may last.
+Verdict judge_doubt(const Object& object, const NodeId& member);
 
 struct RecoveryPlan {
   NodeId source;

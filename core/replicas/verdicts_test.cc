@@ -104,6 +104,28 @@ TEST(Verdicts, UnderLoadAFollowerIsCurrentOnceItHasWhatTheLeaderHad) {
   EXPECT_EQ(judge_health(object_in(later, first.entry, &targets)).level, fine);
 }
 
+TEST(Verdicts, TheFirstMemberIsInDoubtWithoutALeaderOrWhileAReplicaIsMissing) {
+  expect_all([](const Object& object) { return judge_doubt(object, test_node(0)); },
+             {{"rLr", fine, fine},
+              {"rLa", fine, fine},
+              {"-raa", fine, fine},
+              {"rxx", fine, fine},
+              {"raa", lacking, lacking},
+              {"rra", lacking, lacking},
+              {"wrr", lacking, fine},
+              {"waa", lacking, fine},
+              {"-Lrx", lacking, fine}});
+}
+
+TEST(Verdicts, AFollowerWithAnOlderConfigurationIsBehind) {
+  const Object first = object_of("Lrb", true);
+  Targets targets{{kTestGroup, {1, 2}}};
+  Census later = *first.census;
+  EXPECT_EQ(judge_readiness(object_in(later, first.entry, &targets), test_node(2)).level, fine);
+  later.answers[test_node(2)].parts[kTestGroup].config = raft::encode(object_of("Lr", true).quorum.config);
+  EXPECT_EQ(judge_readiness(object_in(later, first.entry, &targets), test_node(2)).level, lacking);
+}
+
 TEST(Verdicts, TwoDeadMembersCannotBothLeaveAtOnce) {
   for (const bool placed : {true, false})
     EXPECT_EQ(judge_removal(object_of("aar--", placed), {test_node(0)}, {test_node(0), test_node(1)}).level,

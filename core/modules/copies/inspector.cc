@@ -185,6 +185,17 @@ rt::Task<Result<Survey>> Inspector::take_settled_survey(rt::Cx& cx, DurationNs p
   }
 }
 
+void Inspector::add_doubts(const Survey& survey, TimeNs now, std::vector<std::string>& waits) {
+  if (was_ready_) return;
+  const module::Shortfalls doubts = survey.findings(
+      [this](const replicas::Object& one) { return replicas::judge_doubt(one, context_.identity.id()); });
+  uint64_t count = 0;
+  for (const module::Shortfall& one : doubts) count += one.lacking.count;
+  if (!waits.empty() || count < doubts_min_) doubts_end_at_ = now + kStallTime;
+  doubts_min_ = std::min(doubts_min_, count);
+  if (waits.empty() && now < doubts_end_at_) waits = sentences_of(doubts, "may need this member", 1);
+}
+
 // Once it has caught up, only a snapshot counts: load and moves must not take a member out of service.
 rt::Task<Result<>> Inspector::check_caught_up(rt::Cx& cx, DurationNs patience) {
   for (const node::Group* group : hosting_.groups().all())
@@ -196,6 +207,7 @@ rt::Task<Result<>> Inspector::check_caught_up(rt::Cx& cx, DurationNs patience) {
   };
   std::vector<std::string> waits =
       sentences_of(survey.findings(judge), "this member has not caught up with", 1);
+  add_doubts(survey, cx.now(), waits);
   // The copies that a replaced member had are made anywhere. Those that cannot be made must not keep it
   // unready.
   module::Shortfalls others = merge_inspections(survey.inspections, false);
@@ -212,6 +224,7 @@ rt::Task<Result<>> Inspector::check_caught_up(rt::Cx& cx, DurationNs patience) {
     std::ranges::move(sentences_of(others, "lack copies", 1), std::back_inserter(waits));
   if (!survey.census->answers.contains(context_.identity.id()))
     waits = {"this member's replicas were not checked in time"};
+  was_ready_ |= waits.empty();
   caught_up_ = waits.empty() && survey.census->complete();
   co_return waits.empty() ? Result<>() : fail(Code::UNAVAILABLE, "{}", fmt::join(waits, "; "));
 }

@@ -43,6 +43,8 @@ class Inspector {
   rt::Task<Result<Survey>> take_whole_survey(rt::Cx& cx);
   // Looks again a few times while something is not healthy.
   rt::Task<Result<Survey>> take_settled_survey(rt::Cx& cx, DurationNs patience);
+  // Adds what may be missing here to `waits`, until the member was ready once or nothing has moved for a time.
+  void add_doubts(const Survey& survey, TimeNs now, std::vector<std::string>& waits);
 
   const module::Context context_;
   const Hosting& hosting_;
@@ -54,6 +56,9 @@ class Inspector {
   uint64_t lacking_min_ = UINT64_MAX;
   uint64_t received_bytes_ = 0;
   TimeNs stalls_at_ = 0;
+  bool was_ready_ = false;
+  uint64_t doubts_min_ = UINT64_MAX;
+  TimeNs doubts_end_at_ = 0;
 };
 
 }  // namespace aspen::copies
