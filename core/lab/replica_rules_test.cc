@@ -42,6 +42,53 @@ TEST_P(ReplicaRules, HealthReadinessAndAStopWaitForLag) {
   EXPECT_EQ(read(), written);
 }
 
+// A rolling update stops the next member as soon as the last one is ready.
+class Replacements : public ReplicaRules {
+ protected:
+  // Leaves the object with two of its three replicas, on the members 0 and 1.
+  void remove_the_others() {
+    ASSERT_TRUE(call(0, &placement::Placement::move, GetParam(), kName, {.unpin = true}));
+    for (const size_t i : {4, 3, 2}) ASSERT_EQ(text_of(remove(i)), "done");
+    ASSERT_TRUE(settles_on({0, 1})) << problems();
+  }
+  size_t join() {
+    Machine& machine = cluster.add_member(true);
+    EXPECT_TRUE(eventually([&] { return machine.engine() != nullptr; }));
+    ids.push_back(machine.engine()->id());
+    return ids.size() - 1;
+  }
+  bool becomes_ready(size_t member, DurationNs time) {
+    for (const TimeNs until = world.now() + time; world.now() < until; world.run_for(kMillisecond)) {
+      if (call(member, &monitor::Monitor::ready)) return true;
+    }
+    return false;
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Kinds, Replacements, testing::Values("log", "store"));
+
+TEST_P(Replacements, AreReadyOnlyWhenTheNextMemberMayStop) {
+  remove_the_others();
+  for (const DurationNs frozen : {DurationNs{0}, kSecond, 3 * kSecond, 8 * kSecond}) {
+    SCOPED_TRACE(frozen);
+    cluster.member(1).host()->pause();
+    const size_t fresh = join();
+    EXPECT_FALSE(becomes_ready(fresh, frozen));
+    cluster.member(1).host()->resume();
+    ASSERT_TRUE(becomes_ready(fresh, 20 * kSecond));
+    stop(1);
+    write(1);
+    start(1);
+    ASSERT_TRUE(becomes_healthy()) << problems();
+    ASSERT_EQ(text_of(remove(fresh)), "done");
+  }
+}
+
+TEST_P(Replacements, DoNotWaitForEverForAnObjectWithoutAQuorum) {
+  remove_the_others();
+  stop(1);
+  EXPECT_TRUE(becomes_ready(join(), 40 * kSecond));
+}
+
 TEST_P(ReplicaRules, ALostMajorityIsReportedAndRecoveredFromTheSurvivor) {
   EXPECT_THAT(text_of(recover()), HasSubstr("needs no recovery"));
   stop(3);
@@ -338,6 +385,35 @@ TEST_P(OtherCopies, AFullMemberCollectsUnpinnedBlobsButNoneThatIsOpen) {
   }
   world.run_for(60 * kSecond);
   EXPECT_EQ(call(1, &blob::Blobs::read, reader, 0, 10'000).value_or(""), Bytes(10'000, 'a'));
+}
+
+// The holder freezes at every moment of a put, and hears of the put's end only long after it has thawed.
+TEST_P(OtherCopies, AFrozenHolderDoesNotUndoAnUnpin) {
+  Machine& holder = cluster.member(4);
+  const auto delay = [&](DurationNs latency) {
+    world.network().set_faults(cluster.member(1).address(), holder.address(), {.latency = latency});
+  };
+  for (int moment = 0; moment < 24; ++moment) {
+    const TimeNs freezes_at = world.now() + (moment / 2 * 5 * kMillisecond);
+    delay(10 * kMillisecond);
+    each_step = [&] {
+      if (world.now() < freezes_at || holder.host()->paused()) return;
+      holder.host()->pause();
+      delay(8 * kSecond);
+    };
+    const Result<blob::Info> put =
+        call(1, &blob::Blobs::put, Bytes(10 + moment, 'b'), {.replicas = 5, .pin = "p"});
+    each_step = [] {};
+    ASSERT_TRUE(put) << put.error().message;
+    ASSERT_TRUE(call(0, &blob::Blobs::unpin, put->digest, "p"));
+    if (moment % 2 == 1) ASSERT_TRUE(call(0, &blob::Blobs::collect, 0));
+    if (holder.host()->paused()) holder.host()->resume();
+    world.run_for(2 * kSecond);
+    delay(10 * kMillisecond);
+    world.run_for(40 * kSecond);
+    EXPECT_THAT(call(0, &blob::Blobs::stat, put->digest).value_or(blob::Info{}).pins, testing::IsEmpty())
+        << moment;
+  }
 }
 
 TEST_P(OtherCopies, AMemberIsReadyOnlyWithItsBlobs) {

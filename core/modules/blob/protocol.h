@@ -13,6 +13,8 @@ inline constexpr uint32_t kCodesVersion = 3;
 // From this one on, a member keeps blobs spread over failure domains.
 inline constexpr uint32_t kDomainsVersion = 4;
 inline constexpr uint32_t kMoveOutsideVersion = 4;
+// From this one on, the end of an Upload may be answered by Done. A sender that still waits repeats the end.
+inline constexpr uint32_t kConfirmVersion = 4;
 
 // Answered by Found.
 struct Lookup {

@@ -3,6 +3,7 @@
 #include "core/crypto/store_name.h"
 #include "core/module/peer_table.h"
 #include "core/modules/blob/conversion.h"
+#include "core/modules/blob/late_pin.h"
 #include "core/modules/blob/objects.h"
 #include "core/modules/blob/outside.h"
 #include "core/modules/blob/reader.h"
@@ -180,6 +181,7 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
   ASPEN_CO_CHECK(co_await collector_.make_room(cx, 1));
   Files::Draft draft(files, parts_.chunk_bytes);
   const bool restores = request.ttl == kRestoreTtl && call.who.is_member();
+  LatePinGuard guard(parts_, *call.pipe, call.version);
   for (size_t excused_chunks = 0;;) {
     call.pipe->send(codec::encode(Done{}));
     const TimeNs until = cx.after(upload_idle_);
@@ -208,12 +210,8 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
     if (!known || known->replicas == 0 || std::ranges::count(known->pins, request.pin, &Pin::name) == 0)
       ASPEN_CO_CHECK(co_await make_room(cx, call, request.pin));
   }
-  const WallNs received = parts_.wall_now();
+  guard.note_end();
   const auto add = [&](Entry& entry) -> Result<bool> {
-    // A put returns without its slowest holders, whose pin would then undo a later unpin.
-    const bool late = parts_.wall_now() - received > kSilenceTime / 2 && entry.released >= received;
-    if (!restores && (late || (entry.released != 0 && !call.pipe->take())))
-      return fail(Code::UNAVAILABLE, "blob {} was unpinned during a slow put; put it again", entry.digest);
     entry.replicas = std::max(entry.replicas, request.replicas);
     entry.object.clear();
     if (entry.coding && request.replicas > entry.coding->code.replicas()) entry.coding->wanted = false;
@@ -225,7 +223,9 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
   if (request.majority > 1) keeper_.trust_others(layout.digest);
   ASPEN_CO_CHECK(co_await draft.install(cx, layout));
   upload.bytes = 0;  // the store counts them now
-  Result<Entry> entry = co_await parts_.catalog.update(cx, layout.digest, add, &layout);
+  auto listing = restores ? parts_.catalog.update(cx, layout.digest, add, &layout)
+                          : guard.update(cx, layout, request.pin, add);
+  Result<Entry> entry = co_await std::move(listing);
   if (!entry && entry.error().applied != Applied::NO) files.keep_unlisted(layout.digest);
   // By then the other holders are listed, or are missing. The file of a refused blob goes at once.
   keeper_.review(layout.digest, !entry && entry.error().code == Code::QUOTA_EXCEEDED ? 0 : kStragglerTime);

@@ -93,6 +93,10 @@ Result<> Writer::receive(Holder& holder) {
     ASPEN_TRY(const std::optional<Bytes> frame, holder.pipe->take());
     if (!frame) break;
     if (ending_ && holder.unanswered == 1) {
+      if (*frame == codec::encode(Done{})) {
+        holder.pipe->send({});
+        continue;
+      }
       ASPEN_TRY(Found found, decode_reply<Found>(*frame));
       if (found.entry.size != size_ || (entry_ && entry_->digest != found.entry.digest)) {
         failure_.emplace(Code::CORRUPT, "the holders computed different digests; check their memory");
@@ -107,7 +111,7 @@ Result<> Writer::receive(Holder& holder) {
 }
 
 // An older holder may pin the blob until kStragglerTime / 2 after its end, and so undo an unpin that follows
-// the put (Server::receive).
+// the put (late_pin.h).
 bool Writer::has_stopped(const Holder& holder) const {
   const net::Connection* connection = parts_.context.peers.find(holder.node);
   const bool older = connection == nullptr || connection->version(module::kBlob) < kLinksVersion;

@@ -43,7 +43,8 @@ class Inspector {
   rt::Task<Result<Survey>> take_whole_survey(rt::Cx& cx);
   // Looks again a few times while something is not healthy.
   rt::Task<Result<Survey>> take_settled_survey(rt::Cx& cx, DurationNs patience);
-  // Adds what may be missing here to `waits`, until the member was ready once or nothing has moved for a time.
+  // Adds what may be missing here to `waits`, until the member was ready once or nothing has moved for a
+  // time.
   void add_doubts(const Survey& survey, TimeNs now, std::vector<std::string>& waits);
 
   const module::Context context_;
