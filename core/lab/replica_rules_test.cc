@@ -23,7 +23,7 @@ TEST_P(ReplicaRules, HealthReadinessAndAStopWaitForLag) {
   world.run_for(2 * kSecond);
   EXPECT_THAT(problems(),
               HasSubstr(title() + " is not in step: its replica on " + ids[behind].short_string()));
-  EXPECT_THAT(text_of(call(behind, &monitor::Monitor::ready)), HasSubstr(title()));
+  EXPECT_THAT(text_of(call(behind, &monitor::Monitor::ready)), HasSubstr(title() + " is not in step"));
   const auto obstacles = [&](size_t i) {
     return call(0, &copies::Copies::check_member, ids[i], false)->obstacles;
   };
