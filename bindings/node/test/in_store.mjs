@@ -14,6 +14,7 @@ const ENDED = ['SHUTDOWN', 'UNAVAILABLE', 'DEADLINE_EXCEEDED', 'PERMISSION_DENIE
 
 // Not imported: the module for `import` must copy the exports after they are replaced.
 const aspen = createRequire(import.meta.url)('aspen');
+const { setNodeOf } = createRequire(createRequire(import.meta.url).resolve('aspen'))('./storage/same_store.js');
 const planted = new Set();
 
 async function check() {
@@ -52,13 +53,15 @@ function routed(node) {
       ? { ...options, allow: [...options.allow, `kv-read:nothing/@store=${STORE}`] }
       : options);
   const own = { close, ticket, [Symbol.asyncDispose]: close };
-  return new Proxy(Object.create(aspen.Node.prototype), {
+  const proxy = new Proxy(Object.create(aspen.Node.prototype), {
     get(_, name) {
       if (Object.hasOwn(own, name)) return own[name];
       const owner = name !== 'name' && name in store ? store : node;
       return typeof owner[name] === 'function' ? owner[name].bind(owner) : owner[name];
     },
   });
+  setNodeOf(proxy, node);  // as for any store, so that adapters learn when the node closes
+  return proxy;
 }
 
 if (STORE) {
