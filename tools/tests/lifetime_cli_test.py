@@ -11,7 +11,7 @@ import unittest
 from collections.abc import Callable
 from pathlib import Path
 
-from cli_case import ASPEN, SECONDS_MAX, Case, aspen
+from cli_case import ASPEN, SECONDS_MAX, STORE, Case, aspen
 from forming_cli_test import free_addresses
 
 
@@ -94,6 +94,8 @@ class Lifetime(Case):
 
     def fill(self) -> None:
         self.ticket = self.ask("ticket create")
+        if STORE:
+            self.ask(f"store create {STORE}")
         for line in ("kv put app/k v", "log create l", "log append l r", "store create s", "kv put k w --store s"):
             self.ask(line)
         self.assert_whole()
