@@ -123,6 +123,9 @@ def test_no_acknowledged_write_is_lost_when_the_leader_dies(cluster: Cluster) ->
         writer = threading.Thread(target=write)
         writer.start()
         try:
+            deadline = time.monotonic() + 20
+            while not acknowledged and time.monotonic() < deadline and not failures:
+                time.sleep(0.02)
             leader = wait_for_leader(client)
             time.sleep(0.5)
             cluster.kill(leader)
