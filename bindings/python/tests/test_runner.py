@@ -41,6 +41,14 @@ def stopped():
     print("stop hook", flush=True)
 """
 
+SIGNALLING = """
+import signal, threading
+
+@app.job("signal")
+def signal_own_thread(_):
+    signal.pthread_kill(threading.get_ident(), signal.SIGTERM)
+"""
+
 WEB = """
 from shop import app
 import aspen
@@ -150,6 +158,15 @@ def test_the_grace_period_ends_a_hung_job(member, python_m):
     assert runner.popen.wait(WAIT) == 0
     assert runner.output.endswith("stop hook\naspen: stopped\n")
     assert_handed_back(member, job)
+
+
+def test_a_signal_that_another_thread_receives_stops_the_runner(member, python_m, tmp_path):
+    (tmp_path / "shop.py").write_text(SHOP + SIGNALLING)
+    runner = python_m("aspen", "run", "shop.py", ticket=member.ticket())
+    runner.says("aspen: serving shop.py as")
+    member.jobs.submit("signal")
+    assert runner.popen.wait(WAIT) == 0
+    assert runner.output.endswith("stop hook\naspen: stopped\n")
 
 
 def test_a_failure_during_a_stop_costs_no_attempt(member, python_m):

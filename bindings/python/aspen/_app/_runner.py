@@ -26,6 +26,7 @@ from .._node import _node
 from ..errors import AlreadyExists, AspenError, InvalidArgument
 from ._app import GRACE_SECONDS, App
 from ._reload import POLL_SECONDS, Reloader
+from ._running import wait_for
 
 _RELOAD_GRACE_SECONDS = 1.0
 _HOOK_SECONDS = 10.0  # beyond the grace period, for handing back and for the stop hooks
@@ -196,7 +197,7 @@ class _Runner:
             if running and not running._ended.done():
                 running._request_stop()
                 _say(f"stopping; running work has {self._options.grace:g} s to finish")
-                running._ended.result(self._options.grace + _HOOK_SECONDS)
+                wait_for(running._ended, self._options.grace + _HOOK_SECONDS)
             node.close()
         except (KeyboardInterrupt, TimeoutError) as reason:
             if isinstance(reason, TimeoutError):

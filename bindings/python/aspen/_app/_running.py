@@ -6,7 +6,9 @@ A single task does all of it, on the caller's event loop or on a thread of its o
 from __future__ import annotations
 
 import asyncio
+import math
 import threading
+import time
 from collections.abc import Callable, Generator, Mapping
 from concurrent.futures import Future
 from contextlib import suppress
@@ -20,6 +22,18 @@ from ._handlers import Start, Started
 from ._views import Views
 
 _CLEANUP_SECONDS = 1.0  # for the `finally` blocks of cancelled handlers, before the stop hooks close what they use
+_SIGNAL_SECONDS = 0.1
+
+
+def wait_for(outcome: Future[BaseException | None], timeout: float | None = None) -> BaseException | None:
+    """As `outcome.result`. Any thread may receive a signal, and its handler runs only when the main thread wakes."""
+    if threading.current_thread() is not threading.main_thread():
+        return outcome.result(timeout)
+    end = math.inf if timeout is None else time.monotonic() + timeout
+    while (left := end - time.monotonic()) > _SIGNAL_SECONDS:
+        with suppress(TimeoutError):
+            return outcome.result(_SIGNAL_SECONDS)
+    return outcome.result(max(left, 0))
 
 
 class Plan(NamedTuple):
@@ -93,7 +107,7 @@ class RunningApp:
     def _wait(self, timeout: float | None) -> bool:
         self._refuse_own_loop("wait on another thread")
         try:
-            error = self._ended.result(timeout)
+            error = wait_for(self._ended, timeout)
         except TimeoutError:
             return False
         _raise(error)
