@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "core/base/bytes.h"
 #include "core/rt/cx.h"
 #include "core/rt/event.h"
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <set>
+#include <span>
 
 #include "core/module/pipe.h"
 #include "core/modules/blob/domains.h"
