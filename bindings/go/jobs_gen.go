@@ -42,7 +42,7 @@ const apiJobsTimingTurn = 0 // as a consequence of its start or of a delivered o
 
 const apiJobsTimingStray = 1 // after such a wait, during which no command was open
 
-const apiJobsTimingRace = 2 // after such a wait beside an open command other than a deadline; a strict run pauses
+const apiJobsTimingRace = 2 // after such a wait beside an open command other than a deadline; a strict run pauses if another branch uses its name
 
 const apiJobsChangeWithdraw = 1 // a wait stops waiting and a step is not tried again; a running step is still delivered; a call gives up if its actor is unreachable
 
@@ -380,6 +380,8 @@ type apiJobsRequest struct {
 	headers      map[string]string
 	ordered      bool
 	handler      uint64
+	defaults     string
+	strict       bool
 }
 
 func apiCopyJobsRequest(from *C.aspen_jobs_request_t, texts *apiTexts) apiJobsRequest {
@@ -395,6 +397,8 @@ func apiCopyJobsRequest(from *C.aspen_jobs_request_t, texts *apiTexts) apiJobsRe
 		apiHeaders(from.headers, from.headers_count),
 		apiBool(from.ordered),
 		uint64(from.handler),
+		texts.get(1, from.defaults),
+		apiBool(from.strict),
 	}
 }
 
@@ -998,7 +1002,7 @@ func apiJobsHooks(ctx context.Context, node *Node) (result []apiJobsHookInfo, er
 }
 
 // apiJobsWork starts a worker for a kind.
-func apiJobsWork(ctx context.Context, node *Node, kind string, concurrency uint32, lease time.Duration, tags []string, workflow bool, strict bool, turns bool, replayAlways bool) (result *apiJobsWorker, err error) {
+func apiJobsWork(ctx context.Context, node *Node, kind string, concurrency uint32, lease time.Duration, tags []string, workflow bool, strict bool, turns bool, replayAlways bool, lenient bool, replayChecks string, defaults string) (result *apiJobsWorker, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -1009,6 +1013,9 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, concurrency uint3
 	cStrict := apiFlag(strict)
 	cTurns := apiFlag(turns)
 	cReplayAlways := apiFlag(replayAlways)
+	cLenient := apiFlag(lenient)
+	cReplayChecks := in.optionalText("replayChecks", replayChecks)
+	cDefaults := in.optionalText("defaults", defaults)
 	options := C.aspen_jobs_work_options_t{struct_size: C.sizeof_aspen_jobs_work_options_t, timeout_ns: timeout(ctx)}
 	options.concurrency = cConcurrency
 	options.lease_ns = cLeaseNs
@@ -1017,6 +1024,9 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, concurrency uint3
 	options.strict = cStrict
 	options.turns = cTurns
 	options.replay_always = cReplayAlways
+	options.lenient = cLenient
+	options.replay_checks = cReplayChecks
+	options.defaults = cDefaults
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_jobs_work(node.pointer, cKind, &options, queue, tag, op)
 	})

@@ -188,6 +188,8 @@ void export_jobs_request(capi::RecordStore& store, const aspen::jobs::Request& f
   store.set(from.headers, to.headers, to.headers_count);
   store.set(from.ordered, to.ordered);
   store.set(from.handler, to.handler);
+  store.set(from.defaults, to.defaults);
+  store.set(from.strict, to.strict);
 }
 
 void export_jobs_step(capi::RecordStore& store, const aspen::jobs::StepState& from, aspen_jobs_step_t& to) {
@@ -636,17 +638,20 @@ int32_t aspen_jobs_work(aspen_node_t* node, const char* kind, const aspen_jobs_w
   capi::ModuleCall in({.name = "jobs_work"}, node, queue, tag, op);
   const auto given = in.options(options);
   in.about({kind});
-  return in.submit(
-      &aspen::jobs::Jobs::work,
-      std::tuple{in.text("kind", kind),
-                 aspen::jobs::WorkerOptions{.concurrency = given.concurrency,
-                                            .lease = in.duration("lease_ns", given.lease_ns),
-                                            .tags = in.text_list("tags", given.tags, given.tags_count),
-                                            .workflow = given.workflow != 0,
-                                            .strict = given.strict != 0,
-                                            .turns = given.turns != 0,
-                                            .replay_always = given.replay_always != 0}},
-      &kJobsWorkerKind);
+  return in.submit(&aspen::jobs::Jobs::work,
+                   std::tuple{in.text("kind", kind),
+                              aspen::jobs::WorkerOptions{
+                                  .concurrency = given.concurrency,
+                                  .lease = in.duration("lease_ns", given.lease_ns),
+                                  .tags = in.text_list("tags", given.tags, given.tags_count),
+                                  .workflow = given.workflow != 0,
+                                  .strict = given.strict != 0,
+                                  .turns = given.turns != 0,
+                                  .replay_always = given.replay_always != 0,
+                                  .lenient = given.lenient != 0,
+                                  .replay_checks = in.optional_text("replay_checks", given.replay_checks),
+                                  .defaults = in.optional_text("defaults", given.defaults)}},
+                   &kJobsWorkerKind);
 }
 
 int32_t aspen_jobs_worker_next(aspen_jobs_worker_t* jobs_worker, const aspen_jobs_options_t* options,

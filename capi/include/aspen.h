@@ -69,7 +69,7 @@ ASPEN_API const char* aspen_version(void);
 /* Grows when functions or trailing struct fields are added; never shrinks within a major version. */
 ASPEN_API uint32_t aspen_abi_version(void);
 /* That of this header. */
-enum { ASPEN_ABI_VERSION = 10 };
+enum { ASPEN_ABI_VERSION = 11 };
 
 /* ---- errors ----------------------------------------------------------------------------------------- */
 
@@ -325,7 +325,15 @@ typedef struct aspen_node_options {
    */
   const char* listen_tcp;
   const char* advertise_tcp; /* the "ws://" or "wss://" URL that leads there; NULL: made from the address */
+  /* The release whose defaults the program gets, such as "0.4" (docs/reference/defaults.md). NULL:
+   * $ASPEN_DEFAULTS, or else "0.3". */
+  const char* defaults;
 } aspen_node_options_t;
+
+/* The release whose defaults the node has. The text is static. */
+ASPEN_API const char* aspen_node_defaults(const aspen_node_t* node);
+/* An option's default in a release, as static text such as "true" or "refuse". NULL if either is unknown. */
+ASPEN_API const char* aspen_defaults_get(const char* release, const char* option);
 
 ASPEN_API void aspen_node_options_init(aspen_node_options_t* options, size_t struct_size);
 
@@ -4005,8 +4013,8 @@ enum {
 enum {
   ASPEN_JOBS_TIMING_TURN = 0,  /* as a consequence of its start or of a delivered outcome */
   ASPEN_JOBS_TIMING_STRAY = 1, /* after such a wait, during which no command was open */
-  ASPEN_JOBS_TIMING_RACE =
-      2 /* after such a wait beside an open command other than a deadline; a strict run pauses */
+  ASPEN_JOBS_TIMING_RACE = 2   /* after such a wait beside an open command other than a deadline; a strict run
+                                  pauses if another branch uses its name */
 };
 
 /* What a workflow can do to a command that it has issued. */
@@ -4223,8 +4231,10 @@ typedef struct aspen_jobs_request {
   int64_t tick_ms;      /* the tick for which a schedule submitted it */
   const aspen_header_t* headers;
   size_t headers_count;
-  uint8_t ordered;  /* the run replays its outcomes in order; 0 for a run of an earlier release */
-  uint64_t handler; /* for aspen_set_origin */
+  uint8_t ordered;      /* the run replays its outcomes in order; 0 for a run of an earlier release */
+  uint64_t handler;     /* for aspen_set_origin */
+  const char* defaults; /* of a workflow: the release whose defaults its run has */
+  uint8_t strict;       /* whether this run is, by the worker's options or else by those defaults */
 } aspen_jobs_request_t;
 ASPEN_API const aspen_jobs_request_t* const* aspen_op_jobs_request_list(const aspen_op_t* op, size_t* count);
 
@@ -4490,9 +4500,12 @@ typedef struct aspen_jobs_work_options {
   const char* const* tags; /* in addition to the node's */
   size_t tags_count;
   uint8_t workflow; /* its jobs have steps */
-  uint8_t strict;   /* pause a workflow whose recorded steps do not fit the code */
+  uint8_t strict;   /* pause a workflow whose recorded steps do not fit the code; 0: as the defaults say */
   uint8_t turns; /* the workflow uses aspen_jobs_worker_issue and _turn; only such workers get ordered runs */
-  uint8_t replay_always; /* for tests: with `turns`, leave the function after every new outcome */
+  uint8_t replay_always;     /* for tests: with `turns`, leave the function after every new outcome */
+  uint8_t lenient;           /* not `strict`, whatever the defaults say */
+  const char* replay_checks; /* `names` or `all`; empty: as the defaults say */
+  const char* defaults;      /* the release whose defaults new runs get; empty: the node's */
 } aspen_jobs_work_options_t;
 ASPEN_API void aspen_jobs_work_options_init(aspen_jobs_work_options_t* options, size_t struct_size);
 

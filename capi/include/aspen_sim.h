@@ -50,6 +50,7 @@ typedef struct aspen_sim_options {
   int64_t busy_ns_max;   /* a run fails after this much virtual time that was not skipped; 0: one hour */
   uint8_t unordered;     /* the program's order differs between runs, so the first seed is not run twice */
   uint8_t scheduled;     /* the caller schedules the program itself, with the functions for bindings */
+  const char* defaults;  /* of the members, and of nodes that name none; NULL: as in aspen_node_options_t */
 } aspen_sim_options_t;
 ASPEN_API void aspen_sim_options_init(aspen_sim_options_t* options, size_t struct_size);
 

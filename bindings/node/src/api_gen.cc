@@ -3966,6 +3966,8 @@ void flatten_jobs_request(FlatArray& to, const aspen_jobs_request_t& from) {
   to.add(from.headers, from.headers_count);
   to.add(from.ordered);
   to.add(from.handler);
+  to.add(from.defaults);
+  to.add(from.strict);
 }
 
 void flatten_jobs_step(FlatArray& to, const aspen_jobs_step_t& from) {
@@ -4529,6 +4531,9 @@ Napi::Value jobs_work(Info info) {
   const auto c_strict = in.flag("strict");
   const auto c_turns = in.flag("turns");
   const auto c_replay_always = in.flag("replayAlways");
+  const auto c_lenient = in.flag("lenient");
+  const auto c_replay_checks = in.text("replayChecks");
+  const auto c_defaults = in.text("defaults");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_work_options_t options;
   aspen_jobs_work_options_init(&options, sizeof options);
@@ -4541,6 +4546,9 @@ Napi::Value jobs_work(Info info) {
   options.strict = c_strict;
   options.turns = c_turns;
   options.replay_always = c_replay_always;
+  options.lenient = c_lenient;
+  options.replay_checks = c_replay_checks;
+  options.defaults = c_defaults;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_jobs_work(node, c_kind, &options, queue, tag, op);
   };

@@ -1871,8 +1871,9 @@ def read_jobs_tick_list(op: Op, /) -> list[tuple[int]]:
 def read_jobs_hook_info_list(op: Op, /) -> list[tuple[str, str, bool, bytes]]:
     """(kind, name, members, prefix)"""
 
-def read_jobs_request_list(op: Op, /) -> list[tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int]]:
-    """(token, cancel, id, payload, json, attempt, compensating, tick_ms, headers, ordered, handler)"""
+def read_jobs_request_list(op: Op, /) -> list[tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int, str, bool]]:
+    """(token, cancel, id, payload, json, attempt, compensating, tick_ms, headers, ordered, handler,
+    defaults, strict)"""
 
 def read_jobs_step(op: Op, /) -> tuple[str, bool, bool, bytes, bool, bool]:
     """(key, stop, recorded, data, json, skipped)"""
@@ -2028,7 +2029,7 @@ def jobs_hooks(
     """Lists all hooks by kind and name. Result: read_jobs_hook_info_list."""
 
 def jobs_work(
-    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, strict: bool, turns: bool, replay_always: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, strict: bool, turns: bool, replay_always: bool, lenient: bool, replay_checks: str, defaults: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a worker for a kind. Result: take_jobs_worker."""
 

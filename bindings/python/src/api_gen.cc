@@ -3116,7 +3116,7 @@ py::tuple jobs_request_tuple(const aspen_jobs_request_t& from) {
                         to_python(from.payload, from.payload_size), to_python(from.json),
                         to_python(from.attempt), to_python(from.compensating), to_python(from.tick_ms),
                         to_python(from.headers, from.headers_count), to_python(from.ordered),
-                        to_python(from.handler));
+                        to_python(from.handler), to_python(from.defaults), to_python(from.strict));
 }
 
 py::tuple jobs_step_tuple(const aspen_jobs_step_t& from) {
@@ -3540,7 +3540,8 @@ Op jobs_hooks(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
 
 Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t lease_ns,
              const std::vector<py::str>& tags, bool workflow, bool strict, bool turns, bool replay_always,
-             int64_t timeout_ns, Queue* queue, uint64_t tag) {
+             bool lenient, const py::str& replay_checks, const py::str& defaults, int64_t timeout_ns,
+             Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_concurrency = concurrency;
   const auto c_lease_ns = lease_ns;
@@ -3549,6 +3550,9 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
   const auto c_strict = static_cast<uint8_t>(strict);
   const auto c_turns = static_cast<uint8_t>(turns);
   const auto c_replay_always = static_cast<uint8_t>(replay_always);
+  const auto c_lenient = static_cast<uint8_t>(lenient);
+  const auto c_replay_checks = c_text("replay_checks", replay_checks);
+  const auto c_defaults = c_text("defaults", defaults);
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_work_options_t options;
   aspen_jobs_work_options_init(&options, sizeof options);
@@ -3561,6 +3565,9 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
   options.strict = c_strict;
   options.turns = c_turns;
   options.replay_always = c_replay_always;
+  options.lenient = c_lenient;
+  options.replay_checks = c_replay_checks;
+  options.defaults = c_defaults;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_jobs_work(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_jobs_work");

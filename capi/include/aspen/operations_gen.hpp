@@ -2452,7 +2452,7 @@ enum class JobsTiming : int32_t {
   kTurn = ASPEN_JOBS_TIMING_TURN,    // as a consequence of its start or of a delivered outcome
   kStray = ASPEN_JOBS_TIMING_STRAY,  // after such a wait, during which no command was open
   kRace = ASPEN_JOBS_TIMING_RACE,  // after such a wait beside an open command other than a deadline; a strict
-                                   // run pauses
+                                   // run pauses if another branch uses its name
 };
 
 // What a workflow can do to a command that it has issued.
@@ -2790,8 +2790,10 @@ struct JobsRequest {
   bool compensating{};  // the workflow is replayed only to compensate its steps
   int64_t tick_ms{};    // the tick for which a schedule submitted it
   Headers headers{};
-  bool ordered{};      // the run replays its outcomes in order; 0 for a run of an earlier release
-  uint64_t handler{};  // for aspen_set_origin
+  bool ordered{};          // the run replays its outcomes in order; 0 for a run of an earlier release
+  uint64_t handler{};      // for aspen_set_origin
+  std::string defaults{};  // of a workflow: the release whose defaults its run has
+  bool strict{};           // whether this run is, by the worker's options or else by those defaults
 };
 
 template <>
@@ -2807,7 +2809,9 @@ struct detail::From<JobsRequest> {
             c.tick_ms,
             to_header_list(c.headers, c.headers_count),
             static_cast<bool>(c.ordered),
-            c.handler};
+            c.handler,
+            c.defaults,
+            static_cast<bool>(c.strict)};
   }
   static constexpr auto list = aspen_op_jobs_request_list;
 };
@@ -3065,9 +3069,12 @@ struct JobsWorkOptions {
   Duration lease{};        // how long a dead worker keeps its jobs; 0: 10 s
   Strings tags{};          // in addition to the node's
   bool workflow{};         // its jobs have steps
-  bool strict{};           // pause a workflow whose recorded steps do not fit the code
-  bool turns{};  // the workflow uses aspen_jobs_worker_issue and _turn; only such workers get ordered runs
-  bool replay_always{};  // for tests: with `turns`, leave the function after every new outcome
+  bool strict{};  // pause a workflow whose recorded steps do not fit the code; 0: as the defaults say
+  bool turns{};   // the workflow uses aspen_jobs_worker_issue and _turn; only such workers get ordered runs
+  bool replay_always{};         // for tests: with `turns`, leave the function after every new outcome
+  bool lenient{};               // not `strict`, whatever the defaults say
+  std::string replay_checks{};  // `names` or `all`; empty: as the defaults say
+  std::string defaults{};       // the release whose defaults new runs get; empty: the node's
 };
 
 namespace detail {
@@ -3083,6 +3090,9 @@ inline aspen_jobs_work_options_t jobs_work_options(Arguments& in, const JobsWork
   c.strict = options.strict;
   c.turns = options.turns;
   c.replay_always = options.replay_always;
+  c.lenient = options.lenient;
+  c.replay_checks = in.optional_text(options.replay_checks);
+  c.defaults = in.optional_text(options.defaults);
   return c;
 }
 }  // namespace detail

@@ -1991,7 +1991,7 @@ export const JOBS_TIMING_TURN: 0;
 /** after such a wait, during which no command was open */
 export const JOBS_TIMING_STRAY: 1;
 
-/** after such a wait beside an open command other than a deadline; a strict run pauses */
+/** after such a wait beside an open command other than a deadline; a strict run pauses if another branch uses its name */
 export const JOBS_TIMING_RACE: 2;
 
 /** a wait stops waiting and a step is not tried again; a running step is still delivered; a call gives up if its actor is unreachable */
@@ -2232,6 +2232,10 @@ export interface JobsRequest {
   ordered: boolean;
   /** for aspen_set_origin */
   handler: bigint;
+  /** of a workflow: the release whose defaults its run has */
+  defaults: string;
+  /** whether this run is, by the worker's options or else by those defaults */
+  strict: boolean;
 }
 
 /** What a workflow does at a step. With neither `stop` nor `recorded`, run the step and record it. */
@@ -2406,7 +2410,7 @@ export function jobsHooks(
 
 /** Starts a worker for a kind. */
 export function jobsWork(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean, strict: boolean, turns: boolean, replayAlways: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean, strict: boolean, turns: boolean, replayAlways: boolean, lenient: boolean, replayChecks: string, defaults: string,
 ): Promise<JobsWorkerHandle>;
 
 /** Waits for requests, also through outages. Once closed, waits until all answers are recorded. An empty

@@ -1597,7 +1597,7 @@ function readJobsHookInfoList(flat) {
 /** @param {unknown[]} flat */
 function readJobsRequestList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 11) {
+  for (let at = 0; at < flat.length; at += 13) {
     records.push({
       token: flat[at + 0],
       cancel: flat[at + 1],
@@ -1610,6 +1610,8 @@ function readJobsRequestList(flat) {
       headers: flat[at + 8] ?? {},
       ordered: flat[at + 9],
       handler: flat[at + 10],
+      defaults: flat[at + 11],
+      strict: flat[at + 12],
     });
   }
   return records;
