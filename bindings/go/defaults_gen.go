@@ -11,15 +11,16 @@ type releaseDefaults struct {
 	actorState   string
 	stepValues   string
 	onWait       string
+	asyncioSleep string
 	store        string
 }
 
 const unstatedRelease = "0.3"
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "warn", "fields", "json", "unwind", "default"},
-	"0.3": {false, "all", "warn", "attributes", "typed", "drop", "environment"},
-	"0.4": {true, "all", "refuse", "attributes", "typed", "drop", "environment"},
+	"0.2": {false, "names", "warn", "fields", "json", "unwind", "local", "default"},
+	"0.3": {false, "all", "warn", "attributes", "typed", "drop", "durable", "environment"},
+	"0.4": {true, "all", "refuse", "attributes", "typed", "drop", "durable", "environment"},
 }
 
 var optionValues = map[string][]string{
@@ -28,5 +29,6 @@ var optionValues = map[string][]string{
 	"actor_state":   {"fields", "attributes"},
 	"step_values":   {"json", "typed"},
 	"on_wait":       {"unwind", "drop"},
+	"asyncio_sleep": {"local", "durable"},
 	"store":         {"default", "environment"},
 }

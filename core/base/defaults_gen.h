@@ -19,7 +19,8 @@ inline constexpr Option kLossyValues{"lossy_values", {"warn", "warn", "refuse"},
 inline constexpr Option kActorState{"actor_state", {"fields", "attributes", "attributes"}, {"fields", "attributes"}};
 inline constexpr Option kStepValues{"step_values", {"json", "typed", "typed"}, {"json", "typed"}};
 inline constexpr Option kOnWait{"on_wait", {"unwind", "drop", "drop"}, {"unwind", "drop"}};
+inline constexpr Option kAsyncioSleep{"asyncio_sleep", {"local", "durable", "durable"}, {"local", "durable"}};
 inline constexpr Option kStore{"store", {"default", "environment", "environment"}, {"default", "environment"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kLossyValues, kActorState, kStepValues, kOnWait, kStore};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kStore};
 
 }  // namespace aspen::defaults

@@ -10,6 +10,7 @@ exports.BY_RELEASE = {
     actorState: 'fields',
     stepValues: 'json',
     onWait: 'unwind',
+    asyncioSleep: 'local',
     store: 'default',
   },
   '0.3': {
@@ -19,6 +20,7 @@ exports.BY_RELEASE = {
     actorState: 'attributes',
     stepValues: 'typed',
     onWait: 'drop',
+    asyncioSleep: 'durable',
     store: 'environment',
   },
   '0.4': {
@@ -28,6 +30,7 @@ exports.BY_RELEASE = {
     actorState: 'attributes',
     stepValues: 'typed',
     onWait: 'drop',
+    asyncioSleep: 'durable',
     store: 'environment',
   },
 };
@@ -37,5 +40,6 @@ exports.VALUES = {
   actorState: ['fields', 'attributes'],
   stepValues: ['json', 'typed'],
   onWait: ['unwind', 'drop'],
+  asyncioSleep: ['local', 'durable'],
   store: ['default', 'environment'],
 };

@@ -10,6 +10,7 @@ class Defaults(NamedTuple):
     actor_state: str
     step_values: str
     on_wait: str
+    asyncio_sleep: str
     store: str
 
 
@@ -22,6 +23,7 @@ BY_RELEASE = {
         actor_state="fields",
         step_values="json",
         on_wait="unwind",
+        asyncio_sleep="local",
         store="default",
     ),
     "0.3": Defaults(
@@ -31,6 +33,7 @@ BY_RELEASE = {
         actor_state="attributes",
         step_values="typed",
         on_wait="drop",
+        asyncio_sleep="durable",
         store="environment",
     ),
     "0.4": Defaults(
@@ -40,6 +43,7 @@ BY_RELEASE = {
         actor_state="attributes",
         step_values="typed",
         on_wait="drop",
+        asyncio_sleep="durable",
         store="environment",
     ),
 }
@@ -49,5 +53,6 @@ VALUES = {
     "actor_state": ("fields", "attributes"),
     "step_values": ("json", "typed"),
     "on_wait": ("unwind", "drop"),
+    "asyncio_sleep": ("local", "durable"),
     "store": ("default", "environment"),
 }
