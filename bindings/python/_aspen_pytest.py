@@ -27,7 +27,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "aspen(seeds, members, busy_max, allow_io): options of the fixture `simulation`")
+    marker = "aspen(seeds, members, busy_max, allow_io, defaults): options of the fixture `simulation`"
+    config.addinivalue_line("markers", marker)
 
 
 def pytest_terminal_summary(terminalreporter: Any) -> None:

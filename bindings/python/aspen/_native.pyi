@@ -395,6 +395,7 @@ class NodeOptions:
     peers_file: str | None
     listen_tcp: str | None
     advertise_tcp: str | None
+    defaults: str | None
     open_timeout_ns: int
     heartbeat_ns: int
     election_ns: int

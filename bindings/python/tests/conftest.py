@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import signal
-from collections.abc import Coroutine, Generator, Iterator
+from collections.abc import Callable, Coroutine, Generator, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +13,7 @@ import aspen
 import in_store
 import pytest
 from aspen import aio
+from aspen._base import _defaults
 from aspen._base._handles import AsyncHandle
 from cluster import Cluster, InProcessCluster, ProcessCluster, aspen_binary
 
@@ -108,6 +109,13 @@ def node(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Any]:
 def embedded(tmp_path: Path) -> Iterator[aspen.Node]:
     with aspen.open(tmp_path / "node") as opened:
         yield opened
+
+
+@pytest.fixture
+def warned(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> Callable[[], list[str]]:
+    """Returns the warnings so far, as in a new process."""
+    monkeypatch.setattr(_defaults, "_warned", {})
+    return lambda: [record.getMessage() for record in caplog.records if record.levelname == "WARNING"]
 
 
 @pytest.fixture(params=["processes", "in-process"])

@@ -49,7 +49,8 @@ def check_class(node: aspen.Node, seed: int, counts: Counter[str], monkeypatch: 
     fresh = expected.show()
     actor, history, is_odd = node.actors.get(kind, "ada"), [], set()
     for host in range(2):
-        with node.actors.register(aspen.actor(kind)(define(text, f"host{host}_{seed}", monkeypatch))):
+        cls = define(text, f"host{host}_{seed}", monkeypatch)
+        with node.actors.register(aspen.actor(kind, lossy_values="refuse")(cls)):
             for _ in range(CALLS // 2):
                 field, statement, is_kept = source.statement()
                 history.append(statement)

@@ -53,7 +53,7 @@ def host(node: aspen.Node, cls: type, state: object = None) -> Any:
 
         with node.actors.register(Other):
             node.actors.call("kind", "ada", "touch")
-    node.actors.register(aspen.actor("kind")(cls))
+    node.actors.register(aspen.actor("kind", lossy_values="refuse")(cls))
     return node.actors.get("kind", "ada")
 
 

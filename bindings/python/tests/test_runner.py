@@ -315,6 +315,9 @@ async def where(_):
         ("store='b'", ["--store", "b"], "a", "b"),
         ("store='b'", [], "a", "b"),
         ("store=''", [], "a", ""),
+        ("", ["--defaults", "0.2"], "a", ""),
+        ("", ["--defaults", "0.2", "--store", "b"], "a", "b"),
+        ("defaults='0.4'", ["--defaults", "0.2"], "a", "a"),
     ],
 )
 def test_the_runner_chooses_its_store(member, python_m, tmp_path, monkeypatch, program, flags, variable, store):
@@ -326,6 +329,7 @@ def test_the_runner_chooses_its_store(member, python_m, tmp_path, monkeypatch, p
     member.store(store).jobs.submit("where").result(WAIT)
     assert member.store(store).kv.get("ran").value == store.encode()
     assert ('$ASPEN_STORE is "a"' in runner.output) == bool(program and not flags)
+    assert ("ASPEN_DEFAULTS=0.2" in runner.output) == bool(variable and not program and not flags)
 
 
 def test_the_runner_refuses_a_store_that_contradicts_the_program(python_m, tmp_path):

@@ -358,7 +358,7 @@ def test_a_new_run_keeps_signals_values_and_children_and_gets_new_keys(host):
     assert job.get("status") == "second run"
 
 
-def test_threads_that_share_a_flow_work_with_a_warning(embedded):
+def test_threads_that_share_a_flow_and_no_name_work_without_a_warning(embedded):
     def order(_, flow):
         inside, values = threading.Event(), []
         thread = threading.Thread(target=lambda: inside.wait() and second(flow, values))
@@ -374,7 +374,7 @@ def test_threads_that_share_a_flow_work_with_a_warning(embedded):
     with embedded.jobs.workflow("loose", order):
         job = embedded.jobs.submit("loose")
         assert job.result(WAIT) == [2]
-    assert "may not replay rightly" in job.logs()[0].text
+    assert not job.logs()
 
 
 def test_ten_thousand_steps_fit_and_more_are_refused_before_they_run(embedded):

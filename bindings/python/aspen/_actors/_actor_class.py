@@ -10,14 +10,18 @@ from typing import Any, NamedTuple, TypeVar
 
 from .._base._arguments import to_name
 from .._base._calls import to_nanoseconds
+from .._base._defaults import to_option
 from .._coord._coord_calls import to_integer
 from .._payload._annotations import declares_containers, signature
 from .._payload._codec import decoder, parse
 from .._payload._encoder import to_json
 from .._payload._faults import DecodeError
 from .._payload._handlers import _resolve, annotation_error, return_type
+from ._attributes import layout_of
 from ._names import Names
-from ._state import state_format
+from ._state import AttributeFormat, StateFormat
+from ._state_record import RecordFormat
+from ._state_rules import StateRules
 
 C = TypeVar("C", bound=type)
 
@@ -31,6 +35,8 @@ class Declaration(NamedTuple):
     method_timeout_ns: int
     method_timeouts: list[str]
     idle_expiry_ns: int
+    lossy_values: str
+    actor_state: str
 
 
 def _nanoseconds(time: Seconds | None, what: str) -> int:
@@ -43,6 +49,8 @@ def actor(
     version: int = 0,
     method_timeout: Seconds | Mapping[str, Seconds] | None = None,
     idle_expiry: Seconds | None = None,
+    lossy_values: str | None = None,
+    actor_state: str | None = None,
 ) -> Callable[[C], C]:
     """Declares a class as a kind of actor. Its public methods, plain or async, can be called from any node.
 
@@ -52,6 +60,9 @@ def actor(
 
     A method that outlasts `method_timeout`, which can also be a dict by method, fails and changes nothing. An actor
     without calls for `idle_expiry` is deleted. Both are in seconds.
+
+    `lossy_values` is "warn" or "refuse", for a state that would not load again as it was. `actor_state` is "fields",
+    or "attributes" to store also private and class-level ones. The host's `defaults` decide those that are not given.
     """
     if isinstance(kind, type):
         raise TypeError('aspen.actor takes a kind: write @aspen.actor("KIND")')
@@ -62,6 +73,8 @@ def actor(
         0 if isinstance(method_timeout, Mapping) else _nanoseconds(method_timeout, "method_timeout"),
         [f"{name}={_nanoseconds(time, 'method_timeout')}" for name, time in by_method.items()],
         _nanoseconds(idle_expiry, "idle_expiry"),
+        to_option(lossy_values, "lossy_values"),
+        to_option(actor_state, "actor_state"),
     )
 
     def declare(cls: C) -> C:
@@ -151,12 +164,8 @@ class ActorClass:
         self.declared = _declaration(cls)
         self.kind, self.version = self.declared.kind, self.declared.version
         self._cls: Any = cls
-        has_format = hasattr(cls, "snapshot") and hasattr(cls, "restore")
-        try:
-            self.state = state_format(cls, self.version, has_format)
-        except (NameError, TypeError) as error:
-            raise annotation_error(f"the state of {cls.__name__}", error) from None
-        hooks = ("snapshot", "restore") if has_format else ()
+        self._has_format = hasattr(cls, "snapshot") and hasattr(cls, "restore")
+        hooks = ("snapshot", "restore") if self._has_format else ()
         members: dict[str, object] = {}
         for base in reversed(cls.__mro__):
             if base.__module__.partition(".")[0] != "pydantic":
@@ -175,6 +184,15 @@ class ActorClass:
         if name not in self.methods:
             raise AttributeError(f"{self.kind!r} has no method {name!r}; it has {', '.join(self.methods) or 'none'}")
         return self.methods[name]
+
+    def state_format(self, release: str) -> StateFormat:
+        """Errors: TypeError, for a class whose state cannot be stored."""
+        rules = StateRules(self.kind, release, self.declared.lossy_values, self.declared.actor_state)
+        json_format = RecordFormat if layout_of(self._cls).is_record else AttributeFormat
+        try:
+            return (StateFormat if self._has_format else json_format)(self._cls, self.version, rules)
+        except (NameError, TypeError) as error:
+            raise annotation_error(f"the state of {self._cls.__name__}", error) from None
 
     def check_constructor(self) -> None:
         try:

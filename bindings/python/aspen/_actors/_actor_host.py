@@ -25,6 +25,7 @@ from .._tracing._interceptors import Operation
 from ..errors import AspenError
 from ._actor_class import ActorClass, actor_class
 from ._actor_context import ActorContext, Effect, in_actor
+from ._state import StateFormat
 
 _THREADS_MAX = 1024
 _LINGER_SECONDS = 0.05  # that a worker without work waits for the next batch itself
@@ -48,10 +49,13 @@ class _Work(NamedTuple):
 
 
 class Host(Dispatcher):
-    def __init__(self, node: NodeBase, cls: ActorClass, handle: _native.ActorHost, loop: Loop) -> None:
+    def __init__(
+        self, node: NodeBase, cls: ActorClass, state: StateFormat, handle: _native.ActorHost, loop: Loop
+    ) -> None:
         super().__init__(node, cls.kind, handle, loop)
         node._hosts_daemons = True
         self._class = cls
+        self._state = state
         self._handle = handle
         self._pool = Pool(f"aspen actor {cls.kind}", _THREADS_MAX)
         self._failures = FailureLog()
@@ -132,7 +136,7 @@ class Host(Dispatcher):
 
     def _run(self, work: _Work, state: bytes | None, version: int) -> tuple[bytes, bytes]:
         method = self._class.method(work.method)
-        loaded = self._class.state.load(state, version)
+        loaded = self._state.load(state, version)
         if self.node._interceptors:
             operation = Operation("actor_method", f"{self.name}.{work.method}", work.headers, id=work.actor)
             result = _deferred.handle(self.node, operation, partial(method.call, loaded.instance, work.params))
@@ -146,15 +150,16 @@ class Host(Dispatcher):
                 result = bridge.resolve(result)
             finally:
                 del self._bridges[bridge]
-        return to_json(result, "result", method.returns_containers), self._class.state.save(loaded)
+        return to_json(result, "result", method.returns_containers), self._state.save(loaded)
 
 
-def register(node: NodeBase, cls: type, loop: Loop, timeout: float | None) -> Call[Host]:
+def register(node: NodeBase, cls: type, release: str, loop: Loop, timeout: float | None) -> Call[Host]:
     declared = actor_class(cls)
+    state = declared.state_format(release)
     declared.check_constructor()
-    kind, version, method_timeout_ns, method_timeouts, idle_expiry_ns = declared.declared
+    kind, version, method_timeout_ns, method_timeouts, idle_expiry_ns = declared.declared[:5]
     options = version, True, list(declared.methods), method_timeout_ns, method_timeouts, idle_expiry_ns
     return Call(
         partial(_native.actor_register, node._native, kind, *options, _THREADS_MAX // 2, to_nanoseconds(timeout)),
-        lambda op: Host(node, declared, _native.take_actor_host(op), loop),
+        lambda op: Host(node, declared, state, _native.take_actor_host(op), loop),
     )

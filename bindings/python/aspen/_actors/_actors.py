@@ -35,6 +35,7 @@ class Actors:
 
     def __init__(self, node: NodeBase) -> None:
         self._node = node
+        self._app_release = ""
 
     def register(self, cls: type, *, timeout: float | None = None) -> ActorRegistration:
         # asyncio doc: {} `async def` methods run on this event loop, plain ones on threads.
@@ -42,7 +43,8 @@ class Actors:
 
         Up to 1,024 actors of a kind run at once, each one method at a time.
         """
-        return ActorRegistration(run(_actor_host.register(self._node, cls, handler_loop(), timeout)))
+        release = self._app_release or self._node._root._release
+        return ActorRegistration(run(_actor_host.register(self._node, cls, release, handler_loop(), timeout)))
 
     @overload
     def get(

@@ -27,11 +27,13 @@ class Actors:
 
     def __init__(self, node: NodeBase) -> None:
         self._node = node
+        self._app_release = ""
 
     @opening
     async def register(self, cls: type, *, timeout: float | None = None) -> ActorRegistration:
         """As `aspen.Actors.register`. `async def` methods run on this event loop, plain ones on threads."""
-        return ActorRegistration(await run(_actor_host.register(self._node, cls, handler_loop(), timeout)))
+        release = self._app_release or self._node._root._release
+        return ActorRegistration(await run(_actor_host.register(self._node, cls, release, handler_loop(), timeout)))
 
     @overload
     def get(

@@ -48,8 +48,12 @@ def has_hooks(record: Any) -> bool:
     """Whether making the dataclass or model may check or change its fields."""
     if is_model(record) or hasattr(record, "__post_init__"):
         return True
-    is_generated = getattr(getattr(record.__init__, "__code__", None), "co_filename", "") == "<string>"
-    return not is_generated or not (record.__dataclass_params__.frozen or record.__setattr__ is object.__setattr__)
+    return has_own_init(record) or not (record.__dataclass_params__.frozen or record.__setattr__ is object.__setattr__)
+
+
+def has_own_init(record: Any) -> bool:
+    """Whether `__init__` is not the one that `dataclass` generates."""
+    return getattr(getattr(record.__init__, "__code__", None), "co_filename", "") != "<string>"
 
 
 def attributes(instance: Any, layout: Layout) -> dict[str, Any]:

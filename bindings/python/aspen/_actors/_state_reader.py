@@ -1,4 +1,4 @@
-"""Decodes a state. Unlike a payload, a record gets back all that it held, whatever its constructor does."""
+"""Decodes a state. Unlike a payload, a record can get back what its constructor does not take, or changes."""
 
 from __future__ import annotations
 
@@ -7,42 +7,18 @@ import dataclasses
 import typing
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterable
+from functools import partial
 from typing import Any
 
 from .._payload import _annotations, _models
 from .._payload._decoder import Compiler, _arguments
-from .._payload._encoder import to_plain
-from .._payload._faults import Decoder, MismatchError
+from .._payload._faults import Decoder
 from .._payload._scalars import exactly, unchanged
 from ._attributes import attributes, class_defaults, has_hooks, layout_of, put
 from ._names import Names, fold
+from ._state_restorer import ConstructedValues, Constructor
 
-_COPIED = frozenset((list, dict, set))
 _SPECIAL_MAPS = (defaultdict, Counter, OrderedDict)
-
-
-def _keeping(make: Decoder, names: dict[str, str]) -> Decoder:
-    """Undoes what `__post_init__` or a validator changes, because it has run on these values before.
-
-    `names` leads from an argument to its attribute.
-    """
-
-    def build(arguments: dict[str, Any]) -> Any:
-        given = arguments.copy()
-        for argument, value in arguments.items():
-            if type(value) in _COPIED:
-                given[argument] = value.copy()
-        built = make(given)
-        if getattr(built, "__dict__", None) == arguments:
-            return built
-        for argument, name in names.items():
-            if argument in arguments and (now := getattr(built, name)) != (stored := arguments[argument]):
-                with contextlib.suppress(MismatchError):
-                    if to_plain(now, declared=True) != to_plain(stored, declared=True):  # not just another type
-                        put(built, name, stored)
-        return built
-
-    return build
 
 
 def written_keys(record: Any) -> dict[str, str]:
@@ -71,6 +47,13 @@ def takes_attributes(model: Any) -> bool:
 
 
 class StateReader(Compiler):
+    def __init__(self, restorer: ConstructedValues) -> None:
+        super().__init__()
+        self._restorer = restorer
+        #: The dataclasses and models that it has met.
+        self.records: dict[type, None] = {}
+        self._model_constructors: dict[type, Constructor] = {}
+
     def _count_unknown(self, value: dict[str, Any], keys: frozenset[str]) -> int:
         return 0 if keys.issuperset(value) else len(set(map(fold, value)) - set(map(fold, keys)))
 
@@ -107,7 +90,9 @@ class StateReader(Compiler):
             except (TypeError, ValueError) as error:
                 raise _models.from_validation(error) from None
 
-        build = _keeping(make, {one.key: one.key for one in fields}) if has_hooks(record) else make
+        self.records[record] = None
+        constructor = Constructor(make, {one.key: one.key for one in fields})
+        build = partial(self._restorer.build, constructor) if has_hooks(record) else make
 
         def decode(value: Any) -> Any:
             if type(value) is dict and names.exact.issuperset(value):
@@ -116,17 +101,19 @@ class StateReader(Compiler):
                 built = build(_arguments(fields, names.respell(exactly(dict, value))))
                 others = attributes(built, layout_of(record)).keys() - layout_of(record).declared | set(defaults)
                 value = Names(names.exact | others).respell(value)
-                _restore(built, dict.fromkeys(others, unchanged), value)
+                self._restorer.restore(built, dict.fromkeys(others, unchanged), value, constructor)
             if late:
-                _restore(built, late, value)
+                self._restorer.restore(built, late, value, constructor)
             return _with_maps(built, maps) if maps else built
 
         return decode
 
-    def _model_maker(self, make: Decoder, fields: Iterable[_models.ModelField]) -> Decoder:
-        return _keeping(make, {one.read: one.name for one in fields if one.standard})
+    def _model_maker(self, model: type, make: Decoder, fields: Iterable[_models.ModelField]) -> Decoder:
+        self._model_constructors[model] = Constructor(make, {one.read: one.name for one in fields if one.standard})
+        return partial(self._restorer.build, self._model_constructors[model])
 
     def _model(self, model: Any) -> Decoder:
+        self.records[model] = None
         decode = super()._model(model)
         if model.__pydantic_root_model__:
             return decode
@@ -143,17 +130,10 @@ class StateReader(Compiler):
             if not (private or renamed or maps):
                 return decode(value)
             built = decode({renamed.get(key, key): item for key, item in value.items() if key not in private})
-            _restore(built, private, value)
+            self._restorer.restore(built, private, value, self._model_constructors.get(model))
             return _with_maps(built, maps)
 
         return read
-
-
-def _restore(record: Any, decoders: dict[str, Decoder], value: dict[str, Any]) -> None:
-    for name, decode in decoders.items():
-        if name in value:
-            with contextlib.suppress(Exception):  # earlier releases stored these unchecked, and never read them
-                put(record, name, decode(value[name]))
 
 
 def _special_maps(fields: Iterable[tuple[str, Any, Any]]) -> dict[str, Any]:

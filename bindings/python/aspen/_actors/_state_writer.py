@@ -9,14 +9,14 @@ from datetime import datetime
 from typing import Any
 
 from .._payload import _models
-from .._payload._encoder import _LEAVES, DEPTH_MAX, _in_order, _is_plain, _key, _model_members, to_plain
+from .._payload._encoder import _LEAVES, DEPTH_MAX, _in_order, _is_plain, _key, _model_members, _write, to_plain
 from .._payload._faults import MismatchError
 from ._attributes import Layout, attributes, layout_of, loses_zone
 from ._state_proof import PROOF_DEPTH_MAX
 from ._state_reader import takes_attributes
 
-#: A record's class, and an attribute that is none of its fields.
-Attribute = tuple[type, str]
+#: A record's class, and the name of an attribute.
+Attribute = tuple[Any, str]
 
 ABSENT: Any = object()
 _SAME_OBJECT: Any = object.__eq__
@@ -29,8 +29,13 @@ class StateWriter:
     an index or a connection, is built again.
     """
 
-    def __init__(self, package: str, stored: set[Attribute]) -> None:
+    def __init__(self, package: str, stored: set[Attribute], allows_loss: bool = False) -> None:
         self.stored = stored
+        #: With `allows_loss`, the fields and attributes that would load changed, and why.
+        self.losses: dict[Attribute, str] = {}
+        self._allows_loss = allows_loss
+        self._comparing: Attribute | None = None
+        self._unwritable: Attribute | None = None
         #: Those that `compare` found different, and that are not in `stored`.
         self.lost: set[Attribute] = set()
         self._package = package
@@ -40,6 +45,18 @@ class StateWriter:
     def prove(self, value: object, plain: object) -> None:
         """Notes the JSON of a value that has exactly its declared type."""
         self._proven[id(value)] = value, plain
+
+    def write_storable(self, record: Any) -> Any:
+        """With `allows_loss`, it moves the attributes that have no JSON form from `stored` to `losses`."""
+        while True:
+            self._unwritable = None
+            try:
+                return self.write(record)
+            except (MismatchError, RecursionError) as error:
+                if self._unwritable is None or not self._allows_loss:
+                    raise
+                self.stored.remove(self._unwritable)
+                self.losses[self._unwritable] = str(error)
 
     def write(self, value: Any, depth_left: int = DEPTH_MAX) -> Any:
         kind: Any = type(value)
@@ -81,16 +98,33 @@ class StateWriter:
             return self.write(record.root, depth_left)
         else:
             members = {key: item for key, item, _ in _model_members(record, fields)}
-        if self.stored and type(members) is dict and (not layout.is_model or takes_attributes(kind)):
-            members |= {name: item for name, item in attributes(record, layout).items() if (kind, name) in self.stored}
-        return self._members(members, depth_left) if type(members) is dict else members
+        if type(members) is not dict:
+            return members
+        members = self._members(members, depth_left)
+        if self.stored and (not layout.is_model or takes_attributes(kind)):
+            for name, item in attributes(record, layout).items():
+                if (kind, name) in self.stored:
+                    members |= self._attribute((kind, name), item, depth_left)
+        return members
+
+    def _attribute(self, attribute: Attribute, item: Any, depth_left: int) -> dict[str, Any]:
+        try:
+            member = self._members({attribute[1]: item}, depth_left)
+            try:
+                _write(member, 0)
+            except ValueError:
+                to_plain(member)  # it names the number that has no JSON form
+        except (MismatchError, RecursionError):
+            self._unwritable = attribute
+            raise
+        return member
 
     def is_same(self, left: Any, loaded: Any) -> bool:
         other = StateWriter(self._package, set())
         other._open = self._open
         try:
             other.compare(left, loaded)
-        except (MismatchError, RecursionError):
+        except Exception:  # also from an ==, such as that of an array
             return False
         return not other.lost
 
@@ -135,26 +169,31 @@ class StateWriter:
         is_own = kind.__module__.partition(".")[0] == self._package
         return is_own and kind.__eq__ is _SAME_OBJECT and not (callable(value) or isinstance(value, enum.Enum))
 
-    def _compare_members(self, members: Iterable[tuple[object, Any, Any]]) -> None:
+    def _compare_members(self, members: Iterable[tuple[Any, Any, Any]], record: type | None = None) -> None:
+        outer = self._comparing
         for step, left, loaded in members:
             if left is not loaded:
+                self._comparing = attribute = outer if record is None else (record, step)
                 try:
                     self.compare(left, loaded)
                 except MismatchError as error:
-                    error.under(step)
-                    raise
+                    if attribute is None or not self._allows_loss:
+                        error.under(step)
+                        raise
+                    self.losses.setdefault(attribute, str(error))
 
     def _compare_records(self, left: Any, loaded: Any, layout: Layout) -> None:
         ours, theirs = attributes(left, layout), attributes(loaded, layout)
         if layout.is_model and left.model_extra:
-            self.compare(left.model_extra, loaded.model_extra or {})
+            self._compare_members([("model_extra", left.model_extra, loaded.model_extra or {})], type(left))
         if _LEAVES.issuperset(map(type, ours.values())) and ours == theirs:
             return
-        self._compare_members((one, getattr(left, one, ABSENT), getattr(loaded, one, ABSENT)) for one in layout.fields)
+        fields = ((one, getattr(left, one, ABSENT), getattr(loaded, one, ABSENT)) for one in layout.fields)
+        self._compare_members(fields, type(left))
         for name in sorted((ours.keys() | theirs.keys()) - layout.declared):
             pair = ours.get(name, ABSENT), theirs.get(name, ABSENT)
             if (type(left), name) in self.stored:
-                self._compare_members([(name, *pair)])
+                self._compare_members([(name, *pair)], type(left))
             elif not self.is_same(*pair):
                 self.lost.add((type(left), name))
 

@@ -16,6 +16,7 @@ from .._actors._actor_class import kind_of
 from .._base import _gevent
 from .._base._arguments import to_name
 from .._base._calls import to_nanoseconds
+from .._base._defaults import defaults_of, to_release, warn_of_conflict
 from .._base._dispatcher import check_function, log
 from .._base._lifetime import store_title
 from .._node._aio_node import Node as AsyncNode
@@ -49,11 +50,20 @@ class App:
     loop. A handler's first parameter is decoded by its annotation. The decorators return the function unchanged.
     The jobs, workflows, consumers and actors are those of `store`, or else of $ASPEN_STORE; "" is the default store.
     With `inherit_lifetime`, every operation in a method, a job or an actor's method ends with that call or attempt.
+    `defaults` is the release that the program was written for, such as "0.4"; by default it is the node's.
     """
 
+    _runner_store: str | None = None  # from --store
+
     def __init__(
-        self, *, interceptors: Iterable[Interceptor] = (), store: str | None = None, inherit_lifetime: bool = False
+        self,
+        *,
+        interceptors: Iterable[Interceptor] = (),
+        store: str | None = None,
+        inherit_lifetime: bool = False,
+        defaults: str | None = None,
     ) -> None:
+        self._release = to_release(defaults)
         self._inherit_lifetime = inherit_lifetime
         self._store = None if store is None else to_name(store, "store name")
         self._interceptors = list(interceptors)
@@ -255,20 +265,27 @@ class App:
             return given
         with self._lock:
             if self._own is None or self._own.blocking.closed:
-                self._own = self._intercepted(views_of(connect()))
+                self._own = self._intercepted(views_of(connect(defaults=self._release)))
                 _in_use.add(self)
             return self._own
 
     def _intercepted(self, views: Views) -> Views:
         node = views.blocking
         node.intercept(*(one for one in self._interceptors if one not in node._interceptors))
-        store = self._store_name()
-        if (variable := os.environ.get("ASPEN_STORE")) and variable != store:
+        release = self._release or node._release
+        store = self._store_name(release)
+        if self._store is not None and (variable := os.environ.get("ASPEN_STORE")) and variable != store:
             log.warning('$ASPEN_STORE is "%s", but the program names %s, and works there', variable, store_title(store))
-        return views._replace(store=store)
+        if store and not (release or self._store or self._runner_store):
+            warn_of_conflict("store", f"the app follows $ASPEN_STORE and works in {store_title(store)}")
+        return views._replace(store=store, release=self._release)
 
-    def _store_name(self) -> str:
-        return os.environ.get("ASPEN_STORE", "") if self._store is None else self._store
+    def _store_name(self, release: str) -> str:
+        if self._store is not None:
+            return self._store
+        if defaults_of(release).store == "environment":
+            return os.environ.get("ASPEN_STORE", "")
+        return self._runner_store or ""
 
     def _end(self) -> None:
         if self._running is not None and self._running._loop.is_running():

@@ -46,7 +46,9 @@ async def service(name: str, methods: Mapping[str, Handler], options: Options, n
 async def job(
     kind: str, handler: Handler, workflow: bool, options: Options, node: Views, grace: float, *, inherit_lifetime: bool
 ) -> Started:
-    work = node.stored.jobs.workflow if workflow else node.stored.jobs.worker
+    jobs = node.stored.jobs
+    jobs._app_release = node.release
+    work = jobs.workflow if workflow else jobs.worker
     defaults: Options = {"typed": True, "strict": True} if workflow else {"typed": True}
     worker = await work(kind, handler, **{**defaults, **options})
     worker._dispatcher.inherit_lifetime = inherit_lifetime and not workflow  # a workflow finishes its step
@@ -54,7 +56,9 @@ async def job(
 
 
 async def actor(cls: type, inherit_lifetime: bool, node: Views, grace: float) -> Started:
-    host = await node.stored.actors.register(cls)
+    actors = node.stored.actors
+    actors._app_release = node.release
+    host = await actors.register(cls)
     host._dispatcher.inherit_lifetime = inherit_lifetime
 
     async def drain() -> None:

@@ -19,6 +19,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from .._base import _calls, _gevent
+from .._base._defaults import stated_release
+from .._base._defaults_gen import BY_RELEASE
 from .._base._lifetime import store_title
 from .._base._run import run
 from .._monitor._log import log_to_logging
@@ -50,6 +52,7 @@ def _parse() -> argparse.Namespace:
     command = parser.add_subparsers(required=True, dest="command").add_parser("run", help=about, description=about)
     command.add_argument("target", metavar="MODULE[:NAME]", help="a module or file, and its App; by default `app`")
     command.add_argument("--store", metavar="NAME", help="a named store; by default $ASPEN_STORE, or the default one")
+    command.add_argument("--defaults", choices=list(BY_RELEASE), help="a release's defaults; sets $ASPEN_DEFAULTS")
     command.add_argument("--embedded", metavar="DIR", help="use a store in DIR, without a network")
     command.add_argument("--reload", action="store_true", help="restart when a Python file in this folder changes")
     command.add_argument(
@@ -158,8 +161,12 @@ class _Runner:
         options = self._options
         if options.store is not None:
             os.environ["ASPEN_STORE"] = options.store  # as the command does, so that child processes inherit it
+            App._runner_store = options.store
+        if options.defaults is not None:
+            os.environ["ASPEN_DEFAULTS"] = options.defaults
         app = _load(options.target)
-        store = app._store_name()
+        release = stated_release(app._release)
+        store = app._store_name(release)
         if options.store not in (None, store):
             raise InvalidArgument(
                 f'--store is "{options.store}", but the program names {store_title(store)}; remove one of the two'
@@ -171,12 +178,12 @@ class _Runner:
         _gevent.refuse("an App")
         log_to_logging(options.log_level)
         if options.embedded is not None:
-            self._node = _node.open(options.embedded, tags=options.tag)
+            self._node = _node.open(options.embedded, tags=options.tag, defaults=release)
             if store and store == os.environ.get("ASPEN_STORE"):  # no command can reach this node to create it
                 with suppress(AlreadyExists):
                     self._node.create_store(store)
         elif os.environ.get("ASPEN_TICKET", "").strip():
-            self._node = _node.connect(tags=options.tag)
+            self._node = _node.connect(tags=options.tag, defaults=release)
         else:
             raise InvalidArgument("no ticket: set ASPEN_TICKET, or run without a cluster with --embedded DIR")
         self._app = app

@@ -44,6 +44,8 @@ class Views(NamedTuple):
     blocking: Node
     aio: AsyncNode
     store: str = ""
+    release: str = ""
+    """The app's `defaults`, or empty."""
 
     @property
     def stored(self) -> Stored:

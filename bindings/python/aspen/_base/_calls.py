@@ -303,9 +303,11 @@ def open_node(
     secret_file: str | os.PathLike[str] | None = None,
     expect: int | None = None,
     peers: Iterable[str] | None = None,
+    release: str = "",
 ) -> Call[_native.Node]:
     given = _native.NodeOptions()
     given.mode = mode
+    given.defaults = release or None
     given.dir = to_optional_text(dir, "dir")
     if given.dir == "":
         raise InvalidArgument("dir is empty; it must name a directory")
@@ -341,6 +343,7 @@ def connect(
     network: NetworkOptions,
     secret_file: str | os.PathLike[str] | None,
     peers: Iterable[str] | None,
+    release: str,
 ) -> Call[_native.Node]:
     if ticket is None and secret_file is None and not (ticket := os.environ.get("ASPEN_TICKET", "").strip()):
         raise InvalidArgument("no ticket: pass one to connect() or set ASPEN_TICKET")
@@ -355,6 +358,7 @@ def connect(
         network=network,
         secret_file=secret_file,
         peers=peers,
+        release=release,
         timeout=timeout,
     )
 

@@ -29,7 +29,8 @@ class NodeBase:
 
     _store_name = ""
 
-    def __init__(self, native: _native.Node) -> None:
+    def __init__(self, native: _native.Node, release: str = "") -> None:
+        self._release = release  # whose defaults it has; empty if none was named
         self._handle: _native.Node | None = native
         self._closed = False
         self._hosts_daemons = False

@@ -9,12 +9,14 @@ from typing import Any, Literal, TypeVar, Unpack, overload
 
 from .. import _native
 from .._base._aio_run import Items, handler_loop, run
+from .._base._defaults import to_option
 from .._base._handles import opening
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
 from .._queue._aio_queue import Worker
 from .._tracing._interceptors import Sending
 from . import _job_calls, _job_worker
+from ._flow_base import FlowOptions
 from ._job_calls import (
     HookInfo,
     JobBase,
@@ -56,14 +58,7 @@ class Job(JobBase):
         """As `aspen.Job.signal`."""
         await run(self._signal(name, value, timeout))
 
-    async def get(
-        self,
-        name: str,
-        default: Any = None,
-        *,
-        returns: Any = Any,
-        timeout: float | None = None,
-    ) -> Any:
+    async def get(self, name: str, default: Any = None, *, returns: Any = Any, timeout: float | None = None) -> Any:
         """As `aspen.Job.get`."""
         return await run(self._get(name, default, returns, timeout))
 
@@ -93,6 +88,7 @@ class Jobs:
 
     def __init__(self, node: NodeBase) -> None:
         self._node = node
+        self._app_release = ""
 
     async def submit(
         self,
@@ -201,12 +197,18 @@ class Jobs:
         lease: float | None = None,
         tags: Iterable[str] | None = None,
         typed: bool = False,
-        strict: bool = False,
+        strict: bool | None = None,
+        replay_checks: str | None = None,
+        asyncio_sleep: str | None = None,
+        lossy_values: str | None = None,
         timeout: float | None = None,
     ) -> Worker:
         """As `aspen.Jobs.workflow`."""
+        to_option(lossy_values, "lossy_values")
+        stated = (to_option(replay_checks, "replay_checks"), to_option(asyncio_sleep, "asyncio_sleep"))
+        flow = FlowOptions(strict, *stated, self._app_release or self._node._root._release)
         limits = (concurrency, lease, tags)
-        call = _job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout, typed, bool(strict))
+        call = _job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout, typed, flow)
         return Worker(await run(call))
 
     async def schedule(

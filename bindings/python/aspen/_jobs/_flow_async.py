@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import itertools
+import sys
+import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Any, NoReturn, Unpack
+from typing import Any, NoReturn, TypeVar, Unpack
 
 from .. import _native
 from .._actors._actor_calls import Proxy
@@ -20,6 +23,17 @@ from ._flow_steps import Duration, Step, StepAttempt, StepPolicy, running_step, 
 from ._flow_tasks import Routine
 from ._job_attempt import Suspended
 from ._job_calls import JobBase, JobOptions
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+
+def _as_async(method: F) -> F:
+    """Lets mocks and decorators recognise a method that is to be awaited."""
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(method)
+    else:  # the flag does not change how Python 3.11 calls it
+        method.__code__ = method.__code__.replace(co_flags=method.__code__.co_flags | inspect.CO_COROUTINE)
+    return method
 
 
 class FlowCall(Coroutine[Any, Any, Any]):
@@ -34,6 +48,13 @@ class FlowCall(Coroutine[Any, Any, Any]):
 
     def __hash__(self) -> int:
         return self._number
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        return types.CoroutineType  # for inspect.iscoroutine
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._coroutine, name)
 
     def __await__(self) -> Generator[Any, None, Any]:
         return self._coroutine.__await__()
@@ -107,6 +128,7 @@ class AsyncWorkflow(FlowBase):
     _calls: Iterator[int]
     _tries: dict[int, tuple[StepAttempt, asyncio.Task[None]]]  # by command
 
+    @_as_async
     def step(
         self,
         name: str,
@@ -119,28 +141,34 @@ class AsyncWorkflow(FlowBase):
         """As `aspen.Workflow.step`. If its task is cancelled, a running step without a compensation has 5 s more."""
         return self._lazy(self._step(name, (function, args), compensate, returns, policy))
 
+    @_as_async
     def sleep(self, seconds: Duration) -> Coroutine[Any, Any, None]:
         """As `aspen.Workflow.sleep`."""
         return self._lazy(self._sleep(seconds))
 
+    @_as_async
     def parallel(
         self, steps: Mapping[str, Callable[[], Any]], *, compensate: Mapping[str, Compensation] | None = None
     ) -> Coroutine[Any, Any, dict[str, Any]]:
         """As `aspen.Workflow.parallel`, on this event loop. `asyncio.gather` of steps works too."""
         return FlowCall(self._all(self._parallel(steps, compensate)), next(self._calls), None)
 
+    @_as_async
     def wait(self, name: str, timeout: Duration | None = None, *, returns: Any = Any) -> Coroutine[Any, Any, Any]:
         """As `aspen.Workflow.wait`."""
         return self._lazy(self._wait(name, timeout, returns))
 
+    @_as_async
     def start(self, kind: str, payload: object = None, **options: Unpack[JobOptions]) -> Coroutine[Any, Any, str]:
         """As `aspen.Workflow.start`."""
         return self._lazy(self._start(kind, payload, options))
 
+    @_as_async
     def join(self, child: str, *, returns: Any = Any) -> Coroutine[Any, Any, Any]:
         """As `aspen.Workflow.join`."""
         return self._lazy(self._join(child, returns))
 
+    @_as_async
     def child(
         self,
         kind: str,
@@ -157,6 +185,7 @@ class AsyncWorkflow(FlowBase):
         """As `aspen.Workflow.actor`. Await each call."""
         return Proxy(actor, id, lambda *call: self._lazy(self._call((actor, id), *call)))
 
+    @_as_async
     def signal(self, job: JobBase | str, name: str, value: object = None) -> Coroutine[Any, Any, None]:
         """As `aspen.Workflow.signal`."""
         return self._lazy(self._send(job, name, value))
@@ -202,10 +231,12 @@ class AsyncWorkflow(FlowBase):
         name = first_ended(outcomes) or ""
         return Selected(name, outcomes[name].result())
 
+    @_as_async
     def version(self, name: str) -> Coroutine[Any, Any, bool]:
         """As `aspen.Workflow.version`."""
         return self._perform(self._version(name))
 
+    @_as_async
     def continue_as_new(self, payload: object = None) -> NoReturn:
         """As `aspen.Workflow.continue_as_new`, with or without `await`."""
         self._issue(self._continue(payload), False)

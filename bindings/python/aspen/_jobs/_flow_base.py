@@ -9,6 +9,7 @@ from .. import _native
 from .._actors._actor_class import kind_of
 from .._base._arguments import to_name
 from .._base._callables import Loop
+from .._base._defaults import defaults_of
 from .._payload._codec import reply_reader
 from .._payload._handlers import StepType
 from ._flow_commands import Command, Commands, Outcome, caller
@@ -17,6 +18,18 @@ from ._job_attempt import JobAttempt, Request
 from ._job_calls import JobBase, JobOptions, decode, encode, to_policy
 
 Compensation = Callable[[Any], object]
+
+
+class FlowOptions(NamedTuple):
+    """Those that the program has stated. Each run's defaults decide the others."""
+
+    strict: bool | None = None
+    replay_checks: str = ""
+    asyncio_sleep: str = ""
+    release: str = ""
+
+
+NO_OPTIONS = FlowOptions()
 
 
 class Selected(NamedTuple):
@@ -37,10 +50,14 @@ def first_ended(outcomes: Mapping[str, Outcome]) -> str | None:
 
 
 class FlowBase(JobAttempt):
-    def __init__(self, handle: _native.JobsWorker, request: Request, loop: Loop, strict: bool) -> None:
+    def __init__(
+        self, handle: _native.JobsWorker, request: Request, loop: Loop, options: FlowOptions = NO_OPTIONS
+    ) -> None:
         super().__init__(handle, request, loop)
         self._loop = loop
-        self._strict = strict
+        release, strict = request[11:]
+        self._sleeps_are_durable = strict and (options.asyncio_sleep or defaults_of(release).asyncio_sleep) == "durable"
+        self._warns_of_sleep = not (options.asyncio_sleep or options.release)
         self._ordered = request[9]
         self._commands = Commands(self)
 

@@ -14,6 +14,7 @@ from typing import Any
 
 from .. import _native
 from .._base._callables import awaited
+from .._base._defaults import warn_of_conflict
 from . import _flow_python311
 from ._flow_base import FlowBase
 from ._flow_commands import Action, Command, Outcome
@@ -87,7 +88,8 @@ class Routine:
         self._commands = flow._commands
         self._real = real
         self._loop = asyncio.get_running_loop()
-        self._sleeps_are_durable = flow._strict and is_function
+        self._sleeps_are_durable = flow._sleeps_are_durable and is_function
+        self._warns_of_sleep = flow._warns_of_sleep
         self._timers = Timers(self._loop, real, self._commands)
         self._scope = Scope(self, self._loop)
         self._tasks: list[Branch] = []
@@ -190,6 +192,8 @@ class Routine:
         self._timers.on_blocked(self._issue_timer if is_durable else None, self._sleeps_are_durable)
 
     def _issue_timer(self, command: Command) -> None:
+        if self._warns_of_sleep and command.kind == _native.JOBS_COMMAND_SLEEP:
+            warn_of_conflict("asyncio_sleep", "a strict workflow records an asyncio.sleep of 1 s or more")
         timing = min(self._timing, _native.JOBS_TIMING_STRAY)
         self._commands.issue(command, True, timing)
 

@@ -60,6 +60,8 @@ class Threads:
         self._tries: dict[int, tuple[StepAttempt, Bridge]] = {}  # by command
         self._pools: dict[bool, Pool] = {}
         self._submitted = 0
+        # The steps of the program's own threads, and the try that is due. A step may use its thread's locks and data.
+        self._on_caller: dict[Outcome, Callable[[], None] | None] = {}
 
     # ---- what the function calls ----
 
@@ -80,6 +82,8 @@ class Threads:
             timing = _native.JOBS_TIMING_TURN
             if not self._is_own_thread(branch):
                 timing = _native.JOBS_TIMING_RACE if self._commands.open else _native.JOBS_TIMING_STRAY
+                if command.step is not None and not (concurrent or command.step.is_parallel or command.options):
+                    self._on_caller[command] = None
             return self._commands.issue(command, concurrent or branch is not None, timing)
 
     def spawn(self, body: Callable[[Branch], object]) -> Branch:
@@ -186,29 +190,37 @@ class Threads:
         if is_owner:
             self._owner_waits = True
         try:
-            while self._begin_driving(outcomes):
-                try:
-                    inline = self._take_turn(outcomes)
-                finally:
-                    with self._changed:
-                        self._driving = False
-                        self._changed.notify_all()
-                if inline is not None:
-                    inline()
+            while (work := self._next_work(outcomes)) is not None:
+                work()
         finally:
             if is_owner:
                 self._owner_waits = False
 
-    def _begin_driving(self, outcomes: tuple[Outcome, ...]) -> bool:
+    def _next_work(self, outcomes: tuple[Outcome, ...]) -> Callable[[], None] | None:
+        """Waits until this thread is to run its step or to drive. None if its wait is over."""
         with self._changed:
-            while self._last is None and not (outcomes and self._commands.fenced):
-                if any(outcome.order for outcome in outcomes):
-                    break
+            while True:
+                if outcomes and (due := self._on_caller.get(outcomes[0])) is not None:
+                    self._on_caller[outcomes[0]] = None
+                    return due
+                if self._last is not None or any(self._commands.fenced or outcome.order for outcome in outcomes):
+                    if outcomes:
+                        self._on_caller.pop(outcomes[0], None)
+                    return None
                 if not self._driving:
                     self._driving = True
-                    return True
+                    return partial(self._drive_once, outcomes)
                 self._changed.wait()
-            return False
+
+    def _drive_once(self, outcomes: tuple[Outcome, ...]) -> None:
+        try:
+            inline = self._take_turn(outcomes)
+        finally:
+            with self._changed:
+                self._driving = False
+                self._changed.notify_all()
+        if inline is not None:
+            inline()
 
     def _take_turn(self, outcomes: tuple[Outcome, ...]) -> Callable[[], None] | None:
         """Returns a step that this thread is to run."""
@@ -224,6 +236,8 @@ class Threads:
                     self._stop_try(action[1])
                 elif action[0] != _native.JOBS_ACTION_KIND_RUN:
                     self._commands.fenced, self._last = True, action
+                elif self._commands[action[1]] in self._on_caller:
+                    self._on_caller[self._commands[action[1]]] = self._prepare_try(action)[2]
                 elif action[8] and self._commands[action[1]] in outcomes:
                     return self._prepare_try(action)[2]
                 else:

@@ -9,7 +9,7 @@ from .. import _native
 from .._base._callables import Bridge, Loop
 from ._job_calls import current, to_time
 
-Request = tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int]
+Request = tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int, str, bool]
 
 
 class PermanentError(Exception):

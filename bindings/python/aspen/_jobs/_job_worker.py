@@ -27,6 +27,7 @@ from .._rpc._rpc_options import to_count
 from .._tracing._interceptors import Interception, Operation
 from ._flow import Workflow
 from ._flow_async import AsyncWorkflow
+from ._flow_base import NO_OPTIONS, FlowOptions
 from ._flow_steps import HUNG_THREADS_MAX
 from ._job_attempt import JobAttempt, PermanentError, Request, Suspended
 from ._job_calls import current, decode, encode
@@ -47,7 +48,7 @@ class JobRunner(Dispatcher):
         handler: Handler,
         types: JobTypes,
         workflow: bool,
-        strict: bool,
+        flow: FlowOptions,
         concurrency: int,
         loop: Loop,
         op: _native.Op,
@@ -58,7 +59,7 @@ class JobRunner(Dispatcher):
         self._types = types
         self._async = loop is not None and is_async(handler)
         flow_type = AsyncWorkflow if self._async else Workflow
-        self._attempt_type = partial(flow_type, strict=strict) if workflow else JobAttempt
+        self._attempt_type = partial(flow_type, options=flow) if workflow else JobAttempt
         # The engine frees the slot of a workflow that has timed out, whose thread may still be in a step.
         self._pool = Pool(f"aspen jobs {kind}", concurrency + (HUNG_THREADS_MAX if workflow else 0))
         self._attempts: dict[int, JobAttempt] = {}
@@ -181,16 +182,18 @@ def work(
     loop: Loop,
     timeout: float | None,
     typed: bool,
-    strict: bool = False,
+    flow: FlowOptions = NO_OPTIONS,
 ) -> Call[JobRunner]:
     check_function(handler, "the handler")
     if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
         raise TypeError("the handler is a generator, whose body would never run; use a plain function")
     concurrency, lease, tags = limits
-    options = (to_count(concurrency, "concurrency"), to_nanoseconds(lease, "lease"), to_tags(tags), workflow, strict)
+    slots = to_count(concurrency, "concurrency"), to_nanoseconds(lease, "lease"), to_tags(tags), workflow
     turns = workflow, os.environ.get("ASPEN_REPLAY_ALWAYS") == "1"
+    is_lenient = flow.strict is not None and not flow.strict
+    options = *slots, bool(flow.strict), *turns, is_lenient, flow.replay_checks, flow.release
     types = JobTypes(kind, handler, typed)
     return Call(
-        partial(_native.jobs_work, node._native, to_name(kind, "job kind"), *options, *turns, to_nanoseconds(timeout)),
-        partial(JobRunner, node, kind, handler, types, workflow, strict, concurrency or 1, loop),
+        partial(_native.jobs_work, node._native, to_name(kind, "job kind"), *options, to_nanoseconds(timeout)),
+        partial(JobRunner, node, kind, handler, types, workflow, flow, concurrency or 1, loop),
     )

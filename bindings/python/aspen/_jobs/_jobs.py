@@ -11,6 +11,7 @@ from datetime import datetime
 from typing import Any, Literal, TypeVar, Unpack, overload
 
 from .. import _native
+from .._base._defaults import to_option
 from .._base._lifetime import NodeBase
 from .._base._run import handler_loop, run, walk
 from .._base._types import Bytes
@@ -18,6 +19,7 @@ from .._queue._queue import Worker
 from .._tracing._interceptors import Sending
 from . import _job_calls, _job_worker
 from ._flow import Workflow
+from ._flow_base import FlowOptions
 from ._job_calls import (
     HookInfo,
     JobBase,
@@ -95,6 +97,7 @@ class Jobs:
 
     def __init__(self, node: NodeBase) -> None:
         self._node = node
+        self._app_release = ""
 
     def submit(
         self,
@@ -215,15 +218,24 @@ class Jobs:
         lease: float | None = None,
         tags: Iterable[str] | None = None,
         typed: bool = False,
-        strict: bool = False,
+        strict: bool | None = None,
+        replay_checks: str | None = None,
+        asyncio_sleep: str | None = None,
+        lossy_values: str | None = None,
         timeout: float | None = None,
     ) -> Worker:
         """Like `worker`, but calls `function(payload, flow)`, whose steps are recorded.
 
         With `strict`, a run whose recorded steps do not fit the function pauses. Otherwise it runs the new steps.
+        With `replay_checks="names"` and not "all", a changed payload or a race only gets a warning.
+        With `asyncio_sleep="local"` and not "durable", a long `asyncio.sleep` holds the worker and is not recorded.
+        The node's `defaults` decide those that are not given. `lossy_values` changes nothing for steps in Python.
         """
+        to_option(lossy_values, "lossy_values")
+        stated = to_option(replay_checks, "replay_checks"), to_option(asyncio_sleep, "asyncio_sleep")
+        flow = FlowOptions(strict, *stated, self._app_release or self._node._root._release)
         limits = concurrency, lease, tags
-        call = _job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout, typed, bool(strict))
+        call = _job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout, typed, flow)
         return Worker(run(call))
 
     def schedule(

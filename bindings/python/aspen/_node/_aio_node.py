@@ -10,6 +10,7 @@ from .. import _native
 from .._base import _calls, _lifetime
 from .._base._aio_run import Items, run
 from .._base._calls import NodeOptions
+from .._base._defaults import stated_release
 from .._base._network import Capabilities, NetworkOptions
 from .._base._types import Bytes, Role, Status
 from .._daemons._aio_supervision import hand_over
@@ -135,9 +136,11 @@ async def open(
     tags: Iterable[str] | None = None,
     capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
+    defaults: str | None = None,
     timeout: float | None = None,
 ) -> Node:
     """As `aspen.open`."""
+    release = stated_release(defaults)
     call = _calls.open_node(
         _native.MODE_EMBEDDED,
         dir=dir,
@@ -145,9 +148,10 @@ async def open(
         tags=tags,
         capabilities=capabilities,
         options=options,
+        release=release,
         timeout=timeout,
     )
-    return Node(await run(call))
+    return Node(await run(call), release)
 
 
 async def found(
@@ -161,10 +165,12 @@ async def found(
     tags: Iterable[str] | None = None,
     capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
+    defaults: str | None = None,
     timeout: float | None = None,
     **network: Unpack[NetworkOptions],
 ) -> Node:
     """As `aspen.found`."""
+    release = stated_release(defaults)
     call = _calls.open_node(
         _native.MODE_FOUND,
         dir=dir,
@@ -176,10 +182,11 @@ async def found(
         tags=tags,
         capabilities=capabilities,
         options=options,
+        release=release,
         network=network,
         timeout=timeout,
     )
-    return Node(await run(call))
+    return Node(await run(call), release)
 
 
 async def join(
@@ -197,10 +204,12 @@ async def join(
     tags: Iterable[str] | None = None,
     capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
+    defaults: str | None = None,
     timeout: float | None = None,
     **network: Unpack[NetworkOptions],
 ) -> Node:
     """As `aspen.join`."""
+    release = stated_release(defaults)
     call = _calls.open_node(
         _native.MODE_JOIN,
         dir=dir,
@@ -216,10 +225,11 @@ async def join(
         tags=tags,
         capabilities=capabilities,
         options=options,
+        release=release,
         network=network,
         timeout=timeout,
     )
-    return Node(await run(call))
+    return Node(await run(call), release)
 
 
 async def connect(
@@ -232,12 +242,16 @@ async def connect(
     listen: str | None = None,
     advertise: str | None = None,
     key_file: str | os.PathLike[str] | None = None,
+    defaults: str | None = None,
     timeout: float | None = None,
     **network: Unpack[NetworkOptions],
 ) -> Node:
     """As `aspen.connect`."""
-    call = _calls.connect(ticket, tags, listen, advertise, key_file, timeout, capabilities, network, secret_file, peers)
-    return Node(await run(call))
+    release = stated_release(defaults)
+    call = _calls.connect(
+        ticket, tags, listen, advertise, key_file, timeout, capabilities, network, secret_file, peers, release
+    )
+    return Node(await run(call), release)
 
 
 async def verify(dir: str | os.PathLike[str]) -> Verification:

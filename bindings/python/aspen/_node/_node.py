@@ -16,6 +16,7 @@ from .._base import _calls, _lifetime
 from . import _keeping, _placement
 from .. import _native
 from .._base._calls import NodeOptions
+from .._base._defaults import stated_release
 from .._base._network import Capabilities, NetworkOptions
 from .._groups._group import Group, open_group
 from .._groups._group_worker import ended
@@ -203,6 +204,7 @@ def open(
     tags: Iterable[str] | None = None,
     capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
+    defaults: str | None = None,
     timeout: float | None = None,
 ) -> Node:
     """A node by itself: a durable store in the directory `dir`, no network.
@@ -210,9 +212,11 @@ def open(
     `dir` is created when absent (its parent must exist) and reopened when it holds an embedded node.
     A new one begins with the backup in the directory `restore_from`, all of which is checked first (errors: NotFound,
     Corrupt, AlreadyExists when `dir` is not new).
+    `defaults` is the release that the program was written for, such as "0.4"; by default $ASPEN_DEFAULTS, or "0.3".
     `timeout` is in seconds (30 when None). Errors: InUse (open in another node or process), WrongNode (it holds
     a member of a network), Corrupt, Unsupported (a later format), Io.
     """
+    release = stated_release(defaults)
     call = _calls.open_node(
         _native.MODE_EMBEDDED,
         dir=dir,
@@ -220,9 +224,10 @@ def open(
         tags=tags,
         capabilities=capabilities,
         options=options,
+        release=release,
         timeout=timeout,
     )
-    return Node(run(call))
+    return Node(run(call), release)
 
 
 def found(
@@ -236,6 +241,7 @@ def found(
     tags: Iterable[str] | None = None,
     capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
+    defaults: str | None = None,
     timeout: float | None = None,
     **network: Unpack[NetworkOptions],
 ) -> Node:
@@ -245,6 +251,7 @@ def found(
     `advertise` the one that others dial when it differs. `heartbeat` (0.05) and `election` (0.3, at least four
     heartbeats) are seconds, the same on all members. Errors: as `open`; InUse also for the address.
     """
+    release = stated_release(defaults)
     call = _calls.open_node(
         _native.MODE_FOUND,
         dir=dir,
@@ -256,10 +263,11 @@ def found(
         tags=tags,
         capabilities=capabilities,
         options=options,
+        release=release,
         network=network,
         timeout=timeout,
     )
-    return Node(run(call))
+    return Node(run(call), release)
 
 
 def join(
@@ -277,6 +285,7 @@ def join(
     tags: Iterable[str] | None = None,
     capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
+    defaults: str | None = None,
     timeout: float | None = None,
     **network: Unpack[NetworkOptions],
 ) -> Node:
@@ -287,6 +296,7 @@ def join(
     ticket: the members that share it form one cluster once `expect` of them have met at `peers` ("host:port").
     Errors: as `found`, and TicketInvalid, GrantExpired, Unavailable or DeadlineExceeded (no member answered).
     """
+    release = stated_release(defaults)
     call = _calls.open_node(
         _native.MODE_JOIN,
         dir=dir,
@@ -302,10 +312,11 @@ def join(
         tags=tags,
         capabilities=capabilities,
         options=options,
+        release=release,
         network=network,
         timeout=timeout,
     )
-    return Node(run(call))
+    return Node(run(call), release)
 
 
 def connect(
@@ -318,6 +329,7 @@ def connect(
     listen: str | None = None,
     advertise: str | None = None,
     key_file: str | os.PathLike[str] | None = None,
+    defaults: str | None = None,
     timeout: float | None = None,
     **network: Unpack[NetworkOptions],
 ) -> Node:
@@ -327,10 +339,14 @@ def connect(
     and `advertise` the one that peers dial. `key_file` keeps the node's id across restarts and is created if absent.
     `capabilities` are typed facts for `mesh.find`; the other keyword arguments are those of `NetworkOptions`.
     A `secret_file` and `peers` replace the ticket. Without a member, such nodes form a mesh for channels and calls.
+    `defaults` is as for `open`.
     Errors: TicketInvalid, GrantExpired, Unavailable or DeadlineExceeded (no member answered).
     """
-    call = _calls.connect(ticket, tags, listen, advertise, key_file, timeout, capabilities, network, secret_file, peers)
-    return Node(run(call))
+    release = stated_release(defaults)
+    call = _calls.connect(
+        ticket, tags, listen, advertise, key_file, timeout, capabilities, network, secret_file, peers, release
+    )
+    return Node(run(call), release)
 
 
 

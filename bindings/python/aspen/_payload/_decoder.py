@@ -269,7 +269,7 @@ class Compiler:
 
         # A strict model takes the JSON form of pydantic's own types only from JSON text.
         validate = partial(model.model_validate, strict=None if all(one.standard for one in described) else False)
-        make = self._model_maker(partial(_build, validate), described)
+        make = self._model_maker(model, partial(_build, validate), described)
         keys = frozenset(one.written for one in described)
 
         def decode(value: Any) -> Any:
@@ -281,7 +281,7 @@ class Compiler:
 
         return decode
 
-    def _model_maker(self, make: Decoder, fields: Iterable[_models.ModelField]) -> Decoder:
+    def _model_maker(self, model: type, make: Decoder, fields: Iterable[_models.ModelField]) -> Decoder:
         """Lets a subclass wrap the step from a model's decoded fields to the model."""
         return make
 

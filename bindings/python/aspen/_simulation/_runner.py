@@ -17,6 +17,7 @@ from unittest import SkipTest, mock
 
 from .._base import _lifetime
 from .._base._calls import to_nanoseconds
+from .._base._defaults import stated_release
 from ..errors import InvalidArgument
 from . import _patches, _sources
 from ._scheduler import Process, Scheduler
@@ -43,6 +44,7 @@ def run(
     members: int = 3,
     busy_max: float | None = None,
     allow_io: bool = False,
+    defaults: str | None = None,
     name: str | None = None,
     command: str | None = None,
 ) -> str:
@@ -50,6 +52,7 @@ def run(
 
     A run fails after `busy_max` virtual seconds that could not be skipped, by default an hour. `allow_io` permits
     real sockets and processes. `command` replays the test, with {seeds} in place of the seeds.
+    `defaults` acts as $ASPEN_DEFAULTS during the test.
 
     The seeds "exhaustive" try the orders of the program's operations. The result then says how many schedules there
     were and whether the search finished; otherwise it is empty.
@@ -61,11 +64,14 @@ def run(
         seeds = f"{seeds.start}..{seeds.stop - 1}"
     command = command or f"ASPEN_SIMULATION=1 ASPEN_SIM_SEEDS={{seeds}} {shlex.join(sys.orig_argv)}"
     name = name or getattr(test, "__name__", "test")
-    world = World(members, str(name), str(seeds), command, to_nanoseconds(busy_max, "busy_max"))
+    release = stated_release(defaults)
+    world = World(members, str(name), str(seeds), command, to_nanoseconds(busy_max, "busy_max"), release)
     error = None
     with ExitStack() as undo:
         undo.callback(world.free)
         undo.callback(random.setstate, random.getstate())
+        if defaults:
+            undo.enter_context(mock.patch.dict(os.environ, ASPEN_DEFAULTS=release))
         _patches.install(undo)
         if gc.isenabled():
             gc.disable()

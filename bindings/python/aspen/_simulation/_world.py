@@ -51,6 +51,7 @@ class _Options(ctypes.Structure):
         ("busy_ns_max", c_int64),
         ("unordered", c_uint8),
         ("scheduled", c_uint8),
+        ("defaults", c_char_p),
     )
 
 
@@ -61,7 +62,7 @@ def to_c(text: str) -> bytes:
 class World:
     """One aspen_sim_t. `world.now()` calls `aspen_sim_now` with it, and so on."""
 
-    def __init__(self, members: int, name: str, seeds: str, command: str, busy_ns_max: int) -> None:
+    def __init__(self, members: int, name: str, seeds: str, command: str, busy_ns_max: int, release: str) -> None:
         if _library.simulator is None:
             if not os.path.exists(_library.ALIAS):
                 raise RuntimeError("the simulation library is missing; install the wheel aspen_simulation beside aspen")
@@ -69,7 +70,7 @@ class World:
         self._library = library = _library.simulator
         library.aspen_sim_message.restype = c_char_p
         texts = map(to_c, (name, seeds, command, ""))
-        options = _Options(ctypes.sizeof(_Options), members, *texts, busy_ns_max, False, True)
+        options = _Options(ctypes.sizeof(_Options), members, *texts, busy_ns_max, False, True, to_c(release) or None)
         handle = c_void_p()
         status = library.aspen_sim_new(ctypes.byref(options), ctypes.byref(handle))
         for function_name, (result, *arguments) in _FUNCTIONS.items():

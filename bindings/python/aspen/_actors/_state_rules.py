@@ -1,0 +1,26 @@
+"""The options that decide what a kind of actors stores, and what its host warns of."""
+
+from __future__ import annotations
+
+from .._base._defaults import defaults_of, warn_of_conflict, warn_once
+
+
+class StateRules:
+    """`release` and the options are empty unless the program states them."""
+
+    def __init__(self, kind: str, release: str, lossy_values: str, actor_state: str) -> None:
+        self._kind = kind
+        self.refuses_loss = (lossy_values or defaults_of(release).lossy_values) == "refuse"
+        self.keeps_attributes = (actor_state or defaults_of(release).actor_state) == "attributes"
+        self.warns_of_conflict = not (release or actor_state)
+
+    def warn_of_loss(self, field: str, problem: object) -> None:
+        text = f'the actor kind "{self._kind}" does not keep {field} as it is: {problem}'
+        warn_once(("lossy_values", self._kind, field), f'{text}. With lossy_values="refuse" this is an error')
+
+    def note_kept(self, owner: type, name: str) -> None:
+        """For a value that would not last with actor_state="fields"."""
+        if self.warns_of_conflict:
+            self.warns_of_conflict = False
+            behaviour = f'each actor of the kind "{self._kind}" keeps its own {owner.__name__}.{name} between calls'
+            warn_of_conflict(("actor_state", self._kind), behaviour)
