@@ -5,7 +5,7 @@ import asyncio
 import aspen
 from aspen import aio
 
-app = aspen.App()
+app = aspen.App(defaults="0.4")
 
 
 def number(entry: aspen.Entry | None) -> int:

@@ -22,7 +22,11 @@ def excess(reading: Reading) -> float:
 
 
 # Subscribing comes first, so no alert that follows a call is missed.
-with contextlib.suppress(KeyboardInterrupt), aspen.connect() as node, node.subscribe("alerts/*") as alerts:
+with (
+    contextlib.suppress(KeyboardInterrupt),
+    aspen.connect(defaults="0.4") as node,
+    node.subscribe("alerts/*") as alerts,
+):
     node.serve("limits", {"excess": excess})
     for alert in alerts:
         print(alert.channel, alert.data.decode(), flush=True)

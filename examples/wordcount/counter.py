@@ -24,7 +24,7 @@ class WordCounter(aspen.Daemon):
         self.counts = Counter(dict(json.loads(state)))
 
 
-with aspen.connect() as node:
+with aspen.connect(defaults="0.4") as node:
     node.daemons.register("word-counter", WordCounter)
     print(node.id, flush=True)
     signal.pause()
