@@ -2,6 +2,7 @@
 
 #include "core/base/log.h"
 #include "core/base/model_event.h"
+#include "core/base/mutant.h"
 #include "core/module/tasks.h"
 #include "core/replicas/host.h"
 #include "core/rt/timeout.h"
@@ -97,7 +98,9 @@ rt::Task<Event> Replica::take_part(rt::Cx& cx) {
   const TimeNs began = cx.now();
   owner_.note_files(entry_.group);
   const Result<> ended = co_await interruptibly(cx, [this](rt::Cx& task) -> rt::Task<Result<>> {
-    const auto promotes = [this](const NodeId& learner) { return may_promote(leadership(), learner); };
+    const auto promotes = [this](const NodeId& learner) {
+      return open_group() != nullptr && may_promote(leadership(), learner);
+    };
     rt::Region upkeep(task);
     upkeep.spawn("replica upkeep", [this](rt::Cx& inner) { return run_upkeep(inner); });
     const Result<> served = co_await serve(task, {.id = entry_.group, .may_promote = promotes});
@@ -147,12 +150,17 @@ rt::Task<Result<>> Replica::erase(rt::Cx& cx) {
 }
 
 rt::Task<Result<>> Replica::run_upkeep(rt::Cx& cx) {
+  // Other tasks run before this one starts, and a group that fails to open closes by itself.
+  const auto round = [this](rt::Cx& task) -> rt::Task<Result<>> {
+    if (!ASPEN_MUTANT("replicas-upkeep-without-group") && group() == nullptr) co_return Result<>();
+    co_return co_await keep_up(task);
+  };
   for (;;) {
     const TimeNs next = next_multiple(cx.now(), kUpkeepPeriod);
     if (!is_moving()) ASPEN_CO_CHECK(co_await await_work(cx));
     if (cx.now() < next) ASPEN_CO_CHECK(co_await cx.sleep_until(next));
     if (group() == nullptr) continue;
-    const Result<> done = co_await module::within(cx, kUpkeepTime, std::bind_front(&Replica::keep_up, this));
+    const Result<> done = co_await module::within(cx, kUpkeepTime, round);
     if (!done)
       log(LogLevel::debug, "the upkeep of {} is put off: {}", owner_.title_of(entry_), done.error().message);
     // A damaged replica keeps running until it is out, because a group of two needs its vote for that.

@@ -50,7 +50,7 @@ class Replica : public Mover {
   // Completes `spec`, opens the group, resets `failure_`, and serves until it fails or is cancelled.
   // Errors: CORRUPT if the files are of no use, as they are without a Raft log.
   virtual rt::Task<Result<>> serve(rt::Cx& cx, node::GroupSpec spec) = 0;
-  // The kind's periodic work, while it has a group().
+  // The kind's periodic work. It has a group() until it first suspends.
   virtual rt::Task<Result<>> keep_up(rt::Cx& cx) = 0;
   // Returns when the next round of that is wanted.
   virtual rt::Task<Result<>> await_work(rt::Cx& /*cx*/) { co_return Result<>(); }
