@@ -13,6 +13,7 @@
 #include "capi/node_handle.h"
 #include "capi/options.h"
 #include "capi/process/plugin_library.h"
+#include "capi/process/simulated.h"
 #include "core/base/limits.h"
 #include "core/journal/limits.h"
 #include "core/modules/fleet/fleet.h"
@@ -214,6 +215,9 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
   options.data_only = in.data_only != 0;
   options.keep_tickets = in.keep_tickets != 0;
   options.upgrade_hold = in.upgrade_hold != 0 && in.mode != ASPEN_MODE_CLIENT;
+  aspen::capi::Simulated* simulation = aspen::capi::simulated;
+  const bool inherits = simulation != nullptr && text_or_empty(in.defaults).empty();
+  ASPEN_TRY(options.defaults, aspen::Defaults::of_program(inherits ? simulation->release() : in.defaults));
   options.move_bytes_per_second = in.move_bytes_per_second;
   ASPEN_CHECK(convert_store_options(in, options));
   ASPEN_CHECK(convert_mesh_options(in, options));
@@ -283,6 +287,7 @@ int32_t aspen_node_open(const aspen_node_options_t* options, aspen_cq_t* queue, 
     return ASPEN_OK;
   }
   auto handle = std::make_shared<NodeHandle>();
+  handle->defaults = converted->defaults;
   state->hold_node(handle);
   state->set_cancel([weak = std::weak_ptr(handle)] {
     if (auto node = weak.lock(); node != nullptr && !node->forked()) node->node->close([](Result<>) {});
@@ -360,6 +365,18 @@ const char* aspen_node_id(const aspen_node_t* node) {
 
 const char* aspen_node_address(const aspen_node_t* node) {
   return node != nullptr ? node->handle->facts.address.c_str() : "";
+}
+
+const char* aspen_node_defaults(const aspen_node_t* node) {
+  return node != nullptr ? node->handle->root.defaults.release() : "";
+}
+
+const char* aspen_defaults_get(const char* release, const char* option) {
+  const Result<aspen::Defaults> defaults = aspen::Defaults::of(text_or_empty(release));
+  for (const aspen::defaults::Option& known : aspen::defaults::kOptions) {
+    if (defaults && text_or_empty(option) == known.name) return defaults->value(known);
+  }
+  return nullptr;
 }
 
 int32_t aspen_node_store(aspen_node_t* node, const char* name, aspen_node_t** store) {

@@ -47,6 +47,7 @@ struct NodeHandle {
   const std::string store;
   const uint64_t store_serial = 0;
   node::NodeFacts facts;
+  Defaults defaults;                         // only the root's count
   std::shared_ptr<PublishBuffer> publishes;  // destroyed after the node, as the next
   std::mutex stores_mutex;
   std::vector<std::unique_ptr<NodeHandle>> stores;  // also those of deleted stores, which may still be used

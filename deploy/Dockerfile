@@ -7,6 +7,7 @@ RUN dpkg --install /tmp/aspen_*.deb && rm /tmp/aspen_*.deb \
 
 USER 10001:10001
 ENV ASPEN_DIR=/var/lib/aspen/data \
+    ASPEN_DEFAULTS=0.4 \
     ASPEN_LISTEN=0.0.0.0:7000 \
     ASPEN_TICKET_FILE=/var/lib/aspen/cluster.ticket \
     ASPEN_TICKET=@/var/lib/aspen/cluster.ticket \

@@ -56,6 +56,7 @@ spec:
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: ASPEN_DEFAULTS, value: "0.4"}
             - {name: ASPEN_SECRET_FILE, value: "/etc/aspen/secret"}
             # These two stay as they are when `replicas` grows.
             - {name: ASPEN_EXPECT, value: "3"}

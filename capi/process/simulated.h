@@ -32,6 +32,8 @@ class Simulated : public rt::Env {
   virtual void will_read(BytesView start, std::optional<BytesView> end) = 0;
   virtual void will_write(const kv::Transaction& transaction) = 0;
   virtual void will_only_read() = 0;
+  // The release whose defaults a node gets that names none.
+  virtual const char* release() = 0;
   // As verify_directory, which would not find a backup on a simulated disk.
   virtual Result<node::VerifyReport> verify(const std::string& path) = 0;
 };

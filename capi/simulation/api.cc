@@ -70,6 +70,7 @@ class Current final : public capi::Simulated {
   bool wait(const std::atomic<bool>& flag, int64_t timeout_ns) override {
     return run()->wait([&flag] { return flag.load(); }, timeout_ns);
   }
+  const char* release() override { return run()->options().defaults.release(); }
   void completed() override { run()->completed(); }
   void opened(const void* handle, const capi::NodeHandle& node, const char* kind) override {
     run()->leaks.opened(handle, node.facts.id, kind);
@@ -134,11 +135,12 @@ std::string own_command_line() {
 
 Result<> configure(aspen_sim& sim, const aspen_sim_options_t* options) {
   aspen_sim_options_t in;
-  if (!capi::read_options(options, &in))
+  if (!capi::read_options(options, &in, offsetof(aspen_sim_options_t, defaults)))
     return fail(Code::INVALID_ARGUMENT, "the options' struct_size is unknown; use aspen_sim_options_init");
   if (in.members > kMembersMax)
     return fail(Code::INVALID_ARGUMENT, "members is {}; 1 to {}", in.members, kMembersMax);
   if (in.busy_ns_max < 0) return fail(Code::INVALID_ARGUMENT, "the limit of busy time is negative");
+  ASPEN_TRY(sim.options.defaults, Defaults::of_program(in.defaults));
   sim.options.scheduled = in.scheduled != 0;
   sim.options.unordered = in.unordered != 0;
   if (in.members > 0) sim.options.members = in.members;

@@ -94,7 +94,9 @@ void Run::start(uint32_t host, lab::Machine& machine, node::NodeOptions options)
 
 void Run::start_member(uint32_t host) {
   start(host, *hosts_[host].slots[0].machine,
-        {.mode = ticket_.empty() ? node::Mode::found : node::Mode::join, .ticket = ticket_});
+        {.mode = ticket_.empty() ? node::Mode::found : node::Mode::join,
+         .ticket = ticket_,
+         .defaults = options_.defaults});
 }
 
 Result<lab::Machine*> Run::place(const std::shared_ptr<HostedNode>& node) {

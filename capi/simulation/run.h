@@ -27,6 +27,7 @@ struct RunOptions {
   DurationNs busy_max = kBusyDefault;
   bool scheduled = false;  // this and the next as in aspen_sim_options_t
   bool unordered = false;
+  Defaults defaults = {};
 };
 
 // What fails as one: the test, a member, or a program with all nodes that it opens.

@@ -1,6 +1,7 @@
 // What a node is opened with. Each module takes its own options from here.
 #pragma once
 
+#include "core/base/defaults.h"
 #include "core/kv/compaction_policy.h"
 #include "core/module/network_options.h"
 #include "core/module/process.h"
@@ -56,6 +57,7 @@ struct NodeOptions {
   bool keep_tickets =
       false;  // the restored cluster has the backup's network id, to which `ticket` or `secret` belongs
   bool upgrade_hold = false;
+  Defaults defaults = {};
 
   // Whether the members take the backup's stores, logs and blobs while they run (core/modules/restore).
   bool spreads_backup() const { return !restore_from.empty() && (expect > 0 || mode == Mode::join); }

@@ -437,6 +437,7 @@ void add_node(Program& program) {
       ->option_text("ADDRESS");
   program.add_timeout(command, common->timeout_ns,
                       "startup time limit (default: 30s; none with a secret or a backup)");
+  Program::add_defaults(command);
   program.add_log(command);
   program.add_output(command);
 }

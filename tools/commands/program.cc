@@ -9,6 +9,7 @@
 #include <string_view>
 #include <system_error>
 
+#include "core/base/defaults_gen.h"
 #include "tools/commands/help_topics.h"
 #include "tools/commands/plugin_command.h"
 #include "tools/support/backup_source.h"
@@ -32,8 +33,8 @@ constexpr const char* kFooter = R"(First steps:
   aspen status
 
 --ticket, --store, --timeout and -o may come before the command. `aspen help COMMAND` shows examples.
-Commands with --ticket also take --mdns, --dht-bootstrap, --peers-file, --port-mapping and --nat,
-which `aspen help node` describes.
+Commands with --ticket also take --defaults, --mdns, --dht-bootstrap, --peers-file, --port-mapping
+and --nat, which `aspen help node` describes.
 Results go to stdout, everything else to stderr. Exit codes:
   0  success
   1  failed; stderr says why, whether a write may have happened, and what to do
@@ -215,6 +216,7 @@ void Program::add_network(CLI::App* command, const std::string& timeout) {
   command->add_option("--peers-file", common_.peers_file)->group("");
   command->add_flag("--port-mapping", common_.port_mapping)->group("");
   command->add_option("--nat", common_.nat)->group("");
+  add_defaults(command)->group("");
   add_timeout(command, common_.timeout_ns, "time limit " + timeout + " (default: 10s)");
   add_output(command);
 }
@@ -226,6 +228,16 @@ void Program::add_store(CLI::App* command) {
       ->add_option_function<std::string>("--store", take,
                                          "a named store (default: $ASPEN_STORE, or the default one)")
       ->option_text("NAME");
+}
+
+CLI::Option* Program::add_defaults(CLI::App* command) {
+  // Each node of this process reads the variable, and the programs that it runs inherit it.
+  const auto take = [](const std::string& release) { setenv("ASPEN_DEFAULTS", release.c_str(), 1); };
+  const std::string help =
+      fmt::format("the release whose defaults apply (default: $ASPEN_DEFAULTS, or {})", defaults::kUnstated);
+  return command->add_option_function<std::string>("--defaults", take, help)
+      ->check(CLI::IsMember(Words(std::begin(defaults::kReleases), std::end(defaults::kReleases))))
+      ->option_text("RELEASE");
 }
 
 void Program::add_fence(CLI::App* command) {

@@ -289,6 +289,7 @@ void add_up(Program& program) {
       ->option_text("BACKUP");
   arguments->backup.add_options(command);
   command->add_flag("--ui", arguments->ui, "serve the web console, and open it in a browser");
+  Program::add_defaults(command);
   program.add_log(command);
   program.add_output(command);
 }

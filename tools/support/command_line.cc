@@ -36,7 +36,8 @@ end
 complete -c aspen -f -a '(__aspen_complete)'
 )sh";
 
-constexpr std::string_view kGlobalOptions[] = {"--ticket", "--store", "--timeout", "--output", "-o", "--log"};
+constexpr std::string_view kGlobalOptions[] = {"--ticket", "--store", "--timeout", "--output",
+                                               "-o",       "--log",   "--defaults"};
 
 // Other tools' names for our commands and options.
 constexpr std::pair<std::string_view, std::string_view> kSynonyms[] = {

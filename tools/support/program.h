@@ -38,6 +38,7 @@ class Program {
   void add_network(CLI::App* command, const std::string& timeout = "for the whole command");
   // --store. add_network adds it to the built-in commands that work in a store.
   void add_store(CLI::App* command);
+  static CLI::Option* add_defaults(CLI::App* command);
   void add_timeout(CLI::App* command, int64_t& timeout_ns, const std::string& description);
   // An option that is a time, such as 500ms.
   static void add_time(CLI::App* command, const std::string& name, int64_t& time_ns,

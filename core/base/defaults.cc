@@ -1,0 +1,59 @@
+#include "core/base/defaults.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "core/base/utf8.h"
+
+namespace aspen {
+namespace {
+
+constexpr size_t kShownSettingBytes = 40;
+
+constexpr size_t release_index(std::string_view release) {
+  return std::find(std::begin(defaults::kReleases), std::end(defaults::kReleases), release) -
+         std::begin(defaults::kReleases);
+}
+
+constexpr size_t kUnstatedIndex = release_index(defaults::kUnstated);
+
+std::string_view without_blanks(const char* setting) {
+  constexpr std::string_view kBlanks = " \t\r\n";
+  std::string_view text = setting != nullptr ? setting : "";
+  text = text.substr(0, text.find_last_not_of(kBlanks) + 1);
+  return text.substr(std::min(text.find_first_not_of(kBlanks), text.size()));
+}
+
+}  // namespace
+
+Defaults::Defaults() : index_(kUnstatedIndex) {}
+
+Result<Defaults> Defaults::of(std::string_view release, std::string_view source) {
+  const size_t index = release_index(release);
+  if (index < std::size(defaults::kReleases)) return Defaults(index);
+  return fail(Code::INVALID_ARGUMENT, "{} is {}; name one of the releases {}", source,
+              aspen::quoted(release, kShownSettingBytes), fmt::join(defaults::kReleases, ", "));
+}
+
+Result<Defaults> Defaults::of_program(const char* release) {
+  if (const std::string_view given = without_blanks(release); !given.empty()) return of(given);
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): it is only read
+  const std::string_view variable = without_blanks(std::getenv("ASPEN_DEFAULTS"));
+  return variable.empty() ? Defaults() : of(variable, "ASPEN_DEFAULTS");
+}
+
+Defaults Defaults::for_unmarked_work() const {
+  return Defaults(std::min(index_, kUnstatedIndex));
+}
+
+Result<> check_value(const defaults::Option& option, std::string_view value) {
+  const auto* begin = std::begin(option.values);
+  const auto* end = std::find(begin, std::end(option.values), nullptr);
+  if (value.empty() || std::find(begin, end, value) != end) return {};
+  return fail(Code::INVALID_ARGUMENT, "{} is {}; use one of {}", option.name,
+              aspen::quoted(value, kShownSettingBytes), fmt::join(begin, end, ", "));
+}
+
+}  // namespace aspen
