@@ -8,6 +8,7 @@ namespace {
 
 constexpr DurationNs kBranchQuietTime = 6 * kSecond;  // longer than any visit
 constexpr DurationNs kBranchDrainTime = 240 * kSecond;
+constexpr uint64_t kFirstThreadCommand = 1'000'000;  // above those of the program
 
 jobs::Jobs& trees_at(const Visit& at) {
   return at.engine->modules().get<jobs::Jobs>();
@@ -67,11 +68,9 @@ class BranchLoad::Attempt {
 
   rt::Task<Result<jobs::Value>> take_turns(rt::Cx& cx) {
     rt::Region steps(cx);
-    program_.run(run_.program, [this](std::string value) {
-      end(run_.doomed ? fail(code::BAD_REQUEST, "the run is doomed")
-                      : Result<jobs::Value>({std::move(value)}),
-          0);
-    });
+    for (uint64_t i = 0; i < run_.threads; ++i)
+      steps.spawn("thread", [this, i](rt::Cx& task) { return run_thread(task, kFirstThreadCommand + i); });
+    if (run_.threads == 0) run_program();
     for (bool stays = true; stays;) {
       Result<std::vector<jobs::Action>> actions = co_await job_.jobs.turn(job_.worker, token())(cx);
       stays = actions && !at_.dead();
@@ -87,6 +86,36 @@ class BranchLoad::Attempt {
   uint64_t token() const { return job_.request.token; }
   void violate(const char* oracle, const std::string& what) {
     world_.violate(oracle, job_.request.id + ": " + what);
+  }
+
+  void run_program() {
+    program_.run(run_.program, [this](std::string value) {
+      end(run_.doomed ? fail(code::BAD_REQUEST, "the run is doomed")
+                      : Result<jobs::Value>({std::move(value)}),
+          0);
+    });
+  }
+
+  BranchProgram::Effect effect_of(uint64_t command) const {
+    if (command < kFirstThreadCommand) return program_.effect_of(command);
+    return {.label = fmt::format("thread-{}", command), .time = 5 * kMillisecond};
+  }
+
+  rt::Task<Result<>> run_thread(rt::Cx& cx, uint64_t command) {
+    ASPEN_CO_CHECK(co_await cx.sleep(at_.random.exponential(5 * kMillisecond)));
+    if (at_.dead()) co_return Result<>();
+    issue({.number = command,
+           .name = effect_of(command).label,
+           .compensable = true,
+           .timing = jobs::Timing::race});
+    co_return Result<>();
+  }
+
+  void join_thread(const jobs::Action& action) {
+    if (action.kind == jobs::ActionKind::skipped) return;
+    if (action.kind != jobs::ActionKind::value) return end(fail(Code::IO, "a step failed"), action.command);
+    if (action.data != effect_of(action.command).label) violate("branches", "a thread got " + action.data);
+    if (++joined_ == run_.threads) run_program();
   }
 
   void issue(jobs::Command command) {
@@ -107,16 +136,16 @@ class BranchLoad::Attempt {
   bool perform(rt::Region& steps, const jobs::Action& action) {
     if (action.is_outcome()) {
       if (action.kind == jobs::ActionKind::value && steps_.contains(action.command)) {
-        uint64_t& first = run_.steps[program_.effect_of(action.command).label].delivered_in;
+        uint64_t& first = run_.steps[effect_of(action.command).label].delivered_in;
         first = std::min(first, token());
       }
-      program_.deliver(action);
+      action.command < kFirstThreadCommand ? program_.deliver(action) : join_thread(action);
       if (!program_.mistake().empty()) violate("branches", program_.mistake());
     } else if (action.kind == jobs::ActionKind::run) {
       note_effect(action);
       steps.spawn("step", [this, action](rt::Cx& cx) { return run_step(cx, action); });
     } else if (action.kind == jobs::ActionKind::compensate) {
-      const std::string& label = program_.effect_of(action.command).label;
+      const std::string& label = effect_of(action.command).label;
       if (action.data != label)
         violate("compensation", fmt::format("{} is undone with {}", label, action.data));
       run_.steps[label].undone = true;
@@ -128,7 +157,7 @@ class BranchLoad::Attempt {
 
   // An attempt that has been superseded may run a step until it learns that, but cannot record it.
   void note_effect(const jobs::Action& action) {
-    const std::string& label = program_.effect_of(action.command).label;
+    const std::string& label = effect_of(action.command).label;
     Step& step = run_.steps[label];
     step.compensable = compensable_.contains(action.command);
     if (step.delivered_in <= token()) violate("effects once", label + " ran again");
@@ -141,7 +170,7 @@ class BranchLoad::Attempt {
   }
 
   rt::Task<Result<>> run_step(rt::Cx& cx, jobs::Action action) {
-    const BranchProgram::Effect effect = program_.effect_of(action.command);
+    const BranchProgram::Effect effect = effect_of(action.command);
     ASPEN_CO_CHECK(co_await cx.sleep(at_.random.exponential(effect.time + 1)));
     if (at_.dead()) co_return Result<>();
     const jobs::TryEnd end = at_.random.chance(0.1) ? jobs::TryEnd::failed : jobs::TryEnd::returned;
@@ -154,6 +183,7 @@ class BranchLoad::Attempt {
   Visit at_;
   const jobs::Assignment job_;
   BranchProgram program_;
+  uint64_t joined_ = 0;
   std::set<uint64_t> steps_;
   std::set<uint64_t> compensable_;
   std::optional<Result<jobs::Value>> outcome_;
@@ -181,6 +211,7 @@ void BranchLoad::visit(Random& random) {
 rt::Task<Result<>> BranchLoad::submit(rt::Cx& cx, Visit at) {
   const Bytes payload = std::to_string(runs_.size());
   Run& run = runs_.emplace_back(Run{Branch::generate(at.random, payload), at.random.chance(0.25)});
+  run.threads = at.random.chance(0.3) ? 3 : 0;
   const jobs::SubmitOptions options{
       .attempts_max = UINT32_MAX, .backoff = 1, .retention = coord::board::kDurationMax};
   ASPEN_CO_TRY(const auto submitted, co_await trees_at(at).submit("tree", {payload}, false, options)(cx));

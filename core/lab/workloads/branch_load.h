@@ -1,6 +1,6 @@
 // Nodes submit, signal and cancel random workflows with branches and races (branch_program.h), while workers
 // come and go and machines fail. Steps fail, time out and have compensations; some workers leave after every
-// turn.
+// turn. Some runs begin with steps from threads, which come in another order in each attempt.
 //
 // Oracles:
 //   "branches"      each branch gets its own value, a call counts once, and no run pauses
@@ -37,6 +37,7 @@ class BranchLoad final : public Load {
   struct Run {
     Branch program;
     bool doomed = false;  // it fails at its end
+    uint64_t threads = 0;
     bool cancel_sent = false;
     std::string id = {};                     // empty unless it was acknowledged
     std::set<std::string> signalled = {};    // labels whose first signal was acknowledged

@@ -141,7 +141,8 @@ module::Made make_jobs_module(const module::Wiring& wiring) {
   return std::make_unique<Jobs>(
       wiring.context, wiring.get<coord::Client>(), wiring.get<blob::Blobs>(),
       Jobs::Options{wiring.node.options().tags, wiring.node.holds_default_store(),
-                    [&modules = wiring.node.modules()] { return &modules.get<module::RecordedCalls>(); }});
+                    [&modules = wiring.node.modules()] { return &modules.get<module::RecordedCalls>(); },
+                    wiring.node.options().defaults});
 }
 
 std::optional<module::AuditEvent> audit_hook(const kv::Op& change) {

@@ -259,6 +259,11 @@ rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOption
   if (options.concurrency == 0) options.concurrency = 1;
   options.turns = options.turns && options.workflow;
   if (options.lease == 0) options.lease = coord::kTtlDefault;
+  if (options.defaults.empty()) options.defaults = options_.defaults.release();
+  ASPEN_CO_CHECK(Defaults::of(options.defaults));
+  ASPEN_CO_CHECK(check_value(defaults::kReplayChecks, options.replay_checks));
+  if (options.strict && options.lenient)
+    co_return aspen::fail(Code::INVALID_ARGUMENT, "the worker is both strict and lenient; set one of them");
   if (options.concurrency > board::kBatchJobsMax)
     co_return aspen::fail(Code::LIMIT_EXCEEDED, "the concurrency is {}; at most {}", options.concurrency,
                           board::kBatchJobsMax);

@@ -6,6 +6,7 @@
 
 #include <span>
 
+#include "core/base/defaults.h"
 #include "core/module/activity.h"
 #include "core/module/belongings.h"
 #include "core/module/usage.h"
@@ -30,6 +31,7 @@ class Jobs final : public module::Module, public module::Belongings, public modu
     std::vector<std::string> tags;                        // of the node, which all its workers have
     bool has_replica = false;                             // then status() has the counts of all kinds
     std::function<module::RecordedCalls*()> actors = {};  // once all modules are made
+    Defaults defaults = {};                               // of the node
   };
 
   Jobs(const module::Context& context, coord::Client& client, blob::Blobs& blobs, Options options);

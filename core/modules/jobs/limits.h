@@ -29,9 +29,10 @@ inline constexpr DurationNs kStepGrace =
     5 * kSecond;  // for a step that was cancelled, or that a timeout left behind
 inline constexpr DurationNs kRevokedProbePeriod =
     kSecond;  // between the checks whether a revoked attempt is over
-inline constexpr DurationNs kRunCallTime = 60 * kSecond;  // of one try of a call to an actor
-inline constexpr DurationNs kRunCallPause = 2 * kSecond;  // until the next
-inline constexpr size_t kLingerEntriesMin = 64;           // a blocked run with a longer log stays in memory
+inline constexpr DurationNs kRunCallTime = 60 * kSecond;    // of one try of a call to an actor
+inline constexpr DurationNs kRunCallPause = 2 * kSecond;    // until the next
+inline constexpr DurationNs kStrayTimeMax = 300 * kSecond;  // a replay waits for twice a stray's time
+inline constexpr size_t kLingerEntriesMin = 64;             // a blocked run with a longer log stays in memory
 inline constexpr DurationNs kLingerPerEntry = kMillisecond / 2;
 inline constexpr DurationNs kLingerMax = 5 * kSecond;
 inline constexpr size_t kUnjoinedMax =

@@ -72,6 +72,9 @@ struct WorkerOptions {
   bool strict = false;
   bool turns = false;
   bool replay_always = false;
+  bool lenient = false;
+  std::string replay_checks = {};
+  std::string defaults = {};
 };
 
 struct Submitted {
@@ -157,6 +160,8 @@ struct Request {
   module::Headers headers = {};
   bool ordered = false;
   uint64_t handler = 0;
+  std::string defaults = {};
+  bool strict = false;
 };
 
 struct WaitInfo {

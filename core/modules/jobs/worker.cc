@@ -212,20 +212,42 @@ rt::Task<Result<>> Worker::take_jobs(rt::Cx& cx) {
 
 void Worker::accept(board::Delivery delivery) {
   const uint64_t token = delivery.receipt.token;
-  requests_.push_back({token, false, board::JobRef{kind_, delivery.receipt.id}.to_string(),
-                       std::exchange(delivery.payload.data, {}), delivery.payload.json, delivery.attempt,
-                       delivery.compensating, delivery.tick / kMillisecond,
-                       std::exchange(delivery.headers, {}), delivery.terms && delivery.terms->ordered,
-                       numbers_.of(token)});
+  Request request{token,
+                  false,
+                  board::JobRef{kind_, delivery.receipt.id}.to_string(),
+                  std::exchange(delivery.payload.data, {}),
+                  delivery.payload.json,
+                  delivery.attempt,
+                  delivery.compensating,
+                  delivery.tick / kMillisecond,
+                  std::exchange(delivery.headers, {}),
+                  delivery.terms && delivery.terms->ordered,
+                  numbers_.of(token)};
   Attempt& attempt =
       attempts_
           .try_emplace(token, Attempt{hold_->id(), std::move(delivery), services_.context.executor.now()})
           .first->second;
-  if (options_.turns) attempt.run = Run::make(*this, attempt.delivery);
+  attempt.unannounced = std::move(request);
+  if (options_.turns) {
+    attempt.run = Run::make(*this, attempt.delivery);
+  } else {
+    announce(token, defaults_);
+  }
   ++services_.counters.attempts;
   ++taken_;
   if (closed_ || revoked_.contains(token) || hold_->lost()) revoke(token);
+}
+
+RunRules Worker::announce(uint64_t token, Defaults release) {
+  Attempt& attempt = attempts_.at(token);
+  Request& request = requests_.emplace_back(*std::exchange(attempt.unannounced, {}));
+  if (options_.workflow) {
+    attempt.rules = RunRules::of(options_, release);
+    request.defaults = release.release();
+    request.strict = attempt.rules.strict;
+  }
   requested_.notify_all();
+  return attempt.rules;
 }
 
 void Worker::list_handlers(module::Activities& into) const {
@@ -262,7 +284,8 @@ rt::Task<Result<>> Worker::follow_revocations(rt::Cx& cx) {
 void Worker::revoke(uint64_t token) {
   Attempt* attempt = find(token);
   if (attempt == nullptr || std::exchange(attempt->revoked, true)) return;
-  if (std::erase_if(requests_, [token](const Request& unseen) { return unseen.token == token; }) > 0)
+  if (attempt->unannounced ||
+      std::erase_if(requests_, [token](const Request& unseen) { return unseen.token == token; }) > 0)
     return finish(token, {.ending = board::Ending::release});
   requests_.push_back({.token = token, .cancel = true});
   requested_.notify_all();
@@ -275,7 +298,7 @@ void Worker::check_lease(uint64_t token) {
 
 std::shared_ptr<Run> Worker::find_run(uint64_t token) {
   const Attempt* attempt = find(token);
-  return attempt != nullptr ? attempt->run : nullptr;
+  return attempt != nullptr && !attempt->unannounced ? attempt->run : nullptr;
 }
 
 rt::Task<Result<std::vector<Request>>> Worker::next(rt::Cx& cx) {
@@ -291,10 +314,11 @@ void Worker::close() {
   for (const Request& request : requests_) {
     if (!request.cancel) unseen.push_back(request.token);
   }
-  for (const uint64_t token : unseen) revoke(token);
   for (const auto& [token, attempt] : attempts_) {
+    if (attempt.unannounced) unseen.push_back(token);
     if (attempt.run != nullptr) attempt.run->hurry();
   }
+  for (const uint64_t token : unseen) revoke(token);
   changed_.notify_all();
 }
 

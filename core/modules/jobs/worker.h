@@ -9,6 +9,7 @@
 #include "core/module/activity.h"
 #include "core/modules/jobs/courier.h"
 #include "core/modules/jobs/replay.h"
+#include "core/modules/jobs/runs/rules.h"
 
 namespace aspen::blob {
 class Blobs;
@@ -41,7 +42,8 @@ class Worker : public std::enable_shared_from_this<Worker> {
       : services_(services),
         courier_(std::move(courier)),
         kind_(std::move(kind)),
-        options_(std::move(options)) {}
+        options_(std::move(options)),
+        defaults_(Defaults::of(options_.defaults).value_or(Defaults())) {}
 
   ~Worker();
 
@@ -94,6 +96,10 @@ class Worker : public std::enable_shared_from_this<Worker> {
   std::shared_ptr<Run> find_run(uint64_t token);
   const Services& services() const { return services_; }
   const WorkerOptions& options() const { return options_; }
+  // Those of new runs.
+  Defaults defaults() const { return defaults_; }
+  // Gives the attempt to the handler. Requires: it exists, and has not been announced.
+  RunRules announce(uint64_t token, Defaults release);
   Courier& courier() const { return *courier_; }
   bool is_closed() const { return closed_; }
   void finish(uint64_t token, board::Finish how);
@@ -127,6 +133,12 @@ class Worker : public std::enable_shared_from_this<Worker> {
     std::optional<board::Finish> parting = {};  // it ends so, once the steps in progress have ended
     int waits = 0;
     std::shared_ptr<Run> run = {};
+    std::optional<Request> unannounced = {};
+    RunRules rules = {};
+  };
+  struct ParkedAttempt {
+    board::Accuse accusation;
+    bool pauses = false;  // if it goes on; otherwise it gets a warning
   };
 
   bool drained() const { return closed_ && attempts_.empty() && unrecorded_ == 0 && take_ == nullptr; }
@@ -175,12 +187,13 @@ class Worker : public std::enable_shared_from_this<Worker> {
   const std::shared_ptr<Courier> courier_;
   const std::string kind_;
   const WorkerOptions options_;
+  const Defaults defaults_;
   const module::HandlerNumbers numbers_;
   std::unique_ptr<coord::Hold> hold_;         // null between sessions
   CallPtr take_;                              // until its jobs have arrived
   std::map<uint64_t, Attempt> attempts_;      // by token
   std::set<uint64_t> revoked_;                // as last read; may name jobs that have not arrived yet
-  std::map<uint64_t, board::Accuse> parked_;  // the latest, by token
+  std::map<uint64_t, ParkedAttempt> parked_;  // the latest, by token
   std::vector<Request> requests_;
   size_t unrecorded_ = 0;  // attempts whose Finish has no reply yet
   size_t refused_ = 0;     // those of them that wait for a quota, and keep their slots meanwhile

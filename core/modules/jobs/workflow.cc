@@ -66,8 +66,9 @@ rt::Task<Result<StepState>> Worker::look_up_step(rt::Cx& cx, uint64_t token, std
   Attempt* attempt = find(token);
   size_t ahead = 0;
   // A parallel branch may yet reach the steps that are ahead.
-  for (TimeNs until = 0; attempt != nullptr && options_.strict && role != board::StepRole::compensation &&
-                         !attempt->revoked && !attempt->parting && attempt->replay.overtakes(key);
+  for (TimeNs until = 0;
+       attempt != nullptr && attempt->rules.strict && role != board::StepRole::compensation &&
+       !attempt->revoked && !attempt->parting && attempt->replay.overtakes(key);
        attempt = find(token)) {
     if (std::exchange(ahead, attempt->replay.ahead().size()) != attempt->replay.ahead().size())
       until = cx.after(kBranchTime);
@@ -87,7 +88,7 @@ rt::Task<Result<StepState>> Worker::look_up_step(rt::Cx& cx, uint64_t token, std
 
 // Without these records, a replay would take a step that failed or was slower than another for a new one.
 void Worker::record_open_steps(Attempt& attempt) {
-  if (!options_.strict) return;
+  if (!attempt.rules.strict) return;
   for (std::string& key : attempt.replay.leave_open())
     courier_->send(board::Record{attempt.delivery.receipt, std::move(key)});
 }
@@ -158,19 +159,23 @@ void Worker::await_upgrade(uint64_t token, const Error& refusal) {
 }
 
 void Worker::park(uint64_t token, const board::Parked& parked) {
-  const board::Delivery& delivery = find(token)->delivery;
+  const Attempt& attempt = *find(token);
+  // The branch goes on when the run wakes, unless the run waits for a signal that this branch would cause.
+  const bool may_hang = std::ranges::count(parked.waits, "signal", &board::Wait::kind) > 0;
   if (parked_.size() >= kParkedKnownMax) parked_.erase(parked_.begin());
-  parked_[token] = {.id = delivery.receipt.id, .attempt = delivery.attempt, .delay = kDivergedPause};
+  parked_[token] = {
+      {.id = attempt.delivery.receipt.id, .attempt = attempt.delivery.attempt, .delay = kDivergedPause},
+      may_hang && attempt.rules.strict && attempt.rules.checks_all};
   finish(token, {.ending = board::Ending::sleep, .result = {codec::encode(parked)}});
 }
 
 void Worker::accuse(uint64_t token, const std::string& place) {
   auto known = parked_.extract(token);
   if (!known) return;
-  board::Accuse& accusation = known.mapped();
+  board::Accuse& accusation = known.mapped().accusation;
   accusation.reason =
       stray_problem(fmt::format("the code goes on at {}", board::cut_text(place, board::kLabelBytesMax)));
-  if (!options_.strict) return warn_node(accusation.id, "may be stuck, because " + accusation.reason);
+  if (!known.mapped().pauses) return warn_node(accusation.id, "may be stuck, because " + accusation.reason);
   ++services_.counters.diverged;
   warn_node(accusation.id, "is " + board::marked(board::kDivergedMark, accusation.reason));
   courier_->send(std::move(accusation));
@@ -178,7 +183,7 @@ void Worker::accuse(uint64_t token, const std::string& place) {
 
 bool Worker::parts_instead_of_success(uint64_t token) {
   const Attempt* attempt = find(token);
-  if (options_.strict && !attempt->parting && !attempt->delivery.compensating &&
+  if (attempt->rules.strict && !attempt->parting && !attempt->delivery.compensating &&
       !attempt->replay.ahead().empty())
     pause_run(token,
               changed_code("the code ends before " + Replay::describe(*attempt->replay.ahead().rbegin())));
@@ -212,7 +217,7 @@ rt::Task<Result<StepState>> Worker::version(rt::Cx& cx, uint64_t token, std::str
 }
 
 rt::Task<Result<>> Worker::check_compensated(rt::Cx& cx, uint64_t token) {
-  if (!options_.strict || find(token) == nullptr) co_return Result<>();
+  if (find(token) == nullptr || !find(token)->rules.strict) co_return Result<>();
   const Bytes key =
       board::row_key(kind_, board::Table::job, coord::sortable(find(token)->delivery.receipt.id));
   ASPEN_CO_TRY(const kv::GetReply got, co_await services_.context.store->get(cx, {key}));

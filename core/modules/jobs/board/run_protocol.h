@@ -40,11 +40,11 @@ enum class EntryKind : uint8_t {
   undone = 19,   // its compensation has run
   fatal = 20,    // its failure has failed the job, so a retry of the job reopens it
   // Facts about the run.
-  stray = 21,    // a command with the name `key` has raced others
+  stray = 21,    // a command with the name `key` has raced others; with a status, others of that name
   rerun = 22,    // a replay for compensation has to run failed steps again
   inherit = 23,  // the run has steps from before it became ordered
   retried = 24,  // the job was retried; the board appends it
-  note = 25,     // nothing; it carries an effect
+  note = 25,     // it carries an effect, or names the release of the run's defaults
 };
 
 // Changes the number of compensations that are due if the run fails.

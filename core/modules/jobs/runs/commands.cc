@@ -156,8 +156,10 @@ std::string RunIdentity::key_of(std::string_view scope, std::string_view key) co
 }
 
 std::string changed_code(std::string_view problem) {
-  return fmt::format("{}; deploy code that has the recorded steps, as with flow.version or flow.renamed",
-                     problem);
+  return fmt::format(
+      "{}; deploy code that has the recorded steps, as with flow.version or flow.renamed. If the code has "
+      "not changed, sort the sets and maps that it loops over",
+      problem);
 }
 
 std::string stray_problem(std::string_view what) {

@@ -28,6 +28,7 @@ struct Issued {
   Command command;
   std::string key = {};
   Record* record = nullptr;
+  uint32_t turn = 0;  // in which it was issued
   bool withdrawn = false;
   bool cancelled = false;
   bool ended = false;  // the function has had its outcome, or will have none

@@ -28,20 +28,19 @@ class OrderedRun final : public Run {
 
   void open() {
     if (terms_.has_rows) return spawn("workflow load", [this](rt::Cx& cx) { return load(cx); });
-    begin_scope("");
+    begin();
   }
 
   void rename(std::string former, std::string name) override {
-    once_loaded([=, this] { turns_->rename(former, name); });
+    turns_->rename(std::move(former), std::move(name));
   }
 
   void change(uint64_t command, Change change, std::string reason) override {
-    once_loaded([=, this] { turns_->change(command, change, reason, now()); });
+    turns_->change(command, change, reason, now());
     changed_.notify_all();
   }
 
   void complete(Completion completion) override {
-    if (!turns_) return;
     turns_->commitments().complete(std::move(completion));
     turns_->release_outcomes(horizon_);
     write();
@@ -51,30 +50,32 @@ class OrderedRun final : public Run {
   bool has_failed_for_good() const override { return turns_ && turns_->has_failed_for_good(); }
 
  private:
-  template <typename Work>
-  void once_loaded(Work work) {
-    if (turns_) return work();
-    early_.emplace_back(std::move(work));
-  }
-
-  void on_issued(Command command) override {
-    once_loaded([this, command = std::move(command)]() mutable { accept(std::move(command)); });
-  }
-
-  void on_ended(bool failed, uint64_t cause) override {
-    once_loaded([=, this] { turns_->end(failed, cause); });
-  }
+  void on_ended(bool failed, uint64_t cause) override { turns_->end(failed, cause); }
 
   bool is_review() const { return compensating_ && turns_->scope().empty(); }
   module::SystemStore& store() const { return *worker_.services().context.store; }
 
-  void begin_scope(const std::string& scope) {
-    const WorkerOptions& options = worker_.options();
-    turns_.emplace(RunParts{log_, waits_, identity_}, scope,
-                   Turns::Options{options.strict, compensating_ && scope.empty(), options.replay_always});
+  // Requires: the log is loaded.
+  void begin() {
+    Defaults release = worker_.defaults();
+    if (!log_.release().empty()) {
+      release = Defaults::of(log_.release()).value_or(release);
+    } else if (log_.end() > 0) {
+      release = release.for_unmarked_work();
+    } else if (release != Defaults()) {
+      log_.note_release(release.release());
+    }
+    rules_ = worker_.announce(receipt_.token, release);
+    begin_scope("");
   }
 
-  void accept(Command command) {
+  void begin_scope(const std::string& scope) {
+    turns_.emplace(RunParts{log_, waits_, identity_}, scope,
+                   Turns::Options{rules_.strict, compensating_ && scope.empty(),
+                                  worker_.options().replay_always, rules_.checks_all});
+  }
+
+  void on_issued(Command command) override {
     Result<> valid = command.check(worker_.services().context.identity.membership);
     if (valid && command.kind == CommandKind::call)
       valid = worker_.services().actors()->check(
@@ -94,7 +95,6 @@ class OrderedRun final : public Run {
   }
 
   std::vector<Action> next(TimeNs& wake_at) override {
-    if (!turns_) return {};
     if (revoked_) turns_->halt();
     std::vector<Action> actions = turns_->next(now(), horizon_);
     Commitments& commitments = turns_->commitments();
@@ -107,7 +107,7 @@ class OrderedRun final : public Run {
       spawn("child result",
             [this, child = commitments.missing_result()](rt::Cx& cx) { return fetch_result(cx, child); });
 
-    wake_at = commitments.next_stop();
+    wake_at = turns_->wake_at();
     if (actions.empty() && !commitments.is_busy() && !fetching_) actions = come_to_rest(wake_at);
     if (fenced_) return {};
     if (actions.empty()) follow_waits(wake_at);
@@ -182,7 +182,7 @@ class OrderedRun final : public Run {
           turns_->restart();
           return {};
         }
-        if (worker_.options().strict) worker_.pause_run(receipt_.token, lost);
+        if (rules_.strict) worker_.pause_run(receipt_.token, lost);
         if (fenced_) return {};
       }
       undos_ = turns_->compensations();
@@ -314,8 +314,7 @@ class OrderedRun final : public Run {
     log_.children.merge(stored->children);
     values_ = std::move(stored->values);
     add_letters(std::move(stored->letters), stored->flow.last_mail);
-    begin_scope("");
-    for (auto& work : std::exchange(early_, {})) work();
+    begin();
     co_return Result<>();
   }
 
@@ -415,8 +414,8 @@ class OrderedRun final : public Run {
   RunIdentity identity_;
   RunLog log_;
   OpenWaits waits_;
-  std::optional<Turns> turns_;                          // none until the log is loaded
-  std::vector<std::move_only_function<void()>> early_;  // what the function has said until then
+  std::optional<Turns> turns_;  // none until the log is loaded
+  RunRules rules_;
   std::vector<Turns::Undo> undos_;
   std::map<std::string, Value> values_;
   std::map<std::string, Value> unpublished_;

@@ -9,6 +9,7 @@ namespace aspen::jobs {
 
 std::shared_ptr<Run> Run::make(Worker& worker, const board::Delivery& delivery) {
   if (delivery.terms && delivery.terms->ordered) return make_ordered_run(worker, delivery);
+  worker.announce(delivery.receipt.token, worker.defaults().for_unmarked_work());
   return make_unordered_run(worker, delivery);
 }
 

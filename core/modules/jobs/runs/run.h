@@ -15,6 +15,7 @@ class Worker;
 
 class Run : public std::enable_shared_from_this<Run> {
  public:
+  // It announces the attempt once it can take commands.
   // Requires: `delivery` is of an attempt of the worker, which has the option `turns`.
   static std::shared_ptr<Run> make(Worker& worker, const board::Delivery& delivery);
   virtual ~Run() = default;

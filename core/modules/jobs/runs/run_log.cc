@@ -8,6 +8,7 @@ namespace aspen::jobs {
 namespace {
 
 constexpr size_t kCaveatStepsMax = 5;
+constexpr const char* kReleaseKey = "\tdefaults";  // no published value has such a name
 
 bool strip(std::string_view& text, std::string_view mark) {
   if (!text.starts_with(mark)) return false;
@@ -36,10 +37,14 @@ void reopen(Record* record) {
   record->tries = 0;
 }
 
+bool names_release(const Entry& entry) {
+  return entry.kind == EntryKind::note && entry.key == kReleaseKey;
+}
+
 bool is_result(const Entry& entry) {
   return entry.debt != board::Debt::none ||
          (entry.kind != EntryKind::step && entry.kind != EntryKind::raised &&
-          entry.kind != EntryKind::reopen);
+          entry.kind != EntryKind::reopen && !names_release(entry));
 }
 
 }  // namespace
@@ -60,7 +65,18 @@ void RunLog::load(board::EntriesRow row) {
   for (const Entry& entry : row.entries) {
     note(entry, ++written_);
     stamp(entry, written_, row.time);
+    if (entry.branch != 0 && row.started >= 0 && row.time > row.started)
+      stray_time_ = std::max(stray_time_, row.time - row.started);
   }
+}
+
+void RunLog::note_race(const std::string& key_name, bool clashed) {
+  if (clashed ? !has_clashed(key_name) : !has_raced(key_name))
+    append({{.kind = EntryKind::stray, .key = key_name, .status = clashed ? 1U : 0U}});
+}
+
+void RunLog::note_release(std::string release) {
+  append({{.kind = EntryKind::note, .key = kReleaseKey, .text = std::move(release)}});
 }
 
 Result<> RunLog::inherit(std::string_view key, Value value) {
@@ -107,7 +123,8 @@ uint64_t RunLog::append(board::Change change) {
 }
 
 void RunLog::note(const Entry& entry, uint64_t position) {
-  if (entry.kind == EntryKind::stray) raced_.insert(entry.key);
+  if (entry.kind == EntryKind::stray) raced_[entry.key] = entry.status != 0;
+  if (names_release(entry)) release_ = entry.text;
   reruns_ = reruns_ || entry.kind == EntryKind::rerun;
   if (entry.kind == EntryKind::retried) std::ranges::for_each(std::exchange(fatal_, {}), reopen);
   if (entry.kind >= EntryKind::stray) return;
@@ -125,6 +142,7 @@ void RunLog::note(const Entry& entry, uint64_t position) {
     record.position = position;
     record.turn = entry.turn;
     record.branch = entry.branch;
+    own.has_strays = own.has_strays || entry.branch != 0;
     record.digest = entry.text;
     if (entry.kind != EntryKind::deadline) ++steps_;
   } else if (entry.is_event()) {

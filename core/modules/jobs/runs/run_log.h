@@ -54,6 +54,7 @@ struct Event {
 struct Scope {
   std::map<std::string, Record> records;
   std::deque<Event> events;
+  bool has_strays = false;
 };
 
 class RunLog {
@@ -86,7 +87,16 @@ class RunLog {
   uint64_t steps() const { return steps_; }
   // When the run's first attempt with an entry started, or else this one.
   WallNs started() const { return started_; }
+  // A name has *clashed* if it has raced, and several branches may have used it.
+  void note_race(const std::string& key_name, bool clashed);
+  bool has_races() const { return !raced_.empty(); }
   bool has_raced(const std::string& key_name) const { return raced_.contains(key_name); }
+  bool has_clashed(const std::string& key_name) const { return has_raced(key_name) && raced_.at(key_name); }
+  // No loaded stray came later than this after the start of its attempt.
+  DurationNs stray_time() const { return stray_time_; }
+  // The release whose defaults the run has; empty if the log names none.
+  const std::string& release() const { return release_; }
+  void note_release(std::string release);
   bool reruns_failures() const { return reruns_; }
 
   std::set<std::string> children;       // that this run may join
@@ -108,7 +118,9 @@ class RunLog {
   uint64_t steps_ = 0;
   WallNs started_;
   std::set<std::string> uncompensated_;  // keys that have begun with a compensation, which has not run
-  std::set<std::string> raced_;
+  std::map<std::string, bool> raced_;    // whether it has clashed
+  DurationNs stray_time_ = 0;
+  std::string release_;
   std::vector<Record*> fatal_;  // since the last retry
   bool reruns_ = false;
 };

@@ -1,5 +1,6 @@
 // The part of Turns that decides what the function gets next.
 #include "core/base/mutant.h"
+#include "core/modules/jobs/limits.h"
 #include "core/modules/jobs/replay.h"
 #include "core/modules/jobs/runs/turns.h"
 
@@ -8,9 +9,10 @@ namespace aspen::jobs {
 std::vector<Action> Turns::next(TimeNs now, WallNs horizon) {
   std::vector<Action> actions = std::exchange(stops_, {});
   commitments_.expire(now, actions);
+  awaits_until_ = kNever;
   Verdict verdict;
   while (!halted_ && std::holds_alternative<std::monostate>(verdict)) {
-    verdict = check_turn();
+    verdict = check_turn(now);
     if (halted_ || !std::holds_alternative<std::monostate>(verdict)) break;
     if (turn_ >= stored_events_) go_live();
     commitments_.start(now, false, actions);
@@ -39,52 +41,78 @@ void Turns::release_outcomes(WallNs horizon) {
   if (halted_ || !waits_.due(horizon)) commitments_.release_outcomes();
 }
 
-Turns::Verdict Turns::check_turn() {
+Turns::Verdict Turns::check_turn(TimeNs now) {
   while (!immediate_.empty()) {
     auto [one, event] = std::move(immediate_.front());
     immediate_.pop_front();
     if (!one->ended) return event ? deliver(*one, *event) : answer_version(*one);
   }
+  while (!ended_ && !overdue_.empty()) {
+    const auto [event, one] = *overdue_.begin();
+    overdue_.erase(event);
+    if (!one->ended) return deliver(*one, scope_.events[event].entry);
+  }
   if (is_missing() || (options_.reviews && turn_ >= stored_events_ && !ahead_.empty())) {
-    Verdict verdict = resolve_missing();
+    Verdict verdict = resolve_missing(now);
     if (!std::holds_alternative<std::monostate>(verdict)) return verdict;
   }
   // What a function says after a wait for something else must not be taken for a compensation's.
   if (options_.reviews)
     return ended_ || commitments_.has_open() || turn_ < stored_events_ ? Verdict() : Blocked();
-  if (options_.strict && !ahead_.empty() && !failed_ && !ASPEN_MUTANT("run-ignores-changed-code")) {
-    const std::string recorded = Replay::describe(ahead_.begin()->second);
-    if (healed_ != nullptr && (is_missing() || !fresh_.empty())) {
-      diverge(
-          fmt::format("{} has succeeded, and the recorded run went on after its failure with {}; give a step "
-                      "a policy if its error is caught, and finish this run on a worker without strict",
-                      describe(*healed_), recorded));
-    } else if (!fresh_.empty()) {
-      diverge(changed_code(
-          fmt::format("the code comes to {}, which is new, before {}", describe(*fresh_.front()), recorded)));
-    } else if (ended_) {
-      diverge(changed_code("the code ends before " + recorded));
-    } else if (is_missing()) {
-      diverge(changed_code("the code does not come to " + recorded));
-    }
-    if (halted_) return Blocked();
+  const bool differs = !ahead_.empty() && (ended_ || is_missing() || !fresh_.empty());
+  if (options_.strict && differs && !failed_ && !ASPEN_MUTANT("run-ignores-changed-code")) {
+    const bool may_catch_up = !ended_ && (came_early_ || has_strays()) && !ASPEN_MUTANT("run-demands-order");
+    if (may_catch_up && turn_ < stored_events_) return {};
+    if (!may_catch_up || !awaits_stray(now)) diverge(describe_change());
+    return Blocked();
   }
   // A function that fails in the middle of a replay has no further effect.
   if (failed_ && !ahead_.empty()) halted_ = true;
   if (halted_) return Blocked();
   healed_ = nullptr;
   while (is_missing()) ahead_.erase(ahead_.begin());
-  if (!fresh_.empty()) busy_turns_.insert(turn_);
   for (Issued* one : std::exchange(fresh_, {})) {
-    commitments_.store(*one, turn_);
+    busy_turns_.insert(one->turn);
+    commitments_.store(*one, one->turn);
     dormant_.push_back(one);
   }
   halted_ = options_.one_event && had_new_event_ && !ended_;
   return {};
 }
 
+std::string Turns::describe_change() const {
+  const std::string recorded = Replay::describe(ahead_.begin()->second);
+  if (healed_ != nullptr && (is_missing() || !fresh_.empty())) {
+    return fmt::format(
+        "{} has succeeded, and the recorded run went on after its failure with {}; give a step "
+        "a policy if its error is caught, and finish this run on a worker without strict",
+        describe(*healed_), recorded);
+  }
+  if (!fresh_.empty()) {
+    return changed_code(
+        fmt::format("the code comes to {}, which is new, before {}", describe(*fresh_.front()), recorded));
+  }
+  return changed_code((ended_ ? "the code ends before " : "the code does not come to ") + recorded);
+}
+
+// A branch that waits for something else may need as long as it did in the recorded run. But once a command
+// has come early, that branch may be waiting for this command's outcome, as in a pool of threads.
+bool Turns::awaits_stray(TimeNs now) {
+  const bool can_pass = turn_ < stored_events_;
+  if (!has_strays() || (can_pass && !keeps_order_) || ASPEN_MUTANT("run-forgets-strays")) return false;
+  if (!stalled_at_) stalled_at_ = now;
+  TimeNs until = *stalled_at_ + kBranchTime;
+  if (log_.has_races() && !(can_pass && came_early_)) until += 2 * std::min(log_.stray_time(), kStrayTimeMax);
+  if (now < until) {
+    awaits_until_ = until;
+    return true;
+  }
+  if (can_pass) keeps_order_ = false;
+  return false;
+}
+
 // Returns nothing if the command remains missing.
-Turns::Verdict Turns::resolve_missing() {
+Turns::Verdict Turns::resolve_missing(TimeNs now) {
   if (!ended_) {
     Verdict verdict = deliver_displaced();
     if (!std::holds_alternative<std::monostate>(verdict)) return verdict;
@@ -98,6 +126,8 @@ Turns::Verdict Turns::resolve_missing() {
     }
     // Sequential code may wait for something else than a command.
     if (!commitments_.has_open()) return Blocked();
+    if ((options_.strict || options_.reviews) && awaits_stray(now)) return Blocked();
+    if ((came_early_ || has_strays()) && turn_ < stored_events_) return {};
   }
   while (options_.reviews && is_missing()) ahead_.erase(ahead_.begin());
   return {};
@@ -112,9 +142,10 @@ Turns::Verdict Turns::deliver_displaced() {
       if (last.entry.status == 0 && one->command.kind == CommandKind::step) healed_ = one;
       return deliver(*one, last.entry);
     }
-    if (!options_.reviews) continue;
+    const bool came_late = one->turn > *one->record->last_event;
+    if (!options_.reviews && !came_late) continue;
     if (one->failure) return deliver(*one, last.entry);
-    if (log_.reruns_failures()) {
+    if (!options_.reviews || log_.reruns_failures()) {
       one->purpose = Issued::Purpose::replay;
       commitments_.activate(*one);
       return Blocked();
@@ -231,6 +262,7 @@ Turns::Verdict Turns::replay_failure(Issued* one) {
 
 Action Turns::deliver(Issued& one, const Entry& event) {
   commitments_.set_ended(one, true);
+  stalled_at_.reset();
   const uint64_t number = one.command.number;
   if (event.kind == EntryKind::raised)
     return one.failure.value_or(Action{.kind = ActionKind::raise, .command = number});

@@ -9,6 +9,7 @@ namespace aspen::jobs {
 namespace {
 
 constexpr uint32_t kNoTurn = UINT32_MAX;  // of an inherited command
+constexpr const char* kNamesOnlyHint = " (ASPEN_DEFAULTS=0.2 or replay_checks=names only warns)";
 
 uint32_t turn_of(const Record& record) {
   return record.kind ? record.turn : kNoTurn;
@@ -62,7 +63,8 @@ std::string Turns::next_key(const std::string& name) {
 void Turns::bind(Issued& one, std::string key) {
   one.key = std::move(key);
   one.record = &scope_.records[one.key];
-  if (!ahead_.empty()) ahead_.erase({turn_of(*one.record), one.key});
+  one.turn = turn_;
+  if (!ahead_.empty() && ahead_.erase({turn_of(*one.record), one.key}) > 0) stalled_at_.reset();
 }
 
 void Turns::diverge(std::string problem) {
@@ -96,25 +98,51 @@ void Turns::issue(Command command, const Result<>& valid) {
   by_key_[one.key] = &one;
   late_deadlines_.clear();
   interrupted_ = false;
-  check_stray(one);
+  check_order(one, name);
   check_swap(one);
-  if (one.record->kind) compare(one);
+  if (one.record->kind && one.record->kind != static_cast<EntryKind>(one.command.kind))
+    diverge(changed_code(describe(one) + " was another kind of command when it was recorded"));
   claim(one);
 }
 
-// The log keeps the name, because the next attempt may be lucky in its timing and swap two keys unseen.
-void Turns::check_stray(const Issued& one) {
-  const Timing timing = one.command.timing;
-  if (options_.reviews || timing == Timing::turn) return;
-  const std::string name = one.command.key_name();
-  if (timing == Timing::stray && !log_.has_raced(name)) return;
-  std::string problem = stray_problem("the code comes to " + describe(one));
-  if (!options_.strict) return warn("the run may not replay rightly, because " + problem);
-  if (!log_.has_raced(name)) log_.append({{.kind = EntryKind::stray, .key = name}});
+Disorder Turns::disorder_of(const Issued& one, const std::string& name) const {
+  const Record& record = *one.record;
+  const Command& command = one.command;
+  const bool strays = command.timing != Timing::turn;
+  if (options_.strict && record.kind) {
+    if (strays && record.branch != 0 && record.branch != command.branch + 1) return Disorder::moved;
+    if (!strays && record.branch == 0 && came_early_ && record.turn != turn_ && !log_.has_races())
+      return Disorder::moved;
+  }
+  return command.timing == Timing::race || (strays && log_.has_raced(name)) ? Disorder::raced
+                                                                            : Disorder::none;
+}
+
+// The log keeps a name that raced, because the next attempt may be lucky in its timing and swap two keys
+// unseen.
+void Turns::check_order(const Issued& one, const std::string& name) {
+  const bool strays = one.command.timing != Timing::turn;
+  strayed_ = strayed_ || strays;
+  came_early_ = came_early_ || (one.record->kind && one.record->turn > turn_);
+  if (options_.reviews) return;
+  const Disorder own = disorder_of(one, name);
+  Disorder clash = uses_.add(name, one, own, own == Disorder::moved && scope_.records.contains("2 " + name));
+  if (strays && log_.has_clashed(name)) clash = Disorder::raced;
+  if (own == Disorder::raced || clash == Disorder::raced) log_.note_race(name, clash == Disorder::raced);
+  if (clash == Disorder::none || ASPEN_MUTANT("run-ignores-shared-name")) return;
+
+  std::string problem = stray_problem("the code comes to " + describe(one)) + ", or use each name once";
+  if (clash == Disorder::moved) {
+    problem = strays
+                  ? stray_problem("another branch than in the recorded run comes to " + describe(one))
+                  : changed_code(describe(one) + " shares its name, and the recorded run had another order");
+  }
+  if (!options_.strict || !options_.checks_all)
+    return warn("the run may not replay rightly, because " + problem);
   // It may come from inside a step, which the pause waits for.
-  if (one.command.has_outcome() && commitments_.is_busy())
+  if (strays && one.command.has_outcome() && commitments_.is_busy())
     refusals_.push_back(Action::error(one.command.number, {Code::INVALID_ARGUMENT, problem}));
-  diverge(std::move(problem));
+  diverge(problem + kNamesOnlyHint);
 }
 
 // Also without `strict`: a payload that has moved to another key would be sent twice.
@@ -127,21 +155,11 @@ void Turns::check_swap(const Issued& one) {
         changed_code(describe(one) + " has the payload of an earlier one, so their order has changed"));
   if (recorded.empty() || recorded == digest || ASPEN_MUTANT("run-ignores-payload")) return;
   moved_.emplace(name, recorded);
-  if (options_.strict) diverge(changed_code(describe(one) + " has another payload than the recorded one"));
-}
-
-void Turns::compare(const Issued& one) {
-  const Record& record = *one.record;
-  const Command& command = one.command;
-  if (record.kind != static_cast<EntryKind>(command.kind))
-    return diverge(changed_code(describe(one) + " was another kind of command when it was recorded"));
-  if (!options_.strict || options_.reviews) return;
-  const bool strays = command.timing != Timing::turn;
-  if (strays && record.branch != 0 && record.branch != command.branch + 1) {
-    diverge(stray_problem("another branch than in the recorded run comes to " + describe(one)));
-  } else if (record.turn > turn_ && !strays && record.branch == 0) {
-    diverge(changed_code("the code comes to " + describe(one) + " earlier than the recorded run"));
-  }
+  if (!options_.strict) return;
+  const std::string problem =
+      describe(one) + " has another payload than the recorded one; make a payload that varies in a step";
+  if (!options_.checks_all) return warn(problem);
+  diverge(problem + ", or deploy the code that the run began with" + kNamesOnlyHint);
 }
 
 // Finds out where its outcome will come from.
@@ -161,9 +179,14 @@ void Turns::claim(Issued& one) {
   const Entry* event = record.last_event ? &scope_.events[*record.last_event].entry : nullptr;
   const std::string& child = kind == CommandKind::join ? one.command.name : record.child;
   if (event != nullptr && event->kind == EntryKind::raised) failed_before_.push_back(&one);
-  if (event != nullptr && event->kind == EntryKind::outcome && !record.reopened &&
-      (!awaits_event(one) || ASPEN_MUTANT("run-answers-at-once"))) {
-    immediate_.emplace_back(&one, *event);  // it was passed over
+  const bool has_outcome = event != nullptr && event->kind == EntryKind::outcome && !record.reopened;
+  if (has_outcome && ASPEN_MUTANT("run-answers-at-once")) {
+    immediate_.emplace_back(&one, *event);
+  } else if (has_outcome && !awaits_event(one)) {
+    overdue_[*record.last_event] = &one;
+  } else if (event != nullptr && event->kind == EntryKind::raised && !awaits_event(one) && !ahead_.empty() &&
+             (options_.strict || options_.reviews)) {
+    displaced_.push_back(&one);
   } else if (kind != CommandKind::start && log_.joined.contains(child)) {
     immediate_.emplace_back(&one, log_.joined.at(child));
   } else if (record.outcome && kind != CommandKind::child && !record.last_event) {

@@ -5,6 +5,11 @@
 // function has not issued yet are *ahead*. At the end of each turn, a command that the log has for it and
 // that is still ahead means that the code has changed, and so does a new command while any is ahead.
 //
+// Unchanged code may also issue its commands in another order: from threads, or in a loop over a set. Then
+// the replay waits a while for strays, and passes over the events of commands that are still ahead. Those get
+// their outcomes when they come. New commands are held back meanwhile, and the run diverges only when it is
+// stuck.
+//
 // A step that failed without a record runs again at the place of its failure. If it succeeds now, its value
 // has a later place. The old event is *displaced*: it is passed over, unless stored commands turn out to
 // depend on it.
@@ -18,6 +23,7 @@
 #pragma once
 
 #include "core/modules/jobs/runs/commitments.h"
+#include "core/modules/jobs/runs/name_uses.h"
 
 namespace aspen::jobs {
 
@@ -27,6 +33,7 @@ class Turns {
     bool strict = false;
     bool reviews = false;
     bool one_event = false;  // it halts after the turn of its first new event
+    bool checks_all = true;  // with `strict`: not only the names of commands
   };
   struct Undo {
     Action action;
@@ -54,6 +61,9 @@ class Turns {
   std::vector<Action> next(TimeNs now, WallNs horizon);
   // Stores the outcomes of finished steps, unless a wait has to end first.
   void release_outcomes(WallNs horizon);
+
+  // When next() has to be called again at the latest.
+  TimeNs wake_at() const { return std::min(awaits_until_, commitments_.next_stop()); }
 
   Commitments& commitments() { return commitments_; }
   const std::string& scope() const { return scope_name_; }
@@ -86,16 +96,18 @@ class Turns {
   std::string next_key(const std::string& name);
   void bind(Issued& one, std::string key);
   void claim(Issued& one);
-  void check_stray(const Issued& one);
+  Disorder disorder_of(const Issued& one, const std::string& name) const;
+  void check_order(const Issued& one, const std::string& name);
   void check_swap(const Issued& one);
-  void compare(const Issued& one);
   void diverge(std::string problem);
   void warn(std::string text);
   void reopen_for_retry(Issued* cause);
 
   Action answer_version(Issued& one);
-  Verdict check_turn();
-  Verdict resolve_missing();
+  Verdict check_turn(TimeNs now);
+  Verdict resolve_missing(TimeNs now);
+  bool awaits_stray(TimeNs now);
+  std::string describe_change() const;
   Verdict deliver_displaced();
   void go_live();
   void finish_review();
@@ -106,7 +118,8 @@ class Turns {
   bool awaits_event(const Issued& one) const { return one.record->last_event >= turn_; }
   bool has_value(const Issued& one) const;
   bool is_missing() const { return !ahead_.empty() && ahead_.begin()->first <= turn_; }
-  bool is_drained() const { return live_ && turn_ == scope_.events.size(); }
+  bool is_drained() const { return live_ && turn_ == scope_.events.size() && awaits_until_ == kNever; }
+  bool has_strays() const { return strayed_ || scope_.has_strays; }
   Issued* issued_as(const std::string& key);
 
   RunLog& log_;
@@ -129,7 +142,15 @@ class Turns {
   std::map<std::string, Issued*> by_key_;
   std::multimap<std::string, Issued*> joins_;  // by child
 
+  NameUses uses_;
+  bool strayed_ = false;
+  bool came_early_ = false;           // a command came before its recorded turn
+  bool keeps_order_ = true;           // no wait for a stray has been in vain
+  std::optional<TimeNs> stalled_at_;  // since when the replay has made no progress
+  TimeNs awaits_until_ = kNever;      // a stray
+
   std::deque<std::pair<Issued*, std::optional<Entry>>> immediate_;  // outcomes that take no turn
+  std::map<size_t, Issued*> overdue_;                               // by their events, which were passed over
   std::deque<Issued*> fresh_;                                       // not stored yet
   std::vector<Issued*> dormant_;                                    // not activated yet
   std::vector<Issued*> failed_before_;                              // steps that a replay runs again

@@ -60,6 +60,17 @@ class TurnsTest : public testing::Test {
     return fmt::format("{}", fmt::join(said, ", "));
   }
 
+  // Each step's value is its name.
+  void record_in_sequence(std::initializer_list<const char*> names, Timing timing = Timing::turn) {
+    begin();
+    for (const char* name : names) {
+      issue({.name = name, .timing = timing});
+      turn();
+      finish(last_, name);
+      ASSERT_EQ(turn(), fmt::format("{}={}", last_, name));
+    }
+  }
+
   const RunIdentity identity_{"kind/1"};
   std::vector<board::EntriesRow> rows_;
   std::optional<RunLog> log_;
@@ -235,9 +246,9 @@ TEST_F(TurnsTest, AVersionIsFalseWhileCommandsAreAhead) {
   EXPECT_EQ(turn(), "3=true");
 }
 
-TEST_F(TurnsTest, ARaceFromInsideAStepGetsAnErrorSoThatTheRunCanPause) {
+TEST_F(TurnsTest, ASharedNameFromInsideAStepGetsAnErrorSoThatTheRunCanPause) {
   begin();
-  issue({.name = "outer"});
+  issue({.name = "inner"});
   EXPECT_EQ(turn(), "run 1");
   issue({.name = "inner", .timing = Timing::race});
   EXPECT_EQ(turn(), "error 2");
@@ -245,6 +256,98 @@ TEST_F(TurnsTest, ARaceFromInsideAStepGetsAnErrorSoThatTheRunCanPause) {
   EXPECT_EQ(turn(), "");
   EXPECT_FALSE(turns_->commitments().is_busy());
   EXPECT_THAT(turns_->problem(), HasSubstr(R"(step "inner")"));
+}
+
+TEST_F(TurnsTest, DistinctStepsReplayInAnyOrder) {
+  record_in_sequence({"a", "b", "c", "d"});
+  for (std::string order = "abcd"; std::ranges::next_permutation(order).found;) {
+    begin();
+    for (const char name : order) {
+      issue({.name = {name}});
+      ASSERT_EQ(turn(), fmt::format("{}={}", last_, name)) << order << turns_->problem();
+    }
+    issue({.name = "new"});
+    EXPECT_EQ(turn(), "run 5");
+  }
+}
+
+TEST_F(TurnsTest, ARemovedStepStillPausesBeforeAnyEffect) {
+  record_in_sequence({"a", "b"});
+  begin();
+  issue({.name = "b"});
+  EXPECT_EQ(turn(), "1=b");
+  issue({.name = "new"});
+  EXPECT_EQ(turn(), "");
+  EXPECT_THAT(turns_->problem(), HasSubstr(R"(which is new, before step "a")"));
+}
+
+TEST_F(TurnsTest, OutcomesThatWerePassedOverKeepTheirOrder) {
+  record_in_sequence({"a", "b", "c"});
+  begin();
+  issue({.name = "c"});
+  EXPECT_EQ(turn(), "1=c");
+  issue({.name = "b"});
+  issue({.name = "a"});
+  EXPECT_EQ(turn(), "3=a");
+}
+
+TEST_F(TurnsTest, ACaughtFailureThatComesLateRunsAgain) {
+  begin();
+  for (const char* name : {"fails", "b", "c"}) {
+    issue({.name = name});
+    turn();
+    finish(last_, last_ == 1 ? nullptr : name);
+    turn();
+  }
+  begin();
+  issue({.name = "b"});
+  EXPECT_EQ(turn(), "1=b");
+  issue({.name = "fails"});
+  EXPECT_EQ(turn(), "run 2");
+  finish(2, nullptr);
+  EXPECT_EQ(turn(), "raise 2");
+  issue({.name = "c"});
+  EXPECT_EQ(turn(), "3=c");
+}
+
+TEST_F(TurnsTest, ASharedNameInAnotherOrderPausesUnlessOnlyNamesAreChecked) {
+  record_in_sequence({"price", "pay-a", "price", "pay-b"});
+  for (const bool checks_all : {true, false}) {
+    begin({.strict = true, .checks_all = checks_all});
+    for (const char* name : {"price", "pay-b", "price"}) {
+      issue({.name = name});
+      turn();
+    }
+    EXPECT_EQ(turns_->is_halted(), checks_all);
+    EXPECT_THAT(checks_all ? turns_->problem() : turns_->take_warnings().at(0), HasSubstr("shares its name"));
+  }
+}
+
+TEST_F(TurnsTest, AReplayWaitsForAStrayAndHoldsNewStepsBack) {
+  record_in_sequence({"a", "b"}, Timing::race);
+  begin();
+  issue({.name = "new", .timing = Timing::stray});
+  issue({.name = "b", .timing = Timing::race});
+  EXPECT_EQ(turn(), "");
+  issue({.name = "a", .timing = Timing::race});
+  EXPECT_EQ(turn(), "3=a");
+  EXPECT_EQ(turn(), "2=b");
+  EXPECT_EQ(turn(), "run 1");
+}
+
+TEST_F(TurnsTest, AStrayThatNeverComesIsPassedOverAndThenPausesTheRun) {
+  record_in_sequence({"a", "b"}, Timing::race);
+  begin();
+  issue({.name = "b", .timing = Timing::stray});
+  EXPECT_EQ(turn(), "");
+  time_ = turns_->wake_at();
+  EXPECT_EQ(turn(), "1=b");
+  issue({.name = "new", .timing = Timing::stray});
+  EXPECT_EQ(turn(), "");
+  EXPECT_FALSE(turns_->is_halted() || turns_->is_waiting());
+  time_ = turns_->wake_at();
+  EXPECT_EQ(turn(), "");
+  EXPECT_THAT(turns_->problem(), HasSubstr(R"(before step "a")"));
 }
 
 TEST_F(TurnsTest, InheritedStepsAreAnsweredAtOnceAndAnOpenWaitKeepsItsDeadline) {
