@@ -1,0 +1,90 @@
+"""Source trees whose bindings use today's library: this checkout, and releases unpacked from git into build/released."""
+
+import contextlib
+import fcntl
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+TODAY = Path(__file__).resolve().parents[2]
+LIBRARIES = TODAY / "build/release/lib"
+TREES = TODAY / "build/released"
+COMMITS = {"0.2": "3eb62b6", "0.3": "13e3133"}
+PROGRAM_SECONDS_MAX = 900
+ENVIRONMENT = {name: value for name, value in os.environ.items() if name != "ASPEN_DEFAULTS"} | {
+    "ASPEN_LIB_DIR": str(LIBRARIES),
+    "GOFLAGS": "-buildvcs=false",
+    "PATH": f"{os.environ['PATH']}:/usr/local/go/bin",
+    "PYTHONDONTWRITEBYTECODE": "1",
+}
+
+
+def output_of(command: list[str | Path], folder: Path, **variables: str) -> str:
+    environment = ENVIRONMENT | variables
+    done = subprocess.run(
+        command, cwd=folder, env=environment, capture_output=True, text=True, timeout=PROGRAM_SECONDS_MAX, check=False
+    )
+    if done.returncode != 0:
+        raise RuntimeError(f"{command} failed in {folder}:\n{done.stdout[-2000:]}{done.stderr[-6000:]}")
+    return done.stdout
+
+
+@contextlib.contextmanager
+def is_outdated(name: str, stamp: str) -> Iterator[bool]:
+    """Whether the caller has to make what `name` stands for. Other processes wait meanwhile."""
+    TREES.mkdir(parents=True, exist_ok=True)
+    path = TREES / f"{name}.stamp"
+    with path.open("a") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield path.read_text() != stamp
+        path.write_text(stamp)
+
+
+def unpack(release: str, name: str, *borrowed: str) -> Path:
+    """The release's files, with links to today's build and to today's `borrowed` folders."""
+    tree = TREES / name
+    with is_outdated(name, COMMITS[release]) as outdated:
+        if outdated:
+            shutil.rmtree(tree, ignore_errors=True)
+            (tree / "build/demo").mkdir(parents=True)
+            archive = subprocess.check_output(["git", "archive", COMMITS[release]], cwd=TODAY)
+            subprocess.run(["tar", "-x"], cwd=tree, input=archive, check=True)
+            for folder in ("build/release", "build/venv", "build/node_modules", *borrowed):
+                shutil.rmtree(tree / folder, ignore_errors=True)
+                (tree / folder).symlink_to(TODAY / folder)
+    return tree
+
+
+def with_own_bindings(release: str, *languages: str) -> Path:
+    """Installs the packages of those languages with the release's own script. They contain a copy of the library."""
+    tree = unpack(release, release)
+    for language in {"python", "node"}.intersection(languages):
+        with is_outdated(f"{release}-{language}", str((LIBRARIES / "libaspen.so").stat().st_mtime_ns)) as outdated:
+            if outdated:
+                install = f"import os, demo_support; demo_support.install_{language}(dict(os.environ))"
+                output_of([sys.executable, "-c", install], tree / "scripts")
+    return tree
+
+
+def with_todays_bindings(release: str) -> Path:
+    return unpack(release, f"{release}-today", "bindings", "capi", "build/demo")
+
+
+def compile_program(tree: Path, language: str, folder: Path) -> list[str | Path]:
+    """Prepares the program in `folder` for the binding of `tree`. Returns the command that runs it."""
+    if language == "python":
+        return [tree / "build/demo/venv/bin/python", folder / "main.py"]
+    if language == "node":
+        (folder / "node_modules").symlink_to(tree / "build/demo/node/node_modules")
+        return ["node", folder / "main.js"]
+    if language == "go":
+        module = f'module probe\ngo 1.19\nrequire aspen v0.0.0\nreplace aspen => "{tree}/bindings/go"\n'
+        (folder / "go.mod").write_text(module)
+        output_of(["go", "build", "-o", "main", "."], folder)
+    else:
+        link = [f"-L{LIBRARIES}", f"-Wl,-rpath,{LIBRARIES}", "-laspen", "-pthread"]
+        output_of(["clang++-19", "-std=c++20", f"-I{tree}/capi/include", "-o", "main", "main.cpp", *link], folder)
+    return [folder / "main"]
