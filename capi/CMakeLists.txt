@@ -68,7 +68,7 @@ if(ASPEN_TESTS)
 
   # aspen.hpp as its users compile it: C++20, without the engine's precompiled headers.
   add_executable(capi_hpp_test tests/hpp_test.cpp tests/hpp_actor_test.cpp tests/hpp_origin_test.cpp
-    tests/hpp_workflow_test.cpp)
+    tests/hpp_defaults_test.cpp tests/hpp_workflow_test.cpp)
   target_link_libraries(capi_hpp_test PRIVATE aspen aspen_options aspen_default_signals GTest::gtest_main Threads::Threads)
   target_compile_options(capi_hpp_test PRIVATE -pedantic -O0)
   set_target_properties(capi_hpp_test PROPERTIES CXX_STANDARD 20)

@@ -89,7 +89,7 @@ TEST(HppActor, AGeneratedClassBehavesLikeAPlainObjectOrIsRefused) {
   ASSERT_NE(mkdtemp(dir.data()), nullptr);
   const char* given = getenv("ASPEN_ACTOR_CLASSES");  // NOLINT(concurrency-mt-unsafe): no thread runs yet
   const unsigned classes = given != nullptr ? static_cast<unsigned>(std::stoul(given)) : 40;
-  const aspen::Node node = aspen::open(dir + "/data").get();
+  const aspen::Node node = aspen::open(dir + "/data", {.defaults = "0.4"}).get();
   const std::vector<std::string> values{"", "a", "b", "a b", "longer"};
   size_t kept = 0, refused = 0;
   for (unsigned seed = 0; seed < classes; ++seed) {

@@ -362,11 +362,11 @@ TEST_P(Flow, StepsAndOtherThreadsMayUseTheFlow) {
     const std::string both = first.get().data + second.get().data;
     return both + flow.step("outer", [&] { return flow.step("inner", [] { return "c"; }); }).data;
   };
-  EXPECT_EQ(run(handler, false), "abc");
+  EXPECT_EQ(run(handler, !GetParam()), "abc");  // a strict replay would miss the inner step
 }
 
-TEST_P(Flow, OverlappingCallsPauseAStrictRunAndNameTheLine) {
-  start([](Workflow& flow) { return flow.step("outer", [&] { return flow.step("inner", [] {}); }); });
+TEST_P(Flow, OverlappingCallsOfOneNamePauseAStrictRunAndNameTheLine) {
+  start([](Workflow& flow) { return flow.step("same", [&] { return flow.step("same", [] {}); }); });
   while (node.jobs_get(id).get().error.empty()) std::this_thread::sleep_for(1ms);
   EXPECT_NE(node.jobs_get(id).get().error.find("hpp_workflow_test.cpp:"), std::string::npos);
 }

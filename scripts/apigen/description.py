@@ -91,14 +91,18 @@ def parse_fields(module: model.Module, table: Table, key: str, types: set[str]) 
     enums = {enum.name: enum for enum in module.enums}
     limits = {limit.name.lower(): limit for limit in module.limits}
     fields = []
-    for name, row in table.rows(key, "type doc limit only"):
+    for name, row in table.rows(key, "type doc limit only opposite"):
         kind = row.choice("type", types | enums.keys())
         if (kind == "duration") != name.endswith("_ns"):
             row.fail("the names of durations, and no others, end in _ns")
         if "limit" in row.data and not kind.startswith("bytes"):
             row.fail("only bytes take a 'limit'")
         only = tuple(row.get("only", list, []))
-        fields.append(model.Field(name, kind, row.doc(""), enums.get(kind), row.lookup("limit", limits), only))
+        limit, opposite = row.lookup("limit", limits), row.get("opposite", str, "")
+        fields.append(model.Field(name, kind, row.doc(""), enums.get(kind), limit, only, opposite))
+    for field in fields:
+        if field.opposite:
+            table.known("opposite", field.opposite, [other.name for other in fields if other.type == "bool"])
     require_unique(table.where, "name", (name for field in fields for name in field.c_names()))
     return fields
 
@@ -183,10 +187,11 @@ def parse_module(path: Path, errors: list[str], shared: list[model.Options]) -> 
     for name, table in top.sections("records", "doc engine fields"):
         fields = parse_fields(module, table, "fields", model.OUTPUT_TYPES)
         module.records.append(model.Record(name, table.doc(), table.get("engine", str), fields))
-    for name, table in top.sections("options", "fields engine only"):
+    for name, table in top.sections("options", "fields cpp_fields engine only"):
         fields = parse_fields(module, table, "fields", model.INPUT_TYPES)
         only = tuple(table.get("only", list, []))
-        module.options.append(model.Options(name, fields, table.get("engine", str, ""), only))
+        cpp_fields = tuple(parse_fields(module, table, "cpp_fields", model.INPUT_TYPES))
+        module.options.append(model.Options(name, fields, table.get("engine", str, ""), only, cpp_fields))
     operation_keys = "doc shape engine on args options result errors read_only blocks uncounted essential"
     operation_keys += " about submit shortcut default_timeout"
     for name, table in top.sections("operations", operation_keys):

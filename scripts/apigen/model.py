@@ -61,6 +61,7 @@ class Field:
     enum: Enum | None = None
     limit: Constant | None = None
     only: tuple[str, ...] = ()  # of an option: the operations that use it; empty: as its table says
+    opposite: str = ""  # of a bool option: the option that states false. C++ has one member for both
 
     @property
     def form(self) -> str:
@@ -122,6 +123,7 @@ class Options:
     fields: list[Field]
     engine: str  # the C++ struct in which the engine takes them; empty: one parameter each
     only: tuple[str, ...] = ()  # the operations that use the fields; empty: all
+    cpp_fields: tuple[Field, ...] = ()  # further members in C++, which aspen.hpp reads and the engine does not get
 
     @property
     def c_name(self) -> str:

@@ -3,7 +3,9 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdio>
 #include <optional>
+#include <set>
 
 #include "operations_gen.hpp"
 #include "server.hpp"
@@ -54,8 +56,9 @@ class Actor {
   // Runs `call.method` with `call.params`. An exception reaches the caller as kRemoteError, and changes
   // nothing.
   virtual std::string call(const ActorCall& call) = 0;
-  // The whole state. Equal states should have equal bytes, because those are not written again. A call fails
-  // unless a new object that restores its state has the same bytes, in any order.
+  // The whole state. Equal states should have equal bytes, because those are not written again. A new object
+  // that restores the state should give the same bytes, in any order. If it does not, the option lossy_values
+  // decides between one warning on stderr and a failed call. The call always fails if restore() throws.
   virtual std::string snapshot() = 0;
   // `version` is that of the code that saved the state.
   virtual void restore(const std::string& state, uint32_t version) = 0;
@@ -68,7 +71,16 @@ namespace detail {
 
 class ActorDispatcher {
  public:
-  ActorDispatcher(ActorFactory factory, uint32_t version) : create_(std::move(factory)), version_(version) {}
+  ActorDispatcher(std::string_view kind, ActorFactory factory, const ActorRegisterOptions& options)
+      : kind_(kind),
+        create_(std::move(factory)),
+        version_(options.version),
+        refuses_loss_(options.lossy_values == "refuse") {
+    if (!refuses_loss_ && options.lossy_values != "warn") {
+      throw Error(Code::kInvalidArgument,
+                  "lossy_values is `" + options.lossy_values + "`; use warn or refuse");
+    }
+  }
 
   void operator()(const ActorHost& host, Pool& pool, ActorWork work) {
     if (!work.follows) {
@@ -95,10 +107,11 @@ class ActorDispatcher {
   };
 
   void run(const ActorHost& host, Batch& batch, const ActorCall& call) const {
-    const std::unique_ptr<Actor> actor = create();
+    std::unique_ptr<Actor> actor = create();
     if (batch.state) actor->restore(*batch.state, batch.version);
     const std::string reply = actor->call(call);
     std::string state = actor->snapshot();
+    actor.reset();  // it may hold a resource that the copy needs
     const bool fits = state.size() <= aspen_limit_get(ASPEN_LIMIT_ACTOR_STATE_BYTES);
     if (fits && state != batch.state) check_reload(state);
     host.answer(call.id, reply, state);
@@ -120,7 +133,27 @@ class ActorDispatcher {
     } catch (...) {
       throw std::runtime_error("its state would not load again; restore() threw: " + exception_text());
     }
-    const std::string again = copy->snapshot();
+    try {
+      require_same(state, copy->snapshot());
+    } catch (...) {
+      if (refuses_loss_) throw;
+      warn_once();
+    }
+  }
+
+  // It quotes no bytes, because a state may hold secrets.
+  void warn_once() const {
+    static std::mutex mutex;
+    static auto* const warned = new std::set<std::string>();  // never freed: a host may run during exit
+    const std::lock_guard lock(mutex);
+    if (!warned->insert(kind_).second) return;
+    const std::string line = "aspen: actor kind \"" + kind_ +
+                             "\": snapshot() differs after restore(), so a part of the state may be lost. "
+                             "With lossy_values = \"refuse\", the call fails and shows the difference.\n";
+    static_cast<void>(std::fputs(line.c_str(), stderr));
+  }
+
+  static void require_same(const std::string& state, const std::string& again) {
     // The order of a hash table may differ.
     if (again == state || count_bytes(again) == count_bytes(state)) return;
     constexpr size_t kContext = 24;
@@ -137,8 +170,10 @@ class ActorDispatcher {
     return counts;
   }
 
+  std::string kind_;
   ActorFactory create_;
   uint32_t version_;
+  bool refuses_loss_;
   std::shared_ptr<Batch> batch_;  // of the last item
 };
 

@@ -52,6 +52,7 @@ struct NodeOptions {
   bool upgrade_hold{};
   std::string listen_tcp{};
   std::string advertise_tcp{};
+  std::string defaults{};
 };
 
 // aspen_ticket_options_t explains each field.
@@ -78,6 +79,8 @@ class Node : public detail::StoreOperations {
 
   std::string id() const { return aspen_node_id(handle()); }
   std::string address() const { return aspen_node_address(handle()); }
+  // The release whose defaults it has, such as "0.4".
+  std::string defaults() const { return aspen_node_defaults(handle()); }
   // The same node, with the keys, objects, jobs, daemons, actors and plug-ins of a named store; "" is the
   // default one. It does not wait (aspen_node_store). Only the default store's Node can be closed.
   Node store(std::string_view name) const {
@@ -134,8 +137,10 @@ class Node : public detail::StoreOperations {
   Server host_actors(std::string_view kind, ActorFactory create, ActorRegisterOptions options = {}) const {
     options.batches = true;
     if (options.overdue_max == 0) options.overdue_max = kHandlerThreadsMax / 2;
-    return detail::run_server(actor_register(kind, options).get(),
-                              detail::ActorDispatcher(std::move(create), options.version));
+    const char* by_default = aspen_defaults_get(aspen_node_defaults(handle()), "lossy_values");
+    if (options.lossy_values.empty() && by_default != nullptr) options.lossy_values = by_default;
+    detail::ActorDispatcher dispatcher(kind, std::move(create), options);
+    return detail::run_server(actor_register(kind, options).get(), std::move(dispatcher));
   }
   template <class Kind>
   Server host_actors(std::string_view kind, const ActorRegisterOptions& options = {}) const {
@@ -293,6 +298,7 @@ inline Op<Node> open_node(const NodeOptions& options) {
     c.move_bytes_per_second = options.move_bytes_per_second;
     c.keep_tickets = options.keep_tickets;
     c.upgrade_hold = options.upgrade_hold;
+    c.defaults = in.optional_text(options.defaults);
     return aspen_node_open(&c, nullptr, 0, op);
   });
 }

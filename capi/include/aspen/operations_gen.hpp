@@ -137,6 +137,8 @@ struct ActorOptions {
   Duration timeout{};  // 0: the default
   uint64_t caller{};   // as in a call; a method cannot delete its own actor
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ActorOptions> = true;
 
 namespace detail {
 inline aspen_actor_options_t actor_options(Arguments&, const ActorOptions& options) {
@@ -161,7 +163,10 @@ struct ActorRegisterOptions {
                            // or dead letters; 0: never
   uint32_t overdue_max{};  // for a host whose methods block threads: it takes no calls while this many have
                            // timed out and not returned; 0: no limit
+  std::string lossy_values{};  // for Node::host_actors: `warn` or `refuse`; empty: as the defaults say
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ActorRegisterOptions> = true;
 
 namespace detail {
 inline aspen_actor_register_options_t actor_register_options(Arguments& in,
@@ -189,6 +194,8 @@ struct ActorCallOptions {
   std::string idempotency_key{};  // for a day after a call with this key has succeeded, the actor's others
                                   // get its reply and do not run
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ActorCallOptions> = true;
 
 namespace detail {
 inline aspen_actor_call_options_t actor_call_options(Arguments& in, const ActorCallOptions& options) {
@@ -208,6 +215,8 @@ struct ActorSetStateOptions {
   bool sets_version{};  // otherwise the state keeps its version
   uint32_t version{};   // of the new state's format
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ActorSetStateOptions> = true;
 
 namespace detail {
 inline aspen_actor_set_state_options_t actor_set_state_options(Arguments&,
@@ -225,6 +234,8 @@ struct ActorListOptions {
   Duration timeout{};  // 0: the default
   std::string kind{};  // empty: all kinds
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ActorListOptions> = true;
 
 namespace detail {
 inline aspen_actor_list_options_t actor_list_options(Arguments& in, const ActorListOptions& options) {
@@ -364,6 +375,8 @@ struct ForceOptions {
   Duration lifetime{};  // until the request expires: at most 7 days; 0: 1 hour
   bool dry_run{};       // only show the effect
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ForceOptions> = true;
 
 namespace detail {
 inline aspen_force_options_t force_options(Arguments& in, const ForceOptions& options) {
@@ -385,6 +398,8 @@ struct ForceSubmitOptions {
   Duration timeout{};  // 0: the default
   bool dry_run{};      // only check the signatures and show the effect
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ForceSubmitOptions> = true;
 
 namespace detail {
 inline aspen_force_submit_options_t force_submit_options(Arguments&, const ForceSubmitOptions& options) {
@@ -455,6 +470,8 @@ struct BlobPutOptions {
   std::string channel{};  // on which the digest is published once the blob is durable
   std::string code{};     // an erasure code such as 4+2, instead of replicas
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<BlobPutOptions> = true;
 
 namespace detail {
 inline aspen_blob_put_options_t blob_put_options(Arguments& in, const BlobPutOptions& options) {
@@ -476,6 +493,8 @@ struct BlobConvertOptions {
   uint32_t replicas{};    // without a code: 1 to 7; 0: three, or all members of a smaller cluster
   std::string outside{};  // instead: the outside storage that takes the place of all copies; needs `admin`
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<BlobConvertOptions> = true;
 
 namespace detail {
 inline aspen_blob_convert_options_t blob_convert_options(Arguments& in, const BlobConvertOptions& options) {
@@ -493,6 +512,8 @@ struct BlobPinOptions {
   Duration timeout{};  // 0: the default
   Duration ttl{};      // 0: until it is removed
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<BlobPinOptions> = true;
 
 namespace detail {
 inline aspen_blob_pin_options_t blob_pin_options(Arguments&, const BlobPinOptions& options) {
@@ -508,6 +529,8 @@ struct BlobCollectOptions {
   Duration timeout{};  // 0: the default
   Duration grace{};    // spares blobs that had a pin within this time
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<BlobCollectOptions> = true;
 
 namespace detail {
 inline aspen_blob_collect_options_t blob_collect_options(Arguments&, const BlobCollectOptions& options) {
@@ -525,6 +548,8 @@ struct BlobConfigureOptions {
   uint64_t cache_bytes{};     // of chunks in memory; at first, 32 MiB
   Duration repair_after{};    // until a failed member's copies are replaced; at first, 30 s
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<BlobConfigureOptions> = true;
 
 namespace detail {
 inline aspen_blob_configure_options_t blob_configure_options(Arguments&,
@@ -607,6 +632,8 @@ struct BusOpenOptions {
   uint64_t buffer_bytes{};   // of unacknowledged events; 0: 16 MiB
   std::string nonce_file{};  // identifies the producer across restarts; created if absent
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<BusOpenOptions> = true;
 
 namespace detail {
 inline aspen_bus_open_options_t bus_open_options(Arguments& in, const BusOpenOptions& options) {
@@ -628,6 +655,8 @@ struct BusEmitOptions {
   std::string key{};    // events with the same key go to the same shard
   uint64_t sequence{};  // with a nonce file: the first event's number in every run, from 1
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<BusEmitOptions> = true;
 
 namespace detail {
 inline aspen_bus_emit_options_t bus_emit_options(Arguments& in, const BusEmitOptions& options) {
@@ -647,6 +676,8 @@ struct BusReadOptions {
   uint32_t count_max{};  // events per batch; 0: 100 in a poll, 1000 in a subscription
   bool skip_removed{};   // continue after events that retention has removed
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<BusReadOptions> = true;
 
 namespace detail {
 inline aspen_bus_read_options_t bus_read_options(Arguments& in, const BusReadOptions& options) {
@@ -855,6 +886,8 @@ struct PublishOptions {
   Headers headers{};
   bool no_wait{};  // fail with BACKPRESSURE instead of waiting
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<PublishOptions> = true;
 
 namespace detail {
 inline aspen_publish_options_t publish_options(Arguments& in, const PublishOptions& options) {
@@ -872,6 +905,8 @@ struct FlushOptions {
   Duration timeout{};  // 0: the default
   bool handled{};      // also wait until reliable queue groups have acknowledged
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<FlushOptions> = true;
 
 namespace detail {
 inline aspen_flush_options_t flush_options(Arguments&, const FlushOptions& options) {
@@ -895,6 +930,8 @@ struct SubscribeOptions {
   bool skip_retained{};
   bool as_json{};  // check that data is JSON, and convert CBOR
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<SubscribeOptions> = true;
 
 namespace detail {
 inline aspen_subscribe_options_t subscribe_options(Arguments& in, const SubscribeOptions& options) {
@@ -923,6 +960,8 @@ struct ProduceOptions {
   uint32_t consumers_max{};     // 0: no limit
   uint64_t bytes_per_second{};  // to all consumers together; 0: no limit
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ProduceOptions> = true;
 
 namespace detail {
 inline aspen_produce_options_t produce_options(Arguments& in, const ProduceOptions& options) {
@@ -955,6 +994,8 @@ struct ChannelPolicyOptions {
   Visibility visibility{};
   Strings export_to{};  // with the visibility exported: subnets, such as 1.2
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ChannelPolicyOptions> = true;
 
 namespace detail {
 inline aspen_channel_policy_options_t channel_policy_options(Arguments& in,
@@ -986,6 +1027,8 @@ struct ReceiveOptions {
   Duration timeout{};    // 0: the default
   uint32_t count_max{};  // the most messages in one batch; 0: the default
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ReceiveOptions> = true;
 
 namespace detail {
 inline aspen_receive_options_t receive_options(Arguments&, const ReceiveOptions& options) {
@@ -1086,6 +1129,8 @@ struct CollectionWriteOptions {
   int64_t number{};    // an index or a priority
   Strings expected{};  // of a swap: one value, or none
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<CollectionWriteOptions> = true;
 
 namespace detail {
 inline aspen_collection_write_options_t collection_write_options(Arguments& in,
@@ -1104,6 +1149,8 @@ struct CollectionReadOptions {
   Duration timeout{};  // 0: the default
   bool local{};        // needs no quorum and may be stale
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<CollectionReadOptions> = true;
 
 namespace detail {
 inline aspen_collection_read_options_t collection_read_options(Arguments&,
@@ -1183,6 +1230,8 @@ struct MemberCheckOptions {
   Duration timeout{};  // 0: the default
   bool empty{};        // it is to lose its Raft replicas and join again; its blobs stay
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<MemberCheckOptions> = true;
 
 namespace detail {
 inline aspen_member_check_options_t member_check_options(Arguments&, const MemberCheckOptions& options) {
@@ -1198,6 +1247,8 @@ struct MemberDecommissionOptions {
   Duration timeout{};  // 0: the default
   bool force{};        // accept the loss of an only copy or of a quorum; this is audited
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<MemberDecommissionOptions> = true;
 
 namespace detail {
 inline aspen_member_decommission_options_t member_decommission_options(
@@ -1496,6 +1547,8 @@ struct DaemonOptions {
   Duration timeout{};  // 0: the default
   uint64_t life{};     // if not 0, NOT_FOUND unless the daemon has this life
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<DaemonOptions> = true;
 
 namespace detail {
 inline aspen_daemon_options_t daemon_options(Arguments&, const DaemonOptions& options) {
@@ -1515,6 +1568,8 @@ struct DaemonSnapshotToBlobOptions {
   std::string code{};   // an erasure code such as 4+2, instead of replicas
   uint64_t life{};      // if not 0, NOT_FOUND unless the daemon has this life
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<DaemonSnapshotToBlobOptions> = true;
 
 namespace detail {
 inline aspen_daemon_snapshot_to_blob_options_t daemon_snapshot_to_blob_options(
@@ -1539,6 +1594,8 @@ struct DaemonRegisterOptions {
   Duration event_timeout{};  // an event that takes longer is quarantined; 0: no limit
   bool is_signed{};          // its daemons get identities and sign their outputs
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<DaemonRegisterOptions> = true;
 
 namespace detail {
 inline aspen_daemon_register_options_t daemon_register_options(Arguments& in,
@@ -1563,6 +1620,8 @@ struct DaemonEventOptions {
   bool headers_optional{};  // leave them out if the cluster or the host is too old
   uint64_t life{};          // if not 0, NOT_FOUND unless the daemon has this life
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<DaemonEventOptions> = true;
 
 namespace detail {
 inline aspen_daemon_event_options_t daemon_event_options(Arguments& in, const DaemonEventOptions& options) {
@@ -1594,6 +1653,8 @@ struct SpawnOptions {
   std::string where{};             // a predicate that its host must match
   bool wait{};                     // wait until a host fits, instead of failing with NOT_FOUND
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<SpawnOptions> = true;
 
 namespace detail {
 inline aspen_spawn_options_t spawn_options(Arguments& in, const SpawnOptions& options) {
@@ -1623,6 +1684,8 @@ struct DaemonVerifyHistoryOptions {
   Duration timeout{};  // 0: the default
   bool partial{};      // the history may begin late, end early and leave out targets
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<DaemonVerifyHistoryOptions> = true;
 
 namespace detail {
 inline aspen_daemon_verify_history_options_t daemon_verify_history_options(
@@ -1640,6 +1703,8 @@ struct MigrateOptions {
   std::string to{};    // the new host; empty: any other host of the kind
   uint64_t life{};     // if not 0, NOT_FOUND unless the daemon has this life
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<MigrateOptions> = true;
 
 namespace detail {
 inline aspen_migrate_options_t migrate_options(Arguments& in, const MigrateOptions& options) {
@@ -1768,6 +1833,8 @@ struct EventLogOptions {
   Duration timeout{};  // 0: the default
   uint64_t log_id{};   // for trim and cursor_save: if not 0, NOT_FOUND unless the log has this id
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<EventLogOptions> = true;
 
 namespace detail {
 inline aspen_event_log_options_t event_log_options(Arguments&, const EventLogOptions& options) {
@@ -1789,6 +1856,8 @@ struct EventLogConfigureOptions {
   uint64_t bytes_max{};        // retention; likewise
   uint64_t first_offset{};     // of the first record, as in a copy; FENCED if the log has had records
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<EventLogConfigureOptions> = true;
 
 namespace detail {
 inline aspen_event_log_configure_options_t event_log_configure_options(
@@ -1815,6 +1884,8 @@ struct EventLogAppendOptions {
   uint64_t sequence{};     // the producer's number for the first record; at least 1
   uint64_t log_id{};       // if not 0, NOT_FOUND unless the log has this id
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<EventLogAppendOptions> = true;
 
 namespace detail {
 inline aspen_event_log_append_options_t event_log_append_options(Arguments& in,
@@ -1841,6 +1912,8 @@ struct EventLogReadOptions {
   uint32_t count_max{};  // records per batch; 0: the limit
   uint64_t log_id{};     // if not 0, NOT_FOUND unless the log has this id
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<EventLogReadOptions> = true;
 
 namespace detail {
 inline aspen_event_log_read_options_t event_log_read_options(Arguments& in,
@@ -1929,6 +2002,8 @@ struct FleetOptions {
   uint64_t life{};        // if not 0, NOT_FOUND unless the daemon or group `name` has this life
   uint64_t other_life{};  // the same for `other`
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<FleetOptions> = true;
 
 namespace detail {
 inline aspen_fleet_options_t fleet_options(Arguments&, const FleetOptions& options) {
@@ -1955,6 +2030,8 @@ struct SupervisorOptions {
   Strings where{};          // per child: a predicate that its host must match
   Strings settings{};       // per child: KEY=VALUE words; see the operation
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<SupervisorOptions> = true;
 
 namespace detail {
 inline aspen_supervisor_options_t supervisor_options(Arguments& in, const SupervisorOptions& options) {
@@ -1988,6 +2065,8 @@ struct SupervisorAddOptions {
   Strings settings{};  // likewise
   uint64_t life{};     // if not 0, NOT_FOUND unless the supervisor has this life
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<SupervisorAddOptions> = true;
 
 namespace detail {
 inline aspen_supervisor_add_options_t supervisor_add_options(Arguments& in,
@@ -2016,6 +2095,8 @@ struct DaemonGroupOptions {
   std::string where{};     // a predicate that a member's host must match
   uint64_t parent_life{};  // of forks: if not 0, NOT_FOUND unless the parent has this life
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<DaemonGroupOptions> = true;
 
 namespace detail {
 inline aspen_daemon_group_options_t daemon_group_options(Arguments& in, const DaemonGroupOptions& options) {
@@ -2039,6 +2120,8 @@ struct DaemonGroupEventOptions {
   bool headers_optional{};  // leave them out if the cluster or the host is too old
   uint64_t life{};          // if not 0, NOT_FOUND unless the group has this life
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<DaemonGroupEventOptions> = true;
 
 namespace detail {
 inline aspen_daemon_group_event_options_t daemon_group_event_options(Arguments& in,
@@ -2062,6 +2145,8 @@ struct DaemonLinkOptions {
   uint64_t life{};        // if not 0, NOT_FOUND unless the daemon `name` has this life
   uint64_t other_life{};  // the same for `other`
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<DaemonLinkOptions> = true;
 
 namespace detail {
 inline aspen_daemon_link_options_t daemon_link_options(Arguments&, const DaemonLinkOptions& options) {
@@ -2215,6 +2300,8 @@ struct FoldOpenOptions {
   bool skip_errors{};              // count a failed record and continue, instead of stopping
   uint64_t log_id{};               // if not 0, NOT_FOUND unless the log has this id
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<FoldOpenOptions> = true;
 
 namespace detail {
 inline aspen_fold_open_options_t fold_open_options(Arguments& in, const FoldOpenOptions& options) {
@@ -2236,6 +2323,8 @@ struct FoldWaitOptions {
   bool local{};         // with a `position` of 0, do not ask for the end of the log
   uint64_t log_id{};    // if not 0, NOT_FOUND unless the fold's log has this id
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<FoldWaitOptions> = true;
 
 namespace detail {
 inline aspen_fold_wait_options_t fold_wait_options(Arguments&, const FoldWaitOptions& options) {
@@ -2259,6 +2348,8 @@ struct ModelWriteOptions {
   std::string source{};
   ModelMark mark{};
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ModelWriteOptions> = true;
 
 namespace detail {
 inline aspen_model_write_options_t model_write_options(Arguments& in, const ModelWriteOptions& options) {
@@ -2295,6 +2386,8 @@ struct ModelQueryOptions {
   uint64_t position{};  // as for aspen_fold_wait
   bool local{};         // likewise
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ModelQueryOptions> = true;
 
 namespace detail {
 inline aspen_model_query_options_t model_query_options(Arguments& in, const ModelQueryOptions& options) {
@@ -2355,6 +2448,8 @@ struct GroupWaitOptions {
   Duration timeout{};   // 0: the default
   std::string known{};  // the last leader that the caller saw; none: the current one
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<GroupWaitOptions> = true;
 
 namespace detail {
 inline aspen_group_wait_options_t group_wait_options(Arguments& in, const GroupWaitOptions& options) {
@@ -2412,6 +2507,8 @@ struct InspectOptions {
   std::string of{};    // self (the default), all, or a node id or its beginning
   bool engine{};       // lists the engine's regions, tasks and obligations instead
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<InspectOptions> = true;
 
 namespace detail {
 inline aspen_inspect_options_t inspect_options(Arguments& in, const InspectOptions& options) {
@@ -2889,6 +2986,8 @@ struct JobsFindOptions {
   int64_t before_ms{};  // only jobs submitted before this time
   std::string order{};  // newest or oldest first, across kinds and in one page; empty: by kind and number
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<JobsFindOptions> = true;
 
 namespace detail {
 inline aspen_jobs_find_options_t jobs_find_options(Arguments& in, const JobsFindOptions& options) {
@@ -2908,6 +3007,8 @@ struct JobsPurgeOptions {
   std::string state{};  // succeeded, failed or cancelled; empty: all three
   int64_t before_ms{};  // only jobs that finished before this time
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<JobsPurgeOptions> = true;
 
 namespace detail {
 inline aspen_jobs_purge_options_t jobs_purge_options(Arguments& in, const JobsPurgeOptions& options) {
@@ -2952,6 +3053,8 @@ struct JobsSubmitOptions {
   Headers headers{};           // passed to the handler; they need cluster version 4
   bool headers_optional{};     // leave the headers out, instead of failing, if the cluster cannot store them
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<JobsSubmitOptions> = true;
 
 namespace detail {
 inline aspen_jobs_submit_options_t jobs_submit_options(Arguments& in, const JobsSubmitOptions& options) {
@@ -2989,6 +3092,8 @@ struct JobsScheduleOptions {
   std::string time_zone{};     // of `cron`, such as Europe/Berlin; empty: UTC
   std::string missed{};        // missed ticks fire: once (the default), skip or all
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<JobsScheduleOptions> = true;
 
 namespace detail {
 inline aspen_jobs_schedule_options_t jobs_schedule_options(Arguments& in,
@@ -3020,6 +3125,8 @@ struct JobsHookOptions {
   Duration attempt_timeout{};  // after which an attempt fails; 0: none
   Duration retention{};        // how long the finished job is kept; 0: 24 h
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<JobsHookOptions> = true;
 
 namespace detail {
 inline aspen_jobs_hook_options_t jobs_hook_options(Arguments& in, const JobsHookOptions& options) {
@@ -3046,6 +3153,8 @@ struct JobsChildOptions {
   Duration attempt_timeout{};  // after which an attempt fails; 0: none
   Duration retention{};        // how long the finished job is kept; 0: 24 h
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<JobsChildOptions> = true;
 
 namespace detail {
 inline aspen_jobs_child_options_t jobs_child_options(Arguments& in, const JobsChildOptions& options) {
@@ -3069,13 +3178,15 @@ struct JobsWorkOptions {
   Duration lease{};        // how long a dead worker keeps its jobs; 0: 10 s
   Strings tags{};          // in addition to the node's
   bool workflow{};         // its jobs have steps
-  bool strict{};  // pause a workflow whose recorded steps do not fit the code; 0: as the defaults say
-  bool turns{};   // the workflow uses aspen_jobs_worker_issue and _turn; only such workers get ordered runs
+  OptionalBool
+      strict{};  // pause a workflow whose recorded steps do not fit the code; unset: as the defaults say
+  bool turns{};  // the workflow uses aspen_jobs_worker_issue and _turn; only such workers get ordered runs
   bool replay_always{};         // for tests: with `turns`, leave the function after every new outcome
-  bool lenient{};               // not `strict`, whatever the defaults say
   std::string replay_checks{};  // `names` or `all`; empty: as the defaults say
   std::string defaults{};       // the release whose defaults new runs get; empty: the node's
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<JobsWorkOptions> = true;
 
 namespace detail {
 inline aspen_jobs_work_options_t jobs_work_options(Arguments& in, const JobsWorkOptions& options) {
@@ -3088,9 +3199,9 @@ inline aspen_jobs_work_options_t jobs_work_options(Arguments& in, const JobsWork
   c.tags_count = options.tags.size();
   c.workflow = options.workflow;
   c.strict = options.strict;
+  c.lenient = options.strict.is_set_to_false();
   c.turns = options.turns;
   c.replay_always = options.replay_always;
-  c.lenient = options.lenient;
   c.replay_checks = in.optional_text(options.replay_checks);
   c.defaults = in.optional_text(options.defaults);
   return c;
@@ -3190,6 +3301,8 @@ struct LockOptions {
   bool no_wait{};      // fail with IN_USE instead of waiting
   bool shared{};       // a read lock, which excludes only writers
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<LockOptions> = true;
 
 namespace detail {
 inline aspen_lock_options_t lock_options(Arguments&, const LockOptions& options) {
@@ -3208,6 +3321,8 @@ struct AcquireOptions {
   Duration ttl{};      // how long it outlasts a dead node; 0: 10 s
   bool no_wait{};      // fail with IN_USE instead of waiting
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<AcquireOptions> = true;
 
 namespace detail {
 inline aspen_acquire_options_t acquire_options(Arguments&, const AcquireOptions& options) {
@@ -3224,6 +3339,8 @@ struct BarrierOptions {
   Duration timeout{};  // 0: the default
   Duration ttl{};      // how soon this party's death is noticed; 0: 10 s
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<BarrierOptions> = true;
 
 namespace detail {
 inline aspen_barrier_options_t barrier_options(Arguments&, const BarrierOptions& options) {
@@ -3321,6 +3438,8 @@ struct MeshFindOptions {
   uint32_t limit{};      // the most peers to list; 0: all
   bool cached{};         // answer from the local catalog, without asking the members first
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<MeshFindOptions> = true;
 
 namespace detail {
 inline aspen_mesh_find_options_t mesh_find_options(Arguments& in, const MeshFindOptions& options) {
@@ -3413,6 +3532,8 @@ struct MetricsOptions {
   Duration timeout{};  // 0: the default
   std::string of{};    // self (the default), members, peers (all other nodes) or a node id
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<MetricsOptions> = true;
 
 namespace detail {
 inline aspen_metrics_options_t metrics_options(Arguments& in, const MetricsOptions& options) {
@@ -3462,6 +3583,8 @@ struct SequenceOptions {
   Duration timeout{};  // 0: the default
   uint32_t block{};    // how many numbers the node reserves at once; 0: 100
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<SequenceOptions> = true;
 
 namespace detail {
 inline aspen_sequence_options_t sequence_options(Arguments&, const SequenceOptions& options) {
@@ -3477,6 +3600,8 @@ struct RateLimiterOptions {
   Duration timeout{};  // 0: the default
   uint32_t burst{};    // the bucket's size; 0: one second's tokens, and at least 1
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<RateLimiterOptions> = true;
 
 namespace detail {
 inline aspen_rate_limiter_options_t rate_limiter_options(Arguments&, const RateLimiterOptions& options) {
@@ -3534,6 +3659,8 @@ struct PlacementMoveOptions {
   std::string leader{};  // replaces the pinned leader, which also holds a replica
   bool unpin{};          // first removes all pins
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<PlacementMoveOptions> = true;
 
 namespace detail {
 inline aspen_placement_move_options_t placement_move_options(Arguments& in,
@@ -3597,6 +3724,8 @@ struct PluginLoadOptions {
   std::string path{};     // this file, instead of a search
   std::string alias{};    // another name for targets, to load it more than once
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<PluginLoadOptions> = true;
 
 namespace detail {
 inline aspen_plugin_load_options_t plugin_load_options(Arguments& in, const PluginLoadOptions& options) {
@@ -3617,6 +3746,8 @@ struct PluginCallOptions {
   bool load{};              // 1: if it is not loaded, load it with its default settings
   Duration duration_max{};  // deadline of a whole streaming call; 0: none
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<PluginCallOptions> = true;
 
 namespace detail {
 inline aspen_plugin_call_options_t plugin_call_options(Arguments&, const PluginCallOptions& options) {
@@ -3721,6 +3852,8 @@ struct QueuePutOptions {
   Headers headers{};        // delivered with each item; they need cluster version 4
   bool headers_optional{};  // leave the headers out, instead of failing, if the cluster cannot store them
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<QueuePutOptions> = true;
 
 namespace detail {
 inline aspen_queue_put_options_t queue_put_options(Arguments& in, const QueuePutOptions& options) {
@@ -3745,6 +3878,8 @@ struct QueuePeekOptions {
   Duration timeout{};    // 0: the default
   uint32_t count_max{};  // 0: 10
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<QueuePeekOptions> = true;
 
 namespace detail {
 inline aspen_queue_peek_options_t queue_peek_options(Arguments&, const QueuePeekOptions& options) {
@@ -3760,6 +3895,8 @@ struct WorkerDrainOptions {
   Duration timeout{};  // 0: the default
   Duration grace{};    // how long to wait for answers; 0: not at all
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<WorkerDrainOptions> = true;
 
 namespace detail {
 inline aspen_worker_drain_options_t worker_drain_options(Arguments&, const WorkerDrainOptions& options) {
@@ -3780,6 +3917,8 @@ struct QueueTakeOptions {
   Duration backoff{};       // setting: delay after the first nack; it doubles
   Duration dedup_window{};  // setting: how long a deduplication id is kept
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<QueueTakeOptions> = true;
 
 namespace detail {
 inline aspen_queue_take_options_t queue_take_options(Arguments&, const QueueTakeOptions& options) {
@@ -3800,6 +3939,8 @@ struct QueueNackOptions {
   Duration timeout{};  // 0: the default
   Duration delay{};    // before a retry; 0: the queue's back-off
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<QueueNackOptions> = true;
 
 namespace detail {
 inline aspen_queue_nack_options_t queue_nack_options(Arguments&, const QueueNackOptions& options) {
@@ -3846,6 +3987,8 @@ struct RegistryRegisterOptions {
   std::string probe{};        // this node checks the health: tcp, http, or a tcp:// or http:// URL
   Duration probe_interval{};  // between probes; 0: 5 s
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<RegistryRegisterOptions> = true;
 
 namespace detail {
 inline aspen_registry_register_options_t registry_register_options(Arguments& in,
@@ -3868,6 +4011,8 @@ struct RegistryLookupOptions {
   bool include_unhealthy{};  // lists all endpoints
   bool local{};              // needs no quorum and may be stale
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<RegistryLookupOptions> = true;
 
 namespace detail {
 inline aspen_registry_lookup_options_t registry_lookup_options(Arguments&,
@@ -3974,6 +4119,8 @@ struct HealthReportOptions {
   Duration period{};         // of that work; it is named when the success is twice as old
   int64_t keeps_since_ms{};  // Unix time; blobs' outside objects that were in use since then are not deleted
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<HealthReportOptions> = true;
 
 namespace detail {
 inline aspen_health_report_options_t health_report_options(Arguments& in,
@@ -4023,6 +4170,8 @@ struct RestoreOptions {
   Duration timeout{};      // 0: the default
   std::string new_name{};  // empty: the name that it has in the backup
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<RestoreOptions> = true;
 
 namespace detail {
 inline aspen_restore_options_t restore_options(Arguments& in, const RestoreOptions& options) {
@@ -4233,6 +4382,8 @@ struct RpcCallOptions {
   Duration breaker_cooldown{};    // how long it stays open; 0: 5 s
   std::string where{};            // only nodes that match this predicate
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<RpcCallOptions> = true;
 
 namespace detail {
 inline aspen_rpc_call_options_t rpc_call_options(Arguments& in, const RpcCallOptions& options) {
@@ -4265,6 +4416,8 @@ struct ServeOptions {
   uint32_t queue_max{};        // calls that may wait at that limit; further ones are shed
   Duration grace{};            // time for running calls after a close; 0: 5 s
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ServeOptions> = true;
 
 namespace detail {
 inline aspen_serve_options_t serve_options(Arguments&, const ServeOptions& options) {
@@ -4293,6 +4446,8 @@ struct ScopeOpenOptions {
   Duration timeout{};  // 0: the default
   Duration lease{};    // how long they outlive a dead owner; 0: 10 s
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<ScopeOpenOptions> = true;
 
 namespace detail {
 inline aspen_scope_open_options_t scope_open_options(Arguments&, const ScopeOpenOptions& options) {
@@ -4333,6 +4488,8 @@ struct StoreCreateOptions {
   Duration timeout{};   // 0: the default
   uint32_t replicas{};  // 0: 3; at most 7
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<StoreCreateOptions> = true;
 
 namespace detail {
 inline aspen_store_create_options_t store_create_options(Arguments&, const StoreCreateOptions& options) {
@@ -4358,6 +4515,8 @@ struct StorePartitionsOptions {
   bool create{};        // creates them if they are new, which needs the admin permission
   uint32_t replicas{};  // of each that it creates; 0: 3
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<StorePartitionsOptions> = true;
 
 namespace detail {
 inline aspen_store_partitions_options_t store_partitions_options(Arguments&,
@@ -4482,6 +4641,8 @@ struct WasmStartHostOptions {
                             // ~/.cache/aspen/wasm
   Duration compile_time_limit{};  // of one module; 0: five minutes
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<WasmStartHostOptions> = true;
 
 namespace detail {
 inline aspen_wasm_start_host_options_t wasm_start_host_options(Arguments& in,
@@ -4523,6 +4684,8 @@ struct WasmRunOptions {
   Strings environment{};    // WASI's environment, as NAME=VALUE
   Strings directories{};    // those of the host's that it may read, as NAME, or also write, as NAME:rw
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<WasmRunOptions> = true;
 
 namespace detail {
 inline aspen_wasm_run_options_t wasm_run_options(Arguments& in, const WasmRunOptions& options) {
@@ -4561,6 +4724,8 @@ struct WasmDeployOptions {
   Strings environment{};    // WASI's environment, as NAME=VALUE
   Strings directories{};    // those of the host's that it may read, as NAME, or also write, as NAME:rw
 };
+template <>
+inline constexpr bool detail::kExtendsOptions<WasmDeployOptions> = true;
 
 namespace detail {
 inline aspen_wasm_deploy_options_t wasm_deploy_options(Arguments& in, const WasmDeployOptions& options) {

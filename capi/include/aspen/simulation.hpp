@@ -27,6 +27,7 @@ struct SimulationOptions {
   std::string timelines{};
   Duration busy_max{};
   bool unordered{};
+  std::string defaults{};
 };
 
 // Its text is the report: the failure, the seed, the replay command and the timeline's path.
@@ -126,6 +127,7 @@ inline std::string simulate(const std::function<void(Simulation&)>& test,
   c.timelines = options.timelines.c_str();
   c.busy_ns_max = options.busy_max.count();
   c.unordered = options.unordered ? 1 : 0;
+  c.defaults = options.defaults.empty() ? nullptr : options.defaults.c_str();
   aspen_sim_t* made = nullptr;
   aspen_sim_new(&c, &made);
   const std::unique_ptr<aspen_sim_t, void (*)(aspen_sim_t*)> sim(made, aspen_sim_free);

@@ -13,8 +13,8 @@ namespace aspen::inline v1 {
 // The attempt of a workflow, whose handler runs again after a crash, a retry or a wait. A call that waits
 // frees the worker if nothing else runs. The last parameter, `place`, is for error messages.
 //
-// Thread safety: for the handler and its branches. Calls from steps and other threads work, but cannot be
-// replayed if they overlap, so they pause a strict run.
+// Thread safety: for the handler and its branches. Calls from steps and other threads work too. Calls that
+// overlap need distinct names, or they pause a strict run.
 class Workflow : public Job {
  public:
   using Compensation = std::function<void(const Body&)>;
