@@ -254,7 +254,7 @@ const callsPerClass = 20
 func runClass(t *testing.T, node *Node, seed int) (kept, refused int) {
 	ctx, random, kind := background(t), rand.New(rand.NewSource(int64(seed))), fmt.Sprint("made", seed)
 	hosted, plain := makeClass(random)
-	host, err := node.Actors().Register(ctx, kind, func() any { return hosted() })
+	host, err := node.Actors().Register(ctx, kind, func() any { return hosted() }, ActorOptions{LossyValues: "refuse"})
 	if err != nil { // only a shared default with a lock
 		wantFailure(t, err, ErrInvalidArgument, "its lock cannot be copied")
 		return 0, callsPerClass

@@ -12,8 +12,8 @@ import (
 )
 
 // checkReload reads the text that a marshaler wrote for value into loaded, and compares the two.
-func checkReload(value reflect.Value, text []byte, loaded reflect.Value) *FieldError {
-	if fault := (&stateReader{jsonCursor{data: text}}).read(loaded); fault != nil {
+func (w *stateWriter) checkReload(value reflect.Value, text []byte, loaded reflect.Value) *FieldError {
+	if fault := (&stateReader{jsonCursor: jsonCursor{data: text}}).read(loaded); fault != nil {
 		fault.Fault = "it would not load again: " + fault.Fault + "; store a value that " + value.Type().String() + " accepts"
 		return fault
 	}
@@ -26,24 +26,30 @@ func checkReload(value reflect.Value, text []byte, loaded reflect.Value) *FieldE
 	}
 	if differs {
 		fault := "it would come back changed; make the marshaler and unmarshaler of %s agree, %s"
-		return &FieldError{path, fmt.Sprintf(fault, value.Type(), tagItRemedy)}
+		return w.lose(&FieldError{path, fmt.Sprintf(fault, value.Type(), tagItRemedy)})
 	}
 	return nil
 }
 
-// checkUnstored refuses what the JSON of a struct cannot express.
-func checkUnstored(record, base reflect.Value, layout *stateLayout) *FieldError {
+// checkUnstored reports what the JSON of a struct cannot express.
+func (c *lossCheck) checkUnstored(record, base reflect.Value, layout *stateLayout) *FieldError {
 	for i := range layout.embedded {
 		field := &layout.embedded[i]
 		isNil, wasNil := isZeroOrAbsent(field.in(record)), isZeroOrAbsent(field.in(base))
 		if isNil && !wasNil || wasNil && !isNil && !field.IsExported() {
-			return &FieldError{"." + field.Name, "this change of an embedded pointer cannot be stored; give the field a name"}
+			loss := &FieldError{"." + field.Name, "this change of an embedded pointer cannot be stored; give the field a name"}
+			if fault := c.note(declaredField{record.Type(), field.Name}, loss); fault != nil {
+				return fault
+			}
 		}
 	}
 	for i := range layout.unstored {
 		if field := &layout.unstored[i]; field.differs(record, base) && !isProtobuf(record.Type()) {
-			fault := "it is unexported or shadowed, so its value would be lost; export it under its own name, "
-			return &FieldError{"." + field.Name, fault + tagItRemedy}
+			const reason = "it is unexported or shadowed, so its value would be lost; export it under its own name, "
+			loss := &FieldError{"." + field.Name, reason + tagItRemedy}
+			if fault := c.note(declaredField{record.Type(), field.Name}, loss); fault != nil {
+				return fault
+			}
 		}
 	}
 	return nil

@@ -8,12 +8,18 @@ const sharingDepthMax = 12 // ends a cycle
 
 // sharedFields are the fields in which all objects of a constructor refer to the same memory. A stored one holds a
 // default, of which each actor needs its own copy. Any other holds something outside the actor, such as a cache.
+// An entry that is false marks a pointer that the constructor allocates for each object.
 type sharedFields map[fieldOfType]bool
 
 type fieldOfType struct {
 	record reflect.Type
 	index  int
 }
+
+// lockedDefaults are stored pointers that all objects of a constructor go on sharing, because their struct has a lock.
+type lockedDefaults map[any]bool
+
+func (l lockedDefaults) has(pointer reflect.Value) bool { return len(l) > 0 && l[pointer.Interface()] }
 
 // find compares two new objects, and reports whether a and b themselves share memory.
 func (s sharedFields) find(a, b reflect.Value, depthLeft int) (shared bool) {
@@ -38,8 +44,13 @@ func (s sharedFields) find(a, b reflect.Value, depthLeft int) (shared bool) {
 		for i := 0; i < a.NumField(); i++ {
 			field := a.Type().Field(i)
 			ignored := field.Tag.Get("json") == "-" || !isVisible(field) && stateLayoutOf(field.Type).dependency
-			if !ignored && s.find(a.Field(i), b.Field(i), depthLeft-1) {
-				s[fieldOfType{a.Type(), i}] = true
+			if ignored {
+				continue
+			}
+			if at := (fieldOfType{a.Type(), i}); s.find(a.Field(i), b.Field(i), depthLeft-1) {
+				s[at] = true
+			} else if field.Type.Kind() == reflect.Pointer && a.Field(i).Pointer() != b.Field(i).Pointer() && !s[at] {
+				s[at] = false
 			}
 		}
 	}
@@ -59,6 +70,7 @@ func isSameReference(a, b reflect.Value) bool {
 // A defaultsCopier replaces what a value refers to with copies. It leaves dependencies as they are.
 type defaultsCopier struct {
 	shared   sharedFields
+	locked   lockedDefaults
 	unstored bool // also copy unexported data, to see later whether a method changed it
 	copies   map[reference]reflect.Value
 	root     reflect.Value // points to the actor; a pointer back to it stays
@@ -72,8 +84,16 @@ type reference struct {
 // A copyPlace says where a value is.
 type copyPlace struct {
 	shared   bool // in one of the sharedFields
+	own      bool // it is a pointer that the constructor allocates for each object
 	hidden   bool // in an unexported field
 	inCustom bool // in a type with its own marshaler, whose unexported fields are its state
+}
+
+// deepCopy returns a pointer to a copy of what pointer refers to.
+func deepCopy(pointer any) any {
+	copied := addressable(reflect.ValueOf(pointer).Elem())
+	(&defaultsCopier{root: copied.Addr(), unstored: true}).detach(copied, copyPlace{})
+	return copied.Addr().Interface()
 }
 
 func (c *defaultsCopier) detach(value reflect.Value, place copyPlace) {
@@ -88,11 +108,12 @@ func (c *defaultsCopier) detach(value reflect.Value, place copyPlace) {
 	case reflect.Pointer:
 		if c.follows(value, place) && !c.reuse(value) {
 			target := value.Elem()
-			// The actor's own struct stays in place if it has callbacks, which may refer to it.
-			if c.unstored || place.shared || !stateLayoutOf(value.Type()).dependency {
+			// The actor's own struct stays in place, because callbacks and unexported fields may refer to it.
+			if c.unstored || place.shared || !place.own && !stateLayoutOf(value.Type()).dependency {
 				target = addressable(target)
 			}
 			c.replace(value, target.Addr())
+			place.own = false
 			c.detach(target, place)
 		}
 	case reflect.Map:
@@ -123,7 +144,8 @@ func (c *defaultsCopier) detachFields(record reflect.Value, outer copyPlace) {
 			continue
 		}
 		field, place := record.Type().Field(i), outer
-		place.shared = place.shared || c.shared[fieldOfType{record.Type(), i}]
+		shared, compared := c.shared[fieldOfType{record.Type(), i}]
+		place.shared, place.own = place.shared || shared, compared && !shared
 		place.hidden = place.hidden || !isVisible(field)
 		wanted := !place.hidden || !stateLayoutOf(field.Type).dependency && (place.inCustom || c.unstored && !place.shared)
 		if wanted && field.Tag.Get("json") != "-" {
@@ -135,7 +157,7 @@ func (c *defaultsCopier) detachFields(record reflect.Value, outer copyPlace) {
 func (c *defaultsCopier) follows(pointer reflect.Value, place copyPlace) bool {
 	dependency := stateLayoutOf(pointer.Type()).dependency
 	switch {
-	case pointer.Type() == c.root.Type() && isSameReference(pointer, c.root):
+	case pointer.Type() == c.root.Type() && isSameReference(pointer, c.root), c.locked.has(pointer):
 		return false
 	case place.hidden: // the address itself may have a meaning, as in netip.Addr
 		return c.unstored && !dependency && !place.shared

@@ -24,6 +24,8 @@ type ActorOptions struct {
 	MethodTimeouts map[string]time.Duration
 	// IdleExpiry deletes an actor that has had no calls for so long. 0: never.
 	IdleExpiry time.Duration
+	// LossyValues says what happens to a state that would not load as it is: "warn" or "refuse". Empty: as the defaults say.
+	LossyValues string
 }
 
 // An ActorFormat is an actor whose state is not the JSON of its exported fields.
@@ -49,11 +51,18 @@ type ActorHost struct {
 //
 // The function create returns a pointer to a new struct, for each call. Callers reach those of its exported methods
 // that take a context.Context first and return (result, error) or error; AddItem also as "add_item" or "addItem". An
-// error or a panic leaves the state as it was. So does a call that leaves a value which would not load again, such as
-// changed data in an unexported field; its error names the field. A field tagged json:"-" lasts for one call.
+// error or a panic leaves the state as it was. So does a call whose state would not load at all. For a value that would
+// change, such as data in an unexported field, see ActorOptions.LossyValues. A field tagged json:"-" lasts for one call.
 func (a *Actors) Register(ctx context.Context, kind string, create func() any, options ...ActorOptions) (*ActorHost, error) {
+	return a.register(ctx, kind, create, lastOrZero(options), a.node.defaults)
+}
+
+func (a *Actors) register(ctx context.Context, kind string, create func() any, o ActorOptions, release string) (*ActorHost, error) {
+	if err := checkLossyValues(o.LossyValues); err != nil {
+		return nil, err
+	}
 	host := &ActorHost{
-		kind: kind, options: lastOrZero(options),
+		kind: kind, options: o,
 		methods: map[string]reflect.Method{}, done: make(chan struct{}), stateBytesMax: moduleLimits().ActorStateBytes,
 	}
 	if create == nil || reflect.ValueOf(create()).Kind() != reflect.Pointer {
@@ -79,7 +88,7 @@ func (a *Actors) Register(ctx context.Context, kind string, create func() any, o
 		return nil, localError(ErrInvalidArgument, "an actor needs an exported method that is "+actorMethodShape)
 	}
 	var err error
-	if host.class, err = newActorClass(create); err != nil {
+	if host.class, err = newActorClass(create, newLossCheck("actor kind "+kind, o.LossyValues, release)); err != nil {
 		return nil, err
 	}
 	host.handle, err = apiActorRegister(ctx, a.node, kind, host.options.Version, true,
@@ -95,7 +104,7 @@ func (a *Actors) Register(ctx context.Context, kind string, create func() any, o
 // Actor declares a kind of actors as in Actors.Register.
 func (a *App) Actor(kind string, create func() any, options ...ActorOptions) {
 	a.declare("actor", kind, create == nil, func(ctx context.Context, node *Node) (startedHandler, error) {
-		host, err := node.Actors().Register(ctx, kind, create, options...)
+		host, err := node.Actors().register(ctx, kind, create, lastOrZero(options), a.release(node))
 		if err != nil {
 			return startedHandler{}, err
 		}

@@ -3,6 +3,7 @@
 package aspen
 
 import (
+	"bytes"
 	"encoding"
 	"encoding/base64"
 	"encoding/json"
@@ -13,7 +14,10 @@ import (
 
 // A stateReader loads a state into an actor's defaults. It differs from json.Unmarshal in two ways: a stored map or
 // slice replaces the default instead of being merged with it, and fields are found by memberNames.
-type stateReader struct{ jsonCursor }
+type stateReader struct {
+	jsonCursor
+	locked lockedDefaults
+}
 
 // storedFields is what a state had at its top level.
 type storedFields struct {
@@ -24,13 +28,18 @@ type storedFields struct {
 func (r *stateReader) read(value reflect.Value) *FieldError {
 	first, kind := r.peek(), value.Kind()
 	if kind == reflect.Pointer && first != 'n' {
+		if r.locked.has(value) { // merges, which keeps what other actors have added
+			decoder := json.NewDecoder(bytes.NewReader(r.skip()))
+			decoder.UseNumber()
+			return faultOf(decoder.Decode(value.Interface()))
+		}
 		if value.IsNil() {
 			value.Set(reflect.New(value.Type().Elem()))
 		}
 		return r.read(value.Elem())
 	}
 	if kind == reflect.Interface && first != 'n' && holdsPointer(value) {
-		return r.read(value.Elem().Elem())
+		return r.read(value.Elem())
 	}
 	switch layout := stateLayoutOf(value.Type()); {
 	case layout.readsItself:

@@ -15,6 +15,8 @@ type actorClass struct {
 	create    func() any
 	shared    sharedFields
 	singleton bool // create always returns the same pointer
+	locked    lockedDefaults
+	losses    lossCheck
 }
 
 // An actorState is the object of one call, and what is needed to save it.
@@ -27,22 +29,23 @@ type actorState struct {
 	restored []byte // the loaded state of an ActorFormat
 }
 
-// newActorClass refuses a type of which no call could be stored.
-func newActorClass(create func() any) (*actorClass, error) {
-	class := &actorClass{create: create, shared: sharedFields{}}
+// newActorClass reports a type of which no call could be stored as it is.
+func newActorClass(create func() any, losses lossCheck) (*actorClass, error) {
+	class := &actorClass{create: create, shared: sharedFields{}, locked: lockedDefaults{}, losses: losses}
 	first, second := reflect.ValueOf(create()), reflect.ValueOf(create())
 	if _, custom := first.Interface().(ActorFormat); custom {
 		return class, nil
 	}
 	class.singleton = class.shared.find(first, second, sharingDepthMax)
-	if fault := checkClass(first, second, sharingDepthMax); fault != nil {
+	if fault := class.check(first, second, declaredField{}, &losses, sharingDepthMax); fault != nil {
 		return nil, fault.asError(ErrInvalidArgument, fmt.Sprintf("cannot store %s: ", first.Type()))
 	}
+	losses.warn()
 	return class, nil
 }
 
-// checkClass looks at the stored fields of two new objects.
-func checkClass(a, b reflect.Value, depthLeft int) *FieldError {
+// check looks at the stored fields of two new objects.
+func (c *actorClass) check(a, b reflect.Value, at declaredField, losses *lossCheck, depthLeft int) *FieldError {
 	if !a.IsValid() || !b.IsValid() || a.Type() != b.Type() || depthLeft == 0 {
 		return nil
 	}
@@ -50,19 +53,20 @@ func checkClass(a, b reflect.Value, depthLeft int) *FieldError {
 	case reflect.Pointer, reflect.Interface:
 		if isSameReference(a, b) && holdsLock(a.Type().Elem()) && len(stateLayoutOf(a.Type().Elem()).fields) > 0 {
 			fault := "all actors would share it, and its lock cannot be copied; make a new one for each, "
-			return &FieldError{Fault: fault + tagItRemedy}
+			c.locked[a.Interface()] = true
+			return losses.note(at, &FieldError{Fault: fault + tagItRemedy})
 		}
-		return checkClass(a.Elem(), b.Elem(), depthLeft-1)
+		return c.check(a.Elem(), b.Elem(), at, losses, depthLeft-1)
 	case reflect.Func, reflect.Chan, reflect.Complex64, reflect.Complex128:
 		if !layout.custom() {
-			return noJSONForm(a.Type())
+			return losses.note(at, noJSONForm(a.Type()))
 		}
 	case reflect.Struct:
 		for _, field := range layout.fields {
 			if layout.custom() || !a.CanAddr() || field.omittable && isZeroOrAbsent(field.in(a)) {
 				continue
 			}
-			if fault := checkClass(field.in(a), field.in(b), depthLeft-1); fault != nil {
+			if fault := c.check(field.in(a), field.in(b), declaredField{a.Type(), field.Name}, losses, depthLeft-1); fault != nil {
 				return fault.under("." + field.name)
 			}
 		}
@@ -84,6 +88,10 @@ func (c *actorClass) newState() *actorState {
 	if _, custom := state.actor.Interface().(ActorFormat); custom {
 		return state
 	}
+	if c.locked.has(state.actor) {
+		state.defaults = state.actor.Elem()
+		return state
+	}
 	if c.singleton {
 		declared := state.actor.Type()
 		if stateLayoutOf(declared).dependency && stateLayoutOf(declared.Elem()).opaque() {
@@ -91,9 +99,10 @@ func (c *actorClass) newState() *actorState {
 		}
 		state.actor = addressable(state.actor.Elem()).Addr()
 	}
-	(&defaultsCopier{shared: c.shared, root: state.actor}).detachRoot(state.actor.Elem(), c.singleton)
+	(&defaultsCopier{shared: c.shared, locked: c.locked, root: state.actor}).detachRoot(state.actor.Elem(), c.singleton)
 	state.defaults = addressable(state.actor.Elem())
-	(&defaultsCopier{shared: c.shared, root: state.actor, unstored: true}).detachRoot(state.defaults, c.singleton)
+	copier := defaultsCopier{shared: c.shared, locked: c.locked, root: state.actor, unstored: true}
+	copier.detachRoot(state.defaults, c.singleton)
 	return state
 }
 
@@ -108,7 +117,7 @@ func (s *actorState) load(data []byte, keepUnknown bool) error {
 	}
 	var fault *FieldError
 	s.bytes = len(data)
-	reader, value := &stateReader{jsonCursor{data: data}}, s.actor.Elem()
+	reader, value := &stateReader{jsonCursor{data: data}, s.class.locked}, s.actor.Elem()
 	layout := stateLayoutOf(value.Type())
 	if value.Kind() == reflect.Struct && !layout.readsItself && reader.peek() == '{' {
 		s.stored.present = make([]bool, len(layout.fields))
@@ -163,7 +172,8 @@ func (s *actorState) save() ([]byte, error) {
 	if format, ok := s.actor.Interface().(ActorFormat); ok {
 		return s.snapshot(format)
 	}
-	writer := stateWriter{out: make([]byte, 0, s.bytes+256), copier: defaultsCopier{shared: s.class.shared, root: s.actor}}
+	writer := stateWriter{out: make([]byte, 0, s.bytes+256), losses: s.class.losses}
+	writer.copier = defaultsCopier{shared: s.class.shared, root: s.actor}
 	var fault *FieldError
 	switch value, layout := s.actor.Elem(), stateLayoutOf(s.actor.Type().Elem()); {
 	case !s.defaults.IsValid():
@@ -173,14 +183,15 @@ func (s *actorState) save() ([]byte, error) {
 		fault = writer.writeStruct(value, s.defaults, layout, s.wantedFields(layout))
 	case layout.custom():
 		if fault = writer.marshal(s.actor.Interface()); fault == nil {
-			fault = s.checkCustom(writer.out, layout)
+			fault = s.checkCustom(&writer, layout)
 		}
 	default:
 		fault = writer.write(value, s.defaults)
 	}
-	if fault != nil {
+	if fault != nil && (writer.lose(fault) != nil || !s.writePlainly(&writer)) {
 		return nil, fmt.Errorf("cannot store the state: %w", withPath(fault))
 	}
+	writer.losses.warn()
 	if len(s.stored.unknown) == 0 {
 		return writer.out, nil
 	}
@@ -190,15 +201,24 @@ func (s *actorState) save() ([]byte, error) {
 	return json.Marshal(s.stored.unknown)
 }
 
+// writePlainly replaces the output of a writer that has failed with that of encoding/json, and reports whether it loads.
+func (s *actorState) writePlainly(w *stateWriter) bool {
+	w.out = w.out[:0]
+	return w.marshal(s.actor.Interface()) == nil && s.class.newState().load(w.out, false) == nil
+}
+
 // checkCustom loads what an actor's own marshaler wrote. An unexported field is lost if it is back at its default.
-func (s *actorState) checkCustom(text []byte, layout *stateLayout) *FieldError {
+func (s *actorState) checkCustom(w *stateWriter, layout *stateLayout) *FieldError {
 	value, loaded := s.actor.Elem(), s.class.newState().actor.Elem()
-	if fault := checkReload(value, text, loaded); fault != nil {
+	if fault := w.checkReload(value, w.out, loaded); fault != nil {
 		return fault
 	}
 	for _, field := range layout.unstored {
 		if field.differs(value, loaded) && !field.differs(loaded, s.defaults) && !isProtobuf(value.Type()) {
-			return &FieldError{"." + field.Name, "the marshaler leaves it out, so its value would be lost; write it, " + tagItRemedy}
+			loss := &FieldError{"." + field.Name, "the marshaler leaves it out, so its value would be lost; write it, " + tagItRemedy}
+			if fault := w.losses.note(declaredField{value.Type(), field.Name}, loss); fault != nil {
+				return fault
+			}
 		}
 	}
 	return nil

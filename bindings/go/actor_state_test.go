@@ -18,7 +18,11 @@ import (
 
 // afterCall returns the state that a call leaves, or its error. An empty state stands for a new actor.
 func afterCall[T any](create func() *T, stored string, method func(*T)) string {
-	class, err := newActorClass(func() any { return create() })
+	return afterCallWith(lossCheck{refuses: true}, create, stored, method)
+}
+
+func afterCallWith[T any](losses lossCheck, create func() *T, stored string, method func(*T)) string {
+	class, err := newActorClass(func() any { return create() }, losses)
 	if err != nil {
 		return err.Error()
 	}
@@ -146,6 +150,18 @@ func TestActorDependenciesKeepWorking(t *testing.T) {
 	wantEqual(t, got, `{"Log":{},"Total":2}`)
 	wantEqual(t, cache["calls"], 1)
 	wantEqual(t, strings.HasSuffix(fmt.Sprint(logger.Writer()), "true true\n"), true)
+}
+
+func TestActorCallbackSeesTheLoadedStruct(t *testing.T) {
+	type shop struct {
+		Base  *FormBase
+		raise func()
+	}
+	create := func() *shop {
+		base := &FormBase{}
+		return &shop{base, func() { base.Level++ }}
+	}
+	wantEqual(t, afterCall(create, `{"Base":{"level":1}}`, func(s *shop) { s.raise() }), `{"Base":{"level":2}}`)
 }
 
 // ownFormat stores items, and forgets visits.

@@ -26,7 +26,7 @@ var alwaysReloads = map[reflect.Type]bool{
 	rawJSONType: true, reflect.TypeOf(big.Int{}): true, reflect.TypeOf(netip.Addr{}): true,
 }
 
-// A stateWriter writes what json.Marshal would, and refuses a value that a stateReader would not bring back. It also
+// A stateWriter writes what json.Marshal would, and reports a value that a stateReader would not bring back. It also
 // writes a field with omitempty or omitzero if leaving it out would change it.
 //
 // Each value comes with its base: the default that the reader will start from, which is invalid for a zero value.
@@ -34,7 +34,12 @@ type stateWriter struct {
 	out    []byte
 	depth  int
 	copier defaultsCopier
+	losses lossCheck
+	field  declaredField // the innermost one that is being written, or that has failed
 }
+
+// lose is for a value that was written, and that will load in another form.
+func (w *stateWriter) lose(loss *FieldError) *FieldError { return w.losses.note(w.field, loss) }
 
 // Requires: a struct, an array or a type with a marshaler is addressable.
 func (w *stateWriter) write(value, base reflect.Value) *FieldError {
@@ -98,7 +103,7 @@ func (w *stateWriter) writeScalar(value reflect.Value) *FieldError {
 		w.out = strconv.AppendBool(w.out, value.Bool())
 	case kind == reflect.String && value.Type() != jsonNumberType:
 		w.out = appendJSONText(w.out, value.String())
-		return checkText(value.String(), "the text")
+		return w.lose(checkText(value.String(), "the text"))
 	case kind == reflect.Float64 && math.Abs(value.Float()) >= 1e-6 && math.Abs(value.Float()) < 1e21:
 		w.out = strconv.AppendFloat(w.out, value.Float(), 'f', -1, 64)
 	default:
@@ -125,7 +130,7 @@ func (w *stateWriter) writePointer(pointer, base reflect.Value) *FieldError {
 	}
 	fault := w.write(pointer.Elem(), reflect.Indirect(base))
 	if fault == nil && string(w.out[start:]) == "null" {
-		return &FieldError{Fault: "it points to a null, and would come back nil; make it nil, or point to a value"}
+		return w.lose(&FieldError{Fault: "it points to a null, and would come back nil; make it nil, or point to a value"})
 	}
 	return fault
 }
@@ -153,7 +158,11 @@ func (w *stateWriter) writeInterface(inner, base reflect.Value, open bool) *Fiel
 		}
 	}
 	fault := "an interface would not bring back this %s; declare the field with that type, %s"
-	return &FieldError{Fault: fmt.Sprintf(fault, inner.Type(), tagItRemedy)}
+	loss := &FieldError{Fault: fmt.Sprintf(fault, inner.Type(), tagItRemedy)}
+	if !open || w.lose(loss) != nil {
+		return loss
+	}
+	return w.marshal(inner.Interface())
 }
 
 // writeCustom writes a type that has a marshaler or an unmarshaler, and tries whether it loads again.
@@ -164,7 +173,7 @@ func (w *stateWriter) writeCustom(value, base reflect.Value) *FieldError {
 	}
 	if instant, ok := value.Addr().Interface().(*time.Time); ok {
 		if _, offset := instant.Zone(); offset%60 != 0 {
-			return &FieldError{Fault: "RFC 3339 needs an offset in whole minutes; try UTC()"}
+			return w.lose(&FieldError{Fault: "RFC 3339 needs an offset in whole minutes; try UTC()"})
 		}
 		return nil
 	}
@@ -174,15 +183,16 @@ func (w *stateWriter) writeCustom(value, base reflect.Value) *FieldError {
 		w.copier.copies = nil
 		w.copier.detach(loaded, copyPlace{shared: true})
 	}
-	return checkReload(value, w.out[start:], loaded)
+	return w.checkReload(value, w.out[start:], loaded)
 }
 
 // writeStruct also writes a zero field for which wanted, if given, is true.
 func (w *stateWriter) writeStruct(record, base reflect.Value, layout *stateLayout, wanted []bool) *FieldError {
-	if fault := checkUnstored(record, base, layout); fault != nil {
+	if fault := w.losses.checkUnstored(record, base, layout); fault != nil {
 		return fault
 	}
 	w.out = append(w.out, '{')
+	outer, declared, refuses := w.field, record.Type(), w.losses.refuses
 	for i := range layout.fields {
 		field := &layout.fields[i]
 		value, initial := field.in(record), field.in(base)
@@ -195,13 +205,16 @@ func (w *stateWriter) writeStruct(record, base reflect.Value, layout *stateLayou
 			continue
 		}
 		start, depth := len(w.out), w.depth
-		if fault := w.writeField(field, value, initial); fault != nil {
+		w.field, w.losses.refuses = declaredField{declared, field.Name}, refuses || optional // leaving it out loses nothing
+		fault := w.writeField(field, value, initial)
+		if w.losses.refuses = refuses; fault != nil {
 			if !optional {
 				return fault.under("." + field.name)
 			}
 			w.out, w.depth = w.out[:start], depth // such as the zero of an enumeration, which has no name
 		}
 	}
+	w.field = outer
 	w.closeWith('}')
 	return nil
 }

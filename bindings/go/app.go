@@ -29,6 +29,9 @@ type App struct {
 	Grace        time.Duration // the time that running work has after a stop; 0: 25 s; negative: none
 	Interceptors []Interceptor // installed on the node at the start
 	Store        string        // the named store of its jobs, workflows and consumers; empty: $ASPEN_STORE, or the default one
+	// Defaults is the release that the program was written for, such as "0.4". It applies to the app's handlers, and to
+	// a node that the app opens. Empty: the node's. With "0.2" the app ignores $ASPEN_STORE.
+	Defaults string
 
 	mu              sync.Mutex
 	methods         map[string]Methods // by service
@@ -36,7 +39,8 @@ type App struct {
 	handlers        []appHandler // all but the services
 	onStart, onStop []func(context.Context) error
 	node            *Node
-	store           string // of the latest start
+	store           string  // of the latest start
+	storeFlag       *string // of Main; nil without the flag
 	intercepted     map[*Node]bool
 	run             *appRun
 }
@@ -55,7 +59,7 @@ func (a *App) Workflow(kind string, handler func(context.Context, *Workflow) (an
 		if o.OnChange == DefaultOnChange {
 			o.OnChange = PauseOnChange
 		}
-		return working(a.OwnStore().Jobs().Workflow(ctx, kind, o, handler))
+		return working(a.OwnStore().Jobs().workflow(ctx, kind, o, a.Defaults, handler))
 	}, "job", "workflow")
 }
 
@@ -183,12 +187,16 @@ func (a *App) newRun() (*appRun, error) {
 	if a.run.isRunning() {
 		return nil, localError(ErrInvalidArgument, "the app is running; stop it first")
 	}
+	if err := checkRelease(a.Defaults); err != nil {
+		return nil, err
+	}
 	for name := range a.serviceOptions {
 		if a.methods[name] == nil {
 			return nil, localError(ErrInvalidArgument, "service "+name+" has options, but no method is declared for it")
 		}
 	}
 	a.run = newAppRun(a.grace(), a.declared(), a.onStart, a.onStop)
+	a.run.client.Defaults = a.Defaults
 	return a.run, nil
 }
 
@@ -215,17 +223,37 @@ func (a *App) use(node *Node, given bool) {
 		}
 		a.intercepted[node] = true
 	}
-	a.node, a.store = node, a.storeName()
-	if variable := os.Getenv("ASPEN_STORE"); variable != "" && variable != a.store {
+	a.node, a.store = node, a.storeName(node)
+	switch variable := os.Getenv("ASPEN_STORE"); {
+	case variable == "" || a.storeFlag != nil || !a.followsStoreVariable(node):
+	case variable != a.store:
 		log.Printf("aspen: $ASPEN_STORE is %q, but the program names %s, and works there", variable, storeTitle(a.store))
+	case a.Store == "" && a.Defaults == "" && !node.statesDefaults:
+		storeWarning.Do(func() {
+			log.Printf("aspen: the app works in %s because of $ASPEN_STORE, which release 0.2 ignored; "+
+				"set ASPEN_DEFAULTS=0.2 for the default store, or state App.Defaults", storeTitle(a.store))
+		})
 	}
 }
 
-func (a *App) storeName() string {
-	if a.Store != "" {
+var storeWarning sync.Once
+
+func (a *App) release(node *Node) string { return statedOr(a.Defaults, node.defaults) }
+
+func (a *App) followsStoreVariable(node *Node) bool {
+	return defaultsOf(a.release(node)).store == "environment"
+}
+
+func (a *App) storeName(node *Node) string {
+	switch {
+	case a.Store != "":
 		return a.Store
+	case a.storeFlag != nil:
+		return *a.storeFlag
+	case a.followsStoreVariable(node):
+		return os.Getenv("ASPEN_STORE")
 	}
-	return os.Getenv("ASPEN_STORE")
+	return ""
 }
 
 // declared returns the services, by name, and then the other handlers.

@@ -25,8 +25,8 @@ const (
 // Main connects with $ASPEN_TICKET, serves until SIGTERM or Ctrl-C, stops in order, and exits: with 0 after a stop, 2
 // for wrong usage, and 1 if it cannot start or loses its access. A second signal ends the grace period.
 //
-// It adds the flags -store, -embedded, -grace, -tag and -log-level to the program's own and calls flag.Parse, so define
-// yours before, and read them in a start hook. A program that defines -store keeps its own.
+// It adds the flags -store, -defaults, -embedded, -grace, -tag and -log-level to the program's own and calls flag.Parse,
+// so define yours before, and read them in a start hook. A program that defines -store or -defaults keeps its own.
 func (a *App) Main() {
 	runner := appRunner{app: a, level: LogWarn}
 	runner.parseFlags()
@@ -39,7 +39,6 @@ func (a *App) Main() {
 
 type appRunner struct {
 	app      *App
-	store    *string // nil without the flag
 	embedded string
 	tags     []string
 	level    LogLevel
@@ -53,9 +52,12 @@ func (r *appRunner) parseFlags() {
 	flags.StringVar(&r.embedded, "embedded", "", "use a store in `DIR`, without a network, and not the cluster of $ASPEN_TICKET")
 	if flags.Lookup("store") == nil {
 		flags.Func("store", "the `NAME` of a named store; by default $ASPEN_STORE, or the default one", func(name string) error {
-			r.store = &name
+			r.app.storeFlag = &name
 			return os.Setenv("ASPEN_STORE", name) // as the command does, so that child processes inherit it
 		})
+	}
+	if flags.Lookup("defaults") == nil {
+		flags.Func("defaults", "the `RELEASE` whose defaults apply if the program names none; by default $ASPEN_DEFAULTS", setDefaults)
 	}
 	graceGiven := false
 	flags.Func("grace", "how many `SECONDS` running work may take after a stop; by default $ASPEN_GRACE, or 25",
@@ -75,6 +77,13 @@ func (r *appRunner) parseFlags() {
 			os.Exit(2)
 		}
 	}
+}
+
+func setDefaults(release string) error {
+	if err := checkRelease(release); err != nil {
+		return err
+	}
+	return os.Setenv(defaultsVariable, release)
 }
 
 func (r *appRunner) setGrace(text string) error {
@@ -98,8 +107,8 @@ func (r *appRunner) setLevel(name string) error {
 }
 
 func (r *appRunner) open(ctx context.Context) (*Node, error) {
-	if store := r.app.storeName(); r.store != nil && *r.store != store {
-		return nil, fmt.Errorf("--store is %q, but the program names %s; remove one of the two", *r.store, storeTitle(store))
+	if given, store := r.app.storeFlag, r.app.Store; given != nil && store != "" && *given != store {
+		return nil, fmt.Errorf("--store is %q, but the program names %s; remove one of the two", *given, storeTitle(store))
 	}
 	if r.embedded != "" {
 		return r.openEmbedded(ctx)
@@ -107,15 +116,18 @@ func (r *appRunner) open(ctx context.Context) (*Node, error) {
 	if strings.TrimSpace(os.Getenv("ASPEN_TICKET")) == "" {
 		return nil, errors.New("no ticket: set ASPEN_TICKET, or run without a cluster with --embedded DIR")
 	}
-	return ConnectWith(ctx, "", ClientOptions{Tags: r.tags})
+	return ConnectWith(ctx, "", ClientOptions{Tags: r.tags, Defaults: r.app.Defaults})
 }
 
 // openEmbedded also creates the store that the operator names, since no command can reach this node.
 func (r *appRunner) openEmbedded(ctx context.Context) (*Node, error) {
-	node, err := Open(ctx, r.embedded, NodeOptions{Mesh: &MeshOptions{Tags: r.tags}})
-	store := r.app.storeName()
-	if err != nil || store == "" || store != os.Getenv("ASPEN_STORE") {
-		return node, err
+	node, err := Open(ctx, r.embedded, NodeOptions{Mesh: &MeshOptions{Tags: r.tags}, Defaults: r.app.Defaults})
+	if err != nil {
+		return nil, err
+	}
+	store := r.app.storeName(node)
+	if store == "" || store != os.Getenv("ASPEN_STORE") {
+		return node, nil
 	}
 	if _, err := node.CreateStore(ctx, store, StoreOptions{}); err != nil && !errors.Is(err, ErrAlreadyExists) {
 		_ = node.Close(context.Background())
@@ -138,7 +150,7 @@ func (r *appRunner) serve() error {
 		}
 		return err
 	}
-	runnerSays("working in %s", storeTitle(r.app.storeName()))
+	runnerSays("working in %s", storeTitle(r.app.storeName(node)))
 	served := make(chan error, 1)
 	go func() {
 		err := r.app.Start(wanted, node)

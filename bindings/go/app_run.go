@@ -18,6 +18,7 @@ const (
 // An appRun is one run of an App, from its start hooks to its stop hooks.
 type appRun struct {
 	grace           time.Duration
+	client          ClientOptions // of the node that it opens
 	handlers        []appHandler
 	onStart, onStop []func(context.Context) error
 
@@ -76,7 +77,7 @@ func (r *appRun) start(ctx context.Context, node *Node, use func(node *Node, giv
 
 func (r *appRun) startAll(ctx context.Context, node *Node, use func(node *Node, given bool)) (err error) {
 	if node == nil {
-		if node, err = Connect(ctx, ""); err != nil {
+		if node, err = ConnectWith(ctx, "", r.client); err != nil {
 			return err
 		}
 		r.closesNode = true

@@ -229,6 +229,11 @@ func TestAppMainChoosesItsStore(t *testing.T) {
 		{"", "--store=", "a", "ran in the default store"},
 		{"", "--store own", "a", `ran in the store "a"`},
 		{"", "--store new --embedded data", "", `ran in the store "new"`},
+		{"", "", "a", "set ASPEN_DEFAULTS=0.2"},
+		{"", "--defaults 0.2", "a", "^[^$]*ran in the default store"},
+		{"", "--defaults 0.2 --store b", "a", `^[^$]*ran in the store "b"`},
+		{"", "--defaults 0.4", "a", `^[^$]*ran in the store "a"`},
+		{"", "--defaults 9", "", "use one of 0.2, 0.3"},
 		{"b", "", "a", `ASPEN_STORE is "a".*ran in the store "b"`},
 		{"b", "--store a", "", `error: --store is "a", but the program names the store "b"`},
 	} {

@@ -29,6 +29,11 @@ type JobWorkerOptions struct {
 	Tags        []string      // in addition to the node's
 	// OnChange says what a workflow does with a run whose recorded steps do not fit its code.
 	OnChange ChangePolicy
+	// ReplayChecks says what a replay compares under PauseOnChange: "names" or "all". Empty: as the defaults say.
+	ReplayChecks string
+	// LossyValues says what happens to a step's value that would not come back as it is: "warn" or "refuse". Empty: as
+	// the defaults say.
+	LossyValues string
 }
 
 // A JobAttempt is the attempt that a handler is running.
@@ -39,10 +44,11 @@ type JobAttempt struct {
 	Tick    time.Time         // for which a schedule submitted the job
 	Headers map[string]string // those that the job was submitted with
 
-	handle  *apiJobsWorker
-	token   uint64
-	ordered bool   // false for a workflow's run that an earlier release began
-	trace   string // of a panic that a workflow repeats, where it first occurred
+	handle   *apiJobsWorker
+	token    uint64
+	ordered  bool   // false for a workflow's run that an earlier release began
+	defaults string // the release of a workflow's run
+	trace    string // of a panic that a workflow repeats, where it first occurred
 }
 
 // Progress reports progress from 0 to 100, without waiting.
@@ -61,28 +67,38 @@ func (j *Jobs) Worker(ctx context.Context, kind string, o JobWorkerOptions,
 	if handler == nil {
 		return nil, localError(ErrInvalidArgument, "the handler is nil")
 	}
-	return j.work(ctx, kind, o, false, handler)
+	return j.work(ctx, kind, o, false, "", handler)
 }
 
 // Workflow is like Worker, for a handler whose steps are recorded.
 func (j *Jobs) Workflow(ctx context.Context, kind string, o JobWorkerOptions,
 	handler func(context.Context, *Workflow) (any, error)) (*Worker, error) {
+	return j.workflow(ctx, kind, o, "", handler)
+}
+
+// workflow gives new runs the defaults of release, or the node's if release is empty.
+func (j *Jobs) workflow(ctx context.Context, kind string, o JobWorkerOptions, release string,
+	handler func(context.Context, *Workflow) (any, error)) (*Worker, error) {
 	if handler == nil {
 		return nil, localError(ErrInvalidArgument, "the handler is nil")
 	}
 	var abandoned atomic.Int32
-	return j.work(ctx, kind, o, true, func(ctx context.Context, attempt *JobAttempt) (any, error) {
-		return runWorkflow(ctx, attempt, &abandoned, handler)
+	return j.work(ctx, kind, o, true, release, func(ctx context.Context, attempt *JobAttempt) (any, error) {
+		losses := newLossCheck("workflow kind "+kind, o.LossyValues, attempt.defaults)
+		return runWorkflow(ctx, attempt, &abandoned, losses, handler)
 	})
 }
 
 type jobHandler func(ctx context.Context, attempt *JobAttempt) (any, error)
 
-func (j *Jobs) work(ctx context.Context, kind string, o JobWorkerOptions, workflow bool,
+func (j *Jobs) work(ctx context.Context, kind string, o JobWorkerOptions, workflow bool, release string,
 	run jobHandler) (*Worker, error) {
+	if err := checkLossyValues(o.LossyValues); err != nil {
+		return nil, err
+	}
 	replayAlways := workflow && os.Getenv("ASPEN_REPLAY_ALWAYS") == "1"
 	handle, err := apiJobsWork(ctx, j.node, kind, o.Concurrency, o.Lease, o.Tags, workflow, o.OnChange == PauseOnChange,
-		workflow, replayAlways)
+		workflow, replayAlways, o.OnChange == RunOnChange, o.ReplayChecks, release)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +133,7 @@ func answerJob(ctx context.Context, handle *apiJobsWorker, r apiJobsRequest, run
 	var permanent *PermanentError
 	quiet := false
 	attempt := &JobAttempt{ID: r.id, Payload: Body{r.payload, r.json}, Attempt: r.attempt, Tick: jobTime(r.tickMs),
-		Headers: r.headers, handle: handle, token: r.token, ordered: r.ordered}
+		Headers: r.headers, handle: handle, token: r.token, ordered: r.ordered, defaults: r.defaults}
 	containWithStack(func() error {
 		result, err := run(ctx, attempt)
 		var body Body

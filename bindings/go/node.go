@@ -26,7 +26,9 @@ type Node struct {
 
 // nodeState is what a node shares with its stores. It must not point to a Node, which has a finalizer.
 type nodeState struct {
-	id, address string
+	id, address    string
+	defaults       string
+	statesDefaults bool // by its option or the environment
 
 	mu      sync.RWMutex // held for reading while C is given a pointer
 	closing bool
@@ -58,6 +60,7 @@ type NodeOptions struct {
 	MoveBytesPerSecond  uint64        // limits the copies of logs and named stores that this member sends; 0: the default
 	UpgradeHold         bool          // keeps the cluster version until `aspen upgrade finish`
 	Mesh                *MeshOptions  // a pointer, so that NodeOptions can be compared
+	Defaults            string        // the release that the program was written for, such as "0.4"; empty: $ASPEN_DEFAULTS, or "0.3"
 }
 
 // MeshOptions are how a member or an embedded node appears in the mesh.
@@ -96,6 +99,7 @@ type ClientOptions struct {
 	Capabilities Capabilities // typed facts that predicates select by
 	Network      NetworkOptions
 	Secret       *SharedSecret // with an empty ticket; without a member, such clients form a mesh for channels and calls
+	Defaults     string        // as in NodeOptions
 }
 
 // MemberOptions are what Found and Join need.
@@ -144,6 +148,7 @@ func ConnectWith(ctx context.Context, ticket string, client ClientOptions) (*Nod
 		return nil, localError(ErrInvalidArgument, "Connect needs a ticket: pass one or set ASPEN_TICKET")
 	}
 	given := MemberOptions{Listen: client.Listen, Advertise: client.Advertise, Secret: client.Secret}
+	given.Defaults = client.Defaults
 	given.Mesh = &MeshOptions{Tags: client.Tags, Capabilities: client.Capabilities, Network: client.Network}
 	return open(ctx, C.ASPEN_MODE_CLIENT, given, ticket, client.KeyFile)
 }
@@ -187,6 +192,7 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 		secret = *options.Secret
 	}
 	secretFile, peers := in.optionalText("the secret's file", secret.File), in.textList("an address", secret.Peers)
+	defaults := in.optionalText("Defaults", options.Defaults)
 	if in.err != nil {
 		return nil, in.err
 	}
@@ -226,6 +232,7 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 			peers:                  peers,
 			peers_count:            C.size_t(len(secret.Peers)),
 			move_bytes_per_second:  C.uint64_t(options.MoveBytesPerSecond),
+			defaults:               defaults,
 		}
 		return C.aspen_go_open(&numbers, texts[0], texts[1], texts[2], texts[3], texts[4], tags, queue, tag)
 	})
@@ -233,10 +240,10 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 		return nil, err
 	}
 	defer op.free()
-	return newNode(C.aspen_op_take_node(op.result.op)), nil
+	return newNode(C.aspen_op_take_node(op.result.op), namesRelease(options.Defaults)), nil
 }
 
-func newNode(pointer *C.aspen_node_t) *Node {
+func newNode(pointer *C.aspen_node_t, statesDefaults bool) *Node {
 	handle := &storeHandle{pointer: pointer}
 	node := &Node{storeHandle: handle, nodeState: &nodeState{
 		id:      C.GoString(C.aspen_node_id(pointer)),
@@ -244,6 +251,9 @@ func newNode(pointer *C.aspen_node_t) *Node {
 		stores:  map[uint64]*storeHandle{0: handle},
 		workers: new(sync.WaitGroup),
 		closed:  make(chan struct{}),
+
+		defaults:       C.GoString(C.aspen_node_defaults(pointer)),
+		statesDefaults: statesDefaults,
 	}}
 	// The last resort of a program that forgot Close. It must not wait in the collector's goroutine.
 	runtime.SetFinalizer(node, (*Node).beginClose)

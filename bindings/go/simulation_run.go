@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
 	"sync"
@@ -28,9 +29,10 @@ const (
 
 // SimulationOptions are how a test is simulated.
 type SimulationOptions struct {
-	Seeds   string        // such as "7", "1..200" or "exhaustive"; empty: "1..10". $ASPEN_SIM_SEEDS overrides it.
-	Members uint32        // 1 to 9; 0: 3
-	BusyMax time.Duration // a run fails after this much virtual time that could not be skipped; 0: an hour
+	Seeds    string        // such as "7", "1..200" or "exhaustive"; empty: "1..10". $ASPEN_SIM_SEEDS overrides it.
+	Members  uint32        // 1 to 9; 0: 3
+	BusyMax  time.Duration // a run fails after this much virtual time that could not be skipped; 0: an hour
+	Defaults string        // a release such as "0.4", which is $ASPEN_DEFAULTS during the test
 }
 
 // Simulate runs test on a simulated cluster once for each seed, and more often to shrink a failure. A run fails if
@@ -53,10 +55,15 @@ func Simulate(t *testing.T, options SimulationOptions, test func(context.Context
 		unordered:   1,
 		scheduled:   1,
 	}
+	if options.Defaults != "" {
+		given.defaults = C.CString(options.Defaults)
+		defer t.Setenv(defaultsVariable, os.Getenv(defaultsVariable))
+		t.Setenv(defaultsVariable, options.Defaults)
+	}
 	var sim *C.aspen_sim_t
 	C.aspen_sim_new(&given, &sim)
 	defer C.aspen_sim_free(sim)
-	for _, text := range []*C.char{given.name, given.seeds, given.command} {
+	for _, text := range []*C.char{given.name, given.seeds, given.command, given.defaults} {
 		C.free(unsafe.Pointer(text))
 	}
 	for C.aspen_sim_next(sim) != 0 {

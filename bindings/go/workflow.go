@@ -4,7 +4,6 @@ package aspen
 
 import (
 	"context"
-	"reflect"
 	"time"
 )
 
@@ -13,7 +12,7 @@ type ChangePolicy int
 
 // The values of JobWorkerOptions.OnChange.
 const (
-	DefaultOnChange ChangePolicy = iota // PauseOnChange in an App, and RunOnChange in Jobs.Workflow
+	DefaultOnChange ChangePolicy = iota // PauseOnChange in an App or with the defaults of 0.4, and otherwise RunOnChange
 	PauseOnChange                       // the run pauses, and its error says why
 	RunOnChange                         // the new steps run
 )
@@ -21,8 +20,8 @@ const (
 // A Workflow is the attempt of a workflow, whose handler is run again after a crash, a retry or a wait. Any call that
 // waits may return ErrSuspended.
 //
-// Use it from one goroutine, and outside steps; Spawn gives each branch its own. Calls that overlap have no fixed
-// order in a replay, so they pause a run under PauseOnChange.
+// Spawn gives each branch its own. Goroutines may also share one, but calls that overlap have no fixed order in a
+// replay. So each of their names must occur once in the run, or the run pauses under PauseOnChange.
 type Workflow struct {
 	*JobAttempt
 
@@ -54,7 +53,7 @@ func (w *Workflow) Wait(name string, timeout time.Duration, into any) error {
 	wait := &command{kind: apiJobsCommandWait, name: name, duration: timeout, place: callerPlace()}
 	if into != nil && checkPointer(into) == nil {
 		// A copy, so that a refused signal leaves nothing in into.
-		wait.accept = func(body Body) error { return body.Decode(reflect.New(reflect.TypeOf(into).Elem()).Interface()) }
+		wait.accept = func(body Body) error { return body.Decode(deepCopy(into)) }
 	}
 	return w.perform(wait).store(into)
 }

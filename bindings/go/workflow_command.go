@@ -133,13 +133,13 @@ func (w *Workflow) send(c *command, number uint64) error {
 			return err
 		}
 	}
-	timing := int32(apiJobsTimingTurn)
-	if len(w.waiters) > 0 {
-		timing = apiJobsTimingRace
+	timing, branch := int32(apiJobsTimingTurn), w.branch
+	if len(w.waiters) > 0 { // goroutines share this flow, so its number says nothing about their order
+		timing, branch = apiJobsTimingRace, unknownBranch
 	}
 	compensable := c.compensate != nil && c.kind != apiJobsCommandDefer
 	return apiJobsWorkerIssue(w.handle, w.token, number, c.kind, c.name, c.target, c.id, c.data.Data, c.data.JSON,
-		c.duration, compensable, c.held || w.branch != rootBranch, timing, w.branch, c.place)
+		c.duration, compensable, c.held || w.branch != rootBranch, timing, branch, c.place)
 }
 
 // deliver ends a command, and makes ready the calls that need no other.

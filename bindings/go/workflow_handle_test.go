@@ -168,9 +168,9 @@ func TestWorkflowRefusesTooManyBranchesAndBadArguments(t *testing.T) {
 	}), `[true,true,true,true,true,true]`)
 }
 
-func TestWorkflowCallsThatOverlapWorkWithoutStrict(t *testing.T) {
+func TestWorkflowCallsThatOverlapWorkWithDistinctNames(t *testing.T) {
 	c := newFlowCase(t)
-	c.serve("flow", RunOnChange, func(flow *Workflow) (any, error) {
+	handler := func(flow *Workflow) (any, error) {
 		var running, together sync.WaitGroup
 		values := make([]string, 3)
 		running.Add(2)
@@ -186,19 +186,53 @@ func TestWorkflowCallsThatOverlapWorkWithoutStrict(t *testing.T) {
 			}(i, name)
 		}
 		running.Wait()
+		err := flow.Sleep(time.Millisecond)
 		values[2], _ = Step(flow, "outer", func() (string, error) { return c.effect(flow, "inner") }, nil)
-		return values, flow.Sleep(time.Millisecond)
-	})
-	c.wantResult(c.submit("flow"), `["a","b","inner"]`)
+		return values, err
+	}
+	for kind, policy := range map[string]ChangePolicy{"lenient": RunOnChange, "strict": PauseOnChange} {
+		c.serve(kind, policy, handler)
+		c.wantResult(c.submit(kind), `["a","b","inner"]`)
+	}
 }
 
-func TestWorkflowCallsThatOverlapPauseAStrictRunAndNameTheLine(t *testing.T) {
+func TestWorkflowStepsOfAMapRunOnceInAnyOrder(t *testing.T) {
+	c := newFlowCase(t)
+	c.wantResult(c.start(func(flow *Workflow) (any, error) {
+		prices := map[string]int{"a": 1, "b": 2, "c": 3, "d": 4}
+		for name, price := range prices {
+			prices[name], _ = Step(flow, name, func() (int, error) { c.note(name); return 2 * price, nil }, nil)
+		}
+		for replay := 0; replay < 5; replay++ {
+			if err := flow.Sleep(time.Millisecond); err != nil {
+				return nil, err
+			}
+		}
+		return prices, nil
+	}), `{"a":2,"b":4,"c":6,"d":8}`)
+	wantEqual(t, len(c.noted()), 4)
+}
+
+func TestWorkflowWaitDecodesIntoAPreparedValue(t *testing.T) {
+	c := newFlowCase(t)
+	job := c.start(func(flow *Workflow) (any, error) {
+		into := &ownFormat{items: map[string]int{"a": 1}}
+		var prepared interface{ MarshalJSON() ([]byte, error) } = into
+		return into, flow.Wait("items", 0, &prepared)
+	})
+	wantEqual(t, job.Signal(c.ctx, "items", map[string]any{"refused": 2, "z": "text"}), nil)
+	wantEqual(t, job.Signal(c.ctx, "items", map[string]int{"b": 2}), nil)
+	c.wantResult(job, `{"a":1,"b":2}`)
+}
+
+func TestWorkflowCallsThatOverlapAndShareANamePauseAStrictRunAndNameTheLine(t *testing.T) {
 	c := newFlowCase(t)
 	c.serve("parents-flow", PauseOnChange, func(flow *Workflow) (any, error) {
-		return Spawn(flow, func(*Workflow) (any, error) { return nil, flow.Sleep(time.Millisecond) }).Result()
+		wait := func(*Workflow) (any, error) { return nil, flow.Wait("same", 0, nil) }
+		return flow.Select(Spawn(flow, wait), Spawn(flow, wait))
 	})
 	c.serve("nested", PauseOnChange, func(flow *Workflow) (any, error) {
-		return Step(flow, "outer", func() (any, error) { return nil, flow.Sleep(time.Millisecond) }, nil)
+		return Step(flow, "same", func() (int, error) { return Step(flow, "same", func() (int, error) { return 1, nil }, nil) }, nil)
 	})
 	for _, job := range []*Job{c.submit("parents-flow"), c.submit("nested")} {
 		until(t, "the pause", func() bool { return must(job.Info(c.ctx)).Error != "" })
@@ -254,7 +288,7 @@ func TestWorkflowCallsActorsSignalsOthersAndPublishesValues(t *testing.T) {
 func TestWorkflowFinishesARunOfAnEarlierRelease(t *testing.T) {
 	c := newFlowCase(t)
 	job := c.submit("flow")
-	old := must(apiJobsWork(c.ctx, c.node, "flow", 1, 0, nil, true, false, false, false))
+	old := must(apiJobsWork(c.ctx, c.node, "flow", 1, 0, nil, true, false, false, false, false, "", ""))
 	requests := make(chan apiJobsRequest, 4)
 	go receive("an old worker", old, apiJobsWorkerNext, func(request apiJobsRequest) { requests <- request })
 	token := (<-requests).token

@@ -9,12 +9,16 @@ import (
 	"sync/atomic"
 )
 
-const rootBranch = 1
+const (
+	unknownBranch = 0
+	rootBranch    = 1
+)
 
 // A workflowRun performs the engine's actions for one attempt of a workflow; see docs/reference/workflow-protocol.md.
 type workflowRun struct {
 	attempt   *JobAttempt
 	abandoned *atomic.Int32 // the worker's steps that were stopped and have not returned
+	losses    lossCheck
 	left      chan struct{}
 
 	mu       sync.Mutex
@@ -34,9 +38,9 @@ type workflowRun struct {
 }
 
 // runWorkflow calls handler as the first branch, and returns when the engine says to leave.
-func runWorkflow(ctx context.Context, attempt *JobAttempt, abandoned *atomic.Int32,
+func runWorkflow(ctx context.Context, attempt *JobAttempt, abandoned *atomic.Int32, losses lossCheck,
 	handler func(context.Context, *Workflow) (any, error)) (result any, err error) {
-	r := &workflowRun{attempt: attempt, abandoned: abandoned, left: make(chan struct{}), ctx: ctx,
+	r := &workflowRun{attempt: attempt, abandoned: abandoned, losses: losses, left: make(chan struct{}), ctx: ctx,
 		tries: map[*stepTry]bool{}, branches: rootBranch, live: 1, parked: map[*waiter]bool{}}
 	root := &Workflow{JobAttempt: attempt, run: r, branch: rootBranch}
 	r.changed.L, r.current = &r.mu, root

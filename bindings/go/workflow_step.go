@@ -64,8 +64,8 @@ func withStep(ctx context.Context, action apiJobsAction) context.Context {
 // fails or is cancelled, compensate is called with that value, unless it is nil. An error is not recorded, so a replay
 // calls run again.
 //
-// A value that would not come back as it is, such as one with data in an unexported field, is ErrInvalidArgument with
-// a *FieldError.
+// A value that would not come back as it is, such as one with data in an unexported field, gets a warning. If
+// JobWorkerOptions.LossyValues refuses it, the error is ErrInvalidArgument with a *FieldError.
 func Step[T any](flow *Workflow, name string, run func() (T, error), compensate func(T) error) (value T, err error) {
 	return valueOf(flow.perform(plainStep(flow, name, run, compensate, callerPlace())), decodeRecorded[T])
 }
@@ -126,8 +126,8 @@ func stepCommand[T any](flow *Workflow, name string, run func(context.Context) (
 			return Body{}, err
 		}
 		body, err := encodeJobValue(value)
-		if err == nil && flow.ordered {
-			err = checkRecordable(value, body)
+		if err == nil && (flow.ordered || flow.run.losses.refuses) {
+			err = checkRecordable(value, body, flow.run.losses)
 		}
 		return body, err
 	}

@@ -294,13 +294,14 @@ type guardedReceipt struct {
 
 func recordable[T any](value T) string {
 	var field *FieldError
-	if errors.As(checkRecordable(value, must(encodeJobValue(value))), &field) {
+	if errors.As(checkRecordable(value, must(encodeJobValue(value)), lossCheck{refuses: true}), &field) {
 		return field.Field
 	}
 	return "ok"
 }
 
 func TestWorkflowStepValueThatWouldChangeIsRefused(t *testing.T) {
+	t.Setenv("ASPEN_DEFAULTS", "0.4")
 	c := newFlowCase(t)
 	guarded := &guardedReceipt{ID: "a", At: time.Now(), Extra: 1, Cached: 2, node: c.node, done: make(chan struct{}),
 		scratch: []string{}}

@@ -12,11 +12,11 @@ import (
 
 const plainDepthMax = 8 // ends a recursive type
 
-// checkRecordable refuses a step's value that would not come back from body as it is.
+// checkRecordable refuses a step's value that cannot be read from body, and reports lost fields to losses.
 //
 // Requires: body is the encoded value, which therefore has no cycle.
-func checkRecordable[T any](value T, body Body) error {
-	fault := findLostField(reflect.ValueOf(&value).Elem())
+func checkRecordable[T any](value T, body Body, losses lossCheck) error {
+	fault := losses.findLostField(reflect.ValueOf(&value).Elem())
 	if fault == nil {
 		var copied T
 		if err := body.Decode(&copied); err != nil {
@@ -30,25 +30,26 @@ func checkRecordable[T any](value T, body Body) error {
 	if fault != nil {
 		return fault.asError(ErrInvalidArgument, "cannot record the step's value: ")
 	}
+	losses.warn()
 	return nil
 }
 
 // findLostField finds data in an unexported field. It does not look into an interface, which declares no type.
-func findLostField(value reflect.Value) *FieldError {
+func (c *lossCheck) findLostField(value reflect.Value) *FieldError {
 	switch value.Kind() {
 	case reflect.Pointer:
-		return findLostField(value.Elem())
+		return c.findLostField(value.Elem())
 	case reflect.Struct:
-		return findLostInStruct(value)
+		return c.findLostInStruct(value)
 	case reflect.Slice, reflect.Array:
 		for i := 0; i < value.Len() && mayLoseFields(value.Type()); i++ {
-			if fault := findLostField(value.Index(i)); fault != nil {
+			if fault := c.findLostField(value.Index(i)); fault != nil {
 				return fault.under(fmt.Sprintf("[%d]", i))
 			}
 		}
 	case reflect.Map:
 		for entry := value.MapRange(); entry.Next() && mayLoseFields(value.Type()); {
-			if fault := findLostField(entry.Value()); fault != nil {
+			if fault := c.findLostField(entry.Value()); fault != nil {
 				return fault.under(fmt.Sprint(".", entry.Key()))
 			}
 		}
@@ -65,7 +66,7 @@ func convertsItself(declared reflect.Type) bool {
 		reflect.PointerTo(declared).Implements(reflect.TypeOf((*json.Unmarshaler)(nil)).Elem())
 }
 
-func findLostInStruct(record reflect.Value) *FieldError {
+func (c *lossCheck) findLostInStruct(record reflect.Value) *FieldError {
 	declared := record.Type()
 	if convertsItself(declared) || isOfSync(declared) {
 		return nil
@@ -75,11 +76,14 @@ func findLostInStruct(record reflect.Value) *FieldError {
 		switch {
 		case field.Tag.Get("json") == "-":
 		case field.IsExported() || field.Anonymous && reflect.Indirect(value).Kind() == reflect.Struct:
-			if fault := findLostField(value); fault != nil {
+			if fault := c.findLostField(value); fault != nil {
 				return fault.under("." + field.Name)
 			}
 		case hasContent(value) && isPlainData(field.Type, plainDepthMax) && !isProtobuf(declared):
-			return &FieldError{"." + field.Name, `it is unexported, and would come back empty; export it, or tag it with json:"-"`}
+			loss := &FieldError{"." + field.Name, `it is unexported, and would come back empty; export it, or tag it with json:"-"`}
+			if fault := c.note(declaredField{declared, field.Name}, loss); fault != nil {
+				return fault
+			}
 		}
 	}
 	return nil

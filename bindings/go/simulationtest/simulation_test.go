@@ -26,6 +26,23 @@ func simulate(t *testing.T, seeds string, test func(context.Context, *aspen.Simu
 	return ""
 }
 
+func TestDefaultsLastForOneSimulation(t *testing.T) {
+	t.Setenv("ASPEN_DEFAULTS", "0.2")
+	for _, row := range []struct{ stated, want string }{{"0.4", "0.4"}, {"", "0.2"}} {
+		options := aspen.SimulationOptions{Seeds: "1", Defaults: row.stated}
+		err := aspen.Simulate(t, options, func(ctx context.Context, sim *aspen.Simulation) error {
+			node, err := sim.Connect(ctx)
+			if err == nil && node.Defaults() != row.want {
+				t.Errorf("got %s, want %s", node.Defaults(), row.want)
+			}
+			return err
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 func TestAWorkflowSleepsThroughACrash(t *testing.T) {
 	const month = 30 * 24 * time.Hour
 	report := simulate(t, "1", func(ctx context.Context, sim *aspen.Simulation) error {

@@ -1,0 +1,53 @@
+//go:build cgo
+
+package aspen
+
+import (
+	"fmt"
+	"os"
+	"sort"
+	"strings"
+)
+
+const defaultsVariable = "ASPEN_DEFAULTS"
+
+// Defaults is the release whose defaults the node has, such as "0.4"; see docs/reference/defaults.md.
+func (n *Node) Defaults() string { return n.defaults }
+
+func namesRelease(option string) bool {
+	return option != "" || strings.TrimSpace(os.Getenv(defaultsVariable)) != ""
+}
+
+// defaultsOf also takes a release that only a newer library knows. That gets the defaults of a program that names none.
+func defaultsOf(release string) releaseDefaults {
+	if defaults, known := defaultsByRelease[release]; known {
+		return defaults
+	}
+	return defaultsByRelease[unstatedRelease]
+}
+
+func checkRelease(release string) error {
+	var known []string
+	for name := range defaultsByRelease {
+		known = append(known, name)
+	}
+	sort.Strings(known)
+	return checkChoice("Defaults", release, known)
+}
+
+// checkChoice also accepts an empty value, which leaves the option unstated.
+func checkChoice(option, value string, known []string) error {
+	for _, one := range known {
+		if value == one || value == "" {
+			return nil
+		}
+	}
+	return localError(ErrInvalidArgument, fmt.Sprintf("%s is %q; use one of %s", option, value, strings.Join(known, ", ")))
+}
+
+func statedOr(stated, otherwise string) string {
+	if stated != "" {
+		return stated
+	}
+	return otherwise
+}

@@ -1,0 +1,82 @@
+//go:build cgo
+
+package aspen
+
+import (
+	"log"
+	"reflect"
+	"strings"
+	"sync"
+)
+
+const lossWarningsMax = 10_000 // of one process
+
+// A lossCheck applies the option LossyValues to one value. A loss is a part that would not load again as it was.
+type lossCheck struct {
+	owner   string // such as "actor kind cart"
+	refuses bool
+	found   map[declaredField]string
+}
+
+// A declaredField has no map keys or indexes, so a program has few of them. The zero value is the whole value.
+type declaredField struct {
+	record reflect.Type
+	name   string
+}
+
+type lossWarning struct {
+	owner string
+	field declaredField
+}
+
+var (
+	lossWarningsMu sync.Mutex
+	lossWarnings   = map[lossWarning]bool{}
+)
+
+func checkLossyValues(option string) error {
+	return checkChoice("LossyValues", option, optionValues["lossy_values"])
+}
+
+// newLossCheck returns a check that has found nothing. Use a copy for each value.
+func newLossCheck(owner, option, release string) lossCheck {
+	return lossCheck{owner: owner, refuses: statedOr(option, defaultsOf(release).lossyValues) == "refuse"}
+}
+
+// note returns the loss, which may be nil, if it is refused. Otherwise it keeps the loss for warn.
+func (c *lossCheck) note(field declaredField, loss *FieldError) *FieldError {
+	if loss == nil || c.refuses {
+		return loss
+	}
+	if c.found == nil {
+		c.found = map[declaredField]string{}
+	}
+	c.found[field] = loss.Fault
+	return nil
+}
+
+// warn logs the losses that this process has not logged yet.
+func (c *lossCheck) warn() {
+	for field, fault := range c.found {
+		if isFirstWarning(lossWarning{c.owner, field}) {
+			log.Printf(`aspen: %s: %s: %s. LossyValues "refuse" makes this an error`, c.owner, field, strings.Map(printable, fault))
+		}
+	}
+}
+
+func isFirstWarning(warning lossWarning) bool {
+	lossWarningsMu.Lock()
+	defer lossWarningsMu.Unlock()
+	if lossWarnings[warning] || len(lossWarnings) == lossWarningsMax {
+		return false
+	}
+	lossWarnings[warning] = true
+	return true
+}
+
+func (f declaredField) String() string {
+	if f.record == nil {
+		return "the value"
+	}
+	return "field " + strings.TrimPrefix(f.record.Name()+"."+f.name, ".")
+}
