@@ -26,7 +26,7 @@ func main() {
 	}
 
 	ctx := context.Background()
-	node, err := aspen.Connect(ctx, "")
+	node, err := aspen.ConnectWith(ctx, "", aspen.ClientOptions{Defaults: "0.4"})
 	check(err)
 	producer, err := aspen.Produce[Reading](ctx, node, "readings")
 	check(err)

@@ -40,7 +40,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	node, err := aspen.Connect(ctx, ticket)
+	node, err := aspen.ConnectWith(ctx, ticket, aspen.ClientOptions{Defaults: "0.4"})
 	if err != nil {
 		log.Fatal(err)
 	}
