@@ -158,7 +158,7 @@ class Conditional extends Operations {
 
   check(keys, expect) {
     const batch = this.#assembly.batch(this);
-    const one = typeof keys === 'string' || keys instanceof Uint8Array;
+    const one = typeof keys === 'string' || keys instanceof String || keys instanceof Uint8Array;
     const [start, end] = one ? [bytes(keys, 'key'), undefined] : bounds(keys);
     const { target, relation, value, number } = comparison(expect);
     native.batchCompare(batch, target, relation, start, end, value, number);

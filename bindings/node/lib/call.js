@@ -26,11 +26,13 @@ function bytes(value, what) {
     return Buffer.from(value);
   }
   if (value instanceof Uint8Array) return value;
+  if (value instanceof String) return bytes(value.valueOf(), what);  // a step's value can be one
   throw new TypeError(`${what} must be a string, a Buffer or a Uint8Array`);
 }
 
 // Text that crosses as a NUL-terminated string.
 function text(value, what) {
+  if (value instanceof String) return text(value.valueOf(), what);
   if (typeof value !== 'string') throw new TypeError(`${what} must be a string`);
   if (value.includes('\0') || LONE_SURROGATE.test(value)) throw new TypeError(`${what} must be text without NUL`);
   return value;

@@ -18,6 +18,7 @@ import type { Directory, DirectoryOptions } from './directory.js';
 import type { Group, GroupOptions, StateMachine } from './group.js';
 import type { IndexEntry, IndexInfo, IndexScanOptions } from './index_scan.js';
 import type { Quota, QuotaLimits } from './keeping.js';
+import type { DefaultsOptions } from './types/defaults.js';
 import type { MoveOptions, Placement, PlacementListOptions, Recovery } from './cluster/placement.js';
 import type { BackupManifest, Verification } from './keeping.js';
 import type { Lease, LeaseInfo } from './lease.js';
@@ -70,6 +71,7 @@ export * from './types/bus.js';
 export * from './types/channel.js';
 export * from './types/actor.js';
 export * from './types/daemon.js';
+export * from './types/defaults.js';
 export * from './types/event_log.js';
 export * from './types/fold.js';
 export * from './types/supervision.js';
@@ -530,7 +532,7 @@ export interface Node
 }
 
 /** How a client appears in the mesh. */
-export interface ClientOptions extends CallOptions, NetworkOptions {
+export interface ClientOptions extends CallOptions, DefaultsOptions, NetworkOptions {
   /** Typed facts that predicates select by. */
   capabilities?: Capabilities | undefined;
   /** Labels that `mesh.find` selects by. */
@@ -544,7 +546,7 @@ export interface ClientOptions extends CallOptions, NetworkOptions {
 }
 
 /** How a node goes about its work. */
-export interface NodeOptions extends CallOptions {
+export interface NodeOptions extends CallOptions, DefaultsOptions {
   /** Typed facts that predicates select by. */
   capabilities?: Capabilities | undefined;
   /** The leader forgets earlier revisions when more than so many are kept and ... Default: 10,000. */

@@ -4,6 +4,7 @@ const api = require('./generated/api_gen.js');
 const native = require('./native.js');
 const { bytes, text, nanoseconds, checkOptions, count, run, runOn } = require('./call.js');
 const { beforeClose } = require('./base/before_close.js');
+const { RELEASE, checkRelease, environmentRelease } = require('./base/defaults.js');
 const channels = require('./messaging/channel.js');
 const typedStreams = require('./messaging/typed_stream.js');
 const { openBus } = require('./messaging/bus.js');
@@ -53,8 +54,8 @@ class Node extends Stored {
   #closing;
   #loops = new Set();  // of the state machines of its groups
 
-  constructor(handle, mode) {
-    const owner = { handle, closed: false, interceptors: undefined };
+  constructor(handle, mode, release) {
+    const owner = { handle, closed: false, interceptors: undefined, release };
     super(owner);
     this.#handle = handle;
     this.#owner = owner;
@@ -63,6 +64,7 @@ class Node extends Stored {
     Object.defineProperties(this, {
       id: { value: id, enumerable: true },
       address: { value: address, enumerable: true },
+      [RELEASE]: { value: release },
       blobs: { value: new Blobs(this.#owner) },
       wasm: { value: new Wasm(this.#owner) },
       mesh: { value: new Mesh(this.#owner) },
@@ -382,6 +384,7 @@ async function openNode(mode, names, options) {
   warnUnknown(['open', 'found', 'join', 'connect'][mode], options, 'node');
   const request = {
     mode,
+    defaults: checkRelease(options.defaults) ?? environmentRelease(),
     openTimeoutNs: nanoseconds(options.timeoutMs, 'timeoutMs'),
     heartbeatNs: nanoseconds(options.heartbeatMs, 'heartbeatMs'),
     electionNs: nanoseconds(options.electionMs, 'electionMs'),
@@ -423,7 +426,7 @@ async function openNode(mode, names, options) {
   if (options.advertise !== undefined) request.advertise = text(options.advertise, 'advertise');
   if (options.keyFile !== undefined) request.keyFile = text(options.keyFile, 'keyFile');
   if (mode === CLIENT && options.listen !== undefined) request.listen = text(options.listen, 'listen');
-  return new Node(await run((tag) => native.open(request, tag), options.signal), mode);
+  return new Node(await run((tag) => native.open(request, tag), options.signal), mode, request.defaults);
 }
 
 const open = async (dir, options) => openNode(EMBEDDED, ['dir'], { ...checkOptions(options), dir });

@@ -115,6 +115,7 @@ class Packer {
     if (item instanceof Float32) return this.#float(FLOAT, item.value);
     if (item instanceof Double) return this.#float(DOUBLE, item.value);
     if (item instanceof Uuid) return this.#coded(UUID, item.bytes);
+    if (item instanceof String) return this.#text(item.valueOf(), index);
     const type = typeof item === 'object' ? `${item.constructor?.name}` : typeof item;
     throw new TypeError(`tuple: item ${index} has a value of type ${type}, which is no type of an item`);
   }

@@ -46,7 +46,7 @@ struct TextList {
 // historyRevisions, historyNs, deadVoterNs, journalSegmentBytes, cacheBytes, clockDriftPpmMax, leaseReads,
 // memberReads, tags, keyFile, capabilities, relay, relayBytesPerSecond, nat, portMapping, mdns, dhtBootstrap,
 // peersFile, dataOnly, secretFile, expect, peers, moveBytesPerSecond, upgradeHold, listenTcp,
-// advertiseTcp}, tag)
+// advertiseTcp, defaults}, tag)
 Napi::Value open(Info info) {
   Napi::Env env = info.Env();
   if (!info[0].IsObject()) return type_error(env, "open: options");
@@ -103,6 +103,8 @@ Napi::Value open(Info info) {
   options.listen_tcp = listen_tcp ? listen_tcp->c_str() : nullptr;
   auto advertise_tcp = get_text(object.Get("advertiseTcp"));
   options.advertise_tcp = advertise_tcp ? advertise_tcp->c_str() : nullptr;
+  auto defaults = get_text(object.Get("defaults"));
+  options.defaults = defaults ? defaults->c_str() : nullptr;
   options.data_only = get_flag(object.Get("dataOnly")) ? 1 : 0;
   auto secret_file = get_text(object.Get("secretFile"));
   options.secret_file = secret_file ? secret_file->c_str() : nullptr;

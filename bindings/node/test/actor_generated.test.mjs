@@ -66,7 +66,7 @@ async function exercise(node, kind, random, { fields, changes, define }, counts)
 
 test('generated actors keep their state, or are refused by name', async (t) => {
   t.mock.method(console, 'error', () => {});
-  const node = await embedded(t);
+  const node = await embedded(t, { defaults: '0.4' });
   const counts = { classesKept: 0, classesRefused: 0, callsKept: 0, callsRefused: 0 };
   const failures = [];
   const seeds = Array.from({ length: CLASSES }, (_, index) => FIRST_SEED + index).values();

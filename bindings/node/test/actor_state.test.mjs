@@ -20,7 +20,7 @@ const compiled = (source) => new Function(`${compile(source)}; return Cart;`)();
 
 test('the state of actors', async (t) => {
   t.mock.method(console, 'error', () => {});
-  const node = await embedded(t);
+  const node = await embedded(t, { defaults: '0.4' });
   let kinds = 0;
   async function host(Class, state, options) {
     const kind = `kind${kinds++}`;

@@ -199,6 +199,8 @@ test('the runner chooses its store', async (t) => {
     ['', ['--store', ''], 'a', ''],
     ["{ store: 'b' }", [], 'a', 'b'],
     ["{ store: '' }", [], 'a', ''],
+    ['', ['--defaults', '0.2'], 'a', ''],
+    ['', ['--defaults', '0.2', '--store', 'b'], 'a', 'b'],
   ]) {
     const run = runner(t, code, ['shop.mjs', ...flags], { ASPEN_TICKET: ticket, ASPEN_STORE: variable }, options);
     assert.equal(await (await node.store(store).jobs.submit('where')).result({ timeoutMs: 60_000 }), `in ${store}`);

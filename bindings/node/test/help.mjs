@@ -37,8 +37,14 @@ export function closing(t, node) {
   return node;
 }
 
-export async function embedded(t) {
-  return closing(t, await aspen.open(path.join(directory(t), 'data')));
+export async function embedded(t, options) {
+  return closing(t, await aspen.open(path.join(directory(t), 'data'), options));
+}
+
+// Gives a function that lists the warnings since this call.
+export function warnings(t) {
+  const emit = t.mock.method(process, 'emitWarning', () => {});
+  return () => emit.mock.calls.map((call) => call.arguments[0]);
 }
 
 // A founder and `size - 1` that join it.

@@ -8,8 +8,18 @@ import * as aspen from 'aspen';
 import { directory, program, rejects, until } from './help.mjs';
 import { start, waitsFor } from './workflows.mjs';
 
-for (const [strict, waits, expected] of [[true, 1, []], [false, 1, ['Suspended', 'Suspended']], [false, 2, []]]) {
-  test(`with strict ${strict} and ${waits} waits, catch blocks see ${expected[0] ?? 'nothing'}`, async (t) => {
+const TWICE = ['Suspended', 'Suspended'];
+
+for (const [options, waits, expected] of [
+  [{ strict: true }, 1, []],
+  [{ strict: false }, 1, TWICE],
+  [{ strict: false }, 2, []],
+  [{ onWait: 'unwind' }, 1, TWICE],
+  [{ defaults: '0.2' }, 2, TWICE],
+  [{ defaults: '0.4', strict: undefined }, 1, []],
+  [{ defaults: '0.4', strict: false }, 1, TWICE],
+]) {
+  test(`with ${JSON.stringify(options)} and ${waits} waits, catch blocks see ${expected[0] ?? 'nothing'}`, async (t) => {
     const seen = [];
     const { job, logged } = await start(t, async (_, flow) => {
       await flow.step('book', () => {}, () => seen.push('compensation'));
@@ -20,7 +30,7 @@ for (const [strict, waits, expected] of [[true, 1, []], [false, 1, ['Suspended',
         seen.push(error.name);
         await flow.step('late', () => seen.push('late'));
       }
-    }, { strict });
+    }, options);
     await waitsFor(job, 'a');
     await until(async () => (await job.info()).state !== 'running' && seen.length === expected.length / 2, 'the wait');
     await job.cancel();
@@ -51,12 +61,23 @@ for (const [what, next] of [['issues a command', (flow) => flow.step('s', assert
   });
 }
 
-test('I/O beside a running step pauses the run before the next effect', async (t) => {
+test('I/O beside a running step does not pause a run whose names are distinct', async (t) => {
+  const { job } = await start(t, async (_, flow) => {
+    const both = await Promise.all([flow.step('slow', () => sleep(100, 1)), sleep(1).then(() => flow.step('next', () => 2))]);
+    await flow.sleep(1);
+    return both;
+  });
+  assert.deepEqual(await job.result(), [1, 2]);
+});
+
+test('branches that race for one name pause the run before the next effect, unless only names are checked', async (t) => {
   const effects = [];
-  const { job } = await start(t, (_, flow) => Promise.all([
-    flow.step('slow', () => sleep(100)), sleep(1).then(() => flow.step('next', () => effects.push('next')))]));
+  const handler = (_, flow) => Promise.all([
+    flow.step('s', () => sleep(100, 0)), sleep(1).then(() => flow.step('s', () => effects.push('next')))]);
+  const { job } = await start(t, handler);
   await until(async () => /workflow_leaving\.test\.mjs:\d+/.test((await job.info()).error), 'the pause');
   assert.deepEqual(effects, []);
+  assert.deepEqual(await (await start(t, handler, { replayChecks: 'names' })).job.result(), [0, 1]);
 });
 
 test('without strict, a step may use the flow', async (t) => {

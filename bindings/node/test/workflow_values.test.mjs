@@ -1,10 +1,10 @@
 // A step's value comes back as it was, or is refused.
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { inspect } from 'node:util';
 
-import { rejects } from './help.mjs';
-import { inBothModes, start } from './workflows.mjs';
+import * as aspen from 'aspen';
+import { rejects, warnings } from './help.mjs';
+import { inBothModes, start, waitsFor } from './workflows.mjs';
 
 class Row {
   id = 7;
@@ -18,8 +18,6 @@ class Rows extends Array {
   count = 1;
 }
 
-const lost = (what) => ({ name: 'TypeError', message: new RegExp(`step "load".*${what}.*return plain data.*returns`) });
-
 inBothModes('values that JSON lacks are kept', async (t) => {
   const values = [undefined, null, NaN, -Infinity, -0, 5n, 2n ** 70n, new Date(1), Buffer.from('a'), new Float32Array([1.5]),
     new (globalThis.Float16Array ?? Float64Array)([1.5]),
@@ -30,7 +28,7 @@ inBothModes('values that JSON lacks are kept', async (t) => {
     const copies = await Promise.all(values.map((value) => flow.step('load', () => value)));
     assert.deepEqual(copies, values);
     assert.deepEqual(Object.keys(copies.at(-2)), Object.keys(values.at(-2)));
-  });
+  }, { defaults: '0.4' });
   await job.result();
 });
 
@@ -44,28 +42,65 @@ test('the history has plain JSON, and so has a step with a schema', async (t) =>
     { at: '1970-01-01T00:00:00.000Z', stock: [['tea', 2]] });
 });
 
-inBothModes('an instance keeps its data, and refuses the rest', async (t) => {
-  const { job } = await start(t, async (_, flow) => {
-    const first = await flow.step('first', () => Rows.of(new Row()));
-    const rows = await flow.step('load', () => first);
-    const [row] = rows.map((one) => one);
-    const keys = [];
-    for (const key in row) keys.push(key);
-    assert.deepEqual([keys, row.id, row.at, row.other], [Object.keys({ ...row }), 7, new Date(0), undefined]);
-    assert.equal(`${row.link}`, 'https://example.org/');
-    assert.deepEqual([row.link.slice(0, 5), row.link.length], ['https', 20]);
-    assert.match(inspect(row), /id: 7/);
-    assert.throws(() => row.save(), lost('save of its Row'));
-    assert.throws(() => row.label, lost('label'));
-    assert.throws(() => 'save' in row, lost('save'));
-    assert.throws(() => row instanceof Row, lost('class'));
-    assert.throws(() => row.link.hostname, lost('hostname of its URL'));
-    assert.throws(() => rows.count, lost('count of its Rows'));
-    return [rows, await flow.child('echo', row.link)];
-  });
+inBothModes('an instance comes back as data, with one warning for each class', async (t) => {
+  const warned = warnings(t);
   const link = 'https://example.org/';
-  assert.deepEqual(await job.result(), [[{ id: 7, at: '1970-01-01T00:00:00.000Z', link }], link]);
+  const { node, job } = await start(t, async (_, flow) => {
+    const [row] = await flow.step('load', () => Rows.of(new Row(), new Row()));
+    await flow.step('other', () => new Row());
+    assert.deepEqual([row instanceof Row, row.label, structuredClone(row).at], [false, undefined, new Date(0)]);
+    assert.deepEqual([`${row.link}`, row.link.toJSON(), row.link.length], [link, link, 20]);
+    assert.deepEqual(aspen.tuple.pack([row.link]), aspen.tuple.pack([link]));
+    await flow.step('save', () => node.kv.put(row.link, 'seen'));
+    return [row, await flow.child('echo', row.link)];
+  }, { kind: `rows${process.env.ASPEN_REPLAY_ALWAYS}`, defaults: '0.3' });
+  assert.deepEqual(await job.result(), [{ id: 7, at: '1970-01-01T00:00:00.000Z', link }, link]);
+  assert.equal(String((await node.kv.get(link)).value), 'seen');
+  assert.deepEqual(warned().map((text) => /step "load": (.*) would/.exec(text)[1]),
+    ['the value: the Rows', 'field "[0]": the Row', 'field "[0].link": the URL']);
 });
+
+test('a value with too many types to record comes back as JSON', async (t) => {
+  const warned = warnings(t);
+  const { job } = await start(t, async (_, flow) => typeof (await flow.step('load', () => Array(70_000).fill(1n)))[0]);
+  assert.equal(await job.result(), 'number');
+  assert.match(warned().join(), /types take more than/);
+});
+
+for (const [what, part] of Object.entries({ instance: new Row(), URL: new URL('a:b'), function() {}, symbol: { [Symbol()]: 1 } })) {
+  inBothModes(`a step that is refused for its ${what} runs once, and is compensated`, async (t) => {
+    const effects = [];
+    const { job } = await start(t, async (_, flow) => {
+      const error = await flow.step('book', () => ({ id: effects.push('book'), part }), ({ id }) => effects.push(id))
+        .catch((caught) => caught);
+      await flow.sleep(1);
+      throw error;
+    }, { defaults: '0.4', submit: { attemptsMax: 3, backoffMs: 3_600_000 } });
+    await rejects(job.result(), { message: /step "book": field "part"/ });
+    assert.deepEqual(effects, ['book', 1]);
+  });
+}
+
+for (const [first, next, types] of [
+  [{ stepValues: 'json' }, { stepValues: 'typed' }, ['string', 'object']],
+  [{ stepValues: 'typed' }, { stepValues: 'json' }, ['object', 'string']],
+  [{ lossyValues: 'warn' }, { lossyValues: 'refuse' }, ['object', 'refused']],
+  [{ defaults: '0.2' }, {}, ['string', 'string']],
+]) {
+  test(`a step that was recorded with ${JSON.stringify(first)} replays as it was delivered`, async (t) => {
+    const load = (flow) => flow.step('load', () => new Row()).then(({ at }) => typeof at, () => 'refused');
+    const handler = async (_, flow) => [await load(flow), await flow.wait('go').then(() => load(flow))];
+    const { node, job, worker } = await start(t, handler, first);
+    await waitsFor(job, 'go');
+    await worker.drain();
+    const app = new aspen.App({ defaults: '0.4' });
+    app.workflow('flow', handler, next);
+    await app.start(node);
+    await job.signal('go');
+    assert.deepEqual(await job.result(), types);
+    await app.stop();
+  });
+}
 
 test('a value that cannot be recorded fails the job, and names the field', async (t) => {
   const loop = {};
@@ -75,6 +110,6 @@ test('a value that cannot be recorded fails the job, and names the field', async
     await assert.rejects(flow.step('load', () => Array(70_000).fill(1n)), /types take more than/);
     await assert.rejects(flow.step('load', () => [new Error()]), /field "\[0\]": Error has no JSON form/);
     await flow.step('load', () => ({ run() {} }));
-  }, { submit: { attemptsMax: 3, backoffMs: 3_600_000 } });
+  }, { defaults: '0.4', submit: { attemptsMax: 3, backoffMs: 3_600_000 } });
   await rejects(job.result(), { message: /field "run": a function/ });
 });

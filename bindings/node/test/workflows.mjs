@@ -13,13 +13,13 @@ export function inBothModes(name, body) {
   });
 }
 
-// Submits one job to a workflow of the kind "flow", which may have children of the kind "echo".
-export async function start(t, handler, { strict = true, submit } = {}) {
-  const node = await embedded(t);
+// Submits one job to a workflow, which may have children of the kind "echo".
+export async function start(t, handler, { kind = 'flow', defaults, submit, ...options } = {}) {
+  const node = await embedded(t, { defaults });
   const errors = t.mock.method(console, 'error', () => {});
   await node.jobs.worker('echo', (payload) => payload);
-  const worker = await node.jobs.workflow('flow', handler, { strict });
-  const job = await node.jobs.submit('flow', null, { attemptsMax: 1, ...submit });
+  const worker = await node.jobs.workflow(kind, handler, { strict: true, ...options });
+  const job = await node.jobs.submit(kind, null, { attemptsMax: 1, ...submit });
   return { node, worker, job, logged: () => errors.mock.calls.map((call) => call.arguments[1]) };
 }
 

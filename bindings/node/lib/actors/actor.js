@@ -4,6 +4,7 @@
 const { ActorHost, declare, encodeArguments, runningActor } = require('./actor_host.js');
 const api = require('../generated/api_gen.js');
 const { bytes, nanoseconds, text } = require('../call.js');
+const { Rules, releaseOf } = require('../base/defaults.js');
 const { sending } = require('../monitoring/interceptors.js');
 const { toJson } = require('../payload/json_writer.js');
 const { headerList, invoke, kindVersion, knownOptions } = require('../base/operation.js');
@@ -58,12 +59,13 @@ class Actors {
 
   /** @type {aspen.Actors['register']} */
   async register(kind, Class, options) {
-    const { version: given, methodTimeoutMs, idleExpiryMs, ...call } = knownOptions(
-      options, 'version', 'methodTimeoutMs', 'idleExpiryMs');
+    const { version: given, methodTimeoutMs, idleExpiryMs, lossyValues, actorState, ...call } = knownOptions(
+      options, 'version', 'methodTimeoutMs', 'idleExpiryMs', 'lossyValues', 'actorState');
     if (typeof Class !== 'function' || !Class.prototype) throw new TypeError('an actor kind needs a class');
     const version = kindVersion(given);
-    const declared = declare(Class, version);
-    const handle = await invoke(api.actorRegister, this.#owner.handle, call, text(kind, 'kind'), version, true,
+    const rules = new Rules(`actor ${text(kind, 'kind')}`, { lossyValues, actorState }, releaseOf(options) ?? this.#owner.release);
+    const declared = declare(Class, version, rules);
+    const handle = await invoke(api.actorRegister, this.#owner.handle, call, kind, version, true,
       [...declared.methods], ...methodTimeouts(methodTimeoutMs), nanoseconds(idleExpiryMs, 'idleExpiryMs'), 0);
     this.#owner.hostsDaemons = true;
     return new ActorHost(this.#owner, handle, kind, declared);

@@ -1,21 +1,25 @@
 // Finds the state of an actor that is not in its enumerable fields: defaults on the prototype, fields that are not
 // enumerable, symbols, and #private fields that a compiler has turned into WeakMaps.
 //
-// Such a place often holds a constant or a service, so it matters only when a call changes it. The call gets a copy of
-// the data there. A changed value is saved if the place has a name, and otherwise fails the call.
+// Such a place often holds a constant or a service, so it matters only when a call changes it. A changed value is saved
+// if the place has a name, and is otherwise a loss. The call gets a copy of the data there, unless a change would be a
+// loss that the rules accept: then the place may be a cache that the actors share on purpose.
 'use strict';
 
 const { isDate, isMap, isSet } = require('node:util/types');
+const { mayDeclare } = require('./actor_names.js');
 const {
-  OWN_FORMAT, copyOf, difference, hasBehaviour, hasPrivateFields, isData, isObject, privateFieldOf,
+  OWN_FORMAT, PRIVATE_DECLARATION, PRIVATE_USE,
+  copyOf, difference, hasBehaviour, hasPrivateFields, isData, isObject, keepsTypes, privateFieldOf,
 } = require('./actor_value.js');
 
 /** @import * as aspen from '../index.js' */
+/** @import { Rules } from '../base/defaults.js' */
 /**
  * `name` is set if the value can be stored under it. `write` returns whether it could.
- * @typedef {{ label: string, name?: string | undefined, read(actor: any): unknown,
+ * @typedef {{ label: string, name?: string | undefined, inherited?: boolean, read(actor: any): unknown,
  *   write(actor: any, value: unknown): boolean }} Place
- * @typedef {{ place: Place, before: unknown, given: unknown }} Watched
+ * @typedef {{ place: Place, before: unknown, given: unknown, shared?: boolean }} Watched
  */
 
 // How TypeScript, esbuild, Babel and swc create a #private field, and how the first two assign it.
@@ -43,18 +47,20 @@ function prototypesOf(Class) {
 }
 
 /**
- * Refuses what the source shows to be lost.
- * @type {(Class: aspen.ActorClass) => void}
+ * Reports what the source shows to be lost. No rules accept `this.#field`.
+ * @type {(Class: aspen.ActorClass, rules: Rules) => void}
  */
-function refusePrivateFields(Class) {
-  const field = privateFieldOf(Class);
-  if (field) throw notSaved(field);
+function checkPrivateFields(Class, rules) {
+  const used = privateFieldOf(Class, [PRIVATE_USE]);
+  if (used) throw notSaved(used);
+  const declared = privateFieldOf(Class, [PRIVATE_DECLARATION]);
+  if (declared) rules.lose(notSaved(declared));
   for (const level of prototypesOf(Class)) {
     for (const [name, { value, set }] of Object.entries(Object.getOwnPropertyDescriptors(level))) {
       if (name === 'constructor' || typeof (set ?? value) !== 'function') continue;
       const source = Function.prototype.toString.call(set ?? value);
       const [, variable] = COMPILED_ASSIGNMENT.exec(source) ?? (set && WEAK_MAP_ASSIGNMENT.exec(source)) ?? [];
-      if (variable) throw notSaved(compiledName(variable, level.constructor));
+      if (variable) rules.lose(notSaved(compiledName(variable, level.constructor)));
     }
   }
 }
@@ -96,6 +102,7 @@ function weakPlaces(Class, maps) {
 const inheritedPlace = (key, writable) => ({
   label: `the field ${String(key)}`,
   name: writable && typeof key === 'string' ? key : undefined,
+  inherited: true,
   read: (actor) => actor[key],
   write: (actor, value) => Reflect.defineProperty(actor, key, { value, writable, configurable: true }),
 });
@@ -120,12 +127,21 @@ function ownPlaces(actor) {
 
 /** The hidden places of one class. Its constructor runs once to find them. */
 class HiddenState {
+  #rules;
+  #schema;
   #weak;
+  /** @type {Set<string>} the labels of the shared places that calls have changed, which need no more copies */
+  #changing = new Set();
   /** @type {Map<string | symbol, boolean>} whether each value on the prototype is writable */
   #inherited = new Map();
 
-  /** @param {aspen.ActorClass} Class */
-  constructor(Class) {
+  /**
+   * @param {aspen.ActorClass} Class
+   * @param {Rules} rules
+   */
+  constructor(Class, rules) {
+    this.#rules = rules;
+    this.#schema = Class.schema;
     const [sample, maps] = construct(Class);
     const own = Object.entries(Object.getOwnPropertyDescriptors(sample));
     this.sample = sample;
@@ -144,7 +160,7 @@ class HiddenState {
   /** Throws if no object of the class can be saved and loaded. */
   check() {
     const { sample } = this;
-    if (isMap(sample) || isSet(sample) || isDate(sample)) throw notSaved('the contents of the built-in base class');
+    if (isMap(sample) || isSet(sample) || isDate(sample)) this.#rules.lose(notSaved('the contents of the built-in base class'));
     for (const [name, { enumerable, writable, set }] of Object.entries(Object.getOwnPropertyDescriptors(sample))) {
       if (!enumerable || writable || set) continue;
       throw new TypeError(`the field ${name} could not be loaded; make it writable, or ${OWN_FORMAT}`);
@@ -160,26 +176,40 @@ class HiddenState {
     const places = ownPlaces(actor);
     for (const place of this.#weak) places.set(place, place);
     for (const [key, writable] of this.#inherited) {
-      if (Object.hasOwn(actor, key) || !isObject(actor[key]) || !isData(actor[key])) continue;
-      places.set(key, inheritedPlace(key, writable));
+      if (Object.hasOwn(actor, key) || !isObject(actor[key]) || this.#ignores(key)) continue;
+      const place = inheritedPlace(key, writable);
+      if (this.#changing.has(place.label) || isData(actor[key])) places.set(key, place);
     }
     const watched = new Map();
     for (const [key, place] of places) {
+      if (this.#ignores(key)) continue;
       if (place.name !== undefined && Object.hasOwn(actor, place.name) && isStored(place.name)) {
         watched.set(key, { place, before: STORED, given: STORED });
         continue;
       }
       const value = place.read(actor);
+      const shared = !this.#rules.refusesLoss
+        && (place.name === undefined || !(mayDeclare(this.#schema, place.name) || keepsTypes(value)));
       let before = value;
+      if (shared && this.#changing.has(place.label)) {
+        watched.set(key, { place, before, given: value });
+        continue;
+      }
       if (isData(value)) {
         const copy = copyOf(value);
-        if (copy !== value && !place.write(actor, copy)) [before, place.name] = [copy, undefined];
+        if (shared) before = copy;
+        else if (copy !== value && !place.write(actor, copy)) [before, place.name] = [copy, undefined];
       } else if (typeof key !== 'string' && value !== place.read(this.sample)) {
         before = this.#snapshot(place, value);
       }
-      watched.set(key, { place, before, given: place.read(actor) });
+      watched.set(key, { place, before, given: place.read(actor), shared });
     }
     return watched;
+  }
+
+  /** @type {(key: unknown) => boolean} whether the rules say that the place is no part of the state */
+  #ignores(key) {
+    return typeof key === 'string' && this.#rules.get('actorState') === 'fields';
   }
 
   /** @type {(place: Place, value: unknown) => unknown} of a private object that belongs to one actor */
@@ -187,33 +217,40 @@ class HiddenState {
     /** @type {object[]} */
     const opaque = [];
     const copy = copyOf(value, opaque);
-    if (opaque.some((object) => !(object instanceof URL) && hasPrivateFields(object))) throw notSaved(place.label);
+    if (opaque.some((object) => !(object instanceof URL) && hasPrivateFields(object))) this.#rules.lose(notSaved(place.label));
     return copy;
   }
 
   /**
-   * The names of the hidden fields to save. Throws if the call changed one that cannot be saved.
+   * The names of the hidden fields to save. A change of one that cannot be saved is a loss.
    * @type {(actor: any, watched: Map<unknown, Watched>) => string[]}
    */
   changed(actor, watched) {
     const names = [];
-    for (const { place, before, given } of watched.values()) {
+    for (const { place, before, given, shared } of watched.values()) {
       const value = place.read(actor);
       if (place.name === undefined) {
-        if (difference(value, before)) throw notSaved(place.label);
+        if (!difference(value, before)) continue;
+        this.#rules.lose(notSaved(place.label));
+        this.#changing.add(place.label);
         continue;
       }
       const isService = hasBehaviour(value) && (before === null || before === undefined || hasBehaviour(before));
-      const inherits = !Object.hasOwn(actor, place.name) && place.name in actor;
-      if (!isService && !inherits && (!Object.is(value, given) || difference(value, before))) names.push(place.name);
+      const inherits = !shared && !Object.hasOwn(actor, place.name) && place.name in actor;
+      const assigned = !Object.is(value, given);
+      if (isService || inherits || !(assigned || difference(value, before))) continue;
+      if (shared && !assigned) this.#changing.add(place.label);
+      // Without the copy in its place, the assignment would have made an ordinary field.
+      if (place.inherited && assigned) Object.defineProperty(actor, place.name, { value, enumerable: true });
+      else names.push(place.name);
     }
     for (const [key, place] of ownPlaces(actor)) {
-      if (watched.has(key)) continue;
-      if (typeof key === 'symbol') throw notSaved(place.label);
-      if (!hasBehaviour(actor[key])) names.push(key);
+      if (watched.has(key) || this.#ignores(key)) continue;
+      if (typeof key === 'symbol') this.#rules.lose(notSaved(place.label));
+      else if (!hasBehaviour(actor[key])) names.push(key);
     }
     return names;
   }
 }
 
-module.exports = { HiddenState, notSaved, refusePrivateFields };
+module.exports = { HiddenState, checkPrivateFields, notSaved };

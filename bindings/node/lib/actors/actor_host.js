@@ -118,11 +118,13 @@ function methodsOf(Class) {
 
 /**
  * What a host needs to know of a class. Throws if the class can never work.
- * @type {(Class: aspen.ActorClass, version: number) => Declared}
+ * @type {(Class: aspen.ActorClass, version: number, rules: import('../base/defaults.js').Rules) => Declared}
  */
-function declare(Class, version) {
+function declare(Class, version, rules) {
   const methods = methodsOf(Class);
-  if (!methods.has('snapshot') || !methods.has('restore')) return { methods, version, format: new JsonState(Class, version) };
+  if (!methods.has('snapshot') || !methods.has('restore')) {
+    return { methods, version, format: new JsonState(Class, version, rules) };
+  }
   for (const hook of ['snapshot', 'restore']) methods.delete(hook);
   return { methods, version, format: ownFormat(Class, version) };
 }

@@ -60,6 +60,12 @@ function fieldsOf(schema) {
   return Object.entries(schema).map(([key, type]) => [key.replace(/\?$/, ''), type]);
 }
 
+/** @type {(schema: any, name: string) => boolean} true also if the schema does not reveal its fields */
+function mayDeclare(schema, name) {
+  if (!isOwnRecord(schema) && schema?.shape === undefined) return schema !== undefined;
+  return fieldsOf(schema).some(([field]) => field === name);
+}
+
 /**
  * A function that gives the fields of the records in a JSON value their declared names, or none if it has no records.
  * @type {(schema: any, outer?: unknown[]) => Respeller | undefined}
@@ -83,4 +89,4 @@ function respeller(schema, outer = []) {
   };
 }
 
-module.exports = { Names, fieldsOf, isOwnRecord, isRecord, rename, respeller };
+module.exports = { Names, fieldsOf, isOwnRecord, isRecord, mayDeclare, rename, respeller };

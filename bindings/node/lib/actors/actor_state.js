@@ -1,5 +1,5 @@
 // Makes an actor's object from its stored JSON, and the JSON from the object. A state that would not load again as it is
-// is refused with the name of the field.
+// is a loss, which the rules refuse or log with the name of the field. One that would not load at all is always refused.
 //
 // A field that the JSON lacks gets its default. So a field that has lost its default is listed under UNSET, which hosts
 // that do not know it keep like any unknown field. The entry counts only while the field is null or absent:
@@ -7,9 +7,9 @@
 //     this.coupon = undefined        {"coupon":null,"$aspenUnset":{"coupon":"undefined"}}
 'use strict';
 
-const { HiddenState, notSaved, refusePrivateFields } = require('./actor_hidden.js');
+const { HiddenState, checkPrivateFields, notSaved } = require('./actor_hidden.js');
 const { Names, fieldsOf, isOwnRecord, isRecord, rename, respeller } = require('./actor_names.js');
-const { OWN_FORMAT, copyOf, difference, isObject, isPlain, jsonForm } = require('./actor_value.js');
+const { OWN_FORMAT, copyOf, difference, isObject, isPlain, jsonForm, keepsTypes } = require('./actor_value.js');
 const { bytes } = require('../call.js');
 const { parse } = require('../payload/json_reader.js');
 const { toJson } = require('../payload/json_writer.js');
@@ -17,6 +17,7 @@ const { Mismatch, encodeError } = require('../payload/payload_errors.js');
 const { decoder } = require('../payload/schema.js');
 
 /** @import * as aspen from '../index.js' */
+/** @import { Rules } from '../base/defaults.js' */
 /** @typedef {Record<string, any>} Fields */
 /**
  * @typedef {{ load(state: Buffer | undefined, version: number): { actor: any, state?: Buffer | undefined },
@@ -54,28 +55,37 @@ function notPlain(name, found) {
 const notFitting = (what, { message }) => new TypeError(
   `${what} does not fit the class's schema: ${message}; change the value or the schema`);
 
+/** @type {(fields: Fields) => Fields} */
+const asPayload = (fields) => /** @type {Fields} */ (parse(Buffer.from(toJson(fields))));
+
 class JsonState {
   #Class;
   #version;
   #decode;
   #respell;
-  /** @type {{ hidden: HiddenState, names: Names } | undefined} */
+  #rules;
+  /**
+   * `unstorable` has the fields whose default each call must replace or remove. That default is never copied or unset.
+   * @type {{ hidden: HiddenState, names: Names, unstorable: Set<string> } | undefined}
+   */
   #layout;
 
   /**
    * Throws if the class can never work.
    * @param {aspen.ActorClass} Class
    * @param {number} version
+   * @param {Rules} rules
    */
-  constructor(Class, version) {
-    refusePrivateFields(Class);
+  constructor(Class, version, rules) {
+    checkPrivateFields(Class, rules);
+    this.#rules = rules;
     this.#Class = Class;
     this.#version = version;
     this.#decode = Class.schema === undefined ? undefined : decoder(Class.schema);
     this.#respell = respeller(Class.schema);
     let hidden;
     try {
-      hidden = new HiddenState(Class);
+      hidden = new HiddenState(Class, rules);
     } catch {
       return;  // the constructor may need currentActor(), so the first call inspects the class
     }
@@ -83,19 +93,23 @@ class JsonState {
   }
 
   #inspect() {
-    return (this.#layout ??= this.#layoutOf(new HiddenState(this.#Class)));
+    return (this.#layout ??= this.#layoutOf(new HiddenState(this.#Class, this.#rules)));
   }
 
   /** @param {HiddenState} hidden */
   #layoutOf(hidden) {
     hidden.check();
+    const unstorable = new Set();
     // A scalar default, such as Infinity, may be replaced by the first call.
     for (const [name, value] of Object.entries(hidden.sample)) {
-      if (typeof value === 'function') throw new TypeError(`the field ${name} is a function; make it a method`);
-      if (this.#decode || !isObject(value) || isPlain(value)) continue;
-      throw notPlain(name, new Mismatch(`its default is a ${value.constructor?.name}`));
+      if (typeof value !== 'function' && (this.#decode || !isObject(value) || isPlain(value))) continue;
+      const error = typeof value === 'function'
+        ? new TypeError(`the field ${name} is a function; make it a method`)
+        : notPlain(name, new Mismatch(`its default is a ${value.constructor?.name}`));
+      this.#rules.lose(error, name);
+      unstorable.add(name);
     }
-    return { hidden, names: new Names([...hidden.names, ...fieldsOf(this.#Class.schema).map(([name]) => name)]) };
+    return { hidden, unstorable, names: new Names([...hidden.names, ...fieldsOf(this.#Class.schema).map(([name]) => name)]) };
   }
 
   /** @type {(state: Buffer | undefined, version: number) => Loaded} */
@@ -150,7 +164,7 @@ class JsonState {
    */
   #copyDefaults(actor, stored) {
     for (const name of Object.keys(actor)) {
-      if (!isObject(actor[name]) || Object.hasOwn(stored, name)) continue;
+      if (!isObject(actor[name]) || Object.hasOwn(stored, name) || this.#inspect().unstorable.has(name)) continue;
       /** @type {object[]} */
       const opaque = [];
       actor[name] = copyOf(actor[name], opaque);
@@ -182,22 +196,103 @@ class JsonState {
   #save(loaded) {
     const { actor } = loaded;
     const { hidden } = this.#inspect();
+    const changed = hidden.changed(actor, loaded.watched);
     /** @type {Fields} */
     const fields = { ...actor };
     for (const symbol of Object.getOwnPropertySymbols(fields)) Reflect.deleteProperty(fields, symbol);
-    for (const name of hidden.changed(actor, loaded.watched)) fields[name] = actor[name];
     if (Object.hasOwn(fields, UNSET)) throw new TypeError(`the field ${UNSET} is reserved; rename it`);
-    const form = jsonForm(fields);
+    const state = changed.length > 0 ? this.#encodeWithHidden(loaded, fields, changed) : this.#encode(loaded, fields);
+    if (hidden.accessors.length > 0) {
+      const next = this.load(state, this.#version).actor;
+      for (const name of hidden.accessors) {
+        if (difference(actor[name], next[name])) this.#rules.lose(notSaved(`the accessor ${name}`), name);
+      }
+    }
+    return state;
+  }
+
+  /**
+   * A hidden field is stored as it is, or left out.
+   * @type {(loaded: Loaded, fields: Fields, changed: string[]) => Buffer}
+   */
+  #encodeWithHidden(loaded, fields, changed) {
+    /** @type {(names: string[]) => Buffer} */
+    const encodeWith = (names) => {
+      const state = this.#encode(loaded, { ...fields, ...Object.fromEntries(names.map((name) => [name, loaded.actor[name]])) });
+      if (names.length > 0) this.#rules.conflict('actorState', `the field ${names[0]} is stored, but release 0.2 left it out`);
+      return state;
+    };
+    try {
+      return encodeWith(changed);
+    } catch (error) {
+      if (this.#rules.refusesLoss) throw error;
+    }
+    let state = encodeWith([]);
+    const kept = [];
+    for (const name of changed) {
+      try {
+        state = encodeWith([...kept, name]);
+        kept.push(name);
+      } catch {
+        this.#rules.lose(notSaved(`the field ${name}`), name);
+      }
+    }
+    return state;
+  }
+
+  /** @type {(loaded: Loaded, fields: Fields) => Buffer} */
+  #encode(loaded, fields) {
+    // By the payload rule, such a field chooses the whole state.
+    if (this.#inspect().unstorable.has('toJSON')) {
+      this.#decodeSaved(asPayload(fields));
+      return Buffer.from(toJson(fields));
+    }
+    const { form, whole } = this.#formOf(loaded.actor, fields);
     const unset = this.#unset(loaded, fields, form);
     const state = Buffer.from(toJson(this.#document(form, unset, loaded.spellings)));
     // Equal bytes prove nothing with a schema: 20 and 20n have the same JSON.
-    if (form !== fields || this.#decode) this.#verify(fields, form, unset);
-    if (hidden.accessors.length > 0) {
-      const next = this.load(state, this.#version).actor;
-      const lost = hidden.accessors.find((name) => difference(actor[name], next[name]));
-      if (lost !== undefined) throw notSaved(`the accessor ${lost}`);
+    if (form !== fields || this.#decode) this.#verify(loaded.actor, whole, form);
+    if (unset.length === 0 || this.#acceptsUnset(form, unset)) return state;
+    return Buffer.from(toJson(this.#document(form, [], loaded.spellings)));
+  }
+
+  /**
+   * The JSON form of all fields, and those fields of which it leaves nothing out.
+   * @type {(actor: object, fields: Fields) => { form: Fields, whole: Fields }}
+   */
+  #formOf(actor, fields) {
+    try {
+      return { form: jsonForm(fields), whole: fields };
+    } catch (error) {
+      if (this.#rules.refusesLoss) throw error;
     }
-    return state;
+    const [form, whole] = [{ ...fields }, { ...fields }];
+    for (const [name, value] of Object.entries(fields)) {
+      try {
+        form[name] = jsonForm({ [name]: value })[name];
+      } catch (error) {
+        if (!(error instanceof Mismatch)) throw error;
+        form[name] = this.#lose(actor, name, error, encodeError(error));
+        delete whole[name];
+      }
+    }
+    return { form, whole };
+  }
+
+  /**
+   * A field's form by the payload rule. Throws `error` if the rules refuse the loss, or if that rule does not apply.
+   * @type {(actor: Fields, name: string, reason: Mismatch, error: Error) => unknown}
+   */
+  #lose(actor, name, reason, error) {
+    let form;
+    try {
+      form = asPayload({ [name]: actor[name] })[name];
+    } catch {
+      throw error;
+    }
+    if (!Object.prototype.propertyIsEnumerable.call(actor, name) || !(this.#decode || keepsTypes(actor[name]))) throw error;
+    this.#rules.lose(error, this.#inspect().names.find(name) ?? reason.message);  // other names may be the keys of a map
+    return form;
   }
 
   /**
@@ -205,7 +300,7 @@ class JsonState {
    * @type {(loaded: Loaded, fields: Fields, form: Fields) => [name: string, how: string][]}
    */
   #unset({ defaulted, present }, fields, form) {
-    const { hidden, names } = this.#inspect();
+    const { hidden, names, unstorable } = this.#inspect();
     const filled = new Set(defaulted);
     for (const name of hidden.names) if (Object.hasOwn(fields, name) && hidden.sample[name] !== undefined) filled.add(name);
     // The schema may have a default of its own.
@@ -215,6 +310,7 @@ class JsonState {
       const name = names.find(key);
       if (name !== undefined && name !== key) filled.add(name);
     }
+    for (const name of unstorable) filled.delete(name);
     return [...filled].filter((name) => !Object.hasOwn(fields, name) || fields[name] === undefined).sort()
       .map((name) => [name, Object.hasOwn(fields, name) ? 'undefined' : 'deleted']);
   }
@@ -239,34 +335,34 @@ class JsonState {
   }
 
   /**
-   * Throws unless loading gives the same fields.
-   * @type {(fields: Fields, form: Fields, unset: [string, string][]) => void}
+   * Finds the fields that loading would change.
+   * @type {(actor: object, fields: Fields, form: Fields) => void}
    */
-  #verify(fields, form, unset) {
+  #verify(actor, fields, form) {
     const decoded = this.#decodeSaved(form);
-    if (unset.length > 0) this.#requireLoadable(form, unset);
     for (const name of Object.keys(fields)) {
       if (fields[name] === undefined) continue;
       const declared = Object.hasOwn(decoded, name);
       const found = difference(fields[name], declared ? decoded[name] : form[name], true);
       if (!found) continue;
-      if (!declared) throw notPlain(name, found);
       // The schema may convert a default, such as 0 to 0n.
-      if (!isObject(fields[name]) && fields[name] === this.#inspect().hidden.sample[name]) continue;
-      throw notFitting(`the field ${name}${found.path}`, found);
+      if (declared && !isObject(fields[name]) && fields[name] === this.#inspect().hidden.sample[name]) continue;
+      this.#lose(actor, name, found, declared ? notFitting(`the field ${name}${found.path}`, found) : notPlain(name, found));
     }
   }
 
   /**
    * A host that does not know UNSET passes it to the schema, which may be strict.
-   * @type {(form: Fields, unset: [string, string][]) => void}
+   * @type {(form: Fields, unset: [string, string][]) => boolean}
    */
-  #requireLoadable(form, unset) {
+  #acceptsUnset(form, unset) {
     try {
-      this.#decode?.(this.#document(form, unset, []));
+      if (this.#decode) this.#decodeSaved(this.#document(form, unset, []));
+      return true;
     } catch (cause) {
       const remedy = 'use null, or let the schema accept unknown fields';
-      throw new TypeError(`the field ${unset[0][0]} would get its default back; ${remedy}`, { cause });
+      this.#rules.lose(new TypeError(`the field ${unset[0][0]} would get its default back; ${remedy}`, { cause }), unset[0][0]);
+      return false;
     }
   }
 
@@ -274,6 +370,11 @@ class JsonState {
   #decodeSaved(form) {
     try {
       return { ...this.#decode?.(Object.fromEntries(Object.entries(form).filter(([, value]) => value !== undefined))) };
+    } catch {
+      // The schema may have refused a nested field that is undefined, which the stored JSON lacks.
+    }
+    try {
+      return { ...this.#decode?.(asPayload(form)) };
     } catch (error) {
       throw notFitting('the state', /** @type {Error} */ (error));
     }

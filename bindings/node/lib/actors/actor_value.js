@@ -1,7 +1,7 @@
 // Converts, copies and compares the values in an actor's fields.
 'use strict';
 
-const { isAnyArrayBuffer, isDate, isMap, isSet, isUint8Array } = require('node:util/types');
+const { isAnyArrayBuffer, isBoxedPrimitive, isDate, isMap, isSet, isUint8Array } = require('node:util/types');
 const { DEPTH_MAX, receivedInstants, requireRecord, writeInstant } = require('../payload/json_writer.js');
 const { Mismatch, TooDeep } = require('../payload/payload_errors.js');
 
@@ -42,8 +42,16 @@ function isData(value, seen = new Set()) {
   return (isMap(value) || isSet(value) ? [...value] : Object.values(value)).every((item) => isData(item, seen));
 }
 
-/** @type {(Class: unknown, patterns?: RegExp[]) => string | undefined} */
-function privateFieldOf(Class, patterns = [PRIVATE_USE, PRIVATE_DECLARATION]) {
+/** @type {(value: unknown, seen?: Set<unknown>) => boolean} whether JSON brings its types back without a schema */
+function keepsTypes(value, seen = new Set()) {
+  if (typeof value === 'bigint') return !Number.isSafeInteger(Number(value));
+  if (!isObject(value) || seen.has(value)) return true;
+  seen.add(value);
+  return (Array.isArray(value) || isPlain(value)) && Object.values(value).every((item) => keepsTypes(item, seen));
+}
+
+/** @type {(Class: unknown, patterns: RegExp[]) => string | undefined} */
+function privateFieldOf(Class, patterns) {
   if (typeof Class !== 'function') return undefined;
   const source = Function.prototype.toString.call(Class);
   return patterns.map((pattern) => pattern.exec(source)?.[1]).find(Boolean)
@@ -124,6 +132,7 @@ function jsonForm(value, depthLeft = DEPTH_MAX) {
     const json = value.toJSON();
     return jsonForm(json === value ? { ...value } : json, depthLeft);
   }
+  if (isBoxedPrimitive(value)) return jsonForm(value.valueOf());
   if (isMap(value) || isSet(value) || Array.isArray(value)) return listForm([...value], depthLeft);
   requireRecord(value, Object.keys(value));
   if (hasPrivateFields(value)) throw new Mismatch('its #private fields would not be saved; give its class a toJSON()');
@@ -234,5 +243,6 @@ function jsonDifference(left, loaded) {
 }
 
 module.exports = {
-  OWN_FORMAT, copyOf, difference, hasBehaviour, hasPrivateFields, isData, isObject, isPlain, jsonForm, privateFieldOf,
+  OWN_FORMAT, PRIVATE_DECLARATION, PRIVATE_USE,
+  copyOf, difference, hasBehaviour, hasPrivateFields, isData, isObject, isPlain, jsonForm, keepsTypes, privateFieldOf,
 };

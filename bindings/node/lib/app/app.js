@@ -4,6 +4,7 @@
 const handlers = require('./app_handlers.js');
 const { AppRun } = require('./app_run.js');
 const { nanoseconds, text } = require('../call.js');
+const { RELEASE, Rules, checkRelease, environmentRelease, releaseOf } = require('../base/defaults.js');
 const { AspenError } = require('../error.js');
 const { Node, connect } = require('../node.js');
 const { storeTitle } = require('../storage/same_store.js');
@@ -22,6 +23,9 @@ const GRACE_MS_MAX = 86_400_000;
  */
 const simulated = {};
 
+/** @type {{ store?: boolean }} whether the runner has set $ASPEN_STORE from its flag, which counts in every release */
+const flags = {};
+
 /** @type {<T extends object>(options: T | undefined, ...names: string[]) => Partial<T>} */
 function onlyOptions(options, ...names) {
   const name = names.join(', ');
@@ -39,6 +43,7 @@ function onlyOptions(options, ...names) {
 class App {
   #interceptors;
   #store;
+  #release;
   #inheritLifetime;
   /** @type {WeakSet<aspen.Node>} */
   #intercepted = new WeakSet();
@@ -57,7 +62,9 @@ class App {
 
   /** @param {aspen.AppOptions} [options] */
   constructor(options) {
-    const { interceptors, store, inheritLifetime } = onlyOptions(options, 'interceptors', 'store', 'inheritLifetime');
+    const { interceptors, store, inheritLifetime, defaults } =
+      onlyOptions(options, 'interceptors', 'store', 'inheritLifetime', 'defaults');
+    this.#release = checkRelease(defaults);
     this.#inheritLifetime = Boolean(inheritLifetime);
     this.#interceptors = [...interceptors ?? []];
     this.#store = store === undefined ? undefined : text(store, 'store');
@@ -71,8 +78,8 @@ class App {
 
   /** @type {aspen.App['workflow']} */
   workflow(kind, handler, options) {
-    this.#declare('workflow', kind, handler, ['job', 'workflow'],
-      handlers.workflow(kind, handler, { strict: true, ...options }));
+    const chosen = { strict: true, ...options, [RELEASE]: this.#release };
+    this.#declare('workflow', kind, handler, ['job', 'workflow'], handlers.workflow(kind, handler, chosen));
   }
 
   /** @type {aspen.App['consumer']} */
@@ -82,7 +89,8 @@ class App {
 
   /** @type {aspen.App['actor']} */
   actor(kind, Class, options) {
-    this.#declare('actor', kind, Class, ['actor'], handlers.actor(kind, Class, { ...options }, this.#inheritLifetime));
+    const chosen = { ...options, [RELEASE]: this.#release };
+    this.#declare('actor', kind, Class, ['actor'], handlers.actor(kind, Class, chosen, this.#inheritLifetime));
   }
 
   /** @type {aspen.App['subscriber']} */
@@ -129,7 +137,11 @@ class App {
 
   // Not declared: the runner needs it before the start.
   get storeName() {
-    return this.#state.storeName ?? this.#store ?? process.env.ASPEN_STORE ?? '';
+    return this.#state.storeName ?? this.#chooseStore();
+  }
+
+  get [RELEASE]() {
+    return this.#release;
   }
 
   get handlers() {
@@ -150,12 +162,12 @@ class App {
       throw AspenError.local('INVALID_ARGUMENT', `service ${unserved} has options, but no method is declared for it`);
     }
     const variable = process.env.ASPEN_STORE ?? '';
-    const store = this.#state.storeName = this.#store ?? variable;
-    if (variable !== '' && variable !== store) {
+    const store = this.#state.storeName = this.#chooseStore(node);
+    if (this.#store !== undefined && variable !== '' && variable !== store) {
       console.error('aspen: $ASPEN_STORE is "%s", but the program names %s, and works there', variable, storeTitle(store));
     }
     this.#state.run = new AppRun({
-      open: async () => this.#use(node ?? await /** @type {Function} */ (connect)()),
+      open: async () => this.#use(node ?? await /** @type {Function} */ (connect)(undefined, { defaults: this.#release })),
       closesNode: node === undefined,
       graceMs,
       handlers: this.#declared(),
@@ -184,6 +196,16 @@ class App {
 
   get #state() {
     return simulated.stateOf?.(this) ?? this.#own;
+  }
+
+  /** @param {aspen.Node} [node] */
+  #chooseStore(node) {
+    if (this.#store !== undefined) return this.#store;
+    const variable = process.env.ASPEN_STORE ?? '';
+    if (variable === '' || flags.store) return variable;
+    const rules = new Rules('the app', {}, this.#release ?? (node ? releaseOf(node) : environmentRelease()));
+    rules.conflict('store', `$ASPEN_STORE selects ${storeTitle(variable)}, but release 0.2 used the default store`);
+    return rules.get('store') === 'environment' ? variable : '';
   }
 
   /** @param {aspen.Node} node */
@@ -228,4 +250,4 @@ class App {
   }
 }
 
-module.exports = { App, GRACE_MS, GRACE_MS_MAX, simulated };
+module.exports = { App, GRACE_MS, GRACE_MS_MAX, flags, simulated };

@@ -5,10 +5,11 @@ const fs = require('node:fs');
 const path = require('node:path');
 const { pathToFileURL } = require('node:url');
 const { parseArgs } = require('node:util');
-const { App, GRACE_MS, GRACE_MS_MAX } = require('./app.js');
+const { App, GRACE_MS, GRACE_MS_MAX, flags } = require('./app.js');
 const { within } = require('./app_handlers.js');
 const { reload } = require('./app_reload.js');
 const { Latch } = require('./app_run.js');
+const { checkRelease, releaseOf } = require('../base/defaults.js');
 const { stackOf } = require('../base/failure.js');
 const { describe } = require('../base/inbound.js');
 const aspen = require('../index.js');
@@ -28,6 +29,7 @@ Serves a Node.js App until SIGTERM or Ctrl-C. It connects with the ticket in $AS
 
   FILE[:NAME]        a module, and its export; by default \`app\`, or the default export
   --store NAME       a named store; by default $ASPEN_STORE, or the default one
+  --defaults RELEASE the release whose defaults the program gets, unless it names one; by default $ASPEN_DEFAULTS
   --embedded DIR     use a store in DIR, without a network
   --reload           restart when a JavaScript or TypeScript file in this folder changes
   --grace SECONDS    how long running work may take after a stop; by default $ASPEN_GRACE, or 25, or 1 with --reload
@@ -49,6 +51,7 @@ function parse(args) {
     allowPositionals: true,
     options: {
       'store': { type: 'string' },
+      'defaults': { type: 'string' },
       'embedded': { type: 'string' },
       'reload': { type: 'boolean' },
       'grace': { type: 'string' },
@@ -67,7 +70,8 @@ function parse(args) {
     throw new RunnerError(`"${seconds}" is not 0 to ${GRACE_MS_MAX / 1000} seconds (from --grace or $ASPEN_GRACE)`);
   }
   const { store, embedded, tag: tags } = values;
-  return { target: positionals[0], store, embedded, reload: values.reload, tags, level, graceMs };
+  const defaults = checkRelease(values.defaults, '--defaults');
+  return { target: positionals[0], store, defaults, embedded, reload: values.reload, tags, level, graceMs };
 }
 
 /** @typedef {NonNullable<ReturnType<typeof parse>>} Options */
@@ -92,9 +96,9 @@ async function load(target) {
   return app;
 }
 
-/** @type {(dir: string, tags: string[], store: string) => Promise<aspen.Node>} */
-async function openEmbedded(dir, tags, store) {
-  const node = await aspen.open(dir, { tags });
+/** @type {(dir: string, options: aspen.NodeOptions, store: string) => Promise<aspen.Node>} */
+async function openEmbedded(dir, options, store) {
+  const node = await aspen.open(dir, options);
   if (store !== '' && store === process.env.ASPEN_STORE) {  // no command can reach this node to create it
     await node.createStore(store).catch((error) => {
       if (error.code !== 'ALREADY_EXISTS') throw error;
@@ -103,13 +107,15 @@ async function openEmbedded(dir, tags, store) {
   return node;
 }
 
-/** @type {(options: Options, store: string) => Promise<aspen.Node>} */
-function open({ store: flag, embedded, tags = [] }, store) {
+/** @type {(options: Options, app: App) => Promise<aspen.Node>} */
+function open({ store: flag, embedded, tags = [] }, app) {
+  const store = app.storeName;
+  const options = { tags, defaults: releaseOf(app) };
   if (flag !== undefined && flag !== store) {
     throw new RunnerError(`--store is "${flag}", but the program names ${storeTitle(store)}; remove one of the two`);
   }
-  if (embedded !== undefined) return openEmbedded(embedded, tags, store);
-  if (process.env.ASPEN_TICKET?.trim()) return aspen.connect(undefined, { tags });
+  if (embedded !== undefined) return openEmbedded(embedded, options, store);
+  if (process.env.ASPEN_TICKET?.trim()) return aspen.connect(undefined, options);
   throw new RunnerError('no ticket: set ASPEN_TICKET, or run without a cluster with --embedded DIR');
 }
 
@@ -147,8 +153,10 @@ async function stopInOrder(app, graceMs, hurry) {
 async function serve(options, { stop, hurry }) {
   aspen.logToStderr(options.level);
   if (options.store !== undefined) process.env.ASPEN_STORE = options.store;  // child processes inherit it
+  if (options.defaults !== undefined) process.env.ASPEN_DEFAULTS = options.defaults;
+  flags.store = options.store !== undefined;
   const app = await Promise.race([load(options.target), stop.opened]);
-  const node = app && await Promise.race([open(options, app.storeName), stop.opened]);
+  const node = app && await Promise.race([open(options, app), stop.opened]);
   if (!app || !node) return;
   say(`working in ${storeTitle(app.storeName)}`);
   const served = app.start(node, { graceMs: options.graceMs }).then(() => {

@@ -8,7 +8,7 @@ const { checkOptions, nanoseconds, run, text } = require('../call.js');
 /**
  * The node that a handle belongs to. Holding it keeps the garbage collector from closing the node.
  * @typedef {{ handle: import('../generated/api_gen.js').NodeHandle, closed: boolean, hostsDaemons?: boolean,
- *   closers?: Set<() => void>, interceptors?: readonly Interceptor[] | undefined }} Owner
+ *   closers?: Set<() => void>, interceptors?: readonly Interceptor[] | undefined, release?: string | undefined }} Owner
  */
 
 /**

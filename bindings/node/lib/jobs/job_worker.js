@@ -15,13 +15,17 @@ const { Suspended } = require('../workflows/workflow_routine.js');
 const { WorkflowRun } = require('../workflows/workflow_run.js');
 
 /** @import * as aspen from '../index.js' */
+/** @import { Rules } from '../base/defaults.js' */
 /** @import { Owner } from '../base/operation.js' */
+
+const FINALLY = /\}\s*finally\s*\{|\.finally\(/;
 
 /** @implements {aspen.Worker} */
 class JobWorker {
   #handle;
   #handler;
-  #workflow;
+  #rules;
+  #hasFinally;
   #ended;
   #owner;
   #kind;
@@ -34,12 +38,13 @@ class JobWorker {
    * @param {string} kind
    * @param {api.JobsWorkerHandle} handle
    * @param {aspen.WorkflowHandler} handler
-   * @param {{ strict: boolean } | undefined} workflow
+   * @param {Rules | undefined} rules only of a workflow
    */
-  constructor(owner, kind, handle, handler, workflow) {
+  constructor(owner, kind, handle, handler, rules) {
     this.#handle = handle;
     this.#handler = handler;
-    this.#workflow = workflow;
+    this.#rules = rules;
+    this.#hasFinally = FINALLY.test(Function.prototype.toString.call(requestTypes.get(handler)?.handler ?? handler));
     this.#owner = owner;
     this.#kind = kind;
     const fetch = () => invoke(api.jobsWorkerNext, handle, {});
@@ -59,7 +64,7 @@ class JobWorker {
     const controller = new AbortController();
     const what = `attempt ${request.attempt} of job ${request.id}`;
     const context = { owner: this.#owner, kind: this.#kind, handle: this.#handle, token: request.token };
-    const workflow = this.#workflow && new WorkflowRun(context, { ...this.#workflow, ordered: request.ordered },
+    const workflow = this.#rules && new WorkflowRun(context, request, this.#rules.forRun(request.defaults),
       (error) => this.#failures.report(`a branch that nothing awaited in ${what}`, error));
     const attempt = workflow
       ? new Workflow(this.#handle, request, controller, workflow)
@@ -82,6 +87,9 @@ class JobWorker {
       if (!stopped) this.#failures.report(what, error);
       api.jobsWorkerFailTraced(this.#handle, request.token, describe(error), stopped ? '' : stackOf(error), false,
         forbidsRetry(error));
+    }
+    if (workflow?.dropped && this.#hasFinally) {
+      workflow.rules.conflict('onWait', 'a wait runs no `finally` block of the function, but release 0.2 ran them');
     }
     lifetime?.end();
     this.#running.delete(request.token);

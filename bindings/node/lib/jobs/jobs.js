@@ -4,6 +4,7 @@
 const { types } = require('node:util');
 const api = require('../generated/api_gen.js');
 const { bytes, count, nanoseconds, text } = require('../call.js');
+const { Rules, releaseOf } = require('../base/defaults.js');
 const { sending } = require('../monitoring/interceptors.js');
 const { decodeValue, encodeValue, handlers, toDate } = require('./job_attempt.js');
 const { POLICY, count32, policy } = require('./job_policy.js');
@@ -13,6 +14,8 @@ const { replyReader } = require('../payload/payload.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
+
+const WORKFLOW_OPTIONS = ['strict', 'replayChecks', 'lossyValues', 'stepValues', 'onWait', 'badSignals'];
 
 /** @type {(options: aspen.CallOptions) => aspen.CallOptions} */
 const callOptions = ({ timeoutMs, signal }) => ({ timeoutMs, signal });
@@ -246,12 +249,14 @@ class Jobs {
    */
   async #work(kind, handler, workflow, options) {
     if (typeof handler !== 'function') throw new TypeError('the handler must be a function');
-    const { concurrency, leaseMs, tags, strict, ...call } =
-      knownOptions(options, 'concurrency', 'leaseMs', 'tags', ...workflow ? ['strict'] : []);
-    const handle = await invoke(api.jobsWork, this.#owner.handle, call, text(kind, 'kind'),
+    const { concurrency, leaseMs, tags, strict, replayChecks, lossyValues, stepValues, onWait, badSignals, ...call } =
+      knownOptions(options, 'concurrency', 'leaseMs', 'tags', ...workflow ? WORKFLOW_OPTIONS : []);
+    const stated = { replayChecks, lossyValues, stepValues, onWait, badSignals };
+    const rules = new Rules(`workflow ${text(kind, 'kind')}`, stated, releaseOf(options) ?? this.#owner.release);
+    const handle = await invoke(api.jobsWork, this.#owner.handle, call, kind,
       count32(concurrency, 'concurrency'), nanoseconds(leaseMs, 'leaseMs'), tagList(tags), workflow, strict === true,
-      workflow, workflow && process.env.ASPEN_REPLAY_ALWAYS === '1');
-    return new JobWorker(this.#owner, kind, handle, handler, workflow ? { strict: strict === true } : undefined);
+      workflow, workflow && process.env.ASPEN_REPLAY_ALWAYS === '1', strict === false, replayChecks ?? '', releaseOf(options) ?? '');
+    return new JobWorker(this.#owner, kind, handle, handler, workflow ? rules : undefined);
   }
 
   /** @type {aspen.Jobs['schedule']} */

@@ -46,10 +46,17 @@ const encodeError = (mismatch) => named(mismatch, (message) => (mismatch instanc
   ? AspenError.local('LIMIT_EXCEEDED', message)
   : Object.assign(new TypeError(message), { code: 'INVALID_ARGUMENT' })));
 
+/** @type {(message: string, field?: string) => Error} an error of encoding whose message is complete */
+function payloadError(message, field = '') {
+  const error = Object.assign(new TypeError(message), { code: 'INVALID_ARGUMENT', field });
+  payloadErrors.add(error);
+  return error;
+}
+
 /**
  * Whether another attempt would fail on the same value. Another handler's reply may be different then.
  * @type {(error: any) => boolean}
  */
 const isPermanent = (error) => payloadErrors.has(error) && error.applied !== 'maybe';
 
-module.exports = { Mismatch, TooDeep, at, decodeError, encodeError, isPermanent };
+module.exports = { Mismatch, TooDeep, at, decodeError, encodeError, isPermanent, payloadError };

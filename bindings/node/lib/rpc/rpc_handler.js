@@ -6,7 +6,7 @@ const { parse } = require('../payload/json_reader.js');
 const { bodyDecoder } = require('../payload/payload.js');
 
 /** @import { Handler, Schema } from '../index.js' */
-/** @typedef {{ check: (value: unknown) => unknown, streamed: boolean, raw: boolean }} RequestType */
+/** @typedef {{ check: (value: unknown) => unknown, streamed: boolean, raw: boolean, handler: Function }} RequestType */
 
 const STATUS_MAX = 65535;
 
@@ -33,7 +33,7 @@ const requestTypes = new WeakMap();
 const declare = (streamed) => (schema, handler) => {
   if (typeof handler !== 'function') throw new TypeError('handler must be a function');
   const declared = new Proxy(handler, {});  // a new identity, because one function may serve several types
-  requestTypes.set(declared, { check: bodyDecoder(schema), streamed, raw: schema === 'bytes' });
+  requestTypes.set(declared, { check: bodyDecoder(schema), streamed, raw: schema === 'bytes', handler });
   return declared;
 };
 

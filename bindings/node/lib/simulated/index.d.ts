@@ -1,4 +1,4 @@
-import type { App, ClientOptions, Node, Store } from '../index.js';
+import type { App, ClientOptions, Node, Release, Store } from '../index.js';
 
 type ConnectOptions = ClientOptions & { ticket?: string };
 
@@ -64,6 +64,8 @@ export interface SimulationOptions {
   members?: number;
   /** A run fails after this much virtual time that could not be skipped. Default: an hour. */
   busyMsMax?: number;
+  /** Takes the place of $ASPEN_DEFAULTS during the test. */
+  defaults?: Release | undefined;
 }
 
 /** Its message has the seed, the faults, the command that replays the run, and the timeline's path. */

@@ -4,6 +4,7 @@
 const path = require('node:path');
 const native = /** @type {Record<string, any>} */ (require('../native.js'));
 const { simulated } = require('../app/app.js');
+const { checkRelease, environmentRelease } = require('../base/defaults.js');
 const { collect, newTag } = require('../call.js');
 const { outsideWork } = require('./outside_work.js');
 const { Process, Scheduler, processes } = require('./scheduler.js');
@@ -14,7 +15,7 @@ const { Simulation, durationOf } = require('./simulation.js');
 
 const SETTLE_MS = 100;
 const TIMERS_MS_MAX = 60_000;  // for those of the test to run out, after it has returned
-const OPTIONS = ['seeds', 'members', 'busyMsMax'];
+const OPTIONS = ['seeds', 'members', 'busyMsMax', 'defaults'];
 const UNCAUGHT = ['uncaughtException', 'unhandledRejection'];
 
 class SimulationFailed extends Error {
@@ -56,15 +57,15 @@ async function runTest(scheduler, simulation, body) {
   scheduler.stopping = true;
 }
 
-/** @type {(world: World, members: number, body: Function) => Promise<unknown>} resolves to what the run threw */
-async function runOnce(world, members, body) {
+/** @type {(world: World, members: number, defaults: string, body: Function) => Promise<unknown>} resolves to what the run threw */
+async function runOnce(world, members, defaults, body) {
   const scheduler = new Scheduler(world);
   const simulation = new Simulation(scheduler, members);
   const emitter = /** @type {NodeJS.EventEmitter} */ (process);
   const fail = (/** @type {unknown} */ error) => scheduler.fail(error);
   const listeners = UNCAUGHT.map((event) => /** @type {(() => void)[]} */ (emitter.rawListeners(event)));
-  const { ASPEN_TICKET, ASPEN_STORE } = process.env;
-  Object.assign(process.env, { ASPEN_TICKET: simulation.ticket, ASPEN_STORE: '' });
+  const { ASPEN_TICKET, ASPEN_STORE, ASPEN_DEFAULTS } = process.env;
+  Object.assign(process.env, { ASPEN_TICKET: simulation.ticket, ASPEN_STORE: '', ASPEN_DEFAULTS: defaults });
   for (const event of UNCAUGHT) emitter.removeAllListeners(event).on(event, fail);
   native.setManual(true);
   outsideWork.enable();
@@ -83,7 +84,7 @@ async function runOnce(world, members, body) {
       emitter.off(event, fail);
       for (const listener of listeners[index]) emitter.on(event, listener);
     }
-    for (const [name, value] of Object.entries({ ASPEN_TICKET, ASPEN_STORE })) {
+    for (const [name, value] of Object.entries({ ASPEN_TICKET, ASPEN_STORE, ASPEN_DEFAULTS })) {
       if (value === undefined) delete process.env[name];
       else process.env[name] = value;
     }
@@ -100,6 +101,7 @@ async function simulate(test, body, options = {}) {
   const unknown = Object.keys(options).find((key) => !OPTIONS.includes(key));
   if (unknown !== undefined) throw new TypeError(`unknown option ${JSON.stringify(unknown)}; the options are ${OPTIONS.join(', ')}`);
   const { seeds = '', members = 3, busyMsMax } = options;
+  const defaults = checkRelease(options.defaults) ?? environmentRelease();
   if (members !== members >>> 0 || members === 0) throw new RangeError(`members is ${members}; 1 to 9`);
   if (native.simulator === undefined) {
     throw new Error("aspen was loaded without its simulation library; require 'aspen/simulation' before 'aspen'");
@@ -108,14 +110,14 @@ async function simulate(test, body, options = {}) {
   const replayed = process.env.ASPEN_SIM_TEST;
   if (replayed && context.skip && context.fullName !== replayed) return context.skip('ASPEN_SIM_TEST names another test');
   const { make, ...functions } = native.simulator;
-  let handle = make(members, name, String(seeds), replayCommand(test, name), durationOf(busyMsMax, 'busyMsMax'));
+  let handle = make(members, name, String(seeds), replayCommand(test, name), durationOf(busyMsMax, 'busyMsMax'), defaults);
   const world = Object.fromEntries(Object.entries(functions).map(([key, call]) => [key, (/** @type {unknown[]} */ ...rest) => {
     if (handle === undefined) throw new Error('this simulation has ended');
     return call(handle, ...rest);
   }]));
   try {
     let cause;
-    while (world.next()) cause = await runOnce(world, members, body);
+    while (world.next()) cause = await runOnce(world, members, defaults ?? '', body);
     const report = world.report().trimEnd();
     if (report !== '') throw new SimulationFailed(report, cause === undefined ? {} : { cause });
     const summary = world.summary();

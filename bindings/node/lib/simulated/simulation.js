@@ -5,6 +5,7 @@ const { App } = require('../app/app.js');
 const { nanoseconds, text } = require('../call.js');
 const { AspenError } = require('../error.js');
 const errorTable = require('../errors.js');
+const { releaseOf } = require('../base/defaults.js');
 const { Node, connect } = require('../node.js');
 const { nodeOf } = require('../storage/same_store.js');
 const { Process, Timer, processes } = require('./scheduler.js');
@@ -111,7 +112,7 @@ class Simulation {
     const index = this.#world.addHost(text(name, 'name'));
     this.#check(Math.max(-index, 0));
     const host = new Host(name, index, async (self) => {
-      const node = self.node = await /** @type {Function} */ (connect)(ticket, options);
+      const node = self.node = await /** @type {Function} */ (connect)(ticket, { defaults: releaseOf(main), ...options });
       await (typeof main === 'function' ? main(node) : main.start(node));
     });
     this.#programs.push(host);

@@ -1,4 +1,5 @@
 import type { Bytes, CallOptions } from '../index.js';
+import type { LossOptions } from './defaults.js';
 import type { Schema } from './schema.js';
 
 /**
@@ -9,7 +10,7 @@ export interface ActorClass {
   new (): object;
   /**
    * The types of the fields. Without it, they must be plain JSON. A Set is stored as a list of its items and a Map of its
-   * entries, so declare `(list) => new Map(list)`. A call fails if the state that it leaves would not load as it is.
+   * entries, so declare `(list) => new Map(list)`. A call fails if the state that it leaves does not fit.
    */
   schema?: Schema;
   /** Returns a state that an older version saved, in today's form. */
@@ -22,7 +23,12 @@ export type ActorProxy<T> = {
     T[Name] extends (...args: infer Args) => infer Result ? (...args: Args) => Promise<Awaited<Result>> : never;
 };
 
-export interface ActorOptions {
+export interface ActorOptions extends LossOptions {
+  /**
+   * 'attributes' also stores data on the prototype and in fields that are not enumerable, once a call changes it.
+   * 'fields', the default of release 0.2, stores only enumerable fields.
+   */
+  actorState?: 'fields' | 'attributes' | undefined;
   /** Raise it when stored states need `upgrade`. */
   version?: number;
   /** For all methods, or by method. One that outlasts it fails with DEADLINE_EXCEEDED and changes nothing. */

@@ -1,6 +1,7 @@
 import type { Node } from '../index.js';
 import type { ActorClass, ActorOptions } from './actor.js';
 import type { Message, SubscribeOptions } from './channel.js';
+import type { Release } from './defaults.js';
 import type { Interceptor } from './interceptors.js';
 import type { JobHandler, JobWorkerOptions, WorkflowHandler, WorkflowOptions } from './jobs.js';
 import type { QueueItem, TakeOptions } from './queue.js';
@@ -8,9 +9,14 @@ import type { Handler, ServeOptions, TypedHandler } from './rpc.js';
 import type { Store } from './store.js';
 
 export interface AppOptions {
+  /** The release whose defaults the app's handlers get, and the node that it opens. Default: that of its node. */
+  defaults?: Release | undefined;
   /** Installed on the app's node when it starts. */
   interceptors?: readonly Interceptor[];
-  /** The store of the app's jobs, workflows, consumers and actors; '' is the default store. Default: $ASPEN_STORE. */
+  /**
+   * The store of the app's jobs, workflows, consumers and actors; '' is the default store. Default: $ASPEN_STORE, which the
+   * defaults of release 0.2 ignore.
+   */
   store?: string | undefined;
   /** Every operation in a method, a job or an actor's method ends with that call or attempt. See `detached`. */
   inheritLifetime?: boolean;

@@ -1,4 +1,5 @@
 import type { Bytes, CallOptions } from '../index.js';
+import type { LossOptions } from './defaults.js';
 import type { Worker } from './queue.js';
 import type { Infer, Returns, Schema } from './schema.js';
 import type { Workflow } from './workflow.js';
@@ -84,12 +85,21 @@ export interface JobWorkerOptions extends CallOptions {
   tags?: string[];
 }
 
-export interface WorkflowOptions extends JobWorkerOptions {
-  /**
-   * A run whose recorded steps do not fit the handler pauses, and a wait runs no `catch` or `finally` block. Otherwise
-   * the run takes the new steps, and a lone wait rejects with an error named Suspended.
-   */
+/** docs/reference/defaults.md has each release's defaults. */
+export interface WorkflowOptions extends JobWorkerOptions, LossOptions {
+  /** A run whose recorded steps do not fit the handler pauses. Otherwise the run takes the new steps. */
   strict?: boolean;
+  /** What a strict replay compares: only the names of steps and waits, or also payloads and races. */
+  replayChecks?: 'names' | 'all' | undefined;
+  /** Whether the workflow gets a step's value in its JSON form, or with its Dates, BigInts, Maps, Sets and undefined. */
+  stepValues?: 'json' | 'typed' | undefined;
+  /**
+   * With 'unwind', a wait that leaves the worker rejects with an error named Suspended. With 'drop', no `catch` or
+   * `finally` block runs, except at a lone wait of a workflow that is not strict.
+   */
+  onWait?: 'unwind' | 'drop' | undefined;
+  /** Whether a signal that does not fit `returns` fails its wait. Default: as the defaults say. */
+  badSignals?: 'raise' | 'skip' | undefined;
 }
 
 export type ChildOptions = Omit<JobOptions, keyof CallOptions>;

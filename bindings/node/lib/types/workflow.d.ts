@@ -68,7 +68,7 @@ export interface Workflow extends JobAttempt {
   ): Promise<Infer<S>>;
   /**
    * Calls `run` and records its value, or resolves to the value that an earlier attempt recorded. Dates, Maps, Sets,
-   * BigInts and bytes are kept. An instance of another class keeps its fields, and using the rest throws a TypeError.
+   * BigInts and bytes are kept. For an instance of another class, see the option `lossyValues`.
    */
   step<T>(name: string, run: () => T | Promise<T>, options: StepOptions<T>): Promise<T>;
   /** If the workflow later fails or is cancelled, `compensate` is called with the value. */

@@ -9,7 +9,7 @@ const { Attempt, decodeValue, encodeValue } = require('../jobs/job_attempt.js');
 const { POLICY, policy, stepPolicy } = require('../jobs/job_policy.js');
 const { knownOptions } = require('../base/operation.js');
 const { bodyDecoder, replyReader } = require('../payload/payload.js');
-const { decodeStepValue, encodeStepValue } = require('./step_value.js');
+const { decodeForCompensation, decodeStepValue, encodeJson, encodeStepValue } = require('./step_value.js');
 const { Step } = require('./workflow_step.js');
 
 /** @import * as aspen from '../index.js' */
@@ -36,27 +36,28 @@ function compensation(compensate, read) {
 const concurrent = (request) => ({ ...request, concurrent: true });
 
 /**
- * @param {boolean} ordered
+ * @param {WorkflowRun} workflow
  * @param {string} name
  * @param {() => unknown} run
  * @param {unknown} third the compensation, or the options
  * @param {StepOptions} [fourth]
  * @returns {Request}
  */
-function stepRequest(ordered, name, run, third, fourth) {
+function stepRequest({ ordered, rules }, name, run, third, fourth) {
   const short = typeof third === 'object' && third !== null && fourth === undefined;
   const options = knownOptions(short ? /** @type {StepOptions} */ (third) : fourth, 'returns', 'policy', 'compensate');
   if (typeof run !== 'function') throw new TypeError('a step must be a function');
   const check = options.returns == null ? undefined : bodyDecoder(options.returns);
-  /** @type {Reader} */
-  const read = (action) => (check ? check(decodeValue(action)) : decodeStepValue(action, name));
+  /** @type {Reader | undefined} */
+  const checked = check && ((action) => check(decodeValue(action)));
+  const typed = ordered && !check && rules.get('stepValues') === 'typed';
   return {
     kind: api.JOBS_COMMAND_STEP,
     name: text(name, 'name'),
     policy: options.policy === undefined ? undefined : stepPolicy(options.policy),
-    step: new Step(run, ordered && !check ? encodeStepValue : (value) => [...encodeValue(value), '']),
-    read,
-    compensate: compensation(short || third === undefined ? options.compensate : third, read),
+    step: new Step(run, typed ? (value) => encodeStepValue(value, name, rules) : encodeJson),
+    read: checked ?? decodeStepValue,
+    compensate: compensation(short || third === undefined ? options.compensate : third, checked ?? decodeForCompensation),
   };
 }
 
@@ -104,12 +105,12 @@ class Workflow extends Attempt {
 
   /** @type {(name: string, run: () => unknown, compensate?: unknown, options?: StepOptions) => Promise<any>} */
   step(name, run, compensate, options) {
-    return this.#run.ask(this.step, () => stepRequest(this.#run.ordered, name, run, compensate, options));
+    return this.#run.ask(this.step, () => stepRequest(this.#run, name, run, compensate, options));
   }
 
   /** @type {(name: string, run: () => unknown, compensate?: unknown, options?: StepOptions) => aspen.FlowHandle<any>} */
   stepOf(name, run, compensate, options) {
-    return this.#run.ask(this.stepOf, () => concurrent(stepRequest(this.#run.ordered, name, run, compensate, options)));
+    return this.#run.ask(this.stepOf, () => concurrent(stepRequest(this.#run, name, run, compensate, options)));
   }
 
   /** @type {aspen.Workflow['sleep']} */

@@ -9,6 +9,7 @@ const { setImmediate } = require('node:timers');  // not the global one, which a
 /** @import { Command } from './workflow_command.js' */
 /** @import { PromiseWatch } from './workflow_promises.js' */
 /** @typedef {{ failed: boolean, value: unknown }} Outcome */
+/** @typedef {'always' | 'alone' | 'never'} Unwinds with 'alone', only if at most one command is open */
 
 // A loop that catches Suspended would never end.
 const REFUSALS_MAX = 100;
@@ -36,7 +37,7 @@ class Routine {
 
   /**
    * @param {PromiseWatch} promises
-   * @param {boolean} unwinds whether its program may count on Suspended
+   * @param {Unwinds} unwinds when its program may count on Suspended
    */
   constructor(promises, unwinds) {
     this.promises = promises;
@@ -53,7 +54,7 @@ class Routine {
 
   /** Unwinds it, and waits for that, unless it has to be dropped. */
   async stop() {
-    if (!this.#unwinds || this.open.size > 1) {
+    if (this.#unwinds === 'never' || (this.#unwinds === 'alone' && this.open.size > 1)) {
       if (this.state === 'running') this.state = 'dropped';
       return;
     }
@@ -70,7 +71,7 @@ class Routine {
    * @param {Command} command
    */
   refuse(command) {
-    if (!this.#unwinds || this.state === 'dropped') return;
+    if (this.#unwinds === 'never' || this.state === 'dropped') return;
     if (++this.#refusals > REFUSALS_MAX) this.#finish();
     else command.fail(new Suspended());
   }

@@ -18,9 +18,10 @@ const { PromiseWatch } = require('./workflow_promises.js');
 const { Routine, Suspended } = require('./workflow_routine.js');
 const { StepContext, StepError } = require('./workflow_step.js');
 
+/** @import { Rules } from '../base/defaults.js' */
 /** @import { Handling } from '../jobs/job_attempt.js' */
 /** @import { Handle } from './workflow_command.js' */
-/** @import { Outcome } from './workflow_routine.js' */
+/** @import { Outcome, Unwinds } from './workflow_routine.js' */
 
 /**
  * The arguments of aspen_jobs_worker_issue, and what to do with the actions that follow.
@@ -56,7 +57,10 @@ function errorOf({ kind, status, text, data }, { request, place }) {
 }
 
 class WorkflowRun {
+  /** Whether the function was left without running its `finally` blocks. */
+  dropped = false;
   #handling;
+  /** @type {Unwinds} */
   #unwinds;
   #report;
   #promises = new PromiseWatch();
@@ -80,12 +84,15 @@ class WorkflowRun {
   /**
    * @param {Handling} handling
    * @param {{ ordered: boolean, strict: boolean }} mode
+   * @param {Rules} rules
    * @param {(error: unknown) => void} report logs an error that nothing has awaited
    */
-  constructor(handling, { ordered, strict }, report) {
+  constructor(handling, { ordered, strict }, rules, report) {
     this.ordered = ordered;
+    this.rules = rules;
     this.#handling = handling;
-    this.#unwinds = !(ordered && strict);
+    if (rules.get('onWait') === 'unwind') this.#unwinds = 'always';
+    else this.#unwinds = ordered && strict ? 'never' : 'alone';
     this.#report = report;
     this.#routine = new Routine(this.#promises, this.#unwinds);
   }
@@ -301,7 +308,8 @@ class WorkflowRun {
     } catch (/** @type {any} */ error) {
       if (action.kind !== api.JOBS_ACTION_KIND_VALUE) {
         this.#causes.set(error, action.command);
-      } else if (request.kind === api.JOBS_COMMAND_WAIT && error?.code === 'BAD_REQUEST') {
+      } else if (request.kind === api.JOBS_COMMAND_WAIT && error?.code === 'BAD_REQUEST'
+        && this.rules.get('badSignals') === 'skip') {
         return this.#change(action.command, api.JOBS_CHANGE_REFUSE, error.message);
       }
       Object.assign(outcome, { failed: true, value: error });
@@ -325,6 +333,7 @@ class WorkflowRun {
   async #leave(main) {
     const routine = this.#routine;
     const stopped = routine.stop();
+    this.dropped = main.state === 'dropped';
     if (routine.state === 'dropped' && routine.open.size > 0) this.#left = routine;
     for (const { request } of this.#issued.values()) request.step?.stop();
     if (!routine.outcome) this.#compensating?.abort();

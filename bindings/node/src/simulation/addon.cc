@@ -62,11 +62,12 @@ void add(Napi::Object exports, const char* name, Result (*function)(Sim*, Rest..
   exports.Set(name, Napi::Function::New(exports.Env(), wrapper, name));
 }
 
-// make(members, name, seeds, command, busyNsMax); a refusal is in the report.
+// make(members, name, seeds, command, busyNsMax, defaults); a refusal is in the report.
 Napi::Value make(Info info) {
   Argument name(info[1]);
   Argument seeds(info[2]);
   Argument command(info[3]);
+  Argument defaults(info[5]);
   aspen_sim_options_t options;
   aspen_sim_options_init(&options, sizeof options);
   options.members = Argument(info[0]);
@@ -74,6 +75,7 @@ Napi::Value make(Info info) {
   options.seeds = seeds;
   options.command = command;
   options.busy_ns_max = Argument(info[4]);
+  if (info[5].IsString()) options.defaults = defaults;
   options.scheduled = 1;
   aspen_sim_t* sim = nullptr;
   aspen_sim_new(&options, &sim);

@@ -1,0 +1,89 @@
+// The options whose default depends on the program's release. See docs/reference/defaults.md.
+'use strict';
+
+const { AspenError } = require('../error.js');
+const { BY_RELEASE, UNSTATED, VALUES } = require('../generated/defaults_gen.js');
+const { warnOnce } = require('./warnings.js');
+
+/** @import * as aspen from '../index.js' */
+/** @typedef {keyof typeof VALUES} Option */
+/** @typedef {Partial<Record<Option, string | undefined>>} Explicit */
+
+/** The key of the release that a node or an App names. An App also adds it to the options of its handlers. */
+const RELEASE = Symbol('release');
+
+/** @type {(what: string, value: unknown, known: string[]) => void} */
+function requireKnown(what, value, known) {
+  if (value === undefined || known.some((one) => one === value)) return;
+  const shown = typeof value === 'string' ? JSON.stringify(value) : `of the type ${typeof value}`;
+  throw AspenError.local('INVALID_ARGUMENT', `${what} is ${shown}; use one of ${known.map((one) => `"${one}"`).join(', ')}`);
+}
+
+/** @type {(given: unknown, what?: string) => aspen.Release | undefined} */
+function checkRelease(given, what = 'defaults') {
+  if (given === '') return undefined;
+  requireKnown(what, given, Object.keys(BY_RELEASE));
+  return /** @type {aspen.Release | undefined} */ (given);
+}
+
+const environmentRelease = () => checkRelease(process.env.ASPEN_DEFAULTS?.trim(), '$ASPEN_DEFAULTS');
+
+/** @type {(holder: object | undefined) => aspen.Release | undefined} */
+const releaseOf = (holder) => holder && Reflect.get(holder, RELEASE);
+
+/** The options of one kind of actors or workflows, or of an App, and the warnings that they lead to. */
+class Rules {
+  #subject;
+  #explicit;
+  #stated;
+  #table;
+
+  /**
+   * @param {string} subject such as "workflow order"
+   * @param {Explicit} explicit
+   * @param {string | undefined} stated the release that the program names
+   * @param {string} release
+   */
+  constructor(subject, explicit, stated, release = stated ?? UNSTATED) {
+    for (const [option, value] of Object.entries(explicit)) requireKnown(option, value, Reflect.get(VALUES, option));
+    this.#subject = subject;
+    this.#explicit = explicit;
+    this.#stated = stated;
+    this.#table = BY_RELEASE[/** @type {aspen.Release} */ (release)];
+  }
+
+  /** @param {string} release the one with which a workflow's run began */
+  forRun(release) {
+    return new Rules(this.#subject, this.#explicit, this.#stated, Object.hasOwn(BY_RELEASE, release) ? release : undefined);
+  }
+
+  /** @type {(option: Option) => string} */
+  get(option) {
+    return this.#explicit[option] ?? this.#table[option];
+  }
+
+  get refusesLoss() {
+    return this.get('lossyValues') === 'refuse';
+  }
+
+  /**
+   * Throws `error`, which says what a value loses, or logs it once for each `key`.
+   * @type {(error: Error, key?: string) => void}
+   */
+  lose(error, key = error.message) {
+    if (this.refusesLoss) throw error;
+    warnOnce('ASPEN_LOSSY_VALUE', this.#subject, key, `${error.message}. The defaults of release 0.4 refuse this`);
+  }
+
+  /**
+   * Warns once that the option's default has changed a result, unless the program has chosen.
+   * @type {(option: Option, what: string) => void}
+   */
+  conflict(option, what) {
+    if (this.#stated !== undefined || this.#explicit[option] !== undefined) return;
+    const remedy = "Set ASPEN_DEFAULTS=0.2 for that result, or name the program's release in the option `defaults`";
+    warnOnce('ASPEN_DEFAULTS', this.#subject, `option ${option}`, `${what}. ${remedy}`);
+  }
+}
+
+module.exports = { RELEASE, Rules, checkRelease, environmentRelease, releaseOf };
