@@ -22,6 +22,6 @@ class WordCounter {
   }
 }
 
-const node = await aspen.connect();
+const node = await aspen.connect(undefined, { defaults: '0.4' });
 await node.daemons.register('word-counter', WordCounter);
 console.log(node.id);
