@@ -4,7 +4,6 @@
 
 #include <aspen.hpp>
 #include <filesystem>
-#include <sstream>
 
 namespace {
 
@@ -76,22 +75,10 @@ TEST_F(Defaults, AnExplicitStrictWins) {
   EXPECT_FALSE(runs_strictly(older, "unstated", {}));
   EXPECT_TRUE(runs_strictly(older, "stated", {.strict = true}));
   EXPECT_TRUE(runs_strictly(newer, "unstated", {}));
-  EXPECT_FALSE(runs_strictly(newer, "stated", {.strict = false}));
+  EXPECT_FALSE(runs_strictly(newer, "stated", {.lenient = true}));
 }
 
-TEST(Options, StrictIsUsedAsABool) {
-  aspen::JobsWorkOptions options;
-  EXPECT_TRUE(!options.strict && options.strict == options.workflow);
-  const aspen::JobsWorkOptions copy{.strict = options.strict};
-  EXPECT_FALSE(copy.strict.is_set_to_false());
-  std::istringstream("1") >> options.strict;
-  EXPECT_EQ(std::to_string(options.strict), "1");
-  options.strict &= false;
-  EXPECT_TRUE(options.strict.is_set_to_false());
-  const bool* const address = &options.strict;
-  options.strict |= true;
-  EXPECT_TRUE(*address);
-}
+static_assert(std::is_same_v<decltype(aspen::JobsWorkOptions::strict), bool>, "as in earlier releases");
 
 TEST(Options, PlainOptionsKeepTheirTimeoutInEveryOperation) {
   const aspen::Options plain{.timeout = 3s};

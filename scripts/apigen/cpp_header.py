@@ -35,8 +35,6 @@ def name_of(field: Field) -> str:
 
 
 def type_of(field: Field) -> str:
-    if field.opposite:
-        return "OptionalBool"
     return pascal(field.enum.name) if field.enum else TYPES[field.form]
 
 
@@ -69,8 +67,7 @@ def enum(each: Enum) -> Iterator[str]:
 
 def members(fields: list[Field]) -> Iterator[str]:
     for field in fields:
-        doc = field.doc.replace("; 0:", "; unset:") if field.opposite else field.doc
-        yield f"{type_of(field)} {name_of(field)}{{}};" + (f"  // {doc}" if doc else "")
+        yield f"{type_of(field)} {name_of(field)}{{}};" + (f"  // {field.doc}" if field.doc else "")
 
 
 def record(each: Record, module: Module) -> Iterator[str]:
@@ -91,23 +88,19 @@ def options_type(options: Options) -> str:
 
 
 def options_struct(options: Options) -> Iterator[str]:
-    opposites = {field.opposite for field in options.fields}
-    fields = [field for field in options.fields if field.name not in opposites]
-    if fields:
+    if options.fields:
         yield f"\nstruct {options_type(options)} {{\nDuration timeout{{}};  // 0: the default"
-        yield from (*members([*fields, *options.cpp_fields]), "};")
+        yield from (*members([*options.fields, *options.cpp_fields]), "};")
         yield f"template <> inline constexpr bool detail::kExtendsOptions<{options_type(options)}> = true;"
     converter = "Arguments& in" if any("in." in to_c(field, "")[0] for field in options.fields) else "Arguments&"
     yield f"\nnamespace detail {{\ninline {options.c_name}_t {options.name}_options("
     yield f"{converter}, const {options_type(options)}& options) {{"
     yield f"{options.c_name}_t c;\n{options.c_name}_init(&c, sizeof c);\nc.timeout_ns = options.timeout.count();"
-    for field in fields:
+    for field in options.fields:
         value = f"options.{name_of(field)}"
         if field.name == "replayer":
             value = f"{value}.empty() ? replayer : {value}"
         yield from (f"c.{c} = {x};" for c, x in zip(field.c_names(), to_c(field, value, "optional_text"), strict=True))
-        if field.opposite:
-            yield f"c.{field.opposite} = {value}.is_set_to_false();"
     yield "return c;\n}\n}  // namespace detail"
 
 

@@ -91,18 +91,14 @@ def parse_fields(module: model.Module, table: Table, key: str, types: set[str]) 
     enums = {enum.name: enum for enum in module.enums}
     limits = {limit.name.lower(): limit for limit in module.limits}
     fields = []
-    for name, row in table.rows(key, "type doc limit only opposite"):
+    for name, row in table.rows(key, "type doc limit only"):
         kind = row.choice("type", types | enums.keys())
         if (kind == "duration") != name.endswith("_ns"):
             row.fail("the names of durations, and no others, end in _ns")
         if "limit" in row.data and not kind.startswith("bytes"):
             row.fail("only bytes take a 'limit'")
         only = tuple(row.get("only", list, []))
-        limit, opposite = row.lookup("limit", limits), row.get("opposite", str, "")
-        fields.append(model.Field(name, kind, row.doc(""), enums.get(kind), limit, only, opposite))
-    for field in fields:
-        if field.opposite:
-            table.known("opposite", field.opposite, [other.name for other in fields if other.type == "bool"])
+        fields.append(model.Field(name, kind, row.doc(""), enums.get(kind), row.lookup("limit", limits), only))
     require_unique(table.where, "name", (name for field in fields for name in field.c_names()))
     return fields
 

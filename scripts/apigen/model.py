@@ -61,7 +61,6 @@ class Field:
     enum: Enum | None = None
     limit: Constant | None = None
     only: tuple[str, ...] = ()  # of an option: the operations that use it; empty: as its table says
-    opposite: str = ""  # of a bool option: the option that states false. C++ has one member for both
 
     @property
     def form(self) -> str:

@@ -3178,10 +3178,10 @@ struct JobsWorkOptions {
   Duration lease{};        // how long a dead worker keeps its jobs; 0: 10 s
   Strings tags{};          // in addition to the node's
   bool workflow{};         // its jobs have steps
-  OptionalBool
-      strict{};  // pause a workflow whose recorded steps do not fit the code; unset: as the defaults say
-  bool turns{};  // the workflow uses aspen_jobs_worker_issue and _turn; only such workers get ordered runs
+  bool strict{};  // pause a workflow whose recorded steps do not fit the code; 0: as the defaults say
+  bool turns{};   // the workflow uses aspen_jobs_worker_issue and _turn; only such workers get ordered runs
   bool replay_always{};         // for tests: with `turns`, leave the function after every new outcome
+  bool lenient{};               // not `strict`, whatever the defaults say
   std::string replay_checks{};  // `names` or `all`; empty: as the defaults say
   std::string defaults{};       // the release whose defaults new runs get; empty: the node's
 };
@@ -3199,9 +3199,9 @@ inline aspen_jobs_work_options_t jobs_work_options(Arguments& in, const JobsWork
   c.tags_count = options.tags.size();
   c.workflow = options.workflow;
   c.strict = options.strict;
-  c.lenient = options.strict.is_set_to_false();
   c.turns = options.turns;
   c.replay_always = options.replay_always;
+  c.lenient = options.lenient;
   c.replay_checks = in.optional_text(options.replay_checks);
   c.defaults = in.optional_text(options.defaults);
   return c;

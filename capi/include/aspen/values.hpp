@@ -2,7 +2,6 @@
 #pragma once
 
 #include <chrono>
-#include <concepts>
 #include <forward_list>
 #include <map>
 #include <memory>
@@ -20,29 +19,6 @@ using Headers = std::map<std::string, std::string>;
 
 // As a timeout: no limit.
 inline constexpr Duration kForever = Duration::max();
-
-// A bool option whose default depends on the node's defaults. It reads as false until it is set. To state
-// false, assign it: a write through a bool& or a bool* can only state true.
-class OptionalBool {
- public:
-  constexpr OptionalBool() = default;
-
-  // Programs use it as a bool, so the conversions are implicit.
-  template <std::convertible_to<bool> Value>
-  constexpr OptionalBool(const Value& value) : value_(static_cast<bool>(value)), is_set_(true) {}
-  constexpr operator bool&() { return value_; }
-  constexpr operator const bool&() const { return value_; }
-  constexpr bool* operator&() { return &value_; }
-  constexpr const bool* operator&() const { return &value_; }
-  constexpr OptionalBool& operator|=(bool other) { return other ? *this = true : *this; }
-  constexpr OptionalBool& operator&=(bool other) { return other ? *this : *this = false; }
-
-  constexpr bool is_set_to_false() const { return is_set_ && !value_; }
-
- private:
-  bool value_ = false;
-  bool is_set_ = false;
-};
 
 namespace detail {
 template <class T>
