@@ -158,7 +158,9 @@ class Queries(Case):
             with self.subTest(query):
                 self.assertRegex(cluster.ok("sql", f"explain {query}", "-o", "json"), "hash join|AUTOMATIC")
                 self.assertEqual(self.rows(query, "--timeout", "1m", cluster=cluster), [(10_000,)])
-        query = f"select count(*) from {one} full join {two} using (n), {one}, {two}"  # it cannot end in time
+        # It ends neither in time nor at the limit of compared rows, however fast the machine is.
+        endless = "(with recursive r(i) as (select 1 union all select i + 1 from r) select count(*) from r)"
+        query = f"select {endless} from {one} full join {two} using (n)"
         self.refused("with left joins", query, "--setting", "timeout=3s", cluster=cluster)
         last = "(select value, value ->> 'n' as n from kv where key >= 'b/09990')"
         valid = "json_valid(p.value) and json_valid(q.value)"
