@@ -83,6 +83,17 @@ function(aspen_long_test name)
   set_tests_properties(${name} PROPERTIES LABELS long TIMEOUT 3600 RUN_SERIAL ON)
 endfunction()
 
+# aspen_corpus_test(FUZZER CORPUS): replays the inputs. Without a sanitizer, only `scripts/test --full` does that.
+add_custom_target(fuzzers)
+function(aspen_corpus_test fuzzer corpus)
+  add_dependencies(fuzzers ${fuzzer})
+  if(NOT ASPEN_SANITIZE)
+    set_target_properties(${fuzzer} PROPERTIES EXCLUDE_FROM_ALL ON)
+    set(only CONFIGURATIONS full)
+  endif()
+  add_test(NAME ${fuzzer} ${only} COMMAND ${fuzzer} -runs=0 ${corpus})
+endfunction()
+
 # aspen_fuzzer(X_fuzz.cc LIBRARY [PCH]): a fuzz target, and the test that replays corpus/X beside that file.
 # The test fails without inputs; scripts/fuzz starts from the same ones.
 function(aspen_fuzzer source library)
@@ -97,18 +108,19 @@ function(aspen_fuzzer source library)
     target_link_libraries(${fuzzer} PRIVATE aspen_fuzz_replay)
   endif()
   get_filename_component(corpus ${source}/../corpus/${decoder} ABSOLUTE)
-  add_test(NAME ${fuzzer} COMMAND ${fuzzer} -runs=0 ${corpus})
+  aspen_corpus_test(${fuzzer} ${corpus})
 endfunction()
 
 # aspen_module(NAME LINKS...): the folder's *.cc as library aspen_NAME, its *_test.cc as NAME_test, each
 # X_fuzz.cc as X_fuzz. `LINKS` are the modules below it and the third-party libraries it uses. Options:
 #   TEST_LINKS LIBRARY...  linked by NAME_test and the fuzz targets only, such as aspen_node for tests that start whole nodes
 #   LONG_TESTS FILTER      a GoogleTest filter: these cases run in `make test-long` instead of `make test`
+#   REPEATS FILTER...      likewise for `scripts/test --full` (scripts/repeats.toml)
 #
 # Under the asan preset X_fuzz is a libFuzzer program (`make fuzz` runs it); otherwise it reads the committed
 # inputs of corpus/X once. Either way that reading is a test, so that no finding comes back.
 function(aspen_module name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" LONG_TESTS TEST_LINKS)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" LONG_TESTS "TEST_LINKS;REPEATS")
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
   file(GLOB_RECURSE tests CONFIGURE_DEPENDS *_test.cc)
   file(GLOB_RECURSE benches CONFIGURE_DEPENDS *_bench.cc)
@@ -150,7 +162,12 @@ function(aspen_module name)
     aspen_link_fastest_first(${name}_test)
     aspen_test_options(${name}_test ${test_pch})
     target_compile_definitions(${name}_test PRIVATE ASPEN_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-    add_test(NAME ${name} COMMAND ${name}_test --gtest_brief=1 --gtest_filter=-${arg_LONG_TESTS})
+    list(JOIN arg_REPEATS ":" repeats)
+    add_test(NAME ${name} COMMAND ${name}_test --gtest_brief=1 --gtest_filter=-${arg_LONG_TESTS}:${repeats})
+    if(repeats)
+      add_test(NAME ${name}_repeats COMMAND ${name}_test --gtest_brief=1 --gtest_filter=${repeats})
+      set_tests_properties(${name}_repeats PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
+    endif()
     if(arg_LONG_TESTS)
       aspen_long_test(${name}_long ${name}_test --gtest_brief=1 --gtest_filter=${arg_LONG_TESTS})
     endif()

@@ -130,7 +130,7 @@ function(aspen_layer)
   endforeach()
 endfunction()
 
-# aspen_layer_store_sample(SCRIPT TEST...): the tests of a script that `make test` also runs in a named store.
+# aspen_layer_store_sample(SCRIPT TEST...): the tests of a script that `scripts/test --full` also runs in a named store.
 function(aspen_layer_store_sample script)
   cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME name)
   aspen_layer_script(layer_${name}_store_sample ${CMAKE_CURRENT_SOURCE_DIR}/${script} IN_STORE ${ARGN})
@@ -164,5 +164,5 @@ function(aspen_layer_fuzzer source)
   else()
     target_link_libraries(${fuzzer} PRIVATE aspen_fuzz_replay)
   endif()
-  add_test(NAME ${fuzzer} COMMAND ${fuzzer} -runs=0 ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${decoder})
+  aspen_corpus_test(${fuzzer} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${decoder})
 endfunction()

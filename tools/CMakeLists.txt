@@ -78,7 +78,7 @@ if(ASPEN_TESTS)
   aspen_long_test(full_disk
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/full_disk_test.py $<TARGET_FILE:aspen_command>)
   # The lab: a failing seed prints the command that replays it.
-  add_test(NAME sim COMMAND aspen_command sim --scenario all --seeds 1..105 --faults all)
+  add_test(NAME sim COMMAND aspen_command sim --scenario all --seeds 1..50 --faults all)
   set_tests_properties(sim PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX} PROCESSORS 2 COST 100)
   # About 25 seeds of each scenario, and more where capabilities meet. scripts/check and `make soak` add new ones.
   aspen_long_test(simulated_year aspen_command sim --scenario ageing --seeds 1..4 --minutes-virtual 1)

@@ -2,7 +2,7 @@
 # Installs the package from the repository root into an environment of its own and runs its tests against what was
 # installed. Uses the engine of build/release when it is built (ASPEN_LIB_DIR names another), else builds one.
 # With ASPEN_TEST_STORE=NAME the tests run in that named store. Without it and without arguments, a sample does afterwards.
-# PYTHON names the interpreter, and ASPEN_TEST_VENV the environment, which is replaced.
+# PYTHON names the interpreter, and ASPEN_TEST_VENV the environment, which is replaced if its packages differ.
 # ASPEN_TEST_FILES is a regular expression that selects test files.
 #
 # usage: bindings/python/test.sh [pytest arguments]
@@ -22,11 +22,15 @@ if [ -z "${ASPEN_LIB_DIR:-}" ] && [ -e "$root/build/release/lib/libaspen.so" ]; 
 fi
 say "engine: ${ASPEN_LIB_DIR:-built from the repository}"
 
-say "a clean environment in $venv ($("$python" --version))"
-rm -rf "$venv"
-"$python" -m venv "$venv"
-"$venv/bin/pip" install --quiet 'pytest>=7' 'mypy>=1.8' uvicorn==0.54.0 gunicorn==27.0.1 gevent==26.9.0 pydantic==2.14.3
-"$venv/bin/pip" install --quiet opentelemetry-api==1.45.2 opentelemetry-sdk==1.45.2
+needed=('pytest>=7' 'mypy>=1.8' uvicorn==0.54.0 gunicorn==27.0.1 gevent==26.9.0 pydantic==2.14.3)
+needed+=(opentelemetry-api==1.45.2 opentelemetry-sdk==1.45.2)
+made_of="$python $("$python" --version) ${needed[*]}"
+if [ "$(cat "$venv/made-of" 2>/dev/null)" != "$made_of" ]; then
+  say "a clean environment in $venv ($("$python" --version))"
+  "$python" -m venv --clear "$venv"
+  "$venv/bin/pip" install --quiet "${needed[@]}"
+  echo "$made_of" >"$venv/made-of"
+fi
 mapfile -t files < <(cd "$here" && printf '%s\n' tests/test_*.py | grep -E "${ASPEN_TEST_FILES:-}")
 if [[ "${files[*]}" = *test_docs.py* ]]; then
   "$venv/bin/pip" install --quiet automerge==1.0.0rc1  # compiled with Rust where it has no wheel
@@ -34,7 +38,7 @@ fi
 
 say "pip install ."
 log="${venv%/*}/install.log"
-(cd "$root" && "$venv/bin/pip" install -v .) >"$log" 2>&1 || { tail -n 60 "$log"; exit 1; }
+(cd "$root" && "$venv/bin/pip" install -v --force-reinstall --no-deps .) >"$log" 2>&1 || { tail -n 60 "$log"; exit 1; }
 
 # The working directory and the import path hold nothing of the source tree: what is tested is what was installed.
 work="$(mktemp -d)"

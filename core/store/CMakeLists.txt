@@ -1,1 +1,1 @@
-aspen_module(store aspen_base RocksDB::rocksdb-shared)
+aspen_module(store aspen_base RocksDB::rocksdb-shared REPEATS SmallDisk.*Erased*)
