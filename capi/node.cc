@@ -14,6 +14,7 @@
 #include "capi/options.h"
 #include "capi/process/plugin_library.h"
 #include "capi/process/simulated.h"
+#include "core/base/defaults_gen.h"
 #include "core/base/limits.h"
 #include "core/journal/limits.h"
 #include "core/modules/fleet/fleet.h"

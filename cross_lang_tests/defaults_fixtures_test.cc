@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 
 #include "core/base/defaults.h"
+#include "core/base/defaults_gen.h"
 #include "cross_lang_tests/fixture.h"
 
 namespace aspen {

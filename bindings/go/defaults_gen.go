@@ -7,6 +7,7 @@ package aspen
 type releaseDefaults struct {
 	strict       bool
 	replayChecks string
+	badSignals   string
 	lossyValues  string
 	actorState   string
 	stepValues   string
@@ -18,13 +19,14 @@ type releaseDefaults struct {
 const unstatedRelease = "0.3"
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "warn", "fields", "json", "unwind", "local", "default"},
-	"0.3": {false, "all", "warn", "attributes", "typed", "drop", "durable", "environment"},
-	"0.4": {true, "all", "refuse", "attributes", "typed", "drop", "durable", "environment"},
+	"0.2": {false, "names", "raise", "warn", "fields", "json", "unwind", "local", "default"},
+	"0.3": {false, "all", "skip", "warn", "attributes", "typed", "drop", "durable", "environment"},
+	"0.4": {true, "all", "skip", "refuse", "attributes", "typed", "drop", "durable", "environment"},
 }
 
 var optionValues = map[string][]string{
 	"replay_checks": {"names", "all"},
+	"bad_signals":   {"raise", "skip"},
 	"lossy_values":  {"warn", "refuse"},
 	"actor_state":   {"fields", "attributes"},
 	"step_values":   {"json", "typed"},

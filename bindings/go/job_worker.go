@@ -34,6 +34,8 @@ type JobWorkerOptions struct {
 	// LossyValues says what happens to a step's value that would not come back as it is: "warn" or "refuse". Empty: as
 	// the defaults say.
 	LossyValues string
+	// BadSignals says what a wait does with a signal of another type: "raise" or "skip". Empty: as the defaults say.
+	BadSignals string
 }
 
 // A JobAttempt is the attempt that a handler is running.
@@ -82,10 +84,14 @@ func (j *Jobs) workflow(ctx context.Context, kind string, o JobWorkerOptions, re
 	if handler == nil {
 		return nil, localError(ErrInvalidArgument, "the handler is nil")
 	}
+	if err := checkChoice("BadSignals", o.BadSignals, optionValues["bad_signals"]); err != nil {
+		return nil, err
+	}
 	var abandoned atomic.Int32
 	return j.work(ctx, kind, o, true, release, func(ctx context.Context, attempt *JobAttempt) (any, error) {
 		losses := newLossCheck("workflow kind "+kind, o.LossyValues, attempt.defaults)
-		return runWorkflow(ctx, attempt, &abandoned, losses, handler)
+		skips := statedOr(o.BadSignals, defaultsOf(attempt.defaults).badSignals) == "skip"
+		return runWorkflow(ctx, attempt, &abandoned, runRules{losses, skips}, handler)
 	})
 }
 

@@ -9,6 +9,12 @@ import (
 	"sync/atomic"
 )
 
+// runRules come from the worker's options, or else from the run's defaults.
+type runRules struct {
+	losses          lossCheck
+	skipsBadSignals bool
+}
+
 const (
 	unknownBranch = 0
 	rootBranch    = 1
@@ -18,8 +24,8 @@ const (
 type workflowRun struct {
 	attempt   *JobAttempt
 	abandoned *atomic.Int32 // the worker's steps that were stopped and have not returned
-	losses    lossCheck
-	left      chan struct{}
+	runRules
+	left chan struct{}
 
 	mu       sync.Mutex
 	changed  sync.Cond       // of live or parked
@@ -38,9 +44,9 @@ type workflowRun struct {
 }
 
 // runWorkflow calls handler as the first branch, and returns when the engine says to leave.
-func runWorkflow(ctx context.Context, attempt *JobAttempt, abandoned *atomic.Int32, losses lossCheck,
+func runWorkflow(ctx context.Context, attempt *JobAttempt, abandoned *atomic.Int32, rules runRules,
 	handler func(context.Context, *Workflow) (any, error)) (result any, err error) {
-	r := &workflowRun{attempt: attempt, abandoned: abandoned, losses: losses, left: make(chan struct{}), ctx: ctx,
+	r := &workflowRun{attempt: attempt, abandoned: abandoned, runRules: rules, left: make(chan struct{}), ctx: ctx,
 		tries: map[*stepTry]bool{}, branches: rootBranch, live: 1, parked: map[*waiter]bool{}}
 	root := &Workflow{JobAttempt: attempt, run: r, branch: rootBranch}
 	r.changed.L, r.current = &r.mu, root
@@ -168,7 +174,7 @@ func outcomeOf(c *command, action apiJobsAction) outcome {
 
 // refuses hands back a signal that does not have the declared type.
 func (r *workflowRun) refuses(c *command, action apiJobsAction) bool {
-	if c.accept == nil || action.kind != apiJobsActionKindValue {
+	if c.accept == nil || !r.skipsBadSignals || action.kind != apiJobsActionKindValue {
 		return false
 	}
 	// The type may decode itself, so this is the program's code.

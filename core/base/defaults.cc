@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "core/base/defaults_gen.h"
 #include "core/base/utf8.h"
 
 namespace aspen {
@@ -42,6 +43,14 @@ Result<Defaults> Defaults::of_program(const char* release) {
   // NOLINTNEXTLINE(concurrency-mt-unsafe): it is only read
   const std::string_view variable = without_blanks(std::getenv("ASPEN_DEFAULTS"));
   return variable.empty() ? Defaults() : of(variable, "ASPEN_DEFAULTS");
+}
+
+const char* Defaults::release() const {
+  return defaults::kReleases[index_];
+}
+
+const char* Defaults::value(const defaults::Option& option) const {
+  return option.by_release[index_];
 }
 
 Defaults Defaults::for_unmarked_work() const {

@@ -3,10 +3,13 @@
 
 #include <string_view>
 
-#include "core/base/defaults_gen.h"
 #include "core/base/error.h"
 
 namespace aspen {
+
+namespace defaults {
+struct Option;  // defaults_gen.h has them; all of the engine includes this header
+}  // namespace defaults
 
 class Defaults {
  public:
@@ -17,8 +20,8 @@ class Defaults {
   // Those of `release` unless it is null or blank, or else those of $ASPEN_DEFAULTS, if that is set.
   static Result<Defaults> of_program(const char* release);
 
-  const char* release() const { return defaults::kReleases[index_]; }
-  const char* value(const defaults::Option& option) const { return option.by_release[index_]; }
+  const char* release() const;
+  const char* value(const defaults::Option& option) const;
   bool is_on(const defaults::Option& flag) const { return std::string_view(value(flag)) == "true"; }
   // For stored work that names no release: it began with the unstated defaults, or with older ones.
   Defaults for_unmarked_work() const;

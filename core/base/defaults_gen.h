@@ -15,12 +15,13 @@ struct Option {
 
 inline constexpr Option kStrict{"strict", {"false", "false", "true"}, {"false", "true"}};
 inline constexpr Option kReplayChecks{"replay_checks", {"names", "all", "all"}, {"names", "all"}};
+inline constexpr Option kBadSignals{"bad_signals", {"raise", "skip", "skip"}, {"raise", "skip"}};
 inline constexpr Option kLossyValues{"lossy_values", {"warn", "warn", "refuse"}, {"warn", "refuse"}};
 inline constexpr Option kActorState{"actor_state", {"fields", "attributes", "attributes"}, {"fields", "attributes"}};
 inline constexpr Option kStepValues{"step_values", {"json", "typed", "typed"}, {"json", "typed"}};
 inline constexpr Option kOnWait{"on_wait", {"unwind", "drop", "drop"}, {"unwind", "drop"}};
 inline constexpr Option kAsyncioSleep{"asyncio_sleep", {"local", "durable", "durable"}, {"local", "durable"}};
 inline constexpr Option kStore{"store", {"default", "environment", "environment"}, {"default", "environment"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kStore};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kStore};
 
 }  // namespace aspen::defaults

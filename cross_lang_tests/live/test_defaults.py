@@ -11,7 +11,9 @@ from demo_support import ASPEN
 
 def run(cluster, *arguments, **variables):
     environment = {**os.environ, "ASPEN_TICKET": cluster.ticket, **variables}
-    return subprocess.run([ASPEN, *arguments], env=environment, capture_output=True, text=True, timeout=120, check=False)
+    return subprocess.run(
+        [ASPEN, *arguments], env=environment, capture_output=True, text=True, timeout=120, check=False
+    )
 
 
 def test_the_flag_wins_over_the_variable_and_children_inherit_it(cluster):

@@ -1,4 +1,4 @@
-"""Source trees whose bindings use today's library: this checkout, and releases unpacked from git into build/released."""
+"""Source trees whose bindings use today's library: this checkout, and releases from git in build/released."""
 
 import contextlib
 import fcntl

@@ -1,8 +1,8 @@
 """Generated actor classes and workflows keep their results from one release to the next.
 
 LANGUAGE/generate.py writes a program that uses only the API of release 0.2. The program composes its cases from
-*traits*, and prints each case's traits and its result or error. LANGUAGE/differences.toml lists the traits whose results
-may differ: by a row of capi/defaults.toml, or because an earlier release's result was wrong.
+*traits*, and prints each case's traits and its result or error. LANGUAGE/differences.toml lists the traits whose
+results may differ: by a row of capi/defaults.toml, or because an earlier release's result was wrong.
 """
 
 import json

@@ -11,6 +11,7 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from typing import Any
@@ -42,6 +43,13 @@ def step_values(flow: Any) -> object:
 def unordered_loop(flow: Any) -> object:
     first = visit(flow, "loop") % 3
     return sum(flow.step(f"loop-{n}", int, n) for n in NUMBERS[first:] + NUMBERS[:first])
+
+
+def bad_signal(flow: Any) -> object:
+    try:
+        return flow.wait("number", returns=int)
+    except aspen.DecodeError:
+        return "refused"
 
 
 def parallel_steps(flow: Any) -> object:
@@ -128,6 +136,7 @@ async def heartbeat(flow: Any) -> object:
 
 Traits = list[Callable[[Any], Any]]
 BLOCKING: Traits = [step_values, unordered_loop, parallel_steps, thread_pool, thread_local, child, changing_payload]
+BLOCKING += [bad_signal]
 ASYNC: Traits = [gathered, tasks, branches_await_threads, introspection, long_sleep, polling, retry_loop, heartbeat]
 
 
@@ -144,6 +153,9 @@ def run_workflow(kind: str, traits: Traits, strict: bool, node: aspen.Node) -> o
 
     with node.jobs.workflow(kind, awaiting if traits[0] in ASYNC else blocking, strict=strict):
         job = node.jobs.submit(kind, attempts_max=1)
+        for value in ("one", 2) if bad_signal in traits else ():
+            with suppress(aspen.InvalidArgument):  # the run may have ended
+                job.signal("number", value)
         end = time.monotonic() + WAIT_SECONDS
         while (info := job.info()).state != "succeeded":
             if info.error or time.monotonic() > end:

@@ -6,6 +6,7 @@ exports.BY_RELEASE = {
   '0.2': {
     strict: false,
     replayChecks: 'names',
+    badSignals: 'raise',
     lossyValues: 'warn',
     actorState: 'fields',
     stepValues: 'json',
@@ -16,6 +17,7 @@ exports.BY_RELEASE = {
   '0.3': {
     strict: false,
     replayChecks: 'all',
+    badSignals: 'skip',
     lossyValues: 'warn',
     actorState: 'attributes',
     stepValues: 'typed',
@@ -26,6 +28,7 @@ exports.BY_RELEASE = {
   '0.4': {
     strict: true,
     replayChecks: 'all',
+    badSignals: 'skip',
     lossyValues: 'refuse',
     actorState: 'attributes',
     stepValues: 'typed',
@@ -36,6 +39,7 @@ exports.BY_RELEASE = {
 };
 exports.VALUES = {
   replayChecks: ['names', 'all'],
+  badSignals: ['raise', 'skip'],
   lossyValues: ['warn', 'refuse'],
   actorState: ['fields', 'attributes'],
   stepValues: ['json', 'typed'],

@@ -6,6 +6,7 @@ from typing import NamedTuple
 class Defaults(NamedTuple):
     strict: bool
     replay_checks: str
+    bad_signals: str
     lossy_values: str
     actor_state: str
     step_values: str
@@ -19,6 +20,7 @@ BY_RELEASE = {
     "0.2": Defaults(
         strict=False,
         replay_checks="names",
+        bad_signals="raise",
         lossy_values="warn",
         actor_state="fields",
         step_values="json",
@@ -29,6 +31,7 @@ BY_RELEASE = {
     "0.3": Defaults(
         strict=False,
         replay_checks="all",
+        bad_signals="skip",
         lossy_values="warn",
         actor_state="attributes",
         step_values="typed",
@@ -39,6 +42,7 @@ BY_RELEASE = {
     "0.4": Defaults(
         strict=True,
         replay_checks="all",
+        bad_signals="skip",
         lossy_values="refuse",
         actor_state="attributes",
         step_values="typed",
@@ -49,6 +53,7 @@ BY_RELEASE = {
 }
 VALUES = {
     "replay_checks": ("names", "all"),
+    "bad_signals": ("raise", "skip"),
     "lossy_values": ("warn", "refuse"),
     "actor_state": ("fields", "attributes"),
     "step_values": ("json", "typed"),

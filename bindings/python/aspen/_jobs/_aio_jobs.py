@@ -200,13 +200,15 @@ class Jobs:
         strict: bool | None = None,
         replay_checks: str | None = None,
         asyncio_sleep: str | None = None,
+        bad_signals: str | None = None,
         lossy_values: str | None = None,
         timeout: float | None = None,
     ) -> Worker:
         """As `aspen.Jobs.workflow`."""
         to_option(lossy_values, "lossy_values")
         stated = (to_option(replay_checks, "replay_checks"), to_option(asyncio_sleep, "asyncio_sleep"))
-        flow = FlowOptions(strict, *stated, self._app_release or self._node._root._release)
+        release = self._app_release or self._node._root._release
+        flow = FlowOptions(strict, *stated, to_option(bad_signals, "bad_signals"), release)
         limits = (concurrency, lease, tags)
         call = _job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout, typed, flow)
         return Worker(await run(call))

@@ -26,6 +26,7 @@ class FlowOptions(NamedTuple):
     strict: bool | None = None
     replay_checks: str = ""
     asyncio_sleep: str = ""
+    bad_signals: str = ""
     release: str = ""
 
 
@@ -59,7 +60,7 @@ class FlowBase(JobAttempt):
         self._sleeps_are_durable = strict and (options.asyncio_sleep or defaults_of(release).asyncio_sleep) == "durable"
         self._warns_of_sleep = not (options.asyncio_sleep or options.release)
         self._ordered = request[9]
-        self._commands = Commands(self)
+        self._commands = Commands(self, (options.bad_signals or defaults_of(release).bad_signals) == "skip")
 
     def renamed(self, former: str, name: str) -> None:
         """Lets the following steps `name` use what was recorded under the name `former`."""

@@ -79,7 +79,8 @@ def _causes(error: BaseException | None, seen: set[int]) -> Iterator[BaseExcepti
 class Commands:
     """Those of one attempt. Only `complete` and `fail` may be called while another thread uses it."""
 
-    def __init__(self, attempt: JobAttempt) -> None:
+    def __init__(self, attempt: JobAttempt, skips_bad_signals: bool) -> None:
+        self._skips_bad_signals = skips_bad_signals
         self._of = attempt._handle, attempt._token
         self._all: list[Command] = []
         self._order = itertools.count(1)
@@ -132,7 +133,8 @@ class Commands:
             try:
                 value = command.read(data, json)
             except Exception as failure:
-                if isinstance(failure, DecodeError) and command.kind == _native.JOBS_COMMAND_WAIT:
+                is_bad_signal = isinstance(failure, DecodeError) and command.kind == _native.JOBS_COMMAND_WAIT
+                if is_bad_signal and self._skips_bad_signals:
                     _native.jobs_worker_change(*self._of, number, _native.JOBS_CHANGE_REFUSE, str(failure))
                     return
                 error = failure

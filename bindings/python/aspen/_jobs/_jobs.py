@@ -221,6 +221,7 @@ class Jobs:
         strict: bool | None = None,
         replay_checks: str | None = None,
         asyncio_sleep: str | None = None,
+        bad_signals: str | None = None,
         lossy_values: str | None = None,
         timeout: float | None = None,
     ) -> Worker:
@@ -229,11 +230,13 @@ class Jobs:
         With `strict`, a run whose recorded steps do not fit the function pauses. Otherwise it runs the new steps.
         With `replay_checks="names"` and not "all", a changed payload or a race only gets a warning.
         With `asyncio_sleep="local"` and not "durable", a long `asyncio.sleep` holds the worker and is not recorded.
+        With `bad_signals="raise"` and not "skip", a signal of another type than `returns` fails its wait.
         The node's `defaults` decide those that are not given. `lossy_values` changes nothing for steps in Python.
         """
         to_option(lossy_values, "lossy_values")
         stated = to_option(replay_checks, "replay_checks"), to_option(asyncio_sleep, "asyncio_sleep")
-        flow = FlowOptions(strict, *stated, self._app_release or self._node._root._release)
+        release = self._app_release or self._node._root._release
+        flow = FlowOptions(strict, *stated, to_option(bad_signals, "bad_signals"), release)
         limits = concurrency, lease, tags
         call = _job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout, typed, flow)
         return Worker(run(call))

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/base/defaults.h"
+#include "core/base/defaults_gen.h"
 #include "core/modules/jobs/types.h"
 
 namespace aspen::jobs {
