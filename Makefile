@@ -1,6 +1,5 @@
 # Shortcuts; the work is done by CMake (CMakePresets.json) and scripts/.
 .DEFAULT_GOAL := help
-SEEDS ?= 10000..1000000000
 PREFIX ?= /usr/local
 # Only from the command line: other tools put an ARCH of their own into the environment.
 ARCH =
@@ -64,7 +63,7 @@ test: setup ## build, lint, and run the tests in every language
 	@scripts/test
 
 test-long: setup ## run the slow tests: thousands of simulations, exhaustive explorations, a rolling upgrade
-	@scripts/test build demo long
+	@scripts/test --full build demo python live commands go node docs cpp long
 
 site: build demo ## build the manual, with search and the API references, into build/site
 	@scripts/setup --site
@@ -92,8 +91,8 @@ torture: build ## real processes under kills, partitions, full disks, clock jump
 	@cmake --build --preset release --target torture_tools >build/torture.log 2>&1 || { cat build/torture.log; exit 1; }
 	@scripts/torture
 
-soak: build ## simulate clusters under faults until interrupted or a seed fails (SEEDS=A..B)
-	@build/release/bin/aspen sim --scenario all --seeds $(SEEDS) --faults all --stop
+soak: ## search the last commit for faults at low priority, until interrupted (SEEDS=A..B: only those)
+	@scripts/soak $(if $(SEEDS),--seeds $(SEEDS))
 
 proofs: build ## prove the rules and the models with Z3, and check the lab's runs against the models
 	@scripts/setup --lint

@@ -1,196 +1,240 @@
-"""Tests scripts/check in a temporary repository. The items are the real ones, with cheap commands in place of theirs.
+"""Tests scripts/check and scripts/soak in a temporary repository, with cheap stages in place of the real ones.
 
-With ASPEN_BUILD set to a release build, it also checks that no long test or scenario lacks an item.
+With ASPEN_BUILD set to build/release, it also checks that the real stages and turns leave out no long test.
 """
 
-import contextlib
 import json
 import os
-import re
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
-import check_items
 import default_signals  # noqa: F401
+from checks import stages
 
 SCRIPTS = Path(__file__).resolve().parent
-SOURCES = {
-    ".gitignore": "/build/\n",
-    "core/lab/scenario.cc": '{.info = {"lock", "what it does"}}',
-    "layers/dns/knot_long_test.py": "",
-    "layers/dns/zone_test.cpp": "",
-    "scripts/mutants.txt": "rt-bug | rt_test A.* | a bug\nkv-bug | kv_test B.* | a bug\n",
-}
-for module in "rt", "raft", "kv", "modules/rpc":
-    SOURCES |= {f"core/{module}/CMakeLists.txt": "aspen_module(x)", f"core/{module}/x_test.cc": ""}
-# Each item notes its name and seeds in build/ran. It and its build then run their files in build/hooks, if they exist.
-CHEAP_ITEMS = """
-def items(real=items):
-    hook = "test ! -e build/hooks/{0} || . build/hooks/{0}".format
-    note = "echo {0} {{first}}..{{last}} >>build/ran; ".format
-    return [item._replace(command=note(item.name) + hook(item.name), builds=(hook("build"),)) for item in real()]
+# Each part notes its name and the product's text in $WORK/ran. Then it runs its file in $WORK, or else passes.
+CHEAP_STAGES = """
+def cheap(name):
+    own = f'if [ -e $WORK/{name} ]; then . $WORK/{name}; else echo "2 passed, 1 skipped in 0.1s"; fi'
+    return Part(name, f"echo {name} $(cat product) >>$WORK/ran; {own}")
+
+LAB = CONFIGURED = ("test ! -e $WORK/broken",)
+STAGES = [Stage(name, 1, LAB, lambda *_, name=name: (cheap(name + n) for n in "12")) for name in "ab"]
+AFTER_EVERY_FIX = ["a"]
+simulation = lambda *_: cheap("lab")
+turns = lambda *_: map(cheap, "xyz")
 """
-THREE = ["asan/rt", "asan/raft", "asan/kv"]
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
+ALL = ["a1", "a2", "b1", "b2"]
+# Its child leaves the session and loses its parent.
+HANG = "(setsid sleep 600 & echo $! >$WORK/new; mv $WORK/new $WORK/pid); sleep 600"
 
 
-class CheckTest(unittest.TestCase):
+class Repository(unittest.TestCase):
     def setUp(self):
-        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for path, text in SOURCES.items():
-            self.write(path, text)
-        for name in "check", "tidy", "mutants", "default_signals.py":
+        self.work = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.root = self.work / "repository"
+        self.environment = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
+        self.environment["WORK"] = str(self.work)
+        shutil.copytree(SCRIPTS / "checks", self.root / "scripts/checks")
+        modules = "changed_steps.py", "default_signals.py", "process_family.py", "test_counts.py"
+        for name in "check", "soak", "test", "repeats.toml", *modules:
             shutil.copy(SCRIPTS / name, self.root / "scripts")
-        self.write("scripts/check_items.py", (SCRIPTS / "check_items.py").read_text() + CHEAP_ITEMS)
+        with (self.root / "scripts/checks/stages.py").open("a") as file:
+            file.write(CHEAP_STAGES)
+        (self.root / ".gitignore").write_text("/build/\n")
         self.git("init")
-        self.commit()
-
-    def write(self, path, text):
-        (self.root / path).parent.mkdir(parents=True, exist_ok=True)
-        (self.root / path).write_text(text)
+        self.commit("product", "old")
 
     def git(self, *arguments):
-        subprocess.run(["git", *arguments], cwd=self.root, env=ENVIRONMENT, check=True, capture_output=True)
+        subprocess.run(["git", *arguments], cwd=self.root, env=self.environment, check=True, capture_output=True)
 
-    def commit(self):
+    def commit(self, path, text):
+        (self.root / path).write_text(text)
         self.git("add", "--all")
         self.git("-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--no-gpg-sign", "-nm", "test")
 
-    def start(self, *arguments):
-        command = [sys.executable, self.root / "scripts/check", *arguments]
-        return subprocess.Popen(command, env=ENVIRONMENT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    def start(self, script, *arguments):
+        command = [sys.executable, self.root / "scripts" / script, *arguments]
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        process = self.enterContext(subprocess.Popen(command, env=self.environment, text=True, **pipes))
+        self.addCleanup(process.terminate)
+        return process
 
-    def check(self, *arguments, status=0):
-        with self.start(*arguments) as process:
-            output = process.stdout.read()
-        self.assertEqual(process.returncode, status, output)
-        self.assertNotIn("Traceback", output)
+    def call(self, *command, status=0):
+        process = self.start(*command)
+        output = process.stdout.read()
+        self.assertEqual(process.wait(), status, output)
         return output
 
-    def run_items(self, *names, status=0, minutes="60"):
-        """Returns the names of the items that started."""
-        self.write("build/ran", "")
-        self.output = self.check("--minutes", minutes, "--no-search", *names, status=status)
-        return (self.root / "build/ran").read_text().split()[::2]
+    def ran(self, column=0):
+        path = self.work / "ran"
+        lines = path.read_text().splitlines() if path.exists() else []
+        path.unlink(missing_ok=True)
+        return [line.split()[column] for line in lines]
 
-    def items_in(self, state):
-        return set(re.findall(rf"^{state} +(\S+)$", self.check("--status", status=1), re.MULTILINE))
-
-    def test_a_killed_check_ends_its_item_and_resumes_there(self):
-        os.mkfifo(self.root / "pipe")
-        for how in signal.SIGKILL, signal.SIGTERM, signal.SIGINT:
-            self.write("core/rt/x.h", how.name)
-            self.write("build/hooks/asan/raft", "sleep 3600 >pipe; true")
-            with self.start("--minutes", "60", *THREE) as process, (self.root / "pipe").open() as pipe:
-                try:
-                    self.assertIn("another check", self.check("--minutes", "60", status=1))
-                finally:
-                    process.send_signal(how)
-                pipe.read()  # until the sleep has ended
-                self.assertNotEqual(process.wait(), 0)
-            self.write("build/hooks/asan/raft", "")
-            self.assertEqual(self.run_items(*THREE), ["asan/raft", "asan/kv"])
-
-    def test_long_items_run_together_and_each_gets_its_own_result(self):
-        os.mkfifo(self.root / "pipe")
-        self.write("layers/dns/other_long_test.py", "")
-        self.write("build/hooks/long/layer_dns_knot_long_test", "timeout 60 cat pipe")
-        self.write("build/hooks/long/layer_dns_other_long_test", "timeout 60 tee pipe; false")
-        self.run_items("--jobs=2", "long", status=1)
-        self.assertEqual(self.items_in("passed"), {"long/layer_dns_knot_long_test"})
-        self.assertEqual(self.items_in("failed"), {"long/layer_dns_other_long_test"})
-
-    def test_an_edit_in_a_layer_keeps_the_results_of_the_engine(self):
-        self.run_items()
-        self.write("layers/dns/zone.cpp", "new")
-        self.assertEqual(set(self.run_items()), {"asan/layers/dns", "tsan/layers", "long/layer_dns_knot_long_test"})
-
-    def test_an_edit_in_raft_voids_all_that_links_it(self):
-        every = set(self.run_items())
-        self.assertLess({"asan/kv", "asan/rpc", "tsan/layers", "mutants/kv/1", "sim/lock", "torture/3-nodes"}, every)
-        self.write("core/raft/core.cc", "new")
-        self.assertEqual(every - self.items_in("stale"), {"asan/rt", "tsan/rt", "mutants/rt/1"})
-
-    def test_results_outlive_commits_prose_and_the_build_tree(self):
-        self.write("core/raft/core.cc", "new")
-        count = len(self.run_items())
-        self.write("core/raft/README.md", "new")
-        self.commit()
-        shutil.rmtree(self.root / "build")
-        last = self.check("--status").splitlines()[-1]
-        self.assertEqual(last, f"{count} passed, 0 flaky, 0 skipped, 0 stale, 0 new, 0 failed")
-        self.assertFalse((self.root / "build").exists())
-        (self.root / "core/raft/core.cc").unlink()
-        self.assertIn("asan/raft", self.items_in("stale"))
-
-    def test_another_catcher_voids_only_its_own_mutants(self):
-        self.run_items("mutants")
-        self.write("scripts/mutants.txt", SOURCES["scripts/mutants.txt"].replace("B.*", "C.*"))
-        self.assertEqual(self.run_items("mutants"), ["mutants/kv/1"])
-
-    def test_a_failure_runs_first_and_is_flaky_if_it_passes_unchanged(self):
-        self.write("build/hooks/asan/kv", "false")
-        self.run_items("asan/kv", status=1)
-        self.write("build/hooks/asan/kv", "")
-        self.assertEqual(self.run_items(*THREE), ["asan/kv", "asan/rt", "asan/raft"])
-        self.assertEqual(self.items_in("flaky"), {"asan/kv"})
-
-    def test_a_skipped_item_has_not_passed(self):
-        summaries = "3 passed, 1 skipped in 0.1s", "7: OK (skipped=2)", "Test #7: x ...***Skipped"
-        for name, summary in zip(THREE, summaries, strict=True):
-            self.write(f"build/hooks/{name}", f"echo '{summary}'")
-        self.run_items(*THREE, status=1)
-        self.assertEqual(self.items_in("skipped"), set(THREE))
-
-    def test_an_edit_during_an_item_leaves_no_result_and_is_built(self):
-        self.write("build/hooks/build", "echo build - >>build/ran")
-        self.write("build/hooks/asan/rt", "touch core/rt/x.h")
-        self.assertEqual(self.run_items(*THREE, status=1), ["build", "asan/rt", "build", "asan/raft", "asan/kv"])
-        self.assertIn("asan/rt", self.items_in("new"))
-
-    def test_nothing_runs_after_a_failed_build_or_the_deadline(self):
-        for build, minutes in ("false", "60"), ("sleep 3600", "0.005"), ("true", "0"):
-            self.write("build/hooks/build", build)
-            self.assertEqual(self.run_items(*THREE, minutes=minutes, status=1), [])
-            self.assertIn("3 new, 0 failed", self.output)
-            self.assertEqual("the build FAILED" in self.output, build == "false")
-
-    def test_spare_time_goes_to_new_seeds_and_a_failed_seed_runs_again(self):
-        self.write("build/hooks/sim/lock", "if grep 51 build/ran; then false; fi")
-        self.check("--minutes", "60", "sim", status=1)
-        self.write("core/raft/core.cc", "not the fix")
-        self.check("--minutes", "60", "sim", status=1)
-        self.assertEqual((self.root / "build/ran").read_text().split()[1::2], ["1..25", "26..50", "51..75", "51..75"])
-
-    def test_names_select_items(self):
-        self.assertEqual(self.run_items("*/rt", "asan/rt"), ["mutants/rt/1", "asan/rt", "tsan/rt"])
-        self.assertIn("no item is named asan/r;", self.check("--status", "asan/r", status=2))
+    def interrupt(self, *command):
+        """Once it has come to HANG. Returns its exit status."""
+        process = self.start(*command)
+        while not (self.work / "pid").exists():
+            self.assertIsNone(process.poll())
+            time.sleep(0.02)
+        process.terminate()
+        process.communicate(timeout=120)
+        state = subprocess.getoutput(f"cat /proc/{(self.work / 'pid').read_text().strip()}/stat")
+        self.assertNotRegex(state, r"\(sleep\) [^Z]")
+        (self.work / "pid").unlink()
+        return process.returncode
 
 
-@unittest.skipUnless("ASPEN_BUILD" in os.environ, "needs a build")
-class CoverageTest(unittest.TestCase):
-    def setUp(self):
-        self.build = Path(os.environ["ASPEN_BUILD"]).resolve()
-        self.enterContext(contextlib.chdir(SCRIPTS.parent))
+class CheckTest(Repository):
+    def test_a_check_runs_each_part_once_and_ignores_edits(self):
+        self.assertRegex(self.call("check", "--status", status=1), "a +new")
+        (self.root / "product").write_text("edited")
+        self.call("check", "HEAD")
+        self.assertEqual(self.ran(column=1), ["old"] * 4)
+        self.commit("product", "new")
+        self.call("check")
+        self.assertEqual(self.ran(), [])
+        self.assertRegex(self.call("check", "--status"), r"a +passed +\w+ +4 +2 ")
 
-    def test_every_long_test_is_an_item(self):
-        with tempfile.TemporaryDirectory() as folder:  # for ctest's log, as the ctest that runs this writes one too
-            Path(folder, "CTestTestfile.cmake").write_text(f'subdirs("{self.build}")')
-            listed = subprocess.check_output(["ctest", "-C", "long", "-L", "long", "--show-only=json-v1"], cwd=folder)
-        names = {f"long/{test['name']}" for test in json.loads(listed)["tests"] if not test["name"].startswith("sim_")}
-        self.assertTrue(names)
-        self.assertEqual(names - {item.name for item in check_items.items()}, set())
+    def test_a_failure_fails_the_status_and_stays_flaky_until_its_cause_is_named(self):
+        (self.work / "a1").write_text("echo '1 passed in 0.1s'; false")
+        self.call("check", "HEAD", status=1)
+        self.assertEqual(self.ran(), ALL)
+        self.assertRegex(self.call("check", "--status", status=1), "a +failed")
+        (self.work / "a1").unlink()
+        self.call("check", status=1)
+        self.assertEqual(self.ran(), ["a1"])
+        self.assertRegex(self.call("check", "--status", status=1), "a +flaky")
+        self.commit("product", "new")
+        self.assertRegex(self.call("check", "HEAD", status=1), "a +flaky")
+        self.call("check", "--explain", "a/a1", " ", status=1)
+        self.call("check", "--explain", "a/a1", "the disk was full")
+        self.call("check", "--status")
 
-    def test_every_scenario_is_an_item(self):
-        listed = subprocess.check_output([self.build / "bin/aspen", "sim", "--list"], text=True)
-        names = set(re.findall(r"^([a-z][\w-]*)  ", listed, re.MULTILINE))
-        self.assertTrue(names)
-        self.assertEqual(names - {item.name.split("/")[1] for item in check_items.simulations()}, set())
+    def test_a_cause_does_not_pass_a_part(self):
+        (self.work / "a1").write_text("false")
+        self.call("check", "HEAD", status=1)
+        self.call("check", "--explain", "a/a1", "a bug")
+        self.assertRegex(self.call("check", "--status", status=1), "a +failed")
+
+    def test_a_stage_with_a_part_that_ran_nothing_has_not_passed(self):
+        skips = [
+            "",
+            "3 skipped in 0.1s",
+            "Ran 2 tests in 0.1s\n\nOK (skipped=2)",
+            "[  PASSED  ] 0 tests.",
+            "sim: 0 runs,",
+        ]
+        for output in skips:
+            (self.work / "b2").write_text(f"echo '{output}'")
+            self.call("check", "HEAD", status=1)
+            self.assertRegex(self.call("check", "--status", status=1), "b +empty")
+
+    def test_a_failed_build_fails_its_stages(self):
+        (self.work / "broken").touch()
+        self.assertRegex(self.call("check", "HEAD", status=1), "a +failed")
+        (self.work / "broken").unlink()
+        self.call("check")
+        self.assertEqual(self.ran(), ALL)
+
+    def test_an_interrupted_check_resumes_in_another_clone(self):
+        (self.work / "a2").write_text(HANG)
+        self.assertEqual(self.interrupt("check", "HEAD"), 1)
+        self.assertEqual(self.ran(), ["a1", "a2"])
+        self.assertRegex(self.call("check", "--status", status=1), "a +unfinished")
+        (self.work / "a2").unlink()
+        self.commit("product", "new")
+        self.git("clone", ".", self.work / "clone")
+        self.root = self.work / "clone"
+        self.call("check")
+        self.assertEqual(self.ran(column=1), ["old"] * 3)
+
+    def test_a_fix_repeats_what_failed_and_for_the_product_the_first_stages(self):
+        (self.work / "b1").write_text("false")
+        self.call("check", "HEAD", status=1)
+        self.ran()
+        for path, again in ("x_test.py", ["b1"]), ("product", ["a1", "a2", "b1"]):
+            self.commit(path, "new")
+            self.call("check", "HEAD", "--after-fix", status=1)
+            self.assertEqual(self.ran(), again)
+        self.assertIn("does not follow", self.call("check", "HEAD~", "--after-fix", status=1))
+        self.assertIn("no commit", self.call("check", "nothing", status=1))
+
+
+class SoakTest(Repository):
+    def test_the_oldest_turn_is_next_also_in_a_later_run(self):
+        for _ in range(5):
+            self.call("soak", "--only", "*", "--minutes", "0")
+        self.assertEqual(self.ran(), list("xyzxy"))
+
+    def test_seeds_catch_up_with_a_slow_turn_at_low_priority(self):
+        (self.work / "x").write_text("nice >$WORK/nice; sleep 0.2; echo '" + HANG + "' >$WORK/lab")
+        self.assertEqual(self.interrupt("soak"), 0)
+        ran = self.ran()
+        self.assertEqual((ran[:2], ran[-1]), (["lab", "x"], "lab"))
+        self.assertEqual((self.work / "nice").read_text(), "19\n")
+
+    def test_each_failed_seed_blocks_the_release_until_its_cause_is_named(self):
+        self.call("check", "HEAD")
+        (self.work / "lab").write_text("printf 'lock 7  FAIL  1 s\\nrpc 8  ok  1 s\\nkv 9  FAIL  1 s\\n'; false")
+        self.call("soak", "--seeds", "7..9", status=1)
+        (self.work / "lab").unlink()
+        self.call("soak", "--seeds", "7..9")
+        self.call("check", "--explain", "soak/lock/7", "a bug")
+        self.assertIn("--scenario kv --seeds 9 ", self.call("check", "--status", status=1))
+        self.call("check", "--explain", "soak/kv/9", "the same bug")
+        self.call("check", "--status")
+
+
+class TestScriptTest(Repository):
+    def write_suite(self, text):
+        (self.root / "bindings/go").mkdir(parents=True)
+        (self.root / "bindings/go/test.sh").write_text(text)
+
+    def test_sigterm_ends_all_that_was_started(self):
+        self.write_suite(HANG)
+        self.assertEqual(self.interrupt("test", "go"), 130)
+
+    def test_the_summary_has_the_cpu_time_of_each_step(self):
+        spin = "import time\nwhile time.process_time() < 0.6: pass"
+        self.write_suite(f"{sys.executable} -c '{spin}'; echo '--- PASS: TestIt'")
+        self.assertRegex(self.call("test", "go"), r"Go module +1 passed +0 failed +\d+ s +1 CPU-s")
+
+    def test_changed_files_choose_the_steps(self):
+        self.assertEqual(self.call("test", "--changed", "--list").split(), [])
+        self.write_suite("")
+        chosen = set(self.call("test", "--changed", "--list").split())
+        self.assertLessEqual({"lint", "go", "live", "docs"}, chosen)
+        self.assertFalse(chosen & {"python", "node", "cpp", "commands"})
+        self.commit("product", "new")
+        self.assertEqual(self.call("test", "--changed=HEAD~", "--list"), self.call("test", "--list"))
+
+
+class RealStagesTest(unittest.TestCase):
+    def test_the_budgets_fit(self):
+        self.assertLessEqual(sum(stage.budget_min for stage in stages.STAGES), 260)
+
+    @unittest.skipUnless(os.environ.get("ASPEN_BUILD") == str(SCRIPTS.parent / "build/release"), "needs that build")
+    def test_each_long_test_is_in_a_stage_or_a_turn(self):
+        root = SCRIPTS.parent
+        listing = ["ctest", "--test-dir", root / "build/release", "-C", "long", "-L", "^long$", "--show-only=json-v1"]
+        tests = {test["name"] for test in json.loads(subprocess.check_output(listing))["tests"]}
+        tests |= set(stages.long_pytests(root))
+        self.assertLessEqual({*stages.LARGE, *stages.TABLES}, tests)
+        parts = [*stages.turns(root, 1), *(part for stage in stages.STAGES for part in stage.parts(root, 1))]
+        names = {part.name.rpartition("/")[2] + "_in_store" * part.name.startswith("in-store") for part in parts}
+        missing = {name for name in tests if name.removeprefix("upgrade_") not in names and not name.startswith("sim_")}
+        self.assertEqual(missing, {"upgrade", "layer_deploy_members_test_in_store"})
+        for part in parts:
+            for word in part.command.split():
+                if word.startswith(("scripts/", "packaging/", "cross_lang_tests/", "bench/", "proofs/")):
+                    self.assertTrue((root / word).exists(), word)
 
 
 if __name__ == "__main__":

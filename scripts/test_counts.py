@@ -17,6 +17,30 @@ FAILURES = [
     r"(?: *[\d.]+ s +)?(.+?): FAILED: .*",  # scripts/check_docs
 ]
 
+# What each runner prints: the number of tests, the number of skipped ones, and whether the first includes the second.
+SUMMARIES = [
+    (r"^(?:sim|mutants): (\d+) (?:runs|planted),", r"(?!)", False),
+    (r"(\d+) passed.* in \d+\.\d+s", r"(\d+) skipped.* in \d+\.\d+s", False),  # pytest
+    (r"Ran (\d+) tests? in \d", r"OK \(skipped=(\d+)", True),  # unittest
+    (r"\[  PASSED  \] (\d+) test", r"\[  SKIPPED \] (\d+) test", False),  # GoogleTest
+    (r"^(?:#|ℹ) pass (\d+)$", r"^(?:#|ℹ) skipped (\d+)$", False),  # node --test
+]
+
+
+def ran_and_skipped(text: str) -> tuple[int, int] | None:
+    """Of a command that has succeeded. None if it has printed no summary."""
+    text = re.sub(r"\x1b\[[0-9;]*m", "", text).rpartition("sanitize: running")[2]  # it may run the demo first
+    if own := re.search(r"^(\d+) passed, \d+ failed\n*\Z", text, re.MULTILINE):
+        return int(own[1]), sum(total(skips, text) for _, skips, _ in SUMMARIES)
+    counts = [
+        (max(0, total(tests, text) - includes * total(skips, text)), total(skips, text))
+        for tests, skips, includes in SUMMARIES
+        if re.search(f"{tests}|{skips}", text, re.MULTILINE)
+    ]
+    if not counts and (entries := total(r"tests failed out of (\d+)$", text)):  # ctest, about programs that print none
+        counts = [(entries - text.count("***Skipped"), text.count("***Skipped"))]
+    return (sum(ran for ran, _ in counts), sum(skipped for _, skipped in counts)) if counts else None
+
 
 def failures(text: str) -> list[str]:
     """The names of the failed tests in a runner's output, each once."""

@@ -1,0 +1,1 @@
+"""What scripts/check and scripts/soak run, and how they record it."""
