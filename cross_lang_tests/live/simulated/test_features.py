@@ -86,6 +86,20 @@ def test_a_seed_gives_one_trace():
     print("traces", sorted(set.union(*traces.values())))
 
 
+@aspen.actor("pairs")
+class Pairs:
+    def add(self):
+        self.pairs = [(1, 2)]
+
+
+@pytest.mark.aspen(seeds="1:none", defaults="0.4")
+async def test_its_nodes_get_the_defaults_of_the_simulation(simulation):
+    client = await simulation.connect()
+    await client.actors.register(Pairs)
+    with pytest.raises(aspen.RemoteError, match="tuple"):
+        await client.actors.get(Pairs, "a").add()
+
+
 async def test_a_workflow_sleeps_for_30_days(simulation):
     async def month(_, flow):
         await flow.sleep(30 * DAY)

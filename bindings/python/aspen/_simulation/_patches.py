@@ -102,8 +102,8 @@ def _keep_handle(real: Function, fiber: Fiber, op: _native.Op) -> object:
     return handle
 
 
-def _keep_node(real: Function, fiber: Fiber, node: NodeBase, native: _native.Node) -> None:
-    real(node, native)
+def _keep_node(real: Function, fiber: Fiber, node: NodeBase, *arguments: Any) -> None:
+    real(node, *arguments)
     if fiber.process.host == 0:
         fiber.scheduler.kept[node] = None
 
