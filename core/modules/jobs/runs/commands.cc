@@ -157,8 +157,8 @@ std::string RunIdentity::key_of(std::string_view scope, std::string_view key) co
 
 std::string changed_code(std::string_view problem) {
   return fmt::format(
-      "{}; deploy code that has the recorded steps, as with flow.version or flow.renamed. If the code has "
-      "not changed, sort the sets and maps that it loops over",
+      "{}; deploy code that has the recorded steps, as with flow.version or flow.renamed. If unchanged code "
+      "loops over a set or a map, finish this run on a worker without strict",
       problem);
 }
 

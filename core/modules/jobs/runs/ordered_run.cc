@@ -182,6 +182,10 @@ class OrderedRun final : public Run {
           turns_->restart();
           return {};
         }
+        if (turns_->has_new_events()) {
+          worker_.finish(receipt_.token, {.ending = board::Ending::release});
+          return {};
+        }
         if (rules_.strict) worker_.pause_run(receipt_.token, lost);
         if (fenced_) return {};
       }

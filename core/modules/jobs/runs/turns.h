@@ -86,6 +86,8 @@ class Turns {
   std::vector<Undo> compensations() const;
   // Why that list is incomplete; empty if it is not.
   std::string lost_compensation() const;
+  // A review that has finished a step can get further in the next attempt.
+  bool has_new_events() const { return scope_.events.size() > stored_events_; }
   bool has_skipped_failure() const { return skipped_failure_; }
 
  private:
