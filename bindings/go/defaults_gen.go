@@ -28,7 +28,7 @@ var optionValues = map[string][]string{
 	"replay_checks": {"names", "all"},
 	"bad_signals":   {"raise", "skip"},
 	"lossy_values":  {"warn", "refuse"},
-	"actor_state":   {"fields", "attributes"},
+	"actor_state":   {"fields", "attributes", "stored"},
 	"step_values":   {"json", "typed"},
 	"on_wait":       {"unwind", "drop"},
 	"asyncio_sleep": {"local", "durable"},

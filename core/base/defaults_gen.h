@@ -10,14 +10,14 @@ inline constexpr const char* kUnstated = "0.3";
 struct Option {
   const char* name;
   const char* by_release[3];
-  const char* values[2];  // the rest is null
+  const char* values[3];  // the rest is null
 };
 
 inline constexpr Option kStrict{"strict", {"false", "false", "true"}, {"false", "true"}};
 inline constexpr Option kReplayChecks{"replay_checks", {"names", "all", "all"}, {"names", "all"}};
 inline constexpr Option kBadSignals{"bad_signals", {"raise", "skip", "skip"}, {"raise", "skip"}};
 inline constexpr Option kLossyValues{"lossy_values", {"warn", "warn", "refuse"}, {"warn", "refuse"}};
-inline constexpr Option kActorState{"actor_state", {"fields", "attributes", "attributes"}, {"fields", "attributes"}};
+inline constexpr Option kActorState{"actor_state", {"fields", "attributes", "attributes"}, {"fields", "attributes", "stored"}};
 inline constexpr Option kStepValues{"step_values", {"json", "typed", "typed"}, {"json", "typed"}};
 inline constexpr Option kOnWait{"on_wait", {"unwind", "drop", "drop"}, {"unwind", "drop"}};
 inline constexpr Option kAsyncioSleep{"asyncio_sleep", {"local", "durable", "durable"}, {"local", "durable"}};

@@ -7,12 +7,20 @@ import sys
 import pytest
 from release_trees import COMMITS, ENVIRONMENT, with_own_bindings, with_todays_bindings
 
+# Edits of what a page expects, where its release's result was wrong: the page, the old text and the new one.
+CORRECTIONS = {
+    # A zone needs an NS record.
+    "0.2": [("layers/dns/README.md", "192.0.2.7\nwww.shop.", "192.0.2.7\nshop.test. 300 IN NS shop.test.\nwww.shop.")],
+}
+
 
 @pytest.mark.long
 @pytest.mark.parametrize("binding", ["own", "today"])
 @pytest.mark.parametrize("release", COMMITS)
 def test_the_examples_print_what_their_manual_says(release, binding):
     tree = with_own_bindings(release, "python", "node") if binding == "own" else with_todays_bindings(release)
+    for page, old, new in CORRECTIONS.get(release, ()):
+        (tree / page).write_text((tree / page).read_text().replace(old, new))
     command = [sys.executable, "scripts/check_docs"]
     done = subprocess.run(command, cwd=tree, env=ENVIRONMENT, capture_output=True, text=True, check=False)
     print(done.stdout, done.stderr)

@@ -61,6 +61,35 @@ def test_derived_values_follow_their_fields_also_in_an_outdated_state(embedded, 
     cart.add()
     assert (cart.read(), cart.labels()) == ([2, 20, [1, 3]], ["3 x", "1 x"])
     cart.clear()
+    assert cart.read() == [0, 0, []]
+    assert ['actor_state="stored"' in text for text in warned()] == [True]
+
+
+def test_a_copied_field_and_a_private_id_keep_their_first_values(embedded):
+    class Account(pydantic.BaseModel):
+        balance: int = 100
+        opening: int = 0
+        _id: str = pydantic.PrivateAttr(default_factory=lambda: uuid4().hex)
+
+        def model_post_init(self, _):
+            self.opening = self.balance
+
+        def add(self):
+            self.balance += 10
+            return [self.opening, self._id]
+
+    account = host(embedded, Account)
+    assert account.add() == account.add() == account.add()
+
+
+def test_an_option_lets_every_stored_value_win(embedded, warned):
+    @aspen.actor("first", actor_state="stored")
+    class First(Cart):
+        pass
+
+    embedded.actors.register(First)
+    cart = embedded.actors.get(First, "a")
+    cart.add()
     assert (cart.read(), warned()) == ([0, 0, []], [])
 
 
@@ -95,9 +124,9 @@ def test_what_a_method_changes_is_kept(embedded, warned):
     assert ["ASPEN_DEFAULTS=0.2" in text for text in warned()] == [True]
 
 
-def test_fields_keep_their_first_time_and_id_and_attributes_do_not(embedded):
+def test_fields_keep_their_first_time_and_id_and_a_private_time_does_not(embedded):
     class Calendar:
-        today, ticks = 100, itertools.count()
+        today, now = 100, itertools.count()
 
     @dataclass
     class Trial:
@@ -110,7 +139,7 @@ def test_fields_keep_their_first_time_and_id_and_attributes_do_not(embedded):
             self.ends = self._day() + self.days
             self.token = f"{self.days}{uuid4()}"
             self.is_over = Calendar.today > 100 + self.days
-            self._tick = next(Calendar.ticks)
+            self._tick = next(Calendar.now)
 
         def _day(self):
             return Calendar.today

@@ -86,18 +86,19 @@ def test_a_seed_gives_one_trace():
     print("traces", sorted(set.union(*traces.values())))
 
 
-@aspen.actor("pairs")
-class Pairs:
-    def add(self):
-        self.pairs = [(1, 2)]
-
-
-@pytest.mark.aspen(seeds="1:none", defaults="0.4")
+@pytest.mark.aspen(seeds="1:none", defaults="0.2")
 async def test_its_nodes_get_the_defaults_of_the_simulation(simulation):
+    async def count(_, flow):
+        try:
+            return await flow.wait("number", returns=int)
+        except aspen.DecodeError:
+            return "raised"
+
     client = await simulation.connect()
-    await client.actors.register(Pairs)
-    with pytest.raises(aspen.RemoteError, match="tuple"):
-        await client.actors.get(Pairs, "a").add()
+    async with await client.jobs.workflow("count", count):
+        job = await client.jobs.submit("count")
+        await job.signal("number", "one")
+        assert await job.result(timeout=60) == "raised"
 
 
 async def test_a_workflow_sleeps_for_30_days(simulation):

@@ -52,6 +52,8 @@ ACTOR_TRAITS = {
         "dataclass", f"{LIST}\n{LATE}", "self.@x = time.time_ns()", "self.@ += [self.@x]", "len(set(self.@))"
     ),
     "assigned init=False": Trait("dataclass", f"@: int = 9\n{LATE}", "self.@x = self.@", "self.@x -= n", "self.@x"),
+    "copied field": Trait("dataclass", f"@: int = 9\n{LATE}", "self.@x = self.@", "self.@ += n", "self.@x"),
+    "private id": Trait("dataclass", LIST, "self._@ = uuid.uuid4().int", "self.@ += [self._@]", "len(set(self.@))"),
     "private attribute": Trait(RECORD, "_@ = None", "self._@ = []", "self._@.append(n)", "self._@"),
     "private set": Trait("dataclass", "", "self._@ = set()", "self._@.add(n)", "sorted(self._@)"),
     "connection": Trait("dataclass", "", "", "self._@ = threading.Lock()", "hasattr(self, '_@')"),
@@ -97,7 +99,7 @@ def write(folder: Path, seed: int, count: int) -> None:
 
 
 PRELUDE = """\
-import threading, time
+import threading, time, uuid
 from collections import defaultdict
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta, tzinfo

@@ -41,7 +41,7 @@ exports.VALUES = {
   replayChecks: ['names', 'all'],
   badSignals: ['raise', 'skip'],
   lossyValues: ['warn', 'refuse'],
-  actorState: ['fields', 'attributes'],
+  actorState: ['fields', 'attributes', 'stored'],
   stepValues: ['json', 'typed'],
   onWait: ['unwind', 'drop'],
   asyncioSleep: ['local', 'durable'],

@@ -28,7 +28,7 @@ export interface ActorOptions extends LossOptions {
    * 'attributes' also stores data on the prototype and in fields that are not enumerable, once a call changes it.
    * 'fields', the default of release 0.2, stores only enumerable fields.
    */
-  actorState?: 'fields' | 'attributes' | undefined;
+  actorState?: 'fields' | 'attributes' | 'stored' | undefined;
   /** Raise it when stored states need `upgrade`. */
   version?: number;
   /** For all methods, or by method. One that outlasts it fails with DEADLINE_EXCEEDED and changes nothing. */

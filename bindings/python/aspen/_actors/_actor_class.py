@@ -62,7 +62,8 @@ def actor(
     without calls for `idle_expiry` is deleted. Both are in seconds.
 
     `lossy_values` is "warn" or "refuse", for a state that would not load again as it was. `actor_state` is "fields",
-    or "attributes" to store also private and class-level ones. The host's `defaults` decide those that are not given.
+    or "attributes" to store also private and class-level ones, or "stored" if besides no hook may replace a stored
+    value. The host's `defaults` decide those that are not given.
     """
     if isinstance(kind, type):
         raise TypeError('aspen.actor takes a kind: write @aspen.actor("KIND")')

@@ -3,6 +3,7 @@
     self.total = sum(self.prices)    # derived: the hook's value counts, unless a method assigns `total`
     self.name = self.name.lower()    # normalised: the hook's value counts
     self.visits = 0                  # initialised: the stored value counts
+    self.opening = self.balance      # initialised
     self.created = date.today()      # initialised
 
 A stored state does not say who wrote a value, so this reads the class's code. In doubt, the stored value counts.
@@ -20,8 +21,8 @@ from ._statements import Statement, members, reachable, statements
 _HOOKS = ("__init__", "__post_init__", "model_post_init")
 _OPERATORS = frozenset(f"__{name}__" for name in "call enter exit next setitem delitem iadd isub imul ior".split())
 _RECORD = "<record>"  # among a value's sources: another part of its record
-_CLOCKS = frozenset("time time_ns monotonic now utcnow today gmtime localtime".split())
-_CHANCE = frozenset("random secrets randint randrange choice choices sample shuffle".split())
+_CLOCKS = frozenset("time time_ns monotonic monotonic_ns perf_counter now utcnow today gmtime localtime".split())
+_CHANCE = frozenset("random secrets randint randrange choice choices sample shuffle uuid4 urandom".split())
 _ASSIGN_ANY = frozenset("setattr __setattr__ __dict__ vars exec eval".split())
 _READ_ONLY = frozenset(
     "len sum min max any all sorted list tuple set dict str repr round get keys values items index count join".split()
@@ -33,6 +34,8 @@ class _Hooks(NamedTuple):
     """The attributes that they assign without reading them first."""
     computed: set[str]
     """The attributes that they make from other parts of the record."""
+    times: set[str]
+    """The attributes that they make from a clock."""
 
 
 class _Methods(NamedTuple):
@@ -81,13 +84,15 @@ def _hooks_of(record: Any) -> _Hooks:
             if not (one.variables or one.names or changed):  # it unpacks the previous statement's value
                 used = before
             before = used = used - _CLOCKS if one.compares else used  # a comparison gives no time stamp
-            for name in changed:
+            is_copy = one.only_loads and len(one.names) == 1 and one.names[0] in layout_of(record).fields
+            for name in () if is_copy and one.variables == list(code.co_varnames[:1]) else changed:
                 sources.setdefault(name, set()).update(used)
             overwritten.update(set(changed) - read)
             if one.end.startswith(("STORE_FAST", "STORE_DEREF")):
                 variables |= {name: used | variables.get(name, set()) for name in one.targets}
     computed = {name for name, used in sources.items() if _RECORD in used and used.isdisjoint(_CLOCKS | _CHANCE)}
-    return _Hooks(overwritten, computed)
+    times = {name for name, used in sources.items() if used & _CLOCKS and used.isdisjoint(_CHANCE)}
+    return _Hooks(overwritten, computed, times)
 
 
 class Derivations:
@@ -116,6 +121,9 @@ class Derivations:
 
     def computed(self, record: Any) -> set[str]:
         return _hooks_of(record).computed
+
+    def times(self, record: Any) -> set[str]:
+        return _hooks_of(record).times
 
     def is_derived(self, record: Any, name: str, value: object) -> bool:
         return name in self.computed(record) and self._is_left_alone(name, value)

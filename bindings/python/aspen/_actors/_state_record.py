@@ -8,7 +8,7 @@ from dataclasses import MISSING, Field, fields
 from typing import Any
 
 from .._payload._codec import _checked
-from .._payload._encoder import to_json
+from .._payload._encoder import _is_plain, to_json
 from .._payload._faults import DecodeError, Decoder, EncodeError, MismatchError
 from ._attributes import MUTABLE, attributes, has_hooks, is_mutable, layout_of, parts, put, unshared, used_names
 from ._names import Names
@@ -32,12 +32,13 @@ class RecordFormat(JsonFormat):
 
     def __init__(self, cls: Any, version: int, rules: StateRules) -> None:
         super().__init__(cls, version, rules)
-        restorer = DerivedValues(self._derivations, rules) if rules.keeps_attributes else ConstructedValues()
-        reader = StateReader(restorer)
+        restorer = StoredValues() if rules.keeps_attributes else ConstructedValues()
+        reader = StateReader(DerivedValues(self._derivations, rules) if rules.derives else restorer)
         self._read = reader.compile(cls)
         self._derivations.records |= reader.records
         self._read_stored = StateReader(StoredValues()).compile(cls)  # what a hook derives is no loss
-        self._computed = self._derivations.computed(cls) if rules.keeps_attributes and has_hooks(cls) else _NO_NAMES
+        self._computed = self._derivations.computed(cls) if rules.derives and has_hooks(cls) else _NO_NAMES
+        self._times = self._derivations.times(cls) if rules.derives and has_hooks(cls) else _NO_NAMES
         provers = Provers()
         self._provers = provers.fields(cls) or {}
         self._is_provable = not provers.met_hooks and not self._layout.is_model
@@ -63,7 +64,10 @@ class RecordFormat(JsonFormat):
         loaded.constructed = self._undeclared(loaded.instance)
         for name in loaded.constructed:
             value = attributes(loaded.instance, self._layout)[name]
-            if not is_mutable(value):
+            if not (is_mutable(value) or _is_plain(value, 1)):
+                loaded.resources[name] = value
+            elif name in self._times and name not in loaded.keys and not is_mutable(value):
+                self._rules.note_derived(self._cls, name)
                 loaded.resources[name] = value
         for name in self._computed:
             if self._derivations.is_derived(self._cls, name, value := getattr(loaded.instance, name, ABSENT)):

@@ -112,6 +112,7 @@ class DerivedValues(StoredValues):
                 ):
                     second = constructor.repeat(built, arguments) if second is None else second
                     if second is not None and getattr(second, name, None) == now:
+                        self._rules.note_derived(record, name)
                         continue
                 self._rules.note_kept(record, name)
             kept[name] = value

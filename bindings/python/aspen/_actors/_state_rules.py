@@ -11,12 +11,21 @@ class StateRules:
     def __init__(self, kind: str, release: str, lossy_values: str, actor_state: str) -> None:
         self._kind = kind
         self.refuses_loss = (lossy_values or defaults_of(release).lossy_values) == "refuse"
-        self.keeps_attributes = (actor_state or defaults_of(release).actor_state) == "attributes"
-        self.warns_of_conflict = not (release or actor_state)
+        kept = actor_state or defaults_of(release).actor_state
+        self.keeps_attributes, self.derives = kept != "fields", kept == "attributes"
+        self.warns_of_conflict = self._warns_of_hook = not (release or actor_state)
 
     def warn_of_loss(self, field: str, problem: object) -> None:
         text = f'the actor kind "{self._kind}" does not keep {field} as it is: {problem}'
         warn_once(("lossy_values", self._kind, field), f'{text}. With lossy_values="refuse" this is an error')
+
+    def note_derived(self, owner: type, name: str) -> None:
+        """For a value that would last with actor_state="stored"."""
+        if self._warns_of_hook:
+            self._warns_of_hook = False
+            behaviour = f'a hook of the actor kind "{self._kind}" sets {owner.__name__}.{name} at each load'
+            remedy = 'to keep its first value as in release 0.3, set actor_state="stored"; otherwise state `defaults`'
+            warn_once(("derived", self._kind), f"{behaviour}; {remedy}")
 
     def note_kept(self, owner: type, name: str) -> None:
         """For a value that would not last with actor_state="fields"."""

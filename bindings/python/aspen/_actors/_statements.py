@@ -30,6 +30,8 @@ class Statement:
     texts: list[str] = field(default_factory=list)
     compares: bool = False
     """Whether its value comes from a comparison."""
+    only_loads: bool = True
+    """Whether its value is just that of a variable or an attribute."""
     end: str = ""
     """The name of its last instruction."""
     targets: tuple[str, ...] = ()
@@ -43,6 +45,7 @@ def statements(code: CodeType) -> Iterator[Statement]:
         name, value = instruction.opname, instruction.argval
         values = value if type(value) is tuple else (value,)  # from Python 3.13 on, one may name two variables
         targets = values[:1] if "LOAD" in name else values
+        current.only_loads &= name.startswith(("LOAD_", "RESUME", "NOP", *_ENDS))
         if name == "LOAD_FAST_AND_CLEAR":
             inlined.add(value)
         elif name.startswith(("STORE_FAST", "STORE_DEREF")) and inlined.issuperset(targets):
