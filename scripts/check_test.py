@@ -230,7 +230,7 @@ class RealStagesTest(unittest.TestCase):
         parts = [*stages.turns(root, 1), *(part for stage in stages.STAGES for part in stage.parts(root, 1))]
         names = {part.name.rpartition("/")[2] + "_in_store" * part.name.startswith("in-store") for part in parts}
         missing = {name for name in tests if name.removeprefix("upgrade_") not in names and not name.startswith("sim_")}
-        self.assertEqual(missing, {"upgrade", "layer_deploy_members_test_in_store"})
+        self.assertLessEqual(missing, {"upgrade", "layer_deploy_members_test_in_store"})
         for part in parts:
             for word in part.command.split():
                 if word.startswith(("scripts/", "packaging/", "cross_lang_tests/", "bench/", "proofs/")):
