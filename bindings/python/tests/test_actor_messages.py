@@ -307,7 +307,7 @@ def test_a_method_cannot_delete_its_own_actor(embedded):
 def test_a_bounded_deque_keeps_its_bound(embedded):
     pydantic = pytest.importorskip("pydantic")
 
-    @aspen.actor("window")
+    @aspen.actor("window", lossy_values="refuse")
     class Window(pydantic.BaseModel):
         hits: deque[int] = pydantic.Field(default_factory=lambda: deque(maxlen=3))
 
@@ -335,7 +335,7 @@ def test_a_time_that_would_lose_its_zone_is_refused(embedded, field):
         def dst(self, when):
             return None
 
-    @aspen.actor("meeting")
+    @aspen.actor("meeting", lossy_values="refuse")
     @dataclasses.dataclass
     class Meeting:
         start: datetime | None = None
