@@ -61,7 +61,7 @@ if(ASIO_INCLUDE_DIR)
   target_compile_definitions(asio_bench PRIVATE ASIO_HAS_CO_AWAIT ASIO_HAS_STD_COROUTINE)
 endif()
 
-# `make test` builds and runs only the benchmarks of the store and of RPC; `make test-long` does all.
+# `scripts/test --full` runs only the benchmarks of the store and of RPC; `make test-long` builds and runs all.
 get_directory_property(programs BUILDSYSTEM_TARGETS)
 add_custom_target(benchmarks DEPENDS ${programs})
 list(REMOVE_ITEM programs bench_fdatasync bench_round_trip rpc_load)
