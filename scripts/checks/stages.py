@@ -168,11 +168,11 @@ def packages(tree: Path, _: int) -> Iterator[Part]:
 
 RELEASES = "scripts/upgrade_test --list | xargs -n1 scripts/upgrade_test --build-only --release"
 STAGES = [
-    Stage("seeds", 20, LAB, seeds),
-    Stage("upgrades", 10, (*PACKAGES, RELEASES), upgrades, parts_at_once=2),
+    Stage("seeds", 11, LAB, seeds),
+    Stage("upgrades", 8, (*PACKAGES, RELEASES), upgrades, parts_at_once=2),
     Stage("torture", 10, LAB, torture),
     Stage("proofs", 12, build("release", "product"), proofs),
-    Stage("mutants", 9, build("release", "all"), mutants),
+    Stage("mutants", 20, build("release", "all"), mutants),
     Stage("asan", 68, PACKAGES, asan),
     Stage("long", 56, (*ALL, RELEASES), long_tests, parts_at_once=(os.cpu_count() or 1) + 1),
     Stage("packages", 40, PACKAGES, packages),
