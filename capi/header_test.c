@@ -8,7 +8,7 @@ SAME(pointers_are_64_bit, sizeof(void*) == 8);
 SAME(event_size, sizeof(aspen_event_t) == 32);
 SAME(event_op, offsetof(aspen_event_t, op) == 8);
 SAME(event_status, offsetof(aspen_event_t, status) == 16);
-SAME(node_options_size, sizeof(aspen_node_options_t) == 296);
+SAME(node_options_size, sizeof(aspen_node_options_t) == 312);
 SAME(node_options_object_capacity, offsetof(aspen_node_options_t, object_capacity_bytes) == 208);
 SAME(node_options_tags, offsetof(aspen_node_options_t, tags) == 120);
 SAME(node_options_key_file, offsetof(aspen_node_options_t, key_file) == 136);

@@ -151,6 +151,8 @@ Result<> convert_mesh_options(const aspen_node_options_t& in, NodeOptions& optio
   network.peers_file = text_or_empty(in.peers_file);
   network.listen_tcp = text_or_empty(in.listen_tcp);
   network.advertise_tcp = text_or_empty(in.advertise_tcp);
+  network.forward = text_or_empty(in.forward);
+  network.silence_timeout = in.silence_timeout_ns;
   if (arguments.error()) return std::unexpected(*arguments.error());
   options.key_file = text_or_empty(in.key_file);
   if (options.key_file.empty() || in.mode == ASPEN_MODE_CLIENT) return {};

@@ -14,14 +14,15 @@ type releaseDefaults struct {
 	onWait       string
 	asyncioSleep string
 	store        string
+	forward      string
 }
 
 const unstatedRelease = "0.3"
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "raise", "warn", "fields", "json", "unwind", "local", "default"},
-	"0.3": {false, "all", "skip", "warn", "attributes", "typed", "drop", "durable", "environment"},
-	"0.4": {true, "all", "skip", "refuse", "attributes", "typed", "drop", "durable", "environment"},
+	"0.2": {false, "names", "raise", "warn", "fields", "json", "unwind", "local", "default", "members"},
+	"0.3": {false, "all", "skip", "warn", "attributes", "typed", "drop", "durable", "environment", "members"},
+	"0.4": {true, "all", "skip", "refuse", "attributes", "typed", "drop", "durable", "environment", "all"},
 }
 
 var optionValues = map[string][]string{
@@ -33,4 +34,5 @@ var optionValues = map[string][]string{
 	"on_wait":       {"unwind", "drop"},
 	"asyncio_sleep": {"local", "durable"},
 	"store":         {"default", "environment"},
+	"forward":       {"none", "members", "all"},
 }

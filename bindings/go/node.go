@@ -81,6 +81,10 @@ type NetworkOptions struct {
 	PeersFile           string   // remembers peers' addresses across restarts; empty: in Dir, or beside KeyFile
 	ListenTCP           string   // "host:port" for nodes whose UDP is blocked; it makes this node a relay
 	AdvertiseTCP        string   // the ws:// or wss:// URL that leads to ListenTCP; empty: made from the address
+	Forward             string   // whose packets a member forwards: "none", "members" or "all"; empty: by Defaults
+
+	// SilenceTimeout is how long running calls and subscriptions wait for a silent peer; 0: 30 s.
+	SilenceTimeout time.Duration
 }
 
 // A SharedSecret admits a node in place of a ticket.
@@ -186,6 +190,7 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 	nat, peersFile := in.optionalText("NAT", network.NAT), in.optionalText("PeersFile", network.PeersFile)
 	listenTCP := in.optionalText("ListenTCP", network.ListenTCP)
 	advertiseTCP := in.optionalText("AdvertiseTCP", network.AdvertiseTCP)
+	forward := in.optionalText("Forward", network.Forward)
 	dhtBootstrap := in.textList("an address", network.DHTBootstrap)
 	var secret SharedSecret
 	if options.Secret != nil {
@@ -226,6 +231,8 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 			peers_file:             peersFile,
 			listen_tcp:             listenTCP,
 			advertise_tcp:          advertiseTCP,
+			forward:                forward,
+			silence_timeout_ns:     C.int64_t(network.SilenceTimeout),
 			data_only:              flag(options.DataOnly),
 			secret_file:            secretFile,
 			expect:                 C.uint32_t(secret.Expect),

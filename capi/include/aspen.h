@@ -69,7 +69,7 @@ ASPEN_API const char* aspen_version(void);
 /* Grows when functions or trailing struct fields are added; never shrinks within a major version. */
 ASPEN_API uint32_t aspen_abi_version(void);
 /* That of this header. */
-enum { ASPEN_ABI_VERSION = 11 };
+enum { ASPEN_ABI_VERSION = 12 };
 
 /* ---- errors ----------------------------------------------------------------------------------------- */
 
@@ -328,6 +328,11 @@ typedef struct aspen_node_options {
   /* The release whose defaults the program gets, such as "0.4" (docs/reference/defaults.md). NULL:
    * $ASPEN_DEFAULTS, or else "0.3". */
   const char* defaults;
+  /* Whose packets a member forwards: "none", "members" or "all" (docs/operating/networking.md); NULL: by
+   * `defaults`. */
+  const char* forward;
+  /* How long running calls and subscriptions wait for a silent peer: 2 s to 1 h; 0: 30 s. */
+  int64_t silence_timeout_ns;
 } aspen_node_options_t;
 
 /* The release whose defaults the node has. The text is static. */

@@ -22,6 +22,7 @@ inline constexpr Option kStepValues{"step_values", {"json", "typed", "typed"}, {
 inline constexpr Option kOnWait{"on_wait", {"unwind", "drop", "drop"}, {"unwind", "drop"}};
 inline constexpr Option kAsyncioSleep{"asyncio_sleep", {"local", "durable", "durable"}, {"local", "durable"}};
 inline constexpr Option kStore{"store", {"default", "environment", "environment"}, {"default", "environment"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kStore};
+inline constexpr Option kForward{"forward", {"members", "members", "all"}, {"none", "members", "all"}};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kStore, kForward};
 
 }  // namespace aspen::defaults

@@ -17,7 +17,6 @@ namespace {
 constexpr DurationNs kSuspectAfter = 400 * kMillisecond;
 constexpr DurationNs kSuspectPeriod = 100 * kMillisecond;
 constexpr DurationNs kConnectPatience = kSecond;
-constexpr DurationNs kAvoidFor = 500 * kMillisecond;
 constexpr DurationNs kProbePatience = 500 * kMillisecond;
 constexpr DurationNs kMembersPeriod = 2 * kSecond;
 constexpr DurationNs kMembersPeriodFirst = 100 * kMillisecond;
@@ -161,7 +160,6 @@ Result<> Router::open_stream(Peer& peer, net::Connection& connection, Traffic tr
 void Router::on_connected(net::Connection& connection) {
   auto it = peers_.find(connection.peer());
   if (it == peers_.end()) return;
-  it->second.avoid_until = 0;
   releases_.forget(connection.peer());  // it may have restarted
   ask_release(connection.peer());
   for (auto* waiting : racing_) waiting->set({});
@@ -175,7 +173,7 @@ void Router::on_disconnected(net::Connection& connection, const Error& why) {
   auto it = peers_.find(connection.peer());
   if (it == peers_.end()) return;
   if (is_connected(connection.peer())) return ask_release(connection.peer());  // another one stands
-  avoid(connection.peer());
+  doubt_leader(connection.peer());
   for (auto* waiting : std::exchange(it->second.connecting, {})) waiting->set(std::unexpected(why));
 }
 
@@ -187,7 +185,7 @@ rt::Task<Result<>> Router::connect(rt::Cx& cx, const NodeId& node, bool or_any) 
   Peer& peer = known->second;
   if (net::Connection* connection = find(node)) co_return open_stream(peer, *connection);
   if (auto dialed = endpoint_->connect(node, peer.address); !dialed) {
-    avoid(node);
+    doubt_leader(node);
     co_return std::unexpected(dialed.error());
   }
   rt::Oneshot<Result<>> connected;
@@ -204,7 +202,7 @@ rt::Task<Result<>> Router::connect(rt::Cx& cx, const NodeId& node, bool or_any) 
   // The peer may have been forgotten since it answered.
   if (known = peers_.find(node); known != peers_.end()) std::erase(known->second.connecting, &connected);
   if (!result) co_return std::unexpected(result.error());
-  if (!*result) avoid(node);
+  if (!*result) doubt_leader(node);
   co_return std::move(*result);
 }
 
@@ -216,7 +214,8 @@ net::Connection* Router::find(const NodeId& node) const {
 rt::Task<Result<NodeId>> Router::race(rt::Cx& cx, NodeId preferred) {
   if (endpoint_ == nullptr || is_connected(preferred)) co_return preferred;
   for (const NodeId& node : order_) {
-    if (node == preferred || !avoided(node)) (void)endpoint_->connect(node, peers_.at(node).address);
+    if (node == preferred || !avoided(node) || endpoint_->find_open(node) != nullptr)
+      (void)endpoint_->connect(node, peers_.at(node).address);
   }
   auto connected = [this](const NodeId& node) { return is_connected(node); };
   if (std::ranges::none_of(order_, connected)) ASPEN_CO_CHECK(co_await connect(cx, preferred, true));
@@ -318,12 +317,10 @@ rt::Task<Response> Router::ask(rt::Cx& cx, NodeId node, Request request, bool* r
 }
 
 bool Router::avoided(const NodeId& node) const {
-  auto it = peers_.find(node);
-  return it != peers_.end() && executor_.now() < it->second.avoid_until;
+  return endpoint_ != nullptr && endpoint_->liveness(node) != net::Liveness::answering;
 }
 
-void Router::avoid(const NodeId& node) {
-  if (auto it = peers_.find(node); it != peers_.end()) it->second.avoid_until = executor_.now() + kAvoidFor;
+void Router::doubt_leader(const NodeId& node) {
   if (leader_ == node) leader_.reset();
 }
 
@@ -455,10 +452,17 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     log(LogLevel::debug, "request to {} is tried again: {}{}", target.short_string(), error.to_string(),
         response.leader ? ", ask " + response.leader->node.short_string() : "");
     if (leader_ == target && error.code != Code::OVERLOADED) leader_.reset();
-    if (response.leader && response.leader->node != target && !avoided(response.leader->node)) {
-      learn(response.leader->node, response.leader->address);
-      set_leader(response.leader->node);
-      if (++hops <= kHopsMax) continue;
+    if (response.leader && response.leader->node != target) {
+      const LeaderHint& named = *response.leader;
+      learn(named.node, named.address);
+      if (avoided(named.node)) {
+        last->message += fmt::format("; the leader, {}, does not answer this node", describe(named.node));
+        obstacle_ = "; member " + last->message;
+        if (endpoint_->find_open(named.node) != nullptr) (void)endpoint_->connect(named.node, named.address);
+      } else {
+        set_leader(named.node);
+        if (++hops <= kHopsMax) continue;
+      }
     }
     hops = 0;
     if (module::is_disk_full(error) && gives_up_on_full_disk(cx, request, backoff.peek()))
@@ -616,7 +620,7 @@ rt::Task<Result<Reply>> Router::in_session(rt::Cx& cx, kv::Command command,
 // --- a silent leader ---
 
 rt::Task<Result<>> Router::look_for_leader(rt::Cx& cx, NodeId silent) {
-  std::vector<NodeId> others = order_;
+  std::vector<NodeId> others = reachable();
   for (const NodeId& node : others) {
     if (node == silent || leader_ != silent) continue;
     bool reached = false;
@@ -639,7 +643,8 @@ rt::Task<Result<>> Router::watch_leader(rt::Cx& cx) {
     auto it = peers_.find(*leader_);
     if (it == peers_.end()) continue;
     it->second.streams.measure();
-    DurationNs suspect_after = ASPEN_BUGGIFY("node-router-suspects-early") ? 0 : kSuspectAfter;
+    DurationNs suspect_after =
+        avoided(*leader_) || ASPEN_BUGGIFY("node-router-suspects-early") ? 0 : kSuspectAfter;
     if (it->second.streams.silent_since() > cx.now() - suspect_after) continue;
     ASPEN_CO_CHECK(co_await look_for_leader(cx, *leader_));
   }

@@ -14,7 +14,7 @@
 // that list again and again: members come and go, and move, while a client does nothing. A leader that
 // leaves requests unanswered for kSuspectAfter is suspected: another member is asked who leads, and if it is
 // someone else, the requests move there at once instead of waiting for the connection to time out. A member
-// that could not be reached is left alone for kAvoidFor, also when others still believe that it leads.
+// that is silent is asked last, also when others still believe that it leads.
 //
 // Thread safety: none; the engine thread.
 #pragma once
@@ -134,7 +134,6 @@ class Router final : public MemberAccess {
     explicit Peer(rt::Executor& executor) : streams(executor) {}
     std::string address;
     MemberStreams streams;
-    TimeNs avoid_until = 0;                          // it could not be reached a moment ago
     std::vector<rt::Oneshot<Result<>>*> connecting;  // calls that wait for the stream
   };
 
@@ -160,7 +159,7 @@ class Router final : public MemberAccess {
   bool is_idle(const NodeId& node) const;
   std::string describe(const NodeId& node) const;
   bool avoided(const NodeId& node) const;
-  void avoid(const NodeId& node);
+  void doubt_leader(const NodeId& node);
   void ask_release(const NodeId& node);
   bool gives_up_on_full_disk(const rt::Cx& cx, const Request& request, DurationNs backoff);
 

@@ -80,6 +80,7 @@ class Cluster {
   std::optional<size_t> index_of(const Machine& machine) const;
   // Nodes that start from now on get a ticket with the members that the leader knows, if there is one.
   void renew_ticket();
+  const std::string& ticket() const { return ticket_; }
 
   // Faults that need care; they do nothing when they would be unfair now.
   void crash(size_t i, DiskCrash kind);

@@ -9,6 +9,7 @@
 #include <fstream>
 
 #include "core/lab/exploration/cancel_injection.h"
+#include "core/lab/liveness/drills.h"
 #include "core/lab/model_events.h"
 #include "core/lab/operations/ageing/ageing.h"
 #include "core/lab/operations/blow_step.h"
@@ -78,6 +79,7 @@ struct Scenario {
   bool scales = false;  // likewise (operations/scaling.h)
   bool ages = false;    // a week for each second of `duration` (operations/ageing/ageing.h)
   bool has_zones = false;
+  void (*adapt)(uint64_t seed, ClusterOptions&) = nullptr;
   // Instead of clients and faults: one cancel, at the point the seed chooses (cancel_injection.h).
   bool injects_cancel = false;
   // At the end, of what is left and what was recorded.
@@ -536,6 +538,16 @@ const std::vector<Scenario>& table() {
        .pause_mean = 5 * kSecond,
        .script = writer,
        .ages = true},
+      {.info = {"liveness", "a fault does not heal; the others make progress, and no call fails needlessly"},
+       .clients = 1,
+       .duration = 2 * kSecond,
+       .faults = only({Fault::partition, Fault::one_way, Fault::loss, Fault::reset, Fault::pause,
+                       Fault::crash, Fault::power_cut}),
+       .cluster = {.client_machines = 0},
+       .pause_mean = 200 * kMillisecond,
+       .script = writer,
+       .load = liveness::make_drill,
+       .adapt = liveness::adapt_cluster},
       {.info = {"cancel-injection", "a client's work, cancelled at the suspension point that the seed says"},
        .faults = FaultSet::none(),
        .injects_cancel = true},
@@ -753,6 +765,7 @@ Result<RunReport> run_scenario(const RunOptions& options) {
   ClusterOptions cluster_options = found->cluster;
   cluster_options.members = options.nodes > 0 ? options.nodes : found->nodes;
   cluster_options.history_max = options.history_max;
+  if (found->adapt != nullptr) found->adapt(options.seed, cluster_options);
   ASPEN_TRY(Site site, site_of(*found, options, cluster_options.members));
   World world({.seed = site.seed,
                .recording = record ? Trace::Recording::on : Trace::Recording::off,

@@ -140,9 +140,13 @@ class Module {
 
   // For every connection from attach() on, before the store hears of it. May close it.
   virtual void connection_began(net::Connection& /*connection*/) {}
+  // An unreachable peer counts as disconnected, and as connected when it answers again on the same
+  // connection.
   virtual void on_connected(net::Connection& /*connection*/) {}
   // Also when a dial failed. A newer connection to the same peer may exist already.
   virtual void on_disconnected(net::Connection& /*connection*/, const Error& /*why*/) {}
+  // As net::EndpointOptions::on_liveness. Not for the modules of a named store.
+  virtual void on_liveness(net::Connection& /*connection*/) {}
 
  private:
   friend class ModuleSet;

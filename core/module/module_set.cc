@@ -67,6 +67,10 @@ bool ModuleSet::connection_began(net::Connection& connection) {
   });
 }
 
+void ModuleSet::on_liveness(net::Connection& connection) {
+  for (size_t i = 0; i < running_; ++i) modules_[i]->on_liveness(connection);
+}
+
 void ModuleSet::on_connected(net::Connection& connection) {
   for (size_t i = 0; i < running_; ++i) modules_[i]->on_connected(connection);
 }

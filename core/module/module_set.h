@@ -49,6 +49,7 @@ class ModuleSet {
 
   // False if a module has closed the connection.
   bool connection_began(net::Connection& connection);
+  void on_liveness(net::Connection& connection);
   void on_connected(net::Connection& connection);
   void on_disconnected(net::Connection& connection, const Error& why);
 

@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "core/base/time.h"
+
 namespace aspen::module {
 
 struct NetworkOptions {
@@ -17,6 +19,8 @@ struct NetworkOptions {
   std::string peers_file = {};
   std::string listen_tcp = {};     // host:port; empty: no listener
   std::string advertise_tcp = {};  // its URL; empty: made from the address
+  std::string forward = {};        // of a member: "none", "members" or "all"; empty: the default
+  DurationNs silence_timeout = 0;  // 0: the default
 };
 
 }  // namespace aspen::module

@@ -47,6 +47,18 @@ std::vector<net::Connection*> PeerTable::connections() {
   return endpoint_ != nullptr ? endpoint_->connections() : std::vector<net::Connection*>();
 }
 
+net::Connection* PeerTable::find_open(const NodeId& node) {
+  return endpoint_ != nullptr && node != identity_.id() ? endpoint_->find_open(node) : find(node);
+}
+
+std::vector<net::Connection*> PeerTable::open_connections() {
+  return endpoint_ != nullptr ? endpoint_->open_connections() : std::vector<net::Connection*>();
+}
+
+net::Liveness PeerTable::liveness(const NodeId& node) {
+  return endpoint_ != nullptr ? endpoint_->liveness(node) : net::Liveness::answering;
+}
+
 std::vector<crypto::TicketPeer> PeerTable::members() const {
   std::vector<crypto::TicketPeer> others = members_();
   std::erase_if(others, [this](const crypto::TicketPeer& one) { return one.node == identity_.id(); });

@@ -32,10 +32,15 @@ class PeerTable {
     return open_ ? open_(connection, subprotocol) : connection.open_stream(subprotocol);
   }
 
-  // Null unless connected. Do not keep the pointer across a suspension.
+  // Null unless connected and reachable. Do not keep the pointer across a suspension.
   net::Connection* find(const NodeId& node);
   // The established connections to other nodes, by id.
   std::vector<net::Connection*> connections();
+  // These three are as net::Endpoint's.
+  net::Connection* find_open(const NodeId& node);
+  std::vector<net::Connection*> open_connections();
+  net::Liveness liveness(const NodeId& node);
+  bool is_silent(const NodeId& node) { return liveness(node) != net::Liveness::answering; }
   // Starts to connect; Module::on_connected or on_disconnected follows. All known addresses of the node
   // are raced. Requires: find(node) is null. Errors: UNAVAILABLE (no address is known), and
   // those of Endpoint::connect.

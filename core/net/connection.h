@@ -21,11 +21,19 @@
 namespace aspen::net {
 
 class Endpoint;
+class LivenessDetector;
 
 // The code with which a connection without streams is closed. No stream that ends with it was seen.
 inline constexpr Code kClosedUnused = Code::SESSION_EXPIRED;
 
 enum class ConnectionPhase : uint8_t { connecting, connected, closed };
+
+// How long a peer has left this node waiting (liveness.h).
+enum class Liveness : uint8_t {
+  answering,
+  silent,       // new work should go elsewhere if it can
+  unreachable,  // silent for so long that only patient streams still wait
+};
 
 class Connection {
  public:
@@ -49,6 +57,16 @@ class Connection {
   // What a transfer should keep under way to fill the path: a multiple of the bytes that have lately passed
   // in one round trip, in the busier direction. Its owner sets a lower and an upper bound.
   virtual size_t window_bytes() const { return 0; }
+  Liveness liveness() const;
+  // Pings the peer, so that its silence would show.
+  void probe() const;
+  // Whether to send work now that could not be sent elsewhere afterwards. Not while an answer is late, and
+  // with `after_idling` not before an idle peer has answered a ping. After false, on_liveness or the end
+  // follows.
+  bool confirm(bool after_idling) const;
+  // Null unless it is connected over a network.
+  virtual LivenessDetector* detector() const { return nullptr; }
+
   // The version both ends speak, or none when the peer does not offer the subprotocol.
   virtual std::optional<uint32_t> version(uint64_t subprotocol) const = 0;
 

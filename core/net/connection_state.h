@@ -50,6 +50,7 @@ struct ConnectionState final : Connection {
   const char* path() const override;
   DurationNs round_trip() const override { return connected() ? link->round_trip() : 0; }
   size_t window_bytes() const override { return connected() ? link->window_bytes() : 0; }
+  LivenessDetector* detector() const override { return connected() ? &link->liveness() : nullptr; }
   std::optional<uint32_t> version(uint64_t subprotocol) const override;
   Result<Stream*> open_stream(uint64_t subprotocol) override;
   bool has_streams() const override { return connected() && link->has_streams(); }

@@ -38,6 +38,9 @@ class DatagramSocket {
   // Never called from inside another method of this class.
   virtual void set_callbacks(std::function<void()> readable, std::function<void()> writable) = 0;
 
+  // Who is told that a packet has met a closed port (ICMP), with its destination and its first bytes.
+  virtual void on_refusal(const Receive& /*refused*/) {}
+
   // Room for one packet of packet_bytes_max(), valid until commit() or flush().
   virtual uint8_t* reserve() = 0;
   // Sends the first `size` bytes of the reserved room. A packet that cannot be sent is lost, as on a wire.

@@ -17,8 +17,9 @@ class QuicEndpoint final : public Endpoint {
   Result<Connection*> connect(const NodeId& peer, const std::string& address) override {
     return impl_->connect(peer, address);
   }
-  Connection* find(const NodeId& peer) override { return impl_->find(peer); }
-  std::vector<Connection*> connections() override { return impl_->connections(); }
+  Connection* find_open(const NodeId& peer) override { return impl_->find(peer); }
+  std::vector<Connection*> open_connections() override { return impl_->connections(); }
+  Liveness liveness(const NodeId& peer) override { return impl_->liveness(peer); }
   Paths* paths() override { return impl_.get(); }
   void set_membership(crypto::GrantChain chain) override { impl_->set_membership(std::move(chain)); }
   void close(Code code, std::string_view reason, std::function<void()> done) override {

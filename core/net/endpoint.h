@@ -56,6 +56,8 @@ struct Subprotocol {
   // A stream the peer opened. Set its callbacks here. Null: this side only opens streams.
   std::function<void(Stream&)> on_stream;
   std::function<void(Connection&, BytesView datagram)> on_datagram;
+  // Two nodes that both speak it always watch each other, with twice `keep_alive` and `unreachable_after`.
+  bool vital = false;
 };
 
 struct EndpointOptions {
@@ -71,11 +73,17 @@ struct EndpointOptions {
   std::function<void(Connection&)> on_connected;
   // The connection ended, or a dial failed (then on_connected never ran).
   std::function<void(Connection&, const Error& why)> on_disconnected;
+  // The peer of an open connection has become unreachable, or is still so at the end of a connect().
+  std::function<void(Connection&, const Error& why)> on_unreachable;
+  std::function<void(Connection&)> on_reachable;
+  // After those two, after any other change of Connection::liveness, and for Connection::confirm.
+  std::function<void(Connection&)> on_liveness;
   // An incoming connection was refused before it became one. For logs and tests.
   std::function<void(const std::string& remote_address, const Error& why)> on_refused;
 
   DurationNs idle_timeout = limits::kIdleTimeout;  // silence after which a peer is taken for gone
-  DurationNs keep_alive = limits::kKeepAlive;      // a sign of life is sent after this much silence
+  DurationNs keep_alive = limits::kKeepAlive;      // between pings, while a stream is awaited
+  DurationNs unreachable_after = limits::kIdleTimeout;
   DurationNs handshake_timeout = limits::kHandshakeTimeout;
   size_t connections_max = limits::kConnectionsMax;
   size_t handshakes_max = limits::kHandshakesMax;
@@ -107,10 +115,17 @@ class Endpoint {
   // does not resolve ends the dial with UNAVAILABLE. All addresses of a name are raced, and so are the
   // addresses of further calls while the dial is pending. A tunnel's URL only makes it wait for
   // Paths::dial_via. Errors: INVALID_ARGUMENT (address not "host:port", or our own id), OVERLOADED, SHUTDOWN.
+  // For an unreachable peer it looks for the same connection there, and on_reachable or on_unreachable
+  // follows.
   virtual Result<Connection*> connect(const NodeId& peer, const std::string& address) = 0;
-  // The connection to `peer` if it is connected, else null.
-  virtual Connection* find(const NodeId& peer) = 0;
-  virtual std::vector<Connection*> connections() = 0;  // the connected ones, by id
+  // The connection to `peer` if it is connected and not unreachable, else null.
+  Connection* find(const NodeId& peer);
+  std::vector<Connection*> connections();  // those, by id
+  // The same, with the unreachable ones.
+  virtual Connection* find_open(const NodeId& peer) = 0;
+  virtual std::vector<Connection*> open_connections() = 0;
+  // Also without a connection: then by its dial, or by a recent loss. An untried peer counts as answering.
+  virtual Liveness liveness(const NodeId& peer) = 0;
 
   // What relays and hole punching are built on (paths.h). Null unless the endpoint speaks QUIC.
   virtual Paths* paths() { return nullptr; }

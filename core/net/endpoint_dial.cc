@@ -13,7 +13,9 @@ Result<Connection*> EndpointImpl::connect(const NodeId& peer, const std::string&
   if (auto known = peers_.find(peer); known != peers_.end()) {
     ConnectionState& state = *known->second;
     state.announced = true;
-    if (state.race.open()) {
+    if (state.liveness() == Liveness::unreachable) {
+      redial(state, address);
+    } else if (state.race.open()) {
       if (const Result<> added = add_to_race(state, address); !added) state.race.note(added.error());
     }
     return &state;
@@ -36,8 +38,17 @@ Result<Connection*> EndpointImpl::connect(const NodeId& peer, const std::string&
     }
     state.race.note(added.error());
   }
+  absences_.dial_began(peer, executor_.now());
   if (path_owner_ != nullptr) path_owner_->dial_began(peer);
   return &state;
+}
+
+// These handshakes send no hello, which would replace the connection. They only find out who is at an
+// address.
+void EndpointImpl::redial(ConnectionState& state, const std::string& address) {
+  if (!state.detector()->dialing()) state.race.finish(nullptr);
+  state.detector()->begin_dial();
+  if (!is_tunnel_url(address)) std::ignore = add_to_race(state, address);
 }
 
 Result<> EndpointImpl::add_to_race(ConnectionState& state, const std::string& address) {
@@ -68,8 +79,12 @@ Result<> EndpointImpl::dial(ConnectionState& state, const Address& address) {
   if (address.port() == 0) return fail(Code::INVALID_ARGUMENT, "address {} has no port to connect to", text);
   DialRace& race = state.race;
   if (race.dialed.size() >= kDialAddressesMax || !race.dialed.insert(text).second) return {};
+  // The connection's pings go there anyway, and another node would have answered them with a reset.
+  if (state.connected() && state.link->goes_to(address) && std::erase(strangers_, address) == 0) return {};
   ASPEN_TRY(std::unique_ptr<Link> link, Link::dial(context_, address, state.peer_id));
   link->connection = &state;
+  std::erase(state.dialed_addresses, address);
+  if (state.dialed_addresses.size() == kDialAddressesMax) state.dialed_addresses.pop_back();
   state.dialed_addresses.push_back(address);
   race.links.push_back(&adopt(std::move(link)));
   return {};
@@ -98,17 +113,24 @@ void EndpointImpl::handshake_failed(ConnectionState& state, Link& link) {
   link.connection = nullptr;
   std::erase(state.race.links, &link);
   state.race.failure = link.why();
+  if (state.connected() && link.why().code == Code::WRONG_PEER && !state.link->closed()) {
+    if (state.link->goes_to(link.remote())) state.detector()->refused();
+    if (!state.race.open()) state.detector()->fail_dial(link.why());
+  }
   end_if_lost(state);
 }
 
 bool EndpointImpl::waits_for_relays(ConnectionState& state) {
   if (state.race.relays != DialRace::Relays::untried || path_owner_ == nullptr) return false;
-  if (path_owner_->can_relay(state.peer_id)) state.race.relays = DialRace::Relays::awaited;
+  const Code code = state.race.failure ? state.race.failure->code : Code::UNAVAILABLE;
+  const bool answered =
+      code != Code::UNAVAILABLE && code != Code::CONNECTION_LOST && code != Code::INVALID_ARGUMENT;
+  if (path_owner_->can_relay(state.peer_id, answered)) state.race.relays = DialRace::Relays::awaited;
   return state.race.open();
 }
 
 void EndpointImpl::end_if_lost(ConnectionState& state) {
-  if (state.race.open() || waits_for_relays(state)) return;
+  if (state.connected() || state.race.open() || waits_for_relays(state)) return;
   Error why = state.race.failure.value_or(Error(Code::UNAVAILABLE, "the host name has no address"));
   const bool relayed = state.race.relays == DialRace::Relays::tried;
   if (why.code == Code::UNAVAILABLE || why.code == Code::CONNECTION_LOST) {

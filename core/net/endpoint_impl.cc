@@ -21,15 +21,10 @@ EndpointImpl::EndpointImpl(rt::Executor& executor, rt::Loop* loop, EndpointOptio
       tls_(std::move(tls)),
       socket_(std::move(socket)),
       stateless_(*options_.key, executor.env()),
-      context_{executor_,
-               *this,
-               *tls_,
-               stateless_,
-               *socket_,
-               socket_->local_address(),
-               options_.idle_timeout,
-               options_.keep_alive,
-               options_.handshake_timeout} {}
+      context_{executor_, *this,
+               *tls_,     stateless_,
+               *socket_,  socket_->local_address(),
+               options_,  options_.handshake_timeout} {}
 
 EndpointImpl::~EndpointImpl() = default;
 
@@ -60,6 +55,7 @@ void EndpointImpl::start() {
   };
   auto writable = [this] { executor_.at_turn_end(flush_); };
   socket_->set_callbacks(readable, writable);
+  socket_->on_refusal(std::bind_front(&EndpointImpl::receive_refusal, this));
 }
 
 void EndpointImpl::stop() {
@@ -121,12 +117,23 @@ void EndpointImpl::receive_unknown(const Address& from, BytesView packet, const 
     if (std::optional<ResetToken> token = reset_token_in(packet)) {
       if (auto found = tokens_.find(*token); found != tokens_.end()) return found->second->reset_by_peer();
     }
+    constexpr size_t kStrangersMax = 32;
+    if (std::ranges::count(strangers_, from) == 0) strangers_.push_back(from);
+    if (strangers_.size() > kStrangersMax) strangers_.pop_front();
     uint8_t reset[kPacketBytesMax];
     return reply(reset, stateless_.reset(packet, cid, reset, sizeof reset), from);
   }
   ngtcp2_pkt_hd initial;
   if (closing_ || ngtcp2_accept(&initial, byte_data(packet), packet.size()) != 0) return;
   accept(from, packet, initial, now);
+}
+
+// The connection id in the quoted packet keeps those who are not on the path from forging this.
+void EndpointImpl::receive_refusal(const Address& to, BytesView packet) {
+  if (!has_short_header(packet)) return;
+  for (const auto& [age, link] : links_) {
+    if (link->has_sent(packet) && link->goes_to(to)) return link->liveness().refused();
+  }
 }
 
 void EndpointImpl::accept(const Address& from, BytesView packet, const ngtcp2_pkt_hd& initial, TimeNs now) {

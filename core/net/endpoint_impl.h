@@ -13,6 +13,7 @@
 // Thread safety: none.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <unordered_map>
@@ -42,6 +43,7 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   Result<Connection*> connect(const NodeId& peer, const std::string& address);
   Connection* find(const NodeId& peer);
   std::vector<Connection*> connections();
+  Liveness liveness(const NodeId& peer);
   void set_membership(crypto::GrantChain chain) { options_.membership = std::move(chain); }
   std::string local_address() const { return context_.local.to_string(); }
   void close(Code code, std::string_view reason, std::function<void()> done);
@@ -59,6 +61,7 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   std::vector<Address> dialed_addresses(const NodeId& peer) const override {
     return peers_.at(peer)->dialed_addresses;
   }
+  void ping_via(const Route& route) override { link_to(route.peer).ping_via(route); }
   void dial_via(const Route& route) override;
   void receive_via(const Route& route, BytesView packet) override;
   void send_raw(BytesView packet, const Address& to, const Address& source) override;
@@ -97,7 +100,7 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   void link_ready(Link& link) override;
   void link_closed(Link& link, Bytes packet) override;
   void link_secured(Link& link) override;
-  void link_silent(Link& link) override;
+  void link_liveness(Link& link) override;
   void link_over_share(Link& link) override;
   void send_routed(const Route& route, BytesView packet) override;
   void link_hello(Link& link, Bytes frame) override;
@@ -110,6 +113,7 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   // Packets; endpoint_impl.cc.
   void receive(const Address& from, BytesView packet, TimeNs now);
   void receive_unknown(const Address& from, BytesView packet, const ngtcp2_version_cid& header, TimeNs now);
+  void receive_refusal(const Address& to, BytesView packet);
   void accept(const Address& from, BytesView packet, const ngtcp2_pkt_hd& initial, TimeNs now);
   void send(const uint8_t* packet, size_t size, const Address& to, const Address& source);
   // Answers the packet that is being received.
@@ -125,6 +129,7 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   void reap();
 
   // Dialing; endpoint_dial.cc.
+  void redial(ConnectionState& state, const std::string& address);
   Result<> add_to_race(ConnectionState& state, const std::string& address);
   Result<> dial(ConnectionState& state, const Address& address);
   void dial_all(ConnectionState& state, const std::vector<Address>& addresses);
@@ -167,7 +172,9 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   std::vector<uint64_t> dead_links_;
   size_t half_open_ = 0;  // accepted links without an accepted hello
   ClosedLinks closed_links_;
-  FailedAttempts failed_;  // by socket address and by key
+  Absences absences_;
+  std::deque<Address> strangers_;  // the last few senders of packets that belong to no connection
+  FailedAttempts failed_;          // by socket address and by key
   std::map<NodeId, std::unique_ptr<ConnectionState>> peers_;
   std::vector<std::unique_ptr<ConnectionState>> ended_;
   ShareBudget buffers_{options_.connections_bytes_max};

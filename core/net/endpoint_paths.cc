@@ -55,8 +55,7 @@ void EndpointImpl::end_handshakes(const Address& tunnel) {
 
 void EndpointImpl::receive_via(const Route& route, BytesView packet) {
   // Most packets have a short header and a connection, and need no address of their own.
-  const bool is_short = packet.size() > kCidBytes && (byte_data(packet)[0] & 0x80) == 0;
-  const auto found = is_short ? cids_.find(packet.substr(1, kCidBytes)) : cids_.end();
+  const auto found = has_short_header(packet) ? cids_.find(packet.substr(1, kCidBytes)) : cids_.end();
   if (found != cids_.end())
     return found->second->receive(found->second->remote(), packet, executor_.env().now());
   arriving_ = &route;
@@ -75,10 +74,18 @@ void EndpointImpl::send_routed(const Route& route, BytesView packet) {
   if (path_owner_ == nullptr || packet.empty()) return;
   relayed_in_flush_ = true;
   path_owner_->send_relayed(route, packet);
+  // When the peer comes up during a dial, a relay must not win only because its handshake was repeated first.
+  if (const auto dial = has_short_header(packet) ? peers_.end() : peers_.find(route.peer);
+      dial != peers_.end()) {
+    for (Link* link : dial->second->race.links) {
+      if (link->route() == nullptr) link->repeat_first_packet();
+    }
+  }
 }
 
-void EndpointImpl::link_silent(Link& link) {
-  if (path_owner_ != nullptr && link.connection != nullptr) path_owner_->silent(*link.peer());
+void EndpointImpl::link_liveness(Link& link) {
+  if (!link.liveness().dialing()) link.connection->race.finish(nullptr);
+  if (path_owner_ != nullptr) path_owner_->liveness_changed(*link.connection);
 }
 
 std::string EndpointImpl::describe_paths(const ConnectionState& state) {

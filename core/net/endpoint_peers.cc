@@ -90,6 +90,11 @@ void EndpointImpl::refuse(Link& link, const Error& why) {
 
 void EndpointImpl::link_secured(Link& link) {
   if (!link.dialed()) return;
+  if (const ConnectionState& state = *link.connection; state.connected()) {
+    // A peer that has restarted there answers with a stateless reset.
+    state.link->ping_via({.peer = state.peer_id, .address = link.remote()});
+    return link.close(Error(Code::CANCELLED, "the peer has a connection"), kWireDuplicate, {});
+  }
   attach(*link.connection, link);
   link.send_hello(encode_hello(own_hello(link)), false);
 }
@@ -138,13 +143,14 @@ void EndpointImpl::link_confirmed(Link& link) {
 
 void EndpointImpl::connected(ConnectionState& state) {
   Link& link = *state.link;
+  state.was_dialed = link.dialed();
   link.establish();
   no_longer_half_open(link);
   state.current_phase = ConnectionPhase::connected;
   state.connected_at = executor_.env().now();
-  state.was_dialed = link.dialed();
   state.announced = true;
   state.address = link.where();
+  absences_.connected(state.peer_id);
   log(LogLevel::debug, "net: connected to node {} at {}", state.peer_id.short_string(), state.address);
   if (path_owner_ != nullptr) path_owner_->connected(state.peer_id);
   if (options_.on_connected) executor_.contained([&] { options_.on_connected(state); });
@@ -215,6 +221,11 @@ Connection* EndpointImpl::find(const NodeId& peer) {
   return found->second.get();
 }
 
+Liveness EndpointImpl::liveness(const NodeId& peer) {
+  const Connection* connection = find(peer);
+  return connection != nullptr ? connection->liveness() : absences_.of(peer, executor_.now());
+}
+
 std::vector<Connection*> EndpointImpl::connections() {
   std::vector<Connection*> out;
   for (auto& [id, state] : peers_) {
@@ -225,6 +236,7 @@ std::vector<Connection*> EndpointImpl::connections() {
 
 void EndpointImpl::end_state(ConnectionState& state, Error why) {
   state.current_phase = ConnectionPhase::closed;
+  absences_.ended(state.peer_id, why, executor_.now());
   state.why = std::move(why);
   state.wait.disarm();
   state.race.finish(nullptr);

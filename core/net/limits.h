@@ -20,6 +20,13 @@ inline constexpr size_t kSmallMessageBytes = 4u << 10;    // larger ones do not 
 inline constexpr size_t kDatagramsQueuedMax = 1024;
 inline constexpr DurationNs kIdleTimeout = 10 * kSecond;
 inline constexpr DurationNs kKeepAlive = 3 * kSecond;
+
+// A node's times for silence (liveness.h).
+inline constexpr DurationNs kPingPeriod = 500 * kMillisecond;
+inline constexpr DurationNs kDialOverdueTime = 250 * kMillisecond;
+inline constexpr DurationNs kUnreachableAfter = 2 * kSecond;
+inline constexpr DurationNs kSilenceTimeout = 30 * kSecond;
+inline constexpr DurationNs kSilenceTimeoutMax = 3600 * kSecond;
 // Memory for peers that are not members, divided among their tickets (share_budget.h).
 inline constexpr size_t kConnectionsBytesMax = 1u << 30;    // buffers, streams and QUIC's state
 inline constexpr size_t kConnectionFreeBytes = 256u << 10;  // of each connection, not counted

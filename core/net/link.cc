@@ -4,6 +4,7 @@
 
 #include "core/base/buggify.h"
 #include "core/base/limits.h"
+#include "core/net/connection_state.h"
 #include "core/net/limits.h"
 #include "core/net/quic.h"
 
@@ -45,8 +46,7 @@ Address Link::remote() const {
 
 void Link::set_route(Route route) {
   route_ = std::make_unique<Route>(std::move(route));
-  // QUIC's next retransmission may be due only after the idle timeout. An acknowledgement ends its backoff.
-  context_.owner.send_routed(*route_, std::exchange(unanswered_packet_, {}));
+  ping();
 }
 
 size_t Link::packet_bytes(TimeNs now) const {
@@ -71,8 +71,7 @@ void Link::receive(const Address& from, BytesView packet, TimeNs now) {
   expire_pacing(now);
   if (closed()) return;
   heard_at_ = now;
-  silence_told_ = false;
-  const Address seen = route_ || is_tunnel(from) ? remote() : from;
+  const Address seen = route_ || is_tunnel(from) || (dialed_ && was_established_) ? remote() : from;
   ngtcp2_path path = make_path(context_.local, seen);
   ngtcp2_pkt_info info{};
   if (unanswered_.packets++ == 0) unanswered_.since = now;
@@ -81,8 +80,12 @@ void Link::receive(const Address& from, BytesView packet, TimeNs now) {
   // A peer that sends larger packets has a congestion window of at least two of mtu_.route_bytes().
   const size_t full_bytes = relayed() ? kRelayedPacketBytes : NGTCP2_MAX_UDP_PAYLOAD_SIZE;
   unanswered_.full = packet.size() >= full_bytes && packet.size() <= kPacketBytesMax;
+  const uint64_t in_flight = liveness_.awaits_answer() ? quic::path_info(quic_).bytes_in_flight : 0;
+  received_payload_ = 0;
   after_call(ngtcp2_conn_read_pkt(quic_, &path, &info, byte_data(packet), packet.size(), quic_time(now)));
-  if (!closed()) context_.owner.link_dirty(*this);
+  if (closed()) return;
+  note_received(in_flight);
+  context_.owner.link_dirty(*this);
 }
 
 void Link::reset_by_peer() {
@@ -94,16 +97,14 @@ void Link::reset_by_peer() {
 TimeNs Link::next_timer() const {
   ngtcp2_tstamp expiry = ngtcp2_conn_get_expiry(quic_);
   TimeNs at = expiry >= static_cast<ngtcp2_tstamp>(kNever) ? kNever : static_cast<TimeNs>(expiry);
-  if (phase_ < LinkPhase::established) at = std::min(at, created_at_ + context_.handshake_timeout);
-  if (silence_max_ != 0 && !silence_told_) at = std::min(at, heard_at_ + silence_max_);
+  if (phase_ < LinkPhase::established)
+    at = std::min({at, created_at_ + context_.handshake_timeout, handshake_silence_ends()});
   return at;
 }
 
-void Link::check_silence(TimeNs now) {
-  if (phase_ != LinkPhase::established || silence_told_) return;
-  silence_max_ = context_.keep_alive + 2 * round_trip() + kSilenceMargin;
-  silence_told_ = now >= heard_at_ + silence_max_;
-  if (silence_told_) context_.owner.link_silent(*this);
+// A new dial repeats its first packet sooner than an old one would.
+TimeNs Link::handshake_silence_ends() const {
+  return dialed_ && heard_at_ == created_at_ ? created_at_ + context_.options.unreachable_after : kNever;
 }
 
 void Link::arm_timer(TimeNs now) {
@@ -120,8 +121,8 @@ void Link::handle_timer(TimeNs now) {
     return close(Error(Code::UNAVAILABLE, std::move(what)), to_wire(Code::UNAVAILABLE),
                  "the handshake took too long");
   }
+  if (phase_ < LinkPhase::established && now >= handshake_silence_ends()) return fail(NGTCP2_ERR_IDLE_CLOSE);
   after_call(ngtcp2_conn_handle_expiry(quic_, quic_time(now)));
-  check_silence(now);
   if (!closed()) mark_dirty();
 }
 
@@ -129,6 +130,7 @@ void Link::end(Error why, Bytes packet) {
   if (closed()) return;
   remote_ = remote();
   timer_.disarm();
+  liveness_.stop();
   phase_ = LinkPhase::closed;
   why_ = why;
   buffers_ = ShareHold();
@@ -179,7 +181,8 @@ void Link::establish() {
   if (closed()) return;
   phase_ = LinkPhase::established;
   was_established_ = true;
-  check_silence(heard_at_);
+  unanswered_packet_ = Bytes();
+  liveness_.start(*connection, round_trip());
   mark_ready();
   mark_dirty();
 }
@@ -331,6 +334,8 @@ void Link::deliver() {
   if (!closed()) deliver_hello();
   if (stopped()) return;
   if (was_established_) {
+    deliver_liveness();
+    if (stopped()) return;
     deliver_datagrams();
     if (stopped()) return;
     deliver_streams();

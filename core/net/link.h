@@ -34,6 +34,7 @@
 #include "core/base/share_budget.h"
 #include "core/net/close_code.h"
 #include "core/net/datagram_socket.h"
+#include "core/net/liveness.h"
 #include "core/net/mtu_guard.h"
 #include "core/net/paths.h"
 #include "core/net/quic_compat.h"
@@ -62,7 +63,6 @@ class LinkOwner {
   // It has just closed; `packet` tells the peer (empty: nothing to tell).
   virtual void link_closed(Link& link, Bytes packet) = 0;
   virtual void link_secured(Link& link) = 0;
-  virtual void link_silent(Link& link) = 0;      // as PathOwner::silent
   virtual void link_over_share(Link& link) = 0;  // its ticket holds too much memory
   virtual void send_routed(const Route& route, BytesView packet) = 0;
 
@@ -71,6 +71,7 @@ class LinkOwner {
   virtual void link_confirmed(Link& link) = 0;  // the dialer accepted our hello
   virtual void link_stream(Link& link, StreamState& stream) = 0;
   virtual void link_datagram(Link& link, uint64_t subprotocol, BytesView datagram) = 0;
+  virtual void link_liveness(Link& link) = 0;
   virtual void link_ended(Link& link) = 0;
   // The endpoint is gone: stop calling.
   virtual bool stopped() const = 0;
@@ -84,8 +85,7 @@ struct LinkContext {
   Stateless& stateless;
   const DatagramSocket& socket;
   Address local;
-  DurationNs idle_timeout;
-  DurationNs keep_alive;
+  const EndpointOptions& options;
   DurationNs handshake_timeout;
   mutable size_t window_growth_bytes = 0;  // of all streams
 };
@@ -93,15 +93,20 @@ struct LinkContext {
 // An acknowledgement that has no data to ride on waits this long; it bounds how late a loss is noticed.
 inline constexpr DurationNs kAckDelayMax = 2 * kMillisecond;
 
-// A peer is silent when the answer to a keep-alive is later than two round trips and this.
-inline constexpr DurationNs kSilenceMargin = 200 * kMillisecond;
+// A datagram of a subprotocol that no release has. It is acknowledged and dropped.
+inline constexpr BytesView kPingDatagram{"\0", 1};
+
+// Unlike the smoothed round trip, it is not inflated by a silence that has ended.
+DurationNs recent_round_trip(const quic::PathInfo& path);
 
 enum class LinkPhase : uint8_t { handshaking, secured, established, closed };
 
 struct LinkReadyTag;
 struct LinkDirtyTag;
 
-class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag> {
+class Link final : public rt::ListNode<LinkReadyTag>,
+                   public rt::ListNode<LinkDirtyTag>,
+                   private LivenessDetector::Carrier {
  public:
   static Result<std::unique_ptr<Link>> dial(const LinkContext& context, const Address& remote,
                                             const NodeId& peer, const Route* route = nullptr);
@@ -137,6 +142,14 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   std::vector<Bytes> cids() const;
   // The token that ends this connection if we lose it, for the hello.
   ResetToken own_reset_token() const { return own_reset_token_; }
+
+  // In link_liveness.cc.
+  LivenessDetector& liveness() { return liveness_; }
+  void ping_via(const Route& route) { context_.owner.send_routed(route, unanswered_packet_); }
+  void repeat_first_packet();
+  bool goes_to(const Address& address) const;
+  // Whether a packet with a short header has the connection id that this link sends.
+  bool has_sent(BytesView packet) const;
 
   // The hello. A dialer sends first; the acceptor's FIN comes with its hello, the dialer's with its consent.
   void send_hello(Bytes frame, bool finish);
@@ -209,6 +222,16 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   void update_holds();
   void open_pending_streams();
   void want_to_send(StreamState& stream);
+  // In link_liveness.cc.
+  void ping() override;
+  std::vector<Stream*> open_streams() override;
+  void liveness_changed() override;
+  void give_up(const Error& why) override;
+  Route current_route() const;
+  void note_received(uint64_t in_flight_before);
+  void keep_for_silence(BytesView packet, bool first, uint64_t& in_flight);
+  void deliver_liveness();
+
   // In link_send.cc.
   ngtcp2_ssize write_packet(uint8_t* out, ngtcp2_path_storage& path, TimeNs now);
   ngtcp2_ssize write_datagram(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now);
@@ -216,7 +239,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   StreamState* next_sender();
   void queue_sender(StreamState& stream);
   size_t burst_bytes_max(const quic::PathInfo& path) const;
-  void pace(TimeNs now, const quic::PathInfo& path);
+  void pace(TimeNs now, const quic::PathInfo& path, size_t written);
   void expire_pacing(TimeNs now);
   void begin_mtu_check(TimeNs now);
   void end_mtu_check(TimeNs now);
@@ -236,7 +259,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   bool holds_ack(TimeNs now) const;
   void mark_ready() { context_.owner.link_ready(*this); }
   void arm_timer(TimeNs now);
-  void check_silence(TimeNs now);
+  TimeNs handshake_silence_ends() const;
   TimeNs next_timer() const;
   // A batch of packets shares one `now`, which may be older than a time that ngtcp2 has already seen.
   ngtcp2_tstamp quic_time(TimeNs now);
@@ -254,9 +277,13 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   MtuGuard mtu_;
   std::unique_ptr<Route> route_;
   TimeNs heard_at_ = created_at_;
-  bool silence_told_ = false;
-  DurationNs silence_max_ = 0;  // 0 until established
-  Bytes unanswered_packet_;     // the last one sent into a silence
+  LivenessDetector liveness_{context_.executor, context_.options, *this};
+  bool liveness_news_ = false;
+  bool ping_due_ = false;
+  size_t received_payload_ = 0;  // new bytes of streams and datagrams in the current packet
+  size_t settling_pings_ = 0;
+  Bytes unanswered_packet_;  // the last one sent into a silence; of a handshake, the first
+  Bytes answering_packet_;   // the last one that carried acknowledgements into a silence
   LinkPhase phase_ = LinkPhase::handshaking;
   bool admitted_ = false;  // we accepted the peer's hello
   bool was_established_ = false;

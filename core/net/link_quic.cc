@@ -86,6 +86,7 @@ struct LinkCallbacks {
     Link& self = link(user);
     StreamState* to = stream(stream_user);
     self.unanswered_.data = true;
+    self.received_payload_ += size;
     if (to != nullptr && !to->ended() && !to->fault) {
       self.assembling_bytes_ -= to->reader.pending_bytes();
       size_t credit = to->receive(as_bytes(data, size), (flags & NGTCP2_STREAM_DATA_FLAG_FIN) != 0);
@@ -153,7 +154,9 @@ struct LinkCallbacks {
 
   static int datagram(ngtcp2_conn*, uint32_t, const uint8_t* data, size_t size, void* user) {
     Link& self = link(user);
+    if (as_bytes(data, size) == kPingDatagram) return 0;
     self.unanswered_.data = size < kRelayedPacketBytes;
+    self.received_payload_ += size;
     // Datagrams may be lost: the ones that come too early or too many are.
     if (self.admitted_ && self.datagrams_in_.size() < limits::kDatagramsQueuedMax) {
       self.datagrams_in_.emplace_back(as_bytes(data, size));
@@ -221,7 +224,7 @@ Result<> Link::start(const NodeId* peer, const ngtcp2_pkt_hd* initial,
   params.initial_max_stream_data_bidi_local = stream_window_bytes;
   params.initial_max_stream_data_bidi_remote = stream_window_bytes;
   params.initial_max_streams_bidi = dialed_ ? limits::kStreamsPerPeerMax : 1;
-  params.max_idle_timeout = static_cast<ngtcp2_duration>(context_.idle_timeout);
+  params.max_idle_timeout = 0;  // LivenessDetector decides, unless the peer sets a limit
   params.max_ack_delay = static_cast<ngtcp2_duration>(kAckDelayMax);
   params.max_datagram_frame_size = kDatagramFrameBytesMax;
   params.active_connection_id_limit = kCidsMax;
@@ -262,7 +265,6 @@ void Link::admit() {
   admitted_ = true;
   ngtcp2_conn_extend_max_offset(quic_, kConnectionWindowBytes - kHelloWindowBytes);
   if (!dialed_) ngtcp2_conn_extend_max_streams_bidi(quic_, limits::kStreamsPerPeerMax);
-  ngtcp2_conn_set_keep_alive_timeout(quic_, static_cast<ngtcp2_duration>(context_.keep_alive));
   mark_dirty();
 }
 

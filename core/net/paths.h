@@ -18,6 +18,8 @@
 
 namespace aspen::net {
 
+class Connection;
+
 // The usual size of a relayed packet, which leaves space for a header in a datagram of the relay's
 // connection. Handshakes, datagrams and one packet after a change of route may have up to kPacketBytesMax.
 inline constexpr size_t kRelayedPacketBytes = 1000;
@@ -37,16 +39,17 @@ struct Route {
 class PathOwner {
  public:
   virtual void dial_began(const NodeId& peer) = 0;
-  // Whether a dial whose addresses have all failed should wait for Paths::dial_via.
-  virtual bool can_relay(const NodeId& peer) = 0;
+  // Whether a dial whose addresses have all failed should wait for Paths::dial_via. `answered`: a node there
+  // refused it.
+  virtual bool can_relay(const NodeId& peer, bool answered) = 0;
   // The relays that a failed dial has tried, for its error.
   virtual std::string describe_dial(const NodeId& peer) = 0;
   virtual std::string describe_tunnels() = 0;
   virtual void connected(const NodeId& peer) = 0;
   // A connection or a dial has ended.
   virtual void ended(const NodeId& peer) = 0;
-  // The answer to a keep-alive is overdue. Called once per silence.
-  virtual void silent(const NodeId& peer) = 0;
+  // As EndpointOptions::on_liveness.
+  virtual void liveness_changed(Connection& connection) = 0;
   virtual void send_relayed(const Route& route, BytesView packet) = 0;
   // A UDP payload that starts with kRawPrefix, without it.
   virtual void received_raw(BytesView packet, const Address& from, const Address& arrived_at) = 0;
@@ -76,10 +79,13 @@ class Paths {
   // Sends kRawPrefix and `packet`, unless the socket cannot reach `to`.
   virtual void send_raw(BytesView packet, const Address& to, const Address& source) = 0;
 
-  // The rest requires that Endpoint::find has the peer.
+  // The rest requires that Endpoint::find_open has the peer.
   // Null while packets go to the address at which the connection began.
   virtual const Route* route(const NodeId& peer) const = 0;
   virtual void set_route(Route route) = 0;
+  // Sends a copy of the last unanswered packet there. If the peer has restarted, its reset ends the
+  // connection.
+  virtual void ping_via(const Route& route) = 0;
   virtual std::vector<Address> dialed_addresses(const NodeId& peer) const = 0;
   virtual TimeNs heard_at(const NodeId& peer) const = 0;
   virtual size_t datagrams_queued(const NodeId& peer) const = 0;

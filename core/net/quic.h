@@ -36,4 +36,8 @@ inline ngtcp2_path make_path(const Address& local, const Address& remote) {
   return {end(local), end(remote), nullptr};
 }
 
+inline bool has_short_header(BytesView packet) {
+  return packet.size() > kCidBytes && (byte_data(packet)[0] & 0x80) == 0;
+}
+
 }  // namespace aspen::net

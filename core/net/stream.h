@@ -70,12 +70,22 @@ class Stream {
   // Code::OK when both sides finished; otherwise why: the code of a reset, or the end of the connection.
   virtual void on_close(std::function<void(const Error& why)> callback) = 0;
 
+  // An ordinary stream is reset when its peer becomes unreachable. A patient one lasts as long as its
+  // connection, if both ends say so. While `awaited` returns true, the peer is pinged as often as for an
+  // ordinary one.
+  void make_patient(std::function<bool()> awaited = [] { return false; }) { awaited_ = std::move(awaited); }
+  bool patient() const { return awaited_ != nullptr; }
+  bool awaited() const { return !patient() || awaited_(); }
+
   // For the owner of the subprotocol; not touched here.
   void* user_data = nullptr;
 
  protected:
   Stream() = default;
   ~Stream() = default;
+
+ private:
+  std::function<bool()> awaited_;
 };
 
 }  // namespace aspen::net

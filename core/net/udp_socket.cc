@@ -1,6 +1,7 @@
 #include "core/net/udp_socket.h"
 
 #include <ifaddrs.h>
+#include <linux/errqueue.h>
 #include <net/if.h>
 #include <netinet/udp.h>
 #include <sys/epoll.h>
@@ -278,7 +279,36 @@ void UdpSocket::set_callbacks(std::function<void()> readable, std::function<void
       if (!blocked_) writable_();
     }
     if ((events & ~uint32_t{EPOLLOUT}) != 0) readable_();
+    if ((events & EPOLLERR) != 0) read_errors();
   });
+}
+
+void UdpSocket::on_refusal(const Receive& refused) {
+  refused_ = refused;
+  set_option(fd_, IPPROTO_IP, IP_RECVERR, 1);
+  set_option(fd_, IPPROTO_IPV6, IPV6_RECVERR, 1);
+}
+
+void UdpSocket::read_errors() {
+  for (size_t left = kPacketsMax; left > 0; --left) {
+    sockaddr_in6 to{};
+    uint8_t quoted[64];
+    alignas(cmsghdr) char control[256];
+    iovec vector{quoted, sizeof quoted};
+    msghdr header{};
+    header.msg_name = &to;
+    header.msg_namelen = sizeof to;
+    header.msg_iov = &vector;
+    header.msg_iovlen = 1;
+    header.msg_control = control;
+    header.msg_controllen = sizeof control;
+    const ssize_t size = recvmsg(fd_, &header, MSG_ERRQUEUE | MSG_DONTWAIT);
+    if (size < 0) return;
+    auto error = find_control<sock_extended_err>(header, IPPROTO_IP, IP_RECVERR);
+    if (!error) error = find_control<sock_extended_err>(header, IPPROTO_IPV6, IPV6_RECVERR);
+    if (error && error->ee_errno == ECONNREFUSED && to.sin6_family != AF_UNSPEC)
+      refused_(Address(reinterpret_cast<const sockaddr*>(&to)), as_bytes(quoted, static_cast<size_t>(size)));
+  }
 }
 
 uint8_t* UdpSocket::reserve() {
@@ -341,7 +371,9 @@ void UdpSocket::flush() {
     int n = sendmmsg(fd_, messages, static_cast<unsigned>(count), 0);
     if (n < 0) {
       if (errno == EINTR) continue;
-      if (errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS) return set_blocked(true);
+      if (errno == EAGAIN || errno == EWOULDBLOCK) return set_blocked(true);
+      // An ICMP error fails the next send, to whichever peer that goes.
+      if (errno != ENOBUFS && !std::exchange(packets_[sent_].repeated, true)) continue;
       // Segments over the device's MTU (EINVAL on older kernels). The shorter last one may still fit.
       if (runs[0] > 1 && (errno == EMSGSIZE || errno == EINVAL)) {
         for (size_t i = 0; i < runs[0]; ++i) packets_[sent_ + i].alone = true;
@@ -354,7 +386,7 @@ void UdpSocket::flush() {
         segmentation_ = false;
         continue;
       }
-      // No route, a firewall, a late ICMP error: to QUIC the packets are lost like any other.
+      // No route, a firewall, a full queue: to QUIC the packets are lost like any other.
       sent_ += runs[0];
       continue;
     }

@@ -28,6 +28,7 @@ class UdpSocket final : public DatagramSocket {
   size_t packet_bytes_max(const Address& to) const override;
   bool is_neighbour(const Address& to) const override;
   void set_callbacks(std::function<void()> readable, std::function<void()> writable) override;
+  void on_refusal(const Receive& refused) override;
   uint8_t* reserve() override;
   void commit(size_t size, const Address& to) override { commit_from(size, to, {}); }
   void commit_from(size_t size, const Address& to, const Address& source) override;
@@ -46,6 +47,7 @@ class UdpSocket final : public DatagramSocket {
     Address to;
     Address source;
     bool alone = false;  // its segmented send was refused
+    bool repeated = false;
   };
   struct ReceiveBuffers;
 
@@ -54,6 +56,7 @@ class UdpSocket final : public DatagramSocket {
   // The packets from `first` that can leave as one segmented send.
   size_t run_length(size_t first) const;
   void set_blocked(bool blocked);
+  void read_errors();
 
   rt::Loop& loop_;
   int fd_;
@@ -69,6 +72,7 @@ class UdpSocket final : public DatagramSocket {
   std::vector<Packet> packets_;
   size_t sent_ = 0;  // packets_ before this have left
   std::unique_ptr<ReceiveBuffers> receive_;
+  Receive refused_;
   std::function<void()> readable_;
   std::function<void()> writable_;
   std::unique_ptr<rt::FdWatch> watch_;

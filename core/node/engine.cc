@@ -18,11 +18,6 @@ namespace aspen::node {
 namespace {
 
 constexpr DurationNs kExpiryPeriod = 200 * kMillisecond;
-constexpr DurationNs kPeerIdleTimeout = 4 * kSecond;
-constexpr DurationNs kPeerKeepAlive = kSecond;
-// Watches hear of nothing until the end of a member that died is noticed.
-constexpr DurationNs kMemberIdleTimeout = 2 * kSecond;
-constexpr DurationNs kMemberKeepAlive = 500 * kMillisecond;
 constexpr DurationNs kSpacePeriod = 10 * kMillisecond;
 constexpr DurationNs kAskAgain = 20 * kMillisecond;
 
@@ -217,9 +212,15 @@ Result<> Engine::open_endpoint() {
   options.network = identity_->network;
   options.membership = identity_->membership;
   options.listen = options_.listen;
-  options.idle_timeout = is_member() ? kPeerIdleTimeout : kMemberIdleTimeout;
-  options.keep_alive = is_member() ? kPeerKeepAlive : kMemberKeepAlive;
-  net::Subprotocol raft{.id = kRaft, .version_max = kv::kClusterVersionMax};
+  const DurationNs patience = options_.network.silence_timeout;
+  if (patience != 0 && (patience < limits::kUnreachableAfter || patience > limits::kSilenceTimeoutMax)) {
+    return fail(Code::INVALID_ARGUMENT, "`silence_timeout` is {} s; use {} to {} s", in_seconds(patience),
+                limits::kUnreachableAfter / kSecond, limits::kSilenceTimeoutMax / kSecond);
+  }
+  options.idle_timeout = patience != 0 ? patience : limits::kSilenceTimeout;
+  options.unreachable_after = limits::kUnreachableAfter;
+  options.keep_alive = limits::kPingPeriod;
+  net::Subprotocol raft{.id = kRaft, .version_max = kv::kClusterVersionMax, .vital = true};
   net::Subprotocol snapshot{.id = kSnapshot};
   net::Subprotocol store{.id = kStore, .version_max = std::max(kDeadlinesVersion, kv::kClusterVersionMax)};
   net::Subprotocol watch{.id = kWatch};
@@ -255,16 +256,22 @@ Result<> Engine::open_endpoint() {
   };
   options.on_disconnected = [this](net::Connection& connection, const Error& why) {
     // The mesh keeps dialing failed storeless nodes, which would fill the log.
-    const bool notable = (connection.membership().roles != 0 && why.code != net::kClosedUnused) ||
-                         std::ranges::count(members(), connection.peer(), &crypto::TicketPeer::node) > 0;
-    log(notable ? LogLevel::info : LogLevel::debug, "connection to {} ended: {}",
-        connection.peer().short_string(), why.to_string());
+    const bool redialed = connection.connected() && why.code == Code::UNAVAILABLE;
+    const bool notable =
+        (connection.membership().roles != 0 && !redialed && why.code != net::kClosedUnused) ||
+        std::ranges::count(members(), connection.peer(), &crypto::TicketPeer::node) > 0;
+    log(notable ? LogLevel::info : LogLevel::debug, "connection to {} {}: {}",
+        connection.peer().short_string(), connection.connected() ? "is interrupted" : "ended",
+        why.to_string());
     gate_->connection_ended(connection.peer(), why);
     router_->on_disconnected(connection, successors_->on_disconnected(connection, why));
     if (member_router_) member_router_->on_disconnected(connection, why);
     peers_->on_disconnected(connection, why);
     modules_->on_disconnected(connection, why);
   };
+  options.on_reachable = options.on_connected;
+  options.on_unreachable = options.on_disconnected;
+  options.on_liveness = [this](net::Connection& connection) { modules_->on_liveness(connection); };
   options.on_refused = [](const std::string& from, const Error& why) {
     log(LogLevel::info, "refused a connection from {}: {}", from, why.to_string());
   };
@@ -490,7 +497,7 @@ rt::Task<Result<>> Engine::join(rt::Cx& cx, bool again) {
 rt::Task<Result<>> Engine::end_expired(rt::Cx& cx) {
   for (;;) {
     ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kExpiryPeriod)));
-    for (net::Connection* connection : endpoint_->connections()) {
+    for (net::Connection* connection : endpoint_->open_connections()) {
       WallNs not_after = connection->membership().not_after;
       if (not_after != 0 && env_.wall_now() > not_after) {
         connection->close(Code::GRANT_EXPIRED, "the peer's membership has expired");

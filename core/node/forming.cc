@@ -6,7 +6,6 @@
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/net/address.h"
-#include "core/net/paths.h"
 #include "core/node/successors.h"
 
 namespace aspen::node {
@@ -21,7 +20,6 @@ constexpr DurationNs kWaitingNoticePeriod = 10 * kSecond;
 // Before founding. Members at other addresses dial the listed ones every second, and make their cluster
 // known.
 constexpr DurationNs kListenTime = 3 * kSecond;
-constexpr DurationNs kHeardTime = 1300 * kMillisecond;  // a little more than the keep-alive period
 constexpr size_t kMetMax = 8;
 constexpr size_t kAskedMax = 128;
 constexpr int kRoundsOfTheFirst = 8;  // in which only the candidate with the lowest id proposes
@@ -147,8 +145,8 @@ bool Forming::hears(const NodeId& node) const {
   if (node == context_.identity.id()) return true;
   net::Connection* connection = context_.peers.find(node);
   if (connection == nullptr) return false;
-  const net::Paths* paths = connection->endpoint().paths();
-  return paths == nullptr || context_.executor.now() - paths->heard_at(node) < kHeardTime;
+  connection->probe();
+  return connection->liveness() == net::Liveness::answering;
 }
 
 rt::Task<Result<>> Forming::meet(rt::Cx& cx, Listed& listed) {

@@ -322,10 +322,16 @@ void add_network_options(CLI::App* command, NodeOptions& options) {
                    "bytes per second for copying logs and named stores (default: 128 MiB)")
       ->option_text("SIZE")
       ->transform(Program::byte_size());
+  Program::add_time(command, "--silence-timeout", options.silence_timeout_ns,
+                    "close a connection after so much silence (default: 30s)");
+  command
+      ->add_option("--forward", options.forward,
+                   "whose packets to forward (default: members; all with --defaults 0.4)")
+      ->option_text("none|members|all");
   command->add_flag("--relay", options.relay, "forward packets between nodes that cannot dial each other");
   command
       ->add_option("--relay-rate", options.relay_bytes_per_second,
-                   "bytes per second that --relay forwards (default: 16 MiB)")
+                   "bytes per second that are forwarded (default: 16 MiB)")
       ->option_text("SIZE")
       ->transform(Program::byte_size());
   command

@@ -74,6 +74,8 @@ Result<std::vector<Node>> open_nodes(std::span<const NodeOptions> all, aspen_cq_
     options.upgrade_hold = one.upgrade_hold;
     options.listen_tcp = one.listen_tcp.c_str();
     options.advertise_tcp = one.advertise_tcp.c_str();
+    options.forward = one.forward.c_str();
+    options.silence_timeout_ns = one.silence_timeout_ns;
     options.lease_reads = one.lease_reads;
     options.member_reads = one.member_reads;
     options.data_only = one.data_only;

@@ -49,6 +49,8 @@ struct NodeOptions {
   bool upgrade_hold = false;
   std::string listen_tcp = {};
   std::string advertise_tcp = {};
+  std::string forward = {};
+  int64_t silence_timeout_ns = 0;
 };
 
 // True when a node was made in `dir` before.

@@ -405,6 +405,7 @@ async function openNode(mode, names, options) {
     capabilities: options.capabilities === undefined ? [] : [capabilityJson(options.capabilities)],
     relay: options.relay === true,
     relayBytesPerSecond: count(options.relayBytesPerSecond, 'relayBytesPerSecond'),
+    silenceTimeoutNs: nanoseconds(options.silenceTimeoutMs, 'silenceTimeoutMs'),
     portMapping: options.portMapping === true,
     mdns: options.mdns === true,
     dataOnly: options.dataOnly === true,
@@ -417,6 +418,7 @@ async function openNode(mode, names, options) {
     request[name] = Array.from(addresses, (address) => text(address, 'an address'));
   }
   if (options.secretFile !== undefined) request.secretFile = text(options.secretFile, 'secretFile');
+  if (options.forward !== undefined) request.forward = text(options.forward, 'forward');
   if (options.nat !== undefined) request.nat = text(options.nat, 'nat');
   if (options.peersFile !== undefined) request.peersFile = text(options.peersFile, 'peersFile');
   if (options.listenTcp !== undefined) request.listenTcp = text(options.listenTcp, 'listenTcp');

@@ -46,7 +46,7 @@ struct TextList {
 // historyRevisions, historyNs, deadVoterNs, journalSegmentBytes, cacheBytes, clockDriftPpmMax, leaseReads,
 // memberReads, tags, keyFile, capabilities, relay, relayBytesPerSecond, nat, portMapping, mdns, dhtBootstrap,
 // peersFile, dataOnly, secretFile, expect, peers, moveBytesPerSecond, upgradeHold, listenTcp,
-// advertiseTcp, defaults}, tag)
+// advertiseTcp, defaults, forward, silenceTimeoutNs}, tag)
 Napi::Value open(Info info) {
   Napi::Env env = info.Env();
   if (!info[0].IsObject()) return type_error(env, "open: options");
@@ -105,6 +105,9 @@ Napi::Value open(Info info) {
   options.advertise_tcp = advertise_tcp ? advertise_tcp->c_str() : nullptr;
   auto defaults = get_text(object.Get("defaults"));
   options.defaults = defaults ? defaults->c_str() : nullptr;
+  auto forward = get_text(object.Get("forward"));
+  options.forward = forward ? forward->c_str() : nullptr;
+  options.silence_timeout_ns = get_integer(object.Get("silenceTimeoutNs"));
   options.data_only = get_flag(object.Get("dataOnly")) ? 1 : 0;
   auto secret_file = get_text(object.Get("secretFile"));
   options.secret_file = secret_file ? secret_file->c_str() : nullptr;

@@ -395,6 +395,8 @@ class NodeOptions:
     peers_file: str | None
     listen_tcp: str | None
     advertise_tcp: str | None
+    forward: str | None
+    silence_timeout_ns: int
     defaults: str | None
     open_timeout_ns: int
     heartbeat_ns: int

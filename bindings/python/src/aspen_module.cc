@@ -297,6 +297,8 @@ py::class_<Node> bind_node(py::module_& module) {
       .def_readwrite("peers_file", &NodeOptions::peers_file)
       .def_readwrite("listen_tcp", &NodeOptions::listen_tcp)
       .def_readwrite("advertise_tcp", &NodeOptions::advertise_tcp)
+      .def_readwrite("forward", &NodeOptions::forward)
+      .def_readwrite("silence_timeout_ns", &NodeOptions::silence_timeout_ns)
       .def_readwrite("defaults", &NodeOptions::defaults)
       .def_readwrite("open_timeout_ns", &NodeOptions::open_timeout_ns)
       .def_readwrite("heartbeat_ns", &NodeOptions::heartbeat_ns)

@@ -214,6 +214,8 @@ Op Node::open(const NodeOptions& options, Completion to) {
   if (options.peers_file) out.peers_file = options.peers_file->c_str();
   if (options.listen_tcp) out.listen_tcp = options.listen_tcp->c_str();
   if (options.advertise_tcp) out.advertise_tcp = options.advertise_tcp->c_str();
+  if (options.forward) out.forward = options.forward->c_str();
+  out.silence_timeout_ns = options.silence_timeout_ns;
   if (options.defaults) out.defaults = options.defaults->c_str();
   out.history_revisions = options.history_revisions;
   out.history_ns = options.history_ns;

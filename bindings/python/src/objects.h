@@ -63,7 +63,8 @@ class Op {
 
 struct NodeOptions {
   int32_t mode = ASPEN_MODE_EMBEDDED;
-  std::optional<std::string> dir, listen, advertise, ticket, listen_tcp, advertise_tcp, defaults;
+  std::optional<std::string> dir, listen, advertise, ticket, listen_tcp, advertise_tcp, defaults, forward;
+  int64_t silence_timeout_ns = 0;
   std::optional<std::string> restore_from, key_file, nat, peers_file, secret_file;
   std::vector<std::string> tags, capabilities, dht_bootstrap, peers;
   bool relay = false, port_mapping = false, mdns = false;

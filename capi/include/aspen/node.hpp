@@ -53,6 +53,8 @@ struct NodeOptions {
   std::string listen_tcp{};
   std::string advertise_tcp{};
   std::string defaults{};
+  std::string forward{};
+  Duration silence_timeout{};
 };
 
 // aspen_ticket_options_t explains each field.
@@ -290,6 +292,8 @@ inline Op<Node> open_node(const NodeOptions& options) {
     c.dht_bootstrap_count = options.dht_bootstrap.size();
     c.listen_tcp = in.optional_text(options.listen_tcp);
     c.advertise_tcp = in.optional_text(options.advertise_tcp);
+    c.forward = in.optional_text(options.forward);
+    c.silence_timeout_ns = options.silence_timeout.count();
     c.peers_file = in.optional_text(options.peers_file);
     c.data_only = options.data_only;
     c.secret_file = in.optional_text(options.secret_file);

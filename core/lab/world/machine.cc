@@ -129,6 +129,11 @@ class Machine::Incarnation final : public node::Platform {
     return file;
   }
   Result<std::unique_ptr<net::Endpoint>> open_endpoint(net::EndpointOptions options) override {
+    ASPEN_TRY(auto endpoint, open_transport(std::move(options)));
+    if (machine_.endpoint_ == nullptr) machine_.endpoint_ = endpoint.get();
+    return endpoint;
+  }
+  Result<std::unique_ptr<net::Endpoint>> open_transport(net::EndpointOptions options) {
     Network& network = machine_.world_.network();
     std::string address = options.listen.empty() ? machine_.address_ : options.listen;
     if (machine_.transport_ == Transport::simulated) return network.open(host_, address, std::move(options));
@@ -233,6 +238,7 @@ Machine::~Machine() {
 void Machine::start(node::NodeOptions options) {
   ASPEN_ASSERT(state() == State::off);
   ++incarnations_;
+  endpoint_ = nullptr;
   failure_.reset();
   options.dir = options.mode == node::Mode::client ? "" : kDir;
   incarnation_.reset();
@@ -248,6 +254,7 @@ void Machine::stop() {
 
 void Machine::crash(DiskCrash kind) {
   world_.note(index_, "crash", "{}", kind == DiskCrash::process_kill ? "process" : "power");
+  world_.network().set_refusing(address_, kind == DiskCrash::process_kill);
   incarnation_->crash(kind);
   if (incarnation_->stuck()) {
     (void)incarnation_.release();

@@ -60,6 +60,8 @@ class Machine {
   node::Replica* replica();
   // Null when off.
   Host* host();
+  // Requires: serving.
+  net::Endpoint* endpoint() { return endpoint_; }
   Disk& disk() { return disk_; }
   // What its close waits for.
   std::string pending() const;
@@ -80,6 +82,7 @@ class Machine {
   Transport transport_;
   Disk disk_;
   uint64_t incarnations_ = 0;
+  net::Endpoint* endpoint_ = nullptr;
   std::optional<Error> failure_;
   std::unique_ptr<Incarnation> incarnation_;
 };

@@ -131,6 +131,12 @@ void Network::reset_end(std::string_view at, std::string_view peer) {
   }
 }
 
+void Network::move(std::string_view from, const std::string& to) {
+  const Port old = ports_[port_of(from)];
+  unbind(port_of(from), *old.receiver);
+  old.receiver->moved(bind(*old.host, to, *old.receiver).value());
+}
+
 void Network::count_reset(const Packet& packet) {
   ++counters_.resets;
   tell("reset", packet);
@@ -198,10 +204,29 @@ void Network::fly(Direction& way, std::unique_ptr<Packet> packet) {
 void Network::arrive(Direction& way, std::unique_ptr<Packet> packet) {
   Port& port = ports_[packet->to];
   bool cut = way.cut && !ASPEN_MUTANT("lab-net-cut-leaks");
-  if (cut || port.receiver == nullptr || port.host->dead()) return lose(std::move(packet));
+  const bool closed = port.receiver == nullptr || port.host->dead();
+  if (!cut && closed && port.refuses) refuse(*packet);
+  if (cut || closed) return lose(std::move(packet));
   port.host->deliver([arrival = Arrival(this, std::move(packet), port.incarnation)]() mutable {
     arrival.network->land(arrival);
   });
+}
+
+void Network::refuse(const Packet& packet) {
+  constexpr size_t kQuotedBytes = 64;
+  const Direction& back = direction(packet.to, packet.from);
+  if (back.cut || packet.kind == PacketKind::initial) return;
+  auto quote = std::make_shared<Packet>();
+  quote->from_key = packet.from_key;
+  quote->to = packet.to;
+  quote->bytes = packet.bytes.substr(0, kQuotedBytes);
+  events_.after(back.faults.value_or(faults).latency,
+                [&sender = ports_[packet.from], incarnation = packet.incarnation, quote] {
+                  if (sender.incarnation != incarnation) return;
+                  sender.host->deliver([&sender, incarnation, quote] {
+                    if (sender.incarnation == incarnation) sender.receiver->refused(*quote);
+                  });
+                });
 }
 
 void Network::land(Arrival& arrival) {

@@ -89,6 +89,11 @@ class Network {
   void reset(std::string_view a, std::string_view b);
   void reset_end(std::string_view at, std::string_view peer);
 
+  // The socket at `from` gets another address, and is not told.
+  void move(std::string_view from, const std::string& to);
+  // Whether the machine at that address refuses packets while no process is bound to it, as by ICMP.
+  void set_refusing(std::string_view address, bool refuses) { ports_[port_of(address)].refuses = refuses; }
+
   const Counters& counters() const { return counters_; }
   // What: "send", "lose", "deliver", "repeat", "reset". Of address_of() two ports.
   std::function<void(const char* what, uint32_t from, uint32_t to, size_t bytes)> trace;
@@ -110,6 +115,7 @@ class Network {
     Host* host = nullptr;
     Receiver* receiver = nullptr;
     uint64_t incarnation = 0;
+    bool refuses = false;
   };
   struct Direction {
     bool cut = false;
@@ -141,6 +147,7 @@ class Network {
   std::optional<DurationNs> delay_of(Direction& direction, const Faults& faults, size_t size);
   void arrive(Direction& direction, std::unique_ptr<Packet> packet);
   void land(Arrival& arrival);
+  void refuse(const Packet& packet);
   void lose(std::unique_ptr<Packet> packet);
   void send_again(std::unique_ptr<Packet> packet);
   void tell(const char* what, const Packet& packet) {

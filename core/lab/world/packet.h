@@ -18,10 +18,9 @@ namespace aspen::lab {
 enum class PacketKind : uint8_t { initial, accepted, hello, confirm, data, datagram, close, reset, raw };
 
 struct Handshake {
-  NodeId node;                  // initial, accepted, reset: who sends it, as TLS would prove
-  NodeId wanted;                // initial: whom it is for
-  DurationNs idle_timeout = 0;  // initial, accepted
-  net::Hello hello;             // hello
+  NodeId node;       // initial, accepted, reset: who sends it, as TLS would prove
+  NodeId wanted;     // initial: whom it is for
+  net::Hello hello;  // hello
 };
 
 struct CloseNotice {
@@ -73,6 +72,10 @@ class Receiver {
  public:
   // Runs on the host, outside its turns. False: not taken, as if it had been lost.
   virtual bool arrive(Packet& packet) = 0;
+  // A packet of its own has met a closed port. Runs as arrive() does.
+  virtual void refused(const Packet& /*packet*/) {}
+  // Of a socket: it is bound to that port from now on.
+  virtual void moved(uint32_t /*port*/) {}
   // Whether a packet of this link is worth sending again.
   virtual bool sends(uint64_t key) const = 0;
   // All connections to the address are lost, without the peer being told.

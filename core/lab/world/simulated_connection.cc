@@ -18,6 +18,10 @@ std::string SimulatedConnection::remote_address() const {
   return address;
 }
 
+net::LivenessDetector* SimulatedConnection::detector() const {
+  return connected() ? &link->liveness() : nullptr;
+}
+
 bool SimulatedConnection::has_streams() const {
   return connected() && link->has_streams();
 }

@@ -26,6 +26,7 @@ struct SimulatedConnection final : net::Connection {
   DurationNs round_trip() const override;
   std::optional<uint32_t> version(uint64_t subprotocol) const override;
   Result<net::Stream*> open_stream(uint64_t subprotocol) override;
+  net::LivenessDetector* detector() const override;
   bool has_streams() const override;
   Result<> send_datagram(uint64_t subprotocol, BytesView datagram) override;
   size_t datagram_bytes_max(uint64_t subprotocol) const override;

@@ -24,8 +24,9 @@ class Face final : public net::Endpoint {
   Result<net::Connection*> connect(const NodeId& peer, const std::string& address) override {
     return endpoint_->connect(peer, address);
   }
-  net::Connection* find(const NodeId& peer) override { return endpoint_->find(peer); }
-  std::vector<net::Connection*> connections() override { return endpoint_->connections(); }
+  net::Connection* find_open(const NodeId& peer) override { return endpoint_->find(peer); }
+  std::vector<net::Connection*> open_connections() override { return endpoint_->connections(); }
+  net::Liveness liveness(const NodeId& peer) override { return endpoint_->liveness(peer); }
   void set_membership(crypto::GrantChain chain) override { endpoint_->set_membership(std::move(chain)); }
   void close(Code code, std::string_view reason, std::function<void()> done) override {
     endpoint_->close(code, reason, std::move(done));
@@ -71,7 +72,8 @@ bool SimulatedEndpoint::arrive(Packet& packet) {
   if (stopped_ || packet.kind == PacketKind::raw) return false;
   if (auto found = links_.find(packet.to_key); found != links_.end()) {
     // An address may change hands; a link does not move.
-    if (found->second->remote() == packet.from) found->second->receive(packet);
+    if (found->second->remote() == packet.from || packet.kind == PacketKind::reset)
+      found->second->receive(packet);
     return true;
   }
   if (packet.kind == PacketKind::initial && !closing_) {
@@ -82,6 +84,11 @@ bool SimulatedEndpoint::arrive(Packet& packet) {
   }
   answer_unknown(packet);
   return true;
+}
+
+void SimulatedEndpoint::refused(const Packet& packet) {
+  const auto link = links_.find(packet.from_key);
+  if (link != links_.end() && link->second->remote() == packet.to) link->second->liveness().refused();
 }
 
 // For a connection that ended a moment ago, or that this node had before it restarted.
@@ -130,7 +137,7 @@ bool SimulatedEndpoint::accept(const Packet& initial) {
   slot = std::make_unique<SimulatedLink>(*this, false, initial.to_key, initial.from, initial.handshake->node);
   slot->counted = true;
   ++half_open_;
-  slot->start(&initial);
+  slot->start();
   return true;
 }
 

@@ -36,12 +36,14 @@ class SimulatedEndpoint final : public Receiver, public std::enable_shared_from_
   Result<net::Connection*> connect(const NodeId& peer, const std::string& address);
   net::Connection* find(const NodeId& peer);
   std::vector<net::Connection*> connections();
+  net::Liveness liveness(const NodeId& peer);
   void set_membership(crypto::GrantChain chain) { options_.membership = std::move(chain); }
   void close(Code code, std::string_view reason, std::function<void()> done);
   net::Endpoint* face = nullptr;
 
   // Receiver.
   bool arrive(Packet& packet) override;
+  void refused(const Packet& packet) override;
   bool sends(uint64_t key) const override { return links_.contains(key); }
   void break_with(uint32_t remote) override;
 
@@ -109,6 +111,7 @@ class SimulatedEndpoint final : public Receiver, public std::enable_shared_from_
   std::vector<uint64_t> dead_links_;
   std::deque<Closed> closed_;
   size_t half_open_ = 0;
+  net::Absences absences_;
   std::map<NodeId, std::unique_ptr<SimulatedConnection>> peers_;
   std::vector<std::unique_ptr<SimulatedConnection>> ended_;
 

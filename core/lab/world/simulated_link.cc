@@ -30,9 +30,7 @@ SimulatedLink::SimulatedLink(SimulatedEndpoint& owner, bool dialed, uint64_t key
       remote_(remote),
       peer_(peer),
       created_at_(owner.executor().now()),
-      idle_timeout_(owner.options().idle_timeout),
-      idle_since_(created_at_),
-      active_at_(created_at_),
+      liveness_(owner.executor(), owner.options(), *this),
       timer_(owner.executor(), [this] { timer_fired(); }) {}
 
 const std::string& SimulatedLink::remote_address() const {
@@ -70,26 +68,20 @@ std::unique_ptr<Packet> SimulatedLink::make(PacketKind kind, bool reliable) {
 
 void SimulatedLink::send(std::unique_ptr<Packet> packet) {
   packet->rto = round_trip_ == 0 ? kInitialRto : std::max(kRtoMin, round_trip_ + 4 * variance_);
-  active_at_ = owner_.executor().now();
-  if (packet->number != 0 && idle_restarts_on_send_) {
-    idle_restarts_on_send_ = false;
-    idle_since_ = active_at_;
-  }
+  if (packet->number != 0) liveness_.sent();
   owner_.send(std::move(packet));
 }
 
-void SimulatedLink::start(const Packet* initial) {
-  if (initial != nullptr) idle_timeout_ = std::min(idle_timeout_, initial->handshake->idle_timeout);
+void SimulatedLink::start() {
   // The dialer repeats its own: whoever heard it may have died before answering.
   auto packet = make(dialed_ ? PacketKind::initial : PacketKind::accepted, !dialed_);
   packet->size = kHandshakeBytes;
   packet->handshake = std::make_shared<Handshake>();
   packet->handshake->node = owner_.id();
   packet->handshake->wanted = peer_;
-  packet->handshake->idle_timeout = owner_.options().idle_timeout;
   send(std::move(packet));
   if (dialed_) {
-    repeat_at_ = active_at_ + (kInitialRto << initials_);
+    repeat_at_ = owner_.executor().now() + (kInitialRto << initials_);
     initials_ = std::min(initials_ + 1, 4u);
   }
   arm_timer();
@@ -111,14 +103,15 @@ void SimulatedLink::establish() {
   if (closed()) return;
   phase_ = LinkPhase::established;
   was_established_ = true;
-  arm_timer();
+  timer_.disarm();
+  liveness_.start(*connection, round_trip_);
   mark_ready();
   mark_dirty();
 }
 
 void SimulatedLink::flush() {
   if (closed()) return;
-  if (dialed_ && initials_ == 0) start(nullptr);
+  if (dialed_ && initials_ == 0) start();
   send_datagrams();
   while (!closed()) {
     auto packet = make(PacketKind::data, true);
@@ -137,6 +130,9 @@ void SimulatedLink::flush() {
     if (!packet->items.empty() || ping_) {
       packet->number = next_number_++;
       Sent& sent = sent_.emplace_back();
+      // A bare ping is not repeated.
+      sent.acknowledged = packet->items.empty() && packet->acks.empty();
+      packet->reliable = !sent.acknowledged;
       for (const Item& item : packet->items) {
         packet->size += item.cost + 3;
         if (item.cost == 0 && item.kind != Item::Kind::fin) continue;
@@ -146,7 +142,6 @@ void SimulatedLink::flush() {
     ping_ = false;
     send(std::move(packet));
   }
-  if (!closed()) arm_timer();
 }
 
 void SimulatedLink::send_datagrams() {
@@ -163,8 +158,7 @@ void SimulatedLink::send_datagrams() {
 
 void SimulatedLink::receive(Packet& packet) {
   if (closed()) return;
-  idle_since_ = active_at_ = owner_.executor().now();
-  idle_restarts_on_send_ = true;
+  liveness_.heard();
   DurationNs way = owner_.network().events().now() - packet.attempt_at;
   switch (packet.kind) {
     case PacketKind::initial:
@@ -179,6 +173,7 @@ void SimulatedLink::receive(Packet& packet) {
     case PacketKind::close:
       return peer_closed(*packet.notice);
     case PacketKind::reset:
+      if (packet.handshake->node != peer_ && packet.from == remote_) liveness_.refused();
       if (packet.handshake->node != peer_ || phase_ == LinkPhase::handshaking) return;
       return end(Error(Code::CONNECTION_LOST,
                        fmt::format("node {} at {} has restarted and forgotten this connection",
@@ -212,6 +207,7 @@ void SimulatedLink::receive_acks(const std::vector<Ack>& acks, DurationNs way) {
     }
   }
   while (!sent_.empty() && sent_.front().acknowledged) sent_.pop_front();
+  if (!acks.empty()) liveness_.answered(!sent_.empty(), std::min(round_trip_, 250 * kMillisecond));
 }
 
 void SimulatedLink::measure(DurationNs sample) {
@@ -274,6 +270,7 @@ void SimulatedLink::close(Error why, uint64_t code, std::string_view reason) {
 void SimulatedLink::end(Error why, std::shared_ptr<CloseNotice> notice) {
   if (closed()) return;
   timer_.disarm();
+  liveness_.stop();
   phase_ = LinkPhase::closed;
   why_ = why;
   for (auto& [id, stream] : streams_) stream->end(why);
@@ -296,8 +293,7 @@ void SimulatedLink::discard_received() {
 TimeNs SimulatedLink::next_timer() const {
   TimeNs give_up = created_at_ + owner_.options().handshake_timeout;
   if (phase_ == LinkPhase::handshaking && dialed_) return std::min(give_up, repeat_at_);
-  if (phase_ != LinkPhase::established) return give_up;
-  return std::min(idle_since_ + idle_timeout_, active_at_ + owner_.options().keep_alive);
+  return give_up;
 }
 
 void SimulatedLink::arm_timer() {
@@ -310,27 +306,41 @@ void SimulatedLink::arm_timer() {
 void SimulatedLink::timer_fired() {
   timer_at_ = kNever;
   TimeNs now = owner_.executor().now();
-  if (closed()) return;
-  if (phase_ != LinkPhase::established) {
-    if (now < next_timer()) return arm_timer();
-    if (now < created_at_ + owner_.options().handshake_timeout) return start(nullptr);
-    std::string what = fmt::format("{} at {} did not answer within {} ms",
-                                   phase_ == LinkPhase::secured ? "the node" : "nobody", remote_address(),
-                                   owner_.options().handshake_timeout / kMillisecond);
-    return close(Error(Code::UNAVAILABLE, std::move(what)), net::to_wire(Code::UNAVAILABLE),
-                 "the handshake took too long");
+  if (phase_ >= LinkPhase::established) return;
+  if (now < next_timer()) return arm_timer();
+  if (now < created_at_ + owner_.options().handshake_timeout) return start();
+  std::string what = fmt::format("{} at {} did not answer within {} ms",
+                                 phase_ == LinkPhase::secured ? "the node" : "nobody", remote_address(),
+                                 owner_.options().handshake_timeout / kMillisecond);
+  close(Error(Code::UNAVAILABLE, std::move(what)), net::to_wire(Code::UNAVAILABLE),
+        "the handshake took too long");
+}
+
+// Liveness.
+
+void SimulatedLink::ping() {
+  ping_ = true;
+  mark_dirty();
+}
+
+std::vector<net::Stream*> SimulatedLink::open_streams() {
+  std::vector<net::Stream*> open;
+  for (const auto& [id, stream] : streams_) {
+    if (stream->introduced() && !stream->ended()) open.push_back(stream.get());
   }
-  if (now >= idle_since_ + idle_timeout_ && !ASPEN_MUTANT("lab-net-silence-unnoticed")) {
-    return end(Error(Code::CONNECTION_LOST,
-                     fmt::format("node {} at {} fell silent", peer_.short_string(), remote_address())),
-               nullptr);
-  }
-  if (now >= active_at_ + owner_.options().keep_alive) {
-    ping_ = true;
-    active_at_ = now;
-    mark_dirty();
-  }
-  arm_timer();
+  return open;
+}
+
+void SimulatedLink::give_up(const Error& why) {
+  close(why, net::to_wire(why.code), "this node did not answer it for too long");
+}
+
+void SimulatedLink::redial(uint32_t port) {
+  liveness_.begin_dial();
+  if (port == remote_) return;
+  auto packet = make(PacketKind::data, false);
+  packet->to = port;
+  send(std::move(packet));
 }
 
 // Streams and datagrams.
@@ -391,6 +401,9 @@ void SimulatedLink::deliver() {
   if (!closed()) deliver_handshake();
   if (stopped()) return;
   if (was_established_) {
+    while (liveness_.tell()) {
+      if (stopped()) return;
+    }
     deliver_datagrams();
     if (stopped()) return;
     deliver_streams();
@@ -420,7 +433,6 @@ void SimulatedLink::deliver_handshake() {
 }
 
 void SimulatedLink::deliver_accepted(const Handshake& from) {
-  idle_timeout_ = std::min(idle_timeout_, from.idle_timeout);
   std::string refusal;
   if (from.node != peer_) {
     refusal = fmt::format("asked for node {} and reached node {}", peer_.to_string(), from.node.to_string());

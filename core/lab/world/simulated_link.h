@@ -26,6 +26,7 @@
 
 #include "core/lab/world/packet.h"
 #include "core/lab/world/simulated_stream.h"
+#include "core/net/liveness.h"
 #include "core/rt/executor.h"
 
 namespace aspen::lab {
@@ -37,13 +38,15 @@ struct LinkDirtyTag;
 
 enum class LinkPhase : uint8_t { handshaking, secured, established, closed };
 
-class SimulatedLink final : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag> {
+class SimulatedLink final : public rt::ListNode<LinkReadyTag>,
+                            public rt::ListNode<LinkDirtyTag>,
+                            private net::LivenessDetector::Carrier {
  public:
   // `peer`: for a dialer whom it wants; for an acceptor who asks.
   SimulatedLink(SimulatedEndpoint& owner, bool dialed, uint64_t key, uint32_t remote, const NodeId& peer);
 
-  // Sends the first packet. For an acceptor, `initial` is the dialer's.
-  void start(const Packet* initial);
+  // Sends the first packet.
+  void start();
   void receive(Packet& packet);
   void deliver();
   void flush();
@@ -60,6 +63,10 @@ class SimulatedLink final : public rt::ListNode<LinkReadyTag>, public rt::ListNo
   const Error& why() const { return *why_; }
   bool has_streams() const { return !streams_.empty(); }
   bool gave_way() const { return gave_way_; }
+
+  net::LivenessDetector& liveness() { return liveness_; }
+  // Looks for an unreachable peer at `port`. If it has restarted there, its reset ends this link.
+  void redial(uint32_t port);
 
   void send_hello();
   void send_confirm();
@@ -95,6 +102,11 @@ class SimulatedLink final : public rt::ListNode<LinkReadyTag>, public rt::ListNo
     bool acknowledged = false;
     std::vector<Part> parts;
   };
+
+  void ping() override;
+  std::vector<net::Stream*> open_streams() override;
+  void liveness_changed() override { mark_ready(); }
+  void give_up(const Error& why) override;
 
   std::unique_ptr<Packet> make(PacketKind kind, bool reliable);
   void send(std::unique_ptr<Packet> packet);
@@ -152,10 +164,7 @@ class SimulatedLink final : public rt::ListNode<LinkReadyTag>, public rt::ListNo
 
   DurationNs round_trip_ = 0;
   DurationNs variance_ = 0;
-  DurationNs idle_timeout_;
-  TimeNs idle_since_;
-  TimeNs active_at_;  // last sent or heard
-  bool idle_restarts_on_send_ = true;
+  net::LivenessDetector liveness_;
   TimeNs repeat_at_ = kNever;  // the first packet, while nobody answers
   unsigned initials_ = 0;
   rt::Timer timer_;

@@ -25,6 +25,8 @@ Result<net::Connection*> SimulatedEndpoint::connect(const NodeId& peer, const st
   if (peer == id()) return fail(Code::INVALID_ARGUMENT, "a node does not connect to itself");
   if (auto known = peers_.find(peer); known != peers_.end()) {
     known->second->announced = true;
+    if (known->second->liveness() == net::Liveness::unreachable)
+      known->second->link->redial(network_.port_of(address));
     return known->second.get();
   }
   if (peers_.size() >= options_.connections_max) {
@@ -39,6 +41,7 @@ Result<net::Connection*> SimulatedEndpoint::connect(const NodeId& peer, const st
   connection.address = address;
   connection.announced = true;
   connection.was_dialed = true;
+  absences_.dial_began(peer, executor_.now());
   uint64_t key = network_.new_key() * 2;
   auto& slot = links_[key];
   slot = std::make_unique<SimulatedLink>(*this, true, key, network_.port_of(address), peer);
@@ -142,11 +145,12 @@ void SimulatedEndpoint::link_confirmed(SimulatedLink& link) {
 
 void SimulatedEndpoint::connected(SimulatedConnection& connection) {
   SimulatedLink& link = *connection.link;
+  connection.was_dialed = link.dialed();
   link.establish();
   no_longer_half_open(link);
   connection.current_phase = ConnectionPhase::connected;
   connection.connected_at = executor_.env().now();
-  connection.was_dialed = link.dialed();
+  absences_.connected(connection.peer_id);
   connection.announced = true;
   connection.address = link.remote_address();
   log(LogLevel::debug, "net: connected to node {} at {}", connection.peer_id.short_string(),
@@ -193,6 +197,11 @@ net::Connection* SimulatedEndpoint::find(const NodeId& peer) {
   return found->second.get();
 }
 
+net::Liveness SimulatedEndpoint::liveness(const NodeId& peer) {
+  const net::Connection* connection = find(peer);
+  return connection != nullptr ? connection->liveness() : absences_.of(peer, executor_.now());
+}
+
 std::vector<net::Connection*> SimulatedEndpoint::connections() {
   std::vector<net::Connection*> out;
   for (auto& [id, connection] : peers_) {
@@ -203,6 +212,7 @@ std::vector<net::Connection*> SimulatedEndpoint::connections() {
 
 void SimulatedEndpoint::end_connection(SimulatedConnection& connection, Error why) {
   connection.current_phase = ConnectionPhase::closed;
+  absences_.ended(connection.peer_id, why, executor_.now());
   connection.why = std::move(why);
   connection.wait.disarm();
   auto own = peers_.find(connection.peer_id);

@@ -37,6 +37,10 @@ bool SimulatedSocket::arrive(Packet& packet) {
   return true;
 }
 
+void SimulatedSocket::refused(const Packet& packet) {
+  if (refused_) refused_(*net::Address::parse(network_.address_of(packet.to)), packet.bytes);
+}
+
 void SimulatedSocket::receive(const Receive& packet) {
   if (arrived_ == nullptr) return;
   auto from = net::Address::parse(network_.address_of(arrived_->from));

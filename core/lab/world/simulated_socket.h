@@ -19,6 +19,7 @@ class SimulatedSocket final : public net::DatagramSocket, public Receiver {
   void set_callbacks(std::function<void()> readable, std::function<void()>) override {
     readable_ = std::move(readable);
   }
+  void on_refusal(const Receive& refused) override { refused_ = refused; }
   uint8_t* reserve() override { return room_; }
   void commit(size_t size, const net::Address& to) override;
   void flush() override {}
@@ -26,6 +27,8 @@ class SimulatedSocket final : public net::DatagramSocket, public Receiver {
   void receive(const Receive& packet) override;
 
   bool arrive(Packet& packet) override;
+  void refused(const Packet& packet) override;
+  void moved(uint32_t port) override { port_ = port; }
   bool sends(uint64_t) const override { return false; }
   void break_with(uint32_t) override {}
 
@@ -37,6 +40,7 @@ class SimulatedSocket final : public net::DatagramSocket, public Receiver {
   uint32_t port_ = 0;
   std::vector<std::pair<net::Address, uint32_t>> known_;
   std::function<void()> readable_;
+  Receive refused_;
   Packet* arrived_ = nullptr;
   uint8_t room_[net::kPacketBytesMax];
 };

@@ -86,6 +86,9 @@ class BlobModule final : public Blobs {
     co_return Result<>();
   }
 
+  void on_liveness(net::Connection& connection) override {
+    if (connection.liveness() == net::Liveness::answering) parts_.members.on_answering(connection.peer());
+  }
   void on_connected(net::Connection& connection) override { parts_.members.on_connected(connection.peer()); }
 
   module::Counters status() const override {

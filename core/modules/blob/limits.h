@@ -48,8 +48,7 @@ inline constexpr DurationNs kStoreTime = 5 * kSecond;    // for one use of the c
 inline constexpr DurationNs kAnswerTime = 30 * kSecond;  // for a member's reply
 inline constexpr DurationNs kStragglerTime =
     3 * kSecond;  // for the other holders once a majority has replied
-inline constexpr DurationNs kSilenceTime = 400 * kMillisecond;   // the same, for one that answers no probe
-inline constexpr DurationNs kProbePeriod = 100 * kMillisecond;   // while a put waits for a holder
+inline constexpr DurationNs kSilenceTime = 400 * kMillisecond;   // the same, for one that is silent
 inline constexpr DurationNs kLongAnswerTime = 86'400 * kSecond;  // for work on a whole blob or on all blobs
 inline constexpr DurationNs kRetryTime = 10 * kSecond;           // of a call without a deadline
 inline constexpr DurationNs kUploadIdleTime = 600 * kSecond;     // between two chunks of an upload

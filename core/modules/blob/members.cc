@@ -50,7 +50,7 @@ std::vector<NodeId> Members::all() {
     if (std::ranges::count(nodes, member.node) == 0) nodes.push_back(member.node);
   }
   if (!nodes.empty()) std::ranges::rotate(nodes, nodes.begin() + (++rotation_ % nodes.size()));
-  std::ranges::partition(nodes, [this](const NodeId& node) { return !shunned(node); });
+  std::ranges::partition(nodes, [this](const NodeId& node) { return !asked_last(node); });
   if (is_member_) nodes.insert(nodes.begin(), self());
   return nodes;
 }
@@ -79,7 +79,7 @@ size_t Members::count_full() const {
 
 void Members::choose(std::span<NodeId> candidates, const std::set<NodeId>& holders) const {
   const auto best = std::ranges::min_element(candidates, {}, [&](const NodeId& node) {
-    return std::tuple(shunned(node), is_full(node),
+    return std::tuple(asked_last(node), is_full(node),
                       ASPEN_MUTANT("blob-put-ignores-domains") ? 0 : domains_.neighbours(node, holders));
   });
   std::rotate(candidates.begin(), best, best + 1);
@@ -125,6 +125,8 @@ void Members::shun(const NodeId& node) {
   std::erase_if(shunned_until_, [now](const auto& one) { return one.second <= now; });
   if (node == self()) return;
   shunned_until_[node] = now + kShunTime;
+  shunned_for_silence_.erase(node);
+  if (context_.peers.is_silent(node)) shunned_for_silence_.insert(node);
   if (!redialing_.insert(node).second) return;
   // Its return must be noticed before another member fails.
   const auto redial = [this, node](rt::Cx& cx) -> rt::Task<Result<>> {
@@ -137,29 +139,6 @@ void Members::shun(const NodeId& node) {
   context_.background.spawn("blob redial", redial).then([this, node](const rt::Outcome<>&) {
     redialing_.erase(node);
   });
-}
-
-void Members::probe(const NodeId& node) {
-  constexpr DurationNs kRoundTrips = 4;  // the probe may be lost, or wait behind chunks
-  const net::Connection* connection = context_.peers.find(node);
-  if (node == self() || connection == nullptr || probes_due_.contains(node)) return;
-  probes_due_[node] =
-      context_.executor.now() + kSilenceTime - kProbePeriod + (kRoundTrips * connection->round_trip());
-  // Every release refuses a lookup without a digest at once, without its disk or the store.
-  const auto ask = [this, node](rt::Cx& cx) -> rt::Task<Result<>> {
-    ASPEN_CO_TRY(const OpenPipe pipe, co_await open(cx, node, Lookup{}));
-    ASPEN_CO_CHECK(co_await pipe->next(cx, kAnswerTime));
-    if (silent(node)) shunned_until_.erase(node);
-    co_return Result<>();
-  };
-  context_.background.spawn("blob probe", ask).then([this, node](const rt::Outcome<>&) {
-    probes_due_.erase(node);
-  });
-}
-
-bool Members::silent(const NodeId& node) const {
-  const auto found = probes_due_.find(node);
-  return found != probes_due_.end() && found->second <= context_.executor.now();
 }
 
 rt::Task<Result<bool>> Members::reach(rt::Cx& cx, NodeId node, DurationNs patience) {
@@ -230,7 +209,7 @@ rt::Task<Result<Bytes>> Members::ask_any(rt::Cx& cx, Request request) {
     const std::vector<NodeId> members = all();
     for (const bool last : {false, true}) {  // no data member is dialed for what any member can answer
       std::ranges::copy_if(members, std::back_inserter(nodes), [&](const NodeId& node) {
-        return last == (shunned(node) || (node != self() && context_.peers.is_data_member(node)));
+        return last == (asked_last(node) || (node != self() && context_.peers.is_data_member(node)));
       });
     }
     for (const NodeId& node : nodes) {

@@ -44,7 +44,12 @@ class Members {
   std::vector<NodeId> all();
   bool shunned(const NodeId& node) const;
   void shun(const NodeId& node);
+  bool asked_last(const NodeId& node) const { return shunned(node) || context_.peers.is_silent(node); }
   void on_connected(const NodeId& node) { shunned_until_.erase(node); }
+  // A member with a slow disk answers all along, and stays shunned.
+  void on_answering(const NodeId& node) {
+    if (shunned_for_silence_.erase(node) > 0) on_connected(node);
+  }
 
   // A member learns its domains from the mesh. A client, which may not be in the mesh, asks a member.
   const Domains& domains() const { return domains_; }
@@ -60,10 +65,6 @@ class Members {
   // Moves the best one for a copy beside `holders` to the front. Requires: there is a candidate.
   void choose(std::span<NodeId> candidates, const std::set<NodeId>& holders) const;
 
-  // Tells a stopped member from one with a slow disk. At most one probe per member is under way.
-  void probe(const NodeId& node);
-  // Its probe is overdue. A late reply ends both this and shunned().
-  bool silent(const NodeId& node) const;
   // Whether a connection exists, or is made within `patience`. The dial continues after that.
   rt::Task<Result<bool>> reach(rt::Cx& cx, NodeId node, DurationNs patience);
 
@@ -95,7 +96,7 @@ class Members {
   rt::Window large_reads_;
   std::map<NodeId, TimeNs> shunned_until_;
   std::map<NodeId, TimeNs> full_until_;
-  std::map<NodeId, TimeNs> probes_due_;
+  std::set<NodeId> shunned_for_silence_;
   std::set<NodeId> redialing_;
   size_t rotation_;
   size_t telling_ = 0;

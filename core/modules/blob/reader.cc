@@ -17,7 +17,7 @@ std::vector<NodeId> sources_of(Parts& parts, const Entry& entry, size_t chunk) {
   std::vector<NodeId> nodes(entry.holders.begin(), entry.holders.end());
   std::erase(nodes, parts.self());
   const auto shunned =
-      std::ranges::partition(nodes, [&](const NodeId& node) { return !parts.members.shunned(node); });
+      std::ranges::partition(nodes, [&](const NodeId& node) { return !parts.members.asked_last(node); });
   if (const size_t good = nodes.size() - shunned.size(); good > 0)
     std::rotate(nodes.begin(), nodes.begin() + (chunk + parts.self().key.front()) % good, shunned.begin());
   if (parts.files.has(entry.digest) || entry.holders.contains(parts.self()))
@@ -69,7 +69,7 @@ rt::Task<Result<Chunk>> join_chunk(rt::Cx& cx, Parts& parts, const Coding& codin
   std::deque<uint32_t> untried;
   for (const bool shunned : {false, true}) {
     for (uint32_t i = 0; i < coding.holders.size(); ++i) {
-      if (coding.holders[i] && parts.members.shunned(*coding.holders[i]) == shunned) untried.push_back(i);
+      if (coding.holders[i] && parts.members.asked_last(*coding.holders[i]) == shunned) untried.push_back(i);
     }
   }
   std::map<uint32_t, Bytes> pieces;

@@ -115,13 +115,12 @@ Result<> Writer::receive(Holder& holder) {
 bool Writer::has_stopped(const Holder& holder) const {
   const net::Connection* connection = parts_.context.peers.find(holder.node);
   const bool older = connection == nullptr || connection->version(module::kBlob) < kLinksVersion;
-  return parts_.members.silent(holder.node) && !(ending_ && older);
+  return parts_.context.peers.is_silent(holder.node) && !(ending_ && older);
 }
 
 rt::Task<Result<>> Writer::await_holders(rt::Cx& cx, size_t unanswered_max) {
   const auto behind = [unanswered_max](const Holder& holder) { return holder.unanswered > unanswered_max; };
   const TimeNs began = cx.now();
-  TimeNs next_probe = cx.after(kProbePeriod);
   // At the end a holder that has the blob already verifies all of it.
   for (TimeNs until = cx.after(ending_ ? kAnswerTime * (1 + size_ / kCallBytesMax) : kAnswerTime);;) {
     // On a slow link, the holders that a majority needs are waited for while their chunks advance.
@@ -149,11 +148,7 @@ rt::Task<Result<>> Writer::await_holders(rt::Cx& cx, size_t unanswered_max) {
       until = std::min(until, hopeless ? cx.now() : cx.after(kStragglerTime));
       if (hopeless) continue;
     }
-    if (cx.now() >= next_probe) {
-      next_probe = cx.after(kProbePeriod);
-      for (const Holder& holder : holders_ | std::views::filter(behind)) parts_.members.probe(holder.node);
-    }
-    ASPEN_CO_CHECK(co_await module::wait_until(cx, *arrived_, std::min(until, next_probe)));
+    ASPEN_CO_CHECK(co_await module::wait_until(cx, *arrived_, std::min(until, cx.after(kRetryPause))));
   }
 }
 

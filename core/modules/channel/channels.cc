@@ -62,9 +62,11 @@ class ChannelModule final : public Channels {
     publisher_.on_connected(connection.peer());
     if (connection.membership().is_member()) policies_.on_member_connected();
   }
-  void on_disconnected(net::Connection& /*connection*/, const Error& /*why*/) override {
+  void on_disconnected(net::Connection& connection, const Error& /*why*/) override {
     publisher_.end_allowances();
+    publisher_.on_liveness(connection.peer());
   }
+  void on_liveness(net::Connection& connection) override { publisher_.on_liveness(connection.peer()); }
   Intake& intake() { return publisher_; }
 
   module::Ordered<> publish_with(std::string channel, std::vector<Bytes> messages,

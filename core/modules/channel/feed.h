@@ -11,7 +11,7 @@ namespace aspen::channel {
 
 class Outbox;
 
-// Changed only by its Outbox, except for `turn`.
+// Changed only by its Outbox, except for `turn` and `has_rivals`.
 struct Feed {
   struct Entry {
     SharedPayload payload;
@@ -39,6 +39,9 @@ struct Feed {
   uint64_t turn = 0;                // when it was last chosen
   std::list<Entry> unhandled = {};  // received by the node, not acknowledged by the program
   size_t unhandled_bytes = 0;
+  bool has_rivals = false;  // other members, when it was last chosen
+  uint64_t told = 0;        // the last position of which the node may know
+  uint64_t reported = 0;    // the last one that a flush has reported as lost
 
   // In the lossy class.
   uint64_t streamed = 0;  // the last position that went on the stream
@@ -66,6 +69,7 @@ struct Orphan {
 struct Feeds {
   PatternTrie<Feed*> routes;
   std::list<Orphan> orphans;
+  bool alone = false;    // the publisher reaches no member, so that all others look failed
   bool changed = false;  // since Router::rebalance
   // A reliable message was given up. The next flush fails with this.
   std::optional<Error> loss;

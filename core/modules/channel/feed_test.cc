@@ -170,7 +170,19 @@ TEST_F(FeedTest, ASilentNodeDelaysFlushAndPublishOnlyOnce) {
   EXPECT_FALSE(flushed(1, now_ + kFreezeTime - 1));
   now_ += kFreezeTime;
   EXPECT_EQ(publish(999), 999u);
+  set_state(mesh::State::suspect);
   EXPECT_TRUE(flushed(1000, now_));
+}
+
+TEST_F(FeedTest, AFlushFailsWhileALiveNodeIsOutOfReach) {
+  publish(1);
+  outbox().set_liveness(net::Liveness::unreachable);
+  EXPECT_FALSE(flushed(1, now_ + kFreezeTime));
+  now_ += kFreezeTime + kUnreachedTime;
+  EXPECT_EQ(router_.flushed(1, Flush::received, now_).error().code, Code::UNAVAILABLE);
+  EXPECT_TRUE(router_.flushed(1, Flush::live_nodes, now_).value());
+  exchange();
+  EXPECT_TRUE(flushed(1, now_));
 }
 
 TEST_F(FeedTest, AFailedNodeThatReturnsIsToldWhatItMissed) {

@@ -25,6 +25,8 @@ inline constexpr size_t kInboxWindowsMax = 64;     // of kWindowBytes; then any 
 
 // A subscription that leaves messages unread for this long, or whose node does not answer, is frozen.
 inline constexpr DurationNs kFreezeTime = 3 * kSecond;
+// After that, a node that the mesh still holds alive is out of this one's reach, and not dead.
+inline constexpr DurationNs kUnreachedTime = 2 * kSecond;
 inline constexpr DurationNs kProgressInterval = 50 * kMillisecond;
 inline constexpr DurationNs kRedialDelayMax = 500 * kMillisecond;
 

@@ -28,6 +28,7 @@ class BatchBuilder {
 
   void add_next_unsent(Feed& feed) {
     const Feed::Entry& entry = feed.queue[feed.sent++];
+    feed.told = std::max(feed.told, entry.position);
     if (!ends_with(*entry.payload)) {
       ++messages_;
       bytes_ += entry.payload->channel.size() + entry.payload->data.size() + kDeliveryFramingBytes;
@@ -152,6 +153,57 @@ void Outbox::release(uint64_t subscription) {
   feed.acknowledged = feed.position;
 }
 
+std::deque<SharedPayload> Outbox::take_untold(uint64_t subscription,
+                                              const std::function<bool(const Payload&)>& wanted) {
+  Feed& feed = feeds_.at(subscription);
+  std::deque<SharedPayload> taken;
+  // A snapshot is for this member alone.
+  while (!feed.queue.empty() && feed.queue.back().position > feed.told &&
+         feed.queue.back().kind != MessageKind::snapshot && wanted(*feed.queue.back().payload)) {
+    taken.push_front(erase(feed, feed.queue.size() - 1, Outcome::pending).payload);
+    --feed.position;
+  }
+  return taken;
+}
+
+uint64_t Outbox::tell_tail(uint64_t subscription) {
+  const auto found = feeds_.find(subscription);
+  if (found == feeds_.end() || found->second.queue.empty()) return 0;
+  return found->second.told = found->second.queue.back().position;
+}
+
+void Outbox::note_group_losses(uint64_t sequence) {
+  for (auto& [subscription, feed] : feeds_) {
+    if (!feed.has_rivals || feed.reliable || feed.lossy() || left_) continue;
+    const auto lost = std::ranges::count_if(feed.queue, [&](const Feed::Entry& entry) {
+      return entry.position > feed.reported && entry.payload->sequence <= sequence;
+    });
+    if (lost == 0 || all_.loss) continue;
+    feed.reported = feed.position;
+    all_.loss = Error(Code::UNAVAILABLE, Applied::MAYBE,
+                      fmt::format("node {} of queue group {} stopped answering, and may lack {} message{}; a "
+                                  "reliable group would get them again",
+                                  node_.short_string(), quoted(feed.terms.group, module::kNameBytesMax), lost,
+                                  lost == 1 ? "" : "s"));
+  }
+}
+
+void Outbox::set_liveness(net::Liveness liveness) {
+  // A group's messages may move away from here, or to here.
+  all_.changed |= std::exchange(liveness_, liveness) != liveness;
+}
+
+bool Outbox::has_rivals() const {
+  return std::ranges::any_of(unsent_, [](const auto& one) { return one.second->has_rivals; });
+}
+
+bool Outbox::lacks(uint64_t sequence) const {
+  const auto due = [sequence](const Feed::Entry& entry) { return entry.payload->sequence <= sequence; };
+  return bytes_ > 0 && std::ranges::any_of(feeds_, [&](const auto& one) {
+           return !one.second.terms.keeper && std::ranges::any_of(one.second.queue, due);
+         });
+}
+
 void Outbox::keep_only(const std::set<uint64_t>& subscriptions) {
   for (auto it = feeds_.begin(); it != feeds_.end();) {
     const uint64_t subscription = (it++)->first;
@@ -174,6 +226,7 @@ void Outbox::note_loss(const Feed& feed, const char* why) {
 }
 
 void Outbox::abandon(const char* why) {
+  note_group_losses(UINT64_MAX);
   for (const auto& [subscription, feed] : feeds_) {
     if (!feed.queue.empty() && !feed.terms.redelivers()) note_loss(feed, why);
   }
@@ -211,8 +264,15 @@ void Outbox::append(Feed& feed, Feed::Entry entry, TimeNs now) {
 void Outbox::push(Feed& feed, std::span<const SharedPayload> payloads, Overflow overflow, TimeNs now) {
   const bool overrun = feed.full() && !blocks(feed, overflow, now);
   for (const SharedPayload& payload : payloads) append(feed, {.payload = payload, .overrun = overrun}, now);
-  if (overrun || expired_)
-    trim(feed, sheds(overflow) ? kWindowBytes : feed.terms.window, overflow >= Overflow::drop_newest);
+  if (!overrun && !expired_) return;
+  const uint64_t dropped = feed.dropped_total;
+  trim(feed, sheds(overflow) ? kWindowBytes : feed.terms.window, overflow >= Overflow::drop_newest);
+  if (feed.dropped_total == dropped || sheds(overflow) || feed.terms.keeper || all_.loss) return;
+  if (liveness_ != net::Liveness::unreachable || !seems_alive()) return;
+  all_.loss =
+      Error(Code::UNAVAILABLE, Applied::MAYBE,
+            fmt::format("the subscription to {} on node {} lost messages while this node could not reach it",
+                        quoted(feed.pattern, module::kNameBytesMax), node_.short_string()));
 }
 
 bool Outbox::expire(TimeNs now) {
@@ -344,6 +404,7 @@ std::vector<Outbox::LossyFrame> Outbox::take_lossy(size_t datagram_bytes, size_t
 }
 
 void Outbox::acknowledge(const Ack& ack, TimeNs now) {
+  refused_ = false;
   note_progress(now);
   for (const Refusal& refusal : ack.refusals) {
     const auto found = feeds_.find(refusal.subscription);

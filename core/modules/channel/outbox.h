@@ -12,6 +12,7 @@
 
 #include "core/modules/channel/feed.h"
 #include "core/modules/mesh/types.h"
+#include "core/net/connection.h"
 
 namespace aspen::channel {
 
@@ -44,10 +45,20 @@ class Outbox {
   bool departed() const { return left_ && (feeds_.empty() || !attached_ || !live()); }
   void keep_only(const std::set<uint64_t>& subscriptions);
   void set_live(bool live, TimeNs now);
+  void set_suspect(bool suspect) { suspect_ = suspect; }
+  // Of the way to the node.
+  void set_liveness(net::Liveness liveness);
   // Notes the loss of the reliable messages that the node lacks, unless another group member can take them.
   void abandon(const char* why);
   // Makes orphans of a feed's messages.
   void release(uint64_t subscription);
+  // Takes back the last messages, if `wanted`, of which the node cannot know, oldest first.
+  std::deque<SharedPayload> take_untold(uint64_t subscription,
+                                        const std::function<bool(const Payload&)>& wanted);
+  // The position of a feed's last message, which is then not taken back; 0 if it has none.
+  uint64_t tell_tail(uint64_t subscription);
+  // Once for each message of a best-effort group that is stuck here while other members could have had it.
+  void note_group_losses(uint64_t sequence);
 
   // Whether a publish has to wait for `feed`. Marks it frozen after kFreezeTime without progress.
   bool blocks(Feed& feed, Overflow overflow, TimeNs now);
@@ -75,6 +86,20 @@ class Outbox {
   // Whether a flush has to wait for a message up to `sequence`; with `handled`, also for a group member's
   // acknowledgement. Only reliable feeds wait for an unresponsive node.
   bool holds(uint64_t sequence, bool handled, TimeNs now) const;
+  // Whether a program's subscription has not received a message up to `sequence`.
+  bool lacks(uint64_t sequence) const;
+  // As far as this node can tell.
+  bool seems_alive() const {
+    return !left_ && !expired_ && ((live() && !suspect_) || (all_.alone && !refused_));
+  }
+  bool out_of_reach(TimeNs now) const {
+    return seems_alive() && liveness_ != net::Liveness::answering && unresponsive(now - kUnreachedTime);
+  }
+  // Its host has said that its port is closed.
+  void note_refusal() { refused_ = true; }
+  net::Liveness liveness() const { return liveness_; }
+  // Whether another node could take some of the unsent messages.
+  bool has_rivals() const;
   bool unresponsive(TimeNs now) const { return (bytes_ > 0 || !live()) && now >= answer_due_; }
 
   const NodeId& node() const { return node_; }
@@ -118,6 +143,9 @@ class Outbox {
   bool was_attached_ = false;
   bool attached_ = false;
   bool left_ = false;
+  bool suspect_ = false;
+  bool refused_ = false;
+  net::Liveness liveness_ = net::Liveness::answering;
 };
 
 }  // namespace aspen::channel

@@ -6,6 +6,7 @@
 #include "core/modules/channel/rejoin_period.h"
 #include "core/modules/channel/value.h"
 #include "core/modules/mesh/record.h"
+#include "core/modules/mesh/unreached.h"
 
 namespace aspen::channel {
 namespace {
@@ -301,10 +302,8 @@ void Publisher::serve_waiting() {
 }
 
 Tail Publisher::tail(const NodeId& node, uint64_t subscription) {
-  const Outbox* outbox = router_.find(node);
-  if (outbox == nullptr || !outbox->feeds().contains(subscription)) return {};
-  const Feed& feed = outbox->feeds().at(subscription);
-  return {feed.queue.empty() ? 0 : feed.queue.back().position};
+  Outbox* outbox = router_.find(node);
+  return {outbox != nullptr ? outbox->tell_tail(subscription) : 0};
 }
 
 void Publisher::on_change(const mesh::Change& change) {
@@ -334,6 +333,37 @@ void Publisher::on_connected(const NodeId& node) {
   if (const auto sender = senders_.find(node); sender != senders_.end()) sender->second.on_connected();
 }
 
+void Publisher::on_liveness(const NodeId& node) {
+  if (const auto sender = senders_.find(node); sender != senders_.end()) sender->second.pump();
+  if (phase_ == Phase::running && !look_.armed() && context_.peers.is_silent(node))
+    look_.arm(context_.executor.now());
+}
+
+// Repeats while some subscriber or all members are silent.
+void Publisher::look_around() {
+  const TimeNs now = context_.executor.now();
+  const std::vector<crypto::TicketPeer> members = context_.peers.members();
+  const bool alone =
+      !members.empty() && std::ranges::none_of(members, [this](const crypto::TicketPeer& member) {
+        const net::Connection* connection = context_.peers.find(member.node);
+        if (connection != nullptr) connection->probe();
+        return connection != nullptr && connection->liveness() == net::Liveness::answering;
+      });
+  router_.set_alone(alone);
+  bool troubled = alone;
+  std::set<NodeId> unreached;
+  for (const auto& [node, outbox] : router_.outboxes()) {
+    troubled |= outbox.liveness() != net::Liveness::answering && outbox.live();
+    if (!alone && outbox.out_of_reach(now) && outbox.lacks(UINT64_MAX)) unreached.insert(node);
+  }
+  // Offers are counted, so those that stay do not change the record.
+  std::erase_if(unreached,
+                [this](const NodeId& node) { return !mesh_.offer(mesh::unreached_offer(node, true)); });
+  for (const NodeId& node : std::exchange(unreached_, unreached))
+    mesh_.withdraw(mesh::unreached_offer(node, true));
+  if (troubled) look_.arm(now + kRedialDelayMax);
+}
+
 rt::Task<Result<>> Publisher::stop(rt::Cx& cx) {
   end_allowances();
   module::Ordered<> last = flush(Flush::received);
@@ -350,6 +380,7 @@ rt::Task<Result<>> Publisher::stop(rt::Cx& cx) {
   senders_.clear();
   retry_.disarm();
   expiry_.disarm();
+  look_.disarm();
   co_return flushed;
 }
 

@@ -36,6 +36,7 @@ class Publisher final : public Intake {
   Tail tail(const NodeId& node, uint64_t subscription);
   void on_change(const mesh::Change& change);
   void on_connected(const NodeId& node);
+  void on_liveness(const NodeId& node);
   void on_policies_read(bool changed);
   void add_status(module::Counters& counters) const;
 
@@ -73,6 +74,7 @@ class Publisher final : public Intake {
   // True when the request is done. `blocked`: the lines of earlier publishes that wait.
   Result<bool> advance(Request& request, const Lines& blocked);
   void expire();
+  void look_around();
 
   module::Context context_;
   mesh::Mesh& mesh_;
@@ -80,6 +82,8 @@ class Publisher final : public Intake {
   Phase phase_ = Phase::idle;
   Router router_;
   std::map<NodeId, Sender> senders_;
+  std::set<NodeId> unreached_;  // named in this node's record
+  rt::Timer look_{context_.executor, [this] { look_around(); }};
   rt::List<Request, Request> waiting_;
   std::list<Request> accepted_;  // those of waiting_ that have no caller
   std::shared_ptr<void> conditions_;

@@ -60,7 +60,10 @@ void Router::update(const mesh::Change& change, TimeNs now) {
     for_subscriptions(peer.record.offers, add);
     outbox.keep_only(offered);
   }
-  outbox.set_live(peer.live(), now);
+  const bool dated = created && !peer.live() && !ASPEN_MUTANT("channel-old-failure-is-new");
+  outbox.set_live(peer.live(), dated ? peer.gone_at.value_or(now) : now);
+  outbox.set_suspect(peer.state == mesh::State::suspect);
+  if (dated) outbox.expire(now);
   if (outbox.feeds().empty()) return void(outboxes_.erase(place));
   outbox.set_capabilities(peer.record.capabilities);
 }
@@ -76,6 +79,7 @@ void Router::rebalance(TimeNs now) {
   for (auto& [id, one] : producers_) {
     if (one.selective()) admit(one, now);
   }
+  move_untold(now);
   redeliver(now);
 }
 
@@ -188,6 +192,7 @@ void Router::distribute(const Audience& audience, std::span<const SharedPayload>
     for (size_t i = 0; i < payloads.size(); ++i) {
       Feed& member = choose(members, now);
       member.turn = ++last_turn_;
+      member.has_rivals = members.size() > 1 && member.outbox.live();
       push(member, payloads.subspan(i, 1));
     }
   }
@@ -243,12 +248,29 @@ Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {
   const bool handled = level == Flush::handled;
   rebalance(now);
   const Outbox* failed = nullptr;
+  const Outbox* unreached = nullptr;
   for (const auto& [node, outbox] : outboxes_) {
+    if (level != Flush::live_nodes && outbox.seems_alive() && outbox.lacks(sequence) &&
+        !ASPEN_MUTANT("channel-flush-skips-unreached")) {
+      // For a reliable subscription it waits as long as the node lives.
+      if (outbox.live() && !outbox.out_of_reach(now)) return false;
+      unreached = &outbox;
+    }
     if (!outbox.holds(sequence, handled, now)) continue;
     if (outbox.live()) return false;
     failed = &outbox;
   }
   if (level == Flush::live_nodes) return true;
+  if (unreached != nullptr && failed == nullptr) {
+    return std::unexpected(Error(
+        Code::UNAVAILABLE, Applied::MAYBE,
+        fmt::format("node {} subscribes, and this node cannot reach it{}", unreached->node().short_string(),
+                    feeds_.alone ? " or any member; delivery goes on if the network returns"
+                                 : "; allow UDP between them, or start the members with --forward all")));
+  }
+  for (auto& [node, outbox] : outboxes_) {
+    if (outbox.bytes() > 0) outbox.note_group_losses(sequence);
+  }
   if (auto loss = std::exchange(feeds_.loss, {})) return std::unexpected(*std::move(loss));
   if (failed == nullptr) return orphans_flushed(sequence, handled);
   return fail(Code::UNAVAILABLE,

@@ -48,6 +48,7 @@ class Router {
   // Follows the catalog. For a peer that is not routed yet, `change` needs no offers.
   void update(const mesh::Change& change, TimeNs now);
   void on_policies_changed() { feeds_.changed = true; }
+  void set_alone(bool alone) { feeds_.alone = alone; }
   // After subscriptions changed, redelivers in queue groups and admits consumers.
   void rebalance(TimeNs now);
   // Applies the time limits. Call it every kCloseTime while expiring().
@@ -62,7 +63,7 @@ class Router {
   // Messages were refused after their calls had completed. The next flush fails.
   void note_refusal(const Error& why);
   // Whether no outbox holds a message up to `sequence`. Errors: UNAVAILABLE, once live nodes have theirs and
-  // a reliable subscription has not.
+  // a reliable subscription has not, or one on a node that is alive and out of reach.
   Result<bool> flushed(uint64_t sequence, Flush level, TimeNs now);
   // Whether every outcome is known, or its node is unresponsive.
   bool complete(const Tally& tally, TimeNs now);
@@ -103,6 +104,7 @@ class Router {
   // router_groups.cc
   Feed& choose(const std::vector<Feed*>& members, TimeNs now) const;
   Feed* successor(const std::string& group, const Payload& payload, TimeNs now) const;
+  void move_untold(TimeNs now);
   void redeliver(TimeNs now);
   void expire_orphans(TimeNs now);
   Result<bool> orphans_flushed(uint64_t sequence, bool handled);

@@ -1,4 +1,5 @@
 // The part of Router that serves queue groups.
+#include "core/base/mutant.h"
 #include "core/base/utf8.h"
 #include "core/modules/channel/router.h"
 
@@ -8,8 +9,10 @@ namespace aspen::channel {
 // single message would all choose the same.
 Feed& Router::choose(const std::vector<Feed*>& members, TimeNs now) const {
   auto rank = [now](const Feed* feed) {
-    return std::tuple(!feed->outbox.live(), feed->frozen || feed->outbox.unresponsive(now), feed->full(),
-                      feed->turn);
+    const auto liveness =
+        ASPEN_MUTANT("channel-group-feeds-silent") ? net::Liveness::answering : feed->outbox.liveness();
+    return std::tuple(!feed->outbox.live(), feed->frozen || feed->outbox.unresponsive(now), liveness,
+                      feed->full(), feed->turn);
   };
   Feed* best = members[self_.record.session % members.size()];
   for (Feed* member : members) {
@@ -33,6 +36,29 @@ Feed* Router::successor(const std::string& group, const Payload& payload, TimeNs
   if (members == all.groups.end()) return nullptr;
   Feed& member = choose(members->second, now);
   return member.outbox.live() ? &member : nullptr;
+}
+
+// They arrive behind later messages, so this waits until the member is unreachable.
+void Router::move_untold(TimeNs now) {
+  for (auto& [node, outbox] : outboxes_) {
+    if (outbox.liveness() != net::Liveness::unreachable || outbox.bytes() == 0) continue;
+    for (const auto& [subscription, feed] : outbox.feeds()) {
+      if (feed.terms.group.empty() || !feed.has_rivals) continue;
+      const auto has_taker = [&](const Payload& payload) {
+        const Feed* member = successor(feed.terms.group, payload, now);
+        return member != nullptr && member->outbox.liveness() == net::Liveness::answering;
+      };
+      for (const SharedPayload& payload : outbox.take_untold(subscription, has_taker)) {
+        Feed& member = *successor(feed.terms.group, *payload, now);
+        member.turn = ++last_turn_;
+        member.has_rivals = true;
+        if (payload->tally && payload->tally->erase({node, subscription}) > 0)
+          (*payload->tally)[{member.outbox.node(), member.terms.subscription}] = Outcome::pending;
+        replay(member, payload, MessageKind::redelivered, now);
+        ++redelivered_;
+      }
+    }
+  }
 }
 
 // A failed member keeps its messages while there is no other, so that it gets no duplicates if it returns.

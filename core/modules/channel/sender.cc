@@ -2,6 +2,7 @@
 
 #include "core/base/log.h"
 #include "core/module/peer_table.h"
+#include "core/net/liveness.h"
 
 namespace aspen::channel {
 
@@ -18,6 +19,7 @@ void Sender::pump() {
   const TimeNs now = context_.executor.now();
   if (!outbox->was_attached()) disconnect(Error(Code::CANCELLED, "the subscriptions were replaced"));
   if (stream_ == nullptr && now >= connect_at_) connect(*outbox);
+  note_liveness(*outbox);
 
   if (accepted_ && stream_->buffered() < buffered_) outbox->note_progress(now);
   if (accepted_ && outbox->has_lossy()) send_lossy(*outbox);
@@ -26,6 +28,8 @@ void Sender::pump() {
       if (stream_->buffered() == 0) outbox->note_progress(now);  // the delay is not this subscriber's
       break;
     }
+    // What is sent cannot go to another member of the group without the risk of a duplicate.
+    if (outbox->has_rivals() && !stream_->connection().confirm(true)) break;
     send(outbox->take_frame());
   }
   if (stream_ == nullptr) {
@@ -34,9 +38,23 @@ void Sender::pump() {
   }
   buffered_ = stream_->buffered();
   // A stream does not signal partial progress, and an Ack can arrive before its buffer is released.
-  const bool draining = outbox->has_unsent() && !outbox->unresponsive(now);
+  const bool draining =
+      outbox->has_unsent() && !outbox->unresponsive(now) && outbox->liveness() == net::Liveness::answering;
   const DurationNs idle = outbox->has_lossy() ? kProgressInterval : kRedialDelayMax;
   if (outbox->bytes() > 0) timer_.arm(now + (draining ? 2 * kMillisecond : idle));
+}
+
+void Sender::note_liveness(Outbox& outbox) {
+  const net::Liveness before = outbox.liveness();
+  net::Liveness liveness = context_.peers.liveness(node_);
+  // Between two dials nothing has got better.
+  if (context_.peers.find(node_) == nullptr) liveness = std::max(liveness, before);
+  outbox.set_liveness(liveness);
+  if (stream_ != nullptr && liveness != net::Liveness::answering) {
+    const net::LivenessDetector* detector = stream_->connection().detector();
+    if (detector != nullptr && detector->was_refused()) outbox.note_refusal();
+  }
+  if (liveness != before) on_change_();
 }
 
 void Sender::send_lossy(Outbox& outbox) {
@@ -74,6 +92,10 @@ void Sender::connect(Outbox& outbox) {
   const Result<net::Stream*> opened = connection->open_stream(module::kChannel);
   if (!opened) return note(opened.error());
   stream_ = *opened;
+  stream_->make_patient([this] {
+    const Outbox* current = router_.find(node_);
+    return current != nullptr && current->bytes() > 0;
+  });
   stream_->on_frame([this](const Bytes& frame) { receive(frame); });
   stream_->on_close([this](const Error&) {
     detach();

@@ -24,6 +24,7 @@ class Sender {
   void connect(Outbox& outbox);
   void disconnect(const Error& why);
   void detach();
+  void note_liveness(Outbox& outbox);
   void send(Bytes frame);
   void send_lossy(Outbox& outbox);
   void receive(const Bytes& frame);

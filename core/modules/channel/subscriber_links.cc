@@ -35,6 +35,7 @@ Result<> Subscriber::accept(net::Stream& stream, const Open& opening) {
   }
   const Link link{&stream, origin, opening.tags};
   links_[origin.node] = link;
+  stream.make_patient();
   stream.on_frame([this, link](const Bytes& frame) {
     if (const Result<> delivered = deliver(link, frame); !delivered) reject(*link.stream, delivered.error());
   });

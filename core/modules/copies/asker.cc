@@ -21,8 +21,9 @@ std::vector<NodeId> Asker::members() const {
     if (std::ranges::count(nodes, member.node) == 0) nodes.push_back(member.node);
   }
   std::ranges::sort(nodes, {}, [this](const NodeId& node) {
-    return std::tuple(context_.peers.find(node) == nullptr, version_of(node) < kVersionWithFaults,
-                      context_.peers.is_data_member(node), node != answered_last_, node);
+    return std::tuple(context_.peers.is_silent(node), context_.peers.find(node) == nullptr,
+                      version_of(node) < kVersionWithFaults, context_.peers.is_data_member(node),
+                      node != answered_last_, node);
   });
   if (context_.disk->has_home()) nodes.insert(nodes.begin(), context_.identity.id());
   return nodes;
@@ -44,20 +45,15 @@ rt::Task<Result<Reply>> Asker::ask(rt::Cx& cx, NodeId node, Request request, Dur
 rt::Task<Result<std::map<NodeId, Result<Reply>>>> Asker::ask_all(rt::Cx& cx, std::set<NodeId> nodes,
                                                                  Request request, DurationNs time) {
   std::map<NodeId, Result<Reply>> replies;
-  std::erase_if(doubted_until_, [&](const auto& one) { return one.second <= cx.now(); });
   rt::Region asking(cx);
   for (const NodeId& node : nodes) {
     Result<Reply>& reply = replies[node] =
         fail(Code::UNAVAILABLE, "member {} was not asked", node.short_string());
     asking.spawn("ask member", [&, node](rt::Cx& task) -> rt::Task<Result<>> {
       // A client connects on demand.
-      const bool doubted = doubted_until_.contains(node) ||
+      const bool doubted = context_.peers.is_silent(node) ||
                            (context_.disk->has_home() && context_.peers.find(node) == nullptr);
-      const TimeNs until = task.after(time);
       reply = co_await ask(task, node, request, doubted ? std::min(time, kDoubtTime) : time);
-      if (reply) doubted_until_.erase(node);
-      if (!reply && !doubted && task.now() >= until && node != context_.identity.id())
-        doubted_until_[node] = task.after(kDoubtPeriod);
       co_return Result<>();
     });
   }

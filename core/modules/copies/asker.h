@@ -39,7 +39,6 @@ class Asker {
  private:
   const module::Context context_;
   std::optional<NodeId> answered_last_;
-  std::map<NodeId, TimeNs> doubted_until_;
 };
 
 }  // namespace aspen::copies

@@ -15,7 +15,6 @@ inline constexpr DurationNs kRequestTime = 60 * kSecond;
 
 inline constexpr DurationNs kPatienceMax = 10 * kSecond;      // for a member's part of a census
 inline constexpr DurationNs kDoubtTime = 300 * kMillisecond;  // for one that seems to be down
-inline constexpr DurationNs kDoubtPeriod = 2 * kSecond;
 inline constexpr DurationNs kRecentTime = 5 * kSecond;        // for which metrics reuse a census
 inline constexpr DurationNs kRegisterPeriod = kSecond;        // of programs' groups
 inline constexpr DurationNs kLeavingTime = 30 * kSecond;      // after the last step of a removal

@@ -212,6 +212,7 @@ Catalog::Merge Catalog::merge_newer(const Entry& entry, TimeNs now, WallNs wall)
   bytes_ = bytes_ - std::exchange(row.bytes, bytes) + bytes;
   row.signature = std::move(signature);
   row.since = peer->live() ? now : now - entry.age;
+  if (!peer->live()) peer->gone_at = row.since;
   replace(row, *std::move(peer), changed);
   if (known == nullptr && is_long_gone(entry)) news_.erase(heard.node);
   return Merge::changed;
@@ -253,6 +254,7 @@ void Catalog::set_state(Row& row, State state, TimeNs now) {
   row.since = now;
   Change change{row.peer, {}, {}};
   if (state == State::failed) {
+    row.peer.gone_at = now;
     change.removed.assign(row.peer.record.offers.begin(), row.peer.record.offers.end());
   } else {
     news_.insert(row.peer.id());

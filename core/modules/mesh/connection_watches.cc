@@ -43,6 +43,14 @@ void ConnectionWatches::on_connected() {
   if (alone_since_ != kNever) timer_.arm(context_.executor.now());
 }
 
+// An unused connection is rarely pinged, and would count as a way to the cluster meanwhile.
+void ConnectionWatches::on_liveness(const net::Connection& connection) const {
+  if (unread_.empty() || connection.liveness() != net::Liveness::silent) return;
+  for (const crypto::TicketPeer& member : context_.peers.members()) {
+    if (const net::Connection* other = context_.peers.find(member.node)) other->probe();
+  }
+}
+
 void ConnectionWatches::on_disconnected(const NodeId& node, const Error& why) {
   if (unread_.empty()) return;
   // The failed dials that follow say less.

@@ -26,6 +26,7 @@ class ConnectionWatches {
   void close_all();
 
   void on_connected();
+  void on_liveness(const net::Connection& connection) const;
   void on_disconnected(const NodeId& node, const Error& why);
 
  private:

@@ -1,6 +1,8 @@
 // The part of Gossip that moves records: flooding and sync.
 #include "core/modules/mesh/gossip.h"
 
+#include "core/base/mutant.h"
+
 namespace aspen::mesh {
 namespace {
 
@@ -60,6 +62,7 @@ void Gossip::receive(const NodeId& from, const std::string& address, const Frame
         if constexpr (std::is_same_v<T, Sync>) {
           answer_sync(from, address, message);
         } else {
+          report_address(from, address);
           handle(from, message);
         }
       },
@@ -180,6 +183,14 @@ void Gossip::handle(const NodeId& from, const SyncReply& message) {
   }
   if (more || delta_failed || other.corrections != corrections_ || other.disputed.size() > disputed)
     send_sync(from);
+}
+
+// A node does not notice by itself that its address has changed. Every release takes it from any SyncReply.
+void Gossip::report_address(const NodeId& node, const std::string& address) {
+  const Peer* peer = is_member_ && !address.empty() ? catalog_.find(node) : nullptr;
+  if (peer == nullptr || std::ranges::count(peer->record.addresses, address) > 0) return;
+  if (std::exchange(contact(node).seen_at, address) != address && !ASPEN_MUTANT("mesh-keeps-old-address"))
+    send(node, SyncReply{.id = UINT64_MAX, .observed = address});
 }
 
 void Gossip::observe(const NodeId& member, const std::string& address) {

@@ -74,6 +74,7 @@ class Gossip {
     uint64_t delta_version = 0;  // of this node's record, if the Sync carried only a delta
     uint64_t corrections = 0;    // corrections_ when the Sync left
     bool whole = false;
+    std::string seen_at;
     std::set<NodeId> disputed;  // live there and not here, so this exchange lists them in any scope
   };
   struct Probe {
@@ -110,6 +111,7 @@ class Gossip {
   void answer_sync(const NodeId& from, const std::string& address, const Sync& message);
   void merge(const NodeId& from, const std::vector<Entry>& entries);
   void correct(const NodeId& from, const Status& belief);
+  void report_address(const NodeId& node, const std::string& address);
   void observe(const NodeId& member, const std::string& address);
   void probe(const NodeId& node);
   void probe_neighbours();

@@ -22,6 +22,7 @@ Result<> Links::send_on(net::Connection& connection, Bytes frame) {
   auto link = streams_.find(node);
   if (link == streams_.end() || &link->second.stream->connection() != &connection) {
     ASPEN_TRY(net::Stream * stream, connection.open_stream(module::kMesh));
+    stream->make_patient();
     stream->on_frame(
         [stream](const Bytes&) { stream->reset(Code::PROTOCOL, "a mesh stream has one direction"); });
     stream->on_close([this, node, stream](const Error&) {

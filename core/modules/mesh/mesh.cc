@@ -11,8 +11,10 @@
 #include "core/modules/mesh/gossip.h"
 #include "core/modules/mesh/links.h"
 #include "core/modules/mesh/record.h"
+#include "core/modules/mesh/unreached.h"
 #include "core/modules/mesh/unused_connections.h"
 #include "core/modules/mesh/watches.h"
+#include "core/rt/timeout.h"
 
 namespace aspen::mesh {
 namespace {
@@ -57,6 +59,16 @@ class MeshDriver final : public Mesh {
   void on_disconnected(net::Connection& connection, const Error& why) override {
     links_.dial_ended(connection.peer());
     connection_watches_.on_disconnected(connection.peer(), why);
+    if (phase_ != Phase::inside) return;
+    unreached_.on_disconnected(connection.peer(), why, context_.executor.now());
+    if (connection.connected()) gossip_.lost(connection.peer(), why.code == Code::CONNECTION_LOST);
+  }
+  void on_liveness(net::Connection& connection) override { connection_watches_.on_liveness(connection); }
+  rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override {
+    std::vector<module::Diagnosis> found;
+    if (patience > 0 && co_await rt::timeout(cx, patience, [this](rt::Cx& task) { return sync(task); }))
+      found.push_back(unreached_.diagnose());
+    co_return found;
   }
 
   rt::Task<Result<std::vector<PeerInfo>>> peers(rt::Cx& cx) override {
@@ -170,6 +182,7 @@ class MeshDriver final : public Mesh {
                  }};
   Links links_;
   UnusedConnections unused_{context_.peers};
+  Unreached unreached_{*this, context_.peers};
   Watches watches_;
   ConnectionWatches connection_watches_{context_};
   Finder finder_{*this, context_.peers};
@@ -233,6 +246,7 @@ module::Counters MeshDriver::status() const {
 }
 
 void MeshDriver::accept(net::Stream& stream) {
+  stream.make_patient();
   stream.on_frame([this, &stream](const Bytes& bytes) {
     if (!running()) return;
     const Result<Frame> frame = codec::decode<Frame>(bytes, "mesh message");
@@ -271,6 +285,7 @@ void MeshDriver::tick() {
   links_.expire(context_.executor.now());
   if (!is_member_) unused_.close(context_.executor.now(), members);
   gossip().tick();
+  if (phase_ == Phase::inside) unreached_.tick(context_.executor.now());
   flush();
   progress_.notify_all();
 }
@@ -357,6 +372,7 @@ rt::Task<Result<bool>> MeshDriver::exchange(rt::Cx& cx, std::vector<NodeId> node
       const DurationNs waited = cx.now() - started;
       // A node that was given up on and is connected again has probably returned.
       if (catalog_.status(node).state != State::alive) return connected && waited < kDialGrace;
+      if (connected && answered && context_.peers.is_silent(node)) return waited < kDialGrace;
       if (connected || !(answered || is_member_)) return waited < kExchangeTime;
       if (!answered) return waited < kDialGrace;
       if (catalog_.find(node) == nullptr) return false;

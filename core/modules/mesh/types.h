@@ -21,7 +21,8 @@ enum class OfferKind : uint8_t {
   actor_kind = 7,
   in_store = 8,  // store_mesh.h
   group = 9,
-  reported = 10
+  reported = 10,
+  unreached = 11  // unreached.h
 };
 
 // Something a node provides or wants. The module that owns the kind gives the fields their meaning, and
@@ -115,6 +116,7 @@ struct Peer {
   Record record;
   crypto::Membership membership;  // what record.chain allows
   State state = State::alive;
+  std::optional<TimeNs> gone_at = {};  // when it failed or left, which may be before this node started
 
   const NodeId& id() const { return record.node; }
   bool live() const { return state <= State::suspect; }

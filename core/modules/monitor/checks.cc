@@ -5,6 +5,7 @@
 #include "core/base/printable.h"
 #include "core/modules/copies/unavailable.h"
 #include "core/modules/revocation/expiry.h"
+#include "core/net/paths.h"
 #include "core/store/reserve.h"
 
 namespace aspen::monitor {
@@ -224,6 +225,10 @@ std::string Checks::paths() {
       if (!other.connected) {
         add(Verdict::failure, &member, "cannot reach " + name_of(other),
             "allow UDP between all members, in both directions");
+      } else if (other.packet_bytes == net::kRelayedPacketBytes) {
+        add(Verdict::warning, &member,
+            fmt::format("cannot reach {} except through another node", name_of(other)),
+            "allow UDP between all members, in both directions");
       } else if (other.round_trip > vitals.election / 10) {
         add(Verdict::warning, &member,
             fmt::format("has a round trip of {} to {}", time_text(other.round_trip), name_of(other)),
@@ -239,7 +244,7 @@ std::string Checks::mtu() {
   uint64_t least = UINT64_MAX;
   for (const auto& [member, answer, vitals] : heard_) {
     for (const MemberView& other : vitals.members) {
-      if (other.packet_bytes == 0 || !answered(other.node)) continue;
+      if (other.packet_bytes <= net::kRelayedPacketBytes || !answered(other.node)) continue;
       least = std::min(least, other.packet_bytes);
       if (other.packet_bytes >= kPacketBytesMin) continue;
       add(Verdict::warning, &member,

@@ -1,3 +1,4 @@
+#include "core/base/defaults_gen.h"
 #include "core/module/wiring.h"
 #include "core/modules/relay/relays.h"
 
@@ -22,7 +23,11 @@ constexpr module::Metric kMetrics[] = {
 };
 
 module::Made make_module(const module::Wiring& wiring) {
-  return Relays::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.node.options().network);
+  module::NetworkOptions options = wiring.node.options().network;
+  ASPEN_CHECK(check_value(defaults::kForward, options.forward));
+  if (options.forward.empty()) options.forward = wiring.node.options().defaults.value(defaults::kForward);
+  if (!wiring.node.is_member()) options.forward = "none";
+  return Relays::make(wiring.context, wiring.get<mesh::Mesh>(), options);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include "core/base/mutant.h"
 #include "core/module/module.h"
+#include "core/net/liveness.h"
 
 namespace aspen::relay {
 namespace {
@@ -24,9 +25,9 @@ Forwarder::Forwarder(Host& host, Listener listener)
       bandwidth_(host.executor, {.tokens = host.settings.bytes_per_second, .burst = burst_bytes_}),
       dials_(host.executor, {.tokens = kDialsPerSecond, .burst = kDialsPerSecond}) {}
 
-void Forwarder::transmit(net::Connection& next, BytesView datagram) {
+void Forwarder::transmit(net::Connection& next, BytesView datagram, size_t queued_max) {
   next.needed_until = host_.executor.now() + kNeededTime;
-  const bool full = host_.paths.datagrams_queued(next.peer()) >= kQueuedPacketsMax;
+  const bool full = host_.paths.datagrams_queued(next.peer()) >= queued_max;
   if (full || !next.send_datagram(module::kRelay, datagram)) ++host_.statistics.dropped_packets;
 }
 
@@ -34,7 +35,7 @@ void Forwarder::send(const net::Route& route, Body body) {
   net::Connection* next = host_.direct(route.relayed() ? route.relays.front() : route.peer);
   if (next == nullptr) return;
   // If relays dialed for each other, two of them could keep dialing a dead node forever.
-  Envelope envelope{{}, !host_.settings.relay, body};
+  Envelope envelope{{}, !host_.settings.relay && host_.settings.forward == Forward::none, body};
   envelope.path.reserve(route.relays.size() + 2);
   envelope.path.push_back(host_.self);
   envelope.path.insert(envelope.path.end(), route.relays.begin(), route.relays.end());
@@ -69,13 +70,16 @@ void Forwarder::receive(net::Connection& from, BytesView datagram) {
 }
 
 void Forwarder::forward(const Envelope& envelope, size_t position, BytesView datagram) {
-  const bool willing = host_.settings.relay;
+  const size_t clients = clients_at_ends(envelope.path);
+  const Forward needed = clients == 2 ? Forward::all : Forward::members;
+  const bool willing = host_.settings.relay ||
+                       (host_.settings.forward >= needed && !ASPEN_MUTANT("relay-members-do-not-forward"));
   const NodeId& to = envelope.path[position + 1];
   if (net::Connection* next = willing ? host_.direct(to) : nullptr) {
-    if (!within_rate(datagram.size())) return void(++host_.statistics.dropped_packets);
+    if (!within_rate(datagram.size(), clients)) return void(++host_.statistics.dropped_packets);
     ++host_.statistics.forwarded_packets;
     host_.statistics.forwarded_bytes += datagram.size();
-    return transmit(*next, datagram);
+    return transmit(*next, datagram, clients == 0 ? 2 * kQueuedPacketsMax : kQueuedPacketsMax);
   }
   ++host_.statistics.refused_packets;
   if (std::holds_alternative<Refusal>(envelope.body)) return;
@@ -90,10 +94,22 @@ void Forwarder::forward(const Envelope& envelope, size_t position, BytesView dat
       Refusal{envelope.path.back(), willing ? Refusal::Reason::not_connected : Refusal::Reason::not_a_relay});
 }
 
-// The reserve keeps one bulk transfer from starving everybody's acknowledgements and keep-alives.
-bool Forwarder::within_rate(size_t bytes) {
+// A client's ticket may have the member role too, so a member is known by running consensus.
+size_t Forwarder::clients_at_ends(const std::vector<NodeId>& path) const {
+  const auto is_client = [this](const NodeId& node) {
+    const net::Connection* connection = host_.endpoint.find_open(node);
+    if (connection == nullptr) return !host_.is_member(node);
+    return !connection->detector()->vital() || !connection->membership().is_member();
+  };
+  return std::ranges::count_if(std::array{path.front(), path.back()}, is_client);
+}
+
+// The reserves keep bulk data from starving acknowledgements and pings, and clients from starving heartbeats.
+bool Forwarder::within_rate(size_t bytes, size_t clients) {
   if (ASPEN_MUTANT("relay-ignores-its-rate")) return true;
-  const uint64_t reserve = bytes > kSmallDatagramBytes ? burst_bytes_ / 4 : 0;
+  const uint64_t reserve = burst_bytes_ / 16 * ((bytes > kSmallDatagramBytes ? 3 : 0) + clients);
+  // Small packets take as much of a member's thread as large ones.
+  if (clients == 2 && !host_.settings.relay) bytes = std::max(bytes, kSmallDatagramBytes);
   return bandwidth_.available() >= bytes + reserve && bandwidth_.try_acquire(bytes);
 }
 

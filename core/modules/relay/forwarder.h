@@ -39,9 +39,10 @@ class Forwarder {
     Bytes bytes;
   };
 
-  void transmit(net::Connection& next, BytesView datagram);
+  void transmit(net::Connection& next, BytesView datagram, size_t queued_max = kQueuedPacketsMax);
   void forward(const Envelope& envelope, size_t position, BytesView datagram);
-  bool within_rate(size_t bytes);
+  size_t clients_at_ends(const std::vector<NodeId>& path) const;
+  bool within_rate(size_t bytes, size_t clients);
   void unpack(const net::Route& route, const Packet& packet);
 
   Host& host_;

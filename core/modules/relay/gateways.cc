@@ -78,7 +78,7 @@ bool Gateways::lacks_path(const NodeId& node) const {
 }
 
 void Gateways::enter(const std::string& url, const net::Route& route) {
-  if (host_.endpoint.find(route.peer) != nullptr) return finder_.probe(route);
+  if (host_.endpoint.find_open(route.peer) != nullptr) return finder_.probe(route);
   host_.directory.dial(route.peer);  // its UDP addresses are the way back
   if (host_.endpoint.connect(route.peer, url)) host_.paths.dial_via(route);
 }
@@ -135,7 +135,7 @@ bool Gateways::look_after(const NodeId& peer) {
     }
     return true;
   }
-  if (host_.endpoint.find(peer) == nullptr || !host_.relayed(peer)) return false;
+  if (host_.endpoint.find_open(peer) == nullptr || !host_.relayed(peer)) return false;
   std::set<std::string> urls;
   for (const auto& [node, url] : known()) {
     if (node == peer) urls.insert(url);

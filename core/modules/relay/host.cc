@@ -26,6 +26,8 @@ Result<Settings> Settings::from(const module::NetworkOptions& options) {
     }
     settings.bytes_per_second = rate;
   }
+  if (options.forward == "members") settings.forward = Forward::members;
+  if (options.forward == "all") settings.forward = Forward::all;
   if (options.nat == "open") {
     settings.nat = mesh::NatClass::open;
   } else if (options.nat == "cone") {

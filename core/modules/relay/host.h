@@ -12,6 +12,9 @@
 
 namespace aspen::relay {
 
+// Whose packets a member forwards, though it is no relay.
+enum class Forward : uint8_t { none, members, all };
+
 struct Settings {
   bool relay = false;
   uint64_t bytes_per_second = kBytesPerSecondDefault;
@@ -19,6 +22,7 @@ struct Settings {
   bool punch = true;
   std::string listen_tcp = {};
   std::string url = {};  // of that listener
+  Forward forward = Forward::none;
 
   // Errors: INVALID_ARGUMENT.
   static Result<Settings> from(const module::NetworkOptions& options);
@@ -31,6 +35,9 @@ class Directory {
   virtual const std::set<NodeId>& relays() const = 0;
   virtual std::vector<NodeId> home_relays(const NodeId& node) const = 0;
   virtual std::vector<std::string> addresses(const NodeId& node) const = 0;
+  // The other members of the cluster.
+  virtual std::vector<NodeId> members() const { return {}; }
+  virtual bool is_live(const NodeId& /*node*/) const { return true; }
   // Does nothing if no address is known.
   virtual void dial(const NodeId& node) = 0;
   virtual void publish(mesh::Reach reach) = 0;
@@ -61,6 +68,8 @@ struct Host {
   Settings settings;
   Statistics statistics = {};
 
+  bool is_member(const NodeId& peer) const { return std::ranges::count(directory.members(), peer) > 0; }
+  bool is_silent(const NodeId& peer) const { return endpoint.liveness(peer) != net::Liveness::answering; }
   // Requires: the peer is connected.
   bool relayed(const NodeId& peer) const {
     const net::Route* route = paths.route(peer);
@@ -68,7 +77,7 @@ struct Host {
   }
   // Nothing unless the peer is connected, and at the other end of a tunnel.
   std::optional<net::Address> tunnel_to(const NodeId& peer) const {
-    const net::Route* route = endpoint.find(peer) != nullptr ? paths.route(peer) : nullptr;
+    const net::Route* route = endpoint.find_open(peer) != nullptr ? paths.route(peer) : nullptr;
     return route != nullptr && net::is_tunnel(route->address) ? std::optional(route->address) : std::nullopt;
   }
   // Null unless the peer is connected without a relay. Only such connections carry relayed packets.

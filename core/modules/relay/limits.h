@@ -12,7 +12,7 @@ inline constexpr size_t kHopsMax = 2;  // relays in one path
 inline constexpr uint64_t kBytesPerSecondDefault = 16u << 20;
 inline constexpr uint64_t kBytesPerSecondMin = 16u << 10;
 inline constexpr uint64_t kBytesPerSecondMax = 1'000'000'000;
-inline constexpr size_t kSmallDatagramBytes = 300;  // larger ones cannot use the last quarter of a burst
+inline constexpr size_t kSmallDatagramBytes = 300;  // these go first; between clients, none counts as less
 inline constexpr size_t kQueuedPacketsMax = 256;    // for one next hop; further ones are dropped
 inline constexpr size_t kHalvesMax = 128;           // of split packets; the oldest is dropped
 inline constexpr uint64_t kDialsPerSecond = 50;     // that a relay makes for others
@@ -24,6 +24,11 @@ inline constexpr DurationNs kDirectHeadStart = 200 * kMillisecond;
 inline constexpr DurationNs kBlockedHeadStart = 20 * kMillisecond;  // instead, while UDP seems blocked
 inline constexpr DurationNs kOneHopHeadStart = 300 * kMillisecond;
 inline constexpr DurationNs kRetryPeriod = 100 * kMillisecond;  // of probes, offers and knocks
+// Of a silence without a known cause, until other paths are probed, and until tunnels are opened.
+inline constexpr DurationNs kProbeDelay = 200 * kMillisecond;
+inline constexpr DurationNs kTunnelDelay = 600 * kMillisecond;
+inline constexpr DurationNs kInsistTime =
+    150 * kMillisecond;  // of probes, until an answering connection moves
 inline constexpr DurationNs kUpkeepPeriod = kSecond;
 inline constexpr DurationNs kNeededTime = 15 * kSecond;  // see net::Connection::needed_until
 

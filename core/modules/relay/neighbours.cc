@@ -33,7 +33,9 @@ void Neighbours::receive(net::Connection& from, const Observe& message) {
 }
 
 void Neighbours::answer(net::Connection& to, const std::optional<NodeId>& first) const {
-  const Observed observed{to.remote_address(), host_.settings.relay, hints(first)};
+  const bool must_be_told = to.version(module::kNat) < kMembersForwardVersion;
+  const bool forwards = host_.settings.relay || (must_be_told && host_.settings.forward != Forward::none);
+  const Observed observed{to.remote_address(), forwards, hints(first)};
   (void)to.send_datagram(module::kNat, codec::encode(observed));
 }
 
@@ -105,6 +107,33 @@ bool Neighbours::knows_relays() const {
   return !host_.directory.relays().empty() || std::ranges::any_of(observers_, knows);
 }
 
+std::vector<NodeId> Neighbours::members_towards(const NodeId& peer) const {
+  std::vector<NodeId> members = host_.directory.members();
+  const bool is_client = std::ranges::count(members, peer) == 0;
+  // The mesh keeps dialing failed nodes.
+  if (is_client && !host_.directory.is_live(peer) && host_.endpoint.find_open(peer) == nullptr) return {};
+  std::erase_if(members, [&](const NodeId& member) {
+    const net::Connection* connection = host_.direct(member);
+    return member == peer || connection == nullptr ||
+           connection->version(module::kNat) < kMembersForwardVersion || host_.is_silent(member) ||
+           (is_client && refuse_clients_.contains(member));
+  });
+  return members;
+}
+
+// A member that was just removed is refused as a client, so a refusal about a member is not kept.
+void Neighbours::note_refusal(const NodeId& member, const NodeId& peer) {
+  if (host_.direct(member) != nullptr && !host_.is_member(peer)) refuse_clients_.insert(member);
+}
+
+void Neighbours::dial_members() {
+  if (host_.executor.now() < dial_members_at_) return;
+  dial_members_at_ = host_.executor.now() + kUpkeepPeriod;
+  for (const NodeId& member : host_.directory.members() | std::views::take(kRoutesMax)) {
+    if (host_.endpoint.find_open(member) == nullptr) host_.directory.dial(member);
+  }
+}
+
 void Neighbours::dial_relays(size_t count) {
   const std::set<NodeId>& known = host_.directory.relays();
   if (count == 0 || host_.executor.now() < dial_at_ || !knows_relays()) return;
@@ -133,6 +162,7 @@ void Neighbours::relays_changed() {
 
 void Neighbours::connection_changed(const NodeId& peer) {
   observers_.erase(peer);
+  refuse_clients_.erase(peer);
   if (host_.directory.relays().contains(peer)) upkeep_.arm(host_.executor.now());
 }
 

@@ -31,6 +31,11 @@ class Neighbours {
   // The directly connected relays, homes first.
   std::vector<NodeId> relays() const;
   bool knows_relays() const;
+  // The directly connected members that answer, and that have not refused to forward to such a peer.
+  std::vector<NodeId> members_towards(const NodeId& peer) const;
+  void note_refusal(const NodeId& member, const NodeId& peer);
+  // Those that have no connection, once per kUpkeepPeriod.
+  void dial_members();
   // The other relays that this peer has last named.
   std::vector<RelayHint> hints_of(const NodeId& peer) const;
   // Sends an Observed, whose hints begin with `first`.
@@ -61,6 +66,8 @@ class Neighbours {
   Host& host_;
   std::map<NodeId, Observer> observers_;
   std::vector<NodeId> homes_;
+  std::set<NodeId> refuse_clients_;  // members
+  TimeNs dial_members_at_ = 0;
   NodeId last_dialed_ = host_.self;
   TimeNs dial_at_ = 0;
   mutable std::vector<net::Address> local_;  // read when first needed after an observation changed

@@ -2,6 +2,7 @@
 
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/net/liveness.h"
 
 namespace aspen::relay {
 
@@ -33,8 +34,26 @@ std::vector<Pathfinder::Relays> Pathfinder::candidates(const NodeId& peer, bool 
       if (hint != peer && hint != host_.self && std::ranges::count(paths, path) == 0) paths.push_back(path);
     }
   }
+  if (paths.empty() || two_hops) add_members(peer, two_hops, paths);
   paths.resize(std::min(paths.size(), kRoutesMax));
   return paths;
+}
+
+// Other members at each call. One that reaches the peer only through a second member names that one.
+void Pathfinder::add_members(const NodeId& peer, bool two_hops, std::vector<Relays>& paths) {
+  const auto add = [&](Relays path) {
+    if (std::ranges::count(paths, path) == 0) paths.push_back(std::move(path));
+  };
+  const std::vector<NodeId> members = neighbours_.members_towards(peer);
+  for (size_t left = std::min(members.size(), kHomeRelays); left > 0; --left) {
+    const NodeId& member = members[(host_.self.key.back() + search_for(peer).member_turn++) % members.size()];
+    add({member});
+    if (!two_hops) continue;
+    neighbours_.ask(member);
+    for (const auto& [hint, address] : neighbours_.hints_of(member)) {
+      if (hint != peer && hint != host_.self) add({member, hint});
+    }
+  }
 }
 
 void Pathfinder::dial_began(const NodeId& peer) {
@@ -43,25 +62,31 @@ void Pathfinder::dial_began(const NodeId& peer) {
   search.timer.arm(search.began);
 }
 
-void Pathfinder::path_failed(const NodeId& peer) {
+void Pathfinder::liveness_changed(const net::Connection& connection) {
+  const NodeId& peer = connection.peer();
+  if (connection.liveness() == net::Liveness::answering || ASPEN_MUTANT("relay-never-falls-back")) {
+    if (searches_.contains(peer)) searches_.at(peer).timer.disarm();
+    return;
+  }
   Search& search = search_for(peer);
-  if (ASPEN_MUTANT("relay-never-falls-back")) return;
-  search.began = host_.executor.env().now();
+  const bool broken = connection.detector()->broken();
+  if (search.timer.armed() && !broken) return;
+  search.began = host_.executor.now() + (broken ? 0 : kProbeDelay);
+  search.tunnels_from = host_.executor.now() + (broken ? 0 : kTunnelDelay);
   search.timer.arm(search.began);
-}
-
-bool Pathfinder::is_silent(const NodeId& peer) const {
-  const auto search = searches_.find(peer);
-  return search != searches_.end() && host_.paths.heard_at(peer) <= search->second.began;
 }
 
 void Pathfinder::advance(NodeId peer) {
   Search& search = searches_.at(peer);
-  const bool connected = host_.endpoint.find(peer) != nullptr;
-  if (connected && host_.paths.heard_at(peer) > search.began) return;
+  const bool connected = host_.endpoint.find_open(peer) != nullptr;
+  if (connected && !host_.is_silent(peer)) return;
   const TimeNs now = host_.executor.now();
-  search.timer.arm(now + kRetryPeriod);
-  if (connected) ++search.sent;
+  search.timer.arm(now + std::clamp((now - search.began) / 8, kRetryPeriod, kUpkeepPeriod));
+  if (connected) {
+    ++search.sent;
+    puncher_.seek(peer);
+    neighbours_.dial_members();
+  }
   for (Relays& relays : candidates(peer, now - search.began >= kOneHopHeadStart)) {
     const net::Route route{peer, std::move(relays)};
     if (connected) {
@@ -72,8 +97,10 @@ void Pathfinder::advance(NodeId peer) {
       host_.paths.dial_via(route);
     }
   }
-  gateways_.search(peer,
-                   std::ranges::all_of(neighbours_.relays(), std::bind_front(&Pathfinder::is_silent, this)));
+  if (now < search.tunnels_from) return;
+  const std::vector<NodeId> relays = neighbours_.relays();
+  for (const NodeId& relay : relays | std::views::take(kRoutesMax)) host_.direct(relay)->probe();
+  gateways_.search(peer, std::ranges::all_of(relays, std::bind_front(&Host::is_silent, &host_)));
 }
 
 // Covers the relays, so that none of them can replay a probe on a path of its choice.
@@ -87,12 +114,26 @@ Bytes Pathfinder::proof(const net::Route& route, bool outgoing, bool answer, uin
 void Pathfinder::send_probe(const net::Route& route, bool answer, uint64_t round) {
   const Bytes own = proof(route, true, answer, round);
   const Probe probe{answer, round, own};
-  if (route.relayed()) return forwarder_.send(route, probe);
-  host_.paths.send_raw(codec::encode(TunnelProbe{host_.self, probe}), route.address, {});
+  if (route.relayed()) {
+    forwarder_.send(route, probe);
+  } else {
+    host_.paths.send_raw(codec::encode(TunnelProbe{host_.self, probe}), route.address, {});
+  }
+  // A peer that has restarted ignores probes.
+  if (!answer && host_.endpoint.find(route.peer) == nullptr) host_.paths.ping_via(route);
+}
+
+bool Pathfinder::should_move(const net::Route& route, const Probe& probe) {
+  if (!route.relayed() || host_.is_silent(route.peer)) return true;
+  if (probe.answer) return false;
+  Search& search = search_for(route.peer);
+  const TimeNs now = host_.executor.now();
+  if (now - std::exchange(search.probed_at, now) > 2 * kUpkeepPeriod) search.probed_since = now;
+  return now - search.probed_since >= kInsistTime;
 }
 
 void Pathfinder::receive(const net::Route& route, const Probe& probe) {
-  if (host_.endpoint.find(route.peer) == nullptr) return;
+  if (host_.endpoint.find_open(route.peer) == nullptr) return;
   if (!same_proof(probe.proof, proof(route, false, probe.answer, probe.round))) {
     return void(++host_.statistics.invalid_packets);
   }
@@ -103,6 +144,7 @@ void Pathfinder::receive(const net::Route& route, const Probe& probe) {
   if (!probe.answer) send_probe(route, true, probe.round);
   // A late answer over a relay must not take this end out of the tunnel again.
   if (!probe.answer && !route.relayed()) search.answered = search.sent;
+  if (!should_move(route, probe)) return;
   const net::Route* current = host_.paths.route(route.peer);
   const bool moves = current == nullptr || current->relays != route.relays ||
                      (!route.relayed() && current->address != route.address);
@@ -114,6 +156,8 @@ void Pathfinder::receive(const net::Route& route, const Probe& probe) {
 }
 
 void Pathfinder::receive(const net::Route& route, const Refusal& refusal) {
+  if (refusal.reason == Refusal::Reason::not_a_relay && !route.relayed())
+    neighbours_.note_refusal(route.peer, refusal.target);
   const auto search = searches_.find(refusal.target);
   if (search == searches_.end()) return;
   Relays travelled = route.relays;

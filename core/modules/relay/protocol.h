@@ -10,6 +10,8 @@
 namespace aspen::relay {
 
 inline constexpr size_t kProofBytes = 16;
+// Of subprotocol 18. From this version on, a node asks members to forward without being told that they do.
+inline constexpr uint32_t kMembersForwardVersion = 2;
 
 // Shows that `sender` wrote the other arguments for the connection that has `secret`.
 Bytes prove(const Hash& secret, std::string_view purpose, const NodeId& sender, uint64_t number,

@@ -18,7 +18,10 @@ Puncher::Target::Target(Puncher& owner, const NodeId& node)
     : peer(node),
       secret(owner.host_.paths.secret(node)),
       token(prove(secret, "token", {}, 0)),
-      timer(owner.host_.executor, [&owner, this] { owner.advance(*this); }) {}
+      timer(owner.host_.executor, [&owner, this] { owner.advance(*this); }) {
+  if (const auto address = net::Address::parse(owner.host_.endpoint.find_open(node)->remote_address()))
+    began_at = *address;
+}
 
 Puncher::Target& Puncher::target_for(const NodeId& peer) {
   Target& target = targets_.try_emplace(peer, *this, peer).first->second;
@@ -30,10 +33,32 @@ void Puncher::forget(const NodeId& peer) {
   if (const auto gone = targets_.extract(peer)) by_token_.erase(gone.mapped().token);
 }
 
-// A connection leaves a tunnel even if hole punching is off.
+// A connection leaves a tunnel, and a member that is no relay, even if hole punching is off.
 bool Puncher::wants_udp(const NodeId& peer) const {
   if (host_.tunnel_to(peer)) return !ASPEN_MUTANT("relay-stays-in-tunnel");
-  return host_.settings.punch && host_.relayed(peer);
+  if (!host_.relayed(peer)) return false;
+  return host_.settings.punch ||
+         std::ranges::count(neighbours_.relays(), host_.paths.route(peer)->relays.front()) == 0;
+}
+
+void Puncher::seek(const NodeId& peer) {
+  const bool unreachable = host_.endpoint.find(peer) == nullptr;
+  // Its direct path has failed before, and may carry nothing larger than a knock.
+  if (!unreachable && (host_.relayed(peer) || host_.tunnel_to(peer))) return;
+  if (ASPEN_MUTANT("relay-keeps-old-address")) return;
+  Target& target = target_for(peer);
+  if (target.seek_nonce == 0) target.seek_nonce = host_.executor.env().random_u64();
+  std::vector<net::Address> addresses = host_.paths.dialed_addresses(peer);
+  const auto add = [&](const auto& address) {
+    if (address && std::ranges::count(addresses, *address) == 0) addresses.push_back(*address);
+  };
+  add(target.began_at);
+  add(target.knocked_from);
+  for (const std::string& text : host_.directory.addresses(peer)) add(net::Address::parse(text));
+  for (const net::Address& address : addresses) {
+    knock(target, false, target.seek_nonce, address);
+    if (unreachable && address != target.began_at) host_.paths.ping_via({.peer = peer, .address = address});
+  }
 }
 
 void Puncher::relayed(const NodeId& peer) {
@@ -56,6 +81,7 @@ void Puncher::begin(Target& target) {
   // The peer cannot offer what its host name resolves to.
   target.addresses = host_.paths.dialed_addresses(target.peer);
   target.addresses.resize(std::min(target.addresses.size(), kCandidatesMax / 2));
+  if (target.addresses.empty() && target.began_at) target.addresses.push_back(*target.began_at);
 }
 
 void Puncher::advance(Target& target) {
@@ -84,7 +110,7 @@ void Puncher::offer(const Target& target, bool answer) {
   for (const net::Address& address : host_.paths.local_addresses()) {
     if (is_external(address)) add(address.to_string());
   }
-  (void)host_.endpoint.find(target.peer)->send_datagram(module::kNat, codec::encode(message));
+  (void)host_.endpoint.find_open(target.peer)->send_datagram(module::kNat, codec::encode(message));
 }
 
 void Puncher::receive(net::Connection& from, const Punch& message) {
@@ -129,17 +155,32 @@ void Puncher::receive_knock(BytesView packet, const net::Address& from, const ne
     return void(++host_.statistics.invalid_packets);
   }
   const TimeNs now = host_.executor.now();
-  if (!message->answer) knock(target, true, message->nonce, from, arrived_at);
+  if (!message->answer) {
+    knock(target, true, message->nonce, from, arrived_at);
+    target.knocked_from = from;
+    host_.endpoint.find_open(target.peer)->probe();  // one of the two may have a new address
+  } else if (message->nonce == target.seek_nonce) {
+    target.seek_nonce = 0;
+    if (host_.is_silent(target.peer)) move_to(target, from, arrived_at);
+    return;
+  }
   if (now >= target.ends_at) return;
   if (!message->answer) return add_address(target, from);
   if (message->nonce != target.nonce) return;
   target.ends_at = 0;
   if (!wants_udp(target.peer)) return;
   ++host_.statistics.punch_successes;
-  target.direct_since = now;
-  host_.paths.set_route({target.peer, {}, from, arrived_at});
+  move_to(target, from, arrived_at);
+}
+
+void Puncher::move_to(Target& target, const net::Address& address, const net::Address& source) {
+  const bool moves = host_.endpoint.find_open(target.peer)->remote_address() != address.to_string();
+  host_.paths.set_route({target.peer, {}, address, source});
+  if (!moves) return;
+  target.direct_since = host_.executor.now();
   neighbours_.connection_changed(target.peer);
-  log(LogLevel::info, "the connection to {} is direct, to {}", target.peer.short_string(), from.to_string());
+  log(LogLevel::info, "the connection to {} is direct, to {}", target.peer.short_string(),
+      address.to_string());
 }
 
 }  // namespace aspen::relay

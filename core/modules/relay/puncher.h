@@ -5,6 +5,8 @@
 // its knock is answered. A knock from an address that was not offered is returned too: that is the port which
 // a symmetric NAT has chosen.
 //
+// A silent connection knocks too, without offers. That finds a peer whose address has changed.
+//
 // Thread safety: none; the engine thread.
 #pragma once
 
@@ -19,6 +21,9 @@ class Puncher {
 
   // The peer's connection has begun on a relay or in a tunnel, or moved to one.
   void relayed(const NodeId& peer);
+  void connected(const NodeId& peer) { target_for(peer); }
+  // Knocks once at each known address of a silent peer.
+  void seek(const NodeId& peer);
   void forget(const NodeId& peer);
   void receive(net::Connection& from, const Punch& message);
   void receive_knock(BytesView packet, const net::Address& from, const net::Address& arrived_at);
@@ -34,6 +39,9 @@ class Puncher {
     uint64_t nonce = 0;
     bool has_offer = false;
     std::vector<net::Address> addresses;
+    uint64_t seek_nonce = 0;
+    std::optional<net::Address> began_at;
+    std::optional<net::Address> knocked_from;
     TimeNs next_at = 0;
     rt::Backoff pause{kPunchPauseMin, kPunchPauseMax};
     TimeNs direct_since = kNever;
@@ -42,6 +50,7 @@ class Puncher {
 
   bool wants_udp(const NodeId& peer) const;
   Target& target_for(const NodeId& peer);
+  void move_to(Target& target, const net::Address& address, const net::Address& source);
   void begin(Target& target);
   void advance(Target& target);
   void offer(const Target& target, bool answer);

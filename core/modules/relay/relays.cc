@@ -68,6 +68,15 @@ class RelaysDriver final : public Relays, private Directory {
     const mesh::Peer* peer = mesh_.peer(node);
     return peer != nullptr ? peer->record.addresses : std::vector<std::string>();
   }
+  std::vector<NodeId> members() const override {
+    std::vector<NodeId> nodes;
+    for (const crypto::TicketPeer& member : context_.peers.all_members()) nodes.push_back(member.node);
+    return nodes;
+  }
+  bool is_live(const NodeId& node) const override {
+    const mesh::Peer* peer = mesh_.peer(node);
+    return peer != nullptr && peer->live();
+  }
   void dial(const NodeId& node) override {
     if (!stopped_) (void)context_.peers.dial(node);
   }
@@ -117,7 +126,10 @@ std::vector<net::Subprotocol> RelaysDriver::subprotocols() {
     });
   };
   return {{.id = module::kRelay, .on_datagram = to(&Traversal::receive_relay)},
-          {.id = module::kNat, .on_stream = answer_ping, .on_datagram = to(&Traversal::receive_nat)}};
+          {.id = module::kNat,
+           .version_max = kMembersForwardVersion,
+           .on_stream = answer_ping,
+           .on_datagram = to(&Traversal::receive_nat)}};
 }
 
 Result<> RelaysDriver::listen(net::Endpoint* endpoint, const std::string& address) {

@@ -146,7 +146,7 @@ struct World {
 
 inline TestHost::TestHost(World& owner, uint8_t number, NatClass kind, const Settings& settings)
     : TestNode(number), world(owner), nat(kind), public_host(fmt::format("198.18.0.{}", number)) {
-  options.idle_timeout = 2 * kSecond;  // a storeless node's, which are the shortest
+  options.idle_timeout = options.unreachable_after = 2 * kSecond;  // the shortest that a node can have
   options.keep_alive = 500 * kMillisecond;
   options.subprotocols.push_back(
       {.id = module::kRelay,

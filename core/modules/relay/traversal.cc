@@ -1,5 +1,7 @@
 #include "core/modules/relay/traversal.h"
 
+#include "core/net/liveness.h"
+
 namespace aspen::relay {
 
 Traversal::Traversal(rt::Executor& executor, net::Endpoint& endpoint, Directory& directory,
@@ -9,10 +11,10 @@ Traversal::Traversal(rt::Executor& executor, net::Endpoint& endpoint, Directory&
                  {[this](const net::Route& route, const Probe& probe) { pathfinder_.receive(route, probe); },
                   [this](const net::Route& route, const Refusal& why) { pathfinder_.receive(route, why); },
                   std::bind_front(&Neighbours::answer, &neighbours_)}),
-      gateways_(host_, {std::bind_front(&Pathfinder::is_silent, &pathfinder_),
+      gateways_(host_, {std::bind_front(&Host::is_silent, &host_),
                         std::bind_front(&Pathfinder::propose, &pathfinder_),
-                        std::bind_front(&Pathfinder::path_failed, &pathfinder_)}),
-      pathfinder_(host_, neighbours_, forwarder_, gateways_,
+                        std::bind_front(&Traversal::path_broke, this)}),
+      pathfinder_(host_, neighbours_, forwarder_, gateways_, puncher_,
                   [this](const NodeId& peer) { path_changed(peer); }) {
   host_.paths.set_owner(*this);
 }
@@ -38,7 +40,18 @@ size_t Traversal::relayed_connections() const {
       std::ranges::count_if(routed_, [this](auto& peer) { return host_.relayed(peer); }));
 }
 
+// Clients' private addresses repeat. Another node at a member's address has replaced it.
+bool Traversal::can_relay(const NodeId& peer, bool answered) {
+  return neighbours_.knows_relays() || gateways_.knows_any() ||
+         (!(answered && host_.is_member(peer)) && !neighbours_.members_towards(peer).empty());
+}
+
+void Traversal::path_broke(const NodeId& peer) const {
+  host_.endpoint.find_open(peer)->detector()->path_broke();
+}
+
 void Traversal::connected(const NodeId& peer) {
+  puncher_.connected(peer);
   pathfinder_.forget(peer);
   path_changed(peer);
 }
@@ -59,8 +72,7 @@ void Traversal::ended(const NodeId& peer) {
   neighbours_.connection_changed(peer);
   // Those who were reached through it need not wait for their silence.
   for (const NodeId& other : routed_) {
-    if (host_.relayed(other) && host_.paths.route(other)->relays.front() == peer)
-      pathfinder_.path_failed(other);
+    if (host_.relayed(other) && host_.paths.route(other)->relays.front() == peer) path_broke(other);
   }
 }
 

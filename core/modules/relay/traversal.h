@@ -24,9 +24,7 @@ class Traversal final : private net::PathOwner {
 
  private:
   void dial_began(const NodeId& peer) override { pathfinder_.dial_began(peer); }
-  bool can_relay(const NodeId& /*peer*/) override {
-    return neighbours_.knows_relays() || gateways_.knows_any();
-  }
+  bool can_relay(const NodeId& peer, bool answered) override;
   std::string describe_dial(const NodeId& peer) override {
     const std::string urls = gateways_.describe();
     return (urls.empty() ? "" : urls + ", ") + pathfinder_.describe_dial(peer);
@@ -34,19 +32,20 @@ class Traversal final : private net::PathOwner {
   std::string describe_tunnels() override { return gateways_.describe(); }
   void connected(const NodeId& peer) override;
   void ended(const NodeId& peer) override;
-  void silent(const NodeId& peer) override { pathfinder_.path_failed(peer); }
+  void liveness_changed(net::Connection& connection) override { pathfinder_.liveness_changed(connection); }
   void send_relayed(const net::Route& route, BytesView packet) override {
     forwarder_.send_packet(route, packet);
   }
   void received_raw(BytesView packet, const net::Address& from, const net::Address& arrived_at) override;
+  void path_broke(const NodeId& peer) const;
   void path_changed(const NodeId& peer);
 
   Host host_;
   Neighbours neighbours_{host_};
   Forwarder forwarder_;
   Gateways gateways_;
-  Pathfinder pathfinder_;
   Puncher puncher_{host_, neighbours_};
+  Pathfinder pathfinder_;
   std::set<NodeId> routed_;  // connected peers that are relayed, or have been
 };
 

@@ -180,7 +180,7 @@ Result<> RevocationDriver::admit(const NodeId& peer, const crypto::Membership& t
 }
 
 void RevocationDriver::enforce() {
-  for (net::Connection* connection : context_.peers.connections()) connection_began(*connection);
+  for (net::Connection* connection : context_.peers.open_connections()) connection_began(*connection);
 }
 
 // Checked again here, because the list may have grown since the peer's hello.

@@ -20,10 +20,10 @@ rt::Task<Result<>> Attempts::run(rt::Cx& cx, Target target, const CallOptions& o
   Applied applied = Applied::NO;
   bool attempted = false;
   rt::IdleWait backoff;
-  const Attempt recorded = [&](rt::Cx& task) -> rt::Task<Result<>> {
+  const Attempt recorded = [&](rt::Cx& task, bool repeatable) -> rt::Task<Result<>> {
     const rt::IdleWait timed =
         rt::stay_busy(task.executor(), std::max(options.attempt_timeout, options.hedge_after));
-    Result<> result = co_await attempt(task);
+    Result<> result = co_await attempt(task, repeatable);
     if (ASPEN_MUTANT("rpc-forgets-earlier-attempts")) applied = Applied::NO;
     if (result || result.error().applied == Applied::MAYBE) applied = Applied::MAYBE;
     attempted = true;
@@ -54,17 +54,19 @@ rt::Task<Result<>> Attempts::retried(rt::Cx& cx, const CallOptions& options, con
       .idempotent = !options.idempotency_key.empty() || ASPEN_MUTANT("rpc-retries-without-key")};
   return rt::retry(cx, retry, [&](rt::Cx& task, size_t number) {
     if (number > 0) ++retries_;
-    if (options.attempt_timeout == 0) return hedged(task, options, attempt);
+    if (options.attempt_timeout == 0) return hedged(task, options, attempt, number);
     return rt::timeout(task, options.attempt_timeout,
-                       [&](rt::Cx& timed) { return hedged(timed, options, attempt); });
+                       [&, number](rt::Cx& timed) { return hedged(timed, options, attempt, number); });
   });
 }
 
-rt::Task<Result<>> Attempts::hedged(rt::Cx& cx, const CallOptions& options, const Attempt& attempt) {
-  if (options.hedge_after == 0) return attempt(cx);
-  return rt::hedge(cx, {.delay = options.hedge_after}, [&](rt::Cx& task, size_t number) {
+rt::Task<Result<>> Attempts::hedged(rt::Cx& cx, const CallOptions& options, const Attempt& attempt,
+                                    size_t retries) {
+  const bool repeatable = !options.idempotency_key.empty() && retries + 1 < options.attempts_max;
+  if (options.hedge_after == 0) return attempt(cx, repeatable);
+  return rt::hedge(cx, {.delay = options.hedge_after}, [&, repeatable](rt::Cx& task, size_t number) {
     if (number > 0) ++hedges_;
-    return attempt(task);
+    return attempt(task, repeatable);
   });
 }
 

@@ -11,8 +11,9 @@ namespace aspen::rpc {
 
 class Attempts {
  public:
-  // May be entered again while it runs.
-  using Attempt = std::function<rt::Task<Result<>>(rt::Cx&)>;
+  // May be entered again while it runs. `repeatable`: another one would follow, even if this one may have
+  // run.
+  using Attempt = std::function<rt::Task<Result<>>(rt::Cx&, bool repeatable)>;
 
   // False for a plain call, which bypasses this class.
   static bool needed(const CallOptions& options) {
@@ -32,7 +33,7 @@ class Attempts {
 
   std::shared_ptr<rt::CircuitBreaker> breaker_for(rt::Cx& cx, Target target, const CallOptions& options);
   rt::Task<Result<>> retried(rt::Cx& cx, const CallOptions& options, const Attempt& attempt);
-  rt::Task<Result<>> hedged(rt::Cx& cx, const CallOptions& options, const Attempt& attempt);
+  rt::Task<Result<>> hedged(rt::Cx& cx, const CallOptions& options, const Attempt& attempt, size_t retries);
 
   std::map<std::string, Breaker> breakers_;
   uint64_t retries_ = 0;

@@ -5,6 +5,14 @@
 #include "core/net/limits.h"
 
 namespace aspen::rpc {
+namespace {
+
+Result<Body> may_have_run(Target target, const ProviderLink& link) {
+  return fail(Code::CONNECTION_LOST, "the call to {}.{} may have run: {}", target.service, target.method,
+              link.fault);
+}
+
+}  // namespace
 
 Error interrupted(Target target, const Error& why, Applied applied, std::string_view detail) {
   const char* what = why.code == Code::DEADLINE_EXCEEDED ? "timed out"
@@ -53,11 +61,7 @@ void Caller::route(OutgoingCall& call) {
   choices_->outliers.chosen(link->node, call.target.service, io_.now());
   if (call.tried != nullptr) call.tried->insert(link->node);
   link->held.push_back(call);
-  // The extra round trip pays only if the call could go elsewhere.
-  if (link->phase == Phase::ready && route->providers.size() > 1 &&
-      io_.now() - link->heard > stretched(*link, kIdleTime)) {
-    ping(*link);
-  }
+  call.has_choice_ = route->providers.size() > 1;
   flush(*link);
 }
 
@@ -72,8 +76,10 @@ Caller::Link& Caller::link_to(const NodeId& node) {
   Link& link = entry->second;
   if (created) {
     link.node = node;
+    const bool silent = io_.liveness(node) != net::Liveness::answering;
     const Result<> opened = io_.open(node);
-    opened ? enter(link, Phase::probing, kDialTime) : set_down(link, opened.error());
+    opened ? enter(link, Phase::opening, silent ? 0 : limits::kDialOverdueTime)
+           : set_down(link, opened.error());
   }
   return link;
 }
@@ -89,19 +95,49 @@ void Caller::set_down(Link& link, const Error& why) {
   enter(link, Phase::down, ASPEN_MUTANT("rpc-never-redials") ? kNever : kRedialDelay);
 }
 
-DurationNs Caller::stretched(const Link& link, DurationNs duration) {
-  return duration + kRoundTrips * io_.round_trip(link.node);
+void Caller::set_silent(Link& link, Phase phase, Calls& moving) {
+  enter(link, phase, kNever);
+  link.fault = fmt::format("provider {} does not respond", link.node.short_string());
+  moving.append(link.held);
+  moving.append(link.late);
 }
 
-void Caller::ping(Link& link) {
-  io_.send(link.node, frame::Ping{});
-  link.pinged_progress = io_.progress(link.node);
-  enter(link, Phase::probing, stretched(link, kPingTime));
+void Caller::liveness_changed(const NodeId& node) {
+  const auto found = links_.find(node);
+  if (found == links_.end()) return;
+  Link& link = found->second;
+  if (link.phase != Phase::ready && link.phase != Phase::silent) return;
+  const net::Liveness liveness = io_.liveness(node);
+  // The timeouts meanwhile say nothing about its handlers.
+  if (std::exchange(link.unreachable, liveness == net::Liveness::unreachable))
+    choices_->outliers.forget(node);
+  if (liveness == net::Liveness::answering) {
+    const bool was_silent = std::exchange(link.phase, Phase::ready) == Phase::silent;
+    flush(link);
+    if (was_silent) retry_parked();
+  } else if (!ASPEN_MUTANT("rpc-waits-for-silent-provider")) {
+    Calls moving;
+    set_silent(link, Phase::silent, moving);
+    reroute(moving);
+    release_repeatable(link);
+  }
 }
 
-void Caller::verify(const NodeId& node) {
-  const auto link = links_.find(node);
-  if (link != links_.end() && link->second.phase == Phase::ready) ping(link->second);
+void Caller::retry_parked() {
+  reroute(parked_);
+  for (auto& [node, link] : links_) release_repeatable(link);
+}
+
+void Caller::release_repeatable(Link& link) {
+  if (!link.unreachable || link.phase != Phase::silent || ASPEN_MUTANT("rpc-repeatable-call-stays")) return;
+  for (auto next = link.sent.begin(); next != link.sent.end();) {
+    OutgoingCall& call = *(next++)->second;
+    if (!call.repeatable || call.accepted) continue;
+    const auto is_other = [&](const NodeId& node) { return node != link.node; };
+    if (std::ranges::none_of(directory_.matching(call.target, *call.options), is_other)) continue;
+    io_.send(link.node, frame::Cancel{call.id_});
+    end(call, may_have_run(call.target, link));
+  }
 }
 
 OutgoingCall& Caller::next_held(Link& link) {
@@ -141,7 +177,8 @@ void Caller::flush(Link& link) {
       route(call);
       continue;
     }
-    if (link.due == kNever) enter(link, Phase::ready, stretched(link, kQuietTime));
+    // The round trip after idling pays only if the call could go elsewhere.
+    if (!io_.confirm(link.node, call.has_choice_)) return;
     const frame::Call frame{.id = last_id_ + 1,
                             .service = call.target.service,
                             .method = call.target.method,
@@ -155,6 +192,7 @@ void Caller::flush(Link& link) {
     if (throttle != nullptr) throttle->budget.spend(call.request.data.size());
     call.unlink();
     call.id_ = ++last_id_;
+    call.sent_at_ = io_.now();
     link.sent.emplace_hint(link.sent.end(), call.id_, &call);
   }
 }
@@ -175,14 +213,14 @@ Result<> Caller::receive(const NodeId& node, const Frame& frame) {
     goodbye(link, why);
     return std::unexpected(why);
   }
-  const bool was_silent = link.phase == Phase::silent;
-  link.heard = io_.now();
-  enter(link, Phase::ready, kNever);
+  if (link.phase == Phase::opening || link.phase == Phase::overdue) {
+    enter(link, link.phase == Phase::opening ? Phase::ready : Phase::silent, kNever);
+    liveness_changed(node);
+  }
   if (const auto call = link.sent.find(call_id(frame)); call != link.sent.end()) {
     ASPEN_CHECK(answer(*call->second, frame));
   }
   flush(link);
-  if (was_silent) retry_parked();
   return {};
 }
 
@@ -191,6 +229,7 @@ Result<> Caller::answer(OutgoingCall& call, const Frame& frame) {
     end(call, Body{Bytes(reply->body.data), reply->body.encoding});
   } else if (const auto* part = std::get_if<frame::Part>(&frame); part != nullptr && call.accepted) {
     ASPEN_CHECK(call.parts.push(part->body));
+    note_answer(call);
     io_.changed(call);
   } else if (const auto* credit = std::get_if<frame::Credit>(&frame);
              credit != nullptr && credit->bytes <= call.uncredited_) {
@@ -255,8 +294,7 @@ void Caller::lost(const NodeId& node, const Error& why) {
       refused(call, why);
       continue;
     }
-    end(call, fail(Code::CONNECTION_LOST, "the call to {}.{} may have run: {}", call.target.service,
-                   call.target.method, link.fault));
+    end(call, may_have_run(call.target, link));
   }
   link.held.append(link.late);
   reroute(link.held);
@@ -271,16 +309,8 @@ void Caller::tick() {
   for (auto& [node, link] : links_) {
     if (link.due > now) {
       io_.wake_at(link.due);
-    } else if (link.phase == Phase::ready) {
-      ping(link);
-    } else if (io_.progress(node) > link.pinged_progress + limits::kSmallMessageBytes) {
-      link.pinged_progress = io_.progress(node);  // the ping or the pong is behind a large frame
-      enter(link, Phase::probing, stretched(link, kPingTime));
     } else {
-      enter(link, Phase::silent, kNever);
-      link.fault = fmt::format("provider {} does not respond", node.short_string());
-      moving.append(link.held);
-      moving.append(link.late);
+      set_silent(link, Phase::overdue, moving);
     }
   }
   for (OutgoingCall* next = parked_.front(); next != nullptr;) {
@@ -325,15 +355,22 @@ void Caller::detach(OutgoingCall& call) {
   if (call.id_ != 0) link->sent.erase(std::exchange(call.id_, 0));
 }
 
+void Caller::note_answer(OutgoingCall& call) {
+  if (std::exchange(call.answered_, true)) return;
+  choices_->outliers.answered(call.link_->node, call.target, io_.now() - call.sent_at_, io_.now());
+}
+
 void Caller::end(OutgoingCall& call, Result<Body> outcome) {
   ASPEN_ASSERT(!call.outcome);
-  if (call.id_ != 0) {
-    // A healthy stream may well last until its deadline.
+  if (call.id_ != 0 && !call.answered_) {
     const Code result = outcome ? Code::OK : outcome.error().code;
-    if (result == Code::DEADLINE_EXCEEDED && call.shape == Shape::unary) {
+    if (result == Code::OK || result == code::REMOTE_ERROR) {
+      note_answer(call);
+    } else if (result == Code::DEADLINE_EXCEEDED && !call.accepted) {
       choices_->outliers.timed_out(call.link_->node, call.target.service, io_.now());
-    } else if (result == Code::OK || result == code::REMOTE_ERROR) {
-      choices_->outliers.answered(call.link_->node, call.target.service);
+    } else if ((result == Code::DEADLINE_EXCEEDED || result == Code::CANCELLED) && !call.pinned &&
+               !ASPEN_MUTANT("rpc-only-timeouts-eject")) {
+      choices_->outliers.abandoned(call.link_->node, call.target, io_.now() - call.sent_at_);
     }
   }
   detach(call);

@@ -1,7 +1,7 @@
 // The calling side of RPC, without I/O: chooses providers, fails over and collects answers.
 //
 // A call that was sent to a dead provider cannot be repeated, because it may have run. So calls are sent only
-// on a link that shows signs of life. On any other link they are held, and move elsewhere if it stays silent.
+// on a connection that is answering. Otherwise they are held, and move elsewhere if it falls silent.
 //
 // Invariants: a call that has not ended is parked, held by one link, or sent on one link. A sent call is sent
 // again only after its provider has refused it.
@@ -13,6 +13,8 @@
 #include "core/modules/rpc/directory.h"
 #include "core/modules/rpc/outliers.h"
 #include "core/modules/rpc/part_queue.h"
+#include "core/net/connection.h"
+#include "core/net/limits.h"
 #include "core/rt/cached_allocator.h"
 #include "core/rt/list.h"
 #include "core/rt/retry_gate.h"
@@ -31,7 +33,8 @@ struct OutgoingCall : rt::ListNode<OutgoingCall> {
   std::set<NodeId>* tried = nullptr;  // shared by the attempts of a call; these providers are chosen last
   TimeNs deadline = kNever;           // for the handler; the owner enforces it with abandon()
 
-  bool pinned = false;  // to options->provider: it ends with NOT_FOUND when that one no longer serves
+  bool pinned = false;      // to options->provider: it ends with NOT_FOUND when that one no longer serves
+  bool repeatable = false;  // its owner tries again even if it may have run
 
   bool accepted = false;
   PartQueue parts;
@@ -49,10 +52,13 @@ struct OutgoingCall : rt::ListNode<OutgoingCall> {
   size_t uncredited_ = 0;  // cost of the request parts that were sent and not yet read
   bool finished_ = false;  // the request has no parts after unsent_
   bool shed_ = false;
+  bool has_choice_ = false;  // of providers
+  bool answered_ = false;
   bool withdrawn_ = false;  // the last refusal came from a service that has closed
   bool queued_ = false;     // at its provider, as frame::Queued said
   uint16_t busy_ = 0;       // of that frame
   std::vector<NodeId> refused_by_;
+  TimeNs sent_at_ = 0;
   TimeNs late_at_ = kNever;   // see rt::Triage
   TimeNs retry_at_ = kNever;  // when refusals are forgotten
   rt::Backoff backoff_{kRetryDelayMin, kRetryDelayMax};
@@ -63,16 +69,17 @@ struct OutgoingCall : rt::ListNode<OutgoingCall> {
 struct ProviderLink {
   using Calls = rt::List<OutgoingCall, OutgoingCall>;
   enum class Phase : uint8_t {
-    ready,    // sends calls; pinged when `due`
-    probing,  // dialed or pinged; holds calls and is silent when `due`
-    silent,   // not chosen until a frame arrives
+    ready,    // sends calls
+    opening,  // holds calls until the first frame, and is overdue when `due`
+    overdue,  // not chosen until that frame
+    silent,   // not chosen until its connection answers
     down,     // not chosen; forgotten when `due`
   };
 
   NodeId node;
-  Phase phase = Phase::probing;
+  Phase phase = Phase::opening;
   TimeNs due = kNever;
-  TimeNs heard = 0;
+  bool unreachable = false;
   std::string fault;  // why it is silent or down
   Calls held;
   Calls late;  // held too; the newest first
@@ -80,7 +87,6 @@ struct ProviderLink {
   rt::CachedMap<uint64_t, OutgoingCall*> sent;
   size_t calls = 0;  // held and sent
   Calls blocked;     // sent calls whose parts wait for the send buffer
-  uint64_t pinged_progress = 0;
 
   struct Throttle {
     rt::RetryBudget budget;
@@ -104,14 +110,14 @@ class Caller {
     virtual void changed(OutgoingCall& call) = 0;
     // kNever without an open stream.
     virtual DurationNs round_trip(const NodeId& node) = 0;
-    // As net::Stream; 0 without an open stream.
-    virtual uint64_t progress(const NodeId& /*node*/) { return 0; }
+    virtual net::Liveness liveness(const NodeId& node) = 0;
     // For error messages.
     virtual std::string describe(const NodeId& node) { return node.short_string(); }
 
     // Only for a node with an open stream. After try_send() returns false, writable() follows.
     virtual bool try_send(const NodeId& node, const Frame& frame) = 0;
     virtual void send(const NodeId& node, const Frame& frame) = 0;
+    virtual bool confirm(const NodeId& node, bool after_idling) = 0;   // as net::Connection
     virtual size_t window_bytes(const NodeId& /*node*/) { return 0; }  // as net::Connection
     virtual const crypto::Membership& membership(const NodeId& node) = 0;
 
@@ -142,10 +148,10 @@ class Caller {
   Result<> receive(const NodeId& node, const Frame& frame);
   void writable(const NodeId& node);
   void lost(const NodeId& node, const Error& why);
-  // Holds further calls for the node until it has answered a ping.
-  void verify(const NodeId& node);
+  void liveness_changed(const NodeId& node);
   // Looks again for providers for the calls that have none.
-  void retry_parked() { reroute(parked_); }
+  void retry_parked();
+  size_t open_calls(const NodeId& node) const;
   void tick();
 
   // Adds to the counters.
@@ -169,13 +175,14 @@ class Caller {
   bool is_last_resort(const OutgoingCall& call, const NodeId& node);
   // Lower is better.
   uint64_t score(const CallOptions& options, const NodeId& node);
-  size_t open_calls(const NodeId& node) const;
   Link* usable_link(OutgoingCall& call, const NodeId& node);
   Link& link_to(const NodeId& node);
   void enter(Link& link, Phase phase, DurationNs duration);
   void set_down(Link& link, const Error& why);
-  DurationNs stretched(const Link& link, DurationNs duration);
-  void ping(Link& link);
+  void set_silent(Link& link, Phase phase, Calls& moving);
+  // Ends the sent calls that their owners can repeat at another provider.
+  void release_repeatable(Link& link);
+  void note_answer(OutgoingCall& call);
   void flush(Link& link);
   OutgoingCall& next_held(Link& link);
   // Null unless the provider's service was full lately.

@@ -32,7 +32,7 @@ bool Caller::is_last_resort(const OutgoingCall& call, const NodeId& node) {
 
 Caller::Link* Caller::usable_link(OutgoingCall& call, const NodeId& node) {
   Link& link = link_to(node);
-  if (link.phase <= Phase::probing) return &link;
+  if (link.phase <= Phase::opening) return &link;
   call.obstacle_ = link.fault;
   return nullptr;
 }

@@ -28,6 +28,12 @@ class RpcCaller : public testing::Test, public Caller::Io {
     if (std::holds_alternative<frame::Ping>(frame)) pinged_.insert(node);
     if (std::holds_alternative<frame::Finished>(frame)) sent_ += '.';
   }
+  net::Liveness liveness(const NodeId& node) override { return liveness_[node]; }
+  bool confirm(const NodeId& node, bool /*after_idling*/) override { return node != id(frozen_); }
+  void set_liveness(char name, net::Liveness liveness) {
+    liveness_[id(name)] = liveness;
+    caller_.liveness_changed(id(name));
+  }
   DurationNs round_trip(const NodeId& node) override { return round_trips_[node]; }
   const crypto::Membership& membership(const NodeId& /*node*/) override { return connection_; }
 
@@ -81,6 +87,7 @@ class RpcCaller : public testing::Test, public Caller::Io {
   crypto::Membership connection_{.roles = crypto::kRoleClient};
   std::set<NodeId> pinged_;
   std::map<NodeId, DurationNs> round_trips_;
+  std::map<NodeId, net::Liveness> liveness_;
   CallOptions options_;
   std::string sent_;
   Directory directory_{0};
@@ -132,7 +139,7 @@ TEST_F(RpcCaller, ASlowDialFailsOver) {
   provide("ab");
   frozen_ = 'a';
   start();
-  pass(kDialTime);
+  pass(limits::kDialOverdueTime);
   EXPECT_EQ(sent_, "b");
 }
 
@@ -140,24 +147,35 @@ TEST_F(RpcCaller, ASilentProviderGetsNoCallsUntilItAnswers) {
   provide("ab");
   start(2);
   frozen_ = 'a';
-  pass(kQuietTime);
   start(4);
-  pass(kPingTime);
+  set_liveness('a', net::Liveness::silent);
   EXPECT_EQ(sent_, "abbbbb");
   frozen_ = 0;
-  answer_pings();
+  set_liveness('a', net::Liveness::answering);
   start(2);
   EXPECT_EQ(sent_, "abbbbbab");
 }
 
-TEST_F(RpcCaller, AProviderThatDiedWhileIdleCostsNoCall) {
+TEST_F(RpcCaller, OnlyARepeatableCallWithAnotherProviderLeavesAnUnreachableOne) {
+  provide("a");
+  start(2).repeatable = true;
+  set_liveness('a', net::Liveness::unreachable);
+  EXPECT_FALSE(calls_[1].outcome);
+  provide("b");
+  caller_.retry_parked();
+  EXPECT_FALSE(calls_[0].outcome);
+  EXPECT_EQ(expire(calls_[1]).code, Code::CONNECTION_LOST);
+}
+
+TEST_F(RpcCaller, AbandonedLongPollsMoveNoKey) {
   provide("ab");
-  start(2);
-  pass(kSecond);
-  frozen_ = 'a';
-  start();
-  pass(kPingTime);
-  EXPECT_EQ(sent_, "abb");
+  options_.key = "room";
+  for (int i = 0; i < 10; ++i) {
+    OutgoingCall& call = start();
+    pass(100 * kMillisecond);
+    caller_.abandon(call, {Code::CANCELLED, ""});
+  }
+  EXPECT_EQ(sent_, std::string(10, sent_.front()));
 }
 
 TEST_F(RpcCaller, ASentCallMovesAfterAGoodbyeButNotAfterALoss) {
@@ -324,8 +342,7 @@ TEST_F(RpcCaller, ATimeoutNamesWhatWasAwaited) {
   EXPECT_THAT(after({frame::Queued{5, 1}, frame::Failed{5, {Code::DEADLINE_EXCEEDED, Applied::NO, ""}}}),
               HasSubstr("timed out: it was queued at " + provider + " behind 1 busy handler;"));
   OutgoingCall& unanswered = start();
-  frozen_ = 'a';
-  pass(kSecond);
+  set_liveness('a', net::Liveness::silent);
   EXPECT_THAT(expire(unanswered).message, HasSubstr(provider + " stopped responding"));
 }
 

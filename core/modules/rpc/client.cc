@@ -130,8 +130,9 @@ rt::Task<Result<Body>> Client::call_with_attempts(rt::Cx& cx, Plan plan) {
   std::set<NodeId> tried;
   plan.tried = &tried;
   Body reply;
-  const auto attempt = [&](rt::Cx& task) -> rt::Task<Result<>> {
+  const auto attempt = [&](rt::Cx& task, bool repeatable) -> rt::Task<Result<>> {
     AwaitedCall call;
+    call.repeatable = repeatable;
     call.deadline = task.deadline();
     ASPEN_CO_CHECK(co_await run(task, plan, call));
     reply = **std::move(call.outcome);
@@ -153,13 +154,15 @@ rt::Task<Result<uint64_t>> Client::open_stream(rt::Cx& cx, std::string target, S
   const DurationNs duration = options.duration_max > 0 ? options.duration_max : kNever;
   // Until it is accepted the call is outside streams_, where close_stream() cannot destroy it.
   std::unique_ptr<StreamCall> call;
-  const auto attempt = [&, deadline = cx.after(duration)](rt::Cx& task) {
+  const auto attempt = [&, deadline = cx.after(duration)](rt::Cx& task, bool repeatable) {
     call = std::make_unique<StreamCall>();
+    call->repeatable = repeatable;
     call->deadline = deadline;
     return run(task, plan, *call);
   };
   ASPEN_CO_CHECK(co_await rt::timeout(cx, duration, [&](rt::Cx& task) {
-    return Attempts::needed(options) ? attempts_.run(task, plan.target, options, attempt) : attempt(task);
+    return Attempts::needed(options) ? attempts_.run(task, plan.target, options, attempt)
+                                     : attempt(task, false);
   }));
   call->name = std::move(target);
   call->target = *parse_target(call->name);
@@ -221,6 +224,10 @@ void Client::close_stream(uint64_t stream) {
 rt::Task<Result<std::vector<ServiceInfo>>> Client::services(rt::Cx& cx) {
   ASPEN_CO_CHECK(co_await mesh_.sync(cx));
   co_return directory_.list(context_.identity.membership);
+}
+
+void Client::on_liveness(const net::Connection& connection) {
+  for (Lane* lane : {&unary_, &large_, &streaming_}) lane->caller().liveness_changed(connection.peer());
 }
 
 void Client::on_connected(net::Connection& connection) {

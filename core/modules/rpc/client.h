@@ -26,6 +26,7 @@ class Client {
   rt::Task<Result<std::vector<ServiceInfo>>> services(rt::Cx& cx);
 
   void on_change(const mesh::Change& change);
+  void on_liveness(const net::Connection& connection);
   void on_connected(net::Connection& connection);
   void on_disconnected(const NodeId& node, const Error& why);
   void stop();

@@ -5,16 +5,8 @@
 namespace aspen::rpc {
 
 FrameStream::FrameStream(rt::Executor& executor, net::Stream& stream, Callbacks callbacks)
-    : executor_(executor),
-      stream_(stream),
-      callbacks_(std::move(callbacks)),
-      challenge_(executor,
-                 [this] {
-                   // The ping or the pong may be behind a large frame.
-                   if (progress() - challenged_progress_ > limits::kSmallMessageBytes) return challenge();
-                   close({Code::UNAVAILABLE, "the node stopped responding"});
-                 }),
-      backlog_(executor, stream, kBacklogBytesMax) {
+    : stream_(stream), callbacks_(std::move(callbacks)), backlog_(executor, stream, kBacklogBytesMax) {
+  stream.make_patient(std::move(callbacks_.has_calls));
   stream.on_frame([this](const Bytes& bytes) {
     if (const Result<> handled = receive(bytes); !handled) close(handled.error());
   });
@@ -24,7 +16,6 @@ FrameStream::FrameStream(rt::Executor& executor, net::Stream& stream, Callbacks 
 }
 
 Result<> FrameStream::receive(BytesView bytes) {
-  challenge_.disarm();
   ASPEN_TRY(const Frame frame, codec::decode<Frame>(bytes, "RPC frame"));
   if (const auto* cancel = std::get_if<frame::Cancel>(&frame)) backlog_.withdraw(cancel->id);
   if (!std::holds_alternative<frame::Ping>(frame)) return callbacks_.received(frame);
@@ -50,17 +41,9 @@ void FrameStream::send_reply(const frame::Reply& reply, TimeNs deadline) {
 }
 
 void FrameStream::drain() {
-  challenge_.disarm();  // the peer acknowledges data, and its pong may be behind the pause
   backlog_.flush();
   if (std::exchange(goodbye_due_, false)) send(frame::Goodbye{});
   callbacks_.writable();
-}
-
-void FrameStream::challenge() {
-  if (challenge_.armed()) return;
-  send(frame::Ping{});
-  challenged_progress_ = progress();
-  challenge_.arm(executor_.now() + kChallengeTime);
 }
 
 void FrameStream::close(const Error& why) {

@@ -16,6 +16,7 @@ class FrameStream {
     std::function<Result<>(const Frame&)> received;  // an error closes the stream
     std::function<void()> writable;                  // the backlog has shrunk
     std::function<void(const Error&)> closed;
+    std::function<bool()> has_calls;
   };
 
   FrameStream(rt::Executor& executor, net::Stream& stream, Callbacks callbacks);
@@ -25,8 +26,6 @@ class FrameStream {
   void send(const Frame& frame);
   void send_reply(const frame::Reply& reply, TimeNs deadline);
   Result<> check_space(size_t bytes) const { return backlog_.check_space(bytes); }
-  // Closes the stream unless the peer sends something within kChallengeTime.
-  void challenge();
   void close(const Error& why);
 
   size_t backlog() const { return backlog_.bytes(); }
@@ -39,11 +38,8 @@ class FrameStream {
   Result<> receive(BytesView bytes);
   void drain();
 
-  rt::Executor& executor_;
   net::Stream& stream_;
   Callbacks callbacks_;
-  rt::Timer challenge_;
-  uint64_t challenged_progress_ = 0;
   net::FrameQueue backlog_;
   bool goodbye_due_ = false;  // after the backlog
 };

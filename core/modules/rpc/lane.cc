@@ -40,7 +40,8 @@ Result<> Lane::attach(net::Connection& connection) {
           [this, node](const Error& why) {
             links_.erase(node);
             caller_.lost(node, why);
-          }};
+          },
+      .has_calls = [this, node] { return caller_.open_calls(node) > 0; }};
   links_.try_emplace(node, context_.executor, *stream, std::move(callbacks));
   send(node, frame::Ping{});
   return {};
@@ -57,9 +58,8 @@ void Lane::on_disconnected(const NodeId& node, const Error& why) {
 }
 
 void Lane::on_change(const mesh::Peer& peer) {
-  caller_.verify(peer.id());  // it may have restarted or become suspect
-  if (peer.live()) return;
-  if (const auto link = links_.find(peer.id()); link != links_.end()) link->second.challenge();
+  // It may have restarted or become suspect.
+  if (const auto link = links_.find(peer.id()); link != links_.end()) link->second.connection().probe();
 }
 
 void Lane::stop() {

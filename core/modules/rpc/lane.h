@@ -43,8 +43,9 @@ class Lane final : private Caller::Io {
   bool try_send(const NodeId& node, const Frame& frame) override { return links_.at(node).try_send(frame); }
   void send(const NodeId& node, const Frame& frame) override { links_.at(node).send(frame); }
   DurationNs round_trip(const NodeId& node) override;
-  uint64_t progress(const NodeId& node) override {
-    return links_.contains(node) ? links_.at(node).progress() : 0;
+  net::Liveness liveness(const NodeId& node) override { return context_.peers.liveness(node); }
+  bool confirm(const NodeId& node, bool after_idling) override {
+    return links_.at(node).connection().confirm(after_idling);
   }
   std::string describe(const NodeId& node) override { return describe_provider(mesh_, node); }
   size_t window_bytes(const NodeId& node) override { return links_.at(node).connection().window_bytes(); }

@@ -47,14 +47,7 @@ inline constexpr size_t kExpectedBytesMax = 128u << 20;  // likewise, by the rep
 inline constexpr size_t kBacklogBytesMax = 1u << 30;     // further replies and parts fail their calls
 inline constexpr size_t kSessionsPerPeerMax = 4;         // a caller needs three
 
-// Detection of silent providers. The first three grow by kRoundTrips round-trip times.
-inline constexpr DurationNs kQuietTime = 10 * kMillisecond;  // after a call, until a ping
-inline constexpr DurationNs kPingTime = 100 * kMillisecond;  // after a ping, until unsent calls move
-inline constexpr DurationNs kIdleTime = 200 * kMillisecond;  // a link this idle is pinged before use
-inline constexpr int kRoundTrips = 3;
-inline constexpr DurationNs kDialTime = 250 * kMillisecond;  // after a dial, until unsent calls move
 inline constexpr DurationNs kRedialDelay = 200 * kMillisecond;
-inline constexpr DurationNs kChallengeTime = kSecond;  // for a peer that the mesh reports as failed
 
 inline constexpr DurationNs kRetryDelayMin = 20 * kMillisecond;  // after every provider has refused
 inline constexpr DurationNs kRetryDelayMax = 640 * kMillisecond;

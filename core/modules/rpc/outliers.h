@@ -3,6 +3,9 @@
 // After kOutlierTimeouts timeouts in a row a provider is ejected, which makes it the last choice. After each
 // pause one call probes it, and the pause doubles. A reply, or its handler's error, brings it back.
 //
+// A call that was cancelled, or a stream without a part, may just be a long poll. It counts as a timeout once
+// another provider has answered the same method sooner.
+//
 // Thread safety: none.
 #pragma once
 
@@ -12,11 +15,13 @@
 
 #include "core/base/node_id.h"
 #include "core/base/time.h"
+#include "core/modules/rpc/validate.h"
 #include "core/rt/backoff.h"
 
 namespace aspen::rpc {
 
 inline constexpr uint64_t kOutlierTimeouts = 3;
+inline constexpr DurationNs kOutlierMargin = 5 * kMillisecond;
 inline constexpr DurationNs kOutlierPause = 2 * kSecond;
 inline constexpr DurationNs kOutlierPauseMax = 30 * kSecond;
 
@@ -35,14 +40,23 @@ class Outliers {
   }
 
   void timed_out(const NodeId& node, std::string_view service, TimeNs now) {
-    Record& record = records_[node][std::string(service)];
-    if (++record.timeouts >= kOutlierTimeouts) record.until = now + record.pause.peek();
-    if (record.timeouts == kOutlierTimeouts) ++ejections_;
+    count(records_[node][std::string(service)], 1, now);
   }
-
-  void answered(const NodeId& node, std::string_view service) {
-    if (find(node, service) == nullptr) return;
-    records_[node].erase(std::string(service));
+  void abandoned(const NodeId& node, Target target, DurationNs waited) {
+    Record& record = records_[node][std::string(target.service)];
+    if (record.method != target.method) record.abandoned = 0;
+    record.method = target.method;
+    record.waited = record.abandoned++ == 0 ? waited : std::min(record.waited, waited);
+  }
+  void answered(const NodeId& node, Target target, DurationNs took, TimeNs now) {
+    for (const auto& [other, services] : records_) {
+      Record* record = other != node ? find(other, target.service) : nullptr;
+      if (record == nullptr || record->abandoned == 0 || record->method != target.method) continue;
+      const uint64_t abandoned = std::exchange(record->abandoned, 0);
+      if (took + kOutlierMargin < record->waited) count(*record, abandoned, now);
+    }
+    if (find(node, target.service) == nullptr) return;
+    records_[node].erase(std::string(target.service));
     if (records_[node].empty()) forget(node);
   }
 
@@ -54,7 +68,18 @@ class Outliers {
     uint64_t timeouts = 0;  // in a row
     rt::Backoff pause{kOutlierPause, kOutlierPauseMax};
     TimeNs until = 0;
+    // The abandoned calls that are yet to be compared, and the shortest wait among them.
+    std::string method;
+    uint64_t abandoned = 0;
+    DurationNs waited = 0;
   };
+
+  void count(Record& record, uint64_t timeouts, TimeNs now) {
+    const uint64_t before = std::exchange(record.timeouts, record.timeouts + timeouts);
+    if (record.timeouts < kOutlierTimeouts) return;
+    record.until = now + record.pause.peek();
+    if (before < kOutlierTimeouts) ++ejections_;
+  }
 
   Record* find(const NodeId& node, std::string_view service) {
     const auto services = records_.find(node);

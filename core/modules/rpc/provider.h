@@ -55,6 +55,9 @@ class Provider {
   // True until the service is closed and its calls have ended.
   bool has_service(uint64_t service) const { return services_.contains(service); }
   bool has_calls_except_from(const NodeId& caller) const;
+  bool has_calls_in(uint64_t session) const {
+    return sessions_.contains(session) && !sessions_.at(session).calls.empty();
+  }
   // Cancellations, then up to kRequestBatchMax calls. Of those, up to `untried_max` are unary calls of
   // methods that have not replied yet, and may have large replies.
   std::vector<Request> take(uint64_t service, size_t untried_max = kRequestBatchMax);

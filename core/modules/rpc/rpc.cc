@@ -12,10 +12,7 @@ class RpcModule final : public Rpc, public module::Inspected {
  public:
   RpcModule(const module::Context& context, mesh::Mesh& mesh)
       : identity_(context.identity), client_(context, mesh), server_(context, mesh) {
-    mesh.listen([this](const mesh::Change& change) {
-      client_.on_change(change);
-      server_.on_change(change);
-    });
+    mesh.listen([this](const mesh::Change& change) { client_.on_change(change); });
   }
 
   std::vector<net::Subprotocol> subprotocols() override {
@@ -40,6 +37,7 @@ class RpcModule final : public Rpc, public module::Inspected {
     }
     server_.provider().list_handlers(into);
   }
+  void on_liveness(net::Connection& connection) override { client_.on_liveness(connection); }
   void on_connected(net::Connection& connection) override { client_.on_connected(connection); }
   void on_disconnected(net::Connection& connection, const Error& why) override {
     client_.on_disconnected(connection.peer(), why);

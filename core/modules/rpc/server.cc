@@ -120,15 +120,9 @@ void Server::accept(net::Stream& stream) {
             provider_.close_session(session);
             sessions_.erase(session);
             session_closed_.notify_all();
-          }};
+          },
+      .has_calls = [this, session] { return provider_.has_calls_in(session); }};
   sessions_.try_emplace(session, context_.executor, stream, std::move(callbacks));
-}
-
-void Server::on_change(const mesh::Change& change) {
-  if (change.peer.live()) return;
-  for (auto& [id, session] : sessions_) {
-    if (session.connection().peer() == change.peer.id()) session.challenge();
-  }
 }
 
 rt::Task<Result<>> Server::stop(rt::Cx& cx) {

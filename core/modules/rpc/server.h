@@ -28,7 +28,6 @@ class Server final : private Provider::Io {
   Provider& provider() { return provider_; }
 
   void accept(net::Stream& stream);
-  void on_change(const mesh::Change& change);
   rt::Task<Result<>> stop(rt::Cx& cx);
   void report(module::Counters& counters) const { provider_.report(counters); }
 

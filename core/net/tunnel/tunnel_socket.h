@@ -25,6 +25,7 @@ class TunnelSocket final : public DatagramSocket, public Tunnels {
   size_t packet_bytes_max(const Address& to) const override { return inner_->packet_bytes_max(to); }
   bool is_neighbour(const Address& to) const override { return inner_->is_neighbour(to); }
   void set_callbacks(std::function<void()> readable, std::function<void()> writable) override;
+  void on_refusal(const Receive& refused) override { inner_->on_refusal(refused); }
   uint8_t* reserve() override { return reserved_ = inner_->reserve(); }
   void commit(size_t size, const Address& to) override { commit_from(size, to, {}); }
   void commit_from(size_t size, const Address& to, const Address& source) override;

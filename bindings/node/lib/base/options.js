@@ -40,7 +40,7 @@ const KNOWN = {
     'objectCapacityBytes',
     'leaseReads', 'memberReads', 'capabilities', 'relay', 'relayBytesPerSecond', 'nat', 'portMapping', 'mdns',
     'dhtBootstrap', 'peersFile', 'dataOnly', 'secretFile', 'expect', 'peers', 'moveBytesPerSecond', 'upgradeHold',
-    'listenTcp', 'advertiseTcp', 'defaults',
+    'listenTcp', 'advertiseTcp', 'defaults', 'forward', 'silenceTimeoutMs',
   ],
 };
 

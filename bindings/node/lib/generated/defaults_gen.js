@@ -13,6 +13,7 @@ exports.BY_RELEASE = {
     onWait: 'unwind',
     asyncioSleep: 'local',
     store: 'default',
+    forward: 'members',
   },
   '0.3': {
     strict: false,
@@ -24,6 +25,7 @@ exports.BY_RELEASE = {
     onWait: 'drop',
     asyncioSleep: 'durable',
     store: 'environment',
+    forward: 'members',
   },
   '0.4': {
     strict: true,
@@ -35,6 +37,7 @@ exports.BY_RELEASE = {
     onWait: 'drop',
     asyncioSleep: 'durable',
     store: 'environment',
+    forward: 'all',
   },
 };
 exports.VALUES = {
@@ -46,4 +49,5 @@ exports.VALUES = {
   onWait: ['unwind', 'drop'],
   asyncioSleep: ['local', 'durable'],
   store: ['default', 'environment'],
+  forward: ['none', 'members', 'all'],
 };

@@ -30,6 +30,10 @@ export interface NetworkOptions {
   listenTcp?: string | undefined;
   /** The ws:// or wss:// URL that leads to `listenTcp`. Default: made from the address. */
   advertiseTcp?: string | undefined;
+  /** Whose packets a member forwards. Default: 'members', and 'all' with the 0.4 defaults. */
+  forward?: 'none' | 'members' | 'all' | undefined;
+  /** How long running calls and subscriptions wait for a silent peer. Default: 30,000. */
+  silenceTimeoutMs?: number | undefined;
 }
 
 /** A node of the mesh. */

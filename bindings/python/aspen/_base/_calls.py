@@ -281,6 +281,8 @@ def _set_network(given: _native.NodeOptions, network: NetworkOptions) -> None:
     given.peers_file = to_optional_text(network.get("peers_file"), "peers_file")
     given.listen_tcp = to_optional_text(network.get("listen_tcp"), "listen_tcp")
     given.advertise_tcp = to_optional_text(network.get("advertise_tcp"), "advertise_tcp")
+    given.forward = to_optional_text(network.get("forward"), "forward")
+    given.silence_timeout_ns = to_nanoseconds(network.get("silence_timeout"), "silence_timeout")
 
 
 def open_node(

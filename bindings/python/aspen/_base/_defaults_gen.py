@@ -13,6 +13,7 @@ class Defaults(NamedTuple):
     on_wait: str
     asyncio_sleep: str
     store: str
+    forward: str
 
 
 UNSTATED = "0.3"
@@ -27,6 +28,7 @@ BY_RELEASE = {
         on_wait="unwind",
         asyncio_sleep="local",
         store="default",
+        forward="members",
     ),
     "0.3": Defaults(
         strict=False,
@@ -38,6 +40,7 @@ BY_RELEASE = {
         on_wait="drop",
         asyncio_sleep="durable",
         store="environment",
+        forward="members",
     ),
     "0.4": Defaults(
         strict=True,
@@ -49,6 +52,7 @@ BY_RELEASE = {
         on_wait="drop",
         asyncio_sleep="durable",
         store="environment",
+        forward="all",
     ),
 }
 VALUES = {
@@ -60,4 +64,5 @@ VALUES = {
     "on_wait": ("unwind", "drop"),
     "asyncio_sleep": ("local", "durable"),
     "store": ("default", "environment"),
+    "forward": ("none", "members", "all"),
 }

@@ -34,6 +34,10 @@ class NetworkOptions(TypedDict, total=False):
     """The "host:port" for nodes whose UDP is blocked. It makes this node a relay."""
     advertise_tcp: str | None
     """The ws:// or wss:// URL that leads to `listen_tcp`. The default is made from the address."""
+    forward: str | None
+    """Whose packets a member forwards: "none", "members" or "all". The default depends on `defaults`."""
+    silence_timeout: float | None
+    """The seconds for which running calls and subscriptions wait for a silent peer (30)."""
 
 
 def check_network(options: NetworkOptions) -> None:
