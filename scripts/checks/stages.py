@@ -50,7 +50,7 @@ LARGE = {
     "test_wasmtime_releases": "",
 }
 # Likewise for tables, of which the check runs so many cases. The commit chooses them.
-TABLES = {"test_bursts": 6, "test_random_workflows": 2, "test_without_udp": 4}
+TABLES = {"test_bursts": 6, "test_lasting_faults": 8, "test_random_workflows": 2, "test_without_udp": 4}
 
 
 def build(preset: str, targets: str) -> tuple[str, ...]:
