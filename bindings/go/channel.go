@@ -121,8 +121,8 @@ func (n *Node) PublishReport(
 	return report, err
 }
 
-// Flush returns when the subscribers' nodes have everything that this node published before. It skips a node that is
-// silent for 3 s, unless its subscription is reliable: then it returns ErrUnavailable once that node has failed.
+// Flush returns when the subscribers' nodes have everything that this node published before. It skips a dead node,
+// unless its subscription is reliable. It returns ErrUnavailable for that one, and for a live node that is out of reach.
 func (n *Node) Flush(ctx context.Context) error { return apiChannelFlush(ctx, n, false) }
 
 // FlushHandled is Flush that also waits until reliable queue groups have acknowledged the messages.

@@ -33,6 +33,10 @@ class Pipe {
   bool has_advanced();
   // Whether the peer's ticket is short of buffers.
   bool congested() const { return stream_ != nullptr && stream_->connection().short_of_buffers(); }
+  // As net::Stream's.
+  void make_patient() {
+    if (stream_ != nullptr) stream_->make_patient([] { return true; });
+  }
   // Drops what still arrives. The end that opened the stream also closes it.
   void end();
   // What Stream::on_close said, once it has.

@@ -115,8 +115,7 @@ void Link::handle_timer(TimeNs now) {
   expire_pacing(now);
   if (closed()) return;
   if (phase_ < LinkPhase::established && now >= created_at_ + context_.handshake_timeout) {
-    std::string what = fmt::format("{} at {} did not answer within {} ms",
-                                   phase_ == LinkPhase::secured ? "the node" : "nobody", where(),
+    std::string what = fmt::format("the node at {} did not answer within {} ms", where(),
                                    context_.handshake_timeout / kMillisecond);
     return close(Error(Code::UNAVAILABLE, std::move(what)), to_wire(Code::UNAVAILABLE),
                  "the handshake took too long");

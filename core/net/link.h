@@ -96,8 +96,8 @@ inline constexpr DurationNs kAckDelayMax = 2 * kMillisecond;
 // A datagram of a subprotocol that no release has. It is acknowledged and dropped.
 inline constexpr BytesView kPingDatagram{"\0", 1};
 
-// Unlike the smoothed round trip, it is not inflated by a silence that has ended.
-DurationNs recent_round_trip(const quic::PathInfo& path);
+// The smoothed round trip, without most of what a silence has added to it.
+ngtcp2_duration settled_round_trip(const quic::PathInfo& path);
 
 enum class LinkPhase : uint8_t { handshaking, secured, established, closed };
 
@@ -229,7 +229,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   void give_up(const Error& why) override;
   Route current_route() const;
   void note_received(uint64_t in_flight_before);
-  void keep_for_silence(BytesView packet, bool first, uint64_t& in_flight);
+  bool keep_for_silence(BytesView packet, bool first, uint64_t& in_flight);
   void deliver_liveness();
 
   // In link_send.cc.
@@ -239,7 +239,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   StreamState* next_sender();
   void queue_sender(StreamState& stream);
   size_t burst_bytes_max(const quic::PathInfo& path) const;
-  void pace(TimeNs now, const quic::PathInfo& path, size_t written);
+  void pace(TimeNs now, const quic::PathInfo& path);
   void expire_pacing(TimeNs now);
   void begin_mtu_check(TimeNs now);
   void end_mtu_check(TimeNs now);
@@ -283,7 +283,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   size_t received_payload_ = 0;  // new bytes of streams and datagrams in the current packet
   size_t settling_pings_ = 0;
   Bytes unanswered_packet_;  // the last one sent into a silence; of a handshake, the first
-  Bytes answering_packet_;   // the last one that carried acknowledgements into a silence
+  Bytes withheld_packet_;    // until the silent peer is heard
   LinkPhase phase_ = LinkPhase::handshaking;
   bool admitted_ = false;  // we accepted the peer's hello
   bool was_established_ = false;

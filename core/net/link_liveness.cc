@@ -1,8 +1,8 @@
 // The part of Link that carries its LivenessDetector.
 //
 // QUIC doubles the pause between retransmissions, and a full congestion window lets nothing else out. After
-// 20 s without a path it could wait 20 s more. So a silent link also repeats two packets unchanged: its last
-// one that needs an acknowledgement, and its last acknowledgement.
+// 20 s without a path it could wait 20 s more. So such a link repeats its last packet unchanged. A peer whose
+// acknowledgements were lost ignores that copy, so one retransmission is withheld until the peer is heard.
 #include "core/base/mutant.h"
 #include "core/net/close_code.h"
 #include "core/net/link.h"
@@ -19,10 +19,8 @@ constexpr ngtcp2_duration kQueueingDelayMax = 250 * NGTCP2_MILLISECONDS;
 
 }  // namespace
 
-DurationNs recent_round_trip(const quic::PathInfo& path) {
-  if (path.latest_rtt == 0) return static_cast<DurationNs>(path.smoothed_rtt);
-  return static_cast<DurationNs>(
-      std::min({path.smoothed_rtt, path.latest_rtt, path.min_rtt + kQueueingDelayMax}));
+ngtcp2_duration settled_round_trip(const quic::PathInfo& path) {
+  return std::min(path.smoothed_rtt, (2 * std::min(path.min_rtt, path.smoothed_rtt)) + kSettledMargin);
 }
 
 Route Link::current_route() const {
@@ -43,11 +41,11 @@ void Link::repeat_first_packet() {
 }
 
 void Link::ping() {
-  if (liveness_.state() != Liveness::answering && !ASPEN_MUTANT("net-silent-link-backs-off")) {
-    if (datagrams_queued() > 0) ping_via(current_route());
-    context_.owner.send_routed(current_route(), answering_packet_);
+  if (datagrams_queued() == 0) {
+    datagrams_out_.emplace_back(kPingDatagram);
+  } else if (liveness_.state() != Liveness::answering && !ASPEN_MUTANT("net-silent-link-backs-off")) {
+    ping_via(current_route());
   }
-  if (datagrams_queued() == 0) datagrams_out_.emplace_back(kPingDatagram);
   ping_due_ = true;
   mark_dirty();
 }
@@ -71,23 +69,32 @@ void Link::give_up(const Error& why) {
 
 void Link::note_received(uint64_t in_flight_before) {
   if (!liveness_.awaits_answer()) return liveness_.heard();
+  if (!withheld_packet_.empty()) {
+    unanswered_packet_ = std::exchange(withheld_packet_, {});
+    ping_via(current_route());
+  }
   const quic::PathInfo path = quic::path_info(quic_);
   if (path.bytes_in_flight >= in_flight_before && received_payload_ < kBulkPayloadBytes)
     return liveness_.heard();
-  if (liveness_.state() == Liveness::unreachable) settling_pings_ = kSettlingPingsMax;
-  liveness_.answered(path.bytes_in_flight > 0, recent_round_trip(path));
-  answering_packet_.clear();
+  const auto round_trip = std::min({path.smoothed_rtt, path.latest_rtt, path.min_rtt + kQueueingDelayMax});
+  liveness_.answered(path.bytes_in_flight > 0, static_cast<DurationNs>(round_trip));
+  if (path.latest_rtt > path.min_rtt + NGTCP2_SECONDS) settling_pings_ = kSettlingPingsMax;
   if (settling_pings_ == 0 || path.bytes_in_flight > 0) return;
-  settling_pings_ = path.smoothed_rtt > (2 * path.min_rtt) + kSettledMargin ? settling_pings_ - 1 : 0;
-  if (settling_pings_ > 0) ping();
+  // On a path that is still slow, more samples would not help.
+  const bool inflated = path.smoothed_rtt > std::max(settled_round_trip(path), 2 * path.latest_rtt);
+  if (--settling_pings_ > 0 && inflated) ping();
 }
 
-// `first`: of its flush. `in_flight` is from before the packet, and is updated.
-void Link::keep_for_silence(BytesView packet, bool first, uint64_t& in_flight) {
-  const uint64_t before = std::exchange(in_flight, quic::path_info(quic_).bytes_in_flight);
-  if (packet.size() > kPacketBytesMax) return;
-  if (in_flight > before && (was_established_ || unanswered_packet_.empty())) unanswered_packet_ = packet;
-  if (first && unanswered_.packets > 0 && was_established_) answering_packet_ = packet;
+// True if the packet is withheld. `first`: of its flush. `in_flight` is from before the packet, and is
+// updated.
+bool Link::keep_for_silence(BytesView packet, bool first, uint64_t& in_flight) {
+  const quic::PathInfo path = quic::path_info(quic_);
+  const uint64_t before = std::exchange(in_flight, path.bytes_in_flight);
+  if (packet.size() > kPacketBytesMax || in_flight <= before) return false;
+  const bool withheld = !first && before >= path.cwnd && liveness_.state() != Liveness::answering;
+  if (was_established_ || unanswered_packet_.empty())
+    (withheld ? withheld_packet_ : unanswered_packet_) = packet;
+  return withheld;
 }
 
 void Link::deliver_liveness() {

@@ -35,10 +35,8 @@ double paced_rate(const quic::PathInfo& path) {
   // It starts at three times its estimate, and keeps to that for three round trips after the path is full.
   if (queued(path.latest_rtt, 0.25) && quic::is_starting(path)) rate /= 2.89;
   // Before its first estimate, it assumes a round trip of a millisecond.
-  rate = std::min(rate, 2 * static_cast<double>(path.cwnd) / static_cast<double>(path.smoothed_rtt + 1));
-  // What it has measured across an outage would let a packet out every few seconds.
-  const auto least_bytes = static_cast<double>(std::max<uint64_t>(path.cwnd / 4, 2 * kPacketBytesMax));
-  return rate > 0 ? std::max(rate, least_bytes / static_cast<double>(recent_round_trip(path) + 1)) : 0;
+  return std::min(rate,
+                  2 * static_cast<double>(path.cwnd) / static_cast<double>(settled_round_trip(path) + 1));
 }
 
 }  // namespace
@@ -113,7 +111,7 @@ size_t Link::burst_bytes_max(const quic::PathInfo& path) const {
 
 // `path` is from before the burst. Runs after arm_timer(), so the pause costs a wakeup only if a later flush
 // has to wait for it.
-void Link::pace(TimeNs now, const quic::PathInfo& path, size_t written) {
+void Link::pace(TimeNs now, const quic::PathInfo& path) {
   // During the handshake the round-trip time is still a guess.
   if (phase_ == LinkPhase::handshaking || ASPEN_MUTANT("net-unpaced")) return;
   const TimeNs armed = next_timer();
@@ -122,14 +120,12 @@ void Link::pace(TimeNs now, const quic::PathInfo& path, size_t written) {
     // Acknowledgements leave during a pause too, so counting them could prolong it without end.
     const uint64_t bytes =
         std::max(quic::path_info(quic_).bytes_in_flight, path.bytes_in_flight) - path.bytes_in_flight;
-    const auto time_of = [](uint64_t size, double speed) {
-      return static_cast<DurationNs>(static_cast<double>(size) / speed);
+    const auto time_at = [&](double speed) {
+      return static_cast<DurationNs>(static_cast<double>(bytes) / speed);
     };
     // Counted from now, each early burst would raise the rate and each late one lower it.
-    paced_until_ = std::max(paced_until_, now - quic::kPacingSlack) + time_of(bytes, rate);
-    const DurationNs added =
-        time_of(rate > quic::pacing_rate(path) ? written : bytes, quic::pacing_rate(path));
-    from = to_ngtcp2(std::max<TimeNs>(paced_until_ - added, 0));  // the library adds that
+    paced_until_ = std::max(paced_until_, now - quic::kPacingSlack) + time_at(rate);
+    from = to_ngtcp2(paced_until_ - time_at(quic::pacing_rate(path)));  // the library adds that
   }
   ngtcp2_conn_update_pkt_tx_time(quic_, from);
   const TimeNs due = next_timer();
@@ -174,8 +170,7 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
   const size_t burst_bytes = ASPEN_BUGGIFY("net-flush-one-packet") ? 1 : burst_bytes_max(info);
   const bool keeps = std::exchange(ping_due_, false) || !was_established_ || liveness_.answer_is_late();
   uint64_t in_flight = info.bytes_in_flight;
-  size_t written = 0;
-  while (!closed()) {
+  for (size_t written = 0; !closed();) {
     if (written >= burst_bytes || socket.blocked()) {
       more = true;
       break;
@@ -190,8 +185,8 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
     const auto bytes = static_cast<size_t>(size);
     const bool probe = bytes > ngtcp2_conn_get_path_max_tx_udp_payload_size(quic_);
     if (!probe) mtu_.sent(bytes);
-    if (keeps && !probe) keep_for_silence(as_bytes(packet, bytes), written == 0, in_flight);
-    written += bytes;
+    const bool first = std::exchange(written, written + bytes) == 0;
+    if (keeps && !probe && keep_for_silence(as_bytes(packet, bytes), first, in_flight)) continue;
     if (!route_) {
       socket.commit_from(bytes, Address(path.path.remote.addr), source);
     } else if (route_->relayed()) {
@@ -206,7 +201,7 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
   if (!liveness_.awaits_answer() && quic::path_info(quic_).bytes_in_flight > 0) liveness_.sent();
   if (mtu_.needs_check()) begin_mtu_check(now);
   arm_timer(now);
-  pace(now, info, written);
+  pace(now, info);
   return more;
 }
 

@@ -309,8 +309,7 @@ void SimulatedLink::timer_fired() {
   if (phase_ >= LinkPhase::established) return;
   if (now < next_timer()) return arm_timer();
   if (now < created_at_ + owner_.options().handshake_timeout) return start();
-  std::string what = fmt::format("{} at {} did not answer within {} ms",
-                                 phase_ == LinkPhase::secured ? "the node" : "nobody", remote_address(),
+  std::string what = fmt::format("the node at {} did not answer within {} ms", remote_address(),
                                  owner_.options().handshake_timeout / kMillisecond);
   close(Error(Code::UNAVAILABLE, std::move(what)), net::to_wire(Code::UNAVAILABLE),
         "the handshake took too long");

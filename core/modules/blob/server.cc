@@ -160,6 +160,7 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Upload& re
   if (request.majority < parts_.members.all().size()) ASPEN_CO_CHECK(keeper_.check_staying());
   const size_t sole = request.majority == 1 ? 1 : 0;
   keeper_.sole_uploads += sole;
+  call.pipe->make_patient();
   const Result<> received =
       co_await receive(cx, call, {request.replicas, request.majority, pin, request.ttl}, *upload);
   keeper_.sole_uploads -= sole;

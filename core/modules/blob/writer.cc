@@ -113,7 +113,7 @@ Result<> Writer::receive(Holder& holder) {
 // An older holder may pin the blob until kStragglerTime / 2 after its end, and so undo an unpin that follows
 // the put (late_pin.h).
 bool Writer::has_stopped(const Holder& holder) const {
-  const net::Connection* connection = parts_.context.peers.find(holder.node);
+  const net::Connection* connection = parts_.context.peers.find_open(holder.node);
   const bool older = connection == nullptr || connection->version(module::kBlob) < kLinksVersion;
   return parts_.context.peers.is_silent(holder.node) && !(ending_ && older);
 }
@@ -178,6 +178,8 @@ rt::Task<Result<>> Writer::send(rt::Cx& cx, uint64_t size, bool last) {
 rt::Task<Result<>> Writer::flush(rt::Cx& cx, uint64_t size) {
   if (size == UINT64_MAX)
     co_return fail(Code::INVALID_ARGUMENT, "the blob is finished; create another writer");
+  // Unlike a put, a writer cannot begin again elsewhere.
+  for (const Holder& holder : holders_) holder.pipe->make_patient();
   const Result<> sent = co_await send(cx, size, false);
   if (!sent) abort(sent.error());
   co_return sent;

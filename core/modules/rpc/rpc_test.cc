@@ -236,7 +236,7 @@ TEST_F(RpcNodes, AKilledProcessCostsOnlyTheCallsItHad) {
   waitpid(child, nullptr, 0);
 
   TestService spare(members[0], "s");
-  std::this_thread::sleep_for(std::chrono::nanoseconds(10 * kIdleTime));
+  std::this_thread::sleep_for(std::chrono::nanoseconds(kSecond));
   auto later = calls(members[0], 6);
   spare.echo(later.size());
   for (Pending& one : later) EXPECT_TRUE(one.get());

@@ -133,8 +133,8 @@ class PubSub(NodeBase):
     def flush(self, *, handled: bool = False, timeout: float | None = None) -> None:
         """Waits until the subscribers' nodes have everything published so far.
 
-        With `handled`, reliable queue groups must also have acknowledged it. A node that is silent for 3 s is skipped,
-        unless its subscription is reliable: then `flush` raises Unavailable once that node has failed.
+        With `handled`, reliable queue groups must also have acknowledged it. A dead node is skipped, unless its
+        subscription is reliable. `flush` raises Unavailable for that one, and for a live node that is out of reach.
         """
         run(_channels.flush(self, handled, timeout))
 
