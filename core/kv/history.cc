@@ -139,6 +139,7 @@ Result<std::optional<KeyRecord>> RecordsAt::next() {
 
 Result<bool> RecordsAt::next(KeyRecord& entry) {
   if (std::exchange(tired_, false)) {
+    passed_ = 0;
     go_on(*now_, now_end_);
     if (past_) go_on(*past_, past_end_);
   }
@@ -167,7 +168,9 @@ Result<bool> RecordsAt::newest(KeyRecord& entry) {
 
 Result<std::optional<KeyRecord>> RecordsAt::at_revision() {
   const size_t read_before = bytes_read_;
-  for (size_t passed = 0;;) {
+  if (ASPEN_MUTANT("kv-range-rests-only-in-gaps")) passed_ = 0;
+  for (;;) {
+    tired_ = passed_ >= keys_max_;
     const bool has_now = within(*now_, now_start_, now_end_);
     const bool has_past = within(*past_, past_start_, past_end_) && !ASPEN_MUTANT("kv-range-misses-history");
     // What one of them still has is not the state when the other one has failed.
@@ -199,8 +202,9 @@ Result<std::optional<KeyRecord>> RecordsAt::at_revision() {
       if (!found) found = std::move(before);
     }
     bytes_read_ += key.size();
+    if (!found || past_first) ++passed_;
     if (!found) {
-      tired_ = ++passed >= keys_max_ || bytes_read_ - read_before > limits::kRangeReadBytesMax;
+      tired_ = bytes_read_ - read_before > limits::kRangeReadBytesMax;
       if (tired_) return std::nullopt;
       continue;
     }

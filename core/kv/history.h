@@ -24,7 +24,7 @@ Result<Record> record_put_at(const store::Reader& rows, layout::Generation gener
 
 // What may be passed over at a time.
 struct Patience {
-  size_t keys_max = SIZE_MAX;   // that there were not at the revision; and limits::kRangeReadBytesMax of them
+  size_t keys_max = SIZE_MAX;   // that are newer or have a history; and limits::kRangeReadBytesMax of them
   size_t marks_max = SIZE_MAX;  // of erased rows
 };
 
@@ -57,6 +57,7 @@ class RecordsAt {
   const bool keys_only_;
   const uint64_t revision_;
   const size_t keys_max_;
+  size_t passed_ = 0;  // of keys_max_, since it was last tired
   bool tired_ = false;
   bool taken_ = false;  // the record at `now_`; the way to the next one may be long
   size_t bytes_read_ = 0;

@@ -1,4 +1,4 @@
-// The revisions that open branches ask the leader not to compact.
+// The revisions that open branches and lists ask the leader not to compact.
 //
 // Holds are not in the log: they take no revision, and a ticket that can only read has them too. A node
 // repeats its request (kv_service/history_holder.h), and a request lapses by itself, so a process that dies

@@ -5,6 +5,7 @@
 
 #include "core/base/buggify.h"
 #include "core/kv/overlay.h"
+#include "core/kv/range_limits.h"
 #include "core/kv/range_read.h"
 #include "core/kv/test_log.h"
 #include "core/kv/test_model.h"
@@ -371,6 +372,24 @@ TEST_F(HistoryTest, ChangesAreReadInParts) {
   Changes later = must(machine_->changes(12, 3, false));
   EXPECT_EQ(later.after, 11u);
   EXPECT_EQ(later.upto, 11u);
+}
+
+TEST_F(HistoryTest, ManySmallChangesAreReadInPartsAndOnlyWhereWanted) {
+  for (size_t i = 0; i < limits::kChangesRecordsMax; ++i) put("busy", "");
+  put("quiet", "v");
+  EXPECT_EQ(must(machine_->changes(1, SIZE_MAX, true)).upto, limits::kChangesRecordsMax);
+  const Changes some = must(machine_->changes(1, SIZE_MAX, true, Keyspace::user, {"q", "r"}));
+  EXPECT_FALSE(some.sets.front().events.at(0).record);
+  EXPECT_EQ(some.sets.back().events.at(0).record.value().value, "v");
+}
+
+TEST_F(HistoryTest, AStepEndsAlsoWhenDeletedKeysLieBetweenOthers) {
+  for (int i = 100; i < 200; ++i) put(std::to_string(i), "");
+  for (int i = 100; i < 200; i += 2) erase(std::to_string(i));
+  RangePage page(machine_->store(), machine_->generation(Keyspace::user), {.revision = machine_->applied()},
+                 {.keys_max = 10});
+  ASSERT_FALSE(must(page.step()));
+  EXPECT_EQ(must(page.finish()).entries.size(), 50u);
 }
 
 TEST_F(HistoryTest, ALeaseTakesItsKeysWithIt) {

@@ -149,6 +149,21 @@ Result<IndexScanReply> scan_index_by_value(const store::Reader& rows, uint32_t g
   return merge_halves(std::move(first), std::move(second), request);
 }
 
+IndexScanRequest as_stored(IndexScanRequest request, const Index& index) {
+  if (BytesView(index.extractor).starts_with("number:")) {  // which lists all of them as doubles
+    request.start = with_first_as_double(std::move(request.start));
+    request.end = with_first_as_double(std::move(request.end));
+  }
+  return request;
+}
+
+bool scan_covers(const Index& index, const IndexScanRequest& request, BytesView entry) {
+  const BytesView end = request.end.empty() ? BytesView("\xff") : BytesView(request.end);
+  if (!BytesView(index.extractor).starts_with("json:")) return entry >= request.start && entry < end;
+  const auto translate = entry < kIntegersEnd ? bound_among_integers : bound_among_doubles;
+  return entry >= translate(request.start) && entry < translate(end);
+}
+
 void restore_numeric_order(std::vector<IndexEntry>& entries) {
   const size_t middle = first_half_size(entries);
   if (middle == entries.size()) return;

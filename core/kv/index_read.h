@@ -7,8 +7,8 @@
 //   ASPEN_TRY(KeyRange ada, tuple_range({"ada@example.org"}));
 //   ASPEN_TRY(IndexScanReply reply, machine.scan({.index = "by-email", .start = ada.start, .end = ada.end}));
 //
-// Scans are of the newest state only: entries have no history. Errors: NOT_FOUND, also of an index that is
-// still being built, which says how far it is.
+// Scans are of the newest state only: entries have no history (but see index_undo.h). Errors: NOT_FOUND, also
+// of an index that is still being built, which says how far it is.
 #pragma once
 
 #include "core/kv/indexes.h"

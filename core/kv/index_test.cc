@@ -4,6 +4,7 @@
 #include "core/kv/index_commands.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/index_numbers.h"
+#include "core/kv/index_undo.h"
 #include "core/kv/limits.h"
 #include "core/kv/test_log.h"
 #include "core/kv/test_model.h"
@@ -77,6 +78,47 @@ class IndexTest : public testing::Test {
     return open_machine(std::move(owned));
   }();
 };
+
+TEST_F(IndexTest, UndoGivesPagesOfTheFirstRevisionWhateverChanges) {
+  const std::vector<Bytes> values = {"1",    "2",    "2.0",  "2.5",   "3",
+                                     "-0.5", "null", "true", "\"a\"", "[1,2.5,7]"};
+  TestPrograms random(1);
+  const auto change = [&] {
+    const Bytes key = std::to_string(random.below(30));
+    random.below(5) == 0 ? erase(key) : put(key, "[" + values[random.below(values.size())] + "]");
+  };
+  const std::vector<Bytes> extractors = {"json:/0", "number:/0", "value"};
+  for (size_t i = 0; i < 3; ++i) done(create(fmt::format("i{}", i), "", extractors[i]));
+  build();
+  for (int round = 0; round < 300; ++round) {
+    change();
+    IndexScanRequest request{.index = fmt::format("i{}", round % 3),
+                             .reverse = random.below(2) == 0,
+                             .keys_only = random.below(2) == 0};
+    if (random.below(3) == 0) request.start = must(pack({int64_t{2}}));
+    if (random.below(3) == 0) request.end = must(pack({3.0}));
+    IndexScanReply whole = must(machine_->scan(request));
+    restore_numeric_order(whole.entries);
+    const Index index = *machine_->indexes().find(request.index);
+    IndexUndo undo(index, must(Extractor::parse(index.extractor)), whole.revision);
+    request.limit = static_cast<uint32_t>(1 + random.below(6));
+    std::vector<IndexEntry> listed;
+    for (bool more = true; more;) {
+      for (int i = 0; i < 3; ++i) change();
+      IndexScanReply page = must(machine_->scan(request));
+      change();  // the watch may be ahead of the page
+      const Changes changes = must(machine_->changes(undo.upto() + 1, SIZE_MAX, true));
+      for (const ChangeSet& set : changes.sets) ASSERT_TRUE(undo.note(set, request));
+      page = must(undo.apply(request, std::move(page)));
+      ASSERT_LE(page.entries.size(), request.limit);
+      restore_numeric_order(page.entries);
+      std::ranges::move(page.entries, std::back_inserter(listed));
+      (request.reverse ? request.end : request.start) = page.continuation;
+      more = page.more;
+    }
+    ASSERT_EQ(listed, whole.entries) << "round " << round;
+  }
+}
 
 TEST_F(IndexTest, IsBuiltFromWhatIsThereAndThenKept) {
   put("u/1", R"({"name": "eve"})");

@@ -12,6 +12,7 @@
 #include "core/kv/limits.h"
 #include "core/kv/overlay.h"
 #include "core/kv/quota_commands.h"
+#include "core/kv/range_limits.h"
 #include "core/kv/range_read.h"
 #include "core/kv/revision.h"
 #include "core/kv/snapshot.h"
@@ -554,14 +555,6 @@ Result<RangeReply> StateMachine::range(const RangeRequest& request, Keyspace key
   return page.finish();
 }
 
-IndexScanRequest StateMachine::as_stored(IndexScanRequest request, const Index& index) {
-  if (BytesView(index.extractor).starts_with("number:")) {  // which lists all of them as doubles
-    request.start = with_first_as_double(std::move(request.start));
-    request.end = with_first_as_double(std::move(request.end));
-  }
-  return request;
-}
-
 Result<IndexScanReply> StateMachine::scan(const IndexScanRequest& request, size_t marks_max,
                                           const store::Reader* rows) const {
   if (rows == nullptr) rows = store_.get();
@@ -578,17 +571,19 @@ Result<IndexScanReply> StateMachine::scan(const IndexScanRequest& request, size_
   return reply;
 }
 
-Result<Changes> StateMachine::changes(uint64_t from, size_t bytes_max, bool with_previous,
-                                      Keyspace keyspace) const {
+Result<Changes> StateMachine::changes(uint64_t from, size_t bytes_max, bool with_previous, Keyspace keyspace,
+                                      const store::KeyRange& wanted) const {
   if (from < compacted_) return std::unexpected(compacted_error(from, compacted_));
   const uint64_t before = from == 0 ? 0 : from - 1;
   Changes found{before, std::max<uint64_t>(before, applied())};
   const Bytes prefix = layout::rows_prefix({generation_, keyspace}, layout::RowKind::changes);
   std::unique_ptr<store::Iterator> it = store_->iterate_prefix(prefix);
-  size_t bytes = 0;
+  size_t bytes = 0, keys = 0, records = 0;
   for (it->seek(layout::changes_key({generation_, keyspace}, from));
        it->valid() && it->key().starts_with(prefix); it->next()) {
-    if (bytes >= bytes_max && !found.sets.empty()) {
+    const bool many = (keys >= limits::kChangesKeysMax || records >= limits::kChangesRecordsMax) &&
+                      !ASPEN_MUTANT("kv-changes-count-only-bytes");
+    if ((bytes >= bytes_max || many) && !found.sets.empty()) {
       found.upto = found.sets.back().revision;
       break;
     }
@@ -597,6 +592,10 @@ Result<Changes> StateMachine::changes(uint64_t from, size_t bytes_max, bool with
     ChangeSet& set = found.sets.emplace_back(name.number);
     for (const layout::ChangeRow::Item& item : row.items) {
       Event& event = set.events.emplace_back(item.kind, Bytes(item.key));
+      bytes += item.key.size();
+      ++keys;
+      if (!wanted.contains(item.key)) continue;
+      ++records;
       if (item.kind == Event::Kind::put) {
         ASPEN_TRY(event.record, record_put_at(*store_, {generation_, keyspace}, item.key, set.revision));
         bytes += event.record->value.size();
@@ -605,7 +604,6 @@ Result<Changes> StateMachine::changes(uint64_t from, size_t bytes_max, bool with
         ASPEN_TRY(event.previous, record_put_at(*store_, {generation_, keyspace}, item.key, item.previous));
         bytes += event.previous->value.size();
       }
-      bytes += item.key.size();
     }
   }
   ASPEN_CHECK(it->status());

@@ -105,9 +105,10 @@ class StateMachine final : public raft::StateMachine {
 
   // Changes from the revision `from` on, made from what is kept of them: whole revisions, as many as their
   // keys and values make `bytes_max`, at least one. Nothing when the store is not there yet. The previous
-  // records are in only `with_previous`. Errors: COMPACTED.
+  // records are in only `with_previous`. It ends earlier after many small changes. Events of keys outside
+  // `wanted` have no records. Errors: COMPACTED.
   Result<Changes> changes(uint64_t from, size_t bytes_max, bool with_previous,
-                          Keyspace keyspace = Keyspace::user) const;
+                          Keyspace keyspace = Keyspace::user, const store::KeyRange& wanted = {}) const;
 
   // Errors: NOT_FOUND.
   Result<Lease> lease(LeaseId id, Keyspace keyspace = Keyspace::user) const {
@@ -192,7 +193,6 @@ class StateMachine final : public raft::StateMachine {
   Result<uint64_t> grant_lease(const Command& command, WallNs now, Revision& revision);
   Result<> check_revision(uint64_t revision) const;
   static Result<Command> decode(const raft::Entry& entry);
-  static IndexScanRequest as_stored(IndexScanRequest request, const Index& index);
 
   std::unique_ptr<store::Store> store_;
   std::shared_ptr<Prefetched> prefetched_;

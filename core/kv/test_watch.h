@@ -30,7 +30,7 @@ struct TestSource final : ChangeSource {
     sets.push_back(std::move(set));
   }
 
-  Result<Page> changes(uint64_t from, uint64_t to, size_t bytes_max) override {
+  Result<Page> changes(uint64_t from, uint64_t to, size_t bytes_max, const WatchRequest*) override {
     if (from < compacted_revision) return std::unexpected(compacted_error(from, compacted_revision));
     ++reads;
     Page page{.until = to};

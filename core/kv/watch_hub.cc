@@ -328,9 +328,20 @@ WatchHub::Step WatchHub::from_ring(uint64_t from) const {
   return step;
 }
 
-Result<const WatchHub::Step*> WatchHub::from_store(ChangeSource& source, uint64_t from) {
-  if (from >= page_from_ && from <= page_.until) return &page_;
-  ASPEN_TRY(ChangeSource::Page page, source.changes(from, head_, options_.page_bytes));
+// Reading records costs far more than listing keys. A few watchers read only their own; many share all.
+Result<const WatchHub::Step*> WatchHub::from_store(ChangeSource& source, const Watcher& watcher) {
+  constexpr size_t kFewWatchers = 8;
+  const uint64_t from = watcher.next;
+  const bool fits = page_owner_ == 0 || page_owner_ == watcher.id;
+  if (fits && from >= page_from_ && from <= page_.until) return &page_;
+  const auto same_keys = [&](uint64_t id) {
+    const auto other = watchers_.find(id);
+    return other != watchers_.end() && in_range(watcher.request, other->second.request.start);
+  };
+  const bool shared = queue_.size() >= kFewWatchers || std::ranges::any_of(queue_, same_keys);
+  ASPEN_TRY(ChangeSource::Page page,
+            source.changes(from, head_, options_.page_bytes, shared ? nullptr : &watcher.request));
+  page_owner_ = shared ? 0 : watcher.id;
   ASPEN_ASSERT(page.until >= from && page.until <= head_);
   page_ = {std::move(page.sets), page.until};
   page_from_ = from;
@@ -362,7 +373,7 @@ void WatchHub::step(Watcher& watcher, ChangeSource& source) {
   if (from > ring_floor_ || (ASPEN_MUTANT("kv-watch-lost-below-ring") && from == ring_floor_)) {
     recent = from_ring(from);
   } else {
-    auto stored = from_store(source, from);
+    auto stored = from_store(source, watcher);
     if (!stored) return end(watcher, std::move(stored).error());
     step = *stored;
   }

@@ -90,8 +90,9 @@ class ChangeSource {
   };
   virtual ~ChangeSource() = default;
   // The change sets from revision `from` on, at most `to`, of about `bytes_max`, but at least one if there is
-  // one. Errors: COMPACTED; of the disk.
-  virtual Result<Page> changes(uint64_t from, uint64_t to, size_t bytes_max) = 0;
+  // one. Unless `only` is null, events outside its range may lack their records. Errors: COMPACTED; of the
+  // disk.
+  virtual Result<Page> changes(uint64_t from, uint64_t to, size_t bytes_max, const WatchRequest* only) = 0;
   virtual uint64_t compacted() const = 0;
 };
 
@@ -187,7 +188,7 @@ class WatchHub {
   void end(Watcher& watcher, Error error);
   void remember(const ChangeSetPtr& set);
   Step from_ring(uint64_t from) const;
-  Result<const Step*> from_store(ChangeSource& source, uint64_t from);
+  Result<const Step*> from_store(ChangeSource& source, const Watcher& watcher);
   void step(Watcher& watcher, ChangeSource& source);
 
   const WatchHubOptions options_;
@@ -197,6 +198,7 @@ class WatchHub {
   size_t ring_bytes_ = 0;
   Step page_;  // the last one read from the store, for others at the same place
   uint64_t page_from_ = 0;
+  uint64_t page_owner_ = 0;  // the only watcher whose records it has; 0: it has all
 
   std::unordered_map<uint64_t, Watcher> watchers_;
   std::unordered_map<Bytes, std::set<uint64_t>> singles_;
