@@ -15,6 +15,8 @@ namespace {
 constexpr DurationNs kOpenPatience = 2 * kSecond;
 constexpr DurationNs kBackoffMin = 5 * kMillisecond;
 constexpr DurationNs kBackoffMax = 200 * kMillisecond;
+// For a mark that the member sends by itself.
+constexpr DurationNs kMarkGrace = 30 * kMillisecond;
 // Longer than the members of a restored cluster need to join it.
 constexpr DurationNs kStrangersPatience = 15 * kSecond;
 
@@ -52,14 +54,31 @@ rt::Task<Result<WatchItem>> Watch::next(rt::Cx& cx) {
       ASPEN_CO_CHECK(co_await attach(cx));
       attach_at = cx.after(kBackoffMin);
     } else {
-      ASPEN_CO_CHECK(co_await news_.wait(cx));
+      ASPEN_CO_CHECK(co_await wait_for_news(cx));
     }
   }
 }
 
+rt::Task<Result<>> Watch::wait_for_news(rt::Cx& cx) {
+  const DurationNs every = std::min(cursor_.progress_every(), kNever / 2);
+  if (every == 0 || ASPEN_MUTANT("node-watch-quiet-without-marks")) co_return co_await news_.wait(cx);
+  if (!quiet_since_) quiet_since_ = cx.now();
+  const TimeNs ask_at = *quiet_since_ + every + kMarkGrace;
+  if (cx.now() >= ask_at) {
+    quiet_since_ = cx.now();
+    ask_mark();
+    co_return Result<>();
+  }
+  rt::Timer due(cx.executor(), [this] { news_.notify_one(); });
+  due.arm(ask_at);
+  co_return co_await news_.wait(cx);
+}
+
 std::optional<WatchItem> Watch::poll() {
   auto item = cursor_.pop();
-  if (item) give_credit();
+  if (!item) return item;
+  quiet_since_.reset();
+  give_credit();
   return item;
 }
 

@@ -10,6 +10,9 @@
 // after the last whole one (watch_cursor.h): no change is left out and none told twice. Nothing runs between
 // the calls but what arrives, which credit bounds; who does not call takes no more than the window.
 //
+// A member sends marks by itself only when the revision has moved. In a quiet store next() asks for them, if
+// the user wants marks, so other watches cause no traffic.
+//
 // A watch ends for good with COMPACTED, INVALID_ARGUMENT, LIMIT_EXCEEDED, PERMISSION_DENIED, or when the node
 // closes; every further next() says the same. A cancelled next() loses nothing: the next one goes on.
 //
@@ -56,14 +59,16 @@ class Watch {
   void ended(WatchEnded ended);
   void lost(const Error& why);
   void give_credit();
+  rt::Task<Result<>> wait_for_news(rt::Cx& cx);
 
   WatchClient* client_;  // null: it has gone
   const uint64_t serial_;
   WatchCursor cursor_;
   Place place_ = Place::nowhere;
   NodeId member_;
-  uint64_t id_ = 0;   // at its place
-  size_t start_ = 0;  // with which member to begin
+  uint64_t id_ = 0;                    // at its place
+  size_t start_ = 0;                   // with which member to begin
+  std::optional<TimeNs> quiet_since_;  // the last item, or the last request for a mark
   std::optional<Error> end_;
   Error why_lost_{Code::UNAVAILABLE, "no member was reached"};
   rt::Notify news_;

@@ -84,15 +84,15 @@ Result<> WatchCursor::take(WatchPart part) {
   return {};
 }
 
-// One that says nothing new is from a member that has applied less than the one before it.
+// One that says less than the user knows is from a member that has applied less than the one before it.
 Result<> WatchCursor::take(WatchMark mark) {
   if (!opened_) return fail(Code::PROTOCOL, "a mark before the watch was opened");
   if (!partial_.empty() && mark.revision >= partial_revision_) {
     return fail(Code::PROTOCOL, "a mark at {} inside of revision {}", mark.revision, partial_revision_);
   }
   next_ = std::max(next_, mark.revision + 1);
-  const bool wanted = request_.progress_every > 0 || wants_mark_;
-  if (!wanted || mark.revision <= told_) return {};
+  const bool wanted = wants_mark_ || (request_.progress_every > 0 && mark.revision > told_);
+  if (!wanted || mark.revision < told_) return {};
   wants_mark_ = false;
   told_ = mark.revision;
   // Only the latest of several in a row counts.

@@ -37,8 +37,9 @@ class WatchCursor {
         window_(static_cast<int64_t>(window_bytes)),
         next_(request_.first_revision) {}
 
-  // Marks that the user wants come by themselves when the request says so, or else one after this.
+  // The user gets the next mark, also if it repeats a revision or the request asks for none.
   void want_mark() { wants_mark_ = true; }
+  DurationNs progress_every() const { return request_.progress_every; }
   // The call that begins the watch at a member, or takes it up again.
   WatchOpen open(uint64_t id);
   // What the member said of this watch. Errors: PROTOCOL, when it breaks its promises; LIMIT_EXCEEDED.

@@ -50,6 +50,13 @@ TEST(WatchCursor, KeepsItsPlaceWithoutTellingTheUser) {
   EXPECT_EQ(pop_all(cursor), "1000: ") << "the user does not know that yet";
   EXPECT_TRUE(cursor.take(WatchMark{2, 1001}));
   EXPECT_EQ(pop_all(cursor), "") << "one was wanted";
+  for (int i = 0; i < 2; ++i) {
+    cursor.want_mark();
+    EXPECT_TRUE(cursor.take(WatchMark{2, 999}));
+    EXPECT_EQ(pop_all(cursor), "") << "that member is behind";
+    EXPECT_TRUE(cursor.take(WatchMark{2, 1001}));
+    EXPECT_EQ(pop_all(cursor), "1001: ");
+  }
 }
 
 TEST(WatchCursor, GoesOnAfterTheLastWholeRevision) {

@@ -62,7 +62,8 @@ std::string check_told(const WatchStory& story, const CommittedChanges& committe
     }
     if (told.events.empty()) {
       const uint64_t missing = next_to_tell(story.request, next, committed);
-      if (told.revision < next) return fmt::format("a mark at {} where {} comes next", told.revision, next);
+      if (told.revision + 1 < next)
+        return fmt::format("a mark at {} where {} comes next", told.revision, next);
       if (told.revision > committed.upto()) return fmt::format("a mark at {}, not committed", told.revision);
       if (missing != 0 && missing <= told.revision) {
         return fmt::format("a mark at {} without revision {}", told.revision, missing);
