@@ -595,7 +595,7 @@ func apiDaemonSubscribe(ctx context.Context, node *Node, name string, pattern st
 }
 
 // apiDaemonMigrate moves a running daemon to another host. After a failed migration it keeps running
-// where it was.
+// where it was. By default it may take 10 minutes.
 func apiDaemonMigrate(ctx context.Context, node *Node, name string, to string, life uint64) (result apiMigration, err error) {
 	var in apiInputs
 	defer in.release(node)

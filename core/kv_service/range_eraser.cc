@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/mutant.h"
+#include "core/module/progress.h"
 
 namespace aspen::node {
 namespace {
@@ -14,13 +15,18 @@ Error interrupted(const RangeErased& erased, const Error& error) {
   return Error(error.code, applied, fmt::format("{}; {} keys are deleted", error.message, erased.keys));
 }
 
+rt::Task<Result<kv::WriteReply>> write_step(rt::Cx& cx, Router& router, kv::Command command) {
+  co_return co_await module::run_step(cx,
+                                      [&](rt::Cx& task) { return router.write(task, std::move(command)); });
+}
+
 // For a ticket that may write the keys but not list them.
 rt::Task<Result<RangeErased>> erase_in_one_step(rt::Cx& cx, Router& router, kv::KeyRange range,
                                                 std::vector<kv::Op> guards) {
   kv::Command command;
   command.transaction.then = {{.kind = kv::Op::Kind::erase_range, .range = {range.start, range.end}}};
   std::ranges::copy(guards, std::back_inserter(command.transaction.then));
-  ASPEN_CO_TRY(const kv::WriteReply reply, co_await router.write(cx, std::move(command)));
+  ASPEN_CO_TRY(const kv::WriteReply reply, co_await write_step(cx, router, std::move(command)));
   RangeErased erased;
   erased.keys = reply.results.at(0).count;
   erased.revision = reply.revision;
@@ -34,8 +40,9 @@ rt::Task<Result<RangeErased>> erase_range(rt::Cx& cx, Router& router, kv::KeyRan
   RangeErased erased;
   uint32_t step = kStepKeys;
   for (bool more = true; more;) {
-    auto page = co_await router.range(
-        cx, {.start = range.start, .end = range.end, .limit = step, .keys_only = true}, {});
+    auto page = co_await module::run_step(cx, [&](rt::Cx& task) {
+      return router.range(task, {.start = range.start, .end = range.end, .limit = step, .keys_only = true});
+    });
     if (!page && page.error().code == Code::PERMISSION_DENIED && erased.keys == 0) {
       co_return co_await erase_in_one_step(cx, router, std::move(range), std::move(guards));
     }
@@ -48,7 +55,7 @@ rt::Task<Result<RangeErased>> erase_range(rt::Cx& cx, Router& router, kv::KeyRan
     command.transaction.then = {
         {.kind = kv::Op::Kind::erase_range, .range = {.start = range.start, .end = end}}};
     std::ranges::copy(guards, std::back_inserter(command.transaction.then));
-    auto reply = co_await router.write(cx, std::move(command));
+    auto reply = co_await write_step(cx, router, std::move(command));
     // Of large values there may be too many.
     if (!reply && reply.error().code == Code::LIMIT_EXCEEDED && step > 1) {
       step = std::max<uint32_t>(1, step / 4);

@@ -2,6 +2,7 @@
 #include "core/kv_service/range_eraser.h"
 
 #include "core/kv/limits.h"
+#include "core/module/progress.h"
 #include "core/node/test_cluster.h"
 
 namespace aspen::node {
@@ -20,8 +21,9 @@ class RangeEraserTest : public ClusterTest {
     }
   }
   Result<RangeErased> erase(kv::KeyRange range) {
-    return wait_for<RangeErased>(
-        [&](auto done) { node_.node->erase_range(std::move(range), 30 * kSecond, std::move(done)); });
+    return wait_for<RangeErased>([&](auto done) {
+      node_.node->erase_range(std::move(range), module::kWhileProgressing, std::move(done));
+    });
   }
   size_t count() {
     auto all = node_.range({.limit = 10'000, .keys_only = true});
@@ -42,6 +44,27 @@ TEST_F(RangeEraserTest, MoreKeysThanACommandMayErase) {
   EXPECT_EQ(erase({"a/", "a0"})->keys, 0u);
   EXPECT_EQ(erase({"b/000001", ""})->keys, 2u);
   EXPECT_EQ(count(), 1u);
+}
+
+TEST_F(RangeEraserTest, OnlyTheDefaultTimeoutAppliesToEachStep) {
+  const auto time_for_a_step = [&](DurationNs timeout) {
+    const auto begin = [](module::ModuleSet&) -> module::Ordered<DurationNs> {
+      return [](rt::Cx& cx) -> rt::Task<Result<DurationNs>> {
+        ASPEN_CO_CHECK(co_await cx.sleep(kMillisecond));
+        co_return co_await module::run_step(cx,
+                                            [began = cx.now()](rt::Cx& step) -> rt::Task<Result<DurationNs>> {
+                                              co_return step.deadline() - began;
+                                            });
+      };
+    };
+    return wait_for<DurationNs>([&](auto done) {
+             node_.node->call<DurationNs>("test", timeout, false, begin, std::move(done));
+           })
+        .value();
+  };
+  EXPECT_EQ(time_for_a_step(module::kWhileProgressing), module::kStepTimeout);
+  EXPECT_LT(time_for_a_step(module::kStepTimeout), module::kStepTimeout);
+  EXPECT_GT(time_for_a_step(10 * module::kStepTimeout), module::kStepTimeout);
 }
 
 TEST_F(RangeEraserTest, LargerValuesThanACommandMayErase) {

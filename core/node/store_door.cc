@@ -2,6 +2,7 @@
 
 #include "core/base/codes.h"
 #include "core/base/utf8.h"
+#include "core/module/progress.h"
 #include "core/modules/stores/limits.h"
 #include "core/modules/stores/stores.h"
 #include "core/node/engine.h"
@@ -20,6 +21,11 @@ bool names_the_store(Code code) {
   return code == Code::NOT_FOUND || code == Code::INVALID_ARGUMENT || code == Code::COMPACTED ||
          code == code::FENCED || code == Code::QUOTA_EXCEEDED || code == Code::UNAVAILABLE ||
          code == Code::DEADLINE_EXCEEDED;
+}
+
+TimeNs deadline_of(DurationNs timeout, TimeNs now) {
+  return timeout > 0 && timeout < kNever - now && timeout != module::kWhileProgressing ? now + timeout
+                                                                                       : kNever;
 }
 
 }  // namespace
@@ -56,7 +62,7 @@ module::Activity StoreDoor::describe(const Operation& operation) const {
 Result<> StoreDoor::make_pending(Operation& operation) {
   const TimeNs now = engine_->operations().executor().now();
   const DurationNs timeout = operation.submission.timeout;
-  operation.pending = {this, now, timeout > 0 && timeout < kNever - now ? now + timeout : kNever, nullptr};
+  operation.pending = {this, now, deadline_of(timeout, now), nullptr};
   engine_->pending_operations.push_back(operation);
   if (operation.about.lifetime == nullptr) return {};
   const auto cancel = [this, &operation] { operation.about.thread->cancel(*this, operation.submission.id); };
@@ -98,7 +104,8 @@ void StoreDoor::submit(std::unique_ptr<Operation> operation) {
         co_return Result<>();
       });
     });
-    waiting.timer->arm(executor.now() + submission.timeout);
+    const bool by_step = submission.timeout == module::kWhileProgressing;
+    waiting.timer->arm(executor.now() + (by_step ? module::kStepTimeout : submission.timeout));
   }
   find_store();
 }
@@ -164,7 +171,8 @@ void StoreDoor::find_store() {
             continue;
           }
           DurationNs& timeout = one.operation->submission.timeout;
-          if (timeout > 0) timeout = std::max<DurationNs>(timeout - (now - one.since), 1);
+          if (timeout > 0 && timeout != module::kWhileProgressing)
+            timeout = std::max<DurationNs>(timeout - (now - one.since), 1);
           start(std::move(one.operation));
         }
       });
@@ -187,7 +195,7 @@ void StoreDoor::start(std::unique_ptr<Operation> operation) {
         cx.origin = running.about.origin;
         return running.run(target, cx);
       },
-      timeout > 0 && timeout < kNever - now ? now + timeout : kNever);
+      timeout == module::kWhileProgressing ? timeout : deadline_of(timeout, now));
   engine.cancels.emplace(id, join);
   join.then([this, &engine, operation = std::move(operation)](rt::Outcome<> outcome) {
     engine.cancels.erase(operation->submission.id);

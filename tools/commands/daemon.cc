@@ -144,7 +144,12 @@ Result<int> migrate_daemon(const Common& common, const DaemonArguments& argument
   aspen_migrate_options_t options = client.options(aspen_migrate_options_init);
   TOOLS_TRY(const std::string host, peer_id(client, arguments.host));
   options.to = host.c_str();
-  TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_daemon_migrate, options, arguments.name.c_str()));
+  const auto migrate = [&](aspen_node_t* node, const char* name, aspen_migrate_options_t* given,
+                           auto... rest) {
+    if (!common.timeout_given) given->timeout_ns = 0;  // for each step
+    return aspen_daemon_migrate(node, name, given, rest...);
+  };
+  TOOLS_TRY(const Op op, client.run(Kind::WRITE, migrate, options, arguments.name.c_str()));
   const aspen_migration_t& moved = *aspen_op_migration(op.get());
   return daemon_answer(
       common,

@@ -191,7 +191,8 @@ Result<int> del_prefix(const Common& common, const DelArguments& arguments) {
   const std::string end = prefix_end(prefix);
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
-  const aspen_call_options_t options = write_options(common, deadline);
+  aspen_call_options_t options = write_options(common, deadline);
+  if (!common.timeout_given) options.timeout_ns = 0;  // for each step
   TOOLS_TRY(Op op, call(Kind::WRITE, [&](aspen_op_t** out) {
               return aspen_kv_delete_range(node.get(), prefix.data(), prefix.size(), end.data(), end.size(),
                                            &options, nullptr, 0, out);

@@ -67,6 +67,7 @@ struct Common {
   std::string peers_file = {};
   std::string nat = {};
   std::string store = {};  // empty: the default one
+  bool timeout_given = false;
 };
 
 // The time a command may take altogether.

@@ -1,5 +1,6 @@
 #include "core/modules/daemon/control.h"
 
+#include "core/module/progress.h"
 #include "core/modules/channel/pattern.h"
 #include "core/modules/daemon/migration.h"
 #include "core/modules/daemon/placement/placer.h"
@@ -222,18 +223,29 @@ rt::Task<Result<Migrated>> Control::migrate(rt::Cx& cx, std::optional<NodeId> to
 
 rt::Task<Result<Migrated>> Control::migrate_once(rt::Cx& cx, std::optional<NodeId> to) {
   chosen_.reset();
-  for (;;) {
-    ASPEN_CO_TRY(const Stored stored, co_await locate(cx));
+  for (TimeNs give_up = kNever;;) {
+    ASPEN_CO_TRY(const Stored stored, co_await module::run_step(cx, std::bind_front(&Control::locate, this)));
     NodeId target = stored.record.host;
     if (to != target) {
-      ASPEN_CO_TRY(target,
-                   overall(co_await services_.placer->choose(cx, name_, stored.record, to, false, tried_)));
+      const auto choose = [&](rt::Cx& task) {
+        return services_.placer->choose(task, name_, stored.record, to, false, tried_);
+      };
+      ASPEN_CO_TRY(target, overall(co_await module::run_step(cx, choose)));
     }
     to = chosen_ = target;  // a retry must not move the daemon a second time
-    ASPEN_CO_TRY(const Answer answer,
-                 co_await ask(cx, stored.record.host, Migrate{target, time_for_host(cx)}));
+    const auto move = [&](rt::Cx& task) {
+      return ask(task, stored.record.host, Migrate{target, time_for_host(task)});
+    };
+    ASPEN_CO_TRY(const Answer answer, co_await module::run_step(cx, move, kControlTimeMax));
     if (const auto* moved = std::get_if<Moved>(&answer))
       co_return Migrated{target, moved->epoch, moved->pause};
+    give_up = std::min(give_up, cx.after(module::kStepTimeout));
+    const auto* retry = std::get_if<Retry>(&answer);
+    if (retry != nullptr && module::runs_while_progressing(cx) && cx.now() >= give_up) {
+      co_return overall<Migrated>(std::unexpected(
+          Error(Code::DEADLINE_EXCEEDED, Applied::NO,
+                fmt::format("the deadline passed, waiting for {}: {}", label(name_), retry->reason))));
+    }
   }
 }
 
