@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "capi/calls/continuation.h"
 #include "capi/kv_call.h"
 #include "capi/process/simulated.h"
 #include "core/base/wire.h"
@@ -51,29 +52,13 @@ std::string to_json(const kv::IndexList& list) {
   return json.dump();
 }
 
-// A continuation is this byte, which begins no tuple, the revision of its page and the bound, in wire form.
-constexpr uint8_t kContinuationMark = 0xff;
-
-// Leaves the bound in `options`, and returns the revision; 0 for a bare bound, as earlier releases gave.
+// Leaves the bound in `options`, and returns the revision.
 uint64_t take_revision(aspen_index_scan_options_t& options) {
-  const aspen::BytesView all(static_cast<const char*>(options.continuation), options.continuation_size);
-  aspen::wire::Reader reader(all);
-  if (reader.u8() != kContinuationMark) return 0;
-  const uint64_t revision = reader.u64();
-  const aspen::BytesView bound = reader.bytes(all.size(), "bound");
-  if (!reader.finish("continuation")) return 0;
+  const auto [revision, bound] = aspen::capi::decode_continuation(
+      aspen::capi::kScanMark, options.continuation, options.continuation_size);
   options.continuation = bound.data();
   options.continuation_size = bound.size();
   return revision;
-}
-
-// An index's id is the revision that created it, so a successor's is above that of any earlier page.
-Result<> check_same_index(const Result<kv::IndexList>& list, const Bytes& name, uint64_t revision) {
-  if (!list) return std::unexpected(list.error());
-  for (const kv::Index& index : list->indexes) {
-    if (index.name == name && index.id <= revision && index.state != kv::Index::State::dropping) return {};
-  }
-  return fail(Code::NOT_FOUND, "index \"{}\" was dropped during the scan; start the scan again", name);
 }
 
 Result<kv::IndexScanRequest> make_scan(const char* name, const aspen_index_scan_options_t& options) {
@@ -114,11 +99,8 @@ void complete_scan(OpState& state, Result<kv::IndexScanReply> reply) {
   }
   result.more = reply->more;
   if (reply->more) {
-    aspen::wire::Writer continuation;
-    continuation.u8(kContinuationMark);
-    continuation.u64(reply->revision);
-    continuation.bytes(reply->continuation);
-    result.continuation = continuation.take();
+    result.continuation =
+        aspen::capi::encode_continuation(aspen::capi::kScanMark, {reply->revision, reply->continuation});
   }
   state.complete(std::move(result));
 }
@@ -185,19 +167,8 @@ int32_t aspen_index_scan(aspen_node_t* node, const char* name, const aspen_index
   Result<kv::IndexScanRequest> request = make_scan(name, scan);
   if (!valid || !request) return refuse(*state, valid ? request.error() : valid.error());
   const int64_t timeout_ns = timeout_or_default(call.timeout_ns);
-  // The list is read after the page, so an index that is still in it is the one that the page came from.
-  auto done = [state, previous, timeout_ns, index = Bytes(name), engine = node->handle->node.get(),
-               began = aspen::capi::program_env().now()](Result<kv::IndexScanReply> reply) {
-    if (!reply || previous == 0) return complete_scan(*state, std::move(reply));
-    const int64_t spent = aspen::capi::program_env().now() - began;
-    engine->indexes(std::max<int64_t>(timeout_ns - spent, 1),
-                    [state, previous, index, page = std::move(reply)](Result<kv::IndexList> list) mutable {
-                      const Result<> same = check_same_index(list, index, previous);
-                      same ? complete_scan(*state, std::move(page))
-                           : complete_with_error(*state, same.error());
-                    });
-  };
-  auto id = node->handle->node->scan(*std::move(request), timeout_ns, std::move(done));
+  auto done = [state](Result<kv::IndexScanReply> reply) { complete_scan(*state, std::move(reply)); };
+  auto id = node->handle->node->scan(*std::move(request), timeout_ns, std::move(done), previous);
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;
 }

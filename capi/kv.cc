@@ -1,11 +1,13 @@
 // The key-value store (aspen_kv_*); transactions are in batch.cc.
 #include <algorithm>
 
+#include "capi/calls/continuation.h"
 #include "capi/calls/same_store.h"
 #include "capi/calls/steps.h"
 #include "capi/kv_call.h"
 #include "capi/process/simulated.h"
 #include "core/kv_service/range_eraser.h"
+#include "core/module/progress.h"
 
 using aspen::Bytes;
 using aspen::Result;
@@ -110,7 +112,8 @@ int32_t aspen_kv_delete_range(aspen_node_t* node, const void* start, size_t star
     result.results.push_back(count);
   };
   auto id = node->handle->node->erase_range(
-      {copy(start, start_size), copy(end, end_size)}, aspen::capi::timeout_or_default(call.timeout_ns),
+      {copy(start, start_size), copy(end, end_size)},
+      call.timeout_ns > 0 ? call.timeout_ns : aspen::module::kWhileProgressing,
       aspen::capi::complete<aspen::node::RangeErased>(state, fill), *std::move(fences));
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;
@@ -161,9 +164,20 @@ int32_t aspen_kv_range(aspen_node_t* node, const aspen_range_options_t* options,
   }
   if (aspen::capi::Simulated* simulation = aspen::capi::simulated)
     simulation->will_read(range->start, range->end);
+  using aspen::capi::kRangeMark;
+  const uint64_t listed_at =
+      aspen::capi::decode_continuation(kRangeMark, copied.continuation, copied.continuation_size).revision;
+  auto done = [complete = aspen::capi::complete_range(state),
+               asked = copied.revision](Result<kv::RangeReply> page) mutable {
+    if (page && page->more) {
+      page->continuation = aspen::capi::encode_continuation(
+          kRangeMark, {asked != 0 ? asked : page->revision, page->continuation});
+    }
+    complete(std::move(page));
+  };
   auto id = node->handle->node->range(std::move(*range), aspen::capi::freshness(call),
-                                      aspen::capi::timeout_or_default(copied.timeout_ns),
-                                      aspen::capi::complete_range(state));
+                                      aspen::capi::timeout_or_default(copied.timeout_ns), std::move(done),
+                                      listed_at);
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "capi/calls/continuation.h"
 #include "capi/calls/same_store.h"
 #include "capi/calls/steps.h"
 #include "capi/process/simulated.h"
@@ -208,7 +209,9 @@ Result<kv::RangeRequest> make_range(const aspen_range_options_t& options) {
   range.reverse = options.reverse != 0;
   range.keys_only = options.keys_only != 0;
   range.revision = options.revision;
-  for (size_t size : {options.prefix_size, options.start_size, options.end_size, options.continuation_size}) {
+  const BytesView bound =
+      decode_continuation(kRangeMark, options.continuation, options.continuation_size).bound;
+  for (size_t size : {options.prefix_size, options.start_size, options.end_size, bound.size()}) {
     ASPEN_CHECK(check_bound(size));
   }
   if (options.prefix != nullptr) {
@@ -219,7 +222,7 @@ Result<kv::RangeRequest> make_range(const aspen_range_options_t& options) {
     range.end = options.end != nullptr ? copy(options.end, options.end_size) : Bytes();
   }
   if (options.continuation != nullptr) {
-    (range.reverse ? range.end : range.start) = copy(options.continuation, options.continuation_size);
+    (range.reverse ? range.end : range.start) = bound;
   }
   return range;
 }

@@ -51,6 +51,11 @@ void export_collection_item(capi::RecordStore& store, const aspen::collections::
   store.set(from.revision, to.revision);
 }
 
+void export_collection_feed_info(capi::RecordStore& store, const aspen::collections::FeedInfo& from,
+                                 aspen_collection_feed_info_t& to) {
+  store.set(from.revision, to.revision);
+}
+
 }  // namespace
 
 struct aspen_collection_feed : capi::OpenHandle {
@@ -71,6 +76,10 @@ void aspen_collection_feed_free(aspen_collection_feed_t* collection_feed) {
 
 const aspen_collection_result_t* aspen_op_collection_result(const aspen_op_t* op) {
   return capi::record_of<aspen_collection_result_t>(op);
+}
+
+const aspen_collection_feed_info_t* aspen_op_collection_feed_info(const aspen_op_t* op) {
+  return capi::record_of<aspen_collection_feed_info_t>(op);
 }
 
 const aspen_collection_item_t* const* aspen_op_collection_item_list(const aspen_op_t* op, size_t* count) {
@@ -146,11 +155,22 @@ int32_t aspen_collection_feed_open(aspen_node_t* node, int32_t kind, const char*
   capi::ModuleCall in({.name = "collection_feed_open", .read_only = true}, node, queue, tag, op);
   const auto given = in.options(options);
   in.about({name});
-  return in.submit(&aspen::collections::Collections::open,
-                   std::tuple{in.enumerator("kind", kind, aspen::collections::Kind::map,
-                                            aspen::collections::Kind::priority_queue),
-                              in.text("name", name), initial != 0, follow != 0, given.local != 0},
-                   &kCollectionFeedKind);
+  return in.submit(
+      &aspen::collections::Collections::open,
+      std::tuple{in.enumerator("kind", kind, aspen::collections::Kind::map,
+                               aspen::collections::Kind::priority_queue),
+                 in.text("name", name), initial != 0, follow != 0, given.local != 0, given.revision},
+      &kCollectionFeedKind);
+}
+
+int32_t aspen_collection_feed_describe(aspen_collection_feed_t* collection_feed,
+                                       const aspen_collection_options_t* options, aspen_cq_t* queue,
+                                       uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "collection_feed_describe", .read_only = true}, collection_feed, queue, tag,
+                      op);
+  in.options(options);
+  return in.submit(&aspen::collections::Collections::describe, std::tuple{in.handle_id()},
+                   &export_collection_feed_info);
 }
 
 int32_t aspen_collection_feed_next(aspen_collection_feed_t* collection_feed,

@@ -23,28 +23,37 @@ rt::Task<Result<std::shared_ptr<const HistoryHolder::Hold>>> HistoryHolder::hold
   const Result<Bytes> held = co_await router.call(cx, hold_request(0));
   if (!held && held.error().code != Code::UNSUPPORTED) co_return std::unexpected(held.error());
   ASPEN_CO_TRY(const kv::GetReply reply, co_await router.get(cx, {.key = std::move(key)}));
-  auto hold = std::make_shared<const Hold>(reply.revision, cx.now() + limits::kBranchHoldTime);
+  co_return hold(reply.revision, cx.now());
+}
+
+std::shared_ptr<const HistoryHolder::Hold> HistoryHolder::hold(uint64_t revision, TimeNs now) {
+  auto hold = std::make_shared<const Hold>(revision, now + limits::kBranchHoldTime);
   holds_.push_back(hold);
   has_holds_.set();
-  co_return hold;
+  return hold;
+}
+
+void HistoryHolder::put_list(OpenLists::Place place, OpenLists::Undo undo, TimeNs now) {
+  lists_.put(std::move(place), std::move(undo), now);
+  has_holds_.set();
 }
 
 rt::Task<Result<>> HistoryHolder::run(rt::Cx& cx, Router& router) {
   for (;;) {
     ASPEN_CO_CHECK(co_await has_holds_.wait(cx));
-    ASPEN_CO_CHECK(co_await cx.sleep(kHoldRenewalPeriod));
-    uint64_t oldest = UINT64_MAX;
+    uint64_t oldest = lists_.oldest(cx.now()).value_or(UINT64_MAX);
     std::erase_if(holds_, [&](const std::weak_ptr<const Hold>& one) {
       const auto hold = one.lock();
       if (!hold || hold->until <= cx.now()) return true;
       oldest = std::min(oldest, hold->revision);
       return false;
     });
-    if (holds_.empty()) {
+    if (oldest == UINT64_MAX) {
       has_holds_.reset();
-    } else if (!ASPEN_MUTANT("node-branch-hold-not-renewed")) {
-      (void)co_await router.call(cx, hold_request(oldest));
+      continue;
     }
+    if (!ASPEN_MUTANT("node-branch-hold-not-renewed")) (void)co_await router.call(cx, hold_request(oldest));
+    ASPEN_CO_CHECK(co_await cx.sleep(kHoldRenewalPeriod));
   }
 }
 

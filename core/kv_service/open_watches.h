@@ -50,6 +50,7 @@ class OpenWatches {
   rt::Task<Result<WatchBatch>> next(rt::Cx& cx, Claim claim);
   // No effect on one that is closed.
   void close(uint64_t id);
+  WatchClient& client() { return client_; }
   size_t size() const { return entries_.size(); }
 
  private:

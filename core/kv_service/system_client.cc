@@ -46,6 +46,10 @@ class SystemClient final : public module::SystemStore {
     co_return co_await router_.range(cx, std::move(request), kAnyAge, kKeyspace);
   }
 
+  std::shared_ptr<const void> hold(uint64_t revision, TimeNs now) override {
+    return router_.history.hold(revision, now);
+  }
+
   rt::Task<Result<std::unique_ptr<module::SystemWatch>>> watch(rt::Cx& cx, Bytes start, Bytes end,
                                                                uint64_t first_revision) override {
     kv::WatchRequest request{

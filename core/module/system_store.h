@@ -42,6 +42,8 @@ class SystemStore {
   virtual rt::Task<Result<kv::RangeReply>> range_local(rt::Cx& cx, kv::RangeRequest request) {
     return range(cx, std::move(request));
   }
+  // Asks the leader not to compact a revision that was just read, until the result is dropped.
+  virtual std::shared_ptr<const void> hold(uint64_t /*revision*/, TimeNs /*now*/) { return nullptr; }
   // Changes in [start, end) from `first_revision` on.
   virtual rt::Task<Result<std::unique_ptr<SystemWatch>>> watch(rt::Cx& cx, Bytes start, Bytes end,
                                                                uint64_t first_revision) = 0;

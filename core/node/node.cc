@@ -1,6 +1,7 @@
 #include "core/node/node.h"
 
 #include "core/kv_service/directories.h"
+#include "core/kv_service/list_pages.h"
 #include "core/kv_service/range_eraser.h"
 #include "core/node/engine.h"
 #include "core/node/engine_thread.h"
@@ -216,12 +217,12 @@ Node::OperationId Node::get(kv::GetRequest get, Freshness freshness, DurationNs 
 }
 
 Node::OperationId Node::range(kv::RangeRequest range, Freshness freshness, DurationNs timeout,
-                              Done<kv::RangeReply> done) {
+                              Done<kv::RangeReply> done, uint64_t listed_at) {
   const ObjectLabel label(range.start);
   return submit_on<kv::RangeReply>(
       label, "range", timeout, std::move(done),
-      [range = std::move(range), freshness](const Target& to, rt::Cx& cx) mutable {
-        return to.store.router->range(cx, std::move(range), freshness);
+      [range = std::move(range), freshness, listed_at](const Target& to, rt::Cx& cx) mutable {
+        return range_page(cx, *to.store.router, std::move(range), freshness, listed_at);
       });
 }
 
@@ -240,11 +241,13 @@ Node::OperationId Node::quotas(DurationNs timeout, Done<QuotaList> done) {
                            [](const Target& to, rt::Cx& cx) { return to.store.router->quotas(cx); });
 }
 
-Node::OperationId Node::scan(kv::IndexScanRequest scan, DurationNs timeout, Done<kv::IndexScanReply> done) {
-  return submit<kv::IndexScanReply>("index scan", timeout, std::move(done),
-                                    [scan = std::move(scan)](const Target& to, rt::Cx& cx) mutable {
-                                      return to.store.router->scan(cx, std::move(scan));
-                                    });
+Node::OperationId Node::scan(kv::IndexScanRequest scan, DurationNs timeout, Done<kv::IndexScanReply> done,
+                             uint64_t listed_at) {
+  return submit<kv::IndexScanReply>(
+      "index scan", timeout, std::move(done),
+      [scan = std::move(scan), listed_at](const Target& to, rt::Cx& cx) mutable {
+        return index_page(cx, *to.store.router, to.store.watches->client(), std::move(scan), listed_at);
+      });
 }
 
 Node::OperationId Node::indexes(DurationNs timeout, Done<kv::IndexList> done) {

@@ -86,13 +86,15 @@ class Node {
   // A command that is neither a write nor about a session.
   OperationId run(kv::Command command, DurationNs timeout, Done<kv::DoneReply> done);
   OperationId get(kv::GetRequest get, Freshness freshness, DurationNs timeout, Done<kv::GetReply> done);
+  // range() and scan() read one page. `listed_at` is the revision of the page before (list_pages.h).
   OperationId range(kv::RangeRequest range, Freshness freshness, DurationNs timeout,
-                    Done<kv::RangeReply> done);
+                    Done<kv::RangeReply> done, uint64_t listed_at = 0);
   // Erases all keys of a range, in as many steps as it takes (range_eraser.h).
   OperationId erase_range(kv::KeyRange range, DurationNs timeout, Done<RangeErased> done,
                           std::vector<kv::Op> guards = {});
   OperationId quotas(DurationNs timeout, Done<QuotaList> done);
-  OperationId scan(kv::IndexScanRequest scan, DurationNs timeout, Done<kv::IndexScanReply> done);
+  OperationId scan(kv::IndexScanRequest scan, DurationNs timeout, Done<kv::IndexScanReply> done,
+                   uint64_t listed_at = 0);
   OperationId indexes(DurationNs timeout, Done<kv::IndexList> done);
   // Of a draft, in the place of the store.
   OperationId begin(std::shared_ptr<SharedDraft> draft, DurationNs timeout, Done<uint64_t> done);

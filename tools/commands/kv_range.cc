@@ -39,7 +39,10 @@ struct RangeArguments {
 class Printer {
  public:
   Printer(Format format, const RangeArguments& arguments)
-      : format_(format), keys_only_(arguments.keys_only), counts_(arguments.count) {
+      : format_(format),
+        keys_only_(arguments.keys_only),
+        counts_(arguments.count),
+        revision_(arguments.read.revision) {
     if (format_ == Format::JSON && !counts_) fmt::print("{{\"entries\":[");
   }
   void page(const Op& op) {
@@ -86,7 +89,7 @@ class Printer {
   const bool keys_only_;
   const bool counts_;
   uint64_t count_ = 0;
-  uint64_t revision_ = 0;
+  uint64_t revision_;
 };
 
 struct Bounds {

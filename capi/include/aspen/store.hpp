@@ -16,18 +16,29 @@ class Scan : public Stream<Scan, Entry> {
  public:
   // `next_page` gets the page before, without its entries.
   explicit Scan(std::function<Page(const Page&)> next_page, Page first = {{}, 0, true, {}})
-      : next_page_(std::move(next_page)), page_(std::move(first)) {}
+      : next_page_(std::move(next_page)), page_(std::move(first)), revision_(page_.revision) {}
+
+  // The revision that the entries are of; watch from the next one. Reads the first page if need be.
+  uint64_t revision() {
+    if (revision_ == 0 && page_.entries.empty() && page_.more) turn_page();
+    return revision_;
+  }
 
  private:
   friend Stream;
 
   std::vector<Entry> fetch(Duration) {
-    while (page_.entries.empty() && page_.more) page_ = next_page_(page_);
+    while (page_.entries.empty() && page_.more) turn_page();
     return std::exchange(page_.entries, {});
+  }
+  void turn_page() {
+    page_ = next_page_(page_);
+    if (revision_ == 0) revision_ = page_.revision;
   }
 
   std::function<Page(const Page&)> next_page_;
   Page page_;
+  uint64_t revision_;
 };
 
 // A prefix as it was at changes.opened_at(), and every change since.
@@ -115,7 +126,8 @@ class StoreOperations : public ModuleOperations {
   }
   // All pages, at the revision of the first.
   Scan kv_scan(RangeOptions options = {}, std::stop_token stop = {}) const {
-    return Scan(later_pages(std::move(options), std::move(stop)));
+    Page first{{}, options.revision, true, {}};
+    return Scan(later_pages(std::move(options), std::move(stop)), std::move(first));
   }
   // For a copy of the keys under `prefix`. If either part throws kCompacted, begin again.
   Following kv_follow(const std::string& prefix, const std::stop_token& stop = {}) const {
@@ -277,7 +289,7 @@ class StoreOperations : public ModuleOperations {
       return aspen_index_scan(handle(), in.text(name), &c, nullptr, 0, op);
     });
   }
-  // All pages, each of the store as it is then.
+  // All pages, at the revision of the first.
   Scan index_scan(std::string name, IndexScanOptions options = {}) const {
     return Scan([node = *this, name, options](const Page& before) mutable {
       if (!before.continuation.empty()) options.continuation = before.continuation;

@@ -130,12 +130,22 @@ rt::Task<Result<Bytes>> Collections::wait(rt::Cx& cx, Kind kind, std::string nam
 }
 
 rt::Task<Result<uint64_t>> Collections::open(rt::Cx& cx, Kind kind, std::string name, bool initial,
-                                             bool follow, bool local) {
+                                             bool follow, bool local, uint64_t first_revision) {
+  if (initial && first_revision != 0)
+    co_return fail(Code::INVALID_ARGUMENT,
+                   "a watch begins with the current items or at a revision, not both");
   ASPEN_CO_CHECK(client_.check(object_kind(kind), name));
   ++reads_;
-  auto feed = std::make_shared<ItemFeed>(store_, Layout(kind, name), FeedOptions{initial, follow, local});
+  auto feed = std::make_shared<ItemFeed>(store_, Layout(kind, name),
+                                         FeedOptions{initial, follow, local, first_revision});
   ASPEN_CO_CHECK(co_await feed->open(cx, object_kind(kind), name));
   co_return feeds_.add(std::move(feed));
+}
+
+rt::Task<Result<FeedInfo>> Collections::describe(rt::Cx& /*cx*/, uint64_t id) {
+  const std::shared_ptr<ItemFeed> feed = feeds_.find(id);
+  if (!feed) co_return fail(Code::INVALID_ARGUMENT, "the feed is closed");
+  co_return FeedInfo{feed->revision()};
 }
 
 rt::Task<Result<std::vector<Item>>> Collections::next(rt::Cx& cx, uint64_t id) {

@@ -12,6 +12,10 @@ namespace aspen::collections {
 
 enum class Query : uint8_t { size = 0, key = 1, index = 2 };
 
+struct FeedInfo {
+  uint64_t revision = 0;
+};
+
 class Collections final : public module::Module {
  public:
   Collections(const module::Context& context, coord::Client& client)
@@ -28,7 +32,8 @@ class Collections final : public module::Module {
   rt::Task<Result<Bytes>> wait(rt::Cx& cx, Kind kind, std::string name);
 
   rt::Task<Result<uint64_t>> open(rt::Cx& cx, Kind kind, std::string name, bool initial, bool follow,
-                                  bool local);
+                                  bool local, uint64_t first_revision);
+  rt::Task<Result<FeedInfo>> describe(rt::Cx& cx, uint64_t id);
   rt::Task<Result<std::vector<Item>>> next(rt::Cx& cx, uint64_t id);
   void close(uint64_t id);
 

@@ -26,14 +26,15 @@ rt::Task<Result<>> Snapshot::check_kind(rt::Cx& cx, coord::Kind kind, std::strin
   co_return coord::check_kind(name, header.kind, kind);
 }
 
-rt::Task<Result<std::unique_ptr<module::SystemWatch>>> Snapshot::watch(rt::Cx& cx, const Bytes& prefix) {
-  return store_.watch(cx, prefix, prefix_end(prefix), revision_ + 1);
+rt::Task<Result<std::unique_ptr<module::SystemWatch>>> Snapshot::watch(rt::Cx& cx, const Bytes& prefix,
+                                                                       uint64_t after) {
+  return store_.watch(cx, prefix, prefix_end(prefix), after + 1);
 }
 
 rt::Task<Result<>> Feed::open(rt::Cx& cx, coord::Kind kind, std::string name) {
   ASPEN_CO_CHECK(co_await snapshot_.check_kind(cx, kind, std::move(name)));
   if (options_.follow) {
-    ASPEN_CO_TRY(watch_, co_await snapshot_.watch(cx, prefix_));
+    ASPEN_CO_TRY(watch_, co_await snapshot_.watch(cx, prefix_, revision()));
   }
   co_return Result<>();
 }
@@ -58,6 +59,7 @@ rt::Task<Result<kv::ChangeSet>> Feed::read(rt::Cx& cx) {
     ASPEN_CO_TRY(kv::RangeReply page,
                  co_await snapshot_.page(cx, {.start = next_row_, .end = prefix_end(prefix_)}));
     options_.initial = page.more;
+    hold_ = page.more ? snapshot_.hold(cx.now()) : nullptr;
     next_row_ = std::move(page.continuation);
     for (kv::KeyRecord& row : page.entries)
       current.events.push_back({.key = std::move(row.key), .record = std::move(row.record)});

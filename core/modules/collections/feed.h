@@ -23,7 +23,10 @@ class Snapshot {
   rt::Task<Result<std::optional<Bytes>>> get(rt::Cx& cx, Bytes key);
   // Errors: WRONG_KIND.
   rt::Task<Result<>> check_kind(rt::Cx& cx, coord::Kind kind, std::string name);
-  rt::Task<Result<std::unique_ptr<module::SystemWatch>>> watch(rt::Cx& cx, const Bytes& prefix);
+  rt::Task<Result<std::unique_ptr<module::SystemWatch>>> watch(rt::Cx& cx, const Bytes& prefix,
+                                                               uint64_t after);
+  uint64_t revision() const { return revision_; }
+  std::shared_ptr<const void> hold(TimeNs now) { return store_.hold(revision_, now); }
 
  private:
   module::SystemStore& store_;
@@ -35,6 +38,7 @@ struct FeedOptions {
   bool initial = false;  // deliver the current rows
   bool follow = false;   // deliver later changes
   bool local = false;
+  uint64_t first_revision = 0;  // of the changes; 0: the next one
 };
 
 class Feed {
@@ -43,6 +47,10 @@ class Feed {
       : snapshot_(store, options.local), prefix_(std::move(prefix)), next_row_(prefix_), options_(options) {}
 
   rt::Task<Result<>> open(rt::Cx& cx, coord::Kind kind, std::string name);
+  // The changes come after it.
+  uint64_t revision() const {
+    return options_.first_revision != 0 ? options_.first_revision - 1 : snapshot_.revision();
+  }
   // Current rows arrive as puts of revision 0. No events: the end. Cancelling loses nothing.
   rt::Task<Result<kv::ChangeSet>> next(rt::Cx& cx);
   // Also ends a next() that waits.
@@ -56,6 +64,7 @@ class Feed {
   Bytes next_row_;
   FeedOptions options_;
   std::unique_ptr<module::SystemWatch> watch_;
+  std::shared_ptr<const void> hold_;  // between the pages of the current rows
   rt::Region* reading_ = nullptr;
   rt::Notify idle_;
   bool closed_ = false;
