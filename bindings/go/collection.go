@@ -76,23 +76,30 @@ func (c Collection) Clear(ctx context.Context) (int, error) {
 
 // Items streams the items of one revision, in order. The context applies only to opening the stream.
 func (c Collection) Items(ctx context.Context, level ...Consistency) (*Stream[CollectionItem], error) {
-	feed, err := apiCollectionFeedOpen(ctx, c.node, c.kind, c.name, true, false, readsLocally(level))
+	feed, err := apiCollectionFeedOpen(ctx, c.node, c.kind, c.name, true, false, readsLocally(level), 0)
 	if err != nil {
 		return nil, err
 	}
+	info, err := apiCollectionFeedDescribe(ctx, feed)
+	if err != nil {
+		feed.close()
+		return nil, err
+	}
 	stream := feedStream(feed, toCollectionItem)
+	stream.revision = info.revision
 	stream.isCall = true // a closed node must not look like the end of the items
 	return stream, nil
 }
 
 // CollectionWatchOptions configure a watch.
 type CollectionWatchOptions struct {
-	Initial bool // deliver the current items first
+	Initial  bool   // deliver the current items first
+	Revision uint64 // or else: the first revision whose changes are delivered; 0: the next one
 }
 
 // Watch delivers every change in order. The context applies only to opening the watch.
 func (c Collection) Watch(ctx context.Context, options CollectionWatchOptions) (*Stream[CollectionChange], error) {
-	feed, err := apiCollectionFeedOpen(ctx, c.node, c.kind, c.name, options.Initial, true, false)
+	feed, err := apiCollectionFeedOpen(ctx, c.node, c.kind, c.name, options.Initial, true, false, options.Revision)
 	if err != nil {
 		return nil, err
 	}

@@ -89,6 +89,17 @@ func apiCopyCollectionItem(from *C.aspen_collection_item_t, texts *apiTexts) api
 	}
 }
 
+// Where a feed begins.
+type apiCollectionFeedInfo struct {
+	revision uint64
+}
+
+func apiCopyCollectionFeedInfo(from *C.aspen_collection_feed_info_t, texts *apiTexts) apiCollectionFeedInfo {
+	return apiCollectionFeedInfo{
+		uint64(from.revision),
+	}
+}
+
 // A stream of a collection's items and changes. Only its finalizer frees it, so close may race with any
 // call.
 type apiCollectionFeed struct {
@@ -172,7 +183,7 @@ func apiCollectionWait(ctx context.Context, node *Node, kind int32, name string)
 
 // apiCollectionFeedOpen starts a stream: with `initial` the items of one revision, and with `follow`
 // every later change.
-func apiCollectionFeedOpen(ctx context.Context, node *Node, kind int32, name string, initial bool, follow bool, local bool) (result *apiCollectionFeed, err error) {
+func apiCollectionFeedOpen(ctx context.Context, node *Node, kind int32, name string, initial bool, follow bool, local bool, revision uint64) (result *apiCollectionFeed, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := C.int32_t(kind)
@@ -180,8 +191,10 @@ func apiCollectionFeedOpen(ctx context.Context, node *Node, kind int32, name str
 	cInitial := apiFlag(initial)
 	cFollow := apiFlag(follow)
 	cLocal := apiFlag(local)
+	cRevision := C.uint64_t(revision)
 	options := C.aspen_collection_read_options_t{struct_size: C.sizeof_aspen_collection_read_options_t, timeout_ns: timeout(ctx)}
 	options.local = cLocal
+	options.revision = cRevision
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_collection_feed_open(node.pointer, cKind, cName, cInitial, cFollow, &options, queue, tag, op)
 	})
@@ -192,6 +205,21 @@ func apiCollectionFeedOpen(ctx context.Context, node *Node, kind int32, name str
 	result = &apiCollectionFeed{node, C.aspen_op_take_collection_feed(op.result.op)}
 	runtime.SetFinalizer(result, (*apiCollectionFeed).free)
 	return result, nil
+}
+
+// apiCollectionFeedDescribe returns the revision of a feed's items, without asking a member.
+func apiCollectionFeedDescribe(ctx context.Context, handle *apiCollectionFeed) (result apiCollectionFeedInfo, err error) {
+	var in apiInputs
+	defer in.release(handle)
+	options := C.aspen_collection_options_t{struct_size: C.sizeof_aspen_collection_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_collection_feed_describe(handle.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyCollectionFeedInfo(C.aspen_op_collection_feed_info(op.result.op), nil), nil
 }
 
 // apiCollectionFeedNext waits for the next items or changes. An empty batch is the end of the stream.

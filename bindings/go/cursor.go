@@ -32,8 +32,8 @@ type RangeOptions struct {
 //	}
 //	if err := cursor.Err(); err != nil {
 //
-// It fetches page by page as it advances and holds one page. Each page is a read of its own; those of one
-// RangeOptions.Revision fit together. Not for several goroutines at once.
+// It fetches page by page as it advances and holds one page. All pages are of one Revision.
+// Not for several goroutines at once.
 type Cursor struct {
 	ctx          context.Context
 	read         func(c *Cursor, pages uint64) (*operation, error) // fetches a page of so many entries
@@ -44,6 +44,7 @@ type Cursor struct {
 	entry        Entry
 	continuation []byte // of the next page
 	last         bool   // there is no next page
+	revision     uint64
 	err          error
 }
 
@@ -53,7 +54,7 @@ func (kv *KV) Range(ctx context.Context, options RangeOptions) *Cursor {
 }
 
 func newCursor(ctx context.Context, options RangeOptions, read func(*Cursor, uint64) (*operation, error)) *Cursor {
-	cursor := &Cursor{ctx: ctx, read: read, options: options, left: options.Limit}
+	cursor := &Cursor{ctx: ctx, read: read, options: options, left: options.Limit, revision: options.Revision}
 	if options.Limit == 0 {
 		cursor.left = ^uint64(0)
 	}
@@ -98,6 +99,16 @@ func (c *Cursor) Next() bool {
 // Entry is the entry that Next went to.
 func (c *Cursor) Entry() Entry { return c.entry }
 
+// Revision is the revision of the entries; watch from the next one. It fetches the first page if need be, and is 0 if
+// that fails or the range is over partitions. If the revision is compacted although the node holds it, the range
+// resumes at the newest one with a warning. With RangeOptions.Revision it fails with ErrCompacted instead.
+func (c *Cursor) Revision() uint64 {
+	if c.revision == 0 && c.err == nil && len(c.page) == 0 && !c.last {
+		c.fetch()
+	}
+	return c.revision
+}
+
 // Err tells why Next gave false; nil at the end of the range.
 func (c *Cursor) Err() error { return c.err }
 
@@ -139,6 +150,9 @@ func (c *Cursor) fetch() {
 		return
 	}
 	defer op.free()
+	if c.revision == 0 {
+		c.revision = uint64(op.result.revision)
+	}
 	c.page = op.entries()
 	c.continuation = op.continuation()
 	c.last = c.continuation == nil

@@ -188,6 +188,14 @@ func (c *IndexCursor) Entry() Entry { return c.cursor.Entry() }
 // Value is the value that the index has it under.
 func (c *IndexCursor) Value() interface{} { return c.value }
 
+// Revision is as Cursor.Revision.
+func (c *IndexCursor) Revision() uint64 {
+	if c.cursor == nil {
+		return 0
+	}
+	return c.cursor.Revision()
+}
+
 // Err tells why Next gave false; nil at the end.
 func (c *IndexCursor) Err() error {
 	if c.err != nil {

@@ -351,6 +351,37 @@ func TestRanges(t *testing.T) {
 	wantCode(t, cursor.Err(), ErrInvalidArgument)
 }
 
+func TestListsAreOfOneRevision(t *testing.T) {
+	ctx, node := background(t), embedded(t)
+	kv := node.KV()
+	if err := kv.CreateIndex(ctx, "i", []byte("k"), "value"); err != nil {
+		t.Fatal(err)
+	}
+	put(t, kv, "k1", "1")
+	before := put(t, kv, "k2", "2")
+	keys := kv.Range(ctx, RangeOptions{PageEntries: 1})
+	found := kv.ScanIndex(ctx, "i", IndexScanOptions{PageEntries: 1})
+	items, err := node.Map("m").Items(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer items.Close()
+	revisions := []uint64{keys.Revision(), found.Revision(), items.Revision()}
+	after := put(t, kv, "k2", "0")
+	for _, revision := range revisions {
+		if revision < before || revision >= after {
+			t.Errorf("revision %d is not in [%d, %d)", revision, before, after)
+		}
+	}
+	values := ""
+	for keys.Next() && found.Next() {
+		values += string(keys.Entry().Value) + string(found.Entry().Value)
+	}
+	if values != "1122" {
+		t.Errorf("got %q, %v, %v", values, keys.Err(), found.Err())
+	}
+}
+
 func TestRangeFollowsContinuations(t *testing.T) {
 	ctx, kv := background(t), embedded(t).KV()
 	all := make([]string, 1000)

@@ -19,10 +19,14 @@ type Stream[T any] struct {
 	reading chan struct{} // guards unread; a channel, so that waiting for it honours the context
 	unread  []T
 
-	once   sync.Once
-	closed chan struct{}
-	end    error // what Next returns once closed
+	once     sync.Once
+	closed   chan struct{}
+	end      error // what Next returns once closed
+	revision uint64
 }
+
+// Revision is the revision of a Collection's Items; watch from the next one. It is 0 for other streams.
+func (s *Stream[T]) Revision() uint64 { return s.revision }
 
 func newStream[T any](fetch func(context.Context) ([]T, error), release func()) *Stream[T] {
 	return &Stream[T]{fetch: fetch, release: release, reading: make(chan struct{}, 1), closed: make(chan struct{})}

@@ -236,8 +236,7 @@ export type RangeOptions = ReadOptions &
   RangeSelection & {
     /**
      * Entries fetched, and held, at a time. Default: as many as a reply holds (limits.rangeEntries and
-     * limits.rangeBytes). Each page is a read of its own, with `timeoutMs` for itself; with a `revision` they fit
-     * together.
+     * limits.rangeBytes). Each page has `timeoutMs` for itself.
      */
     pageEntries?: number | undefined;
   };
@@ -264,8 +263,8 @@ export class KV {
   deleteRange(keys: Keys, options?: CallOptions & FenceOptions): Promise<number>;
   /** Puts `value` if the key is as expected. If it is not, that is no error: `succeeded` is false. */
   cas(key: Bytes, value: Bytes, expect: Expect, options?: CallOptions & LeaseOptions & FenceOptions): Promise<CasResult>;
-  /** Entries in the order of their keys' bytes. */
-  range(options?: RangeOptions): AsyncGenerator<Entry, void, undefined>;
+  /** Entries in the order of their keys' bytes, all of one revision. */
+  range(options?: RangeOptions): AsyncGenerator<Entry, void, undefined> & AtRevision;
   /** A transaction, empty. */
   batch(): Batch;
   /**
@@ -322,10 +321,10 @@ export class KV {
   /** All indexes, by age. */
   indexes(options?: CallOptions): Promise<IndexInfo[]>;
   /**
-   * The entries of a value, or of several, by value and then by key; what a read of the keys would see. A key with
+   * The entries of a value, or of several, by value and then by key; all of one revision. A key with
    * several values comes once for each. Fails with NOT_FOUND. It waits while the index is being built.
    */
-  scanIndex(name: string, options?: IndexScanOptions): AsyncGenerator<IndexEntry, void, undefined>;
+  scanIndex(name: string, options?: IndexScanOptions): AsyncGenerator<IndexEntry, void, undefined> & AtRevision;
   /** The prefix that a path of names stands for. Fails with NOT_FOUND, ALREADY_EXISTS, INVALID_ARGUMENT (the layer). */
   directory(path: readonly string[], options?: DirectoryOptions): Promise<Directory>;
   /** The directories in one, by name; without a path, the outermost. Fails with NOT_FOUND. */
@@ -340,6 +339,12 @@ export class KV {
    * than one step may change: delete keys under its prefix first.
    */
   removeDirectory(path: readonly string[], options?: CallOptions): Promise<boolean>;
+}
+
+/** A list whose pages are all of one revision. */
+export interface AtRevision {
+  /** Set once the first page was read, also an empty one. Watch from the next revision. */
+  readonly revision?: bigint;
 }
 
 export interface MemberStatus {

@@ -3,6 +3,7 @@
 
 const native = require('./native.js');
 const { bytes, checkOptions, count, runOn, text } = require('./call.js');
+const { withRevision } = require('./pages.js');
 const { entryAt } = require('./result.js');
 const { tuple } = require('./tuple.js');
 
@@ -22,10 +23,12 @@ async function indexes(handle, options) {
     ({ name, prefix: Buffer.from(hex, 'hex'), extractor, state, records }));
 }
 
-async function* walk(handle, options, name, limit, request) {
+async function* walk(handle, options, name, limit, request, note) {
   for (let left = limit, continuation; ;) {
     const asked = { ...request, continuation };
-    const [values, [flat, next]] = await runOn(handle, options, (...call) => native.indexScan(...call, name, asked));
+    const [values, [flat, next, revision]] =
+      await runOn(handle, options, (...call) => native.indexScan(...call, name, asked));
+    note(revision);
     for (const [i, packed] of values.entries()) {
       yield { value: tuple.unpack(packed)[0], entry: entryAt(flat, i) };
       if (--left === 0) return;
@@ -52,7 +55,7 @@ function scanIndex(handle, name, options) {
     keysOnly: given.keysOnly === true,
   };
   const { timeoutMs, signal } = given;
-  return walk(handle, { timeoutMs, signal }, text(name, 'name'), limit, request);
+  return withRevision((note) => walk(handle, { timeoutMs, signal }, text(name, 'name'), limit, request, note));
 }
 
 module.exports = { createIndex, dropIndex, indexes, scanIndex };

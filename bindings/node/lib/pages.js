@@ -6,9 +6,16 @@ const { count } = require('./call.js');
 const { rangeRequest } = require('./keys.js');
 const { entryAt, entryCount } = require('./result.js');
 
-async function* walk(limit, request, fetch) {
+// Gives the generator of `start(note)` a `revision`: the first that it notes.
+function withRevision(start) {
+  const items = start((revision) => { items.revision ||= revision; });
+  return items;
+}
+
+async function* walk(limit, request, fetch, note) {
   for (let left = limit, continuation; ;) {
-    const [flat, next] = await fetch({ ...request, continuation });
+    const [flat, next, revision] = await fetch({ ...request, continuation });
+    note(request.revision || revision);
     for (let i = 0; i < entryCount(flat); ++i) {
       yield entryAt(flat, i);
       if (--left === 0) return;
@@ -23,7 +30,7 @@ function pages(options, fetch) {
   const request = rangeRequest(options);
   const { limit = Infinity } = request;
   const pageEntries = count(options?.pageEntries, 'pageEntries') ?? native.limits().RANGE_ENTRIES;
-  return walk(limit, { ...request, limit: Math.min(limit, pageEntries) }, fetch);
+  return withRevision((note) => walk(limit, { ...request, limit: Math.min(limit, pageEntries) }, fetch, note));
 }
 
-module.exports = { pages };
+module.exports = { pages, withRevision };

@@ -235,10 +235,11 @@ Napi::Value convert_listing(Napi::Env env, aspen_op_t* op) {
 }
 
 Napi::Value convert_page(Napi::Env env, aspen_op_t* op) {
-  Napi::Array page = Napi::Array::New(env, 2);
+  Napi::Array page = Napi::Array::New(env, 3);
   page[0u] = convert_entries(env, op);
   size_t size = 0;
   const uint8_t* continuation = aspen_op_continuation(op, &size);
   page[1u] = aspen_op_more(op) != 0 ? bytes(env, continuation, size) : env.Null();
+  page[2u] = bigint(env, aspen_op_revision(op));
   return page;
 }

@@ -48,5 +48,5 @@ Napi::Value convert_quotas(Napi::Env env, aspen_op_t* op);
 Napi::Value convert_scan(Napi::Env env, aspen_op_t* op);
 // [entries as above, whether there are more]
 Napi::Value convert_listing(Napi::Env env, aspen_op_t* op);
-// [entries as above, continuation or null]
+// [entries as above, continuation or null, revision]
 Napi::Value convert_page(Napi::Env env, aspen_op_t* op);

@@ -205,6 +205,25 @@ test('ranges', async (t) => {
   for (const limit of [0, -1, 1.5, '2', NaN]) assert.throws(() => kv.range({ limit }), RangeError);
 });
 
+test('a list is of one revision, from which a watch can begin', async (t) => {
+  const node = await embedded(t);
+  const { kv } = node;
+  const map = node.map('m');
+  await kv.createIndex('i', 'k', 'value');
+  await kv.put('k1', '1');
+  const before = await kv.put('k2', '2');
+  const lists = [kv.range({ prefix: 'k', pageEntries: 1 }), kv.scanIndex('i'), map.items()];
+  for (const list of lists) await list.next();
+  const after = await kv.put('k3', '3');
+  await map.put('new', 'v');
+  assert.deepEqual(await keys(lists[0]), ['k2']);
+  for (const { revision } of lists) assert.ok(before <= revision && revision < after);
+  for await (const change of await map.watch({ revision: lists[2].revision + 1n })) {
+    assert.equal(String(change.key), 'new');
+    break;
+  }
+});
+
 test('a range follows continuations, both ways, and can be left early', async (t) => {
   const { kv } = await embedded(t);
   const name = (i) => `k${String(i).padStart(4, '0')}`;

@@ -92,6 +92,7 @@ from ._node._keeping import Quota
 from ._node._keeping import Problem, Verification
 from ._node._placement import Placement, Recovery
 from ._base._keys import KeyRange
+from ._base._run import Items
 from ._kv._lease import Lease
 from ._kv._leases import LeaseInfo
 from ._monitor._inspector import Activity
@@ -295,6 +296,7 @@ __all__ = [
     "ActorRegistration",
     "Actors",
     "FlowHandle",
+    "Items",
     "JobWait",
     "Secrets",
     "actor",

@@ -5,6 +5,7 @@ const api = require('../generated/api_gen.js');
 const { bytes, text } = require('../call.js');
 const { invoke, knownOptions } = require('../base/operation.js');
 const { Reader } = require('../base/reader.js');
+const { withRevision } = require('../pages.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -105,11 +106,22 @@ class Collection {
    * @param {aspen.LocalOptions | undefined} options
    * @param {(item: api.CollectionItem) => T} pick
    */
-  async *scan(options, pick) {
+  scan(options, pick) {
+    return withRevision((/** @type {(revision: bigint) => void} */ note) => this.#walk(options, pick, note));
+  }
+
+  /**
+   * @template T
+   * @param {aspen.LocalOptions | undefined} options
+   * @param {(item: api.CollectionItem) => T} pick
+   * @param {(revision: bigint) => void} note
+   */
+  async *#walk(options, pick, note) {
     const { local = false, timeoutMs = PAGE_TIMEOUT_MS, signal } = knownOptions(options, 'local');
     const [node, call] = [this.#owner.handle, { timeoutMs, signal }];
-    const feed = await invoke(api.collectionFeedOpen, node, call, this.#kind, this.name, true, false, local);
+    const feed = await invoke(api.collectionFeedOpen, node, call, this.#kind, this.name, true, false, local, 0n);
     try {
+      note((await invoke(api.collectionFeedDescribe, feed, call)).revision);
       for (let page; (page = await invoke(api.collectionFeedNext, feed, call)).length > 0;) yield* page.map(pick);
     } finally {
       api.collectionFeedClose(feed);
@@ -128,9 +140,9 @@ class Collection {
 
   /** @type {aspen.Collection['watch']} */
   async watch(options) {
-    const { initial = false, ...call } = knownOptions(options, 'initial');
+    const { initial = false, revision = 0n, ...call } = knownOptions(options, 'initial', 'revision');
     const node = this.#owner.handle;
-    const feed = await invoke(api.collectionFeedOpen, node, call, this.#kind, this.name, initial, true, false);
+    const feed = await invoke(api.collectionFeedOpen, node, call, this.#kind, this.name, initial, true, false, revision);
     return new Reader(
       this.#owner,
       async (read) => (await invoke(api.collectionFeedNext, feed, read)).map(changeOf),

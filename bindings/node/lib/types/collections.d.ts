@@ -1,4 +1,4 @@
-import type { Bytes, CallOptions } from '../index.js';
+import type { AtRevision, Bytes, CallOptions } from '../index.js';
 import type { Reader } from './handle.js';
 
 export interface LocalOptions extends CallOptions {
@@ -28,8 +28,10 @@ export interface Collection {
   size(options?: LocalOptions): Promise<number>;
   /** Deletes the collection and returns the number of its items. A large one takes several steps. */
   clear(options?: CallOptions): Promise<number>;
-  /** Delivers every change in order. With `initial`, the current items come first. */
-  watch(options?: CallOptions & { initial?: boolean | undefined }): Promise<Reader<CollectionChange>>;
+  /** Delivers every change in order, from `revision` on or from now. With `initial`, the current items come first. */
+  watch(
+    options?: CallOptions & { initial?: boolean | undefined; revision?: bigint | undefined },
+  ): Promise<Reader<CollectionChange>>;
 }
 
 export interface KeyedCollection extends Collection {
@@ -46,7 +48,7 @@ export interface ReplicatedMap extends KeyedCollection {
   /** Replaces `expected` by `value`, and says whether it did. null means absent. */
   compareAndSet(key: Bytes, expected: Bytes | null, value: Bytes | null, options?: CallOptions): Promise<boolean>;
   /** The keys and values at one revision. */
-  items(options?: LocalOptions): AsyncIterable<[Buffer, Buffer]>;
+  items(options?: LocalOptions): AsyncIterable<[Buffer, Buffer]> & AtRevision;
 }
 
 /** Distinct members, sorted. */
@@ -55,7 +57,7 @@ export interface ReplicatedSet extends KeyedCollection {
   add(members: Bytes | readonly Bytes[], options?: CallOptions): Promise<number>;
   contains(member: Bytes, options?: LocalOptions): Promise<boolean>;
   /** The members at one revision. */
-  items(options?: LocalOptions): AsyncIterable<Buffer>;
+  items(options?: LocalOptions): AsyncIterable<Buffer> & AtRevision;
 }
 
 /** Values by index. A negative index counts from the end. */
@@ -70,7 +72,7 @@ export interface ReplicatedList extends Collection {
   /** Removes and returns a value, by default the last. */
   pop(index?: number, options?: CallOptions): Promise<Buffer | null>;
   /** The values at one revision. */
-  items(options?: LocalOptions): AsyncIterable<Buffer>;
+  items(options?: LocalOptions): AsyncIterable<Buffer> & AtRevision;
 }
 
 export interface ReadableCell extends Collection {
@@ -102,5 +104,5 @@ export interface PriorityQueue extends KeyedCollection {
   popMin(options?: CallOptions): Promise<PriorityItem | null>;
   popMax(options?: CallOptions): Promise<PriorityItem | null>;
   /** The items at one revision, in order. */
-  items(options?: LocalOptions): AsyncIterable<PriorityItem>;
+  items(options?: LocalOptions): AsyncIterable<PriorityItem> & AtRevision;
 }

@@ -149,6 +149,11 @@ class Items(Generic[T]):
         self._pages = pages
         self._items: Iterator[T] = iter(())
 
+    @property
+    def revision(self) -> int:
+        """Of a range, an index scan or a collection, once the iteration has begun; watch from the next one."""
+        return self._pages.known_revision()
+
     def __aiter__(self) -> Self:
         return self
 

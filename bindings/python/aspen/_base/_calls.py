@@ -488,6 +488,15 @@ class Pages(ABC, Generic[T]):
     """Something read reply by reply: while `call()` is not None, run it; it gives the next items."""
 
     _done = False
+    revision = 0  # of all items, once it is known
+
+    def close(self) -> None:
+        self._done = True
+
+    def known_revision(self) -> int:
+        if not self.revision:
+            raise InvalidArgument("this list has no revision: no page of it was read, or it is not a snapshot")
+        return self.revision
 
     def call(self) -> Call[list[T]] | None:
         return None if self._done else Call(self._submit, self._take)
@@ -531,6 +540,7 @@ class Scan(Pages[Entry]):
 
     def _take(self, op: _native.Op) -> list[Entry]:
         entries = list(map(Entry._make, op.entries()))
+        self.revision = self.revision or op.revision()
         self._done = not op.more()
         if not self._done:
             self._continuation = op.continuation()
@@ -557,7 +567,9 @@ def scan(
 ) -> Scan:
     at, timeout_ns = to_optional_number(revision, "revision"), to_nanoseconds(timeout)
     freshness = to_freshness(stale, staleness, lease_read)
-    return Scan(node.range, prefix, start, end, limit, reverse, keys_only, at, *freshness, timeout_ns)
+    pages = Scan(node.range, prefix, start, end, limit, reverse, keys_only, at, *freshness, timeout_ns)
+    pages.revision = at
+    return pages
 
 
 def submit_and_keep(owner: Any, submit: Callable[..., _native.Op], *arguments: object) -> _native.Op:

@@ -5,10 +5,11 @@ from __future__ import annotations
 import asyncio
 import inspect
 import time
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from concurrent import futures
+from itertools import chain
 from sys import modules
-from typing import Any, TypeVar
+from typing import Any, Generic, Self, TypeVar
 
 from . import _calls, _gevent, _lifetime
 from ._gevent import MONKEY
@@ -34,6 +35,51 @@ def run(call: _calls.Call[T]) -> T:
 def walk(pages: _calls.Pages[T]) -> Iterator[T]:
     while (call := pages.call()) is not None:
         yield from run(call)
+
+
+def _walk_after(first: list[T], pages: _calls.Pages[T]) -> Generator[T, None, None]:
+    yield from first
+    first.clear()
+    while (call := pages.call()) is not None:
+        yield from run(call)
+
+
+# As a chain it takes no Python call for each item.
+class Items(chain[T], Generic[T]):
+    """An iterator over a list of one revision, which is read page by page."""
+
+    __slots__ = ("__weakref__", "_first", "_keep", "_pages", "_walk")
+    _first: list[T]
+    _keep: object
+    _pages: _calls.Pages[T]
+    _walk: Generator[T, None, None]
+
+    def __new__(cls, keep: object, pages: _calls.Pages[T]) -> Self:
+        first: list[T] = []
+        items = _walk_after(first, pages)
+        self = super().__new__(cls, items)
+        self._first, self._keep, self._pages, self._walk = first, keep, pages, items
+        return self
+
+    @property
+    def revision(self) -> int:
+        """The revision of the items; watch from the next one. Reads the first page if need be."""
+        while not self._pages.revision and (call := self._pages.call()) is not None:
+            self._first += run(call)
+        return self._pages.known_revision()
+
+    def close(self) -> None:
+        """Ends the iteration early."""
+        self._walk.close()
+        self._pages.close()
+
+    def send(self, value: None) -> T:
+        """As of a generator."""
+        return self._walk.send(value)
+
+    def throw(self, *error: Any) -> T:
+        """As of a generator."""
+        return self._walk.throw(*error)
 
 
 def handler_loop() -> asyncio.AbstractEventLoop | None:

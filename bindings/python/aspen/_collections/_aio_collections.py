@@ -45,9 +45,14 @@ class _Collection(View, AsyncHandle):
         return (await run(self._write(CLEAR, [], [], timeout))).affected
 
     @opening
-    async def watch(self, *, initial: bool = False, timeout: float | None = None) -> CollectionWatch:
-        """Watches for changes. With `initial`, the current items come first. `timeout` limits only this call."""
-        return CollectionWatch(await run(self._watch(initial, timeout)))
+    async def watch(
+        self, *, initial: bool = False, revision: int | None = None, timeout: float | None = None
+    ) -> CollectionWatch:
+        """Watches for changes, from `revision` on or from now.
+
+        With `initial`, the current items come first. `timeout` limits only this call.
+        """
+        return CollectionWatch(await run(self._watch(initial, revision, timeout)))
 
 
 class ReplicatedMap(_Collection):

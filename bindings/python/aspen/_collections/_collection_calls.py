@@ -9,7 +9,7 @@ from typing import ClassVar, Literal, NamedTuple, TypeVar
 
 from .. import _native
 from .._base._arguments import to_headers, to_name
-from .._base._calls import Call, Pages, _nothing, to_nanoseconds
+from .._base._calls import Call, Pages, _nothing, to_nanoseconds, to_optional_number
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._reader import Source
@@ -148,12 +148,13 @@ class View:
     def _wait(self, timeout: float | None) -> Call[bytes]:
         return self._call(_native.collection_wait, _native.Op.reply, to_nanoseconds(timeout))
 
-    def _watch(self, initial: bool, timeout: float | None) -> Call[Source[CollectionChange]]:
+    def _watch(self, initial: bool, revision: int | None, timeout: float | None) -> Call[Source[CollectionChange]]:
         def opened(op: _native.Op) -> Source[CollectionChange]:
             feed = _native.take_collection_feed(op)
             return Source(self._node, "the watch", feed, partial(_native.collection_feed_next, feed), _changes)
 
-        return self._call(_native.collection_feed_open, opened, initial, True, False, to_nanoseconds(timeout))
+        first = to_optional_number(revision, "revision")
+        return self._call(_native.collection_feed_open, opened, initial, True, False, first, to_nanoseconds(timeout))
 
 
 class Listing(Pages[T]):
@@ -162,24 +163,35 @@ class Listing(Pages[T]):
     def __init__(self, view: View, local: bool, timeout: float | None, pick: Callable[[CollectionChange], T]) -> None:
         self._view = view  # keeps the node open
         self._timeout_ns = to_nanoseconds(10 if timeout is None else timeout)
-        self._open = view._call(_native.collection_feed_open, _nothing, True, False, local, self._timeout_ns)
+        self._open = view._call(_native.collection_feed_open, _nothing, True, False, local, 0, self._timeout_ns)
         self._feed: _native.CollectionFeed | None = None
+        self._described = False
         self._pick = pick
 
     def _submit(self, queue: _native.Queue | None, tag: int) -> _native.Op:
         if self._feed is None:
             return self._open.submit(queue, tag)
+        if not self._described:
+            return _native.collection_feed_describe(self._feed, self._timeout_ns, queue, tag)
         return _native.collection_feed_next(self._feed, self._timeout_ns, queue, tag)
 
     def _take(self, op: _native.Op) -> list[T]:
         if self._feed is None:
             self._feed = _native.take_collection_feed(op)
             return []
+        if not self._described:
+            (self.revision,) = _native.read_collection_feed_info(op)
+            self._described = True
+            return []
         page = [self._pick(item) for item in _changes(op)]
         if not page:
-            self._done = True
-            self._feed.close()
+            self.close()
         return page
+
+    def close(self) -> None:
+        super().close()
+        if self._feed is not None:
+            self._feed.close()
 
 
 class RegistryCalls:

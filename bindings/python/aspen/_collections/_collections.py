@@ -8,14 +8,14 @@ scripts/gen_asyncio writes the asyncio version of this file.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import AnyStr
 
 from .. import _native
 from .._base._handles import Handle
 from .._base._lifetime import NodeBase
 from .._base._reader import Reader
-from .._base._run import run, walk
+from .._base._run import Items, run
 from .._base._types import Bytes
 from ._collection_calls import (
     APPEND,
@@ -50,9 +50,14 @@ class _Collection(View, Handle):
         """Deletes the collection and returns the number of its items. A large one takes several steps."""
         return run(self._write(CLEAR, [], [], timeout)).affected
 
-    def watch(self, *, initial: bool = False, timeout: float | None = None) -> CollectionWatch:
-        """Watches for changes. With `initial`, the current items come first. `timeout` limits only this call."""
-        return CollectionWatch(run(self._watch(initial, timeout)))
+    def watch(
+        self, *, initial: bool = False, revision: int | None = None, timeout: float | None = None
+    ) -> CollectionWatch:
+        """Watches for changes, from `revision` on or from now.
+
+        With `initial`, the current items come first. `timeout` limits only this call.
+        """
+        return CollectionWatch(run(self._watch(initial, revision, timeout)))
 
 
 class ReplicatedMap(_Collection):
@@ -82,9 +87,9 @@ class ReplicatedMap(_Collection):
         """Replaces `expected` by `value`, and says whether it did. None means absent."""
         return run(self._swap([key], expected, value, timeout)).affected > 0
 
-    def items(self, *, local: bool = False, timeout: float | None = None) -> Iterator[tuple[bytes, bytes]]:
+    def items(self, *, local: bool = False, timeout: float | None = None) -> Items[tuple[bytes, bytes]]:
         """The keys and values at one revision."""
-        return walk(Listing(self, local, timeout, lambda item: (item.key, item.value)))
+        return Items(self, Listing(self, local, timeout, lambda item: (item.key, item.value)))
 
 
 class ReplicatedSet(_Collection):
@@ -104,9 +109,9 @@ class ReplicatedSet(_Collection):
         """Whether it is a member."""
         return run(self._by_key(member, local, timeout)).affected > 0
 
-    def items(self, *, local: bool = False, timeout: float | None = None) -> Iterator[bytes]:
+    def items(self, *, local: bool = False, timeout: float | None = None) -> Items[bytes]:
         """The members at one revision."""
-        return walk(Listing(self, local, timeout, lambda item: item.key))
+        return Items(self, Listing(self, local, timeout, lambda item: item.key))
 
 
 class ReplicatedList(_Collection):
@@ -134,9 +139,9 @@ class ReplicatedList(_Collection):
         """Removes and returns a value; None if the index is out of range."""
         return run(self._write(POP, [], [], timeout, index)).value
 
-    def items(self, *, local: bool = False, timeout: float | None = None) -> Iterator[bytes]:
+    def items(self, *, local: bool = False, timeout: float | None = None) -> Items[bytes]:
         """The values at one revision."""
-        return walk(Listing(self, local, timeout, lambda item: item.value))
+        return Items(self, Listing(self, local, timeout, lambda item: item.value))
 
 
 class _Cell(_Collection):
@@ -206,9 +211,9 @@ class PriorityQueue(_Collection):
         """Removes and returns the last item; None if the queue is empty."""
         return run(self._write(POP, [], [], timeout, -1)).item
 
-    def items(self, *, local: bool = False, timeout: float | None = None) -> Iterator[PriorityItem]:
+    def items(self, *, local: bool = False, timeout: float | None = None) -> Items[PriorityItem]:
         """The items at one revision, in order."""
-        return walk(Listing(self, local, timeout, lambda item: PriorityItem(item.key, item.priority, item.value)))
+        return Items(self, Listing(self, local, timeout, lambda item: PriorityItem(item.key, item.priority, item.value)))
 
 
 class Registry(RegistryCalls):

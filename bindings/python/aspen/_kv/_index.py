@@ -76,6 +76,7 @@ class IndexScan(Pages[IndexEntry]):
             IndexEntry(_tuple.unpack(value)[0], Entry._make(entry))
             for value, entry in zip(op.index_values(), op.entries(), strict=True)
         ]
+        self.revision = self.revision or op.revision()
         self._done = not op.more()
         if not self._done:
             self._continuation = op.continuation()

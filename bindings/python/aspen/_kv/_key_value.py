@@ -25,7 +25,7 @@ from ._index import IndexEntry, IndexInfo
 from .._node._keeping import Quota
 from ._leases import LeaseInfo
 from .._base._lifetime import NodeBase
-from .._base._run import run, walk
+from .._base._run import Items, run, walk
 from ._transaction import Branch, Transaction, open_branch, transact
 from .._base._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult
 from ._watch import Watch
@@ -176,20 +176,20 @@ class KeyValue:
         lease_read: bool = False,
         timeout: float | None = None,
     # asyncio: ) -> Range:
-    ) -> Iterator[Entry]:
+    ) -> Items[Entry]:
         # asyncio doc: As `aspen.KeyValue.range`, for `async for`.
         """The entries with `prefix`, or from `start` (inclusive) to `end` (exclusive), in key order.
 
-        At most `limit` of them. Fetched reply by reply as the iterator advances: each reply is consistent in
-        itself, has its own `timeout`, and sees what was written before it was asked for. With a `revision` all of
-        them are of that one, and the errors as of `get`.
+        At most `limit` of them. Pages are fetched as the iterator advances, each with its own `timeout`. All are of
+        the iterator's `.revision`; watch from the next one. If that is compacted although the node holds it, the
+        list resumes at the newest revision with a warning. With an explicit `revision` it raises Compacted.
         """
         node = self._node._native
         scan = _calls.scan(
             node, prefix, start, end, limit, reverse, keys_only, revision, stale, staleness, lease_read, timeout
         )
         # asyncio: return Range(self._node, scan)
-        return walk(scan)
+        return Items(self._node, scan)
 
     def batch(self) -> Batch:
         # asyncio doc: As `aspen.KeyValue.batch`; `await` its `apply`.
@@ -325,14 +325,14 @@ class KeyValue:
         reverse: bool = False,
         keys_only: bool = False,
         timeout: float | None = None,
-    ) -> Iterator[IndexEntry]:
+    ) -> Items[IndexEntry]:
         """The entries of one value, or of those from `start` to `end` (exclusive), by value and then by key.
 
-        It sees what a read of the keys would. A key with several values comes once for each. Errors: NotFound. It waits
-        while the index is being built.
+        All are of one `.revision`, as in `range`. A key with several values comes once for each. Errors: NotFound. It
+        waits while the index is being built.
         """
         scan = _index.IndexScan(self._node, name, value, start, end, limit, reverse, keys_only, timeout)
-        return walk(scan)
+        return Items(self._node, scan)
 
     def directory(
         self,
