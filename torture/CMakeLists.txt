@@ -4,6 +4,7 @@ target_link_libraries(aspen_check_history PRIVATE aspen_lab nlohmann_json::nlohm
 aspen_engine_options(aspen_check_history aspen_service_pch)
 
 add_library(torture_preload MODULE preload.c)
+target_compile_definitions(torture_preload PRIVATE REFUSE_FALLOCATE)
 target_link_libraries(torture_preload PRIVATE ${CMAKE_DL_LIBS})
 
 add_custom_target(torture_tools DEPENDS aspen_check_history torture_preload)
@@ -14,5 +15,6 @@ if(ASPEN_TESTS)
   add_test(NAME torture_parts COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/torture_test.py
     $<TARGET_FILE:aspen_check_history> $<TARGET_FILE:torture_preload>)
   add_test(NAME torture_orders COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/orders_test.py)
+  add_test(NAME torture_traffic COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/traffic_rules_test.py)
   set_tests_properties(torture_parts PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
 endif()

@@ -34,7 +34,10 @@ STORE_CLIENTS = {
     "py3": (HISTORY_STORE, 3),
     "py4": (HISTORY_STORE, 3),
 }
-PROGRAMS = ("application", "billing")  # each producer's and each worker's host runs both
+PROGRAMS = ("application", "billing", "traffic")  # each producer's and each worker's host runs all
+# From this size on, a partition may leave one voter between its sides. That voter would forward packets and so heal the
+# partition, so these clusters run with `--forward none`.
+BRIDGE_VOTERS_MIN = 5
 
 
 class Violation(Exception):
@@ -76,6 +79,7 @@ class Cluster:
         self.network.up()
         for member in self.members:
             member.mount()
+            member.forwards = len(self.voters) < BRIDGE_VOTERS_MIN
         for i, member in enumerate(self.members):
             member.ticket = self.ticket or None
             member.start(bootstrap=i == 0)
@@ -242,7 +246,12 @@ class Cluster:
 
     def start_worker(self, worker):
         for program in PROGRAMS:
-            self.start_load(f"{worker}.{program}", self.application(program, "work"))
+            command = self.application(program, "work", *self.worker_receipts([worker], program))
+            self.start_load(f"{worker}.{program}", command)
+
+    def worker_receipts(self, workers: list[str], program: str) -> list[str]:
+        """Calls and messages leave nothing in a store, so the workers of traffic.py record them."""
+        return [self.receipts(worker, program) for worker in workers if program == "traffic"]
 
     def receipts(self, producer, program):
         return os.path.join(self.directory, f"{producer}.{program}.receipts")
@@ -298,6 +307,7 @@ class Cluster:
         counts, problems = {}, []
         for program in PROGRAMS:
             command = self.application(program, "check", *(self.receipts(name, program) for name in PRODUCERS))
+            command += self.worker_receipts(self.workers, program)
             status, out, error = self.run(AUDITOR, command, ORDERS_SECONDS_MAX)
             if status != 0:
                 raise Violation(f"the orders of {program}.py cannot be checked: {error.strip()[-1000:]}")
@@ -324,6 +334,16 @@ class Cluster:
             return self.voters
         nodes = self.placements().get(store, {}).get("nodes", [])
         return [member for member in self.members if member.id in nodes]
+
+    def stop_forwarding(self) -> None:
+        """Restarts the members that forward. Through them, the auditor of one replica could read another."""
+        for member in self.members:
+            if member.forwards:
+                if problem := member.stop():
+                    raise Violation(problem)
+                member.forwards = False
+                member.start()
+                self.wait(self.whole, WHOLE_SECONDS_MAX, f"{member.name} is not back from its restart")
 
     def state_of(self, store, member, holders):
         """What the member has applied, read from a host that reaches no other replica of the store."""

@@ -9,7 +9,8 @@ succeeded, so what was acknowledged is never allowed to be lost.
 Availability is: majorities are killed, paused and cut off for a while.
 """
 
-from cluster import NAMED_STORES
+from cluster import BRIDGE_VOTERS_MIN, NAMED_STORES
+from fault_shim import HUNG
 
 
 class Fault:
@@ -146,6 +147,30 @@ class DiskFull(Fault):
         return "it had stopped" if noticed else "it had nothing to write"
 
 
+class SlowDisk(Fault):
+    kind = "slow-disk"
+    seconds = (12.0, 20.0)  # even at the quickest pace, longer than a member takes to notice
+
+    def start(self) -> str:
+        delay = self.random.choice([0.05, 0.2, 1.0])
+        return f"syncs take {delay} s: {self.delay_one(delay)}"
+
+    def delay_one(self, seconds: float) -> str:
+        self.victim = self.one_member()
+        self.victim.faults.delay_syncs(seconds)
+        return self.names([self.victim])
+
+    def stop(self) -> None:
+        self.victim.faults.delay_syncs(0)
+
+
+class HungDisk(SlowDisk):
+    kind = "hung-disk"
+
+    def start(self) -> str:
+        return f"syncs hang: {self.delay_one(HUNG)}"
+
+
 class Replace(Fault):
     """A member loses log and state and comes back as another incarnation, which has to be taken in and caught up."""
 
@@ -242,7 +267,7 @@ class Partition(NetworkFault):
     def start(self):
         names = [m.name for m in self.cluster.voters]
         self.random.shuffle(names)
-        if len(names) >= 5 and self.random.random() < 0.3:
+        if len(names) >= BRIDGE_VOTERS_MIN and self.random.random() < 0.3:
             half = len(names) // 2
             left, right = names[:half], names[half + 1 :]
             self.random.choice([left, right]).append(self.cluster.data_member.name)
@@ -317,16 +342,31 @@ class Clock(NetworkFault):
         jumps = []
         for member in self.victims:
             seconds = self.random.choice([-1, 1]) * self.random.choice([0.5, 60, 3600, 86_400, 30 * 86_400])
-            member.set_clock(seconds)
+            member.faults.shift_clock(seconds)
             jumps.append(f"{member.name} {seconds:+.1f} s")
         return ", ".join(jumps)
 
     def stop(self):
         for member in self.victims:
-            member.set_clock(0)
+            member.faults.shift_clock(0)
 
 
-PROCESS = {fault.kind: fault for fault in (Kill, KillMost, KillWorker, Pause, DiskFull, Replace, Remove, RemoveDead)}
-NETWORK = {fault.kind: fault for fault in (Partition, OneWay, Loss, Delay, Clock)}
+class WrongClock(Clock):
+    """One member's clock is in another time zone, for long enough to meet elections and restarts."""
+
+    kind = "wrong-clock"
+    seconds = (8.0, 20.0)
+
+    def start(self) -> str:
+        self.victims, hours = [self.one_member()], self.random.choice([-8, 8])
+        self.victims[0].faults.shift_clock(hours * 3600)
+        return f"{self.names(self.victims)} {hours:+} h"
+
+
+PROCESS = {
+    fault.kind: fault
+    for fault in (Kill, KillMost, KillWorker, Pause, DiskFull, SlowDisk, HungDisk, Replace, Remove, RemoveDead)
+}
+NETWORK = {fault.kind: fault for fault in (Partition, OneWay, Loss, Delay, Clock, WrongClock)}
 LANES = {"processes": PROCESS, "network": NETWORK}
 KINDS = [*PROCESS, *NETWORK]

@@ -1,6 +1,6 @@
 """Members: `aspen node` processes, each with a namespace, a small disk and clocks of its own.
 
-The disk is a tmpfs, so that it can be filled. The wall clock is the machine's plus an offset (preload.c); the
+The disk is a tmpfs, so that it can be filled. preload.c delays its syncs and shifts the wall clock. The
 monotonic clock is of a time namespace and another one at each start, as after a reboot.
 """
 
@@ -11,9 +11,10 @@ import os
 import select
 import shutil
 import signal
-import struct
 import subprocess
 import time
+
+from fault_shim import FaultSwitch
 
 DISK_MB = 384
 PORT = 7000
@@ -49,7 +50,8 @@ class Member:
         self.tools = tools
         self.disk = os.path.join(directory, name)
         self.data = os.path.join(self.disk, "node")
-        self.clock = os.path.join(directory, name + ".clock")
+        self.faults = None  # a FaultSwitch, once it is mounted
+        self.forwards = True  # packets between other nodes, as by default
         self.log = os.path.join(directory, name + ".log")
         self.mutant = mutant
         self.data_only = data_only
@@ -69,11 +71,12 @@ class Member:
         os.makedirs(self.disk)
         subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_MB}m", "tmpfs", self.disk], check=True)
         self.mounted = True
-        self.set_clock(0)
+        self.faults = FaultSwitch(self.disk + ".faults")
 
     def start(self, monotonic_offset_s=0, bootstrap=False):
         address = f"{self.network.addresses[self.name]}:{PORT}"
-        command = [*self.network.inside(self.name), self.tools["aspen"], "node", "--dir", self.data]
+        command = [*self.network.inside(self.name), *self.faults.preloaded(self.tools["preload"])]
+        command += [self.tools["aspen"], "node", "--dir", self.data]
         command += ["--listen", address, "--timeout", f"{OPEN_SECONDS}s", "--log", "info"]
         if bootstrap:
             command += ["--bootstrap"]
@@ -81,7 +84,9 @@ class Member:
             command += ["--join", self.ticket]
         if self.data_only:
             command += ["--data-only"]
-        environment = {**os.environ, "LD_PRELOAD": self.tools["preload"], "TORTURE_CLOCK": self.clock}
+        if not self.forwards:
+            command += ["--forward", "none"]
+        environment = dict(os.environ)
         environment.pop("ASPEN_MUTANT", None)
         if self.mutant:
             environment["ASPEN_MUTANT"] = self.mutant
@@ -191,7 +196,7 @@ class Member:
         self._forget()
         return None if status == 0 else f"{self.name} was asked to end and ended with status {status}"
 
-    # --- disk and clock ---
+    # --- disk ---
 
     def filler(self):
         return os.path.join(self.disk, "filler")
@@ -221,10 +226,6 @@ class Member:
         """Leaves nothing of it: it starts again as a new node. Requires: it does not run."""
         shutil.rmtree(self.data)
         self.id = ""
-
-    def set_clock(self, offset_s):
-        with open(self.clock, "r+b" if os.path.exists(self.clock) else "wb") as file:
-            file.write(struct.pack("=q", int(offset_s * 1e9)))
 
     def remove(self):
         if self.mounted:

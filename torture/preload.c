@@ -1,42 +1,59 @@
-/* A wall clock that can be set for one process alone, preloaded into it.
+/* Applies the faults of fault_shim.h to the process that it is preloaded into.
  *
- * The kernel can give a process its own monotonic clock (time namespaces) but not its own wall clock. This
- * puts an offset on what the process reads: nanoseconds, eight bytes of the file that TORTURE_CLOCK names,
- * mapped, so that a write into the file is a jump at once. Without the variable nothing is changed. */
+ * The kernel can give a process its own monotonic clock (time namespaces) but not its own wall clock, so this
+ * adds an offset to what the process reads. A sync waits before it starts; reads and plain writes do not. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <stdint.h>
-#include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/time.h>
-#include <time.h>
-#include <unistd.h>
+#include <sys/uio.h>
 
-#define SECOND_NS 1000000000LL
+#include "fault_shim.h"
 
-typedef int (*clock_gettime_fn)(clockid_t, struct timespec*);
+static __typeof__(clock_gettime)* real_clock_gettime;
+static __typeof__(fsync)* real_fsync;
+static __typeof__(fdatasync)* real_fdatasync;
+static __typeof__(pwritev64v2)* real_pwritev64v2;
+static const volatile struct Faults* faults;
 
-static clock_gettime_fn real_clock_gettime;
-static const volatile int64_t* offset_ns;
-
+/* Each wrapper calls this too, because another library's constructor may run first. */
 __attribute__((constructor)) static void begin(void) {
-  real_clock_gettime = (clock_gettime_fn)dlsym(RTLD_NEXT, "clock_gettime");
-  const char* path = getenv("TORTURE_CLOCK");
-  const int file = path == NULL ? -1 : open(path, O_RDONLY | O_CLOEXEC);
-  if (file < 0) return;
-  void* mapped = mmap(NULL, sizeof *offset_ns, PROT_READ, MAP_SHARED, file, 0);
-  if (mapped != MAP_FAILED) offset_ns = mapped;
-  close(file);
+  if (faults != NULL) return;
+  real_clock_gettime = dlsym(RTLD_NEXT, "clock_gettime");
+  real_fsync = dlsym(RTLD_NEXT, "fsync");
+  real_fdatasync = dlsym(RTLD_NEXT, "fdatasync");
+  real_pwritev64v2 = dlsym(RTLD_NEXT, "pwritev64v2");
+  faults = map_faults();
+}
+
+int fsync(int file) {
+  begin();
+  delay_sync(faults);
+  return real_fsync(file);
+}
+
+int fdatasync(int file) {
+  begin();
+  delay_sync(faults);
+  return real_fdatasync(file);
+}
+
+ssize_t pwritev64v2(int file, const struct iovec* parts, int count, off64_t offset, int flags) {
+  begin();
+  if (flags & (RWF_DSYNC | RWF_SYNC)) delay_sync(faults);
+  return real_pwritev64v2(file, parts, count, offset, flags);
+}
+
+ssize_t pwritev2(int file, const struct iovec* parts, int count, off_t offset, int flags) {
+  return pwritev64v2(file, parts, count, offset, flags);
 }
 
 int clock_gettime(clockid_t clock, struct timespec* out) {
-  if (real_clock_gettime == NULL) begin(); /* another constructor reads the time before ours has run */
+  begin();
   const int status = real_clock_gettime(clock, out);
   const int wall = clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE;
-  if (status != 0 || !wall || offset_ns == NULL) return status;
-  const int64_t now = out->tv_sec * SECOND_NS + out->tv_nsec + *offset_ns;
+  if (status != 0 || !wall) return status;
+  const int64_t now = out->tv_sec * SECOND_NS + out->tv_nsec + faults->clock_offset_ns;
   out->tv_sec = now / SECOND_NS;
   out->tv_nsec = now % SECOND_NS;
   return 0;
@@ -58,6 +75,8 @@ time_t time(time_t* out) {
   return now.tv_sec;
 }
 
+/* With space reserved ahead, a member would not notice that torture has filled its disk. */
+#ifdef REFUSE_FALLOCATE
 int fallocate(int file, int mode, off_t offset, off_t size) {
   (void)file, (void)mode, (void)offset, (void)size;
   errno = EOPNOTSUPP;
@@ -76,3 +95,4 @@ int fallocate64(int file, int mode, off64_t offset, off64_t size) {
 int posix_fallocate64(int file, off64_t offset, off64_t size) {
   return posix_fallocate(file, offset, size);
 }
+#endif

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The parts of a torture run that need no cluster: schedule, rules, proxy, workload, checkers, preloaded clock.
+"""The parts of a torture run that need no cluster: schedule, rules, proxy, workload, checkers, fault shim.
 
 usage: torture_test.py ASPEN_CHECK_HISTORY PRELOADED_LIBRARY
 """
@@ -12,11 +12,13 @@ import sys
 import tempfile
 import time
 import unittest
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 
 import history
 from delay_proxy import PACKETS_MAX, Queue
+from fault_shim import HUNG, FaultSwitch, build_gate
 from faults import KINDS, LANES, both_ways
 from network import ruleset
 from schedule import SETTLE_SECONDS_MAX, Deck, Lane, Timeline, Unsettled, pace
@@ -313,15 +315,14 @@ class PreloadTest(unittest.TestCase):
 
     def test_the_wall_clock_jumps_while_the_process_runs_and_the_monotonic_does_not(self):
         with tempfile.NamedTemporaryFile() as clock:
-            clock.write((0).to_bytes(8, "little", signed=True))
-            clock.flush()
+            FaultSwitch(clock.name)
             code = f"""
 import time
 wall, steady = time.time(), time.monotonic()
 open({clock.name!r}, "r+b").write((3600 * 10**9).to_bytes(8, "little"))
 print(time.time() - wall, time.monotonic() - steady)
 """
-            wall, steady = map(float, self.read(code, TORTURE_CLOCK=clock.name).stdout.split())
+            wall, steady = map(float, self.read(code, TORTURE_FAULTS=clock.name).stdout.split())
         self.assertGreaterEqual(wall, 3600)
         self.assertLess(wall, 3660)
         self.assertLess(steady, 60)
@@ -340,6 +341,47 @@ with tempfile.TemporaryFile() as file:
         print(error.errno)
 """
         self.assertEqual(self.read(code).stdout.strip(), "95")
+
+
+class SyncDelayTest(unittest.TestCase):
+    SYNCS = ("os.fsync(file)", "os.fdatasync(file)", "os.pwritev(file, [b'x'], 0, os.RWF_DSYNC)")
+
+    def setUp(self) -> None:
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.faults = FaultSwitch(self.directory / "faults")
+
+    def start(self, launcher: list[str], sync: str) -> subprocess.Popen[bytes]:
+        """Returns after a plain write, which must not wait. The process then prints the duration of `sync`."""
+        code = f"""
+import os, time
+file = os.memfd_create("data")
+print(os.pwritev(file, [b"x"], 0), flush=True)
+began = time.monotonic()
+{sync}
+print(time.monotonic() - began)
+"""
+        process = self.enterContext(subprocess.Popen([*launcher, sys.executable, "-c", code], stdout=subprocess.PIPE))
+        self.addCleanup(process.kill)
+        self.assertEqual(process.stdout.readline(), b"1\n")
+        return process
+
+    def check(self, launcher: list[str]) -> None:
+        self.faults.delay_syncs(HUNG)
+        processes = [self.start(launcher, sync) for sync in self.SYNCS]
+        time.sleep(0.2)
+        self.assertEqual([process.poll() for process in processes], [None] * len(processes))
+        self.faults.delay_syncs(0.5)
+        for process in processes:
+            self.assertGreaterEqual(float(process.stdout.readline()), 0.5)
+
+    def test_the_library_delays_each_kind_of_sync(self) -> None:
+        self.check(self.faults.preloaded(PRELOAD))
+
+    def test_the_gate_delays_each_kind_of_sync(self) -> None:
+        launcher = self.faults.gated(build_gate(self.directory))
+        if "seccomp" in (said := subprocess.run([*launcher, "true"], capture_output=True, text=True).stderr):
+            self.skipTest(said)
+        self.check(launcher)
 
 
 if __name__ == "__main__":
