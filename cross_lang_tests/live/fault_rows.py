@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import NamedTuple, cast
 
 import pytest
-from fault_support import ROLES, FaultWorld, both_ways
+from fault_support import HUNG, MEMBERS, ROLES, FaultWorld, both_ways
 
 ROWS_AT_ONCE = 7
 STARTING = threading.Semaphore(2)  # staggers the rows, whose starts would starve the running ones
@@ -24,6 +24,7 @@ class Fault(NamedTuple):
     without: tuple[str, ...] = ()  # running work that need not survive
     member_flags: tuple[str, ...] = ()
     released: tuple[str, ...] = ()  # roles that run the previous release
+    verify: Callable[[FaultWorld], list[str]] = lambda _: []  # further failures, after `seconds` of the fault
 
     def __str__(self) -> str:
         return self.name
@@ -42,6 +43,41 @@ def cut_everything(world: FaultWorld) -> None:
     world.cut(list(itertools.permutations(ROLES, 2)))
 
 
+def sick_disk(name: str, role: str, sync_seconds: float) -> Fault:
+    def begin(world: FaultWorld) -> None:
+        world.faults[role].delay_syncs(sync_seconds)
+
+    def verify(world: FaultWorld) -> list[str]:
+        sick = world.ids[role]
+        leaders = world.ask("host", "leaders")
+        failures = [f"the sick member leads the {what}" for what, leader in leaders.items() if leader == sick]
+        health = world.aspen("client", "health").stdout
+        if not any(sick[:8] in line and "disk" in line for line in health.splitlines()):
+            failures.append(f"health does not name the disk of {sick[:8]}: {health!r}")
+        return failures
+
+    return Fault(f"{name}-{role}", begin, seconds=20, verify=verify)
+
+
+def slow_all_disks(world: FaultWorld) -> None:
+    world.ask("host", "note_terms")
+    for member in MEMBERS:
+        world.faults[member].delay_syncs(0.2)
+
+
+def wrong_clock(name: str, role: str, hours: int) -> Fault:
+    def begin(world: FaultWorld) -> None:
+        world.ask("host", "set_timers", "before")
+        world.faults[role].shift_clock(hours * 3600)
+
+    def verify(world: FaultWorld) -> list[str]:
+        world.ask("host", "set_timers", "during")
+        return list(world.ask("host", "timer_failures"))
+
+    return Fault(f"{name}-{role}", begin, verify=verify)
+
+
+SICK_ROLES = ("leader", "follower")
 PAIRS = [*itertools.combinations(("leader", "follower", "host", "client"), 2), ("follower", "follower2")]
 LEASED_TO_HOST = ("slow actor call", "slow daemon request", "slow job")
 FAULTS = [
@@ -55,6 +91,11 @@ FAULTS = [
     cut("reject-leader-and-client", both_ways("leader", "client"), "reject"),
     *(cut(f"cut-{a}-and-{b}", both_ways(a, b)) for a, b in PAIRS),
     *(cut(f"cut-{a}-to-{b}", [(a, b)]) for pair in PAIRS for a, b in both_ways(*pair)),
+    *(sick_disk("slow-disk", role, 1) for role in SICK_ROLES),
+    *(sick_disk("hung-disk", role, HUNG) for role in SICK_ROLES),
+    Fault("all-disks-slow", slow_all_disks, seconds=20, verify=lambda world: world.ask("host", "changed_terms")),
+    *(wrong_clock("clock-ahead", role, 8) for role in SICK_ROLES),
+    *(wrong_clock("clock-behind", role, -8) for role in SICK_ROLES),
 ]
 
 
@@ -73,13 +114,17 @@ def run_row(fault: Fault, directory: Path) -> Outcome:
         fault.begin(world)
         world.ask("client", "start_checks", fault.suspends)
         time.sleep(fault.seconds)
+        try:
+            unmet = fault.verify(world)
+        except AssertionError as error:  # the capabilities' failures may explain it
+            unmet = [str(error)]
         world.ask("client", "stop_checks")
         if fault.end:
             fault.end(world)
         world.ask("host", "release")
         failures, slowest_seconds = world.ask("client", "finish")
         failures += [f"{role}: exit code {p.returncode}" for role, p in world.processes.items() if p.poll() is not None]
-        return Outcome(failures, slowest_seconds, directory)
+        return Outcome(unmet + failures, slowest_seconds, directory)
 
 
 Rows = dict[Fault, Future[Outcome]]

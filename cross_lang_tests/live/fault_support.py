@@ -1,4 +1,7 @@
-"""Three members, a host and a client, each in its own network namespace, with a hub that can cut any pair."""
+"""Three members, a host and a client, each in its own network namespace, with a hub that can cut any pair.
+
+The members run with torture's fault shim, which can delay their syncs and shift their clocks.
+"""
 
 import itertools
 import json
@@ -14,6 +17,10 @@ from typing import Any
 from conftest import PYTHON, SOURCES, interrupt
 from demo_support import ASPEN
 from nat_support import NatNetwork, World  # type: ignore[attr-defined]
+
+# isort: split
+from fault_shim import HUNG as HUNG  # type: ignore[import-not-found]  # nat_support has put torture/ on the path
+from fault_shim import FaultSwitch, build_preload
 
 MEMBERS = ("leader", "follower", "follower2")
 ROLES = (*MEMBERS, "host", "client")
@@ -51,6 +58,8 @@ class FaultWorld(World):
         super().__init__(directory, {})
         self.network = NumberedNetwork()
         self.released = released
+        self.preload = build_preload(directory)
+        self.faults = {member: FaultSwitch(directory / f"{member}.faults") for member in MEMBERS}
         self.environment.pop("ASPEN_DEFAULTS", None)
 
     def __exit__(self, *_: object) -> None:
@@ -63,7 +72,9 @@ class FaultWorld(World):
         program, *arguments = words
         if host in self.released:
             program = str(RELEASE_BUILD / {ASPEN: "release/bin/aspen", PYTHON: "package/bin/python"}[program])
-        super().start(host, "sh", "-c", 'exec "$@" 2>>"$0"', f"{self.directory}/{host}.log", program, *arguments)
+        launcher = self.faults[host].preloaded(self.preload) if host in MEMBERS else []
+        command = [*launcher, program, *arguments]
+        super().start(host, "sh", "-c", 'exec "$@" 2>>"$0"', f"{self.directory}/{host}.log", *command)
 
     def start_all(self, *member_flags: str, **client_options: object) -> None:
         # The oldest member founds the cluster, so that all support its cluster version.

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 import aspen
 from fault_program import MIB, TIMEOUT, obey, wait_until
+from fault_timers import Timers
 
 DOWNLOAD_BYTES = 12 * MIB  # a reader fetches 6 MiB ahead on a short path
 released = threading.Event()
@@ -70,6 +71,7 @@ class CountingActor:
 class Host:
     def __init__(self, node: aspen.Node) -> None:
         self.node = node
+        self.timers: list[Timers] = []
         methods = {
             "double": lambda number: 2 * number,
             "count_to": count_to,
@@ -125,6 +127,32 @@ class Host:
         wait_until(lambda: next(node.placements(kind="log")).leader == leader, "the log's leader")
         data = os.urandom(DOWNLOAD_BYTES)
         return node.blobs.put(data, timeout=TIMEOUT), zlib.crc32(data)
+
+    def leaders(self) -> dict[str, str | None]:
+        return {
+            "default store": self.node.status(timeout=TIMEOUT).leader,
+            "named store": next(self.node.placements(timeout=TIMEOUT)).leader,
+            "event log": next(self.node.placements(kind="log", timeout=TIMEOUT)).leader,
+        }
+
+    def terms(self) -> dict[str, int]:
+        """Unlike `leaders`, terms also show a leadership that has moved and come back."""
+        status = self.node.status(timeout=TIMEOUT)
+        return {"the default store": status.term} | {f"Raft group {group.id}": group.term for group in status.groups}
+
+    def note_terms(self) -> None:
+        self.noted_terms = self.terms()
+        assert len(self.noted_terms) >= len(self.leaders()), f"the status lacks a Raft group: {self.noted_terms}"
+
+    def changed_terms(self) -> list[str]:
+        now, noted = self.terms(), self.noted_terms
+        return [f"{name} went from term {noted[name]} to {now[name]}" for name in noted if now[name] != noted[name]]
+
+    def set_timers(self, when: str) -> None:
+        self.timers += [Timers(self.node, f"default-{when}"), Timers(self.node.store("named"), f"named-{when}")]
+
+    def timer_failures(self) -> list[str]:
+        return [failure for timers in self.timers for failure in timers.failures()]
 
     def release(self) -> None:
         released.set()
