@@ -151,6 +151,11 @@ class BenchTest(unittest.TestCase):
         document = run("frozen", [0, 1], "--only", "follower", "--only", "and the store")
         self.assertEqual([limit["value"] > 0 for limit in document["limits"]], [True] * 4)
 
+    @unittest.skipUnless(os.path.exists(os.path.join(PEERS, "etcd")), "no etcd here (scripts/setup --bench)")
+    def test_slow_disk(self):
+        (row,) = run("slow_disk", [0, 1], "--only", "hung syncs, follower")["rows"].values()
+        self.assertEqual([one["figures"]["healthy, per second"] > 0 for one in row.values()], [True] * 2)
+
     def test_without_udp(self):
         document = run("without_udp", [0, 1], "--skip", "blob")
         self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True] * 6)

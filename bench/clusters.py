@@ -73,6 +73,7 @@ class Cluster:
         self.directory = os.path.join(directory, self.name.replace(" ", "-"))
         os.mkdir(self.directory)
         self.processes = [None] * MEMBERS
+        self.launchers = [[] for _ in range(MEMBERS)]  # what each member's command line begins with
 
     def __enter__(self):
         try:
@@ -90,6 +91,7 @@ class Cluster:
         return os.path.join(self.directory, str(member))
 
     def spawn(self, member, command, stdout=subprocess.DEVNULL):
+        command = [*self.launchers[member], *command]
         with open(self.data(member) + ".log", "ab") as log:
             self.processes[member] = subprocess.Popen(
                 command, stdin=subprocess.DEVNULL, stdout=stdout, stderr=log, preexec_fn=die_with_parent)  # fmt: skip

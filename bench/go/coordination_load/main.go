@@ -1,5 +1,5 @@
-// Command coordination_load is the load generator of bench/coordination and bench/event_logs. It runs the same closed
-// loop against each system, through that system's Go client, and prints one JSON document.
+// Command coordination_load is the load generator of bench/coordination, bench/event_logs and bench/slow_disk. It runs
+// the same closed loop against each system, through that system's Go client, and prints one JSON document.
 package main
 
 import (
@@ -21,6 +21,7 @@ var (
 	backlog  = flag.Int("backlog", 0, "items that wait in the queue throughout, or records to fill a log to")
 	prefetch = flag.Int("prefetch", 0, "the most items that are taken ahead; 0: each client takes its own")
 	seconds  = flag.Float64("seconds", 1, "to measure, after a fifth as long of warm-up")
+	period   = flag.Duration("period", 0, "print a count this often until killed, instead of the document")
 )
 
 // A step is one iteration of a client's loop. It reports whether the iteration counts.
@@ -75,6 +76,7 @@ func main() {
 	prepare := map[string]func(context.Context) (step, func()){
 		"aspen-lock": aspenLock, "etcd-lock": etcdLock, "aspen-queue": aspenQueue, "jetstream-queue": jetStreamQueue,
 		"aspen-log": aspenLog, "embedded-log": embeddedLog, "jetstream-log": jetStreamLog, "redis-log": redisLog,
+		"aspen-put": aspenPut, "etcd-put": etcdPut,
 	}[*work]
 	if prepare == nil {
 		log.Fatalf("unknown -work %q", *work)
@@ -82,6 +84,9 @@ func main() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute+time.Duration(*seconds*2)*time.Second)
 	defer cancel()
 	run, finish := prepare(ctx)
+	if *period > 0 {
+		printCounts(run, *period)
+	}
 	result := measure(run)
 	finish()
 	check(json.NewEncoder(os.Stdout).Encode(result))
