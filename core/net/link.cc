@@ -89,7 +89,7 @@ void Link::receive(const Address& from, BytesView packet, TimeNs now) {
 }
 
 void Link::reset_by_peer() {
-  end(Error(Code::CONNECTION_LOST, fmt::format("node {} at {} has restarted and forgotten this connection",
+  end(Error(Code::CONNECTION_LOST, fmt::format("node {} at {} has restarted, or has given up this connection",
                                                tls_->peer() ? tls_->peer()->short_string() : "?", where())),
       {});
 }

@@ -176,7 +176,7 @@ void SimulatedLink::receive(Packet& packet) {
       if (packet.handshake->node != peer_ && packet.from == remote_) liveness_.refused();
       if (packet.handshake->node != peer_ || phase_ == LinkPhase::handshaking) return;
       return end(Error(Code::CONNECTION_LOST,
-                       fmt::format("node {} at {} has restarted and forgotten this connection",
+                       fmt::format("node {} at {} has restarted, or has given up this connection",
                                    peer_.short_string(), remote_address())),
                  nullptr);
     case PacketKind::datagram:

@@ -164,7 +164,13 @@ rt::Task<Result<>> RevocationDriver::run(rt::Cx& cx) {
     }
     spread();
     judge_access();
-    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kTickPeriod)));
+    const TimeNs due = next_multiple(cx.now(), kTickPeriod);
+    ASPEN_CO_CHECK(co_await cx.sleep_until(due));
+    if (cx.now() - due < kSecond) continue;
+    // This process was paused, and the members may have given up telling it.
+    for (auto& [node, neighbour] : neighbours_) {
+      if (is_member(node)) neighbour = {.count = UINT64_MAX};
+    }
   }
 }
 

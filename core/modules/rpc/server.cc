@@ -36,6 +36,11 @@ rt::Task<Result<std::vector<Request>>> Server::next_requests(rt::Cx& cx, uint64_
   while (provider_.has_service(service)) {
     // A cancelled reader leaves the calls in the queue, from where they can still fail over.
     ASPEN_CO_CHECK(cx.checkpoint());
+    if (const TimeNs until = pauses_.holds_until();
+        now() < until && !ASPEN_MUTANT("rpc-old-calls-run-after-pause")) {
+      ASPEN_CO_CHECK(co_await cx.sleep_until(until));
+      continue;
+    }
     if (std::vector<Request> requests = provider_.take(service, kUntriedBatchMax); !requests.empty())
       co_return requests;
     const auto open = services_.find(service);
