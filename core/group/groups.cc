@@ -176,6 +176,7 @@ rt::Task<Result<Groups::Opened>> Groups::open_log(rt::Cx& cx, GroupSpec& spec) {
     const raft::PeerId first = spec.first_peer ? spec.first_peer() : raft::kNobody;
     ASPEN_TRY(Group::Log log,
               Group::open_log(writer, spec.id, first != raft::kNobody ? first : fresh, *machine));
+    log.store.share_standing(logs_.writer().standing());
     return Opened{std::move(machine), std::move(log)};
   };
   co_return co_await background_->run(cx, std::move(open));

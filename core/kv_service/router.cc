@@ -395,7 +395,9 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     if (ASPEN_BUGGIFY("node-router-forgets-leader")) leader_.reset();
     bool first_here = reads_here_ && reads_keys(request.kind) && attempt == 0;
     // This member may be cut off from those who know what is fresh enough.
-    bool stale_here = request.freshness.stale() && (request.freshness.age_max == 0 || attempt == 0);
+    const bool again_here = request.keyspace == kv::Keyspace::system || attempt % 2 == 0;
+    bool stale_here =
+        request.freshness.stale() && (request.freshness.age_max == 0 ? again_here : attempt == 0);
     bool here = (stale_here || first_here) && local_ != nullptr && !local_->has_stopped();
     NodeId target = here ? self_ : pick(before);
     // What any member can answer goes to a connected one every other time: it may keep naming a leader that

@@ -365,8 +365,13 @@ void Service::read(const Caller& caller, Request request, Respond respond, const
   }
   const bool scans = request.kind == RequestKind::index_scan;
   const bool unconfirmed = scans && ASPEN_MUTANT("node-index-scan-not-confirmed");
-  const bool here = unconfirmed || (fresh_enough(request.freshness) && has_revision(request));
+  // The engine's own stale reads are for what must work without a leader, such as backups.
+  const bool rewound = stale && request.keyspace == kv::Keyspace::user && fresh_as_of_ < 0 &&
+                       replica_.driver().rewound() && !ASPEN_MUTANT("node-stale-read-after-restart");
+  const bool here = unconfirmed || (!rewound && fresh_enough(request.freshness) && has_revision(request));
   if (here) return answer_in_turn(caller, std::move(request), std::move(respond), source);
+  if (replica_.driver().behind())
+    return respond(failure(Error(Code::NOT_LEADER, Applied::NO, "this member is behind its leader")));
   bool lease = request.freshness.kind == Freshness::Kind::lease;
   TimeNs began = executor_.env().now();
   replica_.read({.lease = lease, .here = stale},

@@ -228,6 +228,11 @@ class Core {
   // To be sent when this member stops while its node goes on, or quiet members would not miss it.
   std::vector<Message> farewells() const;
 
+  // This member knew the entry to be committed before it restarted. Ignored unless the log has it.
+  void recall_commit(Index index, Term term) {
+    if (role_ != Role::leader && term_at(index) == term) commit_to(index);
+  }
+
   Effects take_effects();
   // False when take_effects() would return nothing. True may also turn out to be nothing.
   bool has_effects() const;

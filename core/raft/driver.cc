@@ -28,6 +28,7 @@ constexpr DurationNs kReadyPeriod = 2 * kMillisecond;
 constexpr int kStallElections = 10;
 constexpr int kStateStallElections = 20;  // of the state, which catches up more easily than it is copied
 constexpr int kHandOverElections = 10;
+constexpr DurationNs kLagMax = 3 * kSecond;
 
 bool is_heartbeat(const Message& message) {
   return message.kind == MessageKind::heartbeat || message.kind == MessageKind::quiet;
@@ -107,8 +108,22 @@ bool Driver::empty() const {
 }
 
 WallNs Driver::stamp() {
-  const WallNs wall = executor_.env().wall_now();
-  return log_clock_ ? log_clock_->read(core_.log().last_time(), wall, executor_.now()) : wall;
+  const WallNs wall = standing().wall_now(executor_.env());
+  if (!log_clock_) return wall;
+  return log_clock_->read(core_.log().last_time(), wall, executor_.now(), standing().correcting);
+}
+
+bool Driver::behind() const {
+  if (leader() == kNobody || core_.role() == Role::leader || ASPEN_MUTANT("raft-driver-never-behind"))
+    return false;
+  return standing().slow || write_is_stalled() || lag_.at(awake_) >= kLagMax;
+}
+
+void Driver::recall_commit(Index index, Term term) {
+  if (frozen()) return;
+  core_.recall_commit(index, term);
+  if (core_.commit() >= index) applied_before_ = std::min(applied_before_, index);
+  wake();
 }
 
 void Driver::bootstrap(const Member& self) {
@@ -185,6 +200,8 @@ bool Driver::takes_without_room(size_t bytes) {
 void Driver::step(Message message) {
   if (frozen()) return;
   if (auto known = check_memory(message); !known) return fail_stop(known.error());
+  if (message.from == core_.leader() && message.commit > machine_.applied())
+    lag_.committed(message.commit, awake_);
   if (!message.entries.empty() && !takes(message.entries)) return;
   // A promise must not begin before the heartbeat was sent: the turn's time may be older than the message.
   bool promises = options_.core.lease_reads && is_heartbeat(message);
@@ -260,7 +277,8 @@ void Driver::change_members(std::vector<Member> members, ReadReady done, ChangeV
   if (failure_) return done(std::unexpected(*failure_));
   if (closing_) return done(std::unexpected(Error(Code::SHUTDOWN, Applied::NO, "the node is closing")));
   if (core_.quiet()) end_quiet();
-  auto index = core_.propose_config(std::move(members), executor_.env().wall_now(), executor_.now(), via);
+  auto index =
+      core_.propose_config(std::move(members), standing().wall_now(executor_.env()), executor_.now(), via);
   if (!index) return done(std::unexpected(index.error()));
   changes_.emplace(*index, std::move(done));
   wake();
@@ -301,13 +319,17 @@ void Driver::say_farewell() {
   for (const Message& message : core_.farewells()) transport_.send(message);
 }
 
+bool Driver::write_is_stalled() const {
+  return write_in_flight_ && awake_ - write_began_ >= kStallElections * options_.core.election;
+}
+
 // What keeps this member from doing a leader's work.
 std::string Driver::find_trouble() const {
   if (auto room = check_room(); !room) return room.error().message;
   if (auto room = machine_.check_room_for_data(0); !room) return room.error().message;
-  const DurationNs writing = awake_ - write_began_;
-  if (write_in_flight_ && writing >= kStallElections * options_.core.election) {
-    return fmt::format("the disk has not finished a write to the log in {} ms", writing / kMillisecond);
+  if (write_is_stalled()) {
+    return fmt::format("the disk has not finished a write to the log in {} ms",
+                       (awake_ - write_began_) / kMillisecond);
   }
   const DurationNs behind = awake_ - applied_at_;
   if (!committed_.empty() && behind >= kStateStallElections * options_.core.election) {
@@ -329,8 +351,10 @@ void Driver::look_after_disk() {
     } else {
       log(LogLevel::warn, "this member had better not lead: {}", found);
     }
-    core_.set_reluctant(!found.empty());
   }
+  lag_.applied(machine_.applied());
+  const bool reluctant = !found.empty() || (standing().slow && !ASPEN_MUTANT("raft-driver-leads-while-slow"));
+  core_.set_reluctant(reluctant);
   if (trouble_.empty()) troubled_at_ = awake_;
   trouble_ = std::move(found);
   const bool leads = core_.role() == Role::leader && !ASPEN_MUTANT("raft-driver-leads-without-a-disk");
@@ -338,9 +362,10 @@ void Driver::look_after_disk() {
   const bool full = !check_room() || !machine_.check_room_for_data(0);
   const DurationNs patience = full ? kStallElections * options_.core.election : 0;
   const bool waits = executor_.now() < hand_over_after_ || awake_ - troubled_at_ < patience;
-  if (trouble_.empty() || !leads || waits) return;
-  hand_over_after_ = executor_.now() + kHandOverElections * options_.core.election;
-  (void)core_.transfer_leadership(kNobody, executor_.now());  // there may be nobody else
+  if (!reluctant || !leads || waits) return;
+  // There may be nobody else, or a group that was quiet has yet to hear from them.
+  const bool again_soon = !core_.transfer_leadership(kNobody, executor_.now()) && standing().slow;
+  hand_over_after_ = executor_.now() + (again_soon ? 1 : kHandOverElections) * options_.core.election;
 }
 
 void Driver::turn() {

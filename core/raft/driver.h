@@ -23,7 +23,7 @@
 //
 // A member whose disk is in such trouble, or holds up a write or the state machine for several elections, had
 // better not lead: it asks another to take over, again and again, and does not campaign first. trouble() says
-// what it is, and so does the log.
+// what it is, and so does the log. A member that is Standing::slow does the same.
 //
 // What is committed is applied a bounded step in each turn. While the state machine's disk is behind
 // (StateMachine::ready) it waits, with who proposed it and who reads; the log and the votes go on. When
@@ -49,6 +49,7 @@
 
 #include "core/raft/apply_pool.h"
 #include "core/raft/core.h"
+#include "core/raft/lag.h"
 #include "core/raft/limits.h"
 #include "core/raft/log_clock.h"
 #include "core/raft/log_store.h"
@@ -160,6 +161,13 @@ class Driver {
   void apply_in(std::shared_ptr<ApplyPool> pool) { pool_ = std::move(pool); }
   // The time with which a command would be proposed now.
   WallNs stamp();
+  const Standing& standing() const { return log_.standing(); }
+  // A follower that applies commits late or not at all. Readers are better off at its leader.
+  bool behind() const;
+  // After a restart, the state may still lack much that it had before.
+  bool rewound() const { return installing_ || machine_.applied() < applied_before_; }
+  // About so much was applied before the restart. The state gets there without a leader.
+  void recall_commit(Index index, Term term);
   // The leader as this member knows it; nobody once it has failed and hears nothing any more.
   PeerId leader() const { return failure_ ? kNobody : core_.leader(); }
   const std::optional<Error>& failure() const { return failure_; }
@@ -217,6 +225,7 @@ class Driver {
   Result<> check_room_for_log() const;
   Result<> check_log() const;
   std::string find_trouble() const;
+  bool write_is_stalled() const;
   void look_after_disk();
   void serve_reads();
   // But for what is known to be committed up to there.
@@ -241,6 +250,8 @@ class Driver {
   Transport& transport_;
   DriverOptions options_;
   Core core_;
+  Index applied_before_ = core_.last_index();  // the restart, at most
+  Lag lag_;                                    // by awake_
   rt::Deferred turn_;
   rt::Deferred apply_later_{[this] { wake(); }};
   rt::Timer timer_;

@@ -70,6 +70,7 @@ Result<IncomingSnapshot> Driver::receive_snapshot(const Message& offer) {
     incoming = IncomingSnapshot{std::move(sink), chunks};
   }
   receiving_ = true;
+  lag_.committed(offer.snapshot->index, awake_);
   return *std::move(incoming);
 }
 

@@ -36,11 +36,15 @@ class LogStore {
   size_t share_bytes() const { return writer_->logs().share_bytes(); }
   // Why new commands should be refused: there is hardly room for what the group writes anyway.
   Result<> check_room() const;
+  const Standing& standing() const { return *standing_; }
+  // For a log in memory, whose writer is not compared with any other.
+  void share_standing(const Standing& standing) { standing_ = &standing; }
 
  private:
   LogStore(LogWriter& writer, GroupId group, PeerId peer) : writer_(&writer), group_(group), peer_(peer) {}
 
   LogWriter* writer_;
+  const Standing* standing_ = &writer_->standing();
   GroupId group_;
   PeerId peer_;
 };

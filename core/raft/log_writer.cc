@@ -6,6 +6,16 @@
 #include "core/raft/limits.h"
 
 namespace aspen::raft {
+namespace {
+
+constexpr DurationNs kTimePerByte = 20;  // 50 MB/s
+constexpr DurationNs kOverdue = 500 * kMillisecond;
+
+DurationNs delay_of(DurationNs took, size_t bytes) {
+  return std::max<DurationNs>(took - (static_cast<DurationNs>(bytes) * kTimePerByte), 0);
+}
+
+}  // namespace
 
 LogWriter::LogWriter(rt::Executor& executor, rt::Lane& lane, LogJournal& logs)
     : executor_(executor), lane_(lane), logs_(logs), turn_end_([this] { start(); }), timer_(executor, [this] {
@@ -31,12 +41,44 @@ void LogWriter::start() {
   writing_ = true;
   write_began_ = executor_.now();
   auto queue = std::make_shared<Queue>(std::exchange(queue_, {}));
-  auto result = std::make_shared<Result<>>();
-  auto submitted = lane_.submit([&logs = logs_, queue, result] { *result = logs.write(queue->batches); },
-                                [this, queue, result, alive = std::weak_ptr(alive_)] {
-                                  if (!alive.expired()) finished(std::move(*queue), *result);
-                                });
+  bool syncs = false;
+  write_bytes_ = 0;
+  for (const LogJournal::Batch& batch : queue->batches) {
+    for (const LogWrite& write : batch.writes) {
+      syncs |= !write.lazy;
+      for (const EntryPtr& entry : write.entries) write_bytes_ += entry->size_bytes();
+    }
+  }
+  // Timed on the lane, or a busy engine thread would pass for a slow disk.
+  struct Outcome {
+    Result<> result;
+    DurationNs took = 0;  // stays 0 on a simulated lane, which delays the completion instead
+  };
+  auto outcome = std::make_shared<Outcome>();
+  auto work = [&logs = logs_, &env = executor_.env(), queue, outcome] {
+    const TimeNs began = env.now();
+    outcome->result = logs.write(queue->batches);
+    outcome->took = env.now() - began;
+  };
+  auto done = [this, queue, outcome, syncs, alive = std::weak_ptr(alive_)] {
+    if (alive.expired()) return;
+    if (syncs) note_sync(outcome->took > 0 ? outcome->took : executor_.now() - write_began_, write_bytes_);
+    finished(std::move(*queue), outcome->result);
+  };
+  auto submitted = lane_.submit(std::move(work), std::move(done));
   if (!submitted) finished(std::move(*queue), submitted);
+}
+
+void LogWriter::note_sync(DurationNs took, size_t bytes) {
+  sync_delays_ += delay_of(took, bytes);
+  ++syncs_;
+}
+
+std::optional<DurationNs> LogWriter::take_sync_delay() {
+  std::optional<DurationNs> delay;
+  if (syncs_ > 0) delay = std::exchange(sync_delays_, 0) / std::exchange(syncs_, 0);
+  const DurationNs pending = writing_ ? delay_of(executor_.now() - write_began_, write_bytes_) : 0;
+  return pending >= kOverdue ? std::max(pending, delay.value_or(0)) : delay;
 }
 
 void LogWriter::finished(Queue queue, const Result<>& result) {

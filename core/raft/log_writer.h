@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "core/raft/log_journal.h"
+#include "core/raft/standing.h"
 #include "core/raft/sync_times.h"
 #include "core/rt/offload.h"
 
@@ -42,6 +43,11 @@ class LogWriter {
   void close(GroupId group);
   LogJournal& logs() { return logs_; }
   const SyncTimes& sync_times() const { return sync_times_; }
+  // The mean time of the syncs since the last call, or that of an overdue one, less what their size explains.
+  std::optional<DurationNs> take_sync_delay();
+  // Counts a sync of another file on the same disk towards that.
+  void note_sync(DurationNs took, size_t bytes);
+  Standing& standing() { return standing_; }
 
  private:
   struct Queue {
@@ -66,6 +72,10 @@ class LogWriter {
   bool writing_ = false;
   TimeNs write_began_ = 0;
   SyncTimes sync_times_;
+  size_t write_bytes_ = 0;
+  DurationNs sync_delays_ = 0;
+  int64_t syncs_ = 0;
+  Standing standing_;
   Queue waiting_;  // for room
   std::set<GroupId> closed_;
   bool maintaining_ = false;  // or the timer is armed for it

@@ -118,6 +118,7 @@ void add_backup(Program& program);
 void add_verify(Program& program);
 void add_restore(Program& program);
 void add_upgrade(Program& program);
+void add_clock(Program& program);
 void add_sim(Program& program);
 void add_version(Program& program);
 

@@ -1,6 +1,6 @@
 #include "core/lab/liveness/drills.h"
 
-#include "core/lab/liveness/stage.h"
+#include "core/lab/liveness/sick_members.h"
 #include "core/modules/channel/channels.h"
 #include "core/modules/mesh/mesh.h"
 
@@ -42,6 +42,8 @@ void pause_a_host(Stage& stage) {
   for (net::Connection* connection : host.endpoint()->connections()) connection->user_data = &stage;
   const TimeNs began = stage.world.now();
   host.pause();
+  stage.call_impatiently(false, {.provider = stage.hosts[0].id});
+  const size_t started = stage.hosts[0].calls;
   expect_work_goes_elsewhere(stage);
   stage.expect("a call that may be repeated", began + kMoveTime - stage.world.now(), repeatable);
   expect_no_task_is_lost(stage);
@@ -51,6 +53,7 @@ void pause_a_host(Stage& stage) {
   host.resume();
   stage.finish_calls(kSecond);
   stage.expect_news(kSecond);
+  stage.require(stage.hosts[0].calls == started, "a call that was abandoned during the pause does not start");
   stage.expect("a call after the pause", kMoveTime, stage.call({.provider = stage.hosts[0].id}));
   const auto kept = std::ranges::count(host.endpoint()->connections(), &stage, &net::Connection::user_data);
   stage.require(std::cmp_equal(kept, connected), "the host keeps its connections");
@@ -244,6 +247,12 @@ constexpr Drill kDrills[] = {
     {"an address changes", change_an_address, true},
     {"two clients are cut", separate_two_clients},
     {"a provider hangs", hang_a_provider},
+    {"a disk is slow", slow_a_disk},
+    {"a disk hangs", hang_a_disk},
+    {"all disks are slow", slow_all_disks},
+    {"one clock is wrong", set_one_clock_wrong},
+    {"most clocks step", step_most_clocks},
+    {"one member restarts alone", restart_one_alone},
 };
 
 const Drill& drill_of(uint64_t seed) {

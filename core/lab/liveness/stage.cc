@@ -179,11 +179,12 @@ Stage::Pending Stage::publish(const std::string& channel, size_t count, Machine*
                });
 }
 
-Stage::Pending Stage::call_impatiently(bool streams) {
-  return begin(*client, [streams](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+Stage::Pending Stage::call_impatiently(bool streams, const rpc::CallOptions& options) {
+  return begin(*client, [streams, options](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
     rt::Region calling(cx);
     calling.spawn("call", [&](rt::Cx& task) {
-      return streams ? read_stream(task, at, "work.echo", {}) : call_once(task, at, "work.echo", {}, {});
+      return streams ? read_stream(task, at, "work.echo", options)
+                     : call_once(task, at, "work.echo", {}, options);
     });
     std::ignore = co_await cx.sleep(kPrompt / 2);
     calling.cancel({rt::CancelKind::user, "it takes too long"});

@@ -49,7 +49,7 @@ class Stage {
   // Publishes so many messages, and flushes.
   Pending publish(const std::string& channel, size_t count, Machine* at = nullptr);
   // A call that is abandoned within kPrompt: by a cancel, or as a stream that is closed.
-  Pending call_impatiently(bool streams);
+  Pending call_impatiently(bool streams, const rpc::CallOptions& options = {});
 
   // A call and a stream that run on the first host until finish_calls().
   void start_calls();

@@ -51,8 +51,8 @@ std::unexpected<Error> too_many_handles(const char* what, size_t limit) {
 class BlobModule final : public Blobs {
  public:
   BlobModule(const module::Context& context, mesh::Mesh& mesh, channel::Channels& channels, rpc::Rpc& rpc,
-             size_t chunk_bytes, QuotasOver quotas_over)
-      : parts_(context, rpc, chunk_bytes),
+             fitness::Fitness& fitness, size_t chunk_bytes, QuotasOver quotas_over)
+      : parts_(context, rpc, fitness, chunk_bytes),
         channels_(channels),
         keeper_(parts_, mesh),
         server_(parts_, keeper_, collector_, std::move(quotas_over)),
@@ -398,9 +398,9 @@ class BlobModule final : public Blobs {
 }  // namespace
 
 std::unique_ptr<Blobs> Blobs::make(const module::Context& context, mesh::Mesh& mesh,
-                                   channel::Channels& channels, rpc::Rpc& rpc, size_t chunk_bytes,
-                                   QuotasOver quotas_over) {
-  return std::make_unique<BlobModule>(context, mesh, channels, rpc,
+                                   channel::Channels& channels, rpc::Rpc& rpc, fitness::Fitness& fitness,
+                                   size_t chunk_bytes, QuotasOver quotas_over) {
+  return std::make_unique<BlobModule>(context, mesh, channels, rpc, fitness,
                                       chunk_bytes > 0 ? chunk_bytes : kChunkBytes, std::move(quotas_over));
 }
 

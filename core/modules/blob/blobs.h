@@ -27,6 +27,10 @@ namespace aspen::rpc {
 class Rpc;
 }
 
+namespace aspen::fitness {
+class Fitness;
+}
+
 namespace aspen::blob {
 
 // As node::Replica::quotas_over. Called only on a member.
@@ -36,8 +40,8 @@ class Blobs : public module::Module {
  public:
   // `chunk_bytes` is 0 except in simulations.
   static std::unique_ptr<Blobs> make(const module::Context& context, mesh::Mesh& mesh,
-                                     channel::Channels& channels, rpc::Rpc& rpc, size_t chunk_bytes,
-                                     QuotasOver quotas_over);
+                                     channel::Channels& channels, rpc::Rpc& rpc, fitness::Fitness& fitness,
+                                     size_t chunk_bytes, QuotasOver quotas_over);
 
   // Completes when a majority of the replicas is synced, or with a code all shards. Errors: LIMIT_EXCEEDED;
   // QUOTA_EXCEEDED when the members are full; UNAVAILABLE; IO.

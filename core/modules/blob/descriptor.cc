@@ -7,6 +7,7 @@
 #include "core/modules/blob/pin_step.h"
 #include "core/modules/blob/verify.h"
 #include "core/modules/channel/channels.h"
+#include "core/modules/fitness/fitness.h"
 #include "core/modules/rpc/rpc.h"
 
 namespace aspen::blob {
@@ -58,8 +59,8 @@ constexpr module::Limit kLimits[] = {
 
 module::Made make_module(const module::Wiring& wiring) {
   return Blobs::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.get<channel::Channels>(),
-                     wiring.get<rpc::Rpc>(), wiring.node.options().blob_chunk_bytes,
-                     [&node = wiring.node](BytesView name) {
+                     wiring.get<rpc::Rpc>(), wiring.get<fitness::Fitness>(),
+                     wiring.node.options().blob_chunk_bytes, [&node = wiring.node](BytesView name) {
                        return node.replica() != nullptr ? node.replica()->quotas_over(name)
                                                         : node.data_member()->quotas_over(name);
                      });
@@ -68,7 +69,7 @@ module::Made make_module(const module::Wiring& wiring) {
 }  // namespace
 
 extern constexpr module::Descriptor kModule{.name = "blobs",
-                                            .needs = "mesh channels rpc",
+                                            .needs = "fitness mesh channels rpc",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .metrics = kMetrics,

@@ -10,6 +10,7 @@
 #include "core/modules/blob/chunk_cache.h"
 #include "core/modules/blob/files.h"
 #include "core/modules/blob/members.h"
+#include "core/modules/fitness/fitness.h"
 #include "core/modules/rpc/rpc.h"
 
 namespace aspen::blob {
@@ -29,9 +30,10 @@ struct Totals {
 };
 
 struct Parts {
-  Parts(const module::Context& context, rpc::Rpc& rpc, size_t chunk_bytes)
+  Parts(const module::Context& context, rpc::Rpc& rpc, fitness::Fitness& fitness, size_t chunk_bytes)
       : context(context),
         rpc(rpc),
+        fitness(fitness),
         chunk_bytes(chunk_bytes),
         catalog(*context.store),
         members(context, context.disk->has_home()),
@@ -39,7 +41,7 @@ struct Parts {
         hashing(context.disk->open_lane()) {}
 
   const NodeId& self() const { return context.identity.id(); }
-  WallNs wall_now() const { return context.executor.env().wall_now(); }
+  WallNs wall_now() const { return fitness.wall_now(); }
   // For a reader or writer that uses these connections.
   size_t window_chunks(const std::ranges::range auto& nodes) const {
     size_t bytes = 0;
@@ -52,6 +54,7 @@ struct Parts {
 
   const module::Context context;
   rpc::Rpc& rpc;
+  fitness::Fitness& fitness;
   const size_t chunk_bytes;
   Catalog catalog;
   Members members;

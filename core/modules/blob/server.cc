@@ -158,6 +158,14 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Upload& re
     co_return fail(Code::UNAVAILABLE, "the sender does not know all members yet");
   // With two members, a put needs both.
   if (request.majority < parts_.members.all().size()) ASPEN_CO_CHECK(keeper_.check_staying());
+  parts_.fitness.note_disk_use();
+  // Repair brings it its copy later.
+  const auto answers = [this](const NodeId& node) {
+    return node != parts_.self() && !parts_.context.peers.is_silent(node);
+  };
+  if (parts_.fitness.slow() &&
+      std::cmp_less_equal(request.majority, std::ranges::count_if(parts_.members.all(), answers)))
+    co_return fail(Code::UNAVAILABLE, "member {} has a slow disk", parts_.self().short_string());
   const size_t sole = request.majority == 1 ? 1 : 0;
   keeper_.sole_uploads += sole;
   call.pipe->make_patient();

@@ -99,7 +99,7 @@ rt::Task<Result<>> Replica::catch_up_with_trims(rt::Cx& cx) {
 
 rt::Task<Result<>> Replica::apply_retention(rt::Cx& cx) {
   ASPEN_CO_CHECK(leading());
-  const WallNs now = cx.env().wall_now();
+  const WallNs now = group()->driver().standing().wall_now(cx.env());
   Release release;
   Query query;
   const bool due = storage_->inspect([&](const State& state) {

@@ -1,1 +1,1 @@
-aspen_module(monitor aspen_mesh aspen_revocation aspen_eventlog aspen_stores aspen_copies aspen_reports)
+aspen_module(monitor aspen_fitness aspen_mesh aspen_revocation aspen_eventlog aspen_stores aspen_copies aspen_reports)

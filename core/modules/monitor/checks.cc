@@ -31,6 +31,29 @@ bool predates_monitoring(const Answer& answer) {
   return !answer.report && answer.report.error().code == Code::UNSUPPORTED;
 }
 
+uint64_t sample_of(const Answer& answer, std::string_view name) {
+  if (!answer.report) return 0;
+  const auto found = std::ranges::find(answer.report->samples, name, &Sample::name);
+  return found != answer.report->samples.end() ? found->value : 0;
+}
+
+// Empty unless a store's time is ahead.
+std::string describe_clock_shift(const Survey& survey) {
+  constexpr uint64_t kReportedShiftMin = 5 * kSecond;
+  uint64_t most = 0;
+  bool correcting = true;
+  for (const auto& [node, answer] : survey.answers) {
+    const uint64_t shift = sample_of(answer, "fitness_clock_shift_ns");
+    if (shift < kReportedShiftMin) continue;
+    most = std::max(most, shift);
+    correcting &= sample_of(answer, "fitness_clock_correcting") != 0;
+  }
+  if (most == 0) return "";
+  return fmt::format("the cluster's time is {} ahead of the members' clocks, so schedules run early; {}",
+                     time_text(static_cast<double>(most)),
+                     correcting ? "it is being corrected" : "run `aspen clock correct`");
+}
+
 class Checks {
  public:
   explicit Checks(const Survey& survey) : survey_(survey) {
@@ -141,6 +164,11 @@ std::string Checks::replication() {
     } else if (!vitals.trouble.empty()) {
       add(Verdict::failure, &member, "cannot store data: " + vitals.trouble,
           "free space on its disk, or replace the disk");
+    } else if (const uint64_t sync = sample_of(answer, "fitness_slow_sync_ns")) {
+      add(Verdict::warning, &member,
+          fmt::format("has a slow disk: a sync takes {}, much longer than on the others",
+                      time_text(static_cast<double>(sync))),
+          "stop what keeps its disk busy, or replace the disk; meanwhile the others do its work");
     } else if (vitals.disk_bytes > 0 && vitals.free_bytes <= store::reserve_bytes(vitals.disk_bytes)) {
       add(Verdict::warning, &member,
           fmt::format("takes no logs or blobs: its disk is full, except for {} that the store keeps",
@@ -282,6 +310,8 @@ std::string Checks::clocks() {
                     time_text(skew), clock.offset > median.offset ? "ahead of" : "behind"),
         "run an NTP client such as chrony; tickets expire by each node's own clock");
   }
+  if (std::string shift = describe_clock_shift(survey_); !shift.empty())
+    add(Verdict::warning, nullptr, std::move(shift), "a correction takes twice as long as the shift");
   return "clocks are within " + time_text(most) + " of the median";
 }
 
@@ -408,6 +438,8 @@ Health judge_health(const Survey& survey) {
   }
   // Restarts wait for the state, and must not wait for a program on clients.
   std::ranges::move(problems_of_clients(survey), std::back_inserter(health.problems));
+  if (std::string shift = describe_clock_shift(survey); !shift.empty())
+    health.problems.push_back(std::move(shift));
   return health;
 }
 

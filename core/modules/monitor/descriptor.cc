@@ -65,7 +65,7 @@ module::Made make_module(const module::Wiring& wiring) {
 }  // namespace
 
 extern constexpr module::Descriptor kModule{.name = "monitor",
-                                            .needs = "event_logs mesh stores copies reports",
+                                            .needs = "fitness event_logs mesh stores copies reports",
                                             .make = make_module,
                                             .metrics = kMetrics,
                                             .limits = kLimits};

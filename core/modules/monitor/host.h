@@ -19,6 +19,7 @@ class Host {
   virtual std::optional<Vitals> vitals() const = 0;
   virtual copies::Copies& copies() = 0;
   virtual module::Module& reports() = 0;
+  virtual module::Counters fitness() const = 0;
   // Those that this node's ticket may see.
   virtual rt::Task<Result<std::vector<kv::Quota>>> quotas(rt::Cx& cx) = 0;
   virtual const module::ModuleSet& modules() const = 0;

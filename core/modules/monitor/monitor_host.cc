@@ -10,6 +10,7 @@
 #include "core/module/wiring.h"
 #include "core/modules/copies/copies.h"
 #include "core/modules/eventlog/event_logs.h"
+#include "core/modules/fitness/fitness.h"
 #include "core/modules/reports/reports.h"
 #include "core/modules/stores/stores.h"
 #include "core/net/limits.h"
@@ -47,6 +48,7 @@ class MonitorHost final : public monitor::Host {
     ASPEN_CO_TRY(Result<> ready, co_await done->recv(cx));
     co_return ready;
   }
+  module::Counters fitness() const override { return node_.modules().get<fitness::Fitness>().status(); }
 
  private:
   const raft::Driver& driver() const { return node_.replica()->driver(); }

@@ -56,6 +56,8 @@ rt::Task<Result<Report>> Reporter::report(rt::Cx& cx, Ask ask, bool with_names) 
     made.vitals->degraded_logs = host_.degraded_logs();
   }
   if (ask.topic == Topic::metrics) made.samples = measure(further, ask, with_names);
+  if (ask.topic >= Topic::quorum)
+    made.samples = to_samples(host_.modules().schema(), {{"fitness", host_.fitness()}}, false);
   made.sent_at = context_.executor.env().wall_now();
   co_return made;
 }

@@ -1,1 +1,1 @@
-aspen_module(named_groups aspen_replicas aspen_copies aspen_mesh TEST_LINKS aspen_node)
+aspen_module(named_groups aspen_fitness aspen_replicas aspen_copies aspen_mesh TEST_LINKS aspen_node)

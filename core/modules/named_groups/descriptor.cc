@@ -162,6 +162,7 @@ rt::Task<Result<>> NamedGroupsModule::take_part(rt::Cx& cx, std::string name, Gr
   ASPEN_CO_TRY(Holder * holder, holder_of(name, key));
   if (kept.empty()) ASPEN_CO_CHECK(co_await lane_->run(cx, write));
   current_[spec.id] = holder;
+  node_.modules().get<fitness::Fitness>().add_circle(holder->circle());
   ASPEN_CO_CHECK(co_await holder->groups().open(cx, std::move(spec)));
   // So that a node that opens it next does not found it again. The keeper repeats what fails here.
   if (holder->update_offer()) (void)co_await mesh_.sync(cx);
@@ -247,7 +248,7 @@ module::Made make_module(const module::Wiring& wiring) {
 }  // namespace
 
 extern constexpr module::Descriptor kModule{.name = "named_groups",
-                                            .needs = "mesh",
+                                            .needs = "fitness mesh",
                                             .make = make_module,
                                             .metrics = kMetrics,
                                             .verifier = make_named_group_verifier};

@@ -75,6 +75,15 @@ Holder::Holder(const Ground& ground, std::string name, const GroupKey& key,
   links_.open_guarded = std::bind_front(&Holder::open_link, this);
 }
 
+fitness::Circle::Ground Holder::circle() {
+  const auto members = [this]() -> std::span<const raft::Member> {
+    const node::Group* group = groups_.find(number_);
+    if (group == nullptr) return {};
+    return group->driver().core().config().members;
+  };
+  return {number_, logs_->writer(), groups_, members};
+}
+
 rt::Task<Result<bool>> Holder::find(rt::Cx& cx, Ground ground, std::string name, GroupKey key,
                                     bool may_found) {
   for (std::string obstacle;;) {

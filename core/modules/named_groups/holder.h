@@ -8,6 +8,7 @@
 #include "core/group/groups.h"
 #include "core/group/member_access.h"
 #include "core/module/wiring.h"
+#include "core/modules/fitness/fitness.h"
 #include "core/modules/mesh/mesh.h"
 #include "core/modules/named_groups/group_key.h"
 #include "core/modules/named_groups/protocol.h"
@@ -35,6 +36,7 @@ class Holder final : private node::MemberAccess {
 
   node::Groups& groups() { return groups_; }
   bool holds();
+  fitness::Circle::Ground circle();
   // Makes the mesh's record say whether it does.
   Result<> update_offer();
   // The housekeeping; runs until cancelled. `lane` checks the journal.

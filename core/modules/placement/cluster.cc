@@ -193,7 +193,9 @@ Report Cluster::report(const Survey& survey, const NodeId& caller) {
   std::vector<Lag> lags;
   const std::vector<replicas::Kind*> all_kinds = replicas::kinds_of(node.modules());
   for (const node::Group* group : node.groups()->all()) {
-    if (group->is_voter() && !replicas::fault_of(*group)) holdings.ready.push_back(group->id());
+    const bool on_probation = context.executor.now() < group->driver().standing().probation_ends;
+    if (group->is_voter() && !replicas::fault_of(*group) && !on_probation)
+      holdings.ready.push_back(group->id());
     if (!group->driver().core().reigns() || group->driver().failure()) continue;
     for (replicas::Kind* kind : all_kinds) {
       if (kind->owns(group->id()))

@@ -1,0 +1,1 @@
+aspen_module(fitness aspen_kv_service)
