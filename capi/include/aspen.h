@@ -496,7 +496,7 @@ ASPEN_API int32_t aspen_kv_delete(aspen_node_t* node, const void* key, size_t ke
 /* Deletes all keys from `start` to `end` (exclusive; size 0: to the last), however many: in as many steps as
  * it takes, so that others see a part of them gone. aspen_op_result 0 has their count. When it fails, the
  * message says how many are deleted; call again to go on. aspen_batch_delete_range is for what has to go in
- * one step. */
+ * one step. The default timeout applies to each step, an explicit one to the whole call. */
 ASPEN_API int32_t aspen_kv_delete_range(aspen_node_t* node, const void* start, size_t start_size,
                                         const void* end, size_t end_size, const aspen_call_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
@@ -519,7 +519,11 @@ ASPEN_API int32_t aspen_kv_cas(aspen_node_t* node, const void* key, size_t key_s
 /* Keys from `start` (inclusive) to `end` (exclusive), or those with `prefix`, in order. A reply holds at most
  * ASPEN_LIMIT_RANGE_ENTRIES entries and ASPEN_LIMIT_RANGE_BYTES bytes, and fewer when `keys_only` leaves out
  * large values: while aspen_op_more, call again with `continuation` set to aspen_op_continuation and
- * everything else the same. */
+ * everything else the same. A continuation is opaque.
+ *
+ * All pages are of the first one's aspen_op_revision; watch from the next revision. The node holds that
+ * revision between pages. If it is lost nevertheless, the list resumes at the newest one, which
+ * aspen_op_revision then gives. With an explicit `revision` it fails with COMPACTED instead. */
 typedef struct aspen_range_options {
   uint32_t struct_size;
   int32_t consistency;
@@ -535,7 +539,7 @@ typedef struct aspen_range_options {
   uint64_t limit; /* entries; 0: as many as a reply holds */
   uint8_t reverse;
   uint8_t keys_only;
-  uint64_t revision;    /* as in aspen_call_options_t; pages of one revision fit together */
+  uint64_t revision;    /* as in aspen_call_options_t */
   int64_t staleness_ns; /* as in aspen_call_options_t */
 } aspen_range_options_t;
 
@@ -937,7 +941,7 @@ typedef struct aspen_watch_options {
   const void* end; /* to before this key; NULL or empty: the last one too */
   size_t end_size;
   uint64_t revision;     /* the first that is told, past or to come; 0: what comes after the open */
-  int64_t progress_ns;   /* a mark about as often, unless changes say as much; 0: none; at least 100 ms */
+  int64_t progress_ns;   /* a mark about as often, also in a quiet store; 0: none; at least 100 ms */
   uint64_t buffer_bytes; /* 0: 1 MiB; at most ASPEN_LIMIT_WATCH_BUFFER_BYTES */
   int64_t timeout_ns;    /* of the open; 0: 10 s */
 } aspen_watch_options_t;
@@ -1050,8 +1054,8 @@ typedef struct aspen_index_scan_options {
 
 ASPEN_API void aspen_index_scan_options_init(aspen_index_scan_options_t* options, size_t struct_size);
 /* Entries in the order of their values, and of their keys where these are equal; linearizable, of the store
- * as it is now. A key with several values comes once for each of them. A reply is bounded and read on as a
- * range's is. Errors: NOT_FOUND. While the index is being built it waits; when its time is over the message
+ * at the first page. A key with several values comes once for each of them. A reply is bounded and read on as
+ * a range's is. Errors: NOT_FOUND. While the index is being built it waits; when its time is over the message
  * says how far that was. */
 ASPEN_API int32_t aspen_index_scan(aspen_node_t* node, const char* name,
                                    const aspen_index_scan_options_t* options, aspen_cq_t* queue, uint64_t tag,
@@ -2446,6 +2450,27 @@ ASPEN_API int32_t aspen_subnet_get_rules(aspen_node_t* node, const aspen_channel
 ASPEN_API int32_t aspen_subnet_nodes(aspen_node_t* node, const aspen_channel_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
+/* ---- The cluster's time ----------------------------------------------------------------------------- */
+
+/* A store's time never goes back. It stays ahead after a majority's clocks were ahead. */
+
+/* What is being corrected. */
+typedef struct aspen_clock_correction {
+  int64_t shift_ns; /* the most that a store's time is ahead; 0: none is */
+} aspen_clock_correction_t;
+ASPEN_API const aspen_clock_correction_t* aspen_op_clock_correction(const aspen_op_t* op);
+
+typedef struct aspen_clock_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_clock_options_t;
+ASPEN_API void aspen_clock_options_init(aspen_clock_options_t* options, size_t struct_size);
+
+/* Runs the time of each store that is ahead at half speed until it is right. Nothing expires early. Needs
+ * `admin`. Result: aspen_op_clock_correction. Errors: PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_clock_correct(aspen_node_t* node, const aspen_clock_options_t* options,
+                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
 /* ---- Collections ------------------------------------------------------------------------------------ */
 
 /* Replicated maps, sets, lists, cells and priority queues. A collection exists while it has items. */
@@ -2518,6 +2543,12 @@ typedef struct aspen_collection_item {
 ASPEN_API const aspen_collection_item_t* const* aspen_op_collection_item_list(const aspen_op_t* op,
                                                                               size_t* count);
 
+/* Where a feed begins. */
+typedef struct aspen_collection_feed_info {
+  uint64_t revision; /* of its initial items; its changes come after that */
+} aspen_collection_feed_info_t;
+ASPEN_API const aspen_collection_feed_info_t* aspen_op_collection_feed_info(const aspen_op_t* op);
+
 /* A stream of a collection's items and changes. */
 typedef struct aspen_collection_feed aspen_collection_feed_t;
 ASPEN_API aspen_collection_feed_t* aspen_op_take_collection_feed(aspen_op_t* op);
@@ -2548,6 +2579,7 @@ typedef struct aspen_collection_read_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
   uint8_t local;      /* needs no quorum and may be stale */
+  uint64_t revision;  /* the first whose changes a feed follows; 0: the next one */
 } aspen_collection_read_options_t;
 ASPEN_API void aspen_collection_read_options_init(aspen_collection_read_options_t* options,
                                                   size_t struct_size);
@@ -2579,6 +2611,11 @@ ASPEN_API int32_t aspen_collection_feed_open(aspen_node_t* node, int32_t kind, c
                                              uint8_t initial, uint8_t follow,
                                              const aspen_collection_read_options_t* options,
                                              aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Returns the revision of a feed's items, without asking a member. Result: aspen_op_collection_feed_info. */
+ASPEN_API int32_t aspen_collection_feed_describe(aspen_collection_feed_t* collection_feed,
+                                                 const aspen_collection_options_t* options, aspen_cq_t* queue,
+                                                 uint64_t tag, aspen_op_t** op);
 
 /* Waits for the next items or changes. An empty batch is the end of the stream. Result:
  * aspen_op_collection_item_list. Errors: COMPACTED. */
@@ -3024,8 +3061,9 @@ typedef struct aspen_migrate_options {
 } aspen_migrate_options_t;
 ASPEN_API void aspen_migrate_options_init(aspen_migrate_options_t* options, size_t struct_size);
 
-/* Moves a running daemon to another host. After a failed migration it keeps running where it was. Result:
- * aspen_op_migration. Errors: NOT_FOUND, REMOTE_ERROR, PERMISSION_DENIED. */
+/* Moves a running daemon to another host. After a failed migration it keeps running where it was. By
+ * default it may take 10 minutes. Result: aspen_op_migration. Errors: NOT_FOUND, REMOTE_ERROR,
+ * PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_daemon_migrate(aspen_node_t* node, const char* name,
                                        const aspen_migrate_options_t* options, aspen_cq_t* queue,
                                        uint64_t tag, aspen_op_t** op);

@@ -24,9 +24,12 @@ constexpr int kStepsPerTurn = 4;
 class WatchService::Source final : public kv::ChangeSource {
  public:
   Source(const kv::StateMachine& machine, kv::Keyspace keyspace) : machine_(machine), keyspace_(keyspace) {}
-  Result<Page> changes(uint64_t from, uint64_t to, size_t bytes_max) override {
+  Result<Page> changes(uint64_t from, uint64_t to, size_t bytes_max, const kv::WatchRequest* only) override {
+    was_read_ = true;
+    const store::KeyRange wanted =
+        only != nullptr ? store::KeyRange{only->start, only->end} : store::KeyRange();
     // With previous records, whoever asks: watchers at the same place share a page.
-    ASPEN_TRY(kv::Changes changes, machine_.changes(from, bytes_max, true, keyspace_));
+    ASPEN_TRY(kv::Changes changes, machine_.changes(from, bytes_max, true, keyspace_, wanted));
     Page page{.until = std::min(to, changes.upto)};
     for (kv::ChangeSet& set : changes.sets) {
       if (set.revision <= to) page.sets.push_back(std::make_shared<kv::ChangeSet>(std::move(set)));
@@ -34,10 +37,12 @@ class WatchService::Source final : public kv::ChangeSource {
     return page;
   }
   uint64_t compacted() const override { return machine_.compacted(); }
+  bool was_read() const { return was_read_; }
 
  private:
   const kv::StateMachine& machine_;
   const kv::Keyspace keyspace_;
+  bool was_read_ = false;
 };
 
 WatchService::WatchService(rt::Executor& executor, Replica& replica, kv::Keyspace keyspace)
@@ -96,6 +101,7 @@ Result<> WatchService::usable() const {
     return fail(Code::UNAVAILABLE, "this member has not heard of a leader for {} ms",
                 (executor_.now() - leader_seen_) / kMillisecond);
   }
+  if (driver.behind()) return fail(Code::UNAVAILABLE, "this member is behind its leader; see `aspen health`");
   return {};
 }
 
@@ -240,7 +246,7 @@ void WatchService::work() {
   bool more = false;
   for (int i = 0; i < kStepsPerTurn && !replica_.driver().replacing(); ++i) {
     more = hub_.catch_up(source);
-    if (!more) break;
+    if (!more || source.was_read()) break;
   }
   flush();
   if (more) executor_.schedule(work_);

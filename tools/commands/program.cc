@@ -151,6 +151,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_verify(*this);
   add_restore(*this);
   add_upgrade(*this);
+  add_clock(*this);
   add_sim_command(*this);
   add_ticket(*this);
   add_version(*this);
@@ -218,6 +219,7 @@ void Program::add_network(CLI::App* command, const std::string& timeout) {
   command->add_option("--nat", common_.nat)->group("");
   add_defaults(command)->group("");
   add_timeout(command, common_.timeout_ns, "time limit " + timeout + " (default: 10s)");
+  command->get_option("--timeout")->each([this](const std::string&) { common_.timeout_given = true; });
   add_output(command);
 }
 

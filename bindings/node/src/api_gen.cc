@@ -1499,6 +1499,26 @@ Napi::Value subnet_nodes(Info info) {
       .promise_on(*handle, c_tag, convert_records<aspen_op_subnet_node_list, flatten_subnet_node>, start);
 }
 
+void flatten_clock_correction(FlatArray& to, const aspen_clock_correction_t& from) {
+  to.add(from.shift_ns);
+}
+
+Napi::Value clock_correct(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_clock_options_t options;
+  aspen_clock_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_clock_correct(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_clock_correction, flatten_clock_correction>, start);
+}
+
 void flatten_collection_result(FlatArray& to, const aspen_collection_result_t& from) {
   to.add(from.count);
   to.add(from.size);
@@ -1513,6 +1533,10 @@ void flatten_collection_item(FlatArray& to, const aspen_collection_item_t& from)
   to.add(from.value, from.value_size);
   to.add(from.index);
   to.add_signed(from.priority);
+  to.add(from.revision);
+}
+
+void flatten_collection_feed_info(FlatArray& to, const aspen_collection_feed_info_t& from) {
   to.add(from.revision);
 }
 
@@ -1596,17 +1620,35 @@ Napi::Value collection_feed_open(Info info) {
   const auto c_initial = in.flag("initial");
   const auto c_follow = in.flag("follow");
   const auto c_local = in.flag("local");
+  const auto c_revision = in.bigint("revision");
   if (!in.valid()) return in.throw_error();
   aspen_collection_read_options_t options;
   aspen_collection_read_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.local = c_local;
+  options.revision = c_revision;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_collection_feed_open(node, c_kind, c_name, c_initial, c_follow, &options, queue, tag, op);
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_handle<aspen_op_take_collection_feed, aspen_collection_feed_free>,
                   start);
+}
+
+Napi::Value collection_feed_describe(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_collection_feed_t>("collectionFeed");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_collection_options_t options;
+  aspen_collection_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_collection_feed_describe(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_collection_feed_info, flatten_collection_feed_info>, start);
 }
 
 Napi::Value collection_feed_next(Info info) {
@@ -7730,10 +7772,12 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "subnetNodes", subnet_nodes);
   add_function(exports, "producerClose", close_handle<aspen_producer_t, aspen_producer_close>);
   add_function(exports, "subscriptionClose", close_handle<aspen_subscription_t, aspen_subscription_close>);
+  add_function(exports, "clockCorrect", clock_correct);
   add_function(exports, "collectionWrite", collection_write);
   add_function(exports, "collectionRead", collection_read);
   add_function(exports, "collectionWait", collection_wait);
   add_function(exports, "collectionFeedOpen", collection_feed_open);
+  add_function(exports, "collectionFeedDescribe", collection_feed_describe);
   add_function(exports, "collectionFeedNext", collection_feed_next);
   add_function(exports, "collectionFeedClose",
                close_handle<aspen_collection_feed_t, aspen_collection_feed_close>);

@@ -997,6 +997,15 @@ def subnet_nodes(
 ) -> Op:
     """Lists the subnet of each live node. Result: read_subnet_node_list."""
 
+def read_clock_correction(op: Op, /) -> tuple[int]:
+    """(shift_ns)"""
+
+def clock_correct(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Runs the time of each store that is ahead at half speed until it is right. Nothing expires early.
+    Needs `admin`. Result: read_clock_correction."""
+
 COLLECTION_KIND_MAP: int
 COLLECTION_KIND_SET: int
 COLLECTION_KIND_LIST: int
@@ -1027,6 +1036,9 @@ def take_collection_feed(op: Op, /) -> CollectionFeed: ...
 def read_collection_result(op: Op, /) -> tuple[int, int, bytes, bytes, int]:
     """(count, size, key, value, priority)"""
 
+def read_collection_feed_info(op: Op, /) -> tuple[int]:
+    """(revision)"""
+
 def read_collection_item_list(op: Op, /) -> list[tuple[int, bytes, bytes, int, int, int]]:
     """(change, key, value, index, priority, revision)"""
 
@@ -1048,10 +1060,16 @@ def collection_wait(
     Result: Op.reply."""
 
 def collection_feed_open(
-    node: Node, kind: int, name: str, initial: bool, follow: bool, local: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: int, name: str, initial: bool, follow: bool, local: bool, revision: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a stream: with `initial` the items of one revision, and with `follow` every later change.
     Result: take_collection_feed."""
+
+def collection_feed_describe(
+    collection_feed: CollectionFeed, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns the revision of a feed's items, without asking a member. Result:
+    read_collection_feed_info."""
 
 def collection_feed_next(
     collection_feed: CollectionFeed, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1250,8 +1268,8 @@ def daemon_subscribe(
 def daemon_migrate(
     node: Node, name: str, to: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Moves a running daemon to another host. After a failed migration it keeps running where it was.
-    Result: read_migration."""
+    """Moves a running daemon to another host. After a failed migration it keeps running where it was. By
+    default it may take 10 minutes. Result: read_migration."""
 
 def daemon_stop(
     node: Node, name: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /

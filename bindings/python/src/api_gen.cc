@@ -1171,6 +1171,20 @@ Op subnet_nodes(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   return made(status, op, "aspen_subnet_nodes");
 }
 
+py::tuple clock_correction_tuple(const aspen_clock_correction_t& from) {
+  return py::make_tuple(to_python(from.shift_ns));
+}
+
+Op clock_correct(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_clock_options_t options;
+  aspen_clock_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_clock_correct(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_clock_correct");
+}
+
 using CollectionFeed = Handle<aspen_collection_feed_t, aspen_collection_feed_free>;
 
 py::tuple collection_result_tuple(const aspen_collection_result_t& from) {
@@ -1182,6 +1196,10 @@ py::tuple collection_item_tuple(const aspen_collection_item_t& from) {
   return py::make_tuple(to_python(from.change), to_python(from.key, from.key_size),
                         to_python(from.value, from.value_size), to_python(from.index),
                         to_python(from.priority), to_python(from.revision));
+}
+
+py::tuple collection_feed_info_tuple(const aspen_collection_feed_info_t& from) {
+  return py::make_tuple(to_python(from.revision));
 }
 
 Op collection_write(Node& node, int32_t kind, const py::str& name, int32_t action,
@@ -1243,21 +1261,34 @@ Op collection_wait(Node& node, int32_t kind, const py::str& name, int64_t timeou
 }
 
 Op collection_feed_open(Node& node, int32_t kind, const py::str& name, bool initial, bool follow, bool local,
-                        int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                        uint64_t revision, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = kind;
   const auto c_name = c_text("name", name);
   const auto c_initial = static_cast<uint8_t>(initial);
   const auto c_follow = static_cast<uint8_t>(follow);
   const auto c_local = static_cast<uint8_t>(local);
+  const auto c_revision = revision;
   const auto c_timeout_ns = timeout_ns;
   aspen_collection_read_options_t options;
   aspen_collection_read_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.local = c_local;
+  options.revision = c_revision;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_collection_feed_open(node.handle(), c_kind, c_name, c_initial, c_follow,
                                                     &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_collection_feed_open");
+}
+
+Op collection_feed_describe(CollectionFeed& collection_feed, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_collection_options_t options;
+  aspen_collection_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_collection_feed_describe(collection_feed.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_collection_feed_describe");
 }
 
 Op collection_feed_next(CollectionFeed& collection_feed, int64_t timeout_ns, Queue* queue, uint64_t tag) {
@@ -6139,6 +6170,8 @@ void bind_api(py::module_& module) {
   module.def("subnet_set_rules", &unpacked<subnet_set_rules>);
   module.def("subnet_get_rules", &unpacked<subnet_get_rules>);
   module.def("subnet_nodes", &unpacked<subnet_nodes>);
+  module.def("read_clock_correction", &read_record<aspen_op_clock_correction, clock_correction_tuple>);
+  module.def("clock_correct", &unpacked<clock_correct>);
   module.attr("COLLECTION_KIND_MAP") = 0;
   module.attr("COLLECTION_KIND_SET") = 1;
   module.attr("COLLECTION_KIND_LIST") = 2;
@@ -6161,12 +6194,15 @@ void bind_api(py::module_& module) {
   bind_handle<CollectionFeed, aspen_op_take_collection_feed, aspen_collection_feed_close>(
       module, "CollectionFeed", "take_collection_feed");
   module.def("read_collection_result", &read_record<aspen_op_collection_result, collection_result_tuple>);
+  module.def("read_collection_feed_info",
+             &read_record<aspen_op_collection_feed_info, collection_feed_info_tuple>);
   module.def("read_collection_item_list",
              &read_records<aspen_op_collection_item_list, collection_item_tuple>);
   module.def("collection_write", &unpacked<collection_write>);
   module.def("collection_read", &unpacked<collection_read>);
   module.def("collection_wait", &unpacked<collection_wait>);
   module.def("collection_feed_open", &unpacked<collection_feed_open>);
+  module.def("collection_feed_describe", &unpacked<collection_feed_describe>);
   module.def("collection_feed_next", &unpacked<collection_feed_next>);
   module.def("read_member_removal", &read_record<aspen_op_member_removal, member_removal_tuple>);
   module.def("read_member_clearance", &read_record<aspen_op_member_clearance, member_clearance_tuple>);

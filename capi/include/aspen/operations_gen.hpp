@@ -1040,6 +1040,28 @@ inline aspen_receive_options_t receive_options(Arguments&, const ReceiveOptions&
 }
 }  // namespace detail
 
+// What is being corrected.
+struct ClockCorrection {
+  Duration shift{};  // the most that a store's time is ahead; 0: none is
+};
+
+template <>
+struct detail::From<ClockCorrection> {
+  static ClockCorrection convert(const aspen_clock_correction_t& c) {
+    return {static_cast<Duration>(c.shift_ns)};
+  }
+  static ClockCorrection read(aspen_op_t* op) { return convert(*aspen_op_clock_correction(op)); }
+};
+
+namespace detail {
+inline aspen_clock_options_t clock_options(Arguments&, const Options& options) {
+  aspen_clock_options_t c;
+  aspen_clock_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  return c;
+}
+}  // namespace detail
+
 // The kinds of collections.
 enum class CollectionKind : int32_t {
   kMap = ASPEN_COLLECTION_KIND_MAP,                       // keys with values
@@ -1115,6 +1137,17 @@ struct detail::From<CollectionItem> {
   static constexpr auto list = aspen_op_collection_item_list;
 };
 
+// Where a feed begins.
+struct CollectionFeedInfo {
+  uint64_t revision{};  // of its initial items; its changes come after that
+};
+
+template <>
+struct detail::From<CollectionFeedInfo> {
+  static CollectionFeedInfo convert(const aspen_collection_feed_info_t& c) { return {c.revision}; }
+  static CollectionFeedInfo read(aspen_op_t* op) { return convert(*aspen_op_collection_feed_info(op)); }
+};
+
 namespace detail {
 inline aspen_collection_options_t collection_options(Arguments&, const Options& options) {
   aspen_collection_options_t c;
@@ -1146,8 +1179,9 @@ inline aspen_collection_write_options_t collection_write_options(Arguments& in,
 }  // namespace detail
 
 struct CollectionReadOptions {
-  Duration timeout{};  // 0: the default
-  bool local{};        // needs no quorum and may be stale
+  Duration timeout{};   // 0: the default
+  bool local{};         // needs no quorum and may be stale
+  uint64_t revision{};  // the first whose changes a feed follows; 0: the next one
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<CollectionReadOptions> = true;
@@ -1159,6 +1193,7 @@ inline aspen_collection_read_options_t collection_read_options(Arguments&,
   aspen_collection_read_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
   c.local = options.local;
+  c.revision = options.revision;
   return c;
 }
 }  // namespace detail
@@ -5056,6 +5091,14 @@ class CollectionFeed : public detail::Handle<aspen_collection_feed_t, aspen_coll
   // Idempotent, and safe from any thread. The destructor closes too.
   void close() const { aspen_collection_feed_close(handle()); }
 
+  // Returns the revision of a feed's items, without asking a member.
+  Op<CollectionFeedInfo> describe(const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::collection_options(in, options);
+      return aspen_collection_feed_describe(handle(), &c, nullptr, 0, op);
+    });
+  }
+
   // Waits for the next items or changes. An empty batch is the end of the stream. Errors: COMPACTED.
   Op<std::vector<CollectionItem>> next(const Options& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
@@ -6485,6 +6528,15 @@ class ModuleOperations {
     });
   }
 
+  // Runs the time of each store that is ahead at half speed until it is right. Nothing expires early. Needs
+  // `admin`. Errors: PERMISSION_DENIED, UNSUPPORTED.
+  Op<ClockCorrection> clock_correct(const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::clock_options(in, options);
+      return aspen_clock_correct(handle(), &c, nullptr, 0, op);
+    });
+  }
+
   // Changes a collection atomically. A set takes no values; lists and cells take no keys. Errors:
   // WRONG_KIND, NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED.
   Op<CollectionResult> collection_write(CollectionKind kind, std::string_view name, CollectionAction action,
@@ -6662,8 +6714,8 @@ class ModuleOperations {
     });
   }
 
-  // Moves a running daemon to another host. After a failed migration it keeps running where it was. Errors:
-  // NOT_FOUND, REMOTE_ERROR, PERMISSION_DENIED.
+  // Moves a running daemon to another host. After a failed migration it keeps running where it was. By
+  // default it may take 10 minutes. Errors: NOT_FOUND, REMOTE_ERROR, PERMISSION_DENIED.
   Op<Migration> daemon_migrate(std::string_view name, const MigrateOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::migrate_options(in, options);

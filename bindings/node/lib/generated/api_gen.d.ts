@@ -755,6 +755,18 @@ export function subnetNodes(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<SubnetNode[]>;
 
+/** What is being corrected. */
+export interface ClockCorrection {
+  /** the most that a store's time is ahead; 0: none is */
+  shiftNs: number;
+}
+
+/** Runs the time of each store that is ahead at half speed until it is right. Nothing expires early. Needs
+ * `admin`. */
+export function clockCorrect(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<ClockCorrection>;
+
 /** keys with values */
 export const COLLECTION_KIND_MAP: 0;
 
@@ -838,6 +850,12 @@ export interface CollectionItem {
   revision: bigint;
 }
 
+/** Where a feed begins. */
+export interface CollectionFeedInfo {
+  /** of its initial items; its changes come after that */
+  revision: bigint;
+}
+
 /** Changes a collection atomically. A set takes no values; lists and cells take no keys. */
 export function collectionWrite(
   node: NodeHandle, tag: number, timeoutNs: number, kind: number, name: string, action: number, keys: readonly Uint8Array[], values: readonly Uint8Array[], number: bigint, expected: readonly Uint8Array[],
@@ -855,8 +873,13 @@ export function collectionWait(
 
 /** Starts a stream: with `initial` the items of one revision, and with `follow` every later change. */
 export function collectionFeedOpen(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: number, name: string, initial: boolean, follow: boolean, local: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: number, name: string, initial: boolean, follow: boolean, local: boolean, revision: bigint,
 ): Promise<CollectionFeedHandle>;
+
+/** Returns the revision of a feed's items, without asking a member. */
+export function collectionFeedDescribe(
+  collectionFeed: CollectionFeedHandle, tag: number, timeoutNs: number,
+): Promise<CollectionFeedInfo>;
 
 /** Waits for the next items or changes. An empty batch is the end of the stream. */
 export function collectionFeedNext(
@@ -1264,7 +1287,8 @@ export function daemonSubscribe(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, pattern: string, life: bigint,
 ): Promise<void>;
 
-/** Moves a running daemon to another host. After a failed migration it keeps running where it was. */
+/** Moves a running daemon to another host. After a failed migration it keeps running where it was. By
+ * default it may take 10 minutes. */
 export function daemonMigrate(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, to: string, life: bigint,
 ): Promise<Migration>;

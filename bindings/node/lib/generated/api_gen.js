@@ -511,6 +511,20 @@ exports.subnetGetRules = (...args) => native.subnetGetRules(...args).then(readSu
 exports.subnetNodes = (...args) => native.subnetNodes(...args).then(readSubnetNodeList);
 
 /** @param {unknown[]} flat */
+function readClockCorrection(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      shiftNs: flat[at + 0],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} args */
+exports.clockCorrect = (...args) => native.clockCorrect(...args).then(readClockCorrection);
+
+/** @param {unknown[]} flat */
 function readCollectionResult(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 5) {
@@ -520,6 +534,17 @@ function readCollectionResult(flat) {
       key: flat[at + 2],
       value: flat[at + 3],
       priority: flat[at + 4],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readCollectionFeedInfo(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      revision: flat[at + 0],
     });
   }
   return records[0];
@@ -567,6 +592,8 @@ exports.collectionWrite = (...args) => native.collectionWrite(...args).then(read
 exports.collectionRead = (...args) => native.collectionRead(...args).then(readCollectionResult);
 exports.collectionWait = native.collectionWait;
 exports.collectionFeedOpen = native.collectionFeedOpen;
+/** @param {unknown[]} args */
+exports.collectionFeedDescribe = (...args) => native.collectionFeedDescribe(...args).then(readCollectionFeedInfo);
 /** @param {unknown[]} args */
 exports.collectionFeedNext = (...args) => native.collectionFeedNext(...args).then(readCollectionItemList);
 
