@@ -8,6 +8,8 @@
 namespace aspen::node {
 namespace {
 
+constexpr uint64_t kLongBacklog = 10'000;  // revisions or changes
+
 template <typename Request>
 OpenLists::Place place_of(Request request, uint64_t revision) {
   request.limit = 0;
@@ -79,8 +81,11 @@ struct LaterIndexPage {
       ASPEN_CO_TRY(kv::IndexScanReply page, co_await router.scan(cx, request));
       if (page.revision == listed_at) co_return page;
       ASPEN_CO_TRY(const kv::Index index, co_await find_index(cx));
-      const Result<> noted = co_await rt::timeout(
-          cx, time_for_the_past(cx), [&](rt::Cx& task) { return note_changes(task, index, page.revision); });
+      // Only a long backlog is given up. A slow cluster alone must not tear a scan.
+      const auto note = [&](rt::Cx& task) { return note_changes(task, index, page.revision); };
+      const bool far_behind = page.revision >= (undo ? undo->upto() : listed_at) + kLongBacklog;
+      auto noting = far_behind ? rt::timeout(cx, time_for_the_past(cx), note) : note(cx);
+      const Result<> noted = co_await std::move(noting);
       if (!noted) {
         undo.reset();
         if (!has_lost_revision(cx, noted.error())) co_return std::unexpected(noted.error());
@@ -119,8 +124,12 @@ struct LaterIndexPage {
                                    .progress_every = limits::kWatchProgressMin};
     ASPEN_CO_TRY(const std::unique_ptr<Watch> watch, co_await watches.open(cx, changes));
     watch->ask_mark();
-    while (undo->upto() < upto) {
+    const TimeNs late = cx.after(time_for_the_past(cx));
+    for (size_t read = 0; undo->upto() < upto;) {
+      if (read >= kLongBacklog && cx.now() >= late)
+        co_return fail(Code::LIMIT_EXCEEDED, "its changes are too many to read in time");
       ASPEN_CO_TRY(WatchItem item, co_await watch->next(cx));
+      read += item.events.size();
       if (item.events.empty() && item.revision < upto) {  // a follower that is about to apply it
         ASPEN_CO_CHECK(co_await cx.sleep(2 * kMillisecond));
         watch->ask_mark();

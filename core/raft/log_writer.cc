@@ -9,7 +9,7 @@ namespace aspen::raft {
 namespace {
 
 constexpr DurationNs kTimePerByte = 20;  // 50 MB/s
-constexpr DurationNs kOverdue = 500 * kMillisecond;
+constexpr DurationNs kOverdue = 250 * kMillisecond;
 
 DurationNs delay_of(DurationNs took, size_t bytes) {
   return std::max<DurationNs>(took - (static_cast<DurationNs>(bytes) * kTimePerByte), 0);

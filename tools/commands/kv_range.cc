@@ -9,8 +9,8 @@ namespace {
 
 constexpr const char* kExamples =
     R"(Lists all keys unless you give bounds. --start is inclusive and --end exclusive, in byte order. A
-large range is read in pages; each page is linearizable, but together they are not a snapshot.
-`revision` in the JSON is the first page's: watch from the next revision to miss no change. The table
+large range is read in pages, which are all of one revision.
+`revision` in the JSON is that one: watch from the next revision to miss no change. The table
 truncates long values.
 
 Examples:

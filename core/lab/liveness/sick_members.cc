@@ -1,5 +1,6 @@
 #include "core/lab/liveness/sick_members.h"
 
+#include "core/modules/blob/blobs.h"
 #include "core/modules/fitness/fitness.h"
 #include "core/modules/monitor/monitor.h"
 
@@ -63,6 +64,30 @@ void start(Stage& stage, size_t member) {
               [&] { return stage.cluster.member(member).engine() != nullptr; });
 }
 
+// Until the last members return, nobody can tell whose clock is right.
+void start_beside_a_slow_clock(Stage& stage, size_t first) {
+  const size_t size = stage.cluster.size();
+  stage.cluster.member(first).host()->jump_wall(-kWrongBy / 2);
+  for (size_t i = 1; i <= size / 2; ++i) start(stage, (first + i) % size);
+  stage.expect("a write", kHandOverTime, stage.put());
+  stage.world.run_for(kHandOverTime);
+  const auto digest = std::make_shared<std::string>();
+  const auto put = [digest](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+    ASPEN_CO_TRY(const auto info,
+                 co_await at.engine->modules().get<blob::Blobs>().put(cx, "data", {.ttl = 3600 * kSecond}));
+    *digest = info.digest;
+    co_return Result<>();
+  };
+  stage.expect("a put of a blob", 3 * kHandOverTime, stage.begin(*stage.client, put));
+  for (size_t i = 0; i < size; ++i) start(stage, i);
+  const auto check = [&stage, digest](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+    ASPEN_CO_TRY(const auto info, co_await at.engine->modules().get<blob::Blobs>().stat(cx, *digest));
+    stage.require(!info.pins.empty(), "a pin of an hour still holds");
+    co_return Result<>();
+  };
+  stage.expect("a look at the blob", kHandOverTime, stage.begin(*stage.client, check));
+}
+
 }  // namespace
 
 void slow_a_disk(Stage& stage) {
@@ -90,10 +115,11 @@ void hang_a_disk(Stage& stage) {
   set_sync_time(sick, 12 * kSecond);
   stage.expect_watched_put(kHungWatchTime);
   stage.expect_watched_put(kPrompt);
-  sick.disk().set_faults({});  // what has begun takes its time
   stage.expect_lock_held();
   stage.finish_calls(kPrompt);
-  stage.world.run_for(180 * kSecond);
+  sick.disk().set_faults({});
+  stage.cluster.crash(*stage.cluster.index_of(sick),
+                      DiskCrash::power_cut);  // what has begun would take minutes
 }
 
 void slow_all_disks(Stage& stage) {
@@ -173,7 +199,7 @@ void restart_one_alone(Stage& stage) {
         co_return Result<>();
       });
   if (!damaged) stage.expect("a stale read without a quorum", kSecond, read);
-  for (size_t i = 0; i < stage.cluster.size(); ++i) start(stage, i);
+  start_beside_a_slow_clock(stage, member);
   stage.expect("a stale read", kHandOverTime, read);
   expect_time_ahead(stage, 0);
 }

@@ -42,6 +42,10 @@ struct Parts {
 
   const NodeId& self() const { return context.identity.id(); }
   WallNs wall_now() const { return fitness.wall_now(); }
+  // So that a pin does not end early if the clock turns out to have been behind.
+  DurationNs safe_ttl(DurationNs ttl) const {
+    return ttl > kRestoreTtl ? std::min(ttl + fitness.clock_doubt(), kTtlMax) : ttl;
+  }
   // For a reader or writer that uses these connections.
   size_t window_chunks(const std::ranges::range auto& nodes) const {
     size_t bytes = 0;

@@ -225,7 +225,7 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
     entry.object.clear();
     if (entry.coding && request.replicas > entry.coding->code.replicas()) entry.coding->wanted = false;
     ASPEN_CHECK(keeper_.enlist(entry));
-    ASPEN_CHECK(add_pin(entry, request.pin, request.ttl, parts_.wall_now(), call.who));
+    ASPEN_CHECK(add_pin(entry, request.pin, parts_.safe_ttl(request.ttl), parts_.wall_now(), call.who));
     return true;
   };
   ASPEN_CO_TRY(const auto lock, co_await files.lock(cx, layout.digest));
@@ -287,7 +287,7 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& re
         (entry.coding && entry.coding->count(members) >= entry.coding->code.data);
     if (!held && entry.location.empty() && entry.object.empty() && !entry.pinned(parts_.wall_now()))
       return no_such_blob(entry.digest);
-    ASPEN_CHECK(add_pin(entry, pin, request.ttl, parts_.wall_now(), call.who));
+    ASPEN_CHECK(add_pin(entry, pin, parts_.safe_ttl(request.ttl), parts_.wall_now(), call.who));
     return true;
   };
   ASPEN_CO_TRY(const Entry entry, co_await parts_.catalog.update(cx, request.digest, change));
@@ -335,7 +335,7 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const LinkOutsid
       *std::ranges::find_if(prefixes, [&](const Bytes& one) { return pin.starts_with(one); });
   bool upgraded = true;
   const auto add = [&](Entry& entry) -> Result<bool> {
-    ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now(), Pinner::of(call.who)));
+    ASPEN_CHECK(entry.pin(pin, parts_.safe_ttl(request.ttl), parts_.wall_now(), Pinner::of(call.who)));
     if (upgraded) {
       ASPEN_CHECK(entry.link({prefix, request.location}, Pinner::of(call.who)));
       return true;

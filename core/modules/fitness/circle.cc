@@ -32,6 +32,7 @@ bool Circle::includes(const NodeId& node) const {
 }
 
 const Circle::Peer* Circle::heard(const NodeId& node) const {
+  if (endpoint_.find_open(node) == nullptr) return nullptr;
   const auto found = peers_.find(node);
   return found != peers_.end() && executor_.now() - found->second.heard_at < kBeatLifetime ? &found->second
                                                                                            : nullptr;
@@ -109,9 +110,13 @@ void Circle::settle_clock() {
       known.push_back(own_offset_);
   }
   std::optional<DurationNs>& held = ground_.journal.standing().clock_offset;
-  held = alone || ASPEN_MUTANT("fitness-trusts-its-own-clock")
-             ? std::nullopt
-             : agree_on_clock(held, std::move(known), voters);
+  if (alone || ASPEN_MUTANT("fitness-trusts-its-own-clock")) return held.reset();
+  const std::optional<ClockBounds> bounds = bound_clock(std::move(known), voters);
+  if (!bounds || (held && ASPEN_MUTANT("fitness-ignores-the-majority-clock"))) return;
+  // At first as early as is possible, because stamps cannot be taken back.
+  held = bounds->clamp(held.value_or(ground_.last_stamp - executor_.env().now()));
+  const DurationNs later = bounds->latest - *held;
+  if (doubt_ != 0) doubt_ = later > raft::Standing::kClockTolerance ? later : 0;
 }
 
 void Circle::settle_disk() {

@@ -20,6 +20,7 @@ class Circle {
     raft::LogWriter& journal;
     node::Groups& groups;
     std::function<std::span<const raft::Member>()> members;
+    WallNs last_stamp = 0;  // a clock before it is wrong
   };
   Circle(rt::Executor& executor, net::Endpoint& endpoint, const NodeId& self, Ground ground,
          DurationNs election);
@@ -31,6 +32,8 @@ class Circle {
   bool receive(const NodeId& from, const Beat& beat);
   // 0 unless the disk is slow.
   DurationNs slowness() const { return disk_.slow() ? disk_.delay().value_or(0) : 0; }
+  // How much later it may really be. 0 once a majority has agreed.
+  DurationNs doubt() const { return doubt_.value_or(0); }
 
  private:
   struct Peer {
@@ -53,6 +56,7 @@ class Circle {
   DiskJudge disk_;
   std::map<NodeId, Peer> peers_;
   DurationNs own_offset_ = 0;
+  std::optional<DurationNs> doubt_;
   uint64_t epoch_;
   bool stepped_ = false;
 };

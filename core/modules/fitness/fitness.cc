@@ -73,6 +73,11 @@ bool Fitness::slow() const {
   return has_journal() && node_.logs()->writer().standing().slow;
 }
 
+DurationNs Fitness::clock_doubt() const {
+  const auto members = circles_.find(kMembersCircle);
+  return members != circles_.end() ? members->second.doubt() : 0;
+}
+
 void Fitness::add_circle(Circle::Ground ground) {
   if (endpoint_ == nullptr) return;
   const uint64_t number = ground.number;
@@ -85,7 +90,8 @@ void Fitness::add_circle(Circle::Ground ground) {
 void Fitness::open_own_circle() {
   if (circles_.contains(kMembersCircle) || !has_journal()) return;
   add_circle({kMembersCircle, node_.logs()->writer(), *node_.groups(),
-              [this] { return std::span(node_.roster().members); }});
+              [this] { return std::span(node_.roster().members); },
+              node_.replica() != nullptr ? node_.replica()->driver().core().log().last_time() : 0});
 }
 
 void Fitness::connection_began(net::Connection& connection) {

@@ -21,6 +21,8 @@ class Fitness final : public module::Module {
   // As raft::Standing's. On a client: its own clock, and false.
   WallNs wall_now() const;
   bool slow() const;
+  // As Circle::doubt. What must not expire early lasts so much longer.
+  DurationNs clock_doubt() const;
   // The disk is wanted for something other than the journal, so it is measured even if that is idle.
   void note_disk_use() { disk_wanted_ = true; }
   // Replaces the circle of that number.

@@ -9,7 +9,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (!codec::refused_or_canonical<fitness::Frame>(bytes)) std::abort();
   const auto beat = codec::decode<fitness::Beat>(bytes, "input");
   if (!beat) return 0;
-  if (fitness::agree_on_clock(7, {7, beat->wall, 7}, 3) != 7) std::abort();
+  if (fitness::bound_clock({7, beat->wall, 7}, 3)->clamp(0) != 7) std::abort();
   fitness::DiskJudge judge(1);
   judge.judge(kMillisecond, std::array{*beat, *beat});
   if (judge.slow()) std::abort();

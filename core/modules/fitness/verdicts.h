@@ -8,11 +8,15 @@
 
 namespace aspen::fitness {
 
-// Moves `held` no further than a majority of the voters' clocks demands. `known` has the offsets of those
-// that are heard. Without a held one it is the earliest that is possible, because stamps cannot be taken
-// back.
-std::optional<DurationNs> agree_on_clock(std::optional<DurationNs> held, std::vector<DurationNs> known,
-                                         size_t voters);
+// A majority's clocks are not before `earliest`, and a majority's are not after `latest`.
+struct ClockBounds {
+  DurationNs earliest, latest;
+
+  DurationNs clamp(DurationNs offset) const { return std::clamp(offset, earliest, latest); }
+};
+
+// `known` has the offsets of the voters that are heard. Empty if they are no majority.
+std::optional<ClockBounds> bound_clock(std::vector<DurationNs> known, size_t voters);
 
 class DiskJudge {
  public:

@@ -11,6 +11,11 @@ constexpr DurationNs kEightHours = kSecond * 8 * 3600;
 const Beat kFast{.sync_delay = kMillisecond};
 const Beat kSlow{.sync_delay = kSecond};
 
+DurationNs agree_on_clock(DurationNs held, std::vector<DurationNs> known, size_t voters) {
+  const std::optional<ClockBounds> bounds = bound_clock(std::move(known), voters);
+  return bounds ? bounds->clamp(held) : held;
+}
+
 bool slow_after(DiskJudge& judge, int rounds, std::optional<DurationNs> own, const std::vector<Beat>& peers) {
   for (int i = 0; i < rounds; ++i) judge.judge(own, peers);
   return judge.slow();
@@ -33,11 +38,6 @@ TEST(AgreeOnClock, AMajorityIsFollowed) {
   }
 }
 
-TEST(AgreeOnClock, AfterAStartTheEarlierOfTwoCounts) {
-  EXPECT_EQ(agree_on_clock({}, {kEightHours}, 3), std::nullopt);
-  EXPECT_EQ(agree_on_clock({}, {kEightHours, 0}, 3), 0);
-}
-
 TEST(DiskJudge, OnlyALastingDifferenceCounts) {
   DiskJudge judge(3);
   EXPECT_FALSE(slow_after(judge, 2, kSecond, {kFast, kFast}));
@@ -45,6 +45,15 @@ TEST(DiskJudge, OnlyALastingDifferenceCounts) {
   EXPECT_TRUE(slow_after(judge, 3, 50 * kMillisecond, {kFast, kFast}));
   EXPECT_TRUE(slow_after(judge, 2, kMillisecond, {kFast, kFast}));
   EXPECT_FALSE(slow_after(judge, 1, kMillisecond, {kFast, kFast}));
+}
+
+TEST(DiskJudge, AStallCountsSoonerUnlessAllStall) {
+  const Beat stalling{.sync_delay = 300 * kMillisecond};
+  for (const Beat& peer : {kFast, stalling}) {
+    DiskJudge judge(3);
+    EXPECT_FALSE(slow_after(judge, 1, 500 * kMillisecond, {kFast, kFast}));
+    EXPECT_EQ(slow_after(judge, 1, 1500 * kMillisecond, {peer, peer}), peer.sync_delay == kFast.sync_delay);
+  }
 }
 
 TEST(DiskJudge, ItTakesAFasterMajority) {
