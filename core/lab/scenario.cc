@@ -543,7 +543,6 @@ const std::vector<Scenario>& table() {
        .duration = 2 * kSecond,
        .faults = only({Fault::partition, Fault::one_way, Fault::loss, Fault::reset, Fault::pause,
                        Fault::crash, Fault::power_cut}),
-       .cluster = {.client_machines = 0},
        .pause_mean = 200 * kMillisecond,
        .script = writer,
        .load = liveness::make_drill,

@@ -42,7 +42,7 @@ void pause_a_host(Stage& stage) {
   for (net::Connection* connection : host.endpoint()->connections()) connection->user_data = &stage;
   const TimeNs began = stage.world.now();
   host.pause();
-  stage.call_impatiently(false, {.provider = stage.hosts[0].id});
+  stage.call_impatiently(false, {.provider = stage.hosts[0].id}, kSurvivedSilence + (kPrompt / 4));
   const size_t started = stage.hosts[0].calls;
   expect_work_goes_elsewhere(stage);
   stage.expect("a call that may be repeated", began + kMoveTime - stage.world.now(), repeatable);
@@ -53,7 +53,8 @@ void pause_a_host(Stage& stage) {
   host.resume();
   stage.finish_calls(kSecond);
   stage.expect_news(kSecond);
-  stage.require(stage.hosts[0].calls == started, "a call that was abandoned during the pause does not start");
+  stage.require(stage.hosts[0].calls == started,
+                "a call does not start whose cancellation follows the pause");
   stage.expect("a call after the pause", kMoveTime, stage.call({.provider = stage.hosts[0].id}));
   const auto kept = std::ranges::count(host.endpoint()->connections(), &stage, &net::Connection::user_data);
   stage.require(std::cmp_equal(kept, connected), "the host keeps its connections");
@@ -286,6 +287,7 @@ class DrillLoad final : public Load {
 
 void adapt_cluster(uint64_t seed, ClusterOptions& options) {
   options.members = std::max<size_t>(options.members, 3);  // a majority must be left
+  options.client_machines = 0;                             // the stage has its own
   options.transport = transport_of(seed);
   options.configure = [seed](const Machine&, node::NodeOptions& member) {
     member.network.forward = drill_of(seed).forward;

@@ -57,6 +57,17 @@ void cut_all_power(Stage& stage) {
   }
 }
 
+void lose_hints(Stage& stage, Disk& disk) {
+  const auto erase = [&]() -> Result<> {
+    ASPEN_TRY(const auto hints, disk.mount()->open_directory("node/hints"));
+    ASPEN_TRY(const std::vector<std::string> names, hints->list());
+    for (const std::string& name : names) ASPEN_CHECK(hints->remove(name));
+    return hints->sync();
+  };
+  stage.require(erase().has_value(), "the hints can be erased");
+  disk.crash(DiskCrash::process_kill);
+}
+
 void start(Stage& stage, size_t member) {
   stage.cluster.keep_off(member, false);
   stage.cluster.restart(member);
@@ -188,7 +199,8 @@ void restart_one_alone(Stage& stage) {
   const uint64_t served = machine.replica()->machine().applied();
   write_for(stage, 2 * kSecond);
   cut_all_power(stage);
-  const bool damaged = stage.random.chance(0.5) && machine.disk().flip_bit("node/hints");
+  const bool damaged = stage.random.chance(0.5);
+  if (damaged) lose_hints(stage, machine.disk());
   stage.world.events().skipped += kWrongBy;
   start(stage, member);
   if (stage.world.violation()) return;

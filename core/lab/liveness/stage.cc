@@ -89,6 +89,7 @@ void Stage::await(std::string_view what, DurationNs limit, const std::function<b
 
 Stage::Pending Stage::begin(Machine& at, VisitBody body) {
   auto pending = std::make_shared<std::optional<Result<>>>();
+  if (world.violation()) return pending;
   visit(world, cluster, at, Random(random.next()), kNever, "stage",
         [pending, body = std::move(body)](rt::Cx& cx, Visit here) -> rt::Task<Result<>> {
           *pending = co_await body(cx, here);
@@ -179,14 +180,14 @@ Stage::Pending Stage::publish(const std::string& channel, size_t count, Machine*
                });
 }
 
-Stage::Pending Stage::call_impatiently(bool streams, const rpc::CallOptions& options) {
-  return begin(*client, [streams, options](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+Stage::Pending Stage::call_impatiently(bool streams, const rpc::CallOptions& options, DurationNs patience) {
+  return begin(*client, [streams, options, patience](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
     rt::Region calling(cx);
     calling.spawn("call", [&](rt::Cx& task) {
       return streams ? read_stream(task, at, "work.echo", options)
                      : call_once(task, at, "work.echo", {}, options);
     });
-    std::ignore = co_await cx.sleep(kPrompt / 2);
+    std::ignore = co_await cx.sleep(patience);
     calling.cancel({rt::CancelKind::user, "it takes too long"});
     co_await calling.close();
     co_return Result<>();

@@ -48,8 +48,9 @@ class Stage {
   Pending call(rpc::CallOptions options = {}, Machine* at = nullptr, size_t bytes = 0);
   // Publishes so many messages, and flushes.
   Pending publish(const std::string& channel, size_t count, Machine* at = nullptr);
-  // A call that is abandoned within kPrompt: by a cancel, or as a stream that is closed.
-  Pending call_impatiently(bool streams, const rpc::CallOptions& options = {});
+  // A call that is abandoned: by a cancel, or as a stream that is closed.
+  Pending call_impatiently(bool streams, const rpc::CallOptions& options = {},
+                           DurationNs patience = kPrompt / 2);
 
   // A call and a stream that run on the first host until finish_calls().
   void start_calls();

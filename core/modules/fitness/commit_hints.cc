@@ -9,7 +9,7 @@ namespace {
 
 constexpr const char* kHintsFolder = "hints";
 constexpr const char* kHintsFile = "commits";
-constexpr DurationNs kSyncsPerSave = 2;  // of the file and of its directory
+constexpr DurationNs kSyncsPerSave = 3;  // see write_kept_file
 
 }  // namespace
 
