@@ -140,7 +140,9 @@ async def raft_group(burst: Burst) -> None:
     assert json.loads(await founder.query(timeout=WAIT)) == burst.numbers
 
 
-@row("collection_write collection_read collection_feed_open collection_feed_describe collection_feed_next", size_max=MIB)
+@row(
+    "collection_write collection_read collection_feed_open collection_feed_describe collection_feed_next", size_max=MIB
+)
 async def map_entries(burst: Burst) -> None:
     entries = burst.node.map(NAME)
     async with entries.watch(timeout=WAIT) as watch:

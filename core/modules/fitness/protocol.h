@@ -2,8 +2,8 @@
 // hints.
 #pragma once
 
+#include "core/base/limits.h"
 #include "core/module/codec.h"
-#include "core/raft/limits.h"
 
 namespace aspen::fitness {
 

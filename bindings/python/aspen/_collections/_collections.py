@@ -213,7 +213,7 @@ class PriorityQueue(_Collection):
 
     def items(self, *, local: bool = False, timeout: float | None = None) -> Items[PriorityItem]:
         """The items at one revision, in order."""
-        return Items(self, Listing(self, local, timeout, lambda item: PriorityItem(item.key, item.priority, item.value)))
+        return Items(self, Listing(self, local, timeout, lambda one: PriorityItem(one.key, one.priority, one.value)))
 
 
 class Registry(RegistryCalls):
