@@ -22,6 +22,9 @@ class Length(aspen.Daemon):
         self.data = event.data[:1]
 
     def snapshot(self):
+        # A refused event makes a checkpoint due, which would free the log while the test looks at it.
+        if self.data:
+            raise RuntimeError("no checkpoint")
         return self.data
 
     def restore(self, state):
