@@ -18,7 +18,11 @@ struct NodeId {
 
   std::array<uint8_t, kSize> key{};
 
-  auto operator<=>(const NodeId&) const = default;
+  // The first byte nearly always decides, and saves a call of memcmp.
+  bool operator==(const NodeId& other) const { return key[0] == other.key[0] && key == other.key; }
+  std::strong_ordering operator<=>(const NodeId& other) const {
+    return key[0] != other.key[0] ? key[0] <=> other.key[0] : key <=> other.key;
+  }
   BytesView view() const { return as_bytes(key.data(), key.size()); }
   std::string to_string() const;
   // The first eight characters, for logs.

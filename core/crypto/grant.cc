@@ -135,7 +135,7 @@ Issuer next_issuer(Membership before, const Grant& grant) {
 }
 
 // Every rule but expiry and those about the last link.
-Result<Issuer> follow(const NetworkId& network, const GrantChain& chain) {
+Result<Issuer> follow(const NetworkId& network, const GrantChain& chain, size_t known_links = 0) {
   if (chain.size() > limits::kGrantChainMax) {
     return fail(Code::NOT_A_MEMBER, "membership chain has {} links; at most {}", chain.size(),
                 limits::kGrantChainMax);
@@ -146,8 +146,8 @@ Result<Issuer> follow(const NetworkId& network, const GrantChain& chain) {
     if (std::string rule = broken_rule(issuer, grant); !rule.empty()) {
       return fail(Code::NOT_A_MEMBER, "link {} of the membership chain {}", i + 1, rule);
     }
-    if (!verify(issuer.key, hash_view(signed_hash(network, grant)),
-                as_bytes(grant.signature.data(), grant.signature.size()))) {
+    if (i >= known_links && !verify(issuer.key, hash_view(signed_hash(network, grant)),
+                                    as_bytes(grant.signature.data(), grant.signature.size()))) {
       return fail(Code::NOT_A_MEMBER, "link {} of the membership chain is not signed by {} of network {}",
                   i + 1, i == 0 ? "the root key" : "the link before it", network.short_string());
     }
@@ -213,10 +213,25 @@ Result<Membership> verify_links(const NetworkId& network, const GrantChain& chai
   return std::move(last.powers);
 }
 
+size_t VerifiedChains::known_links(const GrantChain& chain) const {
+  ptrdiff_t most = 0;
+  for (const GrantChain& known : chains_)
+    most = std::max(most, std::ranges::mismatch(chain, known).in1 - chain.begin());
+  return static_cast<size_t>(most);
+}
+
+void VerifiedChains::add(const GrantChain& chain) {
+  constexpr size_t kChainsMax = 16;
+  if (known_links(chain) + 1 >= chain.size()) return;
+  if (chains_.size() == kChainsMax) chains_.erase(chains_.begin());
+  chains_.push_back(chain);
+}
+
 Result<Membership> verify_chain(const NetworkId& network, const GrantChain& chain, const NodeId& subject,
-                                WallNs now) {
+                                WallNs now, VerifiedChains* verified) {
   if (chain.empty()) return fail(Code::NOT_A_MEMBER, "the membership chain is empty");
-  ASPEN_TRY(Issuer last, follow(network, chain));
+  ASPEN_TRY(Issuer last, follow(network, chain, verified != nullptr ? verified->known_links(chain) : 0));
+  if (verified != nullptr) verified->add(chain);
   if (last.kind != GrantKind::node) {
     return fail(Code::NOT_A_MEMBER, "the last link of the membership chain is of kind {}, not node",
                 kind_name(last.kind));

@@ -103,9 +103,21 @@ struct Membership {
   Result<> require_some(Permission permission) const;
 };
 
+// The chains of one network that were verified last. Nodes with the same ticket differ only in their last
+// link, so the signatures before it need one check for all of them.
+class VerifiedChains {
+ public:
+  // How many of its first links are those of a verified chain.
+  size_t known_links(const GrantChain& chain) const;
+  void add(const GrantChain& chain);
+
+ private:
+  std::vector<GrantChain> chains_;
+};
+
 // Errors: NOT_A_MEMBER naming the link and the rule it breaks; GRANT_EXPIRED.
 Result<Membership> verify_chain(const NetworkId& network, const GrantChain& chain, const NodeId& subject,
-                                WallNs now);
+                                WallNs now, VerifiedChains* verified = nullptr);
 
 // The same for a chain that empowers an issuer: its last link may be of any kind and subject. An empty chain
 // stands for the root itself. Errors: NOT_A_MEMBER, GRANT_EXPIRED.

@@ -78,6 +78,18 @@ class GrantTest : public testing::Test {
   GrantChain chain_;
 };
 
+TEST_F(GrantTest, AVerifiedChainVouchesOnlyForTheSameLinks) {
+  VerifiedChains verified;
+  ASSERT_TRUE(verify_chain(root_.id(), chain_, node_.id(), kNow, &verified));
+  EXPECT_FALSE(verify_chain(root_.id(), chain_, node_.id(), kNow + kSecond, &verified));
+  for (size_t link = 0; link < chain_.size(); ++link) {
+    GrantChain forged = chain_;
+    forged[link].revocation_id[0] ^= 1;
+    EXPECT_FALSE(verify_chain(root_.id(), forged, node_.id(), kNow, &verified));
+    EXPECT_EQ(verified.known_links(forged), link);
+  }
+}
+
 TEST_F(GrantTest, AValidChainYieldsItsNarrowestPowers) {
   Result<Membership> membership = verify_chain(root_.id(), chain_, node_.id(), kNow);
   ASSERT_TRUE(membership) << membership.error().to_string();

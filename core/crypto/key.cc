@@ -59,10 +59,24 @@ Signature KeyPair::sign(BytesView message) const {
   return signature;
 }
 
-bool verify(const NodeId& key, BytesView message, BytesView signature) {
+namespace {
+
+bool verify_with_sodium(const NodeId& key, BytesView message, BytesView signature) {
   return signature.size() == kSignatureBytes &&
          crypto_sign_verify_detached(byte_data(signature), byte_data(message), message.size(),
                                      key.key.data()) == 0;
+}
+
+thread_local Verifier current_verifier = verify_with_sodium;
+
+}  // namespace
+
+bool verify(const NodeId& key, BytesView message, BytesView signature) {
+  return current_verifier(key, message, signature);
+}
+
+Verifier exchange_verifier(Verifier verifier) {
+  return std::exchange(current_verifier, verifier);
 }
 
 }  // namespace aspen::crypto

@@ -39,4 +39,9 @@ class KeyPair {
 
 bool verify(const NodeId& key, BytesView message, BytesView signature);
 
+// Takes the place of verify() on this thread. The lab charges CPU time there.
+using Verifier = bool (*)(const NodeId& key, BytesView message, BytesView signature);
+// Returns the one that it replaces.
+Verifier exchange_verifier(Verifier verifier);
+
 }  // namespace aspen::crypto
