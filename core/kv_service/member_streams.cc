@@ -41,6 +41,7 @@ net::Stream* MemberStreams::stream(Traffic traffic) const {
 
 void MemberStreams::adopt(Traffic traffic, net::Stream& stream) {
   outgoing(traffic) = {std::make_unique<net::FrameQueue>(executor_, stream, kUnsentRequestBytesMax)};
+  stream.await_while([this] { return !pending_.empty(); });
   stream.on_drain([this, traffic] { outgoing(traffic).queue->flush(); });
   stream.on_frame([this, traffic, &stream](const Bytes& frame) {
     Result<IdentifiedResponse> answer = decode_response(frame);

@@ -75,6 +75,8 @@ class RequestStreams::Shared : public std::enable_shared_from_this<Shared> {
     from->reads = std::make_shared<ReadQueue>(turns_, [&replies = from->replies, &stream] {
       return stream.connection().short_of_buffers() ? ReadQueue::kBytesMax : replies.bytes();
     });
+    stream.await_while(
+        [weak = std::weak_ptr(from)] { return !weak.expired() && weak.lock()->unanswered > 0; });
     stream.on_drain([from] {
       from->replies.flush();
       from->reads->resume();

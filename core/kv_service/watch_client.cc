@@ -6,6 +6,7 @@
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/kv/limits.h"
+#include "core/module/area.h"
 #include "core/net/limits.h"
 #include "core/rt/backoff.h"
 
@@ -265,7 +266,12 @@ rt::Task<Result<>> WatchClient::begin_at(rt::Cx& cx, Watch& watch, NodeId member
   ASPEN_CO_TRY(net::Connection * connection, co_await router_.connection(cx, member));
   ASPEN_CO_TRY(Link * link, this->link(*connection));
   const uint64_t id = ++last_id_;
-  ASPEN_CO_CHECK(link->stream->send(encode(WatchCall(watch.cursor_.open(id)))));
+  WatchOpen open = watch.cursor_.open(id);
+  // Every user of channels watches their policies. That needs no pings: the mesh announces changes too.
+  if (keyspace_ == kv::Keyspace::user ||
+      open.request.start != module::system_key(module::Area::channel_policy, {}))
+    link->stream->await_while(nullptr);
+  ASPEN_CO_CHECK(link->stream->send(encode(WatchCall(std::move(open)))));
   link->watches.emplace(id, &watch);
   watch.place_ = Watch::Place::member;
   watch.id_ = id;
@@ -279,6 +285,7 @@ Result<WatchClient::Link*> WatchClient::link(net::Connection& connection) {
             router_.open_stream(connection, keyspace_ == kv::Keyspace::user ? kWatch : kSystemWatch));
   Link& link = links_[member];
   link.stream = stream;
+  stream->await_while([] { return false; });
   stream->on_frame([this, member](Bytes frame) { received(member, frame); });
   stream->on_close([this, member](const Error& why) { closed(member, why); });
   return &link;

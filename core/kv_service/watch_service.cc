@@ -151,6 +151,7 @@ void WatchService::accept(net::Stream& stream, std::string_view store) {
   const net::Connection& connection = stream.connection();
   peer->caller = Caller::peer(connection.peer(), crypto::inside_store(connection.membership(), store));
   peer->stream = &stream;
+  stream.await_while([] { return false; });  // it is the watcher who waits
   stream.on_close([this, peer](const Error&) { closed(peer); });
   stream.on_frame([this, peer](Bytes frame) {
     auto call = decode_watch_call(frame);

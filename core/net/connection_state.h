@@ -69,6 +69,7 @@ struct ConnectionState final : Connection {
   DialRace race;
   Link* link = nullptr;
   bool was_dialed = false;  // the link it was connected by
+  TimeNs dialed_at = 0;
   TimeNs connected_at = 0;
   Acceptance acceptance;
   std::optional<Error> why;

@@ -28,7 +28,8 @@ Result<Connection*> EndpointImpl::connect(const NodeId& peer, const std::string&
   state.address = address;
   state.announced = true;
   state.was_dialed = true;
-  state.wait.arm(executor_.env().now() + options_.handshake_timeout);
+  state.dialed_at = executor_.env().now();
+  state.wait.arm(state.dialed_at + options_.handshake_timeout);
   if (Result<> added = add_to_race(state, address); !added) {
     // A relay may speak the address family that this socket does not.
     const Result<Address> numeric = Address::parse(address);
@@ -141,6 +142,10 @@ void EndpointImpl::end_if_lost(ConnectionState& state) {
 }
 
 void EndpointImpl::dial_timed_out(ConnectionState& state) {
+  if (!state.race.links.empty()) {
+    const TimeNs later = state.dialed_at + options_.handshake_timeout + handshake_allowance(executor_);
+    if (later > executor_.now()) return state.wait.arm(later);
+  }
   std::string message = fmt::format("node {} at {} did not answer within {} ms", state.peer_id.short_string(),
                                     state.address, options_.handshake_timeout / kMillisecond);
   if (!state.race.resolving.empty()) message += "; its host name is still being resolved";

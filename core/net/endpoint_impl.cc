@@ -50,8 +50,15 @@ Result<> check(const EndpointOptions& options) {
 
 void EndpointImpl::start() {
   auto readable = [this] {
-    TimeNs now = executor_.env().now();
-    socket_->receive([this, now](const Address& from, BytesView packet) { receive(from, packet, now); });
+    // A node that is behind reads on. One acknowledgement then covers more, and its timers see what has come.
+    constexpr int kCatchUpBatches = 32;
+    for (int left = executor_.lateness() >= rt::Lateness::kFirstStep ? kCatchUpBatches : 1; left > 0;
+         --left) {
+      const TimeNs now = executor_.env().now();
+      const uint64_t before = accepts_.packets();
+      socket_->receive([this, now](const Address& from, BytesView packet) { receive(from, packet, now); });
+      if (accepts_.packets() - before < AcceptQueue::kBusyPackets) break;
+    }
   };
   auto writable = [this] { executor_.at_turn_end(flush_); };
   socket_->set_callbacks(readable, writable);
@@ -87,6 +94,7 @@ void EndpointImpl::send(const uint8_t* packet, size_t size, const Address& to, c
 
 void EndpointImpl::receive(const Address& from, BytesView packet, TimeNs now) {
   if (stopped_ || packet.empty() || ASPEN_BUGGIFY("net-packet-ignored")) return;
+  accepts_.count_packet();
   ngtcp2_version_cid header;
   int status = ngtcp2_pkt_decode_version_cid(&header, byte_data(packet), packet.size(), kCidBytes);
   if (status == NGTCP2_ERR_VERSION_NEGOTIATION) {
@@ -138,7 +146,7 @@ void EndpointImpl::receive_refusal(const Address& to, BytesView packet) {
 
 void EndpointImpl::accept(const Address& from, BytesView packet, const ngtcp2_pkt_hd& initial, TimeNs now) {
   if (!failed_.allows(from.to_string(), now)) return;  // the dialer repeats its packet
-  const Route tunnel{.peer = {}, .address = from};
+  if (accepts_.contains(cid_view(initial.dcid))) return;
   if (is_tunnel(from)) {
     // One handshake at a time and at a limited rate, so that strangers on TCP cannot crowd out those on UDP.
     failed_.add(from.to_string(), now);
@@ -148,29 +156,47 @@ void EndpointImpl::accept(const Address& from, BytesView packet, const ngtcp2_pk
   if (!quic::token(initial).empty()) original = stateless_.verify_retry(initial, from);
   // Half-open connections are cheap to ask for with a forged address; when they are many, the address has
   // to be proven first, and when they are too many newcomers wait.
-  if (half_open_ >= options_.handshakes_max) return;
+  const size_t pending = half_open_ + accepts_.size();
+  if (pending >= options_.handshakes_max) return;
   uint8_t answer[kPacketBytesMax];
-  bool prove = half_open_ >= options_.handshakes_max / 2 || ASPEN_BUGGIFY("net-prove-address");
+  // That also tells a dialer who has to wait that its path works.
+  bool prove = accepts_.size() >= AcceptQueue::kShortMax || pending >= options_.handshakes_max / 2 ||
+               ASPEN_BUGGIFY("net-prove-address");
   if (!original && prove) {
     return reply(answer, stateless_.retry(initial, from, answer, sizeof answer), from);
   }
-  if (links_.size() >= options_.connections_max) {
+  if (links_.size() + accepts_.size() >= options_.connections_max) {
     ngtcp2_ssize size =
         ngtcp2_crypto_write_connection_close(answer, sizeof answer, initial.version, &initial.scid,
                                              &initial.dcid, NGTCP2_CONNECTION_REFUSED, nullptr, 0);
     return reply(answer, size > 0 ? static_cast<size_t>(size) : 0, from);
   }
-  Result<std::unique_ptr<Link>> made =
-      Link::accept(context_, from, initial, original, is_tunnel(from) ? &tunnel : arriving_);
+  Initial dial{from, socket_->arrived_at(), Bytes(packet), original, {}};
+  if (is_tunnel(from)) {
+    dial.route = Route{.peer = {}, .address = from};
+    return begin_handshake(dial);
+  }
+  if (arriving_ != nullptr) dial.route = *arriving_;
+  accepts_.add(
+      Bytes(cid_view(initial.dcid)), [this, dial = std::move(dial)] { begin_handshake(dial); },
+      arriving_ != nullptr);
+}
+
+void EndpointImpl::begin_handshake(const Initial& initial) {
+  ngtcp2_pkt_hd header;
+  if (closing_ || stopped_ || ngtcp2_accept(&header, byte_data(initial.packet), initial.packet.size()) != 0)
+    return;
+  Result<std::unique_ptr<Link>> made = Link::accept(context_, initial.from, header, initial.original,
+                                                    initial.route ? &*initial.route : nullptr);
   if (!made) {
     log(LogLevel::error, "net: {}", made.error().to_string());
     return;
   }
   Link& link = adopt(*std::move(made));
-  link.source = socket_->arrived_at();
+  link.source = initial.arrived_at;
   link.counted = true;
   ++half_open_;
-  link.receive(from, packet, now);
+  link.receive(initial.from, initial.packet, executor_.env().now());
 }
 
 Link& EndpointImpl::adopt(std::unique_ptr<Link> link) {

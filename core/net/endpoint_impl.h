@@ -19,6 +19,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "core/net/accept_queue.h"
 #include "core/net/closed_links.h"
 #include "core/net/connection_state.h"
 #include "core/net/endpoint.h"
@@ -62,6 +63,7 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
     return peers_.at(peer)->dialed_addresses;
   }
   void ping_via(const Route& route) override { link_to(route.peer).ping_via(route); }
+  bool dial_is_queued(const NodeId& peer) const override;
   void dial_via(const Route& route) override;
   void receive_via(const Route& route, BytesView packet) override;
   void send_raw(BytesView packet, const Address& to, const Address& source) override;
@@ -85,6 +87,14 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
       keep->deliver();
     }
     EndpointImpl& impl;
+  };
+  // The first packet of a dial that has passed the limits.
+  struct Initial {
+    Address from;
+    Address arrived_at;
+    Bytes packet;
+    std::optional<ngtcp2_cid> original;
+    std::optional<Route> route;
   };
   struct CidHash {
     using is_transparent = void;
@@ -115,6 +125,7 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   void receive_unknown(const Address& from, BytesView packet, const ngtcp2_version_cid& header, TimeNs now);
   void receive_refusal(const Address& to, BytesView packet);
   void accept(const Address& from, BytesView packet, const ngtcp2_pkt_hd& initial, TimeNs now);
+  void begin_handshake(const Initial& initial);
   void send(const uint8_t* packet, size_t size, const Address& to, const Address& source);
   // Answers the packet that is being received.
   void reply(const uint8_t* packet, size_t size, const Address& to) {
@@ -171,6 +182,8 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   uint64_t next_link_ = 0;
   std::vector<uint64_t> dead_links_;
   size_t half_open_ = 0;  // accepted links without an accepted hello
+  AcceptQueue accepts_{executor_};
+  crypto::VerifiedChains verified_;
   ClosedLinks closed_links_;
   Absences absences_;
   std::deque<Address> strangers_;  // the last few senders of packets that belong to no connection

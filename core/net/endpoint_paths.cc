@@ -3,7 +3,6 @@
 
 #include "core/net/endpoint_impl.h"
 #include "core/net/quic.h"
-
 namespace aspen::net {
 namespace {
 
@@ -29,6 +28,13 @@ std::string Route::to_string() const {
   for (const NodeId& relay : relays)
     text += (&relay == &relays.front() ? " " : " and ") + relay.short_string();
   return text;
+}
+
+bool EndpointImpl::dial_is_queued(const NodeId& peer) const {
+  const auto known = peers_.find(peer);
+  return known != peers_.end() && std::ranges::any_of(known->second->race.links, [](const Link* one) {
+           return one->route() == nullptr && one->got_retry();
+         });
 }
 
 void EndpointImpl::dial_via(const Route& route) {

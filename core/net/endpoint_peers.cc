@@ -4,7 +4,6 @@
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/net/endpoint_impl.h"
-
 namespace aspen::net {
 
 ConnectionState& EndpointImpl::add_peer(const NodeId& peer) {
@@ -109,7 +108,8 @@ void EndpointImpl::link_hello(Link& link, Bytes frame) {
   Result<Hello> hello = decode_hello(frame);
   if (!hello) return refuse(link, hello.error());
   Hello ours = own_hello(link);
-  Result<Acceptance> acceptance = accept_hello(ours, *hello, *link.peer(), executor_.env().wall_now());
+  Result<Acceptance> acceptance =
+      accept_hello(ours, *hello, *link.peer(), executor_.env().wall_now(), &verified_);
   if (!acceptance) return refuse(link, acceptance.error());
   if (options_.admit) {
     const Result<> admitted = options_.admit(*link.peer(), acceptance->membership, link.dialed());

@@ -77,7 +77,8 @@ Result<Hello> decode_hello(BytesView frame) {
   return hello;
 }
 
-Result<Acceptance> accept_hello(const Hello& ours, const Hello& theirs, const NodeId& peer, WallNs now) {
+Result<Acceptance> accept_hello(const Hello& ours, const Hello& theirs, const NodeId& peer, WallNs now,
+                                crypto::VerifiedChains* verified) {
   if (theirs.version_min > ours.version_max || theirs.version_max < ours.version_min) {
     return fail(Code::UNSUPPORTED, "node {} speaks versions {} to {}; this node speaks {} to {}",
                 peer.short_string(), theirs.version_min, theirs.version_max, ours.version_min,
@@ -88,7 +89,7 @@ Result<Acceptance> accept_hello(const Hello& ours, const Hello& theirs, const No
                 theirs.network.short_string(), ours.network.short_string());
   }
   Acceptance acceptance;
-  auto membership = crypto::verify_chain(ours.network, theirs.membership, peer, now);
+  auto membership = crypto::verify_chain(ours.network, theirs.membership, peer, now, verified);
   if (!membership) {
     return fail(membership.error().code, "node {}: {}", peer.short_string(), membership.error().message);
   }

@@ -55,6 +55,7 @@ struct Acceptance {
 
 // Judges `theirs`, from the holder of key `peer`, by `ours`. Errors: UNSUPPORTED (no common version),
 // NOT_A_MEMBER (of another network, or see verify_chain), GRANT_EXPIRED.
-Result<Acceptance> accept_hello(const Hello& ours, const Hello& theirs, const NodeId& peer, WallNs now);
+Result<Acceptance> accept_hello(const Hello& ours, const Hello& theirs, const NodeId& peer, WallNs now,
+                                crypto::VerifiedChains* verified = nullptr);
 
 }  // namespace aspen::net

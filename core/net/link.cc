@@ -7,7 +7,6 @@
 #include "core/net/connection_state.h"
 #include "core/net/limits.h"
 #include "core/net/quic.h"
-
 namespace aspen::net {
 
 Link::Link(const LinkContext& context, bool dialed, const Address& remote, const Route* route)
@@ -97,24 +96,39 @@ void Link::reset_by_peer() {
 TimeNs Link::next_timer() const {
   ngtcp2_tstamp expiry = ngtcp2_conn_get_expiry(quic_);
   TimeNs at = expiry >= static_cast<ngtcp2_tstamp>(kNever) ? kNever : static_cast<TimeNs>(expiry);
-  if (phase_ < LinkPhase::established)
-    at = std::min({at, created_at_ + context_.handshake_timeout, handshake_silence_ends()});
+  if (phase_ < LinkPhase::established) at = std::min({at, handshake_ends(), handshake_silence_ends()});
   return at;
+}
+
+// A handshake that is given up for lateness would only be repeated.
+TimeNs Link::handshake_ends() const {
+  return created_at_ + context_.handshake_timeout + handshake_allowance(context_.executor);
 }
 
 // A new dial repeats its first packet sooner than an old one would.
 TimeNs Link::handshake_silence_ends() const {
-  return dialed_ && heard_at_ == created_at_ ? created_at_ + context_.options.unreachable_after : kNever;
+  return dialed_ && heard_at_ == created_at_
+             ? created_at_ + context_.options.unreachable_after + handshake_allowance(context_.executor)
+             : kNever;
 }
 
+// On a short path, QUIC repeats a packet a dozen times while a busy peer waits for its processor.
 void Link::arm_timer(TimeNs now) {
-  timer_.arm(std::max(next_timer(), now));
+  constexpr DurationNs kBackgroundRepeatTime = 100 * kMillisecond;
+  TimeNs at = next_timer();
+  const bool only_repeats = phase_ == LinkPhase::established && at > heard_at_ + (2 * kAckDelayMax) &&
+                            sending_.empty() && sending_little_.empty() && datagrams_out_.empty();
+  if (only_repeats && !liveness_.hurried())
+    at = std::max(at, wrote_at_ + kBackgroundRepeatTime + (2 * context_.executor.lateness()));
+  if (phase_ < LinkPhase::established)
+    at = std::max(at, wrote_at_ + (handshake_allowance(context_.executor) / 4));
+  timer_.arm(std::max(at, now));
 }
 
 void Link::handle_timer(TimeNs now) {
   expire_pacing(now);
   if (closed()) return;
-  if (phase_ < LinkPhase::established && now >= created_at_ + context_.handshake_timeout) {
+  if (phase_ < LinkPhase::established && now >= handshake_ends()) {
     std::string what = fmt::format("the node at {} did not answer within {} ms", where(),
                                    context_.handshake_timeout / kMillisecond);
     return close(Error(Code::UNAVAILABLE, std::move(what)), to_wire(Code::UNAVAILABLE),
@@ -278,6 +292,7 @@ void Link::finish(StreamState& stream) {
 }
 
 void Link::reset_stream(StreamState& stream, const Error& why) {
+  if (!stream.background) liveness_.hurry();
   if (stream.ended()) return;
   stream.discard_received();
   if (!closed()) {

@@ -93,6 +93,11 @@ struct LinkContext {
 // An acknowledgement that has no data to ride on waits this long; it bounds how late a loss is noticed.
 inline constexpr DurationNs kAckDelayMax = 2 * kMillisecond;
 
+// What a node that stays late adds to the times of a handshake.
+inline DurationNs handshake_allowance(const rt::Executor& executor) {
+  return std::clamp<DurationNs>(32 * (executor.lateness() - rt::Lateness::kFirstStep), 0, 10 * kSecond);
+}
+
 // A datagram of a subprotocol that no release has. It is acknowledged and dropped.
 inline constexpr BytesView kPingDatagram{"\0", 1};
 
@@ -130,6 +135,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   void set_route(Route route);
   // Where packets go, for people.
   std::string where() const { return route_ ? route_->to_string() : remote().to_string(); }
+  bool got_retry() const { return got_retry_; }
   TimeNs heard_at() const { return heard_at_; }
   Hash secret() const { return tls_->export_secret(); }
   DurationNs round_trip() const;
@@ -259,6 +265,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   bool holds_ack(TimeNs now) const;
   void mark_ready() { context_.owner.link_ready(*this); }
   void arm_timer(TimeNs now);
+  TimeNs handshake_ends() const;
   TimeNs handshake_silence_ends() const;
   TimeNs next_timer() const;
   // A batch of packets shares one `now`, which may be older than a time that ngtcp2 has already seen.
@@ -277,6 +284,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   MtuGuard mtu_;
   std::unique_ptr<Route> route_;
   TimeNs heard_at_ = created_at_;
+  TimeNs wrote_at_ = created_at_;
   LivenessDetector liveness_{context_.executor, context_.options, *this};
   bool liveness_news_ = false;
   bool ping_due_ = false;
@@ -291,6 +299,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   bool hello_received_ = false;
   bool confirmed_told_ = false;
   bool gave_way_ = false;
+  bool got_retry_ = false;
   bool ended_told_ = false;
   bool reset_received_ = false;
   std::unique_ptr<TlsSession> tls_;

@@ -6,7 +6,6 @@
 #include "core/base/mutant.h"
 #include "core/net/close_code.h"
 #include "core/net/link.h"
-
 namespace aspen::net {
 namespace {
 
@@ -77,12 +76,15 @@ void Link::note_received(uint64_t in_flight_before) {
   if (path.bytes_in_flight >= in_flight_before && received_payload_ < kBulkPayloadBytes)
     return liveness_.heard();
   const auto round_trip = std::min({path.smoothed_rtt, path.latest_rtt, path.min_rtt + kQueueingDelayMax});
+  const bool in_use = liveness_.hurried();
   liveness_.answered(path.bytes_in_flight > 0, static_cast<DurationNs>(round_trip));
   if (path.latest_rtt > path.min_rtt + NGTCP2_SECONDS) settling_pings_ = kSettlingPingsMax;
-  if (settling_pings_ == 0 || path.bytes_in_flight > 0) return;
+  if (settling_pings_ == 0 || path.bytes_in_flight > 0 || !in_use) return;
   // On a path that is still slow, more samples would not help.
   const bool inflated = path.smoothed_rtt > std::max(settled_round_trip(path), 2 * path.latest_rtt);
-  if (--settling_pings_ > 0 && inflated) ping();
+  if (--settling_pings_ == 0 || !inflated || context_.executor.lateness() > rt::Lateness::kFirstStep) return;
+  liveness_.hurry();
+  ping();
 }
 
 // True if the packet is withheld. `first`: of its flush. `in_flight` is from before the packet, and is

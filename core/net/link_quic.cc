@@ -58,6 +58,11 @@ struct LinkCallbacks {
     return 0;
   }
 
+  static int retry(ngtcp2_conn* quic, const ngtcp2_pkt_hd* header, void* user) {
+    link(user).got_retry_ = true;
+    return ngtcp2_crypto_recv_retry_cb(quic, header, user);
+  }
+
   static int handshake_completed(ngtcp2_conn*, void* user) {
     link(user).phase_ = LinkPhase::secured;
     return 0;
@@ -173,7 +178,7 @@ struct LinkCallbacks {
     callbacks.encrypt = ngtcp2_crypto_encrypt_cb;
     callbacks.decrypt = ngtcp2_crypto_decrypt_cb;
     callbacks.hp_mask = ngtcp2_crypto_hp_mask_cb;
-    callbacks.recv_retry = ngtcp2_crypto_recv_retry_cb;
+    callbacks.recv_retry = retry;
     callbacks.update_key = ngtcp2_crypto_update_key_cb;
     callbacks.delete_crypto_aead_ctx = ngtcp2_crypto_delete_crypto_aead_ctx_cb;
     callbacks.delete_crypto_cipher_ctx = ngtcp2_crypto_delete_crypto_cipher_ctx_cb;
@@ -279,6 +284,7 @@ size_t Link::within_budget(StreamState& stream, size_t credit) {
 }
 
 void Link::extend_window(StreamState& stream, size_t consumed) {
+  if (!stream.background) liveness_.hurry();
   const bool may_grow = !short_of_buffers() && !ASPEN_MUTANT("net-window-fixed");
   ngtcp2_conn_extend_max_stream_offset(
       quic_, stream.id, stream.growth.credit(consumed, latest_time_, round_trip_min_, may_grow));

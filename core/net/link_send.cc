@@ -8,7 +8,6 @@
 #include "core/net/limits.h"
 #include "core/net/link.h"
 #include "core/net/quic.h"
-
 namespace aspen::net {
 namespace {
 
@@ -60,6 +59,7 @@ Result<> Link::send_datagram(uint64_t subprotocol, BytesView datagram) {
   Bytes& queued = datagrams_out_.emplace_back();
   queued.reserve(prefix_size + datagram.size());
   queued.append(as_bytes(prefix, prefix_size)).append(datagram);
+  liveness_.hurry();
   mark_dirty();
   return {};
 }
@@ -71,6 +71,7 @@ void Link::want_to_send(StreamState& stream) {
 }
 
 void Link::queue_sender(StreamState& stream) {
+  if (!stream.background) liveness_.hurry();
   if (!stream.wants_to_send()) return;
   const bool little = stream.out.untaken() <= kLittleBytes && !ASPEN_MUTANT("net-no-priority");
   (little ? sending_little_ : sending_).push_back(stream);
@@ -182,6 +183,7 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
       break;
     }
     if (size == 0) break;
+    wrote_at_ = now;
     const auto bytes = static_cast<size_t>(size);
     const bool probe = bytes > ngtcp2_conn_get_path_max_tx_udp_payload_size(quic_);
     if (!probe) mtu_.sent(bytes);

@@ -5,9 +5,10 @@
 namespace aspen::net {
 namespace {
 
-// These four grow by kOverdueRoundTrips round trips.
+// These five grow by kOverdueRoundTrips round trips.
 constexpr DurationNs kLateAnswerTime = 10 * kMillisecond;
 constexpr DurationNs kOverdueTime = 100 * kMillisecond;
+constexpr DurationNs kBackgroundOverdueTime = 600 * kMillisecond;
 constexpr DurationNs kFreshAnswerTime = 200 * kMillisecond;
 constexpr DurationNs kRefusalGrace = 1200 * kMillisecond;
 constexpr DurationNs kOverdueRoundTrips = 3;
@@ -61,6 +62,7 @@ void LivenessDetector::stop() {
 void LivenessDetector::sent() {
   if (connection_ == nullptr || awaits_answer()) return;
   asked_at_ = executor_.env().now();
+  watched_ = hurried_ || is_watched();
   arm();
 }
 
@@ -77,6 +79,7 @@ void LivenessDetector::answered(bool outstanding, DurationNs round_trip) {
   answered_at_ = heard_at_ = executor_.now();
   asked_at_ = outstanding ? answered_at_ : kNever;
   refused_at_ = dial_ends_ = kNever;
+  hurried_ &= outstanding;
   resting_ = broken_ = probed_ = excused_ = false;
   returned_ |= state_ == Liveness::unreachable;
   if (std::exchange(answer_wanted_, false) || state_ != Liveness::answering) enter(Liveness::answering);
@@ -100,6 +103,7 @@ void LivenessDetector::refused() {
 void LivenessDetector::probe() {
   if (connection_ == nullptr || state_ != Liveness::answering || std::exchange(probed_, true)) return;
   ping();
+  arm();
 }
 
 bool LivenessDetector::confirm(bool after_idling) {
@@ -194,10 +198,10 @@ TimeNs LivenessDetector::ping_at() const {
   if (awaits_answer()) {
     // The first one comes before the verdict, because QUIC does not repeat every packet that is lost.
     const TimeNs last = std::max(asked_at_, pinged_at_);
-    return last +
-           std::min(std::max(stretched(kOverdueTime) / 2, (last - asked_at_) / 2), options_.keep_alive);
+    return last + std::min(std::max(overdue_time(), last - asked_at_) / 2,
+                           options_.keep_alive + executor_.lateness());
   }
-  DurationNs period = scale_ * options_.keep_alive;
+  DurationNs period = (scale_ * options_.keep_alive) + std::min(executor_.lateness(), options_.keep_alive);
   if (resting_) period = std::max(period, std::min(kRestingPingPeriod, options_.idle_timeout / 3));
   if (!connection_->dialed()) period += period / 16;  // so that the two ends do not both ping
   return std::min(heard_at_ + period, answered_at_ + (kPingsSavedMax * period));
@@ -205,8 +209,8 @@ TimeNs LivenessDetector::ping_at() const {
 
 TimeNs LivenessDetector::verdict_at() const {
   if (!awaits_answer() || state_ == Liveness::unreachable) return kNever;
-  if (state_ == Liveness::answering) return asked_at_ + stretched(kOverdueTime);
-  const DurationNs patience = scale_ * options_.unreachable_after;
+  if (state_ == Liveness::answering) return asked_at_ + overdue_time();
+  const DurationNs patience = (scale_ * options_.unreachable_after) + (4 * executor_.lateness());
   return std::max({answered_at_ + patience, asked_at_ + (patience * 7 / 8), asked_at_ + (2 * stretched(0))});
 }
 
@@ -214,6 +218,11 @@ TimeNs LivenessDetector::close_at() const {
   if (!awaits_answer() || ASPEN_MUTANT("net-silence-unnoticed")) return kNever;
   return std::min(asked_at_ + options_.idle_timeout,
                   refused_at_ != kNever ? refused_at_ + stretched(kRefusalGrace) : kNever);
+}
+
+DurationNs LivenessDetector::overdue_time() const {
+  const DurationNs in_background = std::min(kBackgroundOverdueTime, options_.unreachable_after / 2);
+  return stretched(urgent() ? kOverdueTime : in_background) + (2 * executor_.lateness());
 }
 
 DurationNs LivenessDetector::stretched(DurationNs time) const {

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <map>
+#include <utility>
 
 #include "core/net/endpoint.h"
 #include "core/rt/executor.h"
@@ -39,6 +40,10 @@ class LivenessDetector {
   void start(Connection& connection, DurationNs round_trip);
   void stop();
 
+  // Something is about to leave that is neither a ping nor of a Stream::background.
+  void hurry() {
+    if (!std::exchange(hurried_, true) && connection_ != nullptr && awaits_answer()) arm();
+  }
   // Something has left that the peer must acknowledge.
   void sent();
   // Any packet has come. It proves nothing, but saves a ping.
@@ -57,6 +62,10 @@ class LivenessDetector {
 
   bool awaits_answer() const { return asked_at_ != kNever; }
   bool answer_is_late() const;
+  // Since hurry(), not everything has been acknowledged.
+  bool hurried() const { return hurried_; }
+  // Somebody is waiting for the answer that is owed.
+  bool urgent() const { return hurried_ || watched_ || probed_; }
   // The two ends share a Subprotocol::vital.
   bool vital() const { return scale_ > 1; }
   // The silence has a known cause: path_broke() or refused().
@@ -81,6 +90,7 @@ class LivenessDetector {
   TimeNs ping_at() const;
   TimeNs verdict_at() const;
   TimeNs close_at() const;
+  DurationNs overdue_time() const;
   DurationNs stretched(DurationNs time) const;
   Error silence() const;
 
@@ -99,6 +109,8 @@ class LivenessDetector {
   TimeNs pinged_at_ = 0;
   TimeNs dial_ends_ = kNever;
   bool resting_ = false;  // nobody waits for the peer
+  bool hurried_ = false;
+  bool watched_ = false;  // when the answer became owed
   bool broken_ = false;
   bool probed_ = false;
   bool excused_ = false;  // the last tick came late, and judged nothing

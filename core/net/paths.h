@@ -86,6 +86,8 @@ class Paths {
   // Sends a copy of the last unanswered packet there. If the peer has restarted, its reset ends the
   // connection.
   virtual void ping_via(const Route& route) = 0;
+  // The peer has answered a direct dial, but has other handshakes to do first.
+  virtual bool dial_is_queued(const NodeId& peer) const = 0;
   virtual std::vector<Address> dialed_addresses(const NodeId& peer) const = 0;
   virtual TimeNs heard_at(const NodeId& peer) const = 0;
   virtual size_t datagrams_queued(const NodeId& peer) const = 0;

@@ -70,12 +70,20 @@ class Stream {
   // Code::OK when both sides finished; otherwise why: the code of a reset, or the end of the connection.
   virtual void on_close(std::function<void(const Error& why)> callback) = 0;
 
+  // The peer of a stream is pinged often. With this, only while `awaited` returns true.
+  virtual void await_while(std::function<bool()> awaited) { awaited_ = std::move(awaited); }
+  bool awaited() const { return awaited_ == nullptr || awaited_(); }
   // An ordinary stream is reset when its peer becomes unreachable. A patient one lasts as long as its
-  // connection, if both ends say so. While `awaited` returns true, the peer is pinged as often as for an
-  // ordinary one.
-  void make_patient(std::function<bool()> awaited = [] { return false; }) { awaited_ = std::move(awaited); }
-  bool patient() const { return awaited_ != nullptr; }
-  bool awaited() const { return !patient() || awaited_(); }
+  // connection, if both ends say so.
+  void make_patient(std::function<bool()> awaited = [] { return false; }) {
+    patient_ = awaited != nullptr;
+    awaited_ = std::move(awaited);
+  }
+  bool patient() const { return patient_; }
+
+  // Nobody is waiting for what it sends. A late acknowledgement of that alone makes the connection repeat
+  // packets, and turn silent, only after a longer time.
+  bool background = false;
 
   // For the owner of the subprotocol; not touched here.
   void* user_data = nullptr;
@@ -86,6 +94,7 @@ class Stream {
 
  private:
   std::function<bool()> awaited_;
+  bool patient_ = false;
 };
 
 }  // namespace aspen::net

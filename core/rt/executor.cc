@@ -47,11 +47,16 @@ void Executor::report_panic(const std::string& text) noexcept {
   if (on_panic) on_panic(text);
 }
 
+DurationNs Executor::lateness() const {
+  return ASPEN_MUTANT("mesh-undamped") ? 0 : lateness_.at(now_);
+}
+
 void Executor::fire_timers() {
   if (ASPEN_BUGGIFY("rt-timers-later")) return;
   // Timers armed from here on wait for the next turn, also when they are due.
   TimerWheel::Due due;
   timers_.advance(now_, due);
+  if (!due.empty()) lateness_.note(due.front()->at(), now_);
   while (TimerWheel::Entry* entry = due.pop_front()) {
     step("a timer", [entry] { static_cast<Timer*>(entry)->fire_(); });
   }

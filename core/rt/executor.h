@@ -30,6 +30,7 @@
 #include "core/base/time.h"
 #include "core/rt/callback.h"
 #include "core/rt/env.h"
+#include "core/rt/lateness.h"
 #include "core/rt/list.h"
 #include "core/rt/timer_wheel.h"
 #include "core/rt/watchdog.h"
@@ -98,6 +99,8 @@ class Executor {
   // The time at which this turn began, or turns as short as one began (Loop); before one, at which what led
   // to it came in.
   TimeNs now() const { return now_; }
+  // See lateness.h.
+  DurationNs lateness() const;
 
   // Runs `work` in this turn, or the next when called while one runs. Scheduled twice, it runs once, where it
   // stood first.
@@ -201,6 +204,7 @@ class Executor {
   size_t steps_ = 0;
   uint64_t last_id_ = 0;
   TimerWheel timers_;
+  Lateness lateness_;
   Queue cancel_;
   LaneQueue timed_;
   LaneQueue ready_;

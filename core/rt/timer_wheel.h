@@ -32,6 +32,7 @@ class TimerWheel {
   class Entry : public ListNode<Entry> {
    public:
     bool armed() const { return linked(); }
+    TimeNs at() const { return at_; }
 
    private:
     friend class TimerWheel;

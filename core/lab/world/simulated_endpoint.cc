@@ -70,6 +70,7 @@ void SimulatedEndpoint::send(std::unique_ptr<Packet> packet) {
 
 bool SimulatedEndpoint::arrive(Packet& packet) {
   if (stopped_ || packet.kind == PacketKind::raw) return false;
+  accepts_.count_packet();
   if (auto found = links_.find(packet.to_key); found != links_.end()) {
     // An address may change hands; a link does not move.
     if (found->second->remote() == packet.from || packet.kind == PacketKind::reset)
@@ -120,8 +121,10 @@ void SimulatedEndpoint::answer_unknown(const Packet& packet) {
 }
 
 bool SimulatedEndpoint::accept(const Packet& initial) {
-  if (half_open_ >= options_.handshakes_max) return false;
-  if (links_.size() >= options_.connections_max) {
+  const Bytes dial = std::to_string(initial.to_key);
+  if (accepts_.contains(dial)) return true;
+  if (half_open_ + accepts_.size() >= options_.handshakes_max) return false;
+  if (links_.size() + accepts_.size() >= options_.connections_max) {
     auto answer = std::make_unique<Packet>();
     answer->kind = PacketKind::close;
     answer->from_key = initial.to_key;
@@ -133,11 +136,14 @@ bool SimulatedEndpoint::accept(const Packet& initial) {
     send(std::move(answer));
     return true;
   }
-  auto& slot = links_[initial.to_key];
-  slot = std::make_unique<SimulatedLink>(*this, false, initial.to_key, initial.from, initial.handshake->node);
-  slot->counted = true;
-  ++half_open_;
-  slot->start();
+  accepts_.add(dial, [this, key = initial.to_key, from = initial.from, peer = initial.handshake->node] {
+    if (closing_ || stopped_) return;
+    auto& slot = links_[key];
+    slot = std::make_unique<SimulatedLink>(*this, false, key, from, peer);
+    slot->counted = true;
+    ++half_open_;
+    slot->start();
+  });
   return true;
 }
 

@@ -19,6 +19,7 @@
 #include "core/lab/world/network.h"
 #include "core/lab/world/simulated_connection.h"
 #include "core/lab/world/simulated_link.h"
+#include "core/net/accept_queue.h"
 
 namespace aspen::lab {
 
@@ -111,6 +112,8 @@ class SimulatedEndpoint final : public Receiver, public std::enable_shared_from_
   std::vector<uint64_t> dead_links_;
   std::deque<Closed> closed_;
   size_t half_open_ = 0;
+  net::AcceptQueue accepts_{executor_};
+  crypto::VerifiedChains verified_;
   net::Absences absences_;
   std::map<NodeId, std::unique_ptr<SimulatedConnection>> peers_;
   std::vector<std::unique_ptr<SimulatedConnection>> ended_;

@@ -372,6 +372,7 @@ Result<> SimulatedLink::send_datagram(uint64_t subprotocol, BytesView datagram) 
 }
 
 void SimulatedLink::want_to_send(SimulatedStream& stream) {
+  if (!stream.background) liveness_.hurry();
   if (closed()) return;
   rt::ListNode<StreamSendTag>& node = stream;
   if (stream.wants_to_send() && !node.linked()) sending_.push_back(stream);

@@ -120,7 +120,7 @@ void SimulatedEndpoint::refuse(SimulatedLink& link, const Error& why) {
 
 void SimulatedEndpoint::link_hello(SimulatedLink& link, const net::Hello& hello) {
   Result<net::Acceptance> acceptance =
-      net::accept_hello(own_hello(), hello, link.peer(), executor_.env().wall_now());
+      net::accept_hello(own_hello(), hello, link.peer(), executor_.env().wall_now(), &verified_);
   if (!acceptance && ASPEN_MUTANT("lab-net-hello-unchecked")) acceptance.emplace();
   if (!acceptance) return refuse(link, acceptance.error());
   if (options_.admit) {

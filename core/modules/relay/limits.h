@@ -23,7 +23,9 @@ inline constexpr size_t kRoutesMax = 8;   // tried in one dial, or probed at onc
 inline constexpr DurationNs kDirectHeadStart = 200 * kMillisecond;
 inline constexpr DurationNs kBlockedHeadStart = 20 * kMillisecond;  // instead, while UDP seems blocked
 inline constexpr DurationNs kOneHopHeadStart = 300 * kMillisecond;
-inline constexpr DurationNs kRetryPeriod = 100 * kMillisecond;  // of probes, offers and knocks
+inline constexpr DurationNs kRetryPeriod = 100 * kMillisecond;      // of probes, offers and knocks
+inline constexpr DurationNs kIdleRetryPeriod = 400 * kMillisecond;  // of probes, while nobody waits
+inline constexpr DurationNs kAllowanceMax = 2500 * kMillisecond;    // by which a late node delays a search
 // Of a silence without a known cause, until other paths are probed, and until tunnels are opened.
 inline constexpr DurationNs kProbeDelay = 200 * kMillisecond;
 inline constexpr DurationNs kTunnelDelay = 600 * kMillisecond;

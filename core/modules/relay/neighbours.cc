@@ -10,7 +10,7 @@ void Neighbours::ask(const NodeId& peer) {
   net::Connection* connection = host_.direct(peer);
   const TimeNs now = host_.executor.now();
   if (connection == nullptr || now < observer.ask_at) return;
-  observer.ask_at = now + kRetryPeriod;
+  observer.ask_at = now + (host_.is_silent(peer) ? kUpkeepPeriod : kRetryPeriod);
   const bool home = std::ranges::count(homes_, peer) > 0;
   if (home) connection->needed_until = now + kNeededTime;
   (void)connection->send_datagram(module::kNat, codec::encode(Observe{home}));

@@ -56,9 +56,15 @@ void Pathfinder::add_members(const NodeId& peer, bool two_hops, std::vector<Rela
   }
 }
 
+// Where CPU time is short, a late answer says little about the path, and a relay adds work.
+DurationNs Pathfinder::allowance() const {
+  return std::min(12 * host_.executor.lateness(), kAllowanceMax);
+}
+
 void Pathfinder::dial_began(const NodeId& peer) {
   Search& search = search_for(peer);
-  search.began = host_.executor.now() + (gateways_.in_use() ? kBlockedHeadStart : kDirectHeadStart);
+  search.began =
+      host_.executor.now() + (gateways_.in_use() ? kBlockedHeadStart : kDirectHeadStart) + allowance();
   search.timer.arm(search.began);
 }
 
@@ -71,17 +77,22 @@ void Pathfinder::liveness_changed(const net::Connection& connection) {
   Search& search = search_for(peer);
   const bool broken = connection.detector()->broken();
   if (search.timer.armed() && !broken) return;
-  search.began = host_.executor.now() + (broken ? 0 : kProbeDelay);
-  search.tunnels_from = host_.executor.now() + (broken ? 0 : kTunnelDelay);
+  search.began = host_.executor.now() + (broken ? 0 : kProbeDelay + allowance());
+  search.tunnels_from = host_.executor.now() + (broken ? 0 : kTunnelDelay + allowance());
   search.timer.arm(search.began);
 }
 
 void Pathfinder::advance(NodeId peer) {
   Search& search = searches_.at(peer);
-  const bool connected = host_.endpoint.find_open(peer) != nullptr;
+  const net::Connection* connection = host_.endpoint.find_open(peer);
+  const bool connected = connection != nullptr;
   if (connected && !host_.is_silent(peer)) return;
   const TimeNs now = host_.executor.now();
-  search.timer.arm(now + std::clamp((now - search.began) / 8, kRetryPeriod, kUpkeepPeriod));
+  const DurationNs pause_min =
+      connected && !connection->detector()->urgent() ? kIdleRetryPeriod : kRetryPeriod;
+  search.timer.arm(now + std::clamp((now - search.began) / 8, pause_min, kUpkeepPeriod) + allowance());
+  if (!connected && host_.paths.dial_is_queued(peer) && now - search.began < kAllowanceMax + allowance())
+    return;
   if (connected) {
     ++search.sent;
     puncher_.seek(peer);

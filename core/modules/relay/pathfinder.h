@@ -63,6 +63,7 @@ class Pathfinder {
   std::vector<Relays> candidates(const NodeId& peer, bool two_hops);
   void add_members(const NodeId& peer, bool two_hops, std::vector<Relays>& paths);
   bool should_move(const net::Route& route, const Probe& probe);
+  DurationNs allowance() const;
   void advance(NodeId peer);
   Bytes proof(const net::Route& route, bool outgoing, bool answer, uint64_t round) const;
   void send_probe(const net::Route& route, bool answer, uint64_t round);

@@ -35,6 +35,7 @@ class Streams::Inner final : public net::Stream {
   void on_frame(std::function<void(Bytes)> callback) override { outer_.on_frame(std::move(callback)); }
   void on_end(std::function<void()> callback) override { outer_.on_end(std::move(callback)); }
   void on_drain(std::function<void()> callback) override { outer_.on_drain(std::move(callback)); }
+  void await_while(std::function<bool()> awaited) override { outer_.await_while(std::move(awaited)); }
   void on_close(std::function<void(const Error&)> callback) override { on_close_ = std::move(callback); }
 
   void closed(const Error& why) {
@@ -47,6 +48,7 @@ class Streams::Inner final : public net::Stream {
     outer_.on_frame([](const Bytes&) {});
     outer_.on_end([] {});
     outer_.on_drain([] {});
+    outer_.await_while(nullptr);
   }
 
  private:

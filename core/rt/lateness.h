@@ -1,0 +1,42 @@
+// How late a thread's timers have recently fired. Timeouts and retries add it, so that a node that is short
+// of CPU time does not blame its peers, or make more work.
+//
+// It rises by steps, so one long pause counts for little. It halves every kHalfLife.
+//
+// Thread safety: none.
+#pragma once
+
+#include <algorithm>
+
+#include "core/base/time.h"
+
+namespace aspen::rt {
+
+class Lateness {
+ public:
+  static constexpr DurationNs kIgnored = 10 * kMillisecond;
+  static constexpr DurationNs kFirstStep = 50 * kMillisecond;
+  static constexpr DurationNs kMax = 2 * kSecond;
+  static constexpr DurationNs kHalfLife = kSecond;
+
+  // `due` is the time of a turn's first timer.
+  void note(TimeNs due, TimeNs now) {
+    if (now - due <= kIgnored) return;
+    // The time spent waiting for this turn is no sign of recovery.
+    const DurationNs raised = std::min({now - due, (2 * at(due)) + kFirstStep, kMax});
+    if (raised <= at(now)) return;
+    peak_ = raised;
+    peak_at_ = now;
+  }
+
+  DurationNs at(TimeNs now) const {
+    const int64_t halvings = std::max<int64_t>((now - peak_at_) / kHalfLife, 0);
+    return halvings < 16 ? peak_ >> halvings : 0;
+  }
+
+ private:
+  DurationNs peak_ = 0;
+  TimeNs peak_at_ = 0;
+};
+
+}  // namespace aspen::rt
