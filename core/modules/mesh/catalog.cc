@@ -2,7 +2,6 @@
 
 #include "core/base/mutant.h"
 #include "core/modules/mesh/record.h"
-
 namespace aspen::mesh {
 namespace {
 
@@ -28,6 +27,11 @@ DurationNs keep_time(State state) {
 
 uint64_t checksum_of(const Peer& peer) {
   return peer.live() ? (peer.record.session | 1) * peer.record.version : 0;
+}
+
+const NodeId& next_in(const std::set<NodeId>& ring, const NodeId& from) {
+  const auto next = ring.upper_bound(from);
+  return next != ring.end() ? *next : *ring.begin();
 }
 
 // The offers that `entry`, whose record lists `given`, adds to `present` or removes from it.
@@ -149,10 +153,11 @@ Catalog::Merge Catalog::merge(const Entry& entry, TimeNs now, WallNs wall) {
   const uint64_t version = status(heard.node).version;
   if (heard.version > version) return merge_newer(entry, now, wall);
   if (heard.version < version && !entry.record.empty()) ++records_replayed_;
-  if (heard.version < version || heard.state == State::alive || !is_alive(heard.node))
-    return Merge::unchanged;
-  set_state(rows_.at(heard.node), State::suspect, now);
-  return Merge::changed;
+  if (heard.version < version || heard.state == State::alive || !is_live(heard.node)) return Merge::unchanged;
+  const bool was_alive = is_alive(heard.node);
+  if (was_alive) set_state(rows_.at(heard.node), State::suspect, now);
+  suspects_.at(heard.node).confirmed |= heard.state != State::suspect;
+  return was_alive ? Merge::changed : Merge::unchanged;
 }
 
 Catalog::Merge Catalog::merge_own(const Entry& entry, TimeNs now, WallNs wall) {
@@ -199,7 +204,7 @@ Catalog::Merge Catalog::merge_newer(const Entry& entry, TimeNs now, WallNs wall)
   }
   const size_t bytes = signed_size_max(given->record, old.digest);
   Bytes signature = given->signature;
-  Result<Peer> peer = verify_record(*std::move(given), old.digest.root(), network_, wall, known);
+  Result<Peer> peer = verify_record(*std::move(given), old.digest.root(), network_, wall, known, &chains_);
   if (!peer || count > kOffersMax || bytes > kRecordBytesMax || !within_share(*peer, bytes) ||
       !make_space(heard.node, bytes)) {
     for (const Offer& offer : changed) old.digest.toggle(offer);
@@ -214,6 +219,7 @@ Catalog::Merge Catalog::merge_newer(const Entry& entry, TimeNs now, WallNs wall)
   row.since = peer->live() ? now : now - entry.age;
   if (!peer->live()) peer->gone_at = row.since;
   replace(row, *std::move(peer), changed);
+  if (doubted) suspects_.at(heard.node).confirmed = true;
   if (known == nullptr && is_long_gone(entry)) news_.erase(heard.node);
   return Merge::changed;
 }
@@ -228,9 +234,7 @@ void Catalog::replace(Row& row, Peer peer, const std::vector<Offer>& changed) {
   if (!continues && row.peer.live()) change.removed.assign(offers.begin(), offers.end());
   others_checksum_ += checksum_of(peer) - checksum_of(row.peer);
   row.peer = std::move(peer);
-  absent_.erase(row.peer.id());
-  alive_.erase(row.peer.id());
-  (row.peer.state == State::alive ? alive_ : absent_).insert(row.peer.id());
+  file_by_state(row);
   if (!continues) row.log = OfferLog(row.peer.record.version);
   for (const Offer& offer : changed) {
     const bool added = offers.insert(offer).second;
@@ -249,17 +253,29 @@ void Catalog::set_state(Row& row, State state, TimeNs now) {
   others_checksum_ -= checksum_of(row.peer);
   row.peer.state = state;
   others_checksum_ += checksum_of(row.peer);
-  alive_.erase(row.peer.id());
-  absent_.insert(row.peer.id());
   row.since = now;
+  file_by_state(row);
   Change change{row.peer, {}, {}};
   if (state == State::failed) {
     row.peer.gone_at = now;
     change.removed.assign(row.peer.record.offers.begin(), row.peer.record.offers.end());
-  } else {
-    news_.insert(row.peer.id());
   }
+  news_.insert(row.peer.id());
   announce(change, true);
+}
+
+void Catalog::file_by_state(const Row& row) {
+  const NodeId& node = row.peer.id();
+  suspects_.erase(node);
+  failed_.erase(node);
+  if (row.peer.state == State::suspect) suspects_[node] = {row.since};
+  if (row.peer.state == State::failed) failed_.insert(node);
+  if (row.peer.live()) {
+    live_.insert(node);
+  } else {
+    live_.erase(node);
+    forget_at_ = std::min(forget_at_, row.since + keep_time(row.peer.state));
+  }
 }
 
 void Catalog::announce(const Change& change, bool visible) {
@@ -317,23 +333,26 @@ bool Catalog::make_space(const NodeId& node, size_t bytes) {
 void Catalog::forget(NodeId node) {
   bytes_ -= rows_.extract(node).mapped().bytes;
   news_.erase(node);
-  absent_.erase(node);
+  failed_.erase(node);
   listener_.forgotten(node);
 }
 
-void Catalog::expire(TimeNs now) {
-  for (auto next = absent_.begin(); next != absent_.end();) {
-    Row& row = rows_.at(*next++);
-    if (row.peer.state == State::suspect && now - row.since >= kSuspicionTime)
-      set_state(row, State::failed, now);
-    if (!row.peer.live() && now - row.since >= keep_time(row.peer.state)) forget(row.peer.id());
+void Catalog::forget_old(TimeNs now) {
+  if (now < forget_at_) return;
+  forget_at_ = kNever;
+  for (auto next = rows_.begin(); next != rows_.end();) {
+    const Row& row = next++->second;
+    if (row.peer.live() || &row == self_) continue;
+    if (const TimeNs due = row.since + keep_time(row.peer.state); now < due) {
+      forget_at_ = std::min(forget_at_, due);
+    } else {
+      forget(row.peer.id());
+    }
   }
 }
 
 void Catalog::restart_suspicions(TimeNs now) {
-  for (auto& [id, row] : rows_) {
-    if (row.peer.state == State::suspect) row.since = now;
-  }
+  for (auto& [node, suspicion] : suspects_) suspicion.since = now;
 }
 
 const Peer* Catalog::find(const NodeId& node) const {
@@ -361,14 +380,12 @@ std::vector<const Peer*> Catalog::providers(OfferKind kind, const std::string& n
   return peers;
 }
 
-const Peer* Catalog::successor(const NodeId& from, State state) const {
-  const std::set<NodeId>& ring = state == State::alive ? alive_ : absent_;
-  auto node = ring.upper_bound(from);
-  for (size_t left = ring.size(); left > 0; --left, ++node) {
-    if (node == ring.end()) node = ring.begin();
-    if (const Peer* peer = find(*node); peer->state == state) return peer;
-  }
-  return nullptr;
+const Peer* Catalog::successor(const NodeId& from) const {
+  return live_.empty() ? nullptr : find(next_in(live_, from));
+}
+
+const Peer* Catalog::next_failed(const NodeId& from) const {
+  return failed_.empty() ? nullptr : find(next_in(failed_, from));
 }
 
 Status Catalog::status(const NodeId& node) const {

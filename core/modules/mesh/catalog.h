@@ -30,6 +30,10 @@ class Catalog {
     std::function<void(const NodeId&)> forgotten = [](const NodeId&) {};
   };
   enum class Merge : uint8_t { unchanged, changed, record_needed, refused };
+  struct Suspicion {
+    TimeNs since = 0;
+    bool confirmed = false;  // another node has it as failed
+  };
 
   // `key` outlives the catalog.
   Catalog(const crypto::KeyPair& key, const NetworkId& network, Peer self, Listener listener);
@@ -49,8 +53,11 @@ class Catalog {
   Merge merge(const Entry& entry, TimeNs now, WallNs wall);
   // Records that merge() dropped because a later version was here. Gossip delivers some of them late.
   uint64_t records_replayed() const { return records_replayed_; }
-  // Fails suspects whose time is over and forgets old entries.
-  void expire(TimeNs now);
+  const std::map<NodeId, Suspicion>& suspects() const { return suspects_; }
+  // Requires: it is a suspect.
+  void mark_failed(const NodeId& node, TimeNs now) { set_state(rows_.at(node), State::failed, now); }
+  // Forgets the nodes that failed or left long enough ago.
+  void forget_old(TimeNs now);
   // Gives suspects their full time again, after this process was paused.
   void restart_suspicions(TimeNs now);
   // The nodes whose entries changed since the last call.
@@ -59,10 +66,14 @@ class Catalog {
 
   const Peer* find(const NodeId& node) const;
   bool is_alive(const NodeId& node) const;
+  // These two leave this node out.
+  bool is_live(const NodeId& node) const { return live_.contains(node); }
+  size_t live_count() const { return live_.size(); }
   std::vector<const Peer*> all() const;
   std::vector<const Peer*> providers(OfferKind kind, const std::string& name) const;
-  // The first other node in `state` after `from` in the ring of ids; null when there is none.
-  const Peer* successor(const NodeId& from, State state) const;
+  // The first other live node after `from` in the ring of ids; null when there is none.
+  const Peer* successor(const NodeId& from) const;
+  const Peer* next_failed(const NodeId& from) const;
   Status status(const NodeId& node) const;
   // With the record if that is at most `record_bytes_max`. For a peer that has version `base`, a large record
   // becomes a delta. Requires: the node is known.
@@ -87,6 +98,7 @@ class Catalog {
   Merge merge_newer(const Entry& entry, TimeNs now, WallNs wall);
   void replace(Row& row, Peer peer, const std::vector<Offer>& changed);
   void set_state(Row& row, State state, TimeNs now);
+  void file_by_state(const Row& row);
   void raise_version();
   void announce(const Change& change, bool visible);
   bool within_share(const Peer& peer, size_t bytes) const;
@@ -103,8 +115,12 @@ class Catalog {
   std::map<std::pair<OfferKind, std::string>, std::map<NodeId, size_t>> providers_;
   std::map<std::string, std::vector<std::string>> addresses_;  // by source
   std::set<NodeId> news_;
-  std::set<NodeId> alive_;   // other nodes that are alive
-  std::set<NodeId> absent_;  // other nodes that are not alive
+  // The other nodes, by state.
+  std::set<NodeId> live_;
+  std::map<NodeId, Suspicion> suspects_;
+  std::set<NodeId> failed_;
+  TimeNs forget_at_ = kNever;
+  crypto::VerifiedChains chains_;
   uint64_t others_checksum_ = 0;
   TimeNs overtake_at_ = 0;
   uint64_t records_replayed_ = 0;

@@ -71,7 +71,10 @@ void ConnectionWatches::look() {
       report({true, fmt::format("connected again after {:.1f} s", in_seconds(now - alone_since_))});
     alone_since_ = kNever;
     cause_.clear();
-    return;
+    if (members.empty()) return;
+    // An idle client pings rarely.
+    context_.peers.find(std::ranges::find_if(members, connected)->node)->confirm(true);
+    return timer_.arm(now + kRedialPeriod);
   }
   alone_since_ = std::min(alone_since_, now);
   if (!loss_ && now - alone_since_ >= kReconnectTime) {

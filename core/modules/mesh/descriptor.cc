@@ -11,6 +11,8 @@ constexpr module::Metric kMetrics[] = {
     {"mesh_suspect", "Peers that missed a probe."},
     {"mesh_failed", "Peers that stopped answering."},
     {"mesh_left", "Peers that recently left in order."},
+    {"mesh_slowdown", "By how much this node stretches the mesh's times under overload, from 1 to 8."},
+    {"mesh_dials_total", "Dials that the mesh has asked for."},
     {"mesh_records_replayed_total", "Peer records that were older than the known one."},
     {"mesh_records_refused_total", "Peer records that were invalid or over a limit."},
 };

@@ -1,33 +1,22 @@
-// The part of Gossip that moves records: flooding and sync.
+// The part of Gossip that takes records in, and fetches those that it lacks.
 #include "core/modules/mesh/gossip.h"
 
-#include "core/base/mutant.h"
-
+#include "core/modules/mesh/record.h"
 namespace aspen::mesh {
 namespace {
 
-size_t entry_bytes(const Entry& entry) {
-  size_t bytes = entry.record.size();
-  for (const Offer& offer : entry.removed) bytes += encoded_size_max(offer);
-  return bytes;
+std::span<const Entry> entries_of(const Frame& frame) {
+  if (const auto* update = std::get_if<Update>(&frame)) return update->entries;
+  if (const auto* sync = std::get_if<Sync>(&frame)) return sync->entries;
+  if (const auto* reply = std::get_if<SyncReply>(&frame)) return reply->entries;
+  return {};
 }
 
-bool has_offer(const Peer& peer, OfferKind kind) {
-  const auto first = peer.record.offers.lower_bound({kind, ""});
-  return first != peer.record.offers.end() && first->kind == kind;
-}
-
-bool in_scope(const Peer& peer, Scope scope) {
-  if (peer.live() || scope == Scope::all) return true;
-  return scope == Scope::routed && has_offer(peer, OfferKind::subscription);
+bool has_new_record(const Catalog& catalog, const Entry& entry) {
+  return !entry.record.empty() && entry.status.version > catalog.status(entry.status.node).version;
 }
 
 }  // namespace
-
-// A member keeps failed subscribers for the publishers that ask it.
-Scope Gossip::own_scope() const {
-  return is_member_ || has_offer(catalog_.self(), OfferKind::publication) ? Scope::routed : Scope::live;
-}
 
 void Gossip::send(const NodeId& to, const Frame& frame) {
   sends_.push_back({to, codec::encode(frame)});
@@ -56,133 +45,127 @@ Update Gossip::update(const std::vector<Status>& known, size_t record_bytes_max)
   return message;
 }
 
-void Gossip::receive(const NodeId& from, const std::string& address, const Frame& frame) {
+// The signatures of a large catalog take long enough to make this node miss probes. A Sync waits behind them,
+// so that its reply is complete.
+void Gossip::receive(const NodeId& from, const std::string& address, Frame frame) {
+  heard(from);
+  Arrival arrival{from, address, std::move(frame)};
+  const std::span<const Entry> entries = entries_of(arrival.frame);
+  const auto is_new = std::bind_front(has_new_record, std::cref(catalog_));
+  const bool waits = std::cmp_greater(std::ranges::count_if(entries, is_new), kRecordsPerTurn) ||
+                     (has_work() && std::holds_alternative<Sync>(arrival.frame));
+  if (!waits || backlog_bytes_ > kBacklogBytesMax || undamped()) {
+    merge(from, entries);
+    return dispatch(arrival);
+  }
+  arrival.bytes = sizeof arrival;
+  for (const Entry& entry : entries) {
+    arrival.bytes += sizeof entry + entry_bytes(entry);
+    if (is_new(entry) && fetches_.size() < kPeersMax)
+      fetches_[entry.status.node] = {self(), entry.status.version, now_};
+  }
+  backlog_bytes_ += arrival.bytes;
+  backlog_.push_back(std::move(arrival));
+}
+
+void Gossip::work() {
+  Arrival& first = backlog_.front();
+  const std::span<const Entry> rest = entries_of(first.frame).subspan(first.merged);
+  size_t count = 0;
+  for (size_t records = 0; count < rest.size() && records < kRecordsPerTurn; ++count)
+    records += has_new_record(catalog_, rest[count]) ? 1 : 0;
+  merge(first.from, rest.first(count));
+  first.merged += count;
+  if (count < rest.size()) return;
+  const Arrival arrival = std::move(first);
+  backlog_.pop_front();
+  backlog_bytes_ -= arrival.bytes;
+  dispatch(arrival);
+}
+
+// Its entries are merged by now.
+void Gossip::dispatch(const Arrival& arrival) {
   std::visit(
       [&]<typename T>(const T& message) {
         if constexpr (std::is_same_v<T, Sync>) {
-          answer_sync(from, address, message);
+          answer_sync(arrival.from, arrival.address, message);
         } else {
-          report_address(from, address);
-          handle(from, message);
+          report_address(arrival.from, arrival.address);
+          handle(arrival.from, message);
         }
       },
-      frame);
+      arrival.frame);
+  send_due_syncs();
 }
 
-void Gossip::merge(const NodeId& from, const std::vector<Entry>& entries) {
+void Gossip::merge(const NodeId& from, std::span<const Entry> entries) {
   Want want;
   for (const Entry& entry : entries) {
+    const NodeId& node = entry.status.node;
+    const Peer* known = catalog_.find(node);
+    if (known != nullptr && entry.status == Status{node, known->record.version, State::alive}) continue;
+    const std::optional session = known != nullptr ? std::optional(known->record.session) : std::nullopt;
+    const State before = node == self() || known == nullptr ? entry.status.state : known->state;
     const Catalog::Merge outcome = catalog_.merge(entry, now_, wall_);
-    if (outcome == Catalog::Merge::record_needed) {
-      const bool may_be_routed = entry.status.state == State::failed && own_scope() == Scope::routed;
-      if (is_long_gone(entry) && !may_be_routed && catalog_.find(entry.status.node) == nullptr) continue;
-      const bool whole = entry.base != 0 || entry.status.node == self();
-      want.nodes.push_back(whole ? Status{entry.status.node} : catalog_.status(entry.status.node));
-    }
+    if (outcome == Catalog::Merge::record_needed && should_fetch(from, entry))
+      want.nodes.push_back(entry.base != 0 || node == self() ? Status{node} : catalog_.status(node));
     if (outcome == Catalog::Merge::refused) ++records_refused_;
-    if (outcome == Catalog::Merge::changed && entry.status.node == self()) ++corrections_;
+    if (outcome != Catalog::Merge::changed) continue;
+    const Peer& peer = *catalog_.find(node);
+    if (before == State::suspect && peer.state == State::alive && session == peer.record.session)
+      health_.add_sign();
+    if (node == self()) {
+      ++corrections_;
+    } else {
+      note_change(from, peer, session);
+    }
   }
   if (!want.nodes.empty()) send(from, want);
 }
 
+// The node that was asked may answer without the record, when its message is full. It is then asked again.
+bool Gossip::should_fetch(const NodeId& from, const Entry& entry) {
+  const auto& [node, version, state] = entry.status;
+  const bool may_be_routed = state == State::failed && own_scope() == Scope::routed;
+  const bool gone = is_long_gone(entry) || (state == State::left && is_large());
+  if (gone && !may_be_routed && catalog_.find(node) == nullptr) return false;
+  if (undamped() || ASPEN_MUTANT("mesh-fetches-from-everyone")) return true;
+  const auto running = fetches_.find(node);
+  if (running != fetches_.end() && running->second.version >= version && running->second.asked != from &&
+      entry.base == 0) {
+    running->second.other = from;
+    return false;
+  }
+  if (fetches_.size() < kPeersMax) fetches_[node] = {from, version, now_};
+  return true;
+}
+
+void Gossip::repeat_fetches() {
+  if (has_work()) return;
+  std::map<NodeId, Want> wants;
+  for (auto next = fetches_.begin(); next != fetches_.end();) {
+    auto& [node, fetch] = *next;
+    const Status here = catalog_.status(node);
+    const bool overdue = now_ - fetch.started >= health_.stretch(kFetchTime);
+    if (here.version >= fetch.version || (overdue && !fetch.other)) {
+      next = fetches_.erase(next);
+      continue;
+    }
+    if (overdue) {
+      fetch = {*fetch.other, fetch.version, now_};
+      wants[fetch.asked].nodes.push_back(here);
+    }
+    ++next;
+  }
+  for (const auto& [node, want] : wants) send(node, want);
+}
+
 void Gossip::handle(const NodeId& from, const Update& message) {
-  merge(from, message.entries);
   for (const Entry& entry : message.entries) confirm_relayed_pushes(from, entry.status);
 }
 
 void Gossip::handle(const NodeId& from, const Want& message) {
   send(from, update(message.nodes, kRecordBytesMax));
-}
-
-void Gossip::spread() {
-  std::vector<Status> changed;
-  for (const NodeId& node : catalog_.take_news()) changed.push_back({node});
-  const Update news = update(changed, changed.size() > kEagerRecordsMax ? 0 : kEagerRecordBytesMax);
-  if (news.entries.empty()) return;
-  const std::vector<NodeId> near = neighbours();
-  std::set<NodeId> targets(near.begin(), near.end());
-  for (const auto& [node, known] : contacts_) {
-    const Peer* peer = catalog_.find(node);
-    if (now_ < known.listens_until && peer != nullptr && peer->live()) targets.insert(node);
-  }
-  const Bytes frame = codec::encode(news);
-  for (const NodeId& node : targets) sends_.push_back({node, frame});
-}
-
-void Gossip::sync(const NodeId& node, bool whole) {
-  Contact& other = contact(node);
-  other.whole = whole || (other.whole && other.exchange == Exchange::pending);
-  other.disputed.clear();
-  send_sync(node);
-}
-
-void Gossip::send_sync(const NodeId& node) {
-  Contact& other = contact(node);
-  const Scope scope = other.whole ? Scope::all : own_scope();
-  // Version 1 would answer with the record of every node that is not listed.
-  const Scope listed = version_of_(node) >= kVersion ? scope : Scope::all;
-  other.exchange = Exchange::pending;
-  other.sync_id = ++last_id_ | static_cast<uint64_t>(scope) << Sync::kScopeShift;
-  other.corrections = corrections_;
-  other.delta_version = 0;
-  Sync message{.id = other.sync_id};
-  for (const Peer* peer : catalog_.all()) {
-    const bool due =
-        in_scope(*peer, listed) || peer == &catalog_.self() || other.disputed.contains(peer->id());
-    if (!due || !shareable(peer->id())) continue;
-    const size_t bytes_max = peer->id() == self() ? kRecordBytesMax : 0;
-    message.entries.push_back(catalog_.entry(peer->id(), bytes_max, now_, other.confirmed));
-    if (message.entries.back().base != 0) other.delta_version = peer->record.version;
-  }
-  send(node, std::move(message));
-}
-
-Gossip::Exchange Gossip::exchange(const NodeId& node) const {
-  const auto found = contacts_.find(node);
-  return found == contacts_.end() ? Exchange::failed : found->second.exchange;
-}
-
-void Gossip::answer_sync(const NodeId& from, const std::string& address, const Sync& message) {
-  merge(from, message.entries);
-  std::map<NodeId, Status> theirs;
-  for (const Entry& entry : message.entries) theirs[entry.status.node] = entry.status;
-  SyncReply reply{.id = message.id, .observed = address, .known = catalog_.status(from).version};
-  size_t bytes = 0;
-  for (const Peer* peer : catalog_.all()) {
-    if (!in_scope(*peer, message.scope()) && peer->id() != from && !theirs.contains(peer->id())) continue;
-    const Status& known = theirs[peer->id()];
-    const bool newer = peer->record.version > known.version;
-    const bool worse = peer->record.version == known.version && peer->state > known.state;
-    if (!shareable(peer->id()) || (!newer && !worse)) continue;
-    reply.more = bytes >= kUpdateBytes;
-    if (reply.more) break;
-    reply.entries.push_back(catalog_.entry(peer->id(), newer ? kRecordBytesMax : 0, now_,
-                                           peer->id() == from ? 0 : known.version));
-    bytes += entry_bytes(reply.entries.back());
-  }
-  send(from, std::move(reply));
-}
-
-void Gossip::handle(const NodeId& from, const SyncReply& message) {
-  merge(from, message.entries);
-  observe(from, message.observed);
-  Contact& other = contact(from);
-  if (message.id != other.sync_id) return;
-  other.exchange = Exchange::done;
-  const bool delta_failed = message.known < other.delta_version;
-  if (message.known <= catalog_.self().record.version) other.confirmed = delta_failed ? 0 : message.known;
-  // Asking again after a page of which nothing was accepted would bring the same page.
-  const bool more =
-      message.more && std::ranges::any_of(message.entries, [this](const Entry& entry) {
-        return !entry.record.empty() && catalog_.status(entry.status.node).version >= entry.status.version;
-      });
-  const size_t disputed = other.disputed.size();
-  for (const Entry& entry : message.entries) {
-    const Status here = catalog_.status(entry.status.node);
-    if (entry.status.state < State::failed && here.state >= State::failed) other.disputed.insert(here.node);
-  }
-  if (more || delta_failed || other.corrections != corrections_ || other.disputed.size() > disputed)
-    send_sync(from);
 }
 
 // A node does not notice by itself that its address has changed. Every release takes it from any SyncReply.
@@ -194,7 +177,6 @@ void Gossip::report_address(const NodeId& node, const std::string& address) {
 }
 
 void Gossip::observe(const NodeId& member, const std::string& address) {
-  auto is_member = [this](const NodeId& node) { return std::ranges::count(members_, node) > 0; };
   if (!observes_ || !is_member(member) || !module::check_name("address", address)) return;
   observed_[member] = address;
   std::erase_if(observed_, [&](const auto& one) { return !is_member(one.first); });
@@ -209,7 +191,7 @@ void Gossip::observe(const NodeId& member, const std::string& address) {
 // `belief` is what `from` believes about this node.
 void Gossip::correct(const NodeId& from, const Status& belief) {
   if (belief.node != self()) return;
-  merge(from, {{belief}});
+  merge(from, std::array{Entry{belief}});
   const uint64_t version = catalog_.self().record.version;
   if (belief.version <= version) contact(from).confirmed = belief.version;
   if (belief.version < version) send(from, update({Status{self()}}, kEagerRecordBytesMax));
@@ -217,6 +199,8 @@ void Gossip::correct(const NodeId& from, const Status& belief) {
 
 void Gossip::lost(const NodeId& node, bool was_connected) {
   if (exchange(node) == Exchange::pending) contact(node).exchange = Exchange::failed;
+  due_syncs_.erase(node);
+  if (link_of_(node).state != Link::State::unreachable) sent_syncs_.erase(node);
   if (was_connected) disconnected_.insert(node);
 }
 

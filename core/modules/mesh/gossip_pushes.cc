@@ -10,7 +10,7 @@ namespace aspen::mesh {
 bool Gossip::push(const NodeId& node, uint64_t version) {
   Contact& other = contact(node);
   if (node == self() || other.confirmed >= version) return true;
-  if (other.pushed >= version && now_ - other.pushed_at < kProbePeriod) return false;
+  if (other.pushed >= version && now_ - other.pushed_at < health_.stretch(kProbePeriod)) return false;
   other.pushed = catalog_.self().record.version;
   other.pushed_at = now_;
   send(node, update({Status{self(), other.confirmed}}, kRecordBytesMax));
@@ -29,13 +29,16 @@ void Gossip::request_dial(const NodeId& node) {
 // Every node connects to the members. Without those, the target's successor is one that it connects to.
 std::vector<NodeId> Gossip::go_betweens(const NodeId& target) const {
   std::vector<NodeId> helpers;
-  if (version_of_(target) != 0) return helpers;
-  for (size_t i = 0; i < members_.size() && helpers.size() < kIndirectProbes; ++i) {
-    const NodeId& member = members_[(i + self().key.back()) % members_.size()];
-    if (catalog_.is_alive(member) && version_of_(member) >= kVersion) helpers.push_back(member);
+  if (link_of_(target).reachable()) return helpers;
+  const auto can_help = [this](const NodeId& node) {
+    const Link link = link_of_(node);
+    return catalog_.is_alive(node) && link.reachable() && link.version >= kScopeVersion;
+  };
+  for (const NodeId& member : preferred_members()) {
+    if (helpers.size() < kIndirectProbes && can_help(member)) helpers.push_back(member);
   }
-  const Peer* next = helpers.empty() ? catalog_.successor(target, State::alive) : nullptr;
-  if (next != nullptr && version_of_(next->id()) >= kVersion) helpers.push_back(next->id());
+  const Peer* next = helpers.empty() ? catalog_.successor(target) : nullptr;
+  if (next != nullptr && can_help(next->id())) helpers.push_back(next->id());
   return helpers;
 }
 

@@ -15,9 +15,9 @@ class GossipTest : public testing::Test {
  protected:
   struct Core {
     Core(const crypto::KeyPair& key, const NetworkId& network, Record record, bool is_member,
-         Gossip::VersionOf version_of)
+         Gossip::LinkOf link_of)
         : catalog(key, network, {.record = std::move(record)}, {}),
-          gossip(catalog, is_member, std::move(version_of)) {}
+          gossip(catalog, is_member, std::move(link_of)) {}
     Catalog catalog;
     Gossip gossip;
     std::string address;
@@ -33,13 +33,16 @@ class GossipTest : public testing::Test {
 
   void boot(size_t i, uint64_t version, const std::string& address) {
     auto grant = crypto::issue(root_.id(), {}, root_, {.subject = id(i), .roles = crypto::kRolesAll});
-    cores_[i] = std::make_unique<Core>(
-        keys_[i], root_.id(),
-        Record{.node = id(i),
-               .version = version,
-               .session = std::hash<std::string>()(address),
-               .chain = {*grant}},
-        i == 0, [this, i](const NodeId& node) { return is_cut(i, places_.at(node)) ? 0 : version_; });
+    cores_[i] = std::make_unique<Core>(keys_[i], root_.id(),
+                                       Record{.node = id(i),
+                                              .version = version,
+                                              .session = std::hash<std::string>()(address),
+                                              .chain = {*grant}},
+                                       i == 0, [this, i](const NodeId& node) {
+                                         return is_cut(i, places_.at(node))
+                                                    ? Gossip::Link()
+                                                    : Gossip::Link{Gossip::Link::State::answering, version_};
+                                       });
     cores_[i]->address = address;
     gossip(i).set_time(now_, 0);
     if (i == 0) return gossip(i).advertise(address);
@@ -62,9 +65,10 @@ class GossipTest : public testing::Test {
   void deliver() {
     for (bool busy = true; std::exchange(busy, false);) {
       for (size_t from = 0; from < cores_.size(); ++from) {
+        while (gossip(from).has_work()) gossip(from).work();
         for (const Gossip::Send& send : gossip(from).take_sends()) {
           const size_t to = places_.at(send.to);
-          if (is_cut(from, to)) continue;
+          if (is_cut(from, to) || send.frame.empty()) continue;
           gossip(to).receive(id(from), cores_[from]->address,
                              codec::decode<Frame>(send.frame, "test").value());
           bytes_sent_ += send.frame.size();
@@ -77,7 +81,7 @@ class GossipTest : public testing::Test {
     for (const TimeNs end = now_ + duration; now_ < end; deliver()) {
       now_ += kTickPeriod;
       for (auto& core : cores_) {
-        core->gossip.set_time(now_, 0);
+        core->gossip.set_time(now_, 0, lateness_);
         core->gossip.tick();
         core->gossip.spread();
       }
@@ -118,6 +122,7 @@ class GossipTest : public testing::Test {
   std::function<bool(size_t, size_t)> cut_ = [](size_t, size_t) { return false; };
   uint32_t version_ = kVersion;  // of every connection
   TimeNs now_ = kSecond;
+  DurationNs lateness_ = 0;
   size_t bytes_sent_ = 0;
 };
 
@@ -125,7 +130,7 @@ TEST_F(GossipTest, AChangeReachesEveryNodeThroughFewNeighboursWithoutTheMember) 
   form(40);
   cut_ = [](size_t a, size_t) { return a == 0; };
   ASSERT_TRUE(catalog(7).offer({OfferKind::service, "math", Bytes(kEagerRecordBytesMax, 'x')}));
-  run(5 * kTickPeriod);
+  run(7 * kTickPeriod);
   for (size_t i = 1; i < 40; ++i) {
     EXPECT_EQ(catalog(i).providers(OfferKind::service, "math").size(), 1u);
     EXPECT_LE(gossip(i).neighbours().size(), 10u);
@@ -159,6 +164,63 @@ TEST_F(GossipTest, ASilentNodeFailsAndItsOffersGo) {
   run(3 * kSecond);
   EXPECT_EQ(seen(3, State::failed), 5u);
   EXPECT_TRUE(catalog(1).providers(OfferKind::service, "math").empty());
+}
+
+TEST_F(GossipTest, InALargeMeshAChangeTravelsToEachNodeOnce) {
+  form(40);
+  run(2 * kContactTime);
+  ASSERT_TRUE(catalog(7).offer({OfferKind::service, "math", Bytes(1000, 'x')}));
+  const size_t record_bytes = catalog(7).entry(id(7), kRecordBytesMax, now_).record.size();
+  EXPECT_LT(bytes_of([&] { run(3 * kTickPeriod); }), 50 * record_bytes);
+  for (size_t i = 0; i < 40; ++i) EXPECT_EQ(catalog(i).providers(OfferKind::service, "math").size(), 1u);
+}
+
+TEST_F(GossipTest, ALateNodeSuspectsOthersMoreSlowly) {
+  form(6);
+  lateness_ = kSecond;
+  cut_ = [](size_t a, size_t) { return a == 3; };
+  run(6 * kSecond);
+  EXPECT_EQ(seen(3, State::alive), 6u);
+  run(40 * kSecond);
+  EXPECT_EQ(seen(3, State::failed), 5u);
+}
+
+TEST_F(GossipTest, ASuspectWhoseFramesArriveDoesNotFail) {
+  form(3);
+  cut_ = [](size_t a, size_t) { return a == 2; };
+  for (int i = 0; i < 30; ++i) {
+    gossip(1).receive(id(2), "", Update{});
+    run(kSecond);
+  }
+  EXPECT_EQ(catalog(0).status(id(2)).state, State::failed);
+  EXPECT_EQ(catalog(1).status(id(2)).state, State::suspect);
+}
+
+TEST_F(GossipTest, AFailedProviderComesBackForACallerThatReachesIt) {
+  form(30);
+  ASSERT_TRUE(catalog(3).offer({OfferKind::service, "math"}));
+  run(kSecond);
+  cut_ = [](size_t a, size_t) { return a == 3; };
+  run(6 * kSecond);
+  ASSERT_TRUE(catalog(9).providers(OfferKind::service, "math").empty());
+  cut_ = [](size_t a, size_t b) { return a == 3 && b != 9; };
+  EXPECT_EQ(gossip(9).recall(OfferKind::service, "math"), id(3));
+  deliver();
+  for (int i = 0; i < 300; ++i, run(kTickPeriod))
+    ASSERT_EQ(catalog(9).providers(OfferKind::service, "math").size(), 1u) << i;
+}
+
+TEST_F(GossipTest, ARecordIsAskedForOnceAndThenFromAnotherNode) {
+  form(4);
+  cut_ = [](size_t a, size_t) { return a == 1; };
+  ASSERT_TRUE(catalog(3).offer({OfferKind::service, "math"}));
+  for (const size_t from : {0, 2, 3}) gossip(1).receive(id(from), "", Update{{{catalog(3).status(id(3))}}});
+  EXPECT_EQ(gossip(1).take_sends().size(), 1u);
+  gossip(1).set_time(now_ + kFetchTime, 0);
+  gossip(1).tick();
+  EXPECT_TRUE(std::ranges::any_of(gossip(1).take_sends(), [&](const Gossip::Send& send) {
+    return send.to == id(3) && codec::decode<Want>(send.frame, "test");
+  }));
 }
 
 TEST_F(GossipTest, NodesThatOnlyTheMemberReachesAreNeverSuspected) {

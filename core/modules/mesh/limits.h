@@ -1,4 +1,4 @@
-// Limits and timing of the mesh. docs/concepts/mesh.md explains them to users.
+// Limits of the mesh; timing.h has the pace of its protocol. docs/concepts/mesh.md explains them to users.
 #pragma once
 
 #include <cstddef>
@@ -50,14 +50,6 @@ inline constexpr size_t kQueuedBytesMax = 8u << 20;   // for one peer; further m
 inline constexpr DurationNs kRepairPeriod = kSecond;  // of anti-entropy, and of pings to failed nodes
 inline constexpr size_t kPeersPerRepairPeriod = 100;  // a larger catalog is repaired less often
 inline constexpr DurationNs kUnusedTime = 15 * kSecond;  // after which a stream is closed
-
-// Failure detection.
-inline constexpr DurationNs kProbePeriod = 500 * kMillisecond;
-inline constexpr DurationNs kDirectProbeTime = 400 * kMillisecond;
-inline constexpr DurationNs kProbeTime = 1200 * kMillisecond;
-inline constexpr DurationNs kSuspicionTime = 3 * kSecond;
-inline constexpr size_t kIndirectProbes = 3;
-inline constexpr size_t kRelayedProbesMax = 1024;
 
 // How long sync() and push() wait for a node that counts as alive.
 inline constexpr DurationNs kExchangeTime = 5 * kSecond;

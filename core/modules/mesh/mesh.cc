@@ -14,8 +14,8 @@
 #include "core/modules/mesh/unreached.h"
 #include "core/modules/mesh/unused_connections.h"
 #include "core/modules/mesh/watches.h"
+#include "core/net/liveness.h"
 #include "core/rt/timeout.h"
-
 namespace aspen::mesh {
 namespace {
 
@@ -31,7 +31,7 @@ class MeshDriver final : public Mesh {
                     context_.peers.set_addresses(node, {});
                     undialable_.erase(node);
                   }}),
-        links_(context.peers,
+        links_(context.peers, gossip_,
                [this](const NodeId& node, bool was_connected) {
                  gossip_.lost(node, was_connected);
                  progress_.notify_all();
@@ -55,6 +55,9 @@ class MeshDriver final : public Mesh {
     undialable_.erase(connection.peer());
     links_.dial_ended(connection.peer());
     connection_watches_.on_connected();
+    if (!running()) return;
+    gossip().connected(connection.peer());
+    flush();
   }
   void on_disconnected(net::Connection& connection, const Error& why) override {
     links_.dial_ended(connection.peer());
@@ -63,7 +66,13 @@ class MeshDriver final : public Mesh {
     unreached_.on_disconnected(connection.peer(), why, context_.executor.now());
     if (connection.connected()) gossip_.lost(connection.peer(), why.code == Code::CONNECTION_LOST);
   }
-  void on_liveness(net::Connection& connection) override { connection_watches_.on_liveness(connection); }
+  void on_liveness(net::Connection& connection) override {
+    connection_watches_.on_liveness(connection);
+    const net::LivenessDetector* detector = connection.detector();
+    if (phase_ != Phase::inside || detector == nullptr || !detector->was_refused()) return;
+    gossip().refused(connection.peer());
+    flush();
+  }
   rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override {
     std::vector<module::Diagnosis> found;
     if (patience > 0 && co_await rt::timeout(cx, patience, [this](rt::Cx& task) { return sync(task); }))
@@ -139,6 +148,10 @@ class MeshDriver final : public Mesh {
     gossip().request_dial(node);
     flush();
   }
+  void recall(OfferKind kind, const std::string& name) override {
+    if (const std::optional<NodeId> node = gossip().recall(kind, name)) links_.forgive(*node);
+    flush();
+  }
 
   const Peer* peer(const NodeId& node) const override { return catalog_.find(node); }
   std::vector<const Peer*> catalog() const override { return catalog_.all(); }
@@ -156,7 +169,8 @@ class MeshDriver final : public Mesh {
   enum class Phase : uint8_t { outside, inside, leaving, stopped };
 
   Gossip& gossip() {
-    gossip_.set_time(context_.executor.now(), context_.executor.env().wall_now());
+    gossip_.set_time(context_.executor.now(), context_.executor.env().wall_now(),
+                     context_.executor.lateness());
     return gossip_;
   }
   bool running() const { return phase_ == Phase::inside || phase_ == Phase::leaving; }
@@ -164,6 +178,7 @@ class MeshDriver final : public Mesh {
   void changed(const Change& change, bool visible);
   void apply_capabilities();
   void tick();
+  void work();
   void flush();
   std::vector<NodeId> refresh_members();
   void request_round();
@@ -176,10 +191,7 @@ class MeshDriver final : public Mesh {
   const bool is_member_;
   Phase phase_ = Phase::outside;
   Catalog catalog_;
-  Gossip gossip_{catalog_, is_member_, [this](const NodeId& node) {
-                   const net::Connection* connection = context_.peers.find(node);
-                   return connection != nullptr ? connection->version(module::kMesh).value_or(0) : 0;
-                 }};
+  Gossip gossip_{catalog_, is_member_, [this](const NodeId& node) { return links_.describe(node); }};
   Links links_;
   UnusedConnections unused_{context_.peers};
   Unreached unreached_{*this, context_.peers};
@@ -194,12 +206,15 @@ class MeshDriver final : public Mesh {
   std::vector<std::pair<const void*, std::function<void(const Change&)>>> listeners_;
   rt::Timer tick_;
   rt::Timer spread_;
+  rt::Timer work_{context_.executor, [this] { work(); }};
   rt::Notify progress_;  // after every input of gossip_
   rt::Notify round_finished_;
   uint64_t rounds_wanted_ = 0;
   uint64_t rounds_started_ = 0;
   uint64_t rounds_finished_ = 0;
   bool answered_once_ = false;
+  DurationNs first_patience_ =
+      0;  // until then; asking an overloaded member again would only add to its queue
   bool whole_wanted_ = is_member_;  // in the next round; a member is asked for the whole catalog by others
   std::set<NodeId> undialable_;     // nodes that had their kDialGrace, and have not been connected since
   Result<> supported_;              // whether the last round met a member that runs the mesh
@@ -230,6 +245,7 @@ rt::Task<Result<>> MeshDriver::stop(rt::Cx& cx) {
   phase_ = Phase::stopped;
   tick_.disarm();
   spread_.disarm();
+  work_.disarm();
   capability_timer_.disarm();
   co_return departed;
 }
@@ -239,6 +255,8 @@ module::Counters MeshDriver::status() const {
                             {"suspect", 0},
                             {"failed", 0},
                             {"left", 0},
+                            {"slowdown", gossip_.health().factor()},
+                            {"dials", links_.dials()},
                             {"records_refused", gossip_.records_refused() + messages_refused_},
                             {"records_replayed", catalog_.records_replayed()}};
   for (const Peer* one : catalog_.all()) ++counters[to_string(one->state)];
@@ -247,14 +265,15 @@ module::Counters MeshDriver::status() const {
 
 void MeshDriver::accept(net::Stream& stream) {
   stream.make_patient();
+  stream.background = true;
   stream.on_frame([this, &stream](const Bytes& bytes) {
     if (!running()) return;
-    const Result<Frame> frame = codec::decode<Frame>(bytes, "mesh message");
+    Result<Frame> frame = codec::decode<Frame>(bytes, "mesh message");
     if (!frame) {
       ++messages_refused_;  // such as one with an oversized record
       return stream.reset(Code::PROTOCOL, frame.error().message);
     }
-    gossip().receive(stream.connection().peer(), stream.connection().remote_address(), *frame);
+    gossip().receive(stream.connection().peer(), stream.connection().remote_address(), *std::move(frame));
     flush();
     progress_.notify_all();
   });
@@ -267,6 +286,7 @@ void MeshDriver::changed(const Change& change, bool visible) {
     log(LogLevel::debug, "mesh: node {} is {}", change.peer.id().short_string(),
         to_string(change.peer.state));
     context_.peers.set_addresses(change.peer.id(), change.peer.record.addresses);
+    if (change.peer.state == State::alive) links_.forgive(change.peer.id());
     watches_.changed(change.peer);
   }
   for (const auto& [owner, listener] : listeners_) listener(change);
@@ -282,10 +302,20 @@ std::vector<NodeId> MeshDriver::refresh_members() {
 void MeshDriver::tick() {
   tick_.arm(next_multiple(context_.executor.now(), kTickPeriod));
   const std::vector<NodeId> members = refresh_members();
-  links_.expire(context_.executor.now());
+  links_.tick(context_.executor.now());
   if (!is_member_) unused_.close(context_.executor.now(), members);
   gossip().tick();
-  if (phase_ == Phase::inside) unreached_.tick(context_.executor.now());
+  // Under overload, naming slow peers would change every record.
+  if (phase_ == Phase::inside && !gossip_.health().strained()) {
+    const size_t turn = catalog_.live_count() / kSmallMeshMax * context_.identity.id().key[3];
+    unreached_.tick(context_.executor.now(), static_cast<int64_t>(turn) * 20 * kMillisecond);
+  }
+  flush();
+  progress_.notify_all();
+}
+
+void MeshDriver::work() {
+  gossip().work();
   flush();
   progress_.notify_all();
 }
@@ -293,13 +323,14 @@ void MeshDriver::tick() {
 void MeshDriver::flush() {
   if (!running()) return;
   for (Gossip::Send& send : gossip_.take_sends()) links_.send(send.to, std::move(send.frame));
-  if (catalog_.has_news() && !spread_.armed()) spread_.arm(context_.executor.now() + kGossipDelay);
+  if (catalog_.has_news() && !spread_.armed()) spread_.arm(gossip().spread_at());
+  if (gossip_.has_work() && !work_.armed()) work_.arm(context_.executor.now());
 }
 
 void MeshDriver::request_round() {
   if (phase_ == Phase::outside) {
     phase_ = Phase::inside;
-    links_.expire(context_.executor.now());
+    links_.tick(context_.executor.now());
     tick_.arm(next_multiple(context_.executor.now(), kTickPeriod));
   }
   const bool idle = rounds_wanted_ == rounds_finished_;
@@ -323,10 +354,15 @@ rt::Task<Result<>> MeshDriver::sync(rt::Cx& cx) {
 rt::Task<Result<>> MeshDriver::run_rounds(rt::Cx& cx) {
   while (rounds_started_ < rounds_wanted_) {
     ++rounds_started_;
+    const TimeNs started = cx.now();
     const std::vector<NodeId> members = refresh_members();
     const bool whole = std::exchange(whole_wanted_, false);
     ASPEN_CO_TRY(bool answered, co_await exchange(cx, members, whole));
-    if (!answered && !is_member_) {
+    const bool members_are_slow =
+        gossip_.health().strained() && std::ranges::any_of(members, [this](const NodeId& node) {
+          return catalog_.is_alive(node) && context_.peers.find_open(node) != nullptr;
+        });
+    if (!answered && !is_member_ && !members_are_slow) {
       // Every node picks the same ones, so two nodes that sync still meet.
       std::vector<NodeId> others;
       for (const Peer* other : catalog_.all()) {
@@ -348,10 +384,12 @@ rt::Task<Result<>> MeshDriver::run_rounds(rt::Cx& cx) {
     // Until its first answer a storeless node knows no subscriber, and would discard what it publishes.
     answered_once_ |= answered || members.empty();  // or it is the first node of a mesh without members
     if (!is_member_ && !answered_once_ && supported_) {
-      ASPEN_CO_CHECK(co_await cx.sleep(kTickPeriod));
+      ASPEN_CO_CHECK(co_await cx.sleep(gossip_.health().stretch(kTickPeriod)));
+      first_patience_ = std::min(2 * (cx.now() - started), LocalHealth::kFactorMax * kExchangeTime);
       rounds_wanted_ = rounds_started_ + 1;
       continue;
     }
+    first_patience_ = 0;
     rounds_finished_ = rounds_started_;
     round_finished_.notify_all();
   }
@@ -363,7 +401,7 @@ rt::Task<Result<bool>> MeshDriver::exchange(rt::Cx& cx, std::vector<NodeId> node
   const TimeNs started = cx.now();
   for (const NodeId& node : nodes) gossip().sync(node, whole);
   flush();
-  for (;;) {
+  for (bool probed = false;;) {
     const bool answered = std::ranges::any_of(
         nodes, [this](const NodeId& node) { return gossip_.exchange(node) == Gossip::Exchange::done; });
     const bool waiting = std::ranges::any_of(nodes, [&](const NodeId& node) {
@@ -373,6 +411,8 @@ rt::Task<Result<bool>> MeshDriver::exchange(rt::Cx& cx, std::vector<NodeId> node
       // A node that was given up on and is connected again has probably returned.
       if (catalog_.status(node).state != State::alive) return connected && waited < kDialGrace;
       if (connected && answered && context_.peers.is_silent(node)) return waited < kDialGrace;
+      if (connected && !answered)
+        return waited < std::max(first_patience_, gossip_.health().stretch(kExchangeTime));
       if (connected || !(answered || is_member_)) return waited < kExchangeTime;
       if (!answered) return waited < kDialGrace;
       if (catalog_.find(node) == nullptr) return false;
@@ -380,6 +420,12 @@ rt::Task<Result<bool>> MeshDriver::exchange(rt::Cx& cx, std::vector<NodeId> node
       return !undialable_.contains(node);
     });
     if (!waiting) co_return answered;
+    if (cx.now() - started >= gossip_.health().stretch(kTickPeriod) / 2 && !std::exchange(probed, true)) {
+      for (const NodeId& node : nodes) {
+        const net::Connection* connection = context_.peers.find(node);
+        if (connection != nullptr && gossip_.exchange(node) == Gossip::Exchange::pending) connection->probe();
+      }
+    }
     ASPEN_CO_CHECK(co_await progress_.wait(cx));
   }
 }

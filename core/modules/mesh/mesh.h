@@ -77,6 +77,8 @@ class Mesh : public module::Module {
   virtual rt::Task<Result<>> push(rt::Cx& cx, std::vector<NodeId> nodes) = 0;
   // Unless `node` is connected, asks it through the members to dial this node. The request may be lost.
   virtual void request_dial(const NodeId& node) = 0;
+  // Tries one of the failed nodes with such an offer, which comes back if it answers. At a limited rate.
+  virtual void recall(OfferKind kind, const std::string& name) = 0;
 
   // Pointers are valid until the caller suspends. Null: unknown.
   virtual const Peer* peer(const NodeId& node) const = 0;

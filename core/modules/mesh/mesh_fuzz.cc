@@ -14,9 +14,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   crypto::initialize();
   static const crypto::KeyPair key = crypto::KeyPair::from_seed({});
   Catalog catalog(key, {}, {.record = {.node = key.id(), .version = 1}}, {});
-  Gossip gossip(catalog, false, [](const NodeId&) { return kVersion; });
+  Gossip gossip(catalog, false,
+                [](const NodeId&) { return Gossip::Link{Gossip::Link::State::answering, kVersion}; });
   gossip.set_members({NodeId()});
   gossip.receive({}, "10.0.0.1:1", *frame);
+  while (gossip.has_work()) gossip.work();
   gossip.tick();
   gossip.spread();
   if (catalog.all().size() != 1) std::abort();  // nobody has the key of this network

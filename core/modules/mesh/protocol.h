@@ -8,8 +8,9 @@
 
 namespace aspen::mesh {
 
-// Version 2 adds Scope, PushRequest, Pushed and DialRequest.
-inline constexpr uint32_t kVersion = 2;
+inline constexpr uint32_t kScopeVersion = 2;  // adds Scope, PushRequest, Pushed and DialRequest
+inline constexpr uint32_t kHomeVersion = 3;   // adds the flags of Ping
+inline constexpr uint32_t kVersion = kHomeVersion;
 
 // What the sender believes about a node. Version 0: it has no record of it.
 struct Status {
@@ -17,6 +18,7 @@ struct Status {
   uint64_t version = 0;
   State state = State::alive;
 
+  bool operator==(const Status&) const = default;
   static void fields(auto& self, auto& field) {
     field("node", self.node);
     field("version", self.version);
@@ -43,6 +45,9 @@ struct Entry {
 
 struct Ping {
   static constexpr uint64_t kKind = 1;
+  // Flags in the id, which earlier versions only echo.
+  static constexpr uint64_t kWantsNoNews = uint64_t{1} << 63;
+  static constexpr uint64_t kToHome = uint64_t{1} << 62;
   uint64_t id = 0;  // of a probe, or 0
   Status receiver;
 
@@ -97,7 +102,7 @@ enum class Scope : uint8_t { all = 0, routed = 1, live = 2 };
 
 struct Sync {
   static constexpr uint64_t kKind = 6;
-  // The scope is in the id, which version 1 only echoes: a first Sync is queued before versions are known.
+  // The scope is in the id, which version 1 only echoes.
   static constexpr int kScopeShift = 62;
   uint64_t id = 0;
   std::vector<Entry> entries;  // the sender's catalog within the scope; only its own entry may carry a record

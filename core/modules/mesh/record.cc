@@ -86,7 +86,7 @@ Result<Peer> verify_record(BytesView bytes, const NetworkId& network, WallNs now
 }
 
 Result<Peer> verify_record(SignedRecord given, const Hash& offers, const NetworkId& network, WallNs now,
-                           const Peer* known) {
+                           const Peer* known, crypto::VerifiedChains* chains) {
   Peer peer;
   peer.record = std::move(given.record);
   if (!crypto::verify(peer.id(), hash_view(record_hash(network, peer.record, offers)), given.signature)) {
@@ -102,7 +102,7 @@ Result<Peer> verify_record(SignedRecord given, const Hash& offers, const Network
   if (verified && (known->membership.not_after == 0 || now < known->membership.not_after)) {
     peer.membership = known->membership;
   } else {
-    ASPEN_TRY(peer.membership, crypto::verify_chain(network, peer.record.chain, peer.id(), now));
+    ASPEN_TRY(peer.membership, crypto::verify_chain(network, peer.record.chain, peer.id(), now, chains));
   }
   ASPEN_CHECK(crypto::check_claim(peer.membership.tags, peer.record.tags));
   peer.state = peer.record.left ? State::left : State::alive;

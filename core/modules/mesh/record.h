@@ -4,12 +4,18 @@
 #include <map>
 
 #include "core/base/hash.h"
-#include "core/modules/mesh/types.h"
+#include "core/modules/mesh/protocol.h"
 
 namespace aspen::mesh {
 
 inline size_t encoded_size_max(const Offer& offer) {
   return offer.name.size() + offer.detail.size() + 7;
+}
+
+inline size_t entry_bytes(const Entry& entry) {
+  size_t bytes = entry.record.size();
+  for (const Offer& offer : entry.removed) bytes += encoded_size_max(offer);
+  return bytes;
 }
 
 // A hash of a set of offers that is cheap to update: a tree of two levels, so a change rehashes one of 256
@@ -47,7 +53,7 @@ struct SignedRecord {
 // The two steps of verify_record. In a delta, the record has only the added offers.
 Result<SignedRecord> decode_record(BytesView bytes);
 Result<Peer> verify_record(SignedRecord given, const Hash& offers, const NetworkId& network, WallNs now,
-                           const Peer* known);
+                           const Peer* known, crypto::VerifiedChains* chains = nullptr);
 
 // The encoded record followed by its signature. Requires: `key` is record.node's.
 Bytes sign_record(const Record& record, const NetworkId& network, const crypto::KeyPair& key);

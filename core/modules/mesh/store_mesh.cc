@@ -107,6 +107,9 @@ class StoreMesh final : public Mesh {
     return shared_.push(cx, std::move(nodes));
   }
   void request_dial(const NodeId& node) override { shared_.request_dial(node); }
+  void recall(OfferKind /*kind*/, const std::string& name) override {
+    shared_.recall(OfferKind::in_store, name);
+  }
 
  private:
   static constexpr size_t kWrapperBytes = 16;

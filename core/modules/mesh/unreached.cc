@@ -24,7 +24,7 @@ void Unreached::on_disconnected(const NodeId& node, const Error& why, TimeNs now
     entries_.try_emplace(node, Entry{now, now + kFirstRedialDelay});
 }
 
-void Unreached::tick(TimeNs now) {
+void Unreached::tick(TimeNs now, DurationNs wait_for_others) {
   for (auto next = entries_.begin(); next != entries_.end();) {
     auto& [node, entry] = *next;
     const Peer* peer = mesh_.peer(node);
@@ -38,7 +38,8 @@ void Unreached::tick(TimeNs now) {
       std::ignore = peers_.dial(node);
       mesh_.request_dial(node);
     }
-    if (!entry.named && now - entry.since >= kNamedAfter)
+    if (!entry.named && now - entry.since >= kNamedAfter + wait_for_others &&
+        mesh_.providers(OfferKind::unreached, node.to_string()).size() < kPairsShownMax)
       entry.named = mesh_.offer(unreached_offer(node, false)).has_value();
     ++next;
   }

@@ -17,7 +17,8 @@ class Unreached {
   Unreached(Mesh& mesh, module::PeerTable& peers) : mesh_(mesh), peers_(peers) {}
 
   void on_disconnected(const NodeId& node, const Error& why, TimeNs now);
-  void tick(TimeNs now);
+  // Every node checks each changed record, so only the first few name a node that many cannot reach.
+  void tick(TimeNs now, DurationNs wait_for_others);
   // From the records of all nodes.
   module::Diagnosis diagnose() const;
 

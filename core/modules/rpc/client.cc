@@ -1,5 +1,6 @@
 #include "core/modules/rpc/client.h"
 
+#include "core/module/tasks.h"
 #include "core/net/limits.h"
 #include "core/rt/timeout.h"
 
@@ -48,7 +49,10 @@ rt::Task<Result<>> Client::discover(rt::Cx& cx, Target target) {
           shown(target.service));
       co_return std::unexpected(interrupted(target, waited.error(), Applied::NO, detail));
     }
-    while (waited && !directory_.has(target.service)) waited = co_await provider_added_.wait(cx);
+    while (waited && !directory_.has(target.service)) {
+      mesh_.recall(mesh::OfferKind::service, std::string(target.service));
+      waited = co_await module::wait_until(cx, provider_added_, cx.after(kSecond));
+    }
     if (!waited) co_return std::unexpected(no_provider(target, waited.error()));
   }
   co_return Result<>();
