@@ -1,6 +1,7 @@
 #include "core/lab/world/host.h"
 
 #include "core/base/assert.h"
+#include "core/lab/world/processor.h"
 
 namespace aspen::lab {
 namespace {
@@ -60,6 +61,10 @@ Host::~Host() {
 
 void Host::deliver(Events::Action input) {
   if (state_ == State::dead) return;
+  if (processor_ != nullptr) {
+    if (waiting_.size() < kWaitingInputsMax) waiting_.push_back(std::move(input));
+    return schedule_wake(true);
+  }
   if (state_ == State::paused) {
     waiting_.push_back(std::move(input));
     return;
@@ -67,6 +72,10 @@ void Host::deliver(Events::Action input) {
   executor_.read_clock();
   executor_.contained([&] { input(); });
   schedule_wake(true);
+}
+
+void Host::charge(DurationNs cost) {
+  if (processor_ != nullptr) processor_->charge(cost);
 }
 
 void Host::pause() {
@@ -107,7 +116,7 @@ void Host::set_drift(int64_t ppm) {
 
 // What the executor has ready runs soon; what waits for a timer, then.
 void Host::schedule_wake(bool ready) {
-  if (state_ != State::running) return;
+  if (state_ != State::running || has_job_) return;
   TimeNs soon = events_.now() + random_.between(0, kTurnDelayMax);
   wake_at(ready ? soon : env_.world_time(executor_.next_timer()));
 }
@@ -122,11 +131,34 @@ void Host::wake_at(TimeNs world) {
 
 void Host::wake() {
   wake_at_ = kNever;
-  if (state_ != State::running) return;
-  bool more = executor_.turn();
+  if (state_ != State::running || has_job_) return;
+  if (processor_ == nullptr) {
+    turn();
+    return schedule_wake(more_);
+  }
+  has_job_ = true;
+  processor_->run(
+      [self = self_] {
+        if (*self != nullptr && (*self)->state_ == State::running) (*self)->turn();
+      },
+      [self = self_] {
+        if (*self == nullptr) return;
+        (*self)->has_job_ = false;
+        (*self)->schedule_wake((*self)->more_ || !(*self)->waiting_.empty());
+      });
+}
+
+void Host::turn() {
+  charge(kTurnCost);
+  for (size_t left = kInputsPerTurn; left > 0 && !waiting_.empty(); --left) {
+    Events::Action input = std::move(waiting_.front());
+    waiting_.pop_front();
+    executor_.read_clock();
+    executor_.contained(input);
+  }
+  more_ = executor_.turn();
   ++turns_;
   if (after_turn) after_turn();
-  schedule_wake(more);
 }
 
 }  // namespace aspen::lab

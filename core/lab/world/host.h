@@ -3,7 +3,8 @@
 // The host's monotonic clock runs at its own rate (drift) from its own origin (skew); its wall clock may
 // jump. Input from outside comes in by deliver(), at the world's time; the host's timers wake it at theirs.
 // Handling input and running a turn take no virtual time, but a turn begins a little after what caused it, by
-// a seeded amount, so that seeds differ in what shares a turn.
+// a seeded amount, so that seeds differ in what shares a turn. With a Processor, a turn waits for a core
+// and costs time, and input waits in a bounded queue.
 //
 // A crash must run no code of the crashed engine that the world could notice, but its coroutines have to end
 // somehow. So a killed host lives on as a ghost: the network and the disk no longer listen to it, input no
@@ -14,6 +15,7 @@
 // Thread safety: none.
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <string>
 #include <vector>
@@ -24,8 +26,15 @@
 
 namespace aspen::lab {
 
+class Processor;
+
 class Host {
  public:
+  // With a Processor. Linux's default buffer holds about as many packets, and UdpSocket reads as many at
+  // once.
+  static constexpr size_t kWaitingInputsMax = 256;
+  static constexpr size_t kInputsPerTurn = 16;
+
   // `name` appears in traces. The world's parts outlive the host.
   Host(Events& events, Random random, std::string name);
   Host(const Host&) = delete;
@@ -41,6 +50,9 @@ class Host {
 
   // Runs `input` on this host now, or once it is resumed; never when it is dead.
   void deliver(Events::Action input);
+  void share(Processor& processor) { processor_ = &processor; }
+  // For the turn that is running.
+  void charge(DurationNs cost);
   void pause();
   void resume();
   void kill();
@@ -82,6 +94,7 @@ class Host {
 
   void wake_at(TimeNs world);
   void wake();
+  void turn();
   void schedule_wake(bool ready);
 
   Events& events_;
@@ -92,8 +105,11 @@ class Host {
   State state_ = State::running;
   TimeNs wake_at_ = kNever;  // the earliest wake that is scheduled
   uint64_t turns_ = 0;
-  std::vector<Events::Action> waiting_;  // input while paused
-  std::shared_ptr<Host*> self_;          // null in events once the host is gone
+  Processor* processor_ = nullptr;
+  bool has_job_ = false;                // at the processor
+  bool more_ = false;                   // is ready after the last turn
+  std::deque<Events::Action> waiting_;  // input
+  std::shared_ptr<Host*> self_;         // null in events once the host is gone
 };
 
 }  // namespace aspen::lab

@@ -1,6 +1,7 @@
 #include "core/lab/world/network.h"
 
 #include "core/base/mutant.h"
+#include "core/lab/world/processor.h"
 #include "core/lab/world/simulated_endpoint.h"
 #include "core/lab/world/simulated_socket.h"
 
@@ -9,6 +10,18 @@ namespace {
 
 constexpr size_t kPacketBytes = 1200;
 constexpr DurationNs kBackoffMax = 2 * kSecond;
+
+DurationNs handling_cost(const Packet& packet) {
+  return kPacketCost + (kByteCost * static_cast<int64_t>(packet.size));
+}
+
+// The dialer's key share, and then each end's signature and its check of the other's.
+DurationNs tls_cost(PacketKind sent) {
+  if (sent == PacketKind::initial) return kHandshakeCost / 10;
+  return sent == PacketKind::accepted || sent == PacketKind::hello || sent == PacketKind::confirm
+             ? kHandshakeCost / 2
+             : 0;
+}
 
 bool may_repeat(PacketKind kind) {
   return kind != PacketKind::data;
@@ -26,7 +39,7 @@ uint32_t Network::port_of(std::string_view address) {
 
 std::vector<uint32_t> Network::ports_at(std::string_view place) {
   std::vector<uint32_t> out;
-  for (uint32_t port = 0; port < ports_.size(); ++port) {
+  for (uint32_t port = 0; port < ports_.size() && !place.contains(':'); ++port) {
     if (ports_[port].host_name == place) out.push_back(port);
   }
   if (out.empty()) out.push_back(port_of(place));
@@ -148,6 +161,7 @@ void Network::send(const Receiver& sender, std::unique_ptr<Packet> packet) {
   const Port& port = ports_[packet->from];
   if (port.receiver != &sender || (port.host->dead() && !ASPEN_MUTANT("lab-net-ghost-speaks"))) return;
   packet->incarnation = port.incarnation;
+  port.host->charge(handling_cost(*packet) + tls_cost(packet->kind));
   transmit(std::move(packet));
 }
 
@@ -233,6 +247,7 @@ void Network::land(Arrival& arrival) {
   Port& port = ports_[arrival.packet->to];
   // The address may have changed hands while the host was paused.
   if (port.incarnation != arrival.incarnation || port.receiver == nullptr) return;
+  port.host->charge(handling_cost(*arrival.packet));
   if (!port.receiver->arrive(*arrival.packet)) return;
   ++counters_.delivered;
   tell("deliver", *arrival.packet);
