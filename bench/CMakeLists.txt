@@ -12,8 +12,9 @@ target_link_libraries(bench_link PRIVATE aspen_options)
 add_executable(slow_peers cpp/slow_peers.cc)
 target_link_libraries(slow_peers PRIVATE aspen_group)
 
-# aspen's loads in bench/vs_grpc, vs_nats, scale, distance, frozen, overload, idle_logs and stores.
-foreach(name rpc_load channel_load scale_load distance_load frozen_load overload_load many_logs many_stores)
+# aspen's loads in bench/vs_grpc, vs_nats, scale, distance, frozen, overload, idle_logs, stores and mesh.
+foreach(name rpc_load channel_load scale_load distance_load frozen_load overload_load many_logs many_stores
+    mesh_nodes)
   add_executable(${name} cpp/${name}.cc)
   target_link_libraries(${name} PRIVATE aspen_tools)
   set_target_properties(${name} PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib")
@@ -42,9 +43,9 @@ target_link_libraries(find_bench PRIVATE aspen_mesh)
 add_executable(wasm_start cpp/wasm_start.cc)
 target_link_libraries(wasm_start PRIVATE aspen aspen_wasm)
 
-# bench/mesh runs it.
+# bench/mesh_lab runs it.
 add_executable(mesh_sim cpp/mesh_sim.cc)
-target_link_libraries(mesh_sim PRIVATE aspen_lab ${CMAKE_DL_LIBS})
+target_link_libraries(mesh_sim PRIVATE aspen_lab nlohmann_json::nlohmann_json)
 aspen_use_pch(mesh_sim aspen_engine_pch)
 
 # bench/rt builds and runs these: the kernel, and what it is compared with.
@@ -73,7 +74,8 @@ if(ASPEN_TESTS)
   add_test(NAME bench COMMAND ${bench_test} -k test_kv -k test_round_trip -k test_vs_grpc)
   set_tests_properties(bench PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
   aspen_long_test(bench_all ${bench_test})
-  aspen_long_test(bench_mesh ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/mesh --quick --build ${CMAKE_BINARY_DIR})
+  aspen_long_test(bench_mesh ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/mesh_lab --quick --build ${CMAKE_BINARY_DIR})
+  aspen_long_test(bench_mesh_nodes ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/mesh --quick --build ${CMAKE_BINARY_DIR})
   add_test(NAME bench_harness COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/measuring/harness_test.py)
   set_tests_properties(bench_harness PROPERTIES SKIP_RETURN_CODE 77 ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR})
 endif()
