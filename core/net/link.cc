@@ -114,7 +114,6 @@ TimeNs Link::handshake_silence_ends() const {
 
 // On a short path, QUIC repeats a packet a dozen times while a busy peer waits for its processor.
 void Link::arm_timer(TimeNs now) {
-  constexpr DurationNs kBackgroundRepeatTime = 100 * kMillisecond;
   TimeNs at = next_timer();
   const bool only_repeats = phase_ == LinkPhase::established && at > heard_at_ + (2 * kAckDelayMax) &&
                             sending_.empty() && sending_little_.empty() && datagrams_out_.empty();

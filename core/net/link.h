@@ -93,11 +93,6 @@ struct LinkContext {
 // An acknowledgement that has no data to ride on waits this long; it bounds how late a loss is noticed.
 inline constexpr DurationNs kAckDelayMax = 2 * kMillisecond;
 
-// What a node that stays late adds to the times of a handshake.
-inline DurationNs handshake_allowance(const rt::Executor& executor) {
-  return std::clamp<DurationNs>(32 * (executor.lateness() - rt::Lateness::kFirstStep), 0, 10 * kSecond);
-}
-
 // A datagram of a subprotocol that no release has. It is acknowledged and dropped.
 inline constexpr BytesView kPingDatagram{"\0", 1};
 

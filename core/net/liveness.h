@@ -16,6 +16,14 @@
 
 namespace aspen::net {
 
+// The shortest pause before a packet is repeated, unless its connection is hurried().
+inline constexpr DurationNs kBackgroundRepeatTime = 100 * kMillisecond;
+
+// What a node that stays late adds to the times of a handshake.
+inline DurationNs handshake_allowance(const rt::Executor& executor) {
+  return std::clamp<DurationNs>(32 * (executor.lateness() - rt::Lateness::kFirstStep), 0, 10 * kSecond);
+}
+
 class LivenessDetector {
  public:
   // The link under the connection.

@@ -124,7 +124,7 @@ void Crowd::hog(size_t count, DurationNs time) {
 
 void Crowd::spin(TimeNs until) {
   if (world_.now() < until)
-    processor_.run([this] { processor_.charge(3 * kMillisecond); }, [this, until] { spin(until); });
+    processor_.run([this] { processor_.charge(Processor::kTimeSlice); }, [this, until] { spin(until); });
 }
 
 std::string Crowd::difference() const {

@@ -63,9 +63,26 @@ TEST_F(CrowdTest, FailsADeadNodeInTimeAlsoWithoutMembers) {
   form(40, 1);
   for (const size_t dead_members : {0, 1, 2}) {
     for (size_t i = 0; i < dead_members; ++i) crowd_->kill(0);
-    world_->run_for(90 * kSecond);
+    world_->run_for(10 * kSecond);
     crowd_->kill(10);
     EXPECT_LE(recover("a death"), 5600 * kMillisecond) << dead_members;
+  }
+}
+
+TEST_F(CrowdTest, NewsGoesOnWhenMostNodesAreCutFromTheMembers) {
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
+    form(28, 1, seed);
+    world_->run_for(static_cast<int64_t>(seed) * 5 * kSecond);
+    const std::span<Crowd::Node* const> nodes = crowd_->nodes();
+    for (const Crowd::Node* cut : nodes.last(24))
+      world_->network().partition({cut->address}, {nodes[0]->address, nodes[1]->address, nodes[2]->address});
+    for (Crowd::Node* node : {nodes[Crowd::kMembers], nodes.back()})
+      node->host.deliver([node] { node->mesh->offer({mesh::OfferKind::service, "new"}).value(); });
+    world_->run_for(3 * kSecond);
+    for (const Crowd::Node* node : nodes)
+      ASSERT_EQ(node->mesh->providers(mesh::OfferKind::service, "new").size(), 2U) << seed;
+    world_->run_for(60 * kSecond);
+    EXPECT_EQ(crowd_->take_wrongly_failed(), 0U) << seed;
   }
 }
 

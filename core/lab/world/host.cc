@@ -139,7 +139,12 @@ void Host::wake() {
   has_job_ = true;
   processor_->run(
       [self = self_] {
-        if (*self != nullptr && (*self)->state_ == State::running) (*self)->turn();
+        if (*self == nullptr || (*self)->state_ != State::running) return;
+        Host& host = **self;
+        do {
+          host.turn();
+          host.more_ |= !host.waiting_.empty() || host.executor_.next_timer() <= host.executor_.now();
+        } while (host.more_ && !host.processor_->slice_is_over());
       },
       [self = self_] {
         if (*self == nullptr) return;

@@ -7,8 +7,6 @@
 namespace aspen::lab {
 namespace {
 
-constexpr DurationNs kTimeSlice = 3 * kMillisecond;
-
 Processor* only_processor = nullptr;
 
 }  // namespace

@@ -1,6 +1,6 @@
 // Cores that several hosts share. They take turns in slices, as under a fair scheduler.
 //
-// A host runs a turn when it gets a core, and pays for it afterwards; its next turn waits until it has paid.
+// A host that gets a core runs turns for up to a slice. It pays for them afterwards, and waits until it has.
 // While a processor lives, it charges for this thread's checks of signatures. It also remembers their
 // results, because all hosts check the same ones.
 //
@@ -24,6 +24,8 @@ inline constexpr DurationNs kHandshakeCost = 1250 * kMicrosecond;  // at each en
 
 class Processor {
  public:
+  static constexpr DurationNs kTimeSlice = 3 * kMillisecond;
+
   Processor(Events& events, size_t cores);
   ~Processor();
   Processor(const Processor&) = delete;
@@ -33,6 +35,7 @@ class Processor {
   void run(Events::Action work, Events::Action paid);
   // To the work that is running.
   void charge(DurationNs cost) { bill_ += cost; }
+  bool slice_is_over() const { return bill_ >= kTimeSlice; }
   DurationNs used() const { return used_; }
 
  private:

@@ -68,6 +68,10 @@ std::unique_ptr<Packet> SimulatedLink::make(PacketKind kind, bool reliable) {
 
 void SimulatedLink::send(std::unique_ptr<Packet> packet) {
   packet->rto = round_trip_ == 0 ? kInitialRto : std::max(kRtoMin, round_trip_ + 4 * variance_);
+  // As net::Link::arm_timer.
+  const DurationNs lateness = owner_.executor().lateness();
+  if (!liveness_.hurried() && packet->kind == PacketKind::data)
+    packet->rto = std::max(packet->rto, net::kBackgroundRepeatTime + (2 * lateness));
   if (packet->number != 0) liveness_.sent();
   owner_.send(std::move(packet));
 }
@@ -81,7 +85,8 @@ void SimulatedLink::start() {
   packet->handshake->wanted = peer_;
   send(std::move(packet));
   if (dialed_) {
-    repeat_at_ = owner_.executor().now() + (kInitialRto << initials_);
+    repeat_at_ = owner_.executor().now() +
+                 std::max(kInitialRto << initials_, net::handshake_allowance(owner_.executor()) / 4);
     initials_ = std::min(initials_ + 1, 4u);
   }
   arm_timer();
@@ -290,8 +295,12 @@ void SimulatedLink::discard_received() {
 
 // Time.
 
+TimeNs SimulatedLink::handshake_ends() const {
+  return created_at_ + owner_.options().handshake_timeout + net::handshake_allowance(owner_.executor());
+}
+
 TimeNs SimulatedLink::next_timer() const {
-  TimeNs give_up = created_at_ + owner_.options().handshake_timeout;
+  TimeNs give_up = handshake_ends();
   if (phase_ == LinkPhase::handshaking && dialed_) return std::min(give_up, repeat_at_);
   return give_up;
 }
@@ -308,7 +317,7 @@ void SimulatedLink::timer_fired() {
   TimeNs now = owner_.executor().now();
   if (phase_ >= LinkPhase::established) return;
   if (now < next_timer()) return arm_timer();
-  if (now < created_at_ + owner_.options().handshake_timeout) return start();
+  if (now < handshake_ends()) return start();
   std::string what = fmt::format("the node at {} did not answer within {} ms", remote_address(),
                                  owner_.options().handshake_timeout / kMillisecond);
   close(Error(Code::UNAVAILABLE, std::move(what)), net::to_wire(Code::UNAVAILABLE),

@@ -125,6 +125,7 @@ class SimulatedLink final : public rt::ListNode<LinkReadyTag>,
   void end(Error why, std::shared_ptr<CloseNotice> notice);
   void mark_ready();
   void mark_dirty();
+  TimeNs handshake_ends() const;
   TimeNs next_timer() const;
   void arm_timer();
   void timer_fired();

@@ -112,10 +112,17 @@ void Gossip::merge(const NodeId& from, std::span<const Entry> entries) {
     if (outcome == Catalog::Merge::refused) ++records_refused_;
     if (outcome != Catalog::Merge::changed) continue;
     const Peer& peer = *catalog_.find(node);
+    if (const auto fetch = fetches_.find(node);
+        fetch != fetches_.end() && fetch->second.version <= peer.record.version)
+      fetches_.erase(fetch);
     if (before == State::suspect && peer.state == State::alive && session == peer.record.session)
       health_.add_sign();
+    if (before == State::failed && peer.live() &&
+        now_ < (contacts_.contains(node) ? contacts_.at(node).listens_until : 0))
+      catch_up({node});
     if (node == self()) {
       ++corrections_;
+      eager_until_ = now_ + kExchangeTime;  // a failed node gets no news
     } else {
       note_change(from, peer, session);
     }
@@ -142,18 +149,18 @@ bool Gossip::should_fetch(const NodeId& from, const Entry& entry) {
 
 void Gossip::repeat_fetches() {
   if (has_work()) return;
+  const DurationNs patience = health_.stretch(kFetchTime);
   std::map<NodeId, Want> wants;
   for (auto next = fetches_.begin(); next != fetches_.end();) {
     auto& [node, fetch] = *next;
-    const Status here = catalog_.status(node);
-    const bool overdue = now_ - fetch.started >= health_.stretch(kFetchTime);
-    if (here.version >= fetch.version || (overdue && !fetch.other)) {
+    const bool overdue = now_ - fetch.started >= patience;
+    if (overdue && (!fetch.other || catalog_.status(node).version >= fetch.version)) {
       next = fetches_.erase(next);
       continue;
     }
     if (overdue) {
       fetch = {*fetch.other, fetch.version, now_};
-      wants[fetch.asked].nodes.push_back(here);
+      wants[fetch.asked].nodes.push_back(catalog_.status(node));
     }
     ++next;
   }

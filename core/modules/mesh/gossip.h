@@ -42,6 +42,7 @@ class Gossip {
     State state = State::none;
     uint32_t version = 0;  // of the protocol
 
+    bool answering() const { return state == State::answering; }
     bool open() const { return state >= State::unreachable; }
     bool reachable() const { return state >= State::silent; }
   };
@@ -176,6 +177,8 @@ class Gossip {
   void note_listener(const NodeId& node, const Ping& message);
   std::optional<NodeId> choose_home() const;
   void keep_home();
+  void doubt_home();
+  void catch_up(const std::set<NodeId>& nodes);
   void note_change(const NodeId& from, const Peer& peer, std::optional<uint64_t> session);
   std::vector<Status> take_news();
   void release_visitors();
@@ -197,7 +200,6 @@ class Gossip {
 
   // gossip_probes.cc
   TimeNs after(DurationNs period) const;
-  bool members_are_slow() const;
   // False unless the node is live and has no probe under way.
   bool probe(const NodeId& node);
   void probe_neighbours();
@@ -235,13 +237,14 @@ class Gossip {
   std::map<NodeId, Contact> contacts_;
   std::optional<NodeId> home_;
   TimeNs hub_until_ = 0;  // until then, this node is another's home
+  TimeNs home_since_ = 0;
   TimeNs ping_home_at_ = 0;
   TimeNs spread_at_ = 0;
   bool was_served_ = false;
-  bool missed_news_ = false;          // because a home was lost
   bool member_restarted_ = false;     // since the last spread()
   std::map<NodeId, Source> sources_;  // of the catalog's news
   std::map<NodeId, TimeNs> visitors_;
+  std::map<NodeId, TimeNs> recent_news_;
   std::map<NodeId, Fetch> fetches_;
   std::deque<Arrival> backlog_;
   size_t backlog_bytes_ = 0;
@@ -265,6 +268,7 @@ class Gossip {
   TimeNs probe_other_at_ = 0;
   TimeNs ping_absent_at_ = 0;
   TimeNs repair_at_ = 0;
+  TimeNs eager_until_ = 0;  // until then, any difference is repaired
 };
 
 }  // namespace aspen::mesh

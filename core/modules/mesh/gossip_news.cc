@@ -28,7 +28,9 @@ std::vector<NodeId> Gossip::preferred_members() const {
 }
 
 bool Gossip::is_served() const {
-  return is_large() && home_ && now_ >= hub_until_ && link_of_(*home_).version >= kHomeVersion;
+  if (!is_large() || !home_ || now_ < hub_until_ || link_of_(*home_).version < kHomeVersion) return false;
+  const auto known = contacts_.find(*home_);
+  return known != contacts_.end() && known->second.heard_at >= home_since_;
 }
 
 uint64_t Gossip::ping_flags(const NodeId& node) const {
@@ -37,14 +39,20 @@ uint64_t Gossip::ping_flags(const NodeId& node) const {
 }
 
 void Gossip::note_listener(const NodeId& node, const Ping& message) {
-  contact(node).listens_until = (message.id & Ping::kWantsNoNews) != 0 ? 0 : now_ + kContactTime;
+  const bool listens = (message.id & Ping::kWantsNoNews) == 0;
+  const TimeNs before = std::exchange(contact(node).listens_until, listens ? now_ + kContactTime : 0);
+  if (listens && before <= now_ && is_large()) {
+    catch_up({node});
+    doubt_home();
+  }
   if ((message.id & Ping::kToHome) != 0) hub_until_ = now_ + kContactTime;
 }
 
 std::optional<NodeId> Gossip::choose_home() const {
-  if (health_.strained() && home_ && catalog_.is_alive(*home_) && link_of_(*home_).open()) return home_;
+  // Under overload, a silent home is probably only slow.
+  if (health_.strained() && home_ && catalog_.is_alive(*home_) && link_of_(*home_).reachable()) return home_;
   for (const NodeId& member : preferred_members()) {
-    if (catalog_.is_alive(member) && link_of_(member).reachable()) return member;
+    if (catalog_.is_alive(member) && link_of_(member).answering()) return member;
   }
   return {};
 }
@@ -53,19 +61,43 @@ void Gossip::keep_home() {
   const std::optional<NodeId> former = std::exchange(home_, choose_home());
   if (former != home_) {
     ping_home_at_ = now_;
-    const bool still_there = former && catalog_.is_alive(*former) && link_of_(*former).reachable();
-    if (still_there) ping(*former);
-    missed_news_ |= former && !still_there && is_large();
+    const bool still_there = former && catalog_.is_alive(*former) && link_of_(*former).answering();
+    if (still_there) {
+      ping(*former);
+    } else {
+      home_since_ = now_;
+      if (former) eager_until_ = now_ + kExchangeTime;
+    }
   }
-  if (home_ && std::exchange(missed_news_, false)) sync(*home_);
+  const auto is_silent = [this](const NodeId& member) {
+    const Link link = link_of_(member);
+    return link.open() && !link.answering();
+  };
+  if (was_served_ && std::ranges::any_of(members_, is_silent)) doubt_home();
+  if (!is_member_ && ping_home_at_ != 0 && !(home_ && link_of_(*home_).answering()) &&
+      std::ranges::any_of(members_, std::bind_front(&Catalog::is_live, &catalog_)))
+    health_.members_are_silent(catalog_.live_count());
   if (home_ && now_ >= ping_home_at_) {
     ping_home_at_ = now_ + kHomePingPeriod;
     if (!probe(*home_)) ping(*home_);
   }
   if (!std::exchange(was_served_, is_served()) || was_served_) return;
   for (const NodeId& node : neighbours()) {
-    if (link_of_(node).reachable()) ping(node);
+    if (link_of_(node).reachable() || !health_.strained()) ping(node);
   }
+  catch_up(audience(true));
+}
+
+// There is a sign that news no longer comes.
+void Gossip::doubt_home() {
+  if (home_ && now_ - contact(*home_).heard_at >= health_.stretch(kRepairPeriod)) probe(*home_);
+}
+
+// News is lost between the loss of a home and the moment when that is noticed.
+void Gossip::catch_up(const std::set<NodeId>& nodes) {
+  std::vector<Status> news;
+  for (const auto& [node, time] : recent_news_) news.push_back({node});
+  tell(nodes, news, 0);
 }
 
 // `session` is the one that the node had before, if it was known.
@@ -83,6 +115,10 @@ std::vector<Status> Gossip::take_news() {
     if (visitors_.contains(node) && offers_nothing(catalog_.find(node)->record)) continue;
     visitors_.erase(node);
     news.push_back({node});
+    recent_news_[node] = now_;
+    if (recent_news_.size() > kRecentNewsMax)
+      recent_news_.erase(
+          std::ranges::min_element(recent_news_, {}, [](const auto& one) { return one.second; }));
   }
   return news;
 }

@@ -60,20 +60,12 @@ TimeNs Gossip::after(DurationNs period) const {
   return next_multiple(now_ + phase, health_.stretch(period)) - phase;
 }
 
-// Members are the first to be overloaded, and the others may be on time meanwhile.
-bool Gossip::members_are_slow() const {
-  const auto answers = [this](const NodeId& node) {
-    return catalog_.is_alive(node) && link_of_(node).state == Link::State::answering;
-  };
-  return is_large() && !is_member_ && std::ranges::none_of(members_, answers) &&
-         std::ranges::any_of(members_, std::bind_front(&Catalog::is_live, &catalog_));
-}
-
 void Gossip::tick() {
-  if (members_are_slow()) health_.add_sign();
   advance_probes();
   judge_suspects();
   for (const NodeId& node : std::exchange(disconnected_, {})) {
+    // An overloaded member loses many connections at once. Those nodes have predecessors to probe them.
+    if (is_large() && health_.strained() && !probes_.contains(node)) continue;
     if (!probe(node) && catalog_.is_live(node)) ping(node);
   }
   keep_home();
@@ -84,6 +76,8 @@ void Gossip::tick() {
     ping_absent_at_ = after(kRepairPeriod);
     ping_absent();
     release_visitors();
+    std::erase_if(recent_news_,
+                  [this](const auto& one) { return now_ - one.second > health_.stretch(kRecentTime); });
     catalog_.forget_old(now_);
     std::erase_if(contacts_, [this](const auto& one) {
       return now_ - one.second.used_at > health_.stretch(kContactTime);
@@ -178,10 +172,11 @@ void Gossip::heard(const NodeId& node) {
 void Gossip::probe_through_others(const NodeId& target, uint64_t id) {
   std::vector<NodeId> helpers = preferred_members();
   const auto useless = [&](const NodeId& node) { return node == target || !link_of_(node).reachable(); };
-  std::erase_if(helpers, useless);
+  std::erase_if(helpers, [&](const NodeId& node) { return node == target || !link_of_(node).answering(); });
   helpers.resize(std::min(helpers.size(), kIndirectProbes - 1));
   std::vector<NodeId> others{catalog_.successor(target)->id()};
-  if (!is_large() || helpers.empty()) std::ranges::copy(neighbours(), std::back_inserter(others));
+  if (!is_large() || (!is_served() && !health_.strained()))
+    std::ranges::copy(neighbours(), std::back_inserter(others));
   for (const NodeId& node : others) {
     const bool wanted = helpers.size() < kIndirectProbes && std::ranges::count(helpers, node) == 0;
     if (wanted && (is_large() ? !useless(node) : node != target)) helpers.push_back(node);

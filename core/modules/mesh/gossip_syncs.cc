@@ -38,9 +38,7 @@ void Gossip::send_due_syncs() {
   std::erase_if(sent_syncs_,
                 [this](const auto& one) { return now_ - one.second >= health_.stretch(kFetchTime); });
   if (due_syncs_.empty()) return;
-  const auto is_answering = [this](const auto& one) {
-    return link_of_(one.first).state == Link::State::answering;
-  };
+  const auto is_answering = [this](const auto& one) { return link_of_(one.first).answering(); };
   std::vector<NodeId> nodes = preferred_members();
   nodes.insert(nodes.end(), due_syncs_.begin(), due_syncs_.end());
   for (const NodeId& node : nodes) {
@@ -132,8 +130,10 @@ void Gossip::repair(const NodeId& from, const Ack& message) {
     difference = {amount, now_, difference ? difference->since : now_};
   const bool lasts = now_ - difference->steady_since >= health_.stretch(kSteadyDifferenceTime) ||
                      now_ - difference->since >= health_.stretch(kAnyDifferenceTime);
-  const bool forgotten = is_member(from) && message.receiver.version == 0;
-  if (now_ < repair_at_ || (is_large() && !lasts && !forgotten)) return;
+  if (is_served()) doubt_home();
+  const bool urgent =
+      (is_member(from) && message.receiver.version == 0) || (now_ < eager_until_ && !health_.strained());
+  if (now_ < repair_at_ || (is_large() && !lasts && !urgent)) return;
   if (due_syncs_.contains(from) || sent_syncs_.contains(from)) return;
   repair_at_ = now_ + (health_.stretch(kRepairPeriod) *
                        static_cast<int64_t>(1 + (catalog_.size() / kPeersPerRepairPeriod)));

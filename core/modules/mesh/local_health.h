@@ -26,6 +26,10 @@ class LocalHealth {
     strain_ = std::clamp(std::max(strain_ - (now - now_), lateness * weight), DurationNs{0}, kStrainMax);
     now_ = now;
   }
+  // A crowd overloads the members first, and its own timers may be on time meanwhile.
+  void members_are_silent(size_t nodes) {
+    strain_ = std::clamp(kStrainPerStep * static_cast<int64_t>(nodes) / kNodesPerStep, strain_, kStrainMax);
+  }
   // A late answer, or a suspicion that was wrong. One sign a second changes nothing.
   void add_sign() { strain_ = std::min(strain_ + kSecond, kStrainMax); }
 
@@ -39,6 +43,7 @@ class LocalHealth {
 
  private:
   static constexpr DurationNs kStrainPerStep = 2 * kSecond;
+  static constexpr int64_t kNodesPerStep = 64;
   static constexpr DurationNs kStrainMax = kFactorMax * kStrainPerStep;
 
   TimeNs now_ = 0;

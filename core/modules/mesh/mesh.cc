@@ -358,11 +358,14 @@ rt::Task<Result<>> MeshDriver::run_rounds(rt::Cx& cx) {
     const std::vector<NodeId> members = refresh_members();
     const bool whole = std::exchange(whole_wanted_, false);
     ASPEN_CO_TRY(bool answered, co_await exchange(cx, members, whole));
-    const bool members_are_slow =
-        gossip_.health().strained() && std::ranges::any_of(members, [this](const NodeId& node) {
-          return catalog_.is_alive(node) && context_.peers.find_open(node) != nullptr;
-        });
-    if (!answered && !is_member_ && !members_are_slow) {
+    // A crowd that overloads the members would overload their substitutes too, so a late node insists first.
+    const auto crowd = static_cast<int64_t>(catalog_.live_count() / kSmallMeshMax);
+    while (!answered && !is_member_ && cx.now() - started < 4 * crowd * context_.executor.lateness() &&
+           std::ranges::any_of(members, std::bind_front(&Catalog::is_live, &catalog_))) {
+      ASPEN_CO_CHECK(co_await cx.sleep(gossip_.health().stretch(kTickPeriod)));
+      ASPEN_CO_TRY(answered, co_await exchange(cx, members, whole));
+    }
+    if (!answered && !is_member_) {
       // Every node picks the same ones, so two nodes that sync still meet.
       std::vector<NodeId> others;
       for (const Peer* other : catalog_.all()) {

@@ -15,7 +15,9 @@ inline constexpr DurationNs kHomePingPeriod = 7 * kSecond;  // version 2 forgets
 inline constexpr DurationNs kContactTime = 30 * kSecond;
 inline constexpr DurationNs kGossipPause = 100 * kMillisecond;  // between two messages, in a large mesh
 inline constexpr DurationNs kGossipPausePerTarget = 2 * kMillisecond;
-inline constexpr DurationNs kVisitTime = kSecond;  // for which a node that offers nothing is no news
+inline constexpr DurationNs kVisitTime = kSecond;        // for which a node that offers nothing is no news
+inline constexpr DurationNs kRecentTime = 10 * kSecond;  // of news that is repeated for a new listener
+inline constexpr size_t kRecentNewsMax = 64;
 
 // Fetching records.
 inline constexpr DurationNs kFetchTime = kSecond;      // then a record is asked for again
