@@ -10,7 +10,6 @@
 #include "core/base/log.h"
 #include "core/net/limits.h"
 #include "core/net/quic.h"
-
 namespace aspen::net {
 
 EndpointImpl::EndpointImpl(rt::Executor& executor, rt::Loop* loop, EndpointOptions options,

@@ -21,7 +21,7 @@ inline constexpr DurationNs kBackgroundRepeatTime = 100 * kMillisecond;
 
 // What a node that stays late adds to the times of a handshake.
 inline DurationNs handshake_allowance(const rt::Executor& executor) {
-  return std::clamp<DurationNs>(32 * (executor.lateness() - rt::Lateness::kFirstStep), 0, 10 * kSecond);
+  return std::clamp<DurationNs>(64 * (executor.lateness() - (rt::Lateness::kFirstStep / 2)), 0, 10 * kSecond);
 }
 
 class LivenessDetector {

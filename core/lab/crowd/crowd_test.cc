@@ -47,7 +47,7 @@ TEST_F(CrowdTest, RecoversFromEveryHiccup) {
 }
 
 TEST_F(CrowdTest, LongRunOfAThousandNodes) {
-  form(1000, 8);
+  form(1000, 32);
   go_through_hiccups();
 }
 

@@ -173,6 +173,7 @@ class Gossip {
   // gossip_news.cc
   std::vector<NodeId> preferred_members() const;
   bool is_served() const;
+  bool spares(const NodeId& node) const;
   uint64_t ping_flags(const NodeId& node) const;
   void note_listener(const NodeId& node, const Ping& message);
   std::optional<NodeId> choose_home() const;

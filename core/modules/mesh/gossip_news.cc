@@ -33,9 +33,14 @@ bool Gossip::is_served() const {
   return known != contacts_.end() && known->second.heard_at >= home_since_;
 }
 
+// Under overload, members get and give only the news that nobody else would.
+bool Gossip::spares(const NodeId& node) const {
+  return is_large() && health_.strained() && now_ >= hub_until_ && is_member(node);
+}
+
 uint64_t Gossip::ping_flags(const NodeId& node) const {
   if (node == home_) return Ping::kToHome;
-  return is_served() ? Ping::kWantsNoNews : 0;
+  return is_served() || spares(node) ? Ping::kWantsNoNews : 0;
 }
 
 void Gossip::note_listener(const NodeId& node, const Ping& message) {
@@ -145,7 +150,7 @@ std::set<NodeId> Gossip::audience(bool with_neighbours) const {
     if (now_ < known.listens_until) nodes.insert(node);
   }
   std::erase_if(nodes, [this](const NodeId& node) {
-    return !catalog_.is_live(node) || !(link_of_(node).open() || undamped());
+    return !catalog_.is_live(node) || spares(node) || !(link_of_(node).open() || undamped());
   });
   return nodes;
 }
@@ -177,10 +182,13 @@ void Gossip::spread() {
   if (std::ranges::all_of(news, [&](const Status& one) { return source_of(one) == first_source; }))
     nodes.erase(first_source);
   tell(nodes, news, kEagerRecordBytesMax);
-  if (is_large() && !nodes.empty())
-    spread_at_ = now_ + (kGossipPausePerTarget * std::ssize(nodes)) + health_.stretch(kGossipPause);
+  // Flooding by all nodes costs ten times what the homes' does, and begins when those are overloaded.
+  const DurationNs pause = health_.stretch(now_ < hub_until_ ? kGossipPause : health_.stretch(kGossipPause));
+  if (is_large() && !nodes.empty()) spread_at_ = now_ + (kGossipPausePerTarget * std::ssize(nodes)) + pause;
   if (!home_ || nodes.contains(*home_)) return;
-  std::erase_if(news, [&](const Status& one) { return is_member(source_of(one)); });
+  std::erase_if(news, [&](const Status& one) {
+    return spares(*home_) ? source_of(one) != self() : is_member(source_of(one));
+  });
   tell({*home_}, news, kEagerRecordBytesMax);
 }
 

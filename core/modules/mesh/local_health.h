@@ -28,7 +28,8 @@ class LocalHealth {
   }
   // A crowd overloads the members first, and its own timers may be on time meanwhile.
   void members_are_silent(size_t nodes) {
-    strain_ = std::clamp(kStrainPerStep * static_cast<int64_t>(nodes) / kNodesPerStep, strain_, kStrainMax);
+    const int64_t steps = static_cast<int64_t>(nodes) / kNodesPerStep;
+    strain_ = std::clamp(kStrainPerStep * steps * steps, strain_, kStrainMax);
   }
   // A late answer, or a suspicion that was wrong. One sign a second changes nothing.
   void add_sign() { strain_ = std::min(strain_ + kSecond, kStrainMax); }

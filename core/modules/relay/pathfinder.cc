@@ -47,6 +47,10 @@ void Pathfinder::add_members(const NodeId& peer, bool two_hops, std::vector<Rela
   const std::vector<NodeId> members = neighbours_.members_towards(peer);
   for (size_t left = std::min(members.size(), kHomeRelays); left > 0; --left) {
     const NodeId& member = members[(host_.self.key.back() + search_for(peer).member_turn++) % members.size()];
+    // When both this node and the member are slow, the peer probably is too.
+    const DurationNs searched = host_.executor.now() - search_for(peer).began;
+    if (searched < std::min(4 * allowance(), 16 * host_.direct(member)->round_trip()) - kRetryPeriod)
+      continue;
     add({member});
     if (!two_hops) continue;
     neighbours_.ask(member);
