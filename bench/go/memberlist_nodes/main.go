@@ -1,4 +1,4 @@
-// Command memberlist_nodes is hashicorp/memberlist in bench/mesh, with its LAN settings and encryption.
+// Command memberlist_nodes is hashicorp/memberlist in bench/mesh, with its LAN settings, encryption and no compression.
 // bench/measuring/swarm.py describes the commands and their output.
 package main
 
@@ -66,6 +66,7 @@ func join(name string, events memberlist.EventDelegate) *memberlist.Memberlist {
 	config.BindAddr = "127.0.0.1"
 	config.BindPort = *port
 	config.SecretKey = []byte("a benchmark key.")
+	config.EnableCompression = false // it takes much of the CPU time, and aspen has none
 	config.LogOutput = io.Discard
 	config.Events = events
 	list, err := memberlist.Create(config)
