@@ -91,6 +91,7 @@ test('a crash runs no more code, and a pause holds it', (t) => simulate(t, async
       seen.push('finally');
     }
   });
+  await sleep(100); // until it has the lock
   const other = await simulation.start(() => void setInterval(() => seen.push('timer'), 1000));
   simulation.pause(other, 10_000);
   simulation.crash(host, Infinity);
