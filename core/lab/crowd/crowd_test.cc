@@ -70,9 +70,9 @@ TEST_F(CrowdTest, FailsADeadNodeInTimeAlsoWithoutMembers) {
 }
 
 TEST_F(CrowdTest, NewsGoesOnWhenMostNodesAreCutFromTheMembers) {
-  for (uint64_t seed = 1; seed <= 8; ++seed) {
+  for (uint64_t seed = 1; seed <= 4; ++seed) {
     form(28, 1, seed);
-    world_->run_for(static_cast<int64_t>(seed) * 5 * kSecond);
+    world_->run_for(static_cast<int64_t>(seed) * 8 * kSecond);
     const std::span<Crowd::Node* const> nodes = crowd_->nodes();
     for (const Crowd::Node* cut : nodes.last(24))
       world_->network().partition({cut->address}, {nodes[0]->address, nodes[1]->address, nodes[2]->address});

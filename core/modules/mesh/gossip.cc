@@ -120,6 +120,7 @@ void Gossip::merge(const NodeId& from, std::span<const Entry> entries) {
     if (before == State::failed && peer.live() &&
         now_ < (contacts_.contains(node) ? contacts_.at(node).listens_until : 0))
       catch_up({node});
+    if (before != peer.state && peer.state != State::left) disputes_.insert(node);
     if (node == self()) {
       ++corrections_;
       eager_until_ = now_ + kExchangeTime;  // a failed node gets no news

@@ -68,7 +68,7 @@ class Gossip {
   void tick();
   // Sends the catalog's news on.
   void spread();
-  TimeNs spread_at() const { return std::max(spread_at_, now_ + kGossipDelay); }
+  TimeNs spread_at() const;
   void connected(const NodeId& node);
   // The node's host says that its port is closed.
   void refused(const NodeId& node);
@@ -240,7 +240,8 @@ class Gossip {
   TimeNs hub_until_ = 0;  // until then, this node is another's home
   TimeNs home_since_ = 0;
   TimeNs ping_home_at_ = 0;
-  TimeNs spread_at_ = 0;
+  TimeNs told_at_ = 0;         // by spread(), plus a pause for each node
+  std::set<NodeId> disputes_;  // of the news: suspicions, failures and refutations
   bool was_served_ = false;
   bool member_restarted_ = false;     // since the last spread()
   std::map<NodeId, Source> sources_;  // of the catalog's news

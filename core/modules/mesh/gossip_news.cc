@@ -35,7 +35,7 @@ bool Gossip::is_served() const {
 
 // Under overload, members get and give only the news that nobody else would.
 bool Gossip::spares(const NodeId& node) const {
-  return is_large() && health_.strained() && now_ >= hub_until_ && is_member(node);
+  return is_large() && health_.late() && now_ >= hub_until_ && is_member(node);
 }
 
 uint64_t Gossip::ping_flags(const NodeId& node) const {
@@ -163,7 +163,16 @@ void Gossip::tell(const std::set<NodeId>& nodes, const std::vector<Status>& news
   for (const NodeId& node : nodes) sends_.push_back({node, frame});
 }
 
+// Flooding by all nodes costs ten times what the homes' does, and begins when those are overloaded. But a
+// refutation has to outrun the verdict.
+TimeNs Gossip::spread_at() const {
+  const bool can_wait = health_.late() && now_ >= hub_until_ && disputes_.empty();
+  return std::max(told_at_ + health_.stretch(can_wait ? health_.stretch(kGossipPause) : kGossipPause),
+                  now_ + kGossipDelay);
+}
+
 void Gossip::spread() {
+  const std::set<NodeId> disputes = std::exchange(disputes_, {});
   std::vector<Status> news = take_news();
   const std::map<NodeId, Source> sources = std::exchange(sources_, {});
   if (news.empty()) return;
@@ -182,12 +191,11 @@ void Gossip::spread() {
   if (std::ranges::all_of(news, [&](const Status& one) { return source_of(one) == first_source; }))
     nodes.erase(first_source);
   tell(nodes, news, kEagerRecordBytesMax);
-  // Flooding by all nodes costs ten times what the homes' does, and begins when those are overloaded.
-  const DurationNs pause = health_.stretch(now_ < hub_until_ ? kGossipPause : health_.stretch(kGossipPause));
-  if (is_large() && !nodes.empty()) spread_at_ = now_ + (kGossipPausePerTarget * std::ssize(nodes)) + pause;
+  if (is_large() && !nodes.empty()) told_at_ = now_ + (kGossipPausePerTarget * std::ssize(nodes));
   if (!home_ || nodes.contains(*home_)) return;
   std::erase_if(news, [&](const Status& one) {
-    return spares(*home_) ? source_of(one) != self() : is_member(source_of(one));
+    return spares(*home_) && !disputes.contains(one.node) ? source_of(one) != self()
+                                                          : is_member(source_of(one));
   });
   tell({*home_}, news, kEagerRecordBytesMax);
 }

@@ -195,6 +195,7 @@ bool Gossip::advance(const NodeId& target, Probe& running) {
   if (waited < health_.stretch(kProbeTime)) return true;
   if (catalog_.status(target).version > running.version) return false;
   if (alive && ++failures_in_a_row_ > kPlausibleFailuresMax) health_.add_sign();
+  if (alive) disputes_.insert(target);
   catalog_.merge({{target, running.version, State::suspect}}, now_, wall_);
   if (now_ - running.pinged_at >= health_.stretch(kProbeTime)) {
     running.pinged_at = now_;

@@ -25,6 +25,7 @@ class LocalHealth {
     const auto weight = std::clamp<int64_t>(static_cast<int64_t>(nodes), 10, 50);
     strain_ = std::clamp(std::max(strain_ - (now - now_), lateness * weight), DurationNs{0}, kStrainMax);
     now_ = now;
+    if (lateness * weight >= kStrainPerStep) late_until_ = now + (2 * kStrainPerStep);
   }
   // A crowd overloads the members first, and its own timers may be on time meanwhile.
   void members_are_silent(size_t nodes) {
@@ -40,6 +41,8 @@ class LocalHealth {
                : std::min(1 + (strain_ / kStrainPerStep), kFactorMax);
   }
   bool strained() const { return factor() > 1; }
+  // Strained because CPU time is short. Wrong suspicions may also come from broken paths.
+  bool late() const { return strained() && now_ < late_until_; }
   DurationNs stretch(DurationNs time) const { return time * factor(); }
 
  private:
@@ -48,6 +51,7 @@ class LocalHealth {
   static constexpr DurationNs kStrainMax = kFactorMax * kStrainPerStep;
 
   TimeNs now_ = 0;
+  TimeNs late_until_ = 0;
   DurationNs strain_ = 0;  // until it has worn off
 };
 

@@ -206,6 +206,7 @@ class MeshDriver final : public Mesh {
   std::vector<std::pair<const void*, std::function<void(const Change&)>>> listeners_;
   rt::Timer tick_;
   rt::Timer spread_;
+  TimeNs spread_due_ = 0;
   rt::Timer work_{context_.executor, [this] { work(); }};
   rt::Notify progress_;  // after every input of gossip_
   rt::Notify round_finished_;
@@ -323,7 +324,10 @@ void MeshDriver::work() {
 void MeshDriver::flush() {
   if (!running()) return;
   for (Gossip::Send& send : gossip_.take_sends()) links_.send(send.to, std::move(send.frame));
-  if (catalog_.has_news() && !spread_.armed()) spread_.arm(gossip().spread_at());
+  if (catalog_.has_news()) {
+    spread_due_ = std::min(spread_.armed() ? spread_due_ : kNever, gossip().spread_at());
+    spread_.arm(spread_due_);
+  }
   if (gossip_.has_work() && !work_.armed()) work_.arm(context_.executor.now());
 }
 
