@@ -1,6 +1,8 @@
 // What happens to a Crowd, in its test and in bench/mesh_lab.
 #pragma once
 
+#include <span>
+
 #include "core/lab/crowd/crowd.h"
 
 namespace aspen::lab {

@@ -21,6 +21,7 @@
 
 #include <deque>
 #include <ranges>
+#include <span>
 
 #include "core/modules/mesh/catalog.h"
 #include "core/modules/mesh/local_health.h"
