@@ -1,1 +1,1 @@
-aspen_module(base fmt::fmt PkgConfig::sodium)
+aspen_module(base fmt::fmt PkgConfig::sodium PkgConfig::isal)

@@ -1,1 +1,1 @@
-aspen_module(module aspen_net aspen_kv aspen_release PkgConfig::isal)
+aspen_module(module aspen_net aspen_kv aspen_release)
