@@ -79,7 +79,8 @@ Result<SegmentHeader> decode_segment_header(BytesView bytes, std::string_view na
 
 size_t frame_bytes(std::span<const Record> records) {
   size_t body = 0;
-  for (const Record& record : records) body += kRecordHeaderBytes + record.payload.size();
+  for (const Record& record : records)
+    body += kRecordHeaderBytes + record.payload.size() + record.rest.size();
   return kFrameHeaderBytes + padded(body);
 }
 
@@ -97,8 +98,8 @@ void append_frame(Bytes& out, FramePlace place, FrameHeader header, std::span<co
   put(out, header.epoch);
   for (const Record& record : records) {
     put(out, record.user);
-    put(out, static_cast<uint32_t>(record.payload.size()));
-    out.append(record.payload);
+    put(out, static_cast<uint32_t>(record.payload.size() + record.rest.size()));
+    out.append(record.payload).append(record.rest);
   }
   out.resize(start + bytes);
   put_at(out, start + 4, crc32c(BytesView(out).substr(start + kFrameHeaderBytes)));

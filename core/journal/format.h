@@ -62,6 +62,7 @@ Result<SegmentHeader> decode_segment_header(BytesView bytes, std::string_view na
 struct Record {
   uint64_t user = 0;
   BytesView payload;
+  BytesView rest = {};  // of the payload, for writing one that is in two places
   bool operator==(const Record&) const = default;
 };
 

@@ -18,21 +18,22 @@ Result<> LogAppender::secure(journal::Journal& journal, uint64_t record_bytes) {
   return journal.secure(record_bytes + appends * kFrameOverhead, append_max);
 }
 
-Result<LogAppender::Place> LogAppender::add(GroupId group, Bytes record) {
+Result<LogAppender::Place> LogAppender::add(GroupId group, Bytes record, BytesView rest) {
   Place place{.sequence = journal_.next_sequence() + records_.size()};
   size_t part_max = append_bytes_max(journal_) - kFrameOverhead - journal::kRecordHeaderBytes;
+  if (record.size() + rest.size() > part_max) record += std::exchange(rest, {});
   for (Bytes& part : cut_record(std::move(record), part_max)) {
-    place.size += part.size() + journal::kRecordHeaderBytes;
-    ASPEN_CHECK(add_part(group, std::move(part)));
+    place.size += part.size() + rest.size() + journal::kRecordHeaderBytes;
+    ASPEN_CHECK(add_part(group, std::move(part), rest));
   }
   return place;
 }
 
-Result<> LogAppender::add_part(GroupId group, Bytes part) {
-  size_t size = part.size() + journal::kRecordHeaderBytes;
+Result<> LogAppender::add_part(GroupId group, Bytes part, BytesView rest) {
+  size_t size = part.size() + rest.size() + journal::kRecordHeaderBytes;
   if (kFrameOverhead + frame_bytes_ + size > append_bytes_max(journal_)) ASPEN_CHECK(flush());
   parts_.push_back(std::move(part));
-  records_.push_back({.user = group, .payload = parts_.back()});
+  records_.push_back({.user = group, .payload = parts_.back(), .rest = rest});
   frame_bytes_ += size;
   return {};
 }

@@ -22,12 +22,13 @@ class LogAppender {
     uint64_t sequence = 0;  // of its first part
     size_t size = 0;        // of all of them
   };
-  // Behind what was added before; it is in the journal after flush(), at the latest.
-  Result<Place> add(GroupId group, Bytes record);
+  // Behind what was added before; it is in the journal after flush(), at the latest. `rest` continues the
+  // record, and is borrowed until then.
+  Result<Place> add(GroupId group, Bytes record, BytesView rest = {});
   Result<> flush();
 
  private:
-  Result<> add_part(GroupId group, Bytes part);
+  Result<> add_part(GroupId group, Bytes part, BytesView rest);
 
   journal::Journal& journal_;
   std::deque<Bytes> parts_;  // what records_ refer to

@@ -266,7 +266,7 @@ Result<> LogJournal::append(LogAppender& out, GroupId group, const LogWrite& wri
   for (const EntryPtr& entry : write.entries) {
     uint64_t chain = chain_after(index.chain_at(entry->index - 1), *entry);
     ASPEN_TRY(LogAppender::Place place,
-              out.add(group, encode_log_entry(LogRecord::Kind::entry, chain, *entry)));
+              out.add(group, encode_log_entry_head(LogRecord::Kind::entry, chain, *entry), entry->data));
     index.append(entry->index, {.sequence = place.sequence, .chain = chain, .size = place.size});
   }
   if (write.compact) {

@@ -99,13 +99,18 @@ Bytes encode(const LogRecord& record) {
 }
 
 Bytes encode_log_entry(LogRecord::Kind kind, uint64_t chain, const Entry& entry) {
-  Bytes out = encode(entry);  // its spare capacity holds the head
-  out.insert(0, kEntryHeadBytes, static_cast<char>(kind));
-  for (size_t i = 0; i < kNumberBytes; ++i) {
-    out[1 + i] = static_cast<char>(entry.index >> (8 * i));
-    out[1 + kNumberBytes + i] = static_cast<char>(chain >> (8 * i));
-  }
-  return out;
+  return encode_log_entry_head(kind, chain, entry) + entry.data;
+}
+
+Bytes encode_log_entry_head(LogRecord::Kind kind, uint64_t chain, const Entry& entry) {
+  wire::Writer writer;
+  writer.reserve(3 * kEntryHeadBytes);
+  writer.u8(static_cast<uint8_t>(kind));
+  write_fixed(writer, entry.index);
+  write_fixed(writer, chain);
+  encode_entry_head(writer, entry);
+  writer.u64(entry.data.size());
+  return writer.take();
 }
 
 Result<LogRecord> decode_log_record(BytesView bytes) {

@@ -51,6 +51,8 @@ struct LogRecord {
 Bytes encode(const LogRecord& record);
 // Of an entry or a copy.
 Bytes encode_log_entry(LogRecord::Kind kind, uint64_t chain, const Entry& entry);
+// The same without the entry's data, which comes last.
+Bytes encode_log_entry_head(LogRecord::Kind kind, uint64_t chain, const Entry& entry);
 // Not of a part. Errors: CORRUPT, UNSUPPORTED naming both versions.
 Result<LogRecord> decode_log_record(BytesView bytes);
 

@@ -96,9 +96,7 @@ bool leaving_fits(const Config& config) {
 }
 
 void put_entry(Writer& writer, const Entry& entry) {
-  writer.u64(entry.term);
-  writer.u8(static_cast<uint8_t>(entry.kind));
-  writer.i64(entry.time);
+  encode_entry_head(writer, entry);
   writer.bytes(entry.data);
 }
 
@@ -429,6 +427,12 @@ Result<Config> decode_config(BytesView bytes) {
   config.removed = get_removed(reader);
   ASPEN_CHECK(reader.finish("raft configuration"));
   return config;
+}
+
+void encode_entry_head(Writer& writer, const Entry& entry) {
+  writer.u64(entry.term);
+  writer.u8(static_cast<uint8_t>(entry.kind));
+  writer.i64(entry.time);
 }
 
 Bytes encode(const Entry& entry) {

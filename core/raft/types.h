@@ -168,6 +168,7 @@ PeerId decode_peer(wire::Reader& reader);  // refuses nobody
 Bytes encode(const Config& config);
 Result<Config> decode_config(BytesView bytes);
 Bytes encode(const Entry& entry);  // as the log stores it: everything but the index
+void encode_entry_head(wire::Writer& writer, const Entry& entry);  // what comes before the data's length
 Result<Entry> decode_entry(Index index, BytesView bytes);
 Bytes encode(const HardState& state);
 Result<HardState> decode_hard_state(BytesView bytes);
