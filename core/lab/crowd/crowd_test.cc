@@ -98,6 +98,17 @@ TEST_F(CrowdTest, IdlingAndVisitorsCostLittle) {
   EXPECT_LT(std::ranges::count_if(crowd_->nodes(), has_fetched), 20);
 }
 
+TEST_F(CrowdTest, AWatcherHearsOfEveryVisitor) {
+  form(20, 1);
+  Crowd::Node& watcher = *crowd_->nodes().back();
+  watcher.host.deliver(
+      [&] { watcher.background.spawn("watch", [&](rt::Cx& cx) { return watcher.mesh->watch(cx); }); });
+  world_->run_for(5 * kSecond);
+  for (int i = 0; i < 10; ++i) crowd_->visit();
+  world_->run_for(10 * kSecond);
+  EXPECT_EQ(watcher.mesh->status().at("left"), 10U);
+}
+
 TEST_F(CrowdTest, DialsOfDeadNodesBackOff) {
   form(20, 1);
   crowd_->kill(0);

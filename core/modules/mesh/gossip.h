@@ -52,6 +52,9 @@ class Gossip {
   Gossip(Catalog& catalog, bool is_member, LinkOf link_of)
       : catalog_(catalog), is_member_(is_member), link_of_(std::move(link_of)) {}
 
+  // A program watches the mesh, so it is told of short visits too.
+  bool watched = false;
+
   // Without this call the node advertises the addresses that members observe.
   void advertise(const std::string& address) {
     observes_ = false;

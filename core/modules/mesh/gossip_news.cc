@@ -128,7 +128,7 @@ std::vector<Status> Gossip::take_news() {
   return news;
 }
 
-// Of one that has left by now, only those who had heard of it ask for the record.
+// Of one that has left by now, only watchers and those who had heard of it ask for the record.
 void Gossip::release_visitors() {
   std::vector<Status> news;
   std::erase_if(visitors_, [&](const auto& one) {

@@ -169,6 +169,7 @@ class MeshDriver final : public Mesh {
   enum class Phase : uint8_t { outside, inside, leaving, stopped };
 
   Gossip& gossip() {
+    gossip_.watched = !watches_.empty();
     gossip_.set_time(context_.executor.now(), context_.executor.env().wall_now(),
                      context_.executor.lateness());
     return gossip_;

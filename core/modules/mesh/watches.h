@@ -17,6 +17,7 @@ class Watches {
   // Errors: OVERLOADED when more peers changed than the watch keeps.
   rt::Task<Result<std::vector<PeerInfo>>> next(rt::Cx& cx, uint64_t id);
   void close(uint64_t id);
+  bool empty() const { return pending_.empty(); }
   void changed(const Peer& peer);
 
  private:
