@@ -140,6 +140,7 @@ std::shared_ptr<OpState> begin(aspen_node_t* node, const aspen_call_options_t* o
   if (op == nullptr) return nullptr;
   *op = nullptr;
   if (node == nullptr || node->handle->forked() || !read_call_options(options, copied)) return nullptr;
+  rt::note_exchange();
   return make_op(queue, tag, op);
 }
 

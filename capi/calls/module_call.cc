@@ -4,6 +4,7 @@
 
 #include "capi/process/simulated.h"
 #include "core/module/status.h"
+#include "core/rt/polling_budget.h"
 
 namespace aspen::capi {
 namespace {
@@ -123,6 +124,9 @@ std::optional<ModuleCompletion> ModuleCall::admit() {
 }
 
 void ModuleCall::enqueue(OpState& state, std::unique_ptr<node::Operation> operation) {
+  // Nothing answers these, so polling would not make the next one come sooner.
+  const bool one_way = traits_.waits || std::string_view(traits_.name).starts_with("channel_publish");
+  if (!one_way) rt::note_exchange();
   operation->essential = traits_.essential;
   if (handle_ != nullptr && object_.view().empty()) object_.append(handle_->get().object);
   operation->about.object = std::move(object_);

@@ -14,9 +14,10 @@ const uint32_t Spinner::kSkipsMax = 256;
 
 bool Spinner::begin(DurationNs longest) {
   const bool worked = std::exchange(awake_, false);
-  if (longest <= 0 || skipped_++ < skips_) return false;
-  skipped_ = 0;
+  if (longest <= 0) return false;
   began_ = clock_.now();
+  if (!budget_.allows(began_) || skipped_++ < skips_) return false;
+  skipped_ = 0;
   if (worked) earned_ = std::min(earned_ + kEarnedPerWork * (began_ - looked_), kEarnedMax);
   end_ = began_ + std::min(kSpin + earned_, longest);
   return true;
@@ -26,12 +27,14 @@ bool Spinner::pause() {
   sched_yield();
   looked_ = clock_.now();
   if (looked_ < end_) return true;
+  budget_.spend(looked_ - began_);
   earned_ = 0;
   skips_ = std::min(4 * skips_ + 1, kSkipsMax);
   return false;
 }
 
 void Spinner::succeeded() {
+  budget_.spend(looked_ - began_);
   skips_ /= 2;
   earned_ -= std::max<DurationNs>(looked_ - began_ - kSpin, 0);
   awake_ = true;

@@ -14,11 +14,12 @@
 //   if (!spinner.spin([&] { return ready.load(); })) sleep_until_ready();
 //
 // Bounds: a spin lasts kSpin plus at most kEarnedMax; where none pays, there is one after every kSkipsMax
-// waits.
+// waits. All spins together stay within a PollingBudget.
 // Thread safety: none.
 #pragma once
 
 #include "core/rt/env.h"
+#include "core/rt/polling_budget.h"
 
 namespace aspen::rt {
 
@@ -29,7 +30,8 @@ class Spinner {
   static const int64_t kEarnedPerWork;
   static const uint32_t kSkipsMax;
 
-  explicit Spinner(Env& clock = system_env()) : clock_(clock) {}
+  explicit Spinner(Env& clock = system_env(), PollingBudget::CpuClock cpu_time = thread_cpu_time)
+      : clock_(clock), budget_(cpu_time) {}
 
   // Whether `ready` came true, within `longest`.
   template <typename Ready>
@@ -52,6 +54,7 @@ class Spinner {
   void succeeded();
 
   Env& clock_;
+  PollingBudget budget_;
   TimeNs began_ = 0;
   TimeNs looked_ = 0;
   TimeNs end_ = 0;

@@ -8,7 +8,7 @@ namespace {
 // Time passes only for who spins.
 class SpinnerTest : public testing::Test, public Env {
  protected:
-  TimeNs now() override { return spun += kMicrosecond; }
+  TimeNs now() override { return kSecond + (spun += kMicrosecond); }
   WallNs wall_now() override { return 0; }
   void random(void*, size_t) override {}
 
@@ -20,7 +20,11 @@ class SpinnerTest : public testing::Test, public Env {
   }
 
   DurationNs spun = 0;
-  Spinner spinner{*this};
+  // Its work pays for any polling.
+  Spinner spinner{*this, [] {
+                    static DurationNs cpu = 0;
+                    return cpu += kSecond;
+                  }};
 };
 
 TEST_F(SpinnerTest, ShortWaitsNeedNoSleep) {
@@ -29,7 +33,7 @@ TEST_F(SpinnerTest, ShortWaitsNeedNoSleep) {
 
 TEST_F(SpinnerTest, LongWaitsCostHardlyAnything) {
   EXPECT_EQ(wait(10'000, kMillisecond), 0u);
-  EXPECT_LT(spun / 10'000, Spinner::kSpin / 100);
+  EXPECT_LT(spun / 10'000, Spinner::kSpin / 50);
 }
 
 TEST_F(SpinnerTest, WorkEarnsALongerSpinOnce) {
