@@ -224,6 +224,9 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
   options.move_bytes_per_second = in.move_bytes_per_second;
   ASPEN_CHECK(convert_store_options(in, options));
   ASPEN_CHECK(convert_mesh_options(in, options));
+  ASPEN_TRY(options.network.trains, aspen::is_switched_on("ASPEN_PACKET_TRAINS"));
+  ASPEN_TRY(const bool polling, aspen::is_switched_on("ASPEN_POLLING"));
+  aspen::rt::allow_polling(polling);
   return options;
 }
 

@@ -10,6 +10,7 @@
 #include "core/net/close_code.h"
 #include "core/net/hello.h"
 #include "core/net/stateless.h"
+#include "core/net/train.h"
 #include "cross_lang_tests/protocol_forms.h"
 
 namespace aspen {
@@ -58,6 +59,30 @@ TEST_P(ProtocolFixtures, OthersAreRefused) {
 INSTANTIATE_TEST_SUITE_P(Files, ProtocolFixtures,
                          testing::Values("hello", "raft", "kv", "request", "lease", "watch"),
                          [](const auto& info) { return std::string(info.param); });
+
+// ---- train.json
+
+TEST(TrainFixtures, AreCutAndJoinedAndOtherPartsAreIgnored) {
+  net::TrainTag tag;
+  std::ranges::copy(unhex(fixture("train")["tag"]), tag.begin());
+  net::TrainJoiner joiner;
+  for (const Json& row : fixture("train")["trains"]) {
+    const Bytes packet = unhex(row["packet"]);
+    net::TrainCutter cutter(packet, row["datagram_bytes"], tag, row["number"]);
+    std::optional<Bytes> joined;
+    for (const Json& part : row["parts"]) {
+      uint8_t room[300];
+      EXPECT_EQ(hex(as_bytes(room, cutter.write_next(room))), str(part));
+      joined = joiner.add(unhex(part), 0);
+    }
+    EXPECT_EQ(joined, packet);
+  }
+  for (const Json& row : fixture("train")["ignored"]) {
+    const Bytes part = unhex(row["hex"]);
+    EXPECT_FALSE(net::is_train_part(part, tag) && joiner.add(part, 0)) << row["name"];
+    EXPECT_EQ(joiner.held_bytes(), 0u) << row["name"];
+  }
+}
 
 // ---- hello.json
 

@@ -57,6 +57,15 @@ Defaults Defaults::for_unmarked_work() const {
   return Defaults(std::min(index_, kUnstatedIndex));
 }
 
+Result<bool> is_switched_on(const char* variable) {
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): it is only read
+  const std::string_view value = without_blanks(std::getenv(variable));
+  if (value.empty() || value == "on" || value == "1") return true;
+  if (value == "off" || value == "0") return false;
+  return fail(Code::INVALID_ARGUMENT, "{} is {}; use `on` or `off`", variable,
+              aspen::quoted(value, kShownSettingBytes));
+}
+
 Result<> check_value(const defaults::Option& option, std::string_view value) {
   const auto* begin = std::begin(option.values);
   const auto* end = std::find(begin, std::end(option.values), nullptr);

@@ -37,4 +37,7 @@ class Defaults {
 // An empty value stands for the default. Errors: INVALID_ARGUMENT, which lists the option's values.
 Result<> check_value(const defaults::Option& option, std::string_view value);
 
+// Reads an environment variable that is `on`, unless it says `off`. Errors: INVALID_ARGUMENT.
+Result<bool> is_switched_on(const char* variable);
+
 }  // namespace aspen

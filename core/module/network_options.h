@@ -21,6 +21,7 @@ struct NetworkOptions {
   std::string advertise_tcp = {};  // its URL; empty: made from the address
   std::string forward = {};        // of a member: "none", "members" or "all"; empty: the default
   DurationNs silence_timeout = 0;  // 0: the default
+  bool trains = true;              // net/train.h
 };
 
 }  // namespace aspen::module

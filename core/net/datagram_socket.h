@@ -14,7 +14,7 @@
 
 namespace aspen::net {
 
-// The largest UDP payload sent to another host.
+// The largest UDP payload sent to another host, unless the path has jumbo frames.
 inline constexpr size_t kPacketBytesMax = 1452;
 
 class Tunnels;
@@ -31,6 +31,8 @@ class DatagramSocket {
   virtual bool reaches(const Address& to) const = 0;
   // Over kPacketBytesMax only if the route is known to carry that much, as on loopback.
   virtual size_t packet_bytes_max(const Address& /*to*/) const { return kPacketBytesMax; }
+  // The largest payload of the route's first hop. The rest of the path may carry less.
+  virtual size_t first_hop_bytes(const Address& /*to*/) const { return kPacketBytesMax; }
   // Whether it is on this host or on an attached subnet, so that no router is in between.
   virtual bool is_neighbour(const Address& /*to*/) const { return false; }
 
@@ -41,7 +43,7 @@ class DatagramSocket {
   // Who is told that a packet has met a closed port (ICMP), with its destination and its first bytes.
   virtual void on_refusal(const Receive& /*refused*/) {}
 
-  // Room for one packet of packet_bytes_max(), valid until commit() or flush().
+  // Room for one packet of first_hop_bytes(), valid until commit() or flush().
   virtual uint8_t* reserve() = 0;
   // Sends the first `size` bytes of the reserved room. A packet that cannot be sent is lost, as on a wire.
   virtual void commit(size_t size, const Address& to) = 0;

@@ -66,6 +66,7 @@ struct EndpointOptions {
   crypto::GrantChain membership;  // leads from the network's root to `key`
   std::string listen;             // "host:port", port 0: any; empty: dial only
   std::vector<Subprotocol> subprotocols;
+  bool trains = true;  // offers packet trains (train.h)
 
   // Asked once a peer's chain is verified; an error refuses the connection. Must not change the endpoint.
   std::function<Result<>(const NodeId& peer, const crypto::Membership&, bool dialed)> admit;

@@ -29,11 +29,11 @@ EndpointImpl::~EndpointImpl() = default;
 
 Result<> check(const EndpointOptions& options) {
   if (options.key == nullptr) return fail(Code::INVALID_ARGUMENT, "an endpoint needs a key");
-  if (options.subprotocols.size() > limits::kSubprotocolsMax) {
+  if (options.subprotocols.size() >= limits::kSubprotocolsMax) {
     return fail(Code::LIMIT_EXCEEDED, "{} subprotocols; at most {}", options.subprotocols.size(),
-                limits::kSubprotocolsMax);
+                limits::kSubprotocolsMax - 1);
   }
-  std::set<uint64_t> ids;
+  std::set<uint64_t> ids{kLargePacketsSubprotocol};
   for (const Subprotocol& s : options.subprotocols) {
     if (!ids.insert(s.id).second) return fail(Code::INVALID_ARGUMENT, "subprotocol {} is given twice", s.id);
     if (s.version_min > s.version_max) {

@@ -73,6 +73,8 @@ Hello EndpointImpl::own_hello(const Link& link) const {
   for (const Subprotocol& s : options_.subprotocols) {
     hello.subprotocols.push_back({s.id, s.version_min, s.version_max});
   }
+  hello.subprotocols.push_back({kLargePacketsSubprotocol, kLargeDatagramsVersion,
+                                options_.trains ? kTrainsVersion : kLargeDatagramsVersion});
   std::ranges::sort(hello.subprotocols, {}, &SubprotocolVersions::id);
   hello.reset_token = link.own_reset_token();
   return hello;
@@ -129,6 +131,9 @@ void EndpointImpl::link_hello(Link& link, Bytes frame) {
   link.count_against(buffers_.open(share), memory_.open(share));
   link.set_peer_reset_token(hello->reset_token);
   link.admit();
+  const auto& versions = state->acceptance.versions;
+  if (const auto large = versions.find(kLargePacketsSubprotocol); large != versions.end())
+    link.allow_large_packets(large->second);
   if (link.dialed()) {
     link.finish_hello();
     connected(*state);

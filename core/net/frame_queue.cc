@@ -25,17 +25,34 @@ Result<> FrameQueue::send(Bytes frame, const rt::QueueTerms& terms) {
   return force(std::move(frame), terms);
 }
 
-Result<> FrameQueue::force(Bytes frame, const rt::QueueTerms& terms) {
+Result<> FrameQueue::force(Bytes frame, const rt::QueueTerms& terms, SharedFrame body) {
   if (stream_ == nullptr)
     return std::unexpected(Error(Code::CONNECTION_LOST, Applied::NO, "the stream has ended"));
-  const size_t size = frame.size();
+  Item item{std::move(frame), std::move(body)};
+  const size_t size = item.size();
   if (size > limits::kFrameBytesMax || (empty() && stream_->writable())) {
-    Result<> sent = stream_->offer(frame);
+    Result<> sent = offer(item);
     if (sent || sent.error().code != Code::OVERLOADED) return sent;
   }
-  waiting_.push(std::move(frame), size, terms, executor_.now());
+  if (item.frame) {
+    waiting_.push(std::move(item), size, terms, executor_.now());
+  } else {
+    refused_ = std::move(item);
+  }
   account();
   return {};
+}
+
+Result<> FrameQueue::offer(Item& item) {
+  if (item.frame) ASPEN_CHECK(stream_->offer(*item.frame));
+  item.frame.reset();
+  return item.body ? stream_->share(item.body) : Result<>();
+}
+
+void FrameQueue::follow_with(SharedFrame body) {
+  if (stream_->share(body)) return;
+  refused_ = Item{std::nullopt, std::move(body)};
+  account();
 }
 
 bool FrameQueue::withdraw(uint64_t key) {
@@ -47,7 +64,7 @@ bool FrameQueue::withdraw(uint64_t key) {
 void FrameQueue::flush() {
   while (!empty() && stream_->writable()) {
     if (!refused_) refused_ = waiting_.pop(executor_.now());
-    if (!stream_->offer(*refused_)) break;
+    if (!offer(*refused_)) break;
     refused_.reset();
   }
   account();

@@ -21,8 +21,10 @@ class FrameQueue {
 
   // Errors, none applied: those of check_space(); LIMIT_EXCEEDED; CONNECTION_LOST.
   Result<> send(Bytes frame, const rt::QueueTerms& terms = {});
-  // The same without check_space().
-  Result<> force(Bytes frame, const rt::QueueTerms& terms = {});
+  // The same without check_space(). `body` is a second frame, which directly follows the first.
+  Result<> force(Bytes frame, const rt::QueueTerms& terms = {}, SharedFrame body = nullptr);
+  // For a first frame that the owner has just put into the stream itself. Requires: empty().
+  void follow_with(SharedFrame body);
   // Errors: OVERLOADED for a large frame, at the limit or when the peer's ticket is short of memory.
   Result<> check_space(size_t frame_bytes) const;
   // True if the frame had not entered the stream.
@@ -37,13 +39,20 @@ class FrameQueue {
   size_t bytes() const { return waiting_.bytes() + (refused_ ? refused_->size() : 0); }
 
  private:
+  struct Item {
+    std::optional<Bytes> frame;  // until it is in the stream
+    SharedFrame body;
+    size_t size() const { return (frame ? frame->size() : 0) + (body ? body->size() : 0); }
+  };
+
+  Result<> offer(Item& item);
   void account();
 
   rt::Executor& executor_;
   Stream* stream_;
   size_t bytes_max_;
-  rt::FairQueue<Bytes> waiting_;
-  std::optional<Bytes> refused_;  // by the stream; it is next
+  rt::FairQueue<Item> waiting_;
+  std::optional<Item> refused_;  // by the stream; it is next
   bool held_ = false;
   bool paused_ = false;
 };

@@ -45,6 +45,8 @@ Address Link::remote() const {
 
 void Link::set_route(Route route) {
   route_ = std::make_unique<Route>(std::move(route));
+  growth_ = {};
+  jumbo_.reset();
   ping();
 }
 
@@ -66,7 +68,7 @@ ngtcp2_tstamp Link::quic_time(TimeNs now) {
   return to_ngtcp2(latest_time_);
 }
 
-void Link::receive(const Address& from, BytesView packet, TimeNs now) {
+void Link::receive_packet(const Address& from, BytesView packet, TimeNs now) {
   expire_pacing(now);
   if (closed()) return;
   heard_at_ = now;
@@ -83,6 +85,11 @@ void Link::receive(const Address& from, BytesView packet, TimeNs now) {
   received_payload_ = 0;
   after_call(ngtcp2_conn_read_pkt(quic_, &path, &info, byte_data(packet), packet.size(), quic_time(now)));
   if (closed()) return;
+  // A large packet has no fixed size. One that ends inside a frame was full.
+  if (packet.size() > kPacketBytesMax && !mtu_.local()) {
+    unanswered_.full = assembling_bytes_ > 0;
+    unanswered_.packets += packet.size() / kPacketBytesMax;
+  }
   note_received(in_flight);
   context_.owner.link_dirty(*this);
 }
@@ -209,7 +216,7 @@ void Link::count_against(ShareHold buffers, ShareHold memory) {
 void Link::update_holds() {
   constexpr size_t kStreamOverheadBytes = 10u << 10;  // its state, and the chunk that its send buffer keeps
   const size_t bytes = buffered_bytes_ + quic_memory_.bytes() + (streams_.size() * kStreamOverheadBytes) +
-                       (datagrams_queued() * kPacketBytesMax);
+                       (datagrams_queued() * kPacketBytesMax) + trains_.held_bytes();
   buffers_.set(buffered_bytes_);
   memory_.set(bytes - std::min(bytes, limits::kConnectionFreeBytes));
   if (memory_.bytes() > 0 && !memory_.has_space()) context_.owner.link_over_share(*this);
@@ -256,28 +263,41 @@ void Link::open_pending_streams() {
   may_open_ = false;
 }
 
-Result<> Link::send(StreamState& stream, Bytes& frame) {
-  if (frame.size() > limits::kFrameBytesMax) {
-    return aspen::fail(Code::LIMIT_EXCEEDED, "frame is {} bytes; at most {}", frame.size(),
+Result<> Link::check_send(StreamState& stream, size_t frame_bytes) {
+  if (frame_bytes > limits::kFrameBytesMax) {
+    return aspen::fail(Code::LIMIT_EXCEEDED, "frame is {} bytes; at most {}", frame_bytes,
                        limits::kFrameBytesMax);
   }
   if (stream.ended() || stream.finish_wanted) {
     return std::unexpected(Error(Code::CONNECTION_LOST, Applied::NO, "the stream takes no more frames"));
   }
   bool refuse = ASPEN_BUGGIFY("net-send-overloaded");
-  if (refuse || stream.out.buffered() + frame.size() > limits::kStreamSendBufferBytesMax) {
+  if (refuse || stream.out.buffered() + frame_bytes > limits::kStreamSendBufferBytesMax) {
     stream.send_refused = true;
     if (refuse) stream_ready(stream);  // no acknowledgement may come to tell of the room
     return aspen::fail(Code::OVERLOADED, "the stream has {} bytes waiting; at most {}", stream.out.buffered(),
                        limits::kStreamSendBufferBytesMax);
   }
   // Connections are closed only between callbacks, and one callback can send to many.
-  if (!memory_.has_space() && buffered_bytes_ + frame.size() > limits::kSmallFrameBytes) {
+  if (!memory_.has_space() && buffered_bytes_ + frame_bytes > limits::kSmallFrameBytes) {
     context_.owner.link_over_share(*this);
     stream.send_refused = true;
     stream_ready(stream);
     return std::unexpected(memory_.refusal("connection memory"));
   }
+  return {};
+}
+
+Result<> Link::send(StreamState& stream, const SharedFrame& frame) {
+  ASPEN_CHECK(check_send(stream, frame->size()));
+  stream.out.append_frame(frame);
+  recount(stream);
+  want_to_send(stream);
+  return {};
+}
+
+Result<> Link::send(StreamState& stream, Bytes& frame) {
+  ASPEN_CHECK(check_send(stream, frame.size()));
   stream.out.append_frame(std::move(frame));
   recount(stream);
   want_to_send(stream);

@@ -34,14 +34,17 @@
 #include "core/base/share_budget.h"
 #include "core/net/close_code.h"
 #include "core/net/datagram_socket.h"
+#include "core/net/large_packets.h"
 #include "core/net/liveness.h"
 #include "core/net/mtu_guard.h"
 #include "core/net/paths.h"
 #include "core/net/quic_compat.h"
+#include "core/net/quic_limits.h"
 #include "core/net/quic_memory.h"
 #include "core/net/stateless.h"
 #include "core/net/stream_state.h"
 #include "core/net/tls.h"
+#include "core/net/train.h"
 #include "core/rt/executor.h"
 
 namespace aspen::net {
@@ -87,7 +90,8 @@ struct LinkContext {
   Address local;
   const EndpointOptions& options;
   DurationNs handshake_timeout;
-  mutable size_t window_growth_bytes = 0;  // of all streams
+  mutable size_t window_growth_bytes = 0;          // of all streams
+  mutable std::vector<uint8_t> large_packet = {};  // where one is written
 };
 
 // An acknowledgement that has no data to ride on waits this long; it bounds how late a loss is noticed.
@@ -160,6 +164,8 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   // The hello was accepted; from here on streams and datagrams pass, once it is confirmed to both.
   void admit();
   void establish();
+  // `version`: of kLargePacketsSubprotocol.
+  void allow_large_packets(uint32_t version);
 
   // Counts the link against its peer's ticket until it closes: frames in `buffers`, everything in `memory`.
   void count_against(ShareHold buffers, ShareHold memory);
@@ -167,7 +173,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   bool short_of_buffers() const { return !buffers_.has_space(2); }
 
   // I/O, driven by the endpoint.
-  void receive(const Address& from, BytesView packet, TimeNs now);
+  void receive(const Address& from, BytesView datagram, TimeNs now);
   void reset_by_peer();
   void handle_timer(TimeNs now);
   // Writes packets; true when it has more to write than one turn's share.
@@ -186,6 +192,7 @@ class Link final : public rt::ListNode<LinkReadyTag>,
 
   // For streams.
   Result<> send(StreamState& stream, Bytes& frame);
+  Result<> send(StreamState& stream, const SharedFrame& frame);
   void finish(StreamState& stream);
   void reset_stream(StreamState& stream, const Error& why);
   void credit(StreamState& stream, size_t bytes);
@@ -214,6 +221,8 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   // In link_quic.cc: the settings and callbacks of the QUIC library.
   Result<> start(const NodeId* peer, const ngtcp2_pkt_hd* initial, const std::optional<ngtcp2_cid>& original);
 
+  void receive_packet(const Address& from, BytesView packet, TimeNs now);
+  Result<> check_send(StreamState& stream, size_t frame_bytes);
   StreamState& add_stream(bool from_peer, size_t frame_bytes_max);
   void remove_done_streams();
   // What of `credit` may be given now.
@@ -233,8 +242,21 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   bool keep_for_silence(BytesView packet, bool first, uint64_t& in_flight);
   void deliver_liveness();
 
+  // In link_large.cc.
+  // Returns what write_packet() would, or nothing if the next packet is to be an ordinary one.
+  std::optional<ngtcp2_ssize> send_large_packet(DatagramSocket& socket, ngtcp2_path_storage& path,
+                                                size_t burst_bytes, TimeNs now);
+  // What the next packet's datagrams may have together; 0 for an ordinary packet.
+  size_t large_bytes_max(size_t burst_bytes);
+  size_t large_packet_bytes(size_t wire_bytes, TimeNs now) const;
+  size_t datagram_bytes(TimeNs now) const;
+  size_t due_probe_bytes(size_t wire_bytes, TimeNs now);
+  ngtcp2_ssize write_probe(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now, bool& accepted);
+  void note_losses(StreamState& stream);
+
   // In link_send.cc.
   ngtcp2_ssize write_packet(uint8_t* out, ngtcp2_path_storage& path, TimeNs now);
+  ngtcp2_ssize fill_packet(std::span<uint8_t> room, ngtcp2_path_storage& path, TimeNs now);
   ngtcp2_ssize write_datagram(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now);
   ngtcp2_ssize write_stream(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now);
   StreamState* next_sender();
@@ -277,6 +299,14 @@ class Link final : public rt::ListNode<LinkReadyTag>,
   WindowMeter sent_;
   WindowMeter received_;
   MtuGuard mtu_;
+  QuicLimits quic_limits_;
+  bool sends_large_ = false;
+  PacketGrowth growth_;
+  std::optional<JumboSearch> jumbo_;
+  std::optional<TrainTag> train_tag_;  // if both ends take trains
+  uint16_t train_number_ = 0;
+  TrainJoiner trains_;
+  bool peer_spoke_last_ = false;  // on a stream
   std::unique_ptr<Route> route_;
   TimeNs heard_at_ = created_at_;
   TimeNs wrote_at_ = created_at_;

@@ -90,7 +90,7 @@ struct LinkCallbacks {
                          size_t size, void* user, void* stream_user) {
     Link& self = link(user);
     StreamState* to = stream(stream_user);
-    self.unanswered_.data = true;
+    self.unanswered_.data = self.peer_spoke_last_ = true;
     self.received_payload_ += size;
     if (to != nullptr && !to->ended() && !to->fault) {
       self.assembling_bytes_ -= to->reader.pending_bytes();
@@ -112,6 +112,8 @@ struct LinkCallbacks {
     StreamState* to = stream(stream_user);
     if (to == nullptr) return 0;
     to->out.acknowledge(size);
+    link(user).growth_.acknowledged(size, link(user).latest_time_);
+    link(user).note_losses(*to);
     link(user).sent_.add(size, link(user).latest_time_, link(user).round_trip_min_);
     link(user).recount(*to);
     if (to->send_refused) link(user).stream_ready(*to);
@@ -159,7 +161,7 @@ struct LinkCallbacks {
 
   static int datagram(ngtcp2_conn*, uint32_t, const uint8_t* data, size_t size, void* user) {
     Link& self = link(user);
-    if (as_bytes(data, size) == kPingDatagram) return 0;
+    if (as_bytes(data, size).starts_with(kPingDatagram)) return 0;
     self.unanswered_.data = size < kRelayedPacketBytes;
     self.received_payload_ += size;
     // Datagrams may be lost: the ones that come too early or too many are.
@@ -167,6 +169,13 @@ struct LinkCallbacks {
       self.datagrams_in_.emplace_back(as_bytes(data, size));
       self.mark_ready();
     }
+    return 0;
+  }
+
+  // Only a probe has an id, which is its size.
+  template <bool Acknowledged>
+  static int datagram_ended(ngtcp2_conn*, uint64_t id, void* user) {
+    if (std::optional<JumboSearch>& jumbo = link(user).jumbo_) jumbo->probe_ended(id, Acknowledged);
     return 0;
   }
 
@@ -198,6 +207,8 @@ struct LinkCallbacks {
     callbacks.stream_close = stream_close;
     callbacks.extend_max_local_streams_bidi = streams_extended;
     callbacks.recv_datagram = datagram;
+    callbacks.ack_datagram = datagram_ended<true>;
+    callbacks.lost_datagram = datagram_ended<false>;
     return callbacks;
   }
 };
@@ -256,6 +267,7 @@ Result<> Link::start(const NodeId* peer, const ngtcp2_pkt_hd* initial,
   if (status != 0) {
     return aspen::fail(Code::INTERNAL, "cannot set up a QUIC connection: {}", ngtcp2_strerror(status));
   }
+  if (!mtu_.local()) quic_limits_ = QuicLimits(quic_, QuicMemory::block_at(quic_), settings);
   tls_->set_quic(quic_);
   context_.owner.add_cid(cid_view(scid), *this);
   if (!dialed_) {

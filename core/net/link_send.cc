@@ -8,6 +8,7 @@
 #include "core/net/limits.h"
 #include "core/net/link.h"
 #include "core/net/quic.h"
+#include "core/rt/polling_budget.h"
 namespace aspen::net {
 namespace {
 
@@ -176,8 +177,9 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
       more = true;
       break;
     }
+    const auto large = keeps ? std::nullopt : send_large_packet(socket, path, burst_bytes, now);
     uint8_t* packet = socket.reserve();
-    ngtcp2_ssize size = write_packet(packet, path, now);
+    ngtcp2_ssize size = large ? *large : write_packet(packet, path, now);
     if (size < 0) {
       fail(static_cast<int>(size));
       break;
@@ -185,6 +187,11 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
     if (size == 0) break;
     wrote_at_ = now;
     const auto bytes = static_cast<size_t>(size);
+    if (large) {
+      written += bytes;
+      if (written + bytes > burst_bytes) written = burst_bytes;  // another one would overshoot it
+      continue;
+    }
     const bool probe = bytes > ngtcp2_conn_get_path_max_tx_udp_payload_size(quic_);
     if (!probe) mtu_.sent(bytes);
     const bool first = std::exchange(written, written + bytes) == 0;
@@ -213,7 +220,10 @@ ngtcp2_ssize Link::write_packet(uint8_t* out, ngtcp2_path_storage& path, TimeNs 
   const bool small =
       !datagrams_out_.empty() || ((mtu_.local() || relayed()) && phase_ != LinkPhase::established);
   const size_t usual_bytes = relayed() ? kRelayedPacketBytes : mtu_.packet_bytes_max(now);
-  const std::span room(out, small ? MtuGuard::kSafeBytes : usual_bytes);
+  return fill_packet({out, small ? MtuGuard::kSafeBytes : usual_bytes}, path, now);
+}
+
+ngtcp2_ssize Link::fill_packet(std::span<uint8_t> room, ngtcp2_path_storage& path, TimeNs now) {
   const bool streams_first = std::exchange(streams_turn_, false);
   for (;;) {
     bool datagrams = datagrams_queued() > 0 && admitted_ && !(streams_first && next_sender() != nullptr);
@@ -275,6 +285,7 @@ ngtcp2_ssize Link::write_stream(std::span<uint8_t> out, ngtcp2_path_storage& pat
   if (taken >= 0) {
     auto bytes = static_cast<size_t>(taken);
     stream->out.take(bytes);
+    if (std::exchange(peer_spoke_last_, false)) rt::note_exchange();
     if (stream->became_writable()) stream_ready(*stream);
     if ((flags & NGTCP2_WRITE_STREAM_FLAG_FIN) != 0 && bytes == offered) stream->finish_sent = true;
     // A stream that fills packet after packet must not keep the others from theirs.

@@ -19,6 +19,7 @@ using PathInfo = ngtcp2_conn_info;
 inline constexpr auto kApplicationClose = NGTCP2_CCERR_TYPE_APPLICATION;
 // How long before its due time the library lets a paced packet go.
 inline constexpr DurationNs kPacingSlack = 0;
+inline constexpr bool kWindowFollowsShortestRoundTrip = false;
 
 inline constexpr auto& set_application_error = ngtcp2_ccerr_set_application_error;
 inline constexpr auto& set_library_error = ngtcp2_ccerr_set_liberr;
@@ -75,6 +76,7 @@ using PathInfo = ngtcp2_conn_stat;
 
 inline constexpr auto kApplicationClose = NGTCP2_CONNECTION_CLOSE_ERROR_CODE_TYPE_APPLICATION;
 inline constexpr DurationNs kPacingSlack = kMillisecond;
+inline constexpr bool kWindowFollowsShortestRoundTrip = true;
 
 inline constexpr auto& set_application_error = ngtcp2_connection_close_error_set_application_error;
 inline constexpr auto& set_library_error = ngtcp2_connection_close_error_set_transport_error_liberr;

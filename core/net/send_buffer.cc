@@ -50,14 +50,21 @@ void SendBuffer::append_frame(Bytes frame) {
   segments_.push_back({std::move(frame), start, false});
 }
 
+void SendBuffer::append_frame(const SharedFrame& frame) {
+  uint8_t length[kVarintBytesMax];
+  append_raw(as_bytes(length, encode_varint(frame->size(), length)), kHeapBytesMin);
+  segments_.push_back({Bytes(), appended_, false, frame});
+  appended_ += frame->size();
+}
+
 size_t SendBuffer::peek(Piece* out, size_t max) const {
   size_t count = 0;
   uint64_t offset = taken_;
   for (size_t i = next_; i < segments_.size() && count < max; ++i) {
     const Segment& segment = segments_[i];
     auto skip = static_cast<size_t>(offset - segment.start);
-    if (skip == segment.bytes.size()) continue;
-    out[count++] = {byte_data(segment.bytes) + skip, segment.bytes.size() - skip};
+    if (skip == segment.view().size()) continue;
+    out[count++] = {byte_data(segment.view()) + skip, segment.view().size() - skip};
     offset = segment.end();
   }
   return count;
@@ -71,6 +78,7 @@ void SendBuffer::take(size_t size) {
 
 void SendBuffer::drop_front() {
   Bytes().swap(segments_[front_].bytes);  // an assignment would keep the capacity
+  segments_[front_].shared.reset();
   ++front_;
 }
 

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "core/base/bytes.h"
+#include "core/net/stream.h"
 
 namespace aspen::net {
 
@@ -20,6 +21,7 @@ class SendBuffer {
  public:
   // Appends the frame with its length before it.
   void append_frame(Bytes frame);
+  void append_frame(const SharedFrame& frame);
   void append_raw(BytesView bytes);
 
   // Bytes not yet acknowledged, and of these the ones not yet handed out by take().
@@ -46,10 +48,12 @@ class SendBuffer {
 
  private:
   struct Segment {
-    Bytes bytes;     // on the heap always, so that moving the string does not move them
-    uint64_t start;  // offset of its first byte in the stream
-    bool chunk;      // takes more bytes, up to its capacity
-    uint64_t end() const { return start + bytes.size(); }
+    Bytes bytes;              // on the heap always, so that moving the string does not move them
+    uint64_t start;           // offset of its first byte in the stream
+    bool chunk;               // takes more bytes, up to its capacity
+    SharedFrame shared = {};  // instead of `bytes`
+    BytesView view() const { return shared ? *shared : bytes; }
+    uint64_t end() const { return start + view().size(); }
   };
   Segment& room(size_t size, size_t reserve);
   void append_raw(BytesView bytes, size_t reserve);

@@ -57,6 +57,8 @@ class SimulatedNetwork {
   }
 
   Faults faults;
+  bool neighbours = false;
+  size_t first_hop_bytes = kPacketBytesMax;
   // Packets `from` one address `to` another that this refuses vanish.
   std::function<bool(const Address& from, const Address& to)> connected;
   // Sees, and may change, every packet on its way.
@@ -76,6 +78,8 @@ class SimulatedNetwork {
     ~Socket() override { network_.sockets_.erase(local_.to_string()); }
     Address local_address() const override { return local_; }
     bool reaches(const Address&) const override { return true; }
+    bool is_neighbour(const Address&) const override { return network_.neighbours; }
+    size_t first_hop_bytes(const Address&) const override { return network_.first_hop_bytes; }
     void set_callbacks(std::function<void()> readable, std::function<void()>) override {
       readable_ = std::move(readable);
     }
@@ -99,7 +103,7 @@ class SimulatedNetwork {
     Address from_;
     BytesView arrived_;
     std::function<void()> readable_;
-    uint8_t room_[kPacketBytesMax];
+    uint8_t room_[9000];
   };
 
   struct Flight {

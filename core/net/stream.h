@@ -20,6 +20,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 
 #include "core/base/bytes.h"
 #include "core/base/error.h"
@@ -27,6 +28,8 @@
 namespace aspen::net {
 
 class Connection;
+
+using SharedFrame = std::shared_ptr<const Bytes>;
 
 class Stream {
  public:
@@ -44,6 +47,8 @@ class Stream {
   Result<> send(Bytes frame) { return offer(frame); }
   // The same, but a refused frame stays with the caller.
   virtual Result<> offer(Bytes& frame) = 0;
+  // The same for a frame that others keep too.
+  virtual Result<> share(const SharedFrame& frame) { return send(*frame); }
   // Whether a frame would leave soon: less than limits::kStreamUnsentBytes wait for their first transmission.
   // If not, on_drain follows. Frames that wait outside the stream can still be reordered or withdrawn.
   virtual bool writable() = 0;

@@ -44,6 +44,10 @@ Result<> StreamState::offer(Bytes& frame) {
   return link.send(*this, frame);
 }
 
+Result<> StreamState::share(const SharedFrame& frame) {
+  return link.send(*this, frame);
+}
+
 bool StreamState::writable() {
   if (has_little_unsent(*this)) return true;
   awaits_writable = true;

@@ -37,6 +37,7 @@ struct StreamState final : Stream, rt::ListNode<StreamReadyTag>, rt::ListNode<St
   uint32_t version() const override { return subprotocol_version; }
   bool incoming() const override { return from_peer; }
   Result<> offer(Bytes& frame) override;
+  Result<> share(const SharedFrame& frame) override;
   bool writable() override;
   uint64_t progress() const override { return received_bytes + out.acknowledged(); }
   size_t buffered() const override { return out.buffered(); }
@@ -92,6 +93,7 @@ struct StreamState final : Stream, rt::ListNode<StreamReadyTag>, rt::ListNode<St
 
   SendBuffer out;
   uint64_t mtu_check_offset = 0;  // what must be acknowledged for the link's MTU check to pass
+  size_t lost_packets = 0;        // that the link has seen
   bool finish_wanted = false;
   bool finish_sent = false;
   bool flow_blocked = false;  // by the peer's window

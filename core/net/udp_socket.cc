@@ -26,7 +26,7 @@ constexpr int kLoopbackMtuMin = 65'500;
 // A congestion window is about six packets at least, and several peers' windows must fit the receive buffer.
 constexpr size_t kLocalPacketsBufferedMin = 24;
 constexpr size_t kSendBufferBytes = kPacketsMax * kPacketBytesMax + kLocalPacketBytesMax;
-constexpr size_t kSegmentsMax = 44;  // 64 is the kernel's limit, and 64 KiB one send's
+constexpr size_t kSegmentsMax = 64;  // the kernel's limit
 constexpr size_t kSegmentedBytesMax = 65'000;
 constexpr size_t kReceiveSlots = 16;
 constexpr size_t kReceiveSlotBytes = 65'536;
@@ -255,6 +255,12 @@ size_t UdpSocket::packet_bytes_max(const Address& to) const {
   // A peer on this host has the same limit on its buffer.
   const auto buffer_bytes = static_cast<size_t>(get_option(fd_, SOL_SOCKET, SO_RCVBUF));
   return std::clamp(buffer_bytes / kLocalPacketsBufferedMin, kPacketBytesMax, kLocalPacketBytesMax);
+}
+
+size_t UdpSocket::first_hop_bytes(const Address& to) const {
+  constexpr int kHeadersBytes = 48;  // of IPv6 and UDP
+  constexpr int kJumboMtuMax = 9216;
+  return static_cast<size_t>(std::clamp(route_mtu(to), kHeadersBytes, kJumboMtuMax) - kHeadersBytes);
 }
 
 bool UdpSocket::is_neighbour(const Address& to) const {

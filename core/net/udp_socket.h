@@ -26,6 +26,7 @@ class UdpSocket final : public DatagramSocket {
   std::vector<Address> local_addresses() const override;
   bool reaches(const Address& to) const override { return dual_stack_ || to.family() == local_.family(); }
   size_t packet_bytes_max(const Address& to) const override;
+  size_t first_hop_bytes(const Address& to) const override;
   bool is_neighbour(const Address& to) const override;
   void set_callbacks(std::function<void()> readable, std::function<void()> writable) override;
   void on_refusal(const Receive& refused) override;

@@ -212,6 +212,7 @@ Result<> Engine::open_endpoint() {
   options.network = identity_->network;
   options.membership = identity_->membership;
   options.listen = options_.listen;
+  options.trains = options_.network.trains;
   const DurationNs patience = options_.network.silence_timeout;
   if (patience != 0 && (patience < limits::kUnreachableAfter || patience > limits::kSilenceTimeoutMax)) {
     return fail(Code::INVALID_ARGUMENT, "`silence_timeout` is {} s; use {} to {} s", in_seconds(patience),

@@ -24,6 +24,7 @@ class Streams::Inner final : public net::Stream {
   uint32_t version() const override { return version_; }
   bool incoming() const override { return outer_.incoming(); }
   Result<> offer(Bytes& frame) override { return outer_.offer(frame); }
+  Result<> share(const net::SharedFrame& frame) override { return outer_.share(frame); }
   bool writable() override { return outer_.writable(); }
   uint64_t progress() const override { return outer_.progress(); }
   size_t buffered() const override { return outer_.buffered(); }

@@ -23,6 +23,7 @@ class TunnelSocket final : public DatagramSocket, public Tunnels {
   std::vector<Address> local_addresses() const override { return inner_->local_addresses(); }
   bool reaches(const Address& to) const override { return is_tunnel(to) || inner_->reaches(to); }
   size_t packet_bytes_max(const Address& to) const override { return inner_->packet_bytes_max(to); }
+  size_t first_hop_bytes(const Address& to) const override { return inner_->first_hop_bytes(to); }
   bool is_neighbour(const Address& to) const override { return inner_->is_neighbour(to); }
   void set_callbacks(std::function<void()> readable, std::function<void()> writable) override;
   void on_refusal(const Receive& refused) override { inner_->on_refusal(refused); }

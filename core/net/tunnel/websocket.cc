@@ -140,18 +140,30 @@ bool WebSocket::take_message(BytesView& input, const Deliver& deliver) {
   const bool is_long = length == kLengthFollows;
   const size_t size = is_long ? (size_t{head[2]} << 8U) | head[3] : length;
   const size_t head_size = (is_long ? 4 : 2) + (masked ? sizeof(Mask) : 0);
-  if (length > kLengthFollows || size < length || input.size() < head_size + size) return false;
-  const BytesView payload = input.substr(head_size, size);
-  input.remove_prefix(head_size + size);
-  if (masked) append_masked(message_, payload, head + head_size - sizeof(Mask));
-  deliver(masked ? message_ : payload);
-  message_.clear();
+  if (length > kLengthFollows || size < length || input.size() < head_size) return false;
+  if (masked) std::copy_n(head + head_size - sizeof(Mask), sizeof(Mask), message_mask_.begin());
+  input.remove_prefix(head_size);
+  message_left_ = size;
+  continue_message(input, deliver);
   return true;
+}
+
+void WebSocket::continue_message(BytesView& input, const Deliver& deliver) {
+  const BytesView payload = input.substr(0, message_left_);
+  input.remove_prefix(payload.size());
+  message_left_ -= payload.size();
+  if (side_ == Side::client && message_left_ == 0 && message_.empty()) return deliver(payload);
+  append_masked(message_, payload, message_mask_.data());
+  std::ranges::rotate(message_mask_, message_mask_.begin() + (payload.size() % sizeof(Mask)));
+  if (message_left_ > 0) return;
+  deliver(message_);
+  message_.clear();
 }
 
 Result<> WebSocket::receive(BytesView input, const Deliver& deliver) {
   deliver_ = &deliver;
   bool valid = wslay_event_want_read(context_) != 0;
+  if (message_left_ > 0) continue_message(input, deliver);
   while (valid && !refused_ && !input.empty()) {
     if (take_message(input, deliver)) continue;
     // The library must not read ahead into the next frame, so it gets a header byte by byte.

@@ -1,7 +1,7 @@
 // Binary WebSocket messages (RFC 6455, section 5), without I/O. It answers pings.
 //
 // wslay masks one byte at a time, which takes longer than encryption. So a message that is one whole, valid
-// frame passes it by. It gets all other input: control frames, fragments, frames that a read has split, and
+// frame passes it by. It gets all other input: control frames, fragments, headers that a read has split, and
 // errors.
 //
 // Thread safety: none.
@@ -39,8 +39,9 @@ class WebSocket {
   using Mask = std::array<uint8_t, 4>;
 
   Mask next_mask();
-  // False if `input` does not begin with a whole binary message.
+  // False if `input` does not begin with the header of a whole binary message.
   bool take_message(BytesView& input, const Deliver& deliver);
+  void continue_message(BytesView& input, const Deliver& deliver);
 
   const Side side_;
   rt::Env& env_;
@@ -53,6 +54,8 @@ class WebSocket {
   BytesView input_;
   const Deliver* deliver_ = nullptr;
   Bytes message_;
+  size_t message_left_ = 0;  // of one that passes the library by
+  Mask message_mask_{};      // turned to its next byte
   uint64_t payload_left_ = 0;
   bool in_frame_ = false;  // the library has a part of one
   bool in_message_ = false;
