@@ -85,11 +85,12 @@ def rpc() -> Row:
             valid("frame", "shed", {"message": 13, "id": 2, "error": full}),
             valid("frame", "queued", {"message": 14, "id": 2, "busy": 8}),
             valid("frame", "started", {"message": 15, "id": 2}),
+            valid("frame", "head", {"message": 16, "frame": bytes([6, 3, 2, 0, 0])}),
             valid("frame", "duplex", call | {"shape": 3, "body": {"encoding": 0, "data": b""}, "headers": []}),
         ],
         "invalid": [
             invalid("methods", "unsorted", {"message": 1, "methods": ["b", "a"]}, "not ascending"),
-            invalid("frame", "kind 16", {"message": 16}, "unknown kind"),
+            invalid("frame", "kind 17", {"message": 17}, "unknown kind"),
             invalid("frame", "too many handlers", {"message": 14, "id": 2, "busy": 4097}, "out of range"),
             invalid("frame", "shape 4", call | {"shape": 4}, "out of range"),
             invalid("frame", "status 2^16", {"message": 10, "id": 2, "error": raised, "status": 2**16}, "out of range"),

@@ -226,7 +226,7 @@ Result<> Caller::receive(const NodeId& node, const Frame& frame) {
 
 Result<> Caller::answer(OutgoingCall& call, const Frame& frame) {
   if (const auto* reply = std::get_if<frame::Reply>(&frame); reply != nullptr && call.shape == Shape::unary) {
-    end(call, Body{Bytes(reply->body.data), reply->body.encoding});
+    end(call, reply->body.take());
   } else if (const auto* part = std::get_if<frame::Part>(&frame); part != nullptr && call.accepted) {
     ASPEN_CHECK(call.parts.push(part->body));
     note_answer(call);

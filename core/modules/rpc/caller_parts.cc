@@ -49,8 +49,10 @@ bool Caller::flush_parts(OutgoingCall& call) {
   const size_t window = call_window(io_.window_bytes(call.link_->node), call.link_->calls);
   for (; !call.unsent_.empty(); call.unsent_.pop_front()) {
     if (call.uncredited_ >= window) return true;
-    const Body& part = call.unsent_.front();
-    if (!io_.try_send(call.link_->node, frame::Part{call.id_, {part.data, part.encoding}})) {
+    Body& next = call.unsent_.front();
+    const BodyView part = BodyView::share(next.data, next.encoding);
+    if (!io_.try_send(call.link_->node, frame::Part{call.id_, part})) {
+      if (part.owner) next.data = std::move(*part.owner);
       if (!call.linked()) call.link_->blocked.push_back(call);
       return false;
     }

@@ -22,11 +22,11 @@ Caller& Client::caller_for(const OutgoingCall& call) {
   return (call.request.data.size() > limits::kSmallMessageBytes ? large_ : unary_).caller();
 }
 
-Result<Client::Plan> Client::check(std::string_view target, Shape shape, const Body& request,
+Result<Client::Plan> Client::check(std::string_view target, Shape shape, Body& request,
                                    const CallOptions& options) const {
   ASPEN_TRY(const Target parts, parse_target(target));
   ASPEN_CHECK(module::authorize(context_.identity.membership, module::Action::call, parts.service));
-  const BodyView body{request.data, request.encoding};
+  const BodyView body = BodyView::share(request.data, request.encoding);
   Result<> valid = check_body("request", body);
   if (valid) valid = check_options(options, shape);
   if (!valid) {
@@ -97,20 +97,20 @@ rt::Task<Result<Body>> Client::call_without_options(rt::Cx& cx, std::string targ
 }
 
 // These two are not inlined, because their variables would become part of that frame.
-[[gnu::noinline]] bool Client::start_at_once(rt::Cx& cx, std::string_view target, const Body& request,
+[[gnu::noinline]] bool Client::start_at_once(rt::Cx& cx, std::string_view target, Body& request,
                                              AwaitedCall& call) {
   const size_t dot = target.rfind('.');
   if (dot == std::string_view::npos) return false;
   call.target = {target.substr(0, dot), target.substr(dot + 1)};
-  call.request = {request.data, request.encoding};
   call.options = &no_options_;
   call.deadline = cx.deadline();
   // The directory holds only valid names.
   if (directory_.find(call.target) == nullptr ||
       !module::authorize(context_.identity.membership, module::Action::call, call.target.service) ||
-      !check_body("request", call.request) || !cx.checkpoint()) {
+      !check_body("request", {request.data, request.encoding}) || !cx.checkpoint()) {
     return false;
   }
+  call.request = BodyView::share(request.data, request.encoding);
   caller_for(call).start(call);
   return true;
 }
@@ -168,6 +168,7 @@ rt::Task<Result<uint64_t>> Client::open_stream(rt::Cx& cx, std::string target, S
     return Attempts::needed(options) ? attempts_.run(task, plan.target, options, attempt)
                                      : attempt(task, false);
   }));
+  call->request = {};
   call->name = std::move(target);
   call->target = *parse_target(call->name);
   call->expiry.emplace(context_.executor, [this, &open = *call] {

@@ -50,12 +50,11 @@ class Client {
   };
 
   // The result borrows from the arguments.
-  Result<Plan> check(std::string_view target, Shape shape, const Body& request,
-                     const CallOptions& options) const;
+  Result<Plan> check(std::string_view target, Shape shape, Body& request, const CallOptions& options) const;
   // Most calls have no options and a known provider. Their frame is small enough for the FrameCache.
   rt::Task<Result<Body>> call_without_options(rt::Cx& cx, std::string target, Body request);
   // False if the call has to wait for a provider, or would fail.
-  bool start_at_once(rt::Cx& cx, std::string_view target, const Body& request, AwaitedCall& call);
+  bool start_at_once(rt::Cx& cx, std::string_view target, Body& request, AwaitedCall& call);
   rt::Task<Result<Body>> call_with_defaults(rt::Cx& cx, std::string& target, Body& request);
   rt::Task<Result<Body>> call_with_options(rt::Cx& cx, std::string target, Body request, CallOptions options);
   rt::Task<Result<Body>> call_with_attempts(rt::Cx& cx, Plan plan);

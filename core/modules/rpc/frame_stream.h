@@ -35,13 +35,22 @@ class FrameStream {
   net::Connection& connection() { return stream_.connection(); }
 
  private:
+  struct Encoded {
+    Bytes frame;
+    net::SharedFrame body = {};  // if the frame is a Head
+  };
+
+  Encoded encode(const Frame& frame) const;
+  void enqueue(const Frame& frame, const rt::QueueTerms& terms);
   Result<> receive(BytesView bytes);
+  Result<> receive_body(Bytes data);
   void drain();
 
   net::Stream& stream_;
   Callbacks callbacks_;
   net::FrameQueue backlog_;
-  bool goodbye_due_ = false;  // after the backlog
+  std::optional<Bytes> head_;  // the frame whose body comes next
+  bool goodbye_due_ = false;   // after the backlog
 };
 
 }  // namespace aspen::rpc

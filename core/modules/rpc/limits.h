@@ -8,6 +8,7 @@
 namespace aspen::rpc {
 
 inline constexpr size_t kBodyBytesMax = 4u << 20;
+inline constexpr size_t kOwnFrameBytesMin = 16u << 10;  // such a body is a stream frame of its own
 inline constexpr size_t kJsonDepthMax = 256;
 inline constexpr size_t kMethodsMax = 256;                // of one service
 inline constexpr size_t kMethodListBytesMax = 16u << 10;  // their names, encoded

@@ -15,12 +15,12 @@ inline size_t call_window(size_t path_bytes, size_t calls) {
 class PartQueue {
  public:
   // Errors: PROTOCOL.
-  Result<> push(BodyView part) {
+  Result<> push(const BodyView& part) {
     if (read_ + unread_ + part_cost(part.data) > kUnreadBytesMax) {
       return fail(Code::PROTOCOL, "the sender of a stream exceeded its credit");
     }
     unread_ += part_cost(part.data);
-    parts_.push_back({Bytes(part.data), part.encoding});
+    parts_.push_back(part.take());
     return {};
   }
   std::vector<Body> take() {

@@ -12,10 +12,22 @@ namespace aspen::rpc {
 
 // The version of the subprotocol that added Queued and Started.
 inline constexpr uint32_t kQueuedVersion = 2;
+// The one that added Head.
+inline constexpr uint32_t kHeadVersion = 3;
 
 struct BodyView {
   BytesView data;
   Encoding encoding = Encoding::raw;
+  std::shared_ptr<Bytes> owner = {};  // of large data, so that it need not be copied
+
+  // Takes large data over, and borrows small data.
+  static BodyView share(Bytes& data, Encoding encoding) {
+    if (data.size() < kOwnFrameBytesMin) return {data, encoding};
+    const auto owner = std::make_shared<Bytes>(std::move(data));
+    return {*owner, encoding, owner};
+  }
+  // Requires: it is of a received frame, and was not taken before. `data` may then borrow from the result.
+  Body take() const { return {owner ? std::move(*owner) : Bytes(data), encoding}; }
 
   static void fields(auto& self, auto& field) {
     field("encoding", self.encoding, {.max = 1});
@@ -143,11 +155,18 @@ struct Queued {
 };
 using Started = Notice<15>;  // a handler has taken a unary call that was reported as queued
 
+// In both directions: a Call, Reply or Part without its body's data, which is the next frame of the stream.
+struct Head {
+  static constexpr uint64_t kKind = 16;
+  BytesView frame;
+  static void fields(auto& self, auto& field) { field("frame", self.frame, {.max = kBodyBytesMax}); }
+};
+
 }  // namespace frame
 
 using Frame = std::variant<frame::Ping, frame::Pong, frame::Call, frame::Cancel, frame::Credit, frame::Reply,
                            frame::Accepted, frame::Part, frame::Finished, frame::Failed, frame::Refused,
-                           frame::Goodbye, frame::Shed, frame::Queued, frame::Started>;
+                           frame::Goodbye, frame::Shed, frame::Queued, frame::Started, frame::Head>;
 
 // 0 for a frame that is not about one call.
 inline uint64_t call_id(const Frame& frame) {

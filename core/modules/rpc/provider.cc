@@ -183,7 +183,7 @@ Result<> Provider::receive(uint64_t session, const Frame& frame) {
   return {};
 }
 
-Result<> Provider::receive_part(Call& call, BodyView part) {
+Result<> Provider::receive_part(Call& call, const BodyView& part) {
   if (!call.running || call.request_complete) return aspen::fail(Code::PROTOCOL, "a part out of turn");
   ASPEN_CHECK(call.parts.push(part));
   ShareCounts& unread = services_.at(call.service).part_bytes;
@@ -256,7 +256,7 @@ void Provider::admit(uint64_t session_id, Session& session, const frame::Call& f
   call.request = {.call = call.id,
                   .kind = kKinds[std::to_underlying(frame.shape)],
                   .method = std::string(frame.method),
-                  .data = Bytes(frame.body.data),
+                  .data = frame.body.take().data,
                   .encoding = frame.body.encoding,
                   .caller = session.caller,
                   .headers = frame.headers,

@@ -63,8 +63,8 @@ class Provider {
   std::vector<Request> take(uint64_t service, size_t untried_max = kRequestBatchMax);
 
   // As in Rpc. An invalid answer fails the call.
-  void reply(uint64_t service, uint64_t call, BodyView body);
-  Result<> send(uint64_t service, uint64_t call, BodyView body);
+  void reply(uint64_t service, uint64_t call, const BodyView& body);
+  Result<> send(uint64_t service, uint64_t call, const BodyView& body);
   void finish(uint64_t service, uint64_t call);
   void fail(uint64_t service, uint64_t call, const Error& error);
   // Errors: CANCELLED once the call has ended.
@@ -159,13 +159,13 @@ class Provider {
   bool reserve_reply(Call& call);
   // True if the call repeats another one: it got that one's reply, or waits for it.
   bool absorb_repeat(Service& service, Call& call);
-  Result<> receive_part(Call& call, BodyView part);
+  Result<> receive_part(Call& call, const BodyView& part);
   Share share_of(const Call& call) const { return sessions_.at(call.session).membership.share; }
   Call* find_running(uint64_t service, uint64_t call);
   // find_running() for a handler's last answer, which frees its place under the concurrency limit.
   Call* conclude(uint64_t service, uint64_t call);
-  Result<> check_answer(const Call& call, const char* what, BodyView body);
-  Result<> check_part(const Call& call, BodyView body);
+  Result<> check_answer(const Call& call, const char* what, const BodyView& body);
+  Result<> check_part(const Call& call, const BodyView& body);
   void set_deadline(Call& call, TimeNs deadline);
   // Reports, one period from now, which of the calls so far are still queued.
   void watch_queues();

@@ -50,7 +50,7 @@ void Provider::list_handlers(module::Activities& into) const {
   for (const auto& [id, service] : services_) service.abandoned.list(into);
 }
 
-Result<> Provider::check_answer(const Call& call, const char* what, BodyView body) {
+Result<> Provider::check_answer(const Call& call, const char* what, const BodyView& body) {
   ASPEN_CHECK(check_body(what, body));
   if (call.shape == Shape::unary && body.data.size() > call.expected_bytes + limits::kSmallMessageBytes)
     ASPEN_CHECK(io_.check_space(call.session, body.data.size()));
@@ -60,7 +60,7 @@ Result<> Provider::check_answer(const Call& call, const char* what, BodyView bod
                      kBacklogBytesMax);
 }
 
-Result<> Provider::check_part(const Call& call, BodyView body) {
+Result<> Provider::check_part(const Call& call, const BodyView& body) {
   if (!streams_reply(call.shape)) return std::unexpected(not_a_stream());
   ASPEN_CHECK(check_answer(call, "part", body));
   if (call.unread + part_cost(body.data) <= kUnreadBytesMax) return {};
@@ -69,7 +69,7 @@ Result<> Provider::check_part(const Call& call, BodyView body) {
                      kUnreadBytesMax);
 }
 
-void Provider::reply(uint64_t service, uint64_t call, BodyView body) {
+void Provider::reply(uint64_t service, uint64_t call, const BodyView& body) {
   Call* running = conclude(service, call);
   if (running == nullptr) return;
   if (streams_reply(running->shape)) {
@@ -92,7 +92,7 @@ void Provider::reply(uint64_t service, uint64_t call, BodyView body) {
   forget(*running);
 }
 
-Result<> Provider::send(uint64_t service, uint64_t call, BodyView body) {
+Result<> Provider::send(uint64_t service, uint64_t call, const BodyView& body) {
   Call* running = find_running(service, call);
   if (running == nullptr) return call_has_ended();
   Result<> valid = check_part(*running, body);

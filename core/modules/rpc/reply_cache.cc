@@ -23,7 +23,7 @@ const Body* ReplyCache::find(const Hash& fingerprint) const {
   return found != replies_.end() ? &found->second : nullptr;
 }
 
-void ReplyCache::insert(const Hash& fingerprint, Share share, BodyView reply, TimeNs now) {
+void ReplyCache::insert(const Hash& fingerprint, Share share, const BodyView& reply, TimeNs now) {
   if (!replies_.try_emplace(fingerprint, Body{Bytes(reply.data), reply.encoding}).second) return;
   expiries_[share].emplace_back(now + kReplyCacheTime, fingerprint);
   cost_.add(share, part_cost(reply.data));

@@ -20,7 +20,7 @@ class ReplyCache {
 
   // Null if there is none. Valid until the next change.
   const Body* find(const Hash& fingerprint) const;
-  void insert(const Hash& fingerprint, Share share, BodyView reply, TimeNs now);
+  void insert(const Hash& fingerprint, Share share, const BodyView& reply, TimeNs now);
   // Drops old replies, and returns when the next one expires.
   TimeNs expire(TimeNs now);
 

@@ -16,7 +16,7 @@ class RpcModule final : public Rpc, public module::Inspected {
   }
 
   std::vector<net::Subprotocol> subprotocols() override {
-    return {{.id = module::kRpc, .version_max = kQueuedVersion, .on_stream = [this](net::Stream& stream) {
+    return {{.id = module::kRpc, .version_max = kHeadVersion, .on_stream = [this](net::Stream& stream) {
                server_.accept(stream);
              }}};
   }
@@ -102,7 +102,7 @@ class RpcModule final : public Rpc, public module::Inspected {
     co_return revocation::ticket_of(identity_.membership);
   }
   void reply(uint64_t service, uint64_t call, Bytes data, Encoding encoding) override {
-    server_.provider().reply(service, call, {data, encoding});
+    server_.provider().reply(service, call, BodyView::share(data, encoding));
   }
   void finish(uint64_t service, uint64_t call) override { server_.provider().finish(service, call); }
   void fail_with_status(uint64_t service, uint64_t call, uint32_t status, std::string message) override {
@@ -117,7 +117,7 @@ class RpcModule final : public Rpc, public module::Inspected {
                       {code::BAD_REQUEST, started ? Applied::MAYBE : Applied::NO, std::move(message)});
   }
   module::Ordered<> send(uint64_t service, uint64_t call, Bytes data, Encoding encoding) override {
-    return server_.send_part(service, call, {data, encoding});
+    return server_.send_part(service, call, BodyView::share(data, encoding));
   }
   void close_service(uint64_t service) override { server_.close_service(service); }
   rt::Task<Result<>> drain_within(rt::Cx& cx, uint64_t service, DurationNs grace) override {

@@ -121,6 +121,25 @@ TEST_F(RpcNodes, AnEmbeddedNodeCallsItself) {
   EXPECT_TRUE(services(node).empty());
 }
 
+TEST_F(RpcNodes, BodiesInTheirOwnFramesStayWithTheirCalls) {
+  TestNode host = open(options(Mode::found, "0"));
+  ticket_ = *host.ticket();
+  TestService service(host, "s");
+  TestNode remote = client();
+  for (TestNode* from : {&host, &remote}) {
+    std::vector<std::pair<Body, Pending>> all;
+    for (const size_t size :
+         {kBodyBytesMax, kOwnFrameBytesMin - 1, kOwnFrameBytesMin, size_t{0}, size_t{300'000}}) {
+      for (const char letter : {'a', 'b', 'c'}) {
+        const Body body{Bytes(size, letter)};
+        all.emplace_back(body, call(*from, "s.echo", body));
+      }
+    }
+    service.echo(all.size());
+    for (auto& [body, reply] : all) EXPECT_TRUE(reply.get().value() == body) << body.data.size();
+  }
+}
+
 TEST_F(RpcNodes, AStreamIsPacedAndFailsAfterItsParts) {
   TestNode node = open(options(Mode::embedded, "e"));
   TestService service(node, "s");

@@ -49,7 +49,7 @@ rt::Task<Result<std::vector<Request>>> Server::next_requests(rt::Cx& cx, uint64_
   co_return std::vector<Request>();
 }
 
-module::Ordered<> Server::send_part(uint64_t service, uint64_t call, BodyView body) {
+module::Ordered<> Server::send_part(uint64_t service, uint64_t call, const BodyView& body) {
   Result<> sent = provider_.send(service, call, body);
   if (!sent || *provider_.has_credit(service, call)) return module::ready(std::move(sent));
   return [this, service, call](rt::Cx& cx) { return wait_for_credit(cx, service, call); };

@@ -19,7 +19,7 @@ class Server final : private Provider::Io {
   rt::Task<Result<uint64_t>> serve(rt::Cx& cx, std::string name, std::vector<std::string> methods,
                                    ServeOptions options);
   rt::Task<Result<std::vector<Request>>> next_requests(rt::Cx& cx, uint64_t service);
-  module::Ordered<> send_part(uint64_t service, uint64_t call, BodyView body);
+  module::Ordered<> send_part(uint64_t service, uint64_t call, const BodyView& body);
   rt::Task<Result<std::vector<Body>>> receive(rt::Cx& cx, uint64_t service, uint64_t call);
   void fail_call(uint64_t service, uint64_t call, const Error& error);
   void close_service(uint64_t service, DurationNs grace = kCloseGraceTime);

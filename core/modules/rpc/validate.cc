@@ -137,7 +137,7 @@ Result<mesh::Offer> make_offer(const std::string& service, const std::vector<std
   return mesh::Offer{mesh::OfferKind::service, service, std::move(detail)};
 }
 
-Result<> check_body(const char* what, BodyView body) {
+Result<> check_body(const char* what, const BodyView& body) {
   if (body.data.size() > kBodyBytesMax) {
     return fail(Code::LIMIT_EXCEEDED, "the {} is {} bytes; at most {}", what, body.data.size(),
                 kBodyBytesMax);

@@ -16,7 +16,7 @@ Result<> check_method(std::string_view method);
 // The offer that announces a service.
 Result<mesh::Offer> make_offer(const std::string& service, const std::vector<std::string>& methods);
 // Checks the size, and that a JSON body follows RFC 8259. `what` is its noun in the error: "request".
-Result<> check_body(const char* what, BodyView body);
+Result<> check_body(const char* what, const BodyView& body);
 // Also checks that a traceparent header follows W3C Trace Context.
 Result<> check_call_headers(const module::Headers& headers);
 Result<> check_options(const CallOptions& options, Shape shape);
