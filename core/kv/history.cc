@@ -41,12 +41,20 @@ bool is_obsolete(BytesView row_key, BytesView value, uint64_t compacted) {
       static_cast<layout::RowKind>(static_cast<uint8_t>(row_key[layout::kGenerationBytes]) & ~kSystemKindBit);
   if (ASPEN_MUTANT("kv-drop-goes-too-far")) compacted += 2;
   if (kind == layout::RowKind::history) {
-    Result<layout::HistoryRow> row = layout::decode_history(value);
-    return row && row->until <= compacted;
+    wire::Reader head(value);
+    return head.u64() <= compacted && head.ok();
   }
   if (kind != layout::RowKind::changes) return false;
   Result<layout::RowName> name = layout::parse_row_name(row_key.substr(layout::kGenerationBytes));
   return name && name->number < compacted;
+}
+
+std::optional<Bytes> superseded_row(BytesView row_key) {
+  if (row_key.size() <= layout::kGenerationBytes) return std::nullopt;
+  const Result<layout::RowName> name = layout::parse_row_name(row_key.substr(layout::kGenerationBytes));
+  if (!name || name->kind != layout::RowKind::history) return std::nullopt;
+  return layout::record_key({0, name->keyspace}, name->key)
+      .replace(0, layout::kGenerationBytes, row_key.substr(0, layout::kGenerationBytes));
 }
 
 Result<std::optional<Record>> record_at(const store::Reader& rows, layout::Generation generation,

@@ -103,5 +103,7 @@ Result<> each_superseded(const store::Reader& rows, layout::Generation generatio
 // Whether a row of the store, of any kind, is only of a past before this revision: once that is compacted it
 // counts for nothing.
 bool is_obsolete(BytesView row_key, BytesView value, uint64_t compacted);
+// For a history row, the key of the record whose value it keeps (store::Store::Origin).
+std::optional<Bytes> superseded_row(BytesView row_key);
 
 }  // namespace aspen::kv

@@ -297,6 +297,7 @@ Result<StateMachine::Stored> StateMachine::store_entries(std::span<const raft::E
   }
   batch.put(layout::progress_key(generation_),
             encode(layout::Progress{index, last_time_, compacted_, cluster_version_}));
+  if (cluster_version_ >= kClusterVersionValueFiles) store_->separate_values(superseded_row);
   // Durable before anybody asked for it: nothing is lost by that.
   bool durable = ASPEN_BUGGIFY("kv-apply-synced");
   ASPEN_CHECK(store_->write(std::move(batch), durable ? store::Sync::yes : store::Sync::no));

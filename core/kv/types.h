@@ -80,7 +80,8 @@ inline constexpr uint32_t kClusterVersionAgeing = 5;         // lease checkpoint
 inline constexpr uint32_t kClusterVersionRestores = 5;       // into running members; blobs moved outside
 inline constexpr uint32_t kClusterVersionBranches = 5;       // large branches, which hold back compaction
 inline constexpr uint32_t kClusterVersionSignedDaemons = 5;  // their certificates' rows
-inline constexpr uint32_t kClusterVersionMax = 5;            // the newest that this build can apply
+inline constexpr uint32_t kClusterVersionValueFiles = 6;     // core/store/value_files.h
+inline constexpr uint32_t kClusterVersionMax = 6;            // the newest that this build can apply
 constexpr uint32_t version_needed(Keyspace keyspace) {
   return keyspace == Keyspace::system ? kClusterVersionSystemKeyspace : kClusterVersionFirst;
 }

@@ -5,9 +5,12 @@
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/module/area.h"
+#include "core/store/value_files.h"
 
 namespace aspen::node {
 namespace {
+
+constexpr uint64_t kValueFilesWantedBytes = 256U << 20U;
 
 std::unexpected<Error> version_is_changing() {
   return fail(Code::UNAVAILABLE, "the leader is updating the cluster version; try again");
@@ -79,12 +82,14 @@ bool ClusterVersion::raise(uint32_t version_max) {
 
 uint32_t ClusterVersion::ceiling(Hold hold) const {
   const bool held = hold == Hold::begins || (hold == Hold::stays && is_held());
-  return held ? kv::kClusterVersionMax - 1 : kv::kClusterVersionMax;
+  return held ? kHeldVersionMax : newest();
 }
 
 Result<> ClusterVersion::require(uint32_t version, const kv::Command& command) {
   static const Bytes kHoldKey = upgrade_hold_key();
   const std::vector<kv::Op>& ops = command.transaction.then;
+  if (!ops.empty() && ops.front().value.size() >= store::kSeparateValueBytesMin)
+    large_values_bytes_ += ops.front().value.size();
   if (command.keyspace != kv::Keyspace::system || ops.empty() || ops.front().key != kHoldKey)
     return require(version);
   if (ops.front().kind == kv::Op::Kind::erase) return require(kv::kClusterVersionMax, Hold::ends);
@@ -132,7 +137,9 @@ Result<> ClusterVersion::admit(const NodeId& node, const JoinRequest& request) {
 
 void ClusterVersion::keep() {
   if (machine_.cluster_version() == kv::kClusterVersionMax) return;
-  if (group_.driver().core().config().members.size() > 1 && check_settled()) raise(ceiling());
+  const bool wanted =
+      group_.driver().core().config().members.size() > 1 || large_values_bytes_ >= kValueFilesWantedBytes;
+  if (wanted && check_settled()) raise(ceiling());
 }
 
 }  // namespace aspen::node

@@ -4,8 +4,9 @@
 // commits the minimum once all members, learners included, are connected. Until then the previous release can
 // be put back, and a hold (core/modules/upgrade) keeps it so.
 //
-// Raising the version takes a revision, so a sole member waits until a command needs it or another member
-// asks to join. A new cluster therefore has the version before it has a second member that could fail.
+// Raising the version takes a revision, so a sole member waits until a command needs it, it has taken many
+// large values, or another member asks to join. A new cluster therefore has the version before it has a
+// second member that could fail.
 //
 // Invariants: the version never falls; no node older than it joins or exchanges Raft messages for the store.
 // Thread safety: none; the engine thread.
@@ -18,6 +19,9 @@ namespace aspen::node {
 
 // The row of the hold. The previous release lets `admin` write it, and ignores it.
 Bytes upgrade_hold_key();
+
+// Of the oldest release that a hold lets an operator put back.
+inline constexpr uint32_t kHeldVersionMax = 4;
 
 class ClusterVersion {
  public:
@@ -41,10 +45,11 @@ class ClusterVersion {
   void keep();
   // Asked before it is raised. The error is that of require().
   std::function<Result<>()> may_raise = [] { return Result<>(); };
-  // Of a named store: the default store has the newest version. Then so have all members, also those that are
+  // Of a named store: the default store has version `newest`. Then so have all members, also those that are
   // down, and it is raised before the next command.
   std::function<bool()> is_behind = [] { return false; };
-  // The version then stays at that of the previous release.
+  std::function<uint32_t()> newest = [] { return kv::kClusterVersionMax; };
+  // The version then rises at most to kHeldVersionMax.
   std::function<bool()> is_held = [] { return false; };
 
  private:
@@ -62,6 +67,7 @@ class ClusterVersion {
   GroupLinks& links_;
   const kv::StateMachine& machine_;
   bool raising_ = false;
+  uint64_t large_values_bytes_ = 0;  // put since the start
 };
 
 }  // namespace aspen::node

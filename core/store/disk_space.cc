@@ -9,6 +9,7 @@
 #include "core/base/log.h"
 #include "core/store/reserve.h"
 #include "core/store/store.h"
+#include "core/store/value_files.h"
 
 namespace aspen::store {
 namespace {
@@ -46,8 +47,9 @@ uint64_t volume_bytes(const std::string& path) {
   return found ? uint64_t{found->f_blocks} * found->f_frsize : 0;
 }
 
-DiskSpace::DiskSpace(rocksdb::DB& db, std::string path, size_t layer_bytes, size_t file_bytes)
-    : db_(db), path_(std::move(path)), layer_bytes_(layer_bytes), file_bytes_(file_bytes) {
+DiskSpace::DiskSpace(rocksdb::DB& db, std::string path, size_t layer_bytes, size_t file_bytes,
+                     const ValueFiles& values)
+    : db_(db), path_(std::move(path)), layer_bytes_(layer_bytes), file_bytes_(file_bytes), values_(values) {
   look();
   thread_ = std::thread([this] { run(); });
 }
@@ -119,7 +121,7 @@ bool DiskSpace::measure() {
   const int64_t spare = static_cast<int64_t>(free) - static_cast<int64_t>(needed);
   spare_ = spare;
   const uint64_t part = uint64_t{found->f_blocks} * found->f_frsize / kLittlePart;
-  plenty_ = static_cast<int64_t>(std::min(use.all, part)) + 1;
+  plenty_ = static_cast<int64_t>(std::min(use.all + values_.bytes(), part)) + 1;
   if (short_ != (spare <= 0)) {
     short_ = !short_;
     short_ ? log(LogLevel::warn, "{}: the disk is nearly full; the store takes no more data", path_)

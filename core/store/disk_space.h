@@ -28,6 +28,8 @@ class DB;
 
 namespace aspen::store {
 
+class ValueFiles;
+
 class DiskSpace {
  public:
   // What a merge below the first level may take, in files. RocksDB has to cut its files for that.
@@ -36,7 +38,8 @@ class DiskSpace {
   // The store writes `layer_bytes` at a time, and RocksDB merges into files of `file_bytes`. It was opened
   // with disable_auto_compactions, and begins to merge with the first look. Throws std::system_error when no
   // thread can be started.
-  DiskSpace(rocksdb::DB& db, std::string path, size_t layer_bytes, size_t file_bytes);
+  DiskSpace(rocksdb::DB& db, std::string path, size_t layer_bytes, size_t file_bytes,
+            const ValueFiles& values);
   ~DiskSpace();
 
   // For so many bytes of new data there is room; 0 or less: for none.
@@ -76,6 +79,7 @@ class DiskSpace {
   const std::string path_;
   const uint64_t layer_bytes_;
   const uint64_t file_bytes_;
+  const ValueFiles& values_;
   std::atomic<int64_t> spare_{0};
   std::atomic<int64_t> plenty_{1};
   std::atomic<bool> closing_{false};

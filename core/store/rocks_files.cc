@@ -27,6 +27,7 @@
 #include "core/store/rocks_compat.h"
 #include "core/store/rocks_env.h"
 #include "core/store/rocks_process.h"
+#include "core/store/value_reader.h"
 
 namespace aspen::store {
 namespace {
@@ -367,7 +368,15 @@ Result<std::unique_ptr<Reader>> check_rocksdb(const std::string& path) {
   if (!status.ok()) return fail(Code::CORRUPT, "{}: {}", path, status.ToString());
   status = db->VerifyChecksum();
   if (!status.ok()) return fail(Code::CORRUPT, "{}: {}", path, status.ToString());
-  return std::make_unique<RocksReader>(std::move(db), path);
+  ASPEN_TRY(const std::shared_ptr<const ValueFiles> values, ValueFiles::open(path));
+  auto rows =
+      snapshot_with_values(values, [&] { return std::make_unique<RocksReader>(std::move(db), path); });
+  if (values->ever_used()) {
+    const std::unique_ptr<Iterator> row = rows->iterate();
+    for (row->seek({}); row->valid();) row->next();
+    ASPEN_CHECK(row->status());
+  }
+  return rows;
 }
 
 Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options) {
@@ -402,21 +411,33 @@ Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options
   // None of our settings is invalid and the directory exists: what it misses or rejects are its files.
   if (!status.ok()) return fail(Code::CORRUPT, "{}: {}", options.path, status.ToString());
   remove_empty_logs(*owned, options.path);
+  ASPEN_TRY(auto values, ValueFiles::open(options.path));
   return std::unique_ptr<RocksFiles>(
-      new RocksFiles(std::move(owned), std::move(filters), options.path, layer_bytes_max));
+      new RocksFiles(std::move(owned), std::move(filters), options.path, layer_bytes_max, std::move(values)));
 }
 
 RocksFiles::RocksFiles(std::unique_ptr<rocksdb::DB> db, std::shared_ptr<ObsoleteFilters> filters,
-                       std::string path, size_t layer_bytes_max)
+                       std::string path, size_t layer_bytes_max, std::shared_ptr<ValueFiles> values)
     : db_(std::move(db)),
       filters_(std::move(filters)),
       path_(std::move(path)),
       layer_bytes_max_(layer_bytes_max),
-      space_(*db_, path_, layer_bytes_max_, db_->GetOptions().target_file_size_base) {}
+      values_(std::move(values)),
+      space_(*db_, path_, layer_bytes_max_, db_->GetOptions().target_file_size_base, *values_) {
+  sweeper_.added(0);
+}
 
 RocksFiles::~RocksFiles() = default;
 
 Result<RowPtr> RocksFiles::find(BytesView key, Tier tier) const {
+  // Most rows need no pin. The others are read again with one.
+  Result<RowPtr> row = find_stored(key, tier);
+  if (!row || !*row || !values_->parse((*row)->value())) return row;
+  const ValueFiles::Pin pin(*values_);
+  return with_value(*values_, tier == Tier::disk, find_stored(key, tier));
+}
+
+Result<RowPtr> RocksFiles::find_stored(BytesView key, Tier tier) const {
   rocksdb::ReadOptions options;
   if (tier == Tier::cached) options.read_tier = rocksdb::kBlockCacheTier;
   if (tier != Tier::resident) return read(*db_, options, key, path_);
@@ -432,12 +453,15 @@ std::vector<RowPtr> RocksFiles::find_all(std::span<const Bytes> keys) const {
   std::vector<rocksdb::Status> statuses(keys.size());
   rocksdb::ReadOptions options;
   options.value_size_soft_limit = kPrefetchBytesMax;
+  const ValueFiles::Pin pin(*values_);
   db_->MultiGet(options, db_->DefaultColumnFamily(), keys.size(), slices.data(), values.data(),
                 statuses.data(), true);
   std::vector<RowPtr> rows;
-  for (size_t i = 0; i < keys.size(); ++i) {
-    if (statuses[i].ok()) rows.push_back(Row::make(keys[i], view(values[i])));
+  for (size_t i = 0, bytes = 0; i < keys.size() && bytes < kPrefetchBytesMax; ++i) {
     if (statuses[i].IsNotFound()) rows.push_back(Row::make_erased(keys[i]));
+    if (!statuses[i].ok()) continue;
+    if (Result<RowPtr> row = with_value(*values_, true, Row::make(keys[i], view(values[i]))))
+      bytes += rows.emplace_back(*std::move(row))->value().size();
   }
   return rows;
 }
@@ -445,12 +469,20 @@ std::vector<RowPtr> RocksFiles::find_all(std::span<const Bytes> keys) const {
 std::unique_ptr<Iterator> RocksFiles::scan(const KeyRange& range, size_t marks_max, Tier tier) const {
   rocksdb::ReadOptions options;
   options.max_skippable_internal_keys = marks_max;
-  if (tier != Tier::disk) return std::make_unique<CachedIterator>(*db_, options, path_, range);
-  return std::make_unique<RocksIterator>(*db_, options, path_, range);
+  return iterate_with_values(*values_, tier == Tier::disk, [&]() -> std::unique_ptr<Iterator> {
+    if (tier != Tier::disk) return std::make_unique<CachedIterator>(*db_, options, path_, range);
+    return std::make_unique<RocksIterator>(*db_, options, path_, range);
+  });
+}
+
+std::unique_ptr<Iterator> RocksFiles::iterate_stored() const {
+  rocksdb::ReadOptions options;
+  options.fill_cache = false;
+  return std::make_unique<RocksIterator>(*db_, options, path_);
 }
 
 std::unique_ptr<Reader> RocksFiles::snapshot() const {
-  return std::make_unique<RocksSnapshot>(*db_, path_);
+  return snapshot_with_values(values_, [this] { return std::make_unique<RocksSnapshot>(*db_, path_); });
 }
 
 std::function<size_t()> RocksFiles::count_passed(std::shared_ptr<const size_t> more) {
@@ -464,13 +496,21 @@ void RocksFiles::drop(Store::Obsolete obsolete) {
   filters_->set(std::move(obsolete));
 }
 
+Store::Obsolete RocksFiles::obsolete() const {
+  return filters_->get();
+}
+
 Result<> RocksFiles::add(const Layer& layer) {
   ASPEN_CHECK(wait_for_merges());
   if (!space_.fits(layer.rows.size_bytes())) {
     return fail(Code::OVERLOADED, "{}: the disk is too full to merge more files; free disk space", path_);
   }
+  const std::lock_guard lock(adding_);
   Result<> written = add_file(layer);
-  if (written) return {};
+  if (written) {
+    sweeper_.added(layer.erased.empty() ? layer.rows.size_bytes() : stored_bytes());
+    return {};
+  }
   // What there is of it takes the room from others.
   (void)::unlink((path_ + kUnfinishedFile).c_str());
   for (int i = 0; i < db_->NumberLevels(); ++i) (void)::unlink(companion_path(path_, i).c_str());
@@ -502,6 +542,7 @@ Result<> RocksFiles::add_file(const Layer& layer) {
   const Store::Obsolete obsolete = filters_->get();
   // Nobody knows how many rows a range has had.
   uint64_t erased_rows = erased.empty() ? 0 : uint64_t{1} << 32;
+  ValueFiles::Writer values(*values_);
   for (; at.valid(); at.next()) {
     const Row& row = at.row();
     // One that goes may have an older one in the files.
@@ -511,8 +552,14 @@ Result<> RocksFiles::add_file(const Layer& layer) {
     if (goes && row.key() != first && row.key() != last && !db_->KeyMayExist({}, slice(row.key()), &unused))
       continue;
     erased_rows += goes ? 1 : 0;
-    ASPEN_CHECK(check(goes ? file.Delete(slice(row.key())) : file.Put(slice(row.key()), slice(row.value()))));
+    std::optional<Bytes> reference;
+    if (!goes && row.value().size() >= kSeparateValueBytesMin) {
+      ASPEN_TRY(reference, store_value(row, values));
+    }
+    const BytesView value = reference ? *reference : row.value();
+    ASPEN_CHECK(check(goes ? file.Delete(slice(row.key())) : file.Put(slice(row.key()), slice(value))));
   }
+  ASPEN_CHECK(values.sync());
   rocksdb::ExternalSstFileInfo written;
   ASPEN_CHECK(check(file.Finish(&written)));
   rocksdb::IngestExternalFileOptions options;
@@ -520,6 +567,7 @@ Result<> RocksFiles::add_file(const Layer& layer) {
   options.write_global_seqno = false;
   if (ASPEN_MUTANT("store-merges-all-at-once")) paths = {paths.back()};
   ASPEN_CHECK(check(db_->IngestExternalFile(paths, options)));
+  values.keep();
   space_.added({.bytes = written.file_size, .erased = erased_rows});
   return {};
 }
@@ -570,12 +618,26 @@ Result<> RocksFiles::wait_for_merges() {
 }
 
 uint64_t RocksFiles::stored_bytes() const {
+  return table_bytes() + values_->bytes();
+}
+
+uint64_t RocksFiles::table_bytes() const {
   uint64_t bytes = 0;
   return db_->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &bytes) ? bytes : 0;
 }
 
-// From the newest file to the oldest, so that it ends under load. A merge checks the files that it replaces.
 Result<uint64_t> RocksFiles::verify(uint64_t from) const {
+  constexpr uint64_t kInValues = UINT64_MAX;  // they come after the tables
+  if (from != kInValues) {
+    ASPEN_TRY(const uint64_t next, verify_table(from));
+    if (next != 0) return next;
+  }
+  ASPEN_TRY(const bool more, verify_some_values(from != kInValues));
+  return more ? kInValues : 0;
+}
+
+// From the newest file to the oldest, so that it ends under load. A merge checks the files that it replaces.
+Result<uint64_t> RocksFiles::verify_table(uint64_t from) const {
   std::vector<rocksdb::LiveFileMetaData> files;
   db_->GetLiveFilesMetaData(&files);
   std::erase_if(files, [from](const auto& file) { return from != 0 && file.file_number >= from; });

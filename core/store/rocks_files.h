@@ -20,6 +20,8 @@
 #include "core/store/disk_space.h"
 #include "core/store/layer.h"
 #include "core/store/store.h"
+#include "core/store/value_files.h"
+#include "core/store/value_sweeper.h"
 
 namespace rocksdb {
 class SstFileWriter;
@@ -30,7 +32,7 @@ namespace aspen::store {
 
 class ObsoleteFilters;
 
-class RocksFiles {
+class RocksFiles final : private ValueSweeper::Rows {
  public:
   // Errors: those of open_rocksdb.
   static Result<std::unique_ptr<RocksFiles>> open(const RocksOptions& options);
@@ -53,6 +55,7 @@ class RocksFiles {
   // As Store::drop.
   void drop(Store::Obsolete obsolete);
   // As Store's.
+  void separate_values(Store::Origin origin);
   uint64_t stored_bytes() const;
   Result<uint64_t> verify(uint64_t from) const;
 
@@ -63,18 +66,39 @@ class RocksFiles {
 
  private:
   RocksFiles(std::unique_ptr<rocksdb::DB> db, std::shared_ptr<ObsoleteFilters> filters, std::string path,
-             size_t layer_bytes_max);
+             size_t layer_bytes_max, std::shared_ptr<ValueFiles> values);
+  Result<RowPtr> find_stored(BytesView key, Tier tier) const;
+  Result<uint64_t> verify_table(uint64_t from) const;
+  // Requires: adding_.
   Result<> add_file(const Layer& layer);
   Result<> begin_file(rocksdb::SstFileWriter& file, const std::string& path) const;
   Result<std::vector<KeyRange>> with_ends(std::vector<KeyRange> ranges) const;
   Result<> wait_for_merges();
   Result<> check(const rocksdb::Status& status) const;
 
+  std::unique_ptr<Iterator> iterate_stored() const override;
+  Store::Obsolete obsolete() const override;
+  uint64_t table_bytes() const override;
+  bool has_little_room() const override { return space_.spare() < space_.plenty(); }
+
+  // In rocks_values.cc.
+  // The reference to store in place of a large value; nothing if that is stored whole.
+  Result<std::optional<Bytes>> store_value(const Row& row, ValueFiles::Writer& writer);
+  Result<> erase_stored(const std::vector<RowPtr>& rows) override;
+  // Whether there are more.
+  Result<bool> verify_some_values(bool from_start) const;
+
   const std::unique_ptr<rocksdb::DB> db_;
   const std::shared_ptr<ObsoleteFilters> filters_;
   const std::string path_;
   const size_t layer_bytes_max_;
+  const std::shared_ptr<ValueFiles> values_;
+  std::atomic<Store::Origin> origin_ = nullptr;
+  std::mutex adding_;
+  mutable std::mutex verifying_;
+  mutable Bytes unverified_key_;
   DiskSpace space_;
+  ValueSweeper sweeper_{*values_, *this};
 };
 
 }  // namespace aspen::store

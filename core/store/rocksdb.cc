@@ -179,6 +179,7 @@ class RocksStore final : public Store {
   Result<> flush() override { return flush(std::unique_lock(mutex_)); }
 
   void drop(Obsolete obsolete) override { files_->drop(std::move(obsolete)); }
+  void separate_values(Origin origin) override { files_->separate_values(origin); }
 
  private:
   static constexpr auto kRoomPeriod = std::chrono::milliseconds(100);  // between attempts on a full disk

@@ -30,6 +30,7 @@
 namespace aspen::store {
 
 inline constexpr size_t kPrefetchBytesMax = 32u << 20;
+inline constexpr size_t kValueHeadBytes = 64;
 
 enum class Sync : uint8_t { no, yes };
 
@@ -138,9 +139,15 @@ class Store : public Reader {
   virtual Result<> flush() = 0;
   // From now on a row of which `obsolete` is true may go at any time, from snapshots too, or never. It is
   // called from any thread, as long as the store lives. What it is once true of must stay so, also after a
-  // crash that leaves any prefix of the writes that flush() did not cover.
+  // crash that leaves any prefix of the writes that flush() did not cover. It may rely only on the first
+  // kValueHeadBytes of a value.
   using Obsolete = std::function<bool(BytesView key, BytesView value)>;
   virtual void drop(Obsolete obsolete) = 0;
+  // From now on large values may go into files of their own, which releases up to 0.3 cannot read. `origin`
+  // names the row whose value a row may repeat after a few bytes of its own; that value is then not written
+  // again. Requires: such a row is never obsolete, and its values differ in their first kValueHeadBytes.
+  using Origin = std::optional<Bytes> (*)(BytesView key);
+  virtual void separate_values([[maybe_unused]] Origin origin) {}
   // About how much disk space a copy needs.
   virtual uint64_t stored_bytes() const { return 0; }
   // Compares one file with its checksums, past all caches. Start with 0, and pass each result to the next

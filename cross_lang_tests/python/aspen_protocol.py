@@ -417,7 +417,7 @@ COMMANDS: Dict[int, Callable[[Decoder], Row]] = {
     10: numbered(lambda d: fields(d, name={"bytes": 255})),
     11: numbered(rows_max),
     12: numbered(rows_max),
-    32: numbered(lambda d: {"cluster_version": d.limited(5)}),
+    32: numbered(lambda d: {"cluster_version": d.limited(6)}),
     33: numbered(lambda d: {"time": d.limited(2**62 - 1), "ends": items(d, 4096, lease_end)}),
 }
 COMMANDS[34] = COMMANDS[5]

@@ -1,5 +1,6 @@
 #include "core/modules/stores/host.h"
 
+#include "core/kv_service/data_member.h"
 #include "core/module/ask.h"
 #include "core/module/steps/step.h"
 #include "core/module/tasks.h"
@@ -54,14 +55,20 @@ const module::Mirror& Host::cordons() {
   return *cordons_;
 }
 
-bool Host::has_newest_version() {
+uint32_t Host::version_max() const {
+  node::Replica* own = ground.node.replica();
+  return std::max(blob::kStorePinsVersion, own != nullptr ? own->machine().cluster_version()
+                                                          : ground.node.data_member()->roster().version);
+}
+
+bool Host::has_version_max() {
   node::Replica* own = ground.node.replica();
   if (own == nullptr) return may_raise_version().has_value();
-  return !own->driver().replacing() && own->machine().cluster_version() == kv::kClusterVersionMax;
+  return !own->driver().replacing() && own->machine().cluster_version() >= blob::kStorePinsVersion;
 }
 
 Result<> Host::may_raise_version() {
-  if (ground.node.replica() != nullptr && has_newest_version()) return {};
+  if (ground.node.replica() != nullptr && has_version_max()) return {};
   if (!default_version_ && !std::exchange(wants_version_, true) &&
       default_version_.error().code != Code::UNSUPPORTED)
     changed_.notify_one();
@@ -70,7 +77,6 @@ Result<> Host::may_raise_version() {
 
 // The leader checks the version of both branches, and this comparison never holds.
 rt::Task<Result<>> Host::check_version(rt::Cx& cx) {
-  static_assert(blob::kStorePinsVersion == kv::kClusterVersionMax, "the probe must need the newest version");
   kv::Transaction probe{.compares = {kv::mod_revision_is(cursor_key({}), 1)}};
   probe.then = {{.key = cursor_key({})}};
   const Result<kv::WriteReply> reply = co_await ground.context.store->write(cx, std::move(probe));
@@ -79,7 +85,7 @@ rt::Task<Result<>> Host::check_version(rt::Cx& cx) {
   // An older leader does not know the area.
   if (!reply && reply.error().code == Code::PERMISSION_DENIED) {
     default_version_ = fail(Code::UNSUPPORTED, "this operation needs cluster version {}; upgrade all members",
-                            kv::kClusterVersionMax);
+                            blob::kStorePinsVersion);
   }
   co_return Result<>();
 }

@@ -36,8 +36,10 @@ class Host final : public replicas::Host {
   // As ClusterVersion::may_raise. A store's version stays behind the default store's, which alone decides
   // whether an earlier release can be put back.
   Result<> may_raise_version();
+  // To which a store is raised: that of the default store, but at least the first with pins in stores.
+  uint32_t version_max() const;
   // Of the default store. Unlike may_raise_version(), it does not make a sole member raise that.
-  bool has_newest_version();
+  bool has_version_max();
 
   const Ground& ground;
 
@@ -57,7 +59,7 @@ class Host final : public replicas::Host {
 
   module::Audit& audit_ = node.modules().get<module::Audit>();
   PinSweeper sweeper_{*this};
-  // Why the default store lacks the newest cluster version, when this member last asked.
+  // Why the default store lacks version_max(), when this member last asked.
   Result<> default_version_ = fail(Code::UNAVAILABLE, "the cluster version is being checked; try again");
   bool wants_version_ = false;
   rt::Region& region_;

@@ -108,7 +108,8 @@ rt::Task<Result<>> Replica::serve(rt::Cx& cx, node::GroupSpec spec) {
                                 .schema = &node.modules().schema(),
                                 .object_capacity_bytes = options.object_capacity_bytes});
   state_->version().may_raise = [this] { return host_.may_raise_version(); };
-  state_->version().is_behind = [this] { return host_.has_newest_version(); };
+  state_->version().is_behind = [this] { return host_.has_version_max(); };
+  state_->version().newest = [this] { return host_.version_max(); };
   follows_outbox_ = false;
   access_ = std::make_unique<Access>(host_.ground, entry(), state_.get());
   ASPEN_CO_CHECK(co_await access_->start(cx));

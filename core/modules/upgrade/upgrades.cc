@@ -14,13 +14,17 @@ constexpr uint32_t kWithHold = 1;
 constexpr uint32_t kWithoutHold = 2;
 constexpr DurationNs kWriteTime = 2 * kSecond;
 
+// It has no rows. Only this release knows it, which finish() relies on.
+constexpr module::AreaRule kAreas[] = {
+    {.area = module::Area::upgrade, .read = module::kOnlyAdmin, .write = module::kOnlyAdmin}};
+
 module::Made make_module(const module::Wiring& wiring) {
   return std::make_unique<Upgrades>(wiring.context, wiring.node);
 }
 
 }  // namespace
 
-extern constexpr module::Descriptor kModule{.name = "upgrade", .make = make_module};
+extern constexpr module::Descriptor kModule{.name = "upgrade", .make = make_module, .areas = kAreas};
 
 std::vector<net::Subprotocol> Upgrades::subprotocols() {
   if (!node_.is_member()) return {};
@@ -66,9 +70,8 @@ rt::Task<Result<>> Upgrades::finish(rt::Cx& cx) {
   ASPEN_CO_CHECK(context_.identity.membership.require(crypto::Permission::admin, {}));
   // A leader of the previous release would just erase the row, but it refuses the second key's area.
   const Result<kv::WriteReply> reply = co_await context_.store->write(
-      cx,
-      {.then = {{.kind = kv::Op::Kind::erase, .key = node::upgrade_hold_key()},
-                {.kind = kv::Op::Kind::erase, .key = module::system_key(module::Area::blob_object, {})}}});
+      cx, {.then = {{.kind = kv::Op::Kind::erase, .key = node::upgrade_hold_key()},
+                    {.kind = kv::Op::Kind::erase, .key = module::system_key(module::Area::upgrade, {})}}});
   if (!reply && reply.error().code == Code::PERMISSION_DENIED)
     co_return fail(Code::UNSUPPORTED, "the leader runs an older release; upgrade all members first");
   ASPEN_CO_CHECK(reply);

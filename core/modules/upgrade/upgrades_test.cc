@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "core/kv_service/cluster_version.h"
 #include "core/modules/reports/reports.h"
 #include "core/node/test_cluster.h"
 
@@ -30,7 +31,7 @@ TEST_F(UpgradesTest, AHoldOutlastsRestartsUntilItIsFinished) {
   node.close();
   reopen(node);
   EXPECT_THAT(use_newest(node), HasSubstr("aspen upgrade finish"));
-  EXPECT_EQ(node.status()["cluster_version"], kv::kClusterVersionMax - 1);
+  EXPECT_EQ(node.status()["cluster_version"], node::kHeldVersionMax);
   ASSERT_TRUE(finish(node));
   EXPECT_FALSE(held(node));
   EXPECT_EQ(node.status()["cluster_version"], kv::kClusterVersionMax);

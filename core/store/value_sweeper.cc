@@ -1,0 +1,100 @@
+#include "core/store/value_sweeper.h"
+
+#include <algorithm>
+#include <system_error>
+
+#include "core/base/log.h"
+#include "core/base/mutant.h"
+
+namespace aspen::store {
+namespace {
+
+constexpr auto kSweepCheckPeriod = std::chrono::seconds(1);
+constexpr auto kIdleSweepPause = std::chrono::seconds(10);
+constexpr size_t kErasedTogetherMax = 16'384;
+
+}  // namespace
+
+ValueSweeper::~ValueSweeper() {
+  {
+    const std::lock_guard lock(mutex_);
+    closing_ = true;
+  }
+  changed_.notify_all();
+  if (thread_.joinable()) thread_.join();
+}
+
+void ValueSweeper::added(uint64_t bytes) {
+  const std::lock_guard lock(mutex_);
+  added_bytes_ += bytes;
+  changed_.notify_all();
+  if (files_.bytes() == 0 || thread_.joinable()) return;
+  try {
+    thread_ = std::thread([this] { run(); });
+  } catch (const std::system_error& error) {
+    log(LogLevel::warn, "the space of old values is not freed yet: no thread can be started: {}",
+        error.what());
+  }
+}
+
+bool ValueSweeper::is_due() const {
+  const Clock::duration pause = Clock::now() - ended_;
+  if (files_.bytes() == 0 || pause < took_) return false;
+  return rows_.has_little_room() || added_bytes_ >= std::max(rows_.table_bytes() / 4, files_.bytes() / 8) ||
+         pause >= std::max<Clock::duration>(kIdleSweepPause, 1000 * took_);
+}
+
+void ValueSweeper::run() {
+  while (!closing_) {
+    if (is_due()) {
+      const Clock::time_point began = Clock::now();
+      added_bytes_ = 0;
+      if (const Result<> marked = mark(); !marked)
+        log(LogLevel::warn, "the space of old values is not freed yet: {}", marked.error().message);
+      ended_ = Clock::now();
+      took_ = ended_ - began;
+    }
+    std::erase_if(unswept_, [this](const auto& file) {
+      return !closing_ && files_.free(file.first, file.second.live, file.second.pins);
+    });
+    std::unique_lock lock(mutex_);
+    if (!closing_) changed_.wait_for(lock, kSweepCheckPeriod);
+  }
+}
+
+Result<> ValueSweeper::mark() {
+  // A file is listed only after its rows are stored, so the iterator sees those.
+  std::map<uint64_t, Marks> marks;
+  for (const uint64_t file : files_.list()) marks.try_emplace(file);
+  const Store::Obsolete obsolete = rows_.obsolete();
+  const std::unique_ptr<Iterator> row = rows_.iterate_stored();
+  const auto keep = [&](BytesView stored) {
+    const std::optional<ValueReference> reference = files_.parse(stored);
+    if (reference && marks.contains(reference->rest.file))
+      marks[reference->rest.file].live.push_back(reference->rest);
+  };
+  std::vector<RowPtr> dead;
+  // If the disk is too full even for that, the other dead values are still freed.
+  const auto erase_dead = [&] {
+    if (!ASPEN_MUTANT("store-obsolete-rows-dangle") && !rows_.erase_stored(dead)) {
+      for (const RowPtr& left : dead) keep(left->value());
+    }
+    dead.clear();
+  };
+  for (row->seek({}); row->valid(); row->next()) {
+    if (closing_) return {};
+    if (files_.parse(row->value()) && obsolete && obsolete(row->key(), row->value())) {
+      dead.push_back(Row::make(row->key(), row->value()));
+      if (dead.size() == kErasedTogetherMax) erase_dead();
+    } else {
+      keep(row->value());
+    }
+  }
+  ASPEN_CHECK(row->status());
+  erase_dead();
+  for (auto& [file, found] : marks) found.pins = files_.pins_made();
+  unswept_.merge(marks);  // earlier marks stay, or readers that overlap would hold a file forever
+  return {};
+}
+
+}  // namespace aspen::store
