@@ -147,6 +147,11 @@ class BenchTest(unittest.TestCase):
         self.assertIn("elections", members["blob put"]["maxima"])
         self.assertEqual([limit["met"] for limit in document["limits"] if "memory" in limit["row"]], [True])
 
+    @unittest.skipUnless(os.access("/dev/net/tun", os.R_OK | os.W_OK), "needs /dev/net/tun")
+    def test_trains(self):
+        document = run("trains", [0, 1], "--only", "subnet", "--skip", "loss")
+        self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True] * 4)
+
     def test_frozen(self):
         document = run("frozen", [0, 1], "--only", "follower", "--only", "and the store")
         self.assertEqual([limit["value"] > 0 for limit in document["limits"]], [True] * 4)

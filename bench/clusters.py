@@ -122,6 +122,14 @@ class Cluster:
             ticks += int(fields[11]) + int(fields[12])
         return ticks / os.sysconf("SC_CLK_TCK")
 
+    def written_bytes(self):
+        """That the members have written to their disks so far."""
+        total = 0
+        for process in filter(None, self.processes):
+            with open(f"/proc/{process.pid}/io") as file:
+                total += int(file.read().partition("\nwrite_bytes:")[2].split()[0])
+        return total
+
     def memory_bytes(self):
         """Of all members: {"anonymous": heap and the like, "file": mapped files that are in memory}."""
         kib = {"RssAnon": 0, "RssFile": 0}
@@ -156,11 +164,13 @@ class Cluster:
         command = self.load_command(**options)
         self.take_peak_bytes()
         before, clients_before = self.cpu_seconds(), self.client_seconds()
+        written_before = self.written_bytes()
         document = run_json(command)
         self.settle()
         operations = max(document["ops_all"], 1)
         document["members_cpu_us_per_op"] = round((self.cpu_seconds() - before) * 1e6 / operations, 1)
         document["client_cpu_us_per_op"] = round((self.client_seconds() - clients_before) * 1e6 / operations, 1)
+        document["member_written_bytes_per_op"] = (self.written_bytes() - written_before) // MEMBERS // operations
         document["member_peak_bytes"] = self.take_peak_bytes()
         return document
 

@@ -82,22 +82,29 @@ def grpc_rpc(load: Command, in_flight: int, trial: Trial, *, tls: bool) -> Resul
     )
 
 
+def with_body(size: int, load: Command) -> Command:
+    return lambda work: ["env", f"BODY_BYTES={size}", *load(work)]
+
+
 def rpc_rows(arguments: argparse.Namespace) -> list[Row]:
     rows = []
-    for title, language, in_flight, peer, ratio in (
-        ("Python, 16 threads", "blocking Python", 16, "grpcio", 3),
-        ("Python, 128 asyncio tasks", "asyncio", 128, "grpcio", 3),
-        ("Node, 128 in flight", "Node", 128, "grpc-js", 3),
-        ("Go, 128 goroutines", "Go", 128, "grpc-go", 4),
+    for title, language, size, in_flight, peer, ratio in (
+        ("32 B, Python, 1 thread", "blocking Python", 32, 1, "grpcio", None),
+        ("32 B, Python, 16 threads", "blocking Python", 32, 16, "grpcio", 3),
+        ("32 B, Python, 128 asyncio tasks", "asyncio", 32, 128, "grpcio", 3),
+        ("32 B, Node, 128 in flight", "Node", 32, 128, "grpc-js", 3),
+        ("32 B, Go, 128 goroutines", "Go", 32, 128, "grpc-go", 4),
+        ("1 MiB, Python, 4 threads", "blocking Python", 1 << 20, 4, "grpcio", 1.2),
+        ("1 MiB, Go, 4 goroutines", "Go", 1 << 20, 4, "grpc-go", 1.2),
     ):
-        theirs = partial(grpc_rpc, partial(grpc_load, arguments.peers, language), in_flight)
+        theirs = partial(grpc_rpc, with_body(size, partial(grpc_load, arguments.peers, language)), in_flight)
         systems: dict[str, System] = {
-            "aspen": needing(language, partial(aspen_rpc, partial(aspen_load, language), in_flight)),
+            "aspen": needing(language, partial(aspen_rpc, with_body(size, partial(aspen_load, language)), in_flight)),
             f"{peer} with TLS": partial(theirs, tls=True),
             f"{peer} without TLS": partial(theirs, tls=False),
         }
         goals = [Goal(f"{peer} with TLS", at_least=ratio), Goal(f"{peer} without TLS")]
-        rows.append(Row(f"RPC, 32 B, {title}", systems, goals))
+        rows.append(Row(f"RPC, {title}", systems, goals))
     return rows
 
 

@@ -1,6 +1,6 @@
 // gRPC's side of bench/vs_grpc: the work of rpc_load.cc. `scripts/setup --bench` builds it.
 //
-//   grpc_load serve --threads N [--certificate FILE --key FILE]
+//   grpc_load serve --threads N --host HOST [--certificate FILE --key FILE]
 //   grpc_load echo|count --target ADDRESS --bytes N --in-flight N --seconds S [--certificate FILE]
 //   grpc_load upload --target ADDRESS --bytes N --parts N --seconds S [--certificate FILE]
 //
@@ -133,13 +133,13 @@ void handle_calls(Methods& methods, grpc::ServerCompletionQueue* queue) {
   Methods methods;
   int port = 0;
   grpc::ServerBuilder builder;
-  builder.AddListeningPort("127.0.0.1:0", credentials, &port).RegisterService(&methods);
+  builder.AddListeningPort(options.text("--host") + ":0", credentials, &port).RegisterService(&methods);
   std::vector<std::unique_ptr<grpc::ServerCompletionQueue>> queues(options.count("--threads"));
   for (auto& queue : queues) queue = builder.AddCompletionQueue();
   const auto server = builder.BuildAndStart();
   require(server != nullptr, "cannot start the server");
   for (auto& queue : queues) std::thread(handle_calls, std::ref(methods), queue.get()).detach();
-  std::printf("{\"target\": \"127.0.0.1:%d\"}\n", port);
+  std::printf("{\"target\": \"%s:%d\"}\n", options.text("--host").c_str(), port);
   std::fflush(stdout);
   while (std::getchar() != EOF) continue;
   std::_Exit(0);
@@ -150,6 +150,7 @@ std::shared_ptr<grpc::Channel> connect(const LoadOptions& options) {
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
+  arguments.SetSslTargetNameOverride("localhost");
   const auto credentials =
       options.has("--certificate")
           ? grpc::SslCredentials({.pem_root_certs = read_file(options.text("--certificate"))})

@@ -2,6 +2,7 @@
 // it.
 //
 //   bench_link forward --round-trip-ms 30 --loss 0.01 --mbit 200 --queue-bytes 750000 --seed 1
+//                      [--reordered 0.05] [--ethernet 1]
 //
 // It makes the tun device `far` in the caller's network namespace and `near` in a new one, prints a line, and
 // forwards IPv4 packets between them until it is killed. In each direction a packet waits in a drop-tail
@@ -32,7 +33,9 @@ namespace {
 using Clock = std::chrono::steady_clock;
 using std::chrono::nanoseconds;
 
-constexpr size_t kPacketBytesMax = 1500;
+constexpr size_t kEthernetHeaderBytes = 14;
+constexpr size_t kPacketBytesMax = 1500 + kEthernetHeaderBytes;
+constexpr size_t kOvertakers = 3;  // of a reordered packet
 // A busy link is served in batches, because a wake-up costs more than a packet.
 constexpr nanoseconds kBatchTime = std::chrono::microseconds(150);
 constexpr nanoseconds kWaitMax = std::chrono::milliseconds(500);
@@ -41,11 +44,15 @@ void require_call(bool succeeded, const std::string& what) {
   if (!succeeded) require(false, what + ": " + std::generic_category().message(errno));
 }
 
-int open_tun(std::string_view name) {
+bool is_ethernet(const LoadOptions& options) {
+  return options.has("--ethernet") && options.count("--ethernet") != 0;
+}
+
+int open_tun(std::string_view name, bool ethernet) {
   const int device = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
   require_call(device >= 0, "the link needs to read and write /dev/net/tun (usually mode 0666); run as root");
   ifreq request{};
-  request.ifr_flags = IFF_TUN | IFF_NO_PI;
+  request.ifr_flags = (ethernet ? IFF_TAP : IFF_TUN) | IFF_NO_PI;
   std::ranges::copy(name, request.ifr_name);
   require_call(ioctl(device, TUNSETIFF, &request) == 0, "cannot make a tun device");
   return device;
@@ -61,6 +68,8 @@ class Direction {
         delay_(static_cast<int64_t>(options.number("--round-trip-ms") * 1e6 / 2)),
         queue_time_(time_to_send(options.count("--queue-bytes"))),
         lost_(options.number("--loss")),
+        reordered_(options.has("--reordered") ? options.number("--reordered") : 0),
+        ethernet_(is_ethernet(options)),
         random_(seed) {}
 
   // Returns whether a packet came or went.
@@ -101,10 +110,12 @@ class Direction {
     require(packet.size <= kPacketBytesMax, "a packet has over 1,500 bytes; lower the device's MTU");
     const Clock::time_point now = Clock::now();
     const Clock::time_point sent = std::max(idle_from_, now) + time_to_send(packet.size);
-    if (packet.data[0] >> 4 != 4 || sent - now > queue_time_) return true;
+    if ((!ethernet_ && packet.data[0] >> 4 != 4) || sent - now > queue_time_) return true;
     idle_from_ = sent;
     packet.due = sent + delay_;
     if (!lost_(random_)) packets_.push_back(packet);
+    if (packets_.size() > kOvertakers && reordered_(random_))
+      std::rotate(packets_.end() - kOvertakers - 1, packets_.end() - kOvertakers, packets_.end());
     return true;
   }
 
@@ -114,15 +125,17 @@ class Direction {
   const nanoseconds delay_;
   const nanoseconds queue_time_;
   std::bernoulli_distribution lost_;
+  std::bernoulli_distribution reordered_;
+  const bool ethernet_;
   std::mt19937_64 random_;
   Clock::time_point idle_from_;
   std::deque<Packet> packets_;
 };
 
 [[noreturn]] void run_link(const LoadOptions& options) {
-  const int here = open_tun("far");
+  const int here = open_tun("far", is_ethernet(options));
   require_call(unshare(CLONE_NEWNET) == 0, "cannot make a network namespace");
-  const int there = open_tun("near");
+  const int there = open_tun("near", is_ethernet(options));
   setpriority(PRIO_PROCESS, 0, -15);  // if allowed: waiting for a core would add to the delay
   const uint64_t seed = options.count("--seed");
   Direction out(here, there, options, 2 * seed);

@@ -3,12 +3,15 @@
 // Thread safety: none.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <cstdio>
 #include <cstdlib>
 #include <map>
 #include <string>
 #include <string_view>
+#include <thread>
 
 #include "tools/support/histogram.h"
 
@@ -43,13 +46,17 @@ class LoadOptions {
 };
 
 // Counts operations after a warm-up. When the time is over it prints the result and ends the process.
+// With --endless the operations go on, and with --rate they start at even intervals.
 class Meter {
  public:
   using Clock = std::chrono::steady_clock;
 
-  explicit Meter(const LoadOptions& options) : seconds_(options.number("--seconds")) {}
+  explicit Meter(const LoadOptions& options)
+      : seconds_(options.number("--seconds")),
+        endless_(options.has("--endless")),
+        interval_(options.has("--rate") ? std::nano::den / options.count("--rate") : 0) {}
 
-  // Records an operation, and returns the current time.
+  // Records an operation, and returns when the next one may start.
   Clock::time_point completed(Clock::time_point started) {
     const Clock::time_point now = Clock::now();
     if (since_ == Clock::time_point()) since_ = now;
@@ -63,22 +70,30 @@ class Meter {
       measuring_ = true;
       since_ = now;
     }
-    return now;
+    if (interval_.count() == 0) return now;
+    due_ = std::max(due_ + interval_, now - std::chrono::milliseconds(10));
+    std::this_thread::sleep_until(due_);
+    return Clock::now();
   }
 
  private:
   static constexpr double kWarmUpShare = 0.2;
 
-  [[noreturn]] void finish(double elapsed) const {
+  void finish(double elapsed) {
     const auto us = [this](double share) { return static_cast<double>(latency_.percentile_ns(share)) / 1e3; };
     std::printf("{\"operations\": %zu, \"seconds\": %f, \"p50_us\": %f, \"p99_us\": %f}\n",
                 static_cast<size_t>(latency_.count()), elapsed, us(0.5), us(0.99));
     std::fflush(stdout);
+    seconds_ = INFINITY;
+    if (endless_) return;
     while (std::getchar() != EOF) continue;
     std::_Exit(0);
   }
 
-  const double seconds_;
+  double seconds_;
+  const bool endless_;
+  const std::chrono::nanoseconds interval_;
+  Clock::time_point due_;
   Clock::time_point since_;
   bool measuring_ = false;
   tools::Histogram latency_;

@@ -53,6 +53,14 @@ void answer(aspen_service_t* service, const aspen_rpc_request_t& request) {
   for (;;) pause();
 }
 
+// Lets many loads begin together: prints a line once it is connected, and waits for one.
+void wait_for_signal(aspen_node_t* node) {
+  aspen_op_free(await(aspen_rpc_call, node, "s0.echo", "", size_t{0}, ASPEN_ENCODING_RAW, nullptr));
+  std::puts("{}");
+  std::fflush(stdout);
+  std::getchar();
+}
+
 [[noreturn]] void call(aspen_node_t* node, const LoadOptions& options) {
   const std::string request(options.count("--bytes"), 'x');
   const std::string expected = options.command == "echo" ? request : receipt(request.size());
@@ -97,5 +105,6 @@ int main(int argc, char** argv) {
   if (options.command == "serve") ours::serve(options);
   aspen_node_t* node = ours::open_node(options);
   if (options.command == "relay") ours::relay(node);
+  if (options.has("--on-signal")) ours::wait_for_signal(node);
   options.has("--parts") ? ours::transfer(node, options) : ours::call(node, options);
 }

@@ -18,6 +18,8 @@ class Link:
     loss: float = 0  # the share of packets, in each direction
     mbit: float = 200  # in each direction; low enough that two cores are not the limit
     queue: float = 1  # of the bottleneck, in bandwidth-delay products
+    reordered: float = 0  # the share of packets that the next three overtake
+    subnet: bool = False  # an Ethernet that both ends are on, instead of a route
 
     def __str__(self) -> str:
         loss = f"{self.loss * 100:g}%" if self.loss else "no"
@@ -32,11 +34,13 @@ class Link:
         queue_bytes = max(round(self.queue * self.bytes_per_s * self.round_trip_ms / 1000), 2 * MTU)
         command = [program(f"{programs}/bench_link"), "forward"]
         forwarder = trial.start(command, round_trip_ms=self.round_trip_ms, loss=self.loss, mbit=self.mbit,
-                                queue_bytes=queue_bytes, seed=trial.round_number)  # fmt: skip
+                                queue_bytes=queue_bytes, reordered=self.reordered, ethernet=int(self.subnet),
+                                seed=trial.round_number)  # fmt: skip
         trial.processes.remove(forwarder)  # its CPU time is no system's
         forwarder.read()
         far = ["nsenter", f"--net=/proc/{forwarder.popen.pid}/ns/net"]
         for enter, device, own, other in ([], "far", NEAR, FAR), (far, "near", FAR, NEAR):
-            ip(f"link set lo up mtu {MTU}\naddress add {own} peer {other} dev {device}\n"
+            address = f"{own}/24" if self.subnet else f"{own} peer {other}"
+            ip(f"link set lo up mtu {MTU}\naddress add {address} dev {device}\n"
                f"link set {device} up mtu {MTU} txqueuelen {DEVICE_PACKETS}", enter)  # fmt: skip
         return far

@@ -37,6 +37,7 @@ def store_rows(document: Any) -> Rows:
         if "member_peak_bytes" in one:
             shown["CPU us/op"] = one["members_cpu_us_per_op"] + one["client_cpu_us_per_op"]
             shown["peak MiB of a member"] = one["member_peak_bytes"] / 2**20
+            shown["KiB/op that it writes"] = one["member_written_bytes_per_op"] / 2**10
         return shown
 
     rows = {row: {re.sub(r" [\d.]+", "", system): figures(one) for system, one in systems.items()}

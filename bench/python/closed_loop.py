@@ -4,6 +4,7 @@ import argparse
 import asyncio
 import json
 import math
+import os
 import sys
 import time
 from bisect import bisect_right
@@ -11,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from itertools import accumulate
 
-BODY = bytes(range(32))
+BODY = bytes(range(32)) * (int(os.environ.get("BODY_BYTES", "32")) // 32)
 BUCKETS_PER_E = 100  # so a percentile is accurate to 1%
 
 

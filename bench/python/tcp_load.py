@@ -1,4 +1,4 @@
-"""The TCP side of bench/distance: sends a body over one connection with BBR, and waits for the receipt."""
+"""The TCP side of bench/distance and bench/trains: sends a body over one connection, and waits for the receipt."""
 
 import argparse
 import json
@@ -13,19 +13,19 @@ def report(**line: object) -> None:
     print(json.dumps(line), flush=True)
 
 
-def bbr_socket() -> socket.socket:
+def open_socket(congestion: str) -> socket.socket:
     stream = socket.socket()
     try:
-        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, b"bbr")
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, congestion.encode())
     except OSError as error:
-        sys.exit(f"TCP cannot use BBR ({error.strerror}); as root, run `modprobe tcp_bbr` and add bbr to the "
-                 "sysctl net.ipv4.tcp_allowed_congestion_control")  # fmt: skip
+        sys.exit(f"TCP cannot use {congestion} ({error.strerror}); as root, run `modprobe tcp_{congestion}` and add it "
+                 "to the sysctl net.ipv4.tcp_allowed_congestion_control")  # fmt: skip
     stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return stream
 
 
-def serve(host: str, sizes: list[int]) -> None:
-    listener, buffer = bbr_socket(), bytearray(MIB)
+def serve(host: str, sizes: list[int], congestion: str) -> None:
+    listener, buffer = open_socket(congestion), bytearray(MIB)
     listener.bind((host, 0))
     listener.listen()
     report(port=listener.getsockname()[1])
@@ -37,8 +37,8 @@ def serve(host: str, sizes: list[int]) -> None:
         stream.sendall(b"k")
 
 
-def send(host: str, port: int, sizes: list[int]) -> None:
-    stream, part = bbr_socket(), bytes(MIB)
+def send(host: str, port: int, sizes: list[int], congestion: str) -> None:
+    stream, part = open_socket(congestion), bytes(MIB)
     stream.connect((host, port))
 
     def transfer(mib: int) -> float:
@@ -60,9 +60,10 @@ if __name__ == "__main__":
     parser.add_argument("--port", type=int, help="of the receiver; without it, this is the receiver")
     parser.add_argument("--warm-up-mib", type=int, required=True)
     parser.add_argument("--mib", type=int, required=True)
+    parser.add_argument("--congestion", default="bbr")
     given = parser.parse_args()
     if given.port:
-        send(given.host, given.port, [given.warm_up_mib, given.mib])
+        send(given.host, given.port, [given.warm_up_mib, given.mib], given.congestion)
     else:
-        serve(given.host, [given.warm_up_mib, given.mib])
+        serve(given.host, [given.warm_up_mib, given.mib], given.congestion)
     sys.stdin.read()

@@ -15,7 +15,7 @@ import (
 )
 
 // A fixed window turns off the estimation of bandwidth and its pings.
-const windowBytes = 1 << 20
+const windowBytes = 8 << 20
 
 var (
 	certificate = flag.String("certificate", "", "a PEM file; without it there is no TLS")

@@ -12,6 +12,7 @@ import (
 	"log"
 	"math"
 	"os"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -82,6 +83,9 @@ func main() {
 		log.Fatal("usage: binding_load serve|call|get|channel [options]")
 	}
 	check(flag.CommandLine.Parse(os.Args[2:]))
+	if size, err := strconv.Atoi(os.Getenv("BODY_BYTES")); err == nil {
+		body = bytes.Repeat(body, size/len(body))
+	}
 	works[os.Args[1]]()
 	must(io.Copy(io.Discard, os.Stdin))
 }
