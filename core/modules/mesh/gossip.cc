@@ -135,7 +135,9 @@ void Gossip::merge(const NodeId& from, std::span<const Entry> entries) {
 bool Gossip::should_fetch(const NodeId& from, const Entry& entry) {
   const auto& [node, version, state] = entry.status;
   const bool may_be_routed = state == State::failed && own_scope() == Scope::routed;
-  const bool gone = is_long_gone(entry) || (state == State::left && is_large() && !watched);
+  // News of a visit was held back, so it is older.
+  const bool visited = state == State::left && is_large();
+  const bool gone = visited ? !watched || entry.age > kVisitTime + (3 * kRepairPeriod) : is_long_gone(entry);
   if (gone && !may_be_routed && catalog_.find(node) == nullptr) return false;
   if (undamped() || ASPEN_MUTANT("mesh-fetches-from-everyone")) return true;
   const auto running = fetches_.find(node);
