@@ -134,9 +134,12 @@ void Replica::keep_history(TimeNs now) {
   kept->with_little_room.sample(applied, now);
   kept->holds.sample(applied, now);
   std::optional<uint64_t> to = kept->usual.due(applied, compacted, now);
-  if (!to && driver().little_room()) to = kept->with_little_room.due(applied, compacted, now);
   // Without patience, also a follower counts that the majority does not need.
   const bool some_disk_is_low = driver().little_room() || driver().core().followers_room(/*patience=*/-1);
+  // That follower may need a snapshot beside its old state, which would not fit this disk either.
+  const bool too_large_to_copy = some_disk_is_low && machine_->little_room(machine_->store().stored_bytes());
+  if (!to && (driver().little_room() || too_large_to_copy))
+    to = kept->with_little_room.due(applied, compacted, now);
   if (to && !kept->ignores_holds && (!some_disk_is_low || ASPEN_MUTANT("node-branch-holds-a-full-disk"))) {
     to = std::min(*to, kept->holds.compactable(applied, now));
     if (*to <= compacted) return;

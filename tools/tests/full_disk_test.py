@@ -98,6 +98,17 @@ class FullDisk(Case):
         self.assertFalse(status["trouble"])
         self.assertIn(trouble, table)
 
+    def test_history_gives_way_to_a_followers_snapshot(self):
+        for disk, size in zip(self.disks, ("size=330m", "size=330m", SMALL)):
+            subprocess.run(["mount", "-o", f"remount,{size}", disk], check=True)
+        for i in range(150):
+            self.assertEqual(self.put(i % 5).returncode, 0)
+        deadline = time.monotonic() + SECONDS_MAX
+        while (old := aspen("kv", "get", "k0", "--revision", "50", ticket=self.ticket)).returncode == 0:
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.5)
+        self.assertIn(b"COMPACTED", old.stderr)
+
     def assert_reads(self, written):
         for i in (0, written // 2, written - 1):
             read = aspen("kv", "get", f"k{i}", ticket=self.ticket)
