@@ -85,7 +85,9 @@ Result<int> lock(const std::string& path) {
       continue;
     }
     std::string pid = std::to_string(::getpid());
-    if (::ftruncate(fd, 0) == 0 && ::pwrite(fd, pid.data(), pid.size(), 0) > 0) return fd;
+    // The pid only serves the error above, so a full disk does not stop a start or a check.
+    const bool written = ::ftruncate(fd, 0) == 0 && ::pwrite(fd, pid.data(), pid.size(), 0) > 0;
+    if (written || errno == ENOSPC || errno == EDQUOT) return fd;
     auto error = io_error("cannot write", lock_path);
     close_private(fd);
     return error;
