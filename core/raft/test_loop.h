@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <mutex>
 #include <utility>
 
 #include "core/rt/env.h"
@@ -17,18 +18,23 @@ class SteadyEnv final : public rt::Env {
   explicit SteadyEnv(DurationNs step_max) : step_max_(step_max), last_(real_.now()), now_(last_) {}
 
   TimeNs now() override {
+    const std::lock_guard lock(mutex_);
     TimeNs now = real_.now();
     now_ += std::min(now - std::exchange(last_, now), step_max_);
     return now_;
   }
   // As after a pause of the process.
-  void jump(DurationNs by) { now_ += by; }
+  void jump(DurationNs by) {
+    const std::lock_guard lock(mutex_);
+    now_ += by;
+  }
   WallNs wall_now() override { return real_.wall_now(); }
   void random(void* out, size_t size) override { real_.random(out, size); }
 
  private:
   rt::Env& real_ = rt::system_env();
   const DurationNs step_max_;
+  std::mutex mutex_;  // the log's writer times its syncs
   TimeNs last_;
   TimeNs now_;
 };
