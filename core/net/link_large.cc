@@ -44,7 +44,7 @@ void Link::note_losses(StreamState& stream) {
 }
 
 size_t Link::datagram_bytes(TimeNs now) const {
-  if (tunnelled()) return kTrainBytesMax;
+  if (tunnelled()) return kTrainBytesMax;  // a socket with tunnels reserves that much
   return std::max(packet_bytes(now), jumbo_ ? jumbo_->datagram_bytes() : 0);
 }
 

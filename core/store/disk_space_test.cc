@@ -124,6 +124,16 @@ TEST_F(SmallDisk, ALargeStoreTakesDataWithItsReserveFree) {
   EXPECT_TRUE(store_->check_room_for_data(kLayersUnwritten * layer_share(size)));
 }
 
+TEST_F(SmallDisk, AFullDiskGetsRoomBackFromValueFiles) {
+  open("size=150m");
+  store_->separate_values([](BytesView) { return std::optional<Bytes>(); });
+  while (store_->check_room_for_data(0)) ASSERT_TRUE(add_file());
+  EXPECT_GT(rows_ * kRowBytes, 90u << 20);
+  erase_every_fourth();
+  EXPECT_TRUE(room_comes(15u << 20));
+  EXPECT_TRUE(store_->get(key(1)).value() == Bytes(kRowBytes, 'v'));
+}
+
 TEST_F(SmallDisk, ANewFileCountsAtOnce) {
   size_t room = 0;
   while (store_->check_room_for_data(room + kRowBytes)) room += kRowBytes;

@@ -566,10 +566,10 @@ TEST_P(RareTest, PathsAreLegal) {
   }
   std::set<std::string> sites =
       GetParam() == Transport::quic
-          ? std::set<std::string>{"net-send-overloaded", "net-datagram-dropped",   "net-flush-one-packet",
-                                  "net-flush-later",     "net-deliver-later",      "net-prove-address",
-                                  "net-ends-later",      "net-frame-per-turn",     "net-packet-ignored",
-                                  "net-ack-each-packet", "net-stream-window-small"}
+          ? std::set<std::string>{"net-send-overloaded", "net-datagram-dropped",    "net-flush-one-packet",
+                                  "net-flush-later",     "net-deliver-later",       "net-prove-address",
+                                  "net-ends-later",      "net-frame-per-turn",      "net-packet-ignored",
+                                  "net-ack-each-packet", "net-stream-window-small", "net-train-despite-loss"}
           : std::set<std::string>{"lab-net-send-overloaded", "lab-net-datagram-dropped",
                                   "lab-net-small-packets",   "lab-net-flush-later",
                                   "lab-net-deliver-later",   "lab-net-ends-later",

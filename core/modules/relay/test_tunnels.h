@@ -32,13 +32,16 @@ class SimulatedTunnels final : public net::DatagramSocket, public net::Tunnels {
     readable_ = readable;
     udp_->set_callbacks(std::move(readable), std::move(writable));
   }
-  uint8_t* reserve() override { return reserved_ = udp_->reserve(); }
+  uint8_t* reserve() override { return room_.data(); }
   void commit(size_t size, const net::Address& to) override {
     const uint64_t number = net::tunnel_number(to);
-    if (number == 0) return udp_->commit(size, to);
+    if (number == 0) {
+      std::copy_n(room_.data(), size, udp_->reserve());
+      return udp_->commit(size, to);
+    }
     if (!ends_.contains(number) || number <= web_.black_holes) return;
     SimulatedTunnels* other = ends_.at(number).other;
-    other->later([other, to, packet = Bytes(as_bytes(reserved_, size))] {
+    other->later([other, to, packet = Bytes(as_bytes(room_.data(), size))] {
       other->arrived_ = {to, packet};
       other->readable_();
     });
@@ -109,7 +112,7 @@ class SimulatedTunnels final : public net::DatagramSocket, public net::Tunnels {
   NodeId self_;
   Listener listener_;
   std::function<void()> readable_;
-  uint8_t* reserved_ = nullptr;
+  std::vector<uint8_t> room_ = std::vector<uint8_t>(net::kTunnelPacketBytesMax);
   std::optional<std::pair<net::Address, Bytes>> arrived_;
   std::map<uint64_t, End> ends_;
   std::deque<std::pair<TimeNs, std::function<void()>>> events_;

@@ -35,10 +35,13 @@ struct TunnelSockets : testing::Test {
     return tunnel;
   }
   bool carries(const Address& tunnel) {
-    return run_until(loop, [&] {
-      client.send(tunnel, "last");
-      return !server.packets.empty() && server.packets.back().second == "last";
-    });
+    return run_until(
+        loop,
+        [&] {
+          client.send(tunnel, "last");
+          return !server.packets.empty() && server.packets.back().second == "last";
+        },
+        60 * kSecond);
   }
 
   rt::Loop loop;
@@ -49,8 +52,14 @@ struct TunnelSockets : testing::Test {
 
 TEST_F(TunnelSockets, DropWholePacketsWhenTheReaderIsBehind) {
   const Address tunnel = open();
+  ASSERT_TRUE(carries(tunnel));
+  // On a slow machine this takes longer than an unused tunnel lasts.
+  client.socket.note_use(tunnel, loop.executor().now() + (600 * kSecond));
+  server.socket.note_use(server.packets[0].first, loop.executor().now() + (600 * kSecond));
+  server.packets.clear();
   const Bytes packet(1400, 'x');
   for (int i = 0; i < 20'000; ++i) client.send(tunnel, packet);
+  ASSERT_TRUE(run_until(loop, [&] { return server.packets.size() > 100; }));
   ASSERT_TRUE(carries(tunnel));
   EXPECT_LT(server.packets.size(), 10'000);
   for (const auto& [from, bytes] : server.packets) ASSERT_TRUE(bytes == packet || bytes == "last");
