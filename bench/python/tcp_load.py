@@ -37,6 +37,25 @@ def serve(host: str, sizes: list[int], congestion: str) -> None:
         stream.sendall(b"k")
 
 
+def count(host: str, seconds: float, congestion: str) -> None:
+    """Measures what arrives in a fixed time, so that a starved flow ends too."""
+    listener, buffer = open_socket(congestion), bytearray(MIB)
+    listener.bind((host, 0))
+    listener.listen()
+    report(port=listener.getsockname()[1])
+    stream, _ = listener.accept()
+
+    def receive(duration: float) -> dict[str, float]:
+        began, size = time.monotonic(), 0
+        while time.monotonic() - began < duration:
+            size += stream.recv_into(buffer) or sys.exit("the sender has closed")
+        return {"operations": size / MIB, "seconds": time.monotonic() - began}
+
+    receive(seconds / 5)
+    report(measuring=True)
+    report(**receive(seconds), p50_us=0, p99_us=0)
+
+
 def send(host: str, port: int, sizes: list[int], congestion: str) -> None:
     stream, part = open_socket(congestion), bytes(MIB)
     stream.connect((host, port))
@@ -61,9 +80,12 @@ if __name__ == "__main__":
     parser.add_argument("--warm-up-mib", type=int, required=True)
     parser.add_argument("--mib", type=int, required=True)
     parser.add_argument("--congestion", default="bbr")
+    parser.add_argument("--seconds", type=float, help="the receiver measures for this long instead")
     given = parser.parse_args()
     if given.port:
         send(given.host, given.port, [given.warm_up_mib, given.mib], given.congestion)
+    elif given.seconds:
+        count(given.host, given.seconds, given.congestion)
     else:
         serve(given.host, [given.warm_up_mib, given.mib], given.congestion)
     sys.stdin.read()
