@@ -33,7 +33,10 @@ double paced_rate(const quic::PathInfo& path) {
   // Its estimate is a maximum, so slightly too high.
   double rate = quic::pacing_rate(path) * (queued(path.smoothed_rtt, 0.1) ? 0.93 : 1);
   // It starts at three times its estimate, and keeps to that for three round trips after the path is full.
-  if (queued(path.latest_rtt, 0.25) && quic::is_starting(path)) rate /= 2.89;
+  // If the program never fills the window, the start does not end, and each burst finds the queue empty.
+  const bool idles = path.cwnd > kFlushBytesMax + (2 * path.bytes_in_flight);
+  const bool full = queued(path.latest_rtt, 0.25) || (idles && queued(path.smoothed_rtt, 0.1));
+  if (full && quic::is_starting(path)) rate /= 2.89;
   // Before its first estimate, it assumes a round trip of a millisecond.
   return std::min(rate,
                   2 * static_cast<double>(path.cwnd) / static_cast<double>(settled_round_trip(path) + 1));
