@@ -14,6 +14,10 @@ namespace {
 // twice.
 constexpr uint64_t kFirstGrowthDivisor = 8;
 constexpr uint64_t kGrowthDivisor = 128;  // on a path that has lost something
+// A loss may mean a full queue that other flows share. Packets that take longer than this to send get more
+// than their share of such a queue, so they return much later.
+constexpr DurationNs kCongestedPacketTime = 80 * kMicrosecond;
+constexpr uint64_t kCongestedGrowthDivisor = 4096;
 // Large packets that lasted this long have paid for their loss.
 constexpr DurationNs kPaidOffTime = 100 * kMillisecond;
 
@@ -23,9 +27,11 @@ constexpr std::array<size_t, 4> kJumboSizes{9000 - 48, 8500 - 48, 4000 - 48, 0};
 
 }  // namespace
 
-size_t PacketGrowth::bytes_max() const {
+size_t PacketGrowth::bytes_max(uint64_t bytes_per_second) const {
   if (ASPEN_MUTANT("net-trains-ignore-loss")) return SIZE_MAX;
-  return clean_bytes_ / (paused_until_ == 0 ? kFirstGrowthDivisor : kGrowthDivisor);
+  if (paused_until_ == 0) return clean_bytes_ / kFirstGrowthDivisor;
+  const uint64_t brief = bytes_per_second / (kSecond / kCongestedPacketTime);
+  return std::clamp(brief, clean_bytes_ / kCongestedGrowthDivisor, clean_bytes_ / kGrowthDivisor);
 }
 
 void PacketGrowth::acknowledged(size_t bytes, TimeNs now) {

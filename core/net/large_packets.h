@@ -24,7 +24,7 @@ inline constexpr DurationNs kTrainRoundTripMax = 5 * kMillisecond;
 
 class PacketGrowth {
  public:
-  size_t bytes_max() const;
+  size_t bytes_max(uint64_t bytes_per_second) const;
   void sent_large(TimeNs now) { large_since_ = std::min(large_since_, now); }
   void acknowledged(size_t bytes, TimeNs now);
   void lost(TimeNs now);

@@ -54,9 +54,10 @@ size_t Link::large_bytes_max(size_t burst_bytes) {
   if (stream == nullptr || stream->out.untaken() < kLargePacketBytesMin) return 0;
   if (relayed() || !datagrams_out_.empty()) return 0;
   note_losses(*stream);
-  const size_t grown = ASPEN_BUGGIFY("net-train-despite-loss") ? kTrainBytesMax : growth_.bytes_max();
-  if (grown < kLargePacketBytesMin) return 0;
   const quic::PathInfo path = quic::path_info(quic_);
+  const uint64_t rate = path.cwnd * NGTCP2_SECONDS / (path.smoothed_rtt + 1);
+  const size_t grown = ASPEN_BUGGIFY("net-train-despite-loss") ? kTrainBytesMax : growth_.bytes_max(rate);
+  if (grown < kLargePacketBytesMin) return 0;
   const size_t window_left = path.cwnd - std::min(path.cwnd, path.bytes_in_flight);
   // As with ordinary packets, the last datagram may end beyond the window.
   const size_t beyond = std::max(kPacketBytesMax, jumbo_ ? jumbo_->datagram_bytes() : 0);
