@@ -224,10 +224,7 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
   options.move_bytes_per_second = in.move_bytes_per_second;
   ASPEN_CHECK(convert_store_options(in, options));
   ASPEN_CHECK(convert_mesh_options(in, options));
-  // Trains must be asked for, because a TCP flow gets less of a full link beside them (bench/trains).
-  ASPEN_TRY(const bool trains, aspen::is_switched_on("ASPEN_PACKET_TRAINS"));
-  const std::string asked = text_or_empty(std::getenv("ASPEN_PACKET_TRAINS"));
-  options.network.trains = trains && asked.find_first_not_of(" \t\r\n") != std::string::npos;
+  ASPEN_TRY(options.network.trains, aspen::is_switched_on("ASPEN_PACKET_TRAINS"));
   ASPEN_TRY(const bool polling, aspen::is_switched_on("ASPEN_POLLING"));
   aspen::rt::allow_polling(polling);
   return options;

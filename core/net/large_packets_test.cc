@@ -113,6 +113,20 @@ TEST(LargePackets, TrainsCostLittleUnderLoss) {
   }
 }
 
+TEST(LargePackets, AfterALossTheyReturnLaterOnASlowPath) {
+  constexpr uint64_t kSlow = 30'000'000;
+  constexpr uint64_t kFast = 1'000'000'000;
+  PacketGrowth growth;
+  growth.acknowledged(1'000'000, kSecond);
+  EXPECT_GE(growth.bytes_max(kSlow), 65'000U);
+  growth.lost(kSecond);
+  growth.acknowledged(10'000'000, kSecond);
+  EXPECT_LT(growth.bytes_max(kSlow), 2 * kPacketBytesMax);
+  EXPECT_GE(growth.bytes_max(kFast), 65'000U);
+  growth.acknowledged(300'000'000, kSecond);
+  EXPECT_GE(growth.bytes_max(kSlow), 65'000U);
+}
+
 TEST(LargePackets, JumboFramesAreUsedAsFarAsThePathCarriesThem) {
   for (const bool trains : {false, true}) {
     for (const auto [path_bytes, used] :
