@@ -9,10 +9,20 @@
 // Thread safety: the hook is set before the engine runs and called on the engine's thread.
 #pragma once
 
+#include <type_traits>
+
 namespace aspen {
 
 // Null outside the lab. `site` is a literal, unique in the engine.
 inline bool (*buggify_hook)(const char* site) = nullptr;
+// The same, but its answer for a site holds for a whole run and on all nodes.
+inline bool (*shrink_hook)(const char* site) = nullptr;
+
+// A limit that is `small` in some of the lab's runs, so that they meet it. Replicated rules may use it.
+template <typename T>
+T lab_limit(const char* site, T usual, std::type_identity_t<T> small) {
+  return shrink_hook != nullptr && shrink_hook(site) ? small : usual;
+}
 
 }  // namespace aspen
 

@@ -13,6 +13,8 @@
 // Thread safety: any thread.
 extern "C" [[gnu::weak, gnu::visibility("hidden")]] bool aspen_mutant_active(const char* name) noexcept;
 #define ASPEN_MUTANT(name) (__builtin_expect(aspen_mutant_active != nullptr, 0) && aspen_mutant_active(name))
+#define ASPEN_IN_TEST_PROGRAM (aspen_mutant_active != nullptr)
 #else
 #define ASPEN_MUTANT(name) (false)
+#define ASPEN_IN_TEST_PROGRAM (false)
 #endif

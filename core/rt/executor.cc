@@ -127,6 +127,7 @@ std::string current_panic_text() {
   try {
     throw;
   } catch (const std::exception& e) {
+    if (panic_hook != nullptr) panic_hook(e.what());
     return e.what();
   } catch (...) {
     return "an exception that is not a std::exception";
