@@ -7,6 +7,7 @@
 #include "capi/kv_call.h"
 #include "capi/process/simulated.h"
 #include "core/base/limits.h"
+#include "core/base/reason.h"
 #include "core/base/release.h"
 #include "core/crypto/statement.h"
 #include "core/crypto/ticket.h"
@@ -122,6 +123,10 @@ int32_t aspen_error_code(const char* name) {
     if (std::strcmp(aspen_error_name(code), name) == 0) return code;
   }
   return -1;
+}
+
+const char* aspen_error_reason(int32_t code, const char* message) {
+  return message != nullptr ? aspen::reason_name(aspen::find_reason(aspen::Code{code}, message)) : "";
 }
 
 int32_t aspen_limit_count(void) {

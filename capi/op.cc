@@ -299,6 +299,10 @@ const char* aspen_op_message(const aspen_op_t* op) {
   return result != nullptr && result->error ? result->error->message.c_str() : "";
 }
 
+const char* aspen_op_reason(const aspen_op_t* op) {
+  return aspen_error_reason(aspen_op_status(op), aspen_op_message(op));
+}
+
 int32_t aspen_op_applied(const aspen_op_t* op) {
   const OpResult* result = result_of(op);
   return result != nullptr && result->error && result->error->applied == aspen::Applied::MAYBE

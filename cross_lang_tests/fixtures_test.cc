@@ -8,6 +8,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/node_id.h"
+#include "core/base/reason.h"
 #include "core/base/wire.h"
 #include "core/crypto/ticket.h"
 #include "cross_lang_tests/fixture.h"
@@ -182,6 +183,29 @@ TEST(HashFixtures, AllAgreeAndDiffer) {
     EXPECT_EQ(hex(hash_view(value)), str(row["hash"])) << row;
     EXPECT_TRUE(seen.insert(value).second) << row;
   }
+}
+
+TEST(ErrorFixtures, HaveTheirReasons) {
+  for (const Json& row : fixture("reasons")["errors"]) {
+    const Error error(Code{row["number"].get<int32_t>()}, str(row["message"]));
+    EXPECT_EQ(reason_name(error.reason()), row["reason"].is_null() ? "" : str(row["reason"])) << row;
+  }
+}
+
+TEST(ErrorFixtures, PinEveryPhrase) {
+  std::set<std::pair<std::string, std::string>> unpinned{
+#define ASPEN_REASON(name, codes, text, hint)
+#define ASPEN_PHRASE(name, places, phrase) {#name, phrase},
+#include "capi/reasons.def"
+#undef ASPEN_PHRASE
+#undef ASPEN_REASON
+  };
+  for (const Json& row : fixture("reasons")["engine"])
+    EXPECT_EQ(unpinned.erase({str(row["reason"]), str(row["message"])}), 1U) << row;
+  for (const Json& row : fixture("reasons")["errors"]) {
+    if (!row["reason"].is_null()) unpinned.erase({str(row["reason"]), str(row["message"])});
+  }
+  EXPECT_THAT(unpinned, testing::IsEmpty());
 }
 
 TEST(ErrorFixtures, AreTheTableOfTheEngine) {

@@ -69,7 +69,7 @@ ASPEN_API const char* aspen_version(void);
 /* Grows when functions or trailing struct fields are added; never shrinks within a major version. */
 ASPEN_API uint32_t aspen_abi_version(void);
 /* That of this header. */
-enum { ASPEN_ABI_VERSION = 12 };
+enum { ASPEN_ABI_VERSION = 13 };
 
 /* ---- errors ----------------------------------------------------------------------------------------- */
 
@@ -125,6 +125,8 @@ ASPEN_API uint8_t aspen_error_retryable(int32_t code);
 ASPEN_API int32_t aspen_error_applied(int32_t code);
 /* The code of a name such as "NOT_LEADER"; -1 when there is none. */
 ASPEN_API int32_t aspen_error_code(const char* name);
+/* As aspen_op_reason, for an error that is a code and a message, such as one reply of aspen_rpc_call_all. */
+ASPEN_API const char* aspen_error_reason(int32_t code, const char* message);
 
 /* ---- limits ----------------------------------------------------------------------------------------- */
 
@@ -242,6 +244,8 @@ ASPEN_API void aspen_set_origin(uint64_t handler, uint64_t task, const aspen_lif
 ASPEN_API int32_t aspen_op_status(const aspen_op_t* op);
 /* For people: which thing, which limit, what to do. Empty when the status is ASPEN_OK. */
 ASPEN_API const char* aspen_op_message(const aspen_op_t* op);
+/* For programs: the cause, such as "disk_full" (docs/reference/reasons.md); "" when it has none. Static. */
+ASPEN_API const char* aspen_op_reason(const aspen_op_t* op);
 ASPEN_API int32_t aspen_op_applied(const aspen_op_t* op);
 ASPEN_API uint8_t aspen_op_retryable(const aspen_op_t* op);
 /* The text an operation answers with (a ticket, a status document); "" when it has none. */

@@ -59,6 +59,14 @@ TEST_F(Hpp, FailuresAreExceptionsOrResults) {
   EXPECT_EQ(waiting.result().error().code, Code::kCancelled);
 }
 
+TEST_F(Hpp, FailuresHaveReasons) {
+  node.quota_set("small/", 1, 0).get();
+  EXPECT_EQ(node.kv_put("small/key", "value").result().error().reason(), "quota");
+  EXPECT_EQ(node.kv_put("", "value").result().error().reason(), "");
+  EXPECT_STREQ(aspen_error_reason(ASPEN_OVERLOADED, nullptr), "");
+  EXPECT_STREQ(aspen_op_reason(nullptr), "");
+}
+
 TEST_F(Hpp, KeysAndBatches) {
   EXPECT_FALSE(node.kv_get("k").get());
   EXPECT_FALSE(node.kv_put("k", "a\0b"s).get().existed);

@@ -53,6 +53,17 @@ bool Error::retryable() const {
   return info != nullptr && info->retryable;
 }
 
+bool is_transient(const Error& error, Repeat what) {
+  const Code code = error.code;
+  if (what == Repeat::request) {
+    return code == Code::NOT_LEADER || code == Code::CONNECTION_LOST || code == Code::UNAVAILABLE ||
+           code == Code::OVERLOADED || code == Code::SHUTDOWN;
+  }
+  if (error.retryable()) return true;
+  if (what == Repeat::record) return code == Code::QUOTA_EXCEEDED || error.applied == Applied::MAYBE;
+  return code == Code::SHUTDOWN || code == Code::CANCELLED;
+}
+
 const char* Error::name() const {
   const ErrorInfo* info = error_info(static_cast<int32_t>(code));
   return info != nullptr ? info->name : "UNKNOWN";

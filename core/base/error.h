@@ -50,6 +50,8 @@ enum class Code : int32_t {
 
 enum class Applied : uint8_t { NO = 0, MAYBE = 1 };
 
+enum class Reason : uint8_t;  // reason.h
+
 // One row of capi/errors.def.
 struct ErrorInfo {
   Code code;
@@ -78,10 +80,20 @@ struct Error {
   ~Error();
 
   bool retryable() const;
+  Reason reason() const;
   const char* name() const;
   // "NAME: message", for people.
   std::string to_string() const;
 };
+
+// What the engine would do again after an error.
+enum class Repeat : uint8_t {
+  request,    // the same bytes, to any member. Any answer but "not here" or "not now" is the caller's.
+  operation,  // from its start, also on another node than the one that has stopped
+  record,     // a write of finished work that counts once. It also waits for a quota, and settles a doubt.
+};
+// Whether that may succeed. The caller checks for its own cancellation and deadline.
+bool is_transient(const Error& error, Repeat what = Repeat::operation);
 
 template <typename T = void>
 using Result = std::expected<T, Error>;

@@ -6,6 +6,7 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 
@@ -19,7 +20,7 @@ enum class Applied : int32_t { kNo = ASPEN_APPLIED_NO, kMaybe = ASPEN_APPLIED_MA
 
 class Error : public std::runtime_error {
  public:
-  Error(Code reason, const std::string& message) : std::runtime_error(message), code(reason) {}
+  Error(Code kind, const std::string& message) : std::runtime_error(message), code(kind) {}
   // Requires: `op` has failed.
   explicit Error(const aspen_op_t* op)
       : std::runtime_error(aspen_op_message(op)),
@@ -31,6 +32,8 @@ class Error : public std::runtime_error {
 
   // The code's name, such as "NOT_FOUND".
   const char* name() const { return aspen_error_name(static_cast<int32_t>(code)); }
+  // The cause, such as "disk_full"; empty if it has none.
+  std::string_view reason() const { return aspen_error_reason(static_cast<int32_t>(code), what()); }
 
   Code code;
   Applied applied = Applied::kNo;
