@@ -222,7 +222,7 @@ class TestErrorsNameTheCause:
         with started(tmp_path_factory, "proxy_to_nginx") as made:
             yield made
 
-    def expect(self, world, cause, **variables):
+    def expect(self, world, cause, reason, **variables):
         clients = [
             [ASPEN, "kv", "put", "key", "value"],
             [ASPEN, "kv", "get", "key", "--timeout", "3s"],  # before the dial gives up
@@ -235,26 +235,28 @@ class TestErrorsNameTheCause:
         for done in runs:
             assert done.returncode != 0 and cause in done.stdout + done.stderr, done.stderr
             assert "sesame" not in done.stdout + done.stderr
+        for done in runs[:2]:
+            assert f"reason   {reason}" in done.stderr and "majority" not in done.stderr, done.stderr
 
     def test_an_untrusted_certificate(self, world):
         world.start_nginx()
-        self.expect(world, "is not from a trusted authority", SSL_CERT_FILE="")
+        self.expect(world, "is not from a trusted authority", "certificate", SSL_CERT_FILE="")
 
     def test_the_certificate_of_another_host(self, world):
         trusted = world.certificate("server")
         world.start_nginx(name="server")
-        self.expect(world, "is for another host", SSL_CERT_FILE=trusted)
+        self.expect(world, "is for another host", "certificate", SSL_CERT_FILE=trusted)
 
     def test_a_missing_password(self, world):
-        self.expect(world, "407 Proxy Authentication Required", HTTPS_PROXY=world.proxy_url(""))
+        self.expect(world, "407 Proxy Authentication Required", "credentials", HTTPS_PROXY=world.proxy_url(""))
 
     def test_a_wrong_password(self, world):
-        self.expect(world, "user:password@", HTTPS_PROXY=world.proxy_url("ada:close.sesame@"))
+        self.expect(world, "user:password@", "credentials", HTTPS_PROXY=world.proxy_url("ada:close.sesame@"))
 
     def test_nothing_behind_nginx(self, world):
         world.start_nginx(port=7081)
-        self.expect(world, "502 Bad Gateway")
+        self.expect(world, "502 Bad Gateway", "proxy")
 
     def test_a_proxy_that_drops_the_upgrade(self, world):
         world.start_nginx(headers="")
-        self.expect(world, "must pass on the Upgrade")
+        self.expect(world, "must pass on the Upgrade", "proxy")

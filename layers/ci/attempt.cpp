@@ -114,8 +114,8 @@ class Attempt {
   string read_secret(const string& path) const try {
     return ledger_.node.plugin_call("secrets.read", path).get(stop_.get_token()).data;
   } catch (const Error& error) {
+    if (error.reason() != "no_vault") throw;
     const string missing = "the vault `" + options_.host.vault + "` does not exist";
-    if (string_view(error.what()).find(missing) == string_view::npos) throw;
     throw Error(Code::kUnsupported, missing + "; correct the runner's --vault, or run `aspen secret init`");
   }
 

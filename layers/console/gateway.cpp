@@ -128,6 +128,7 @@ std::pair<unsigned, Json> current_failure() {
   } catch (const aspen::Error& error) {
     auto made =
         failure(http_status(error.code), error.name(), error.what(), error.applied == aspen::Applied::kMaybe);
+    if (!error.reason().empty()) made.second["error"]["reason"] = error.reason();
     if (error.status != 0) made.second["error"]["status"] = error.status;
     return made;
   } catch (const Refusal& refusal) {

@@ -8,12 +8,8 @@
 namespace layers::fuse {
 namespace {
 
-bool mentions(const aspen::Error& error, std::string_view word) {
-  return std::string_view(error.what()).find(word) != std::string_view::npos;
-}
-
 bool is_disk_full(const aspen::Error& error) {
-  return error.code == aspen::Code::kOverloaded && mentions(error, "disk");
+  return error.code == aspen::Code::kOverloaded && error.reason() == "disk_full";
 }
 
 int error_number(const aspen::Error& error) {
@@ -24,7 +20,7 @@ int error_number(const aspen::Error& error) {
     case aspen::Code::kGrantExpired:
       return EACCES;
     case aspen::Code::kQuotaExceeded:
-      return mentions(error, "quota") ? EDQUOT : ENOSPC;
+      return error.reason() == "quota" ? EDQUOT : ENOSPC;
     default:
       return EIO;
   }

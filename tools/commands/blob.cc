@@ -265,9 +265,9 @@ Result<int> blob_serve(const Common& common, const BlobArguments& arguments) {
 Result<int> with_blob_hint(Result<int> result) {
   if (result) return result;
   Failure& failure = result.error();
-  if (failure.code == ASPEN_CORRUPT || failure.code == ASPEN_QUOTA_EXCEEDED)
+  if (failure.code == ASPEN_CORRUPT)
     failure.hint = "`aspen blob list -o json` shows each blob's holders and pins; see docs/guides/blobs.md";
-  if (failure.code == ASPEN_DEADLINE_EXCEEDED)
+  if (failure.is_only(ASPEN_DEADLINE_EXCEEDED))
     failure.hint = "see `aspen status`; --timeout allows more time";
   return result;
 }

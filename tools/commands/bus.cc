@@ -72,7 +72,7 @@ class BusClient {
  private:
   // The usual hints are about the cluster.
   static Result<Op> advised(Result<Op> op) {
-    if (!op && !op.error().message.contains("ticket")) op.error().hint = "see docs/guides/event-bus.md";
+    if (!op && op.error().reason().empty()) op.error().hint = "see docs/guides/event-bus.md";
     return op;
   }
 

@@ -103,8 +103,7 @@ class ShellAttempt {
   // A service manager may send SIGTERM to all the worker's processes, in any order.
   static bool ended_with_worker(const Failure& failure, int stopping_fd) {
     pollfd stopping{stopping_fd, POLLIN, 0};
-    return failure.message.starts_with(fmt::format("exit code {}", 128 + SIGTERM)) &&
-           poll(&stopping, 1, kShellSignalWaitMs) > 0;
+    return failure.command_exit == 128 + SIGTERM && poll(&stopping, 1, kShellSignalWaitMs) > 0;
   }
 
   Result<std::string> run(const SandboxPermissions& permissions, SandboxCommand& command, bool quoted) const {

@@ -132,8 +132,7 @@ Result<int> hold_and_run(const Common& common, const HoldArguments& arguments) {
   if (status != ASPEN_OK) return std::unexpected(refused(status));
   const Op acquire(started);
   if (Result<> acquired = wait_or_signal({&acquire, 1}, made, signals); !acquired) {
-    if (acquired.error().code == ASPEN_DEADLINE_EXCEEDED &&
-        !acquired.error().message.contains("has not replied"))
+    if (acquired.error().is_only(ASPEN_DEADLINE_EXCEEDED))
       acquired.error().hint = "see `aspen locks`; --timeout allows more time";
     if (acquired.error().code != ASPEN_IN_USE) return std::unexpected(acquired.error());
     acquired.error().hint = "without --try, the command waits its turn";

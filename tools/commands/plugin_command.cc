@@ -214,7 +214,7 @@ Result<int> run_method(const Common& common, PluginArguments& arguments, bool ti
       call_and_print(client, arguments, request, common.format, timed || !streams ? common.timeout_ns : 0);
   if (!called) {
     called.error().needed = false;  // NOT_FOUND is the method's answer
-    if (called.error().code == ASPEN_DEADLINE_EXCEEDED) called.error().hint = "--timeout allows more time";
+    if (called.error().is_only(ASPEN_DEADLINE_EXCEEDED)) called.error().hint = "--timeout allows more time";
     if (called.error().code != ASPEN_DEADLINE_EXCEEDED && !client.interrupted())
       return std::unexpected(called.error());
     client.restart_deadline(kUnloadTimeNs);

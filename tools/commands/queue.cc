@@ -124,7 +124,7 @@ Result<int> queue_take(const Common& common, const QueueArguments& arguments) {
   for (uint64_t count = 0; (arguments.count == 0 || count < arguments.count) && !client.interrupted();
        ++count) {
     Result<Op> op = client.run(Kind::READ, take, options, arguments.name.c_str());
-    if (!op && op.error().code == ASPEN_DEADLINE_EXCEEDED) op.error().hint = "--timeout allows more time";
+    if (!op && op.error().is_only(ASPEN_DEADLINE_EXCEEDED)) op.error().hint = "--timeout allows more time";
     if (!op) return std::unexpected(op.error());
     const auto items = records(aspen_op_queue_item_list, *op);
     if (items.empty()) return count == 0 ? kExitNo : kExitOk;

@@ -96,7 +96,9 @@ std::string provider_reply_line(const aspen_rpc_reply_t& reply, Format format) {
   }
   Json document = {{"node", reply.node}};
   if (error != nullptr) {
+    const std::string reason = aspen_error_reason(static_cast<int32_t>(reply.code), reply.message);
     document["error"] = {{"code", error},
+                         {"reason", reason.empty() ? Json() : Json(reason)},
                          {"message", redact_tickets(reply.message)},
                          {"applied", reply.maybe_applied != 0 ? "maybe" : "no"}};
     if (reply.application_status != 0) document["error"]["status"] = reply.application_status;

@@ -12,22 +12,19 @@
 namespace aspen::tools {
 namespace {
 
-// What usually helps, by code. Empty: the message says it all.
+constexpr std::pair<std::string_view, const char*> kReasonHints[] = {
+#define ASPEN_REASON(name, codes, text, hint) {#name, hint},
+#define ASPEN_PHRASE(name, places, phrase)
+#include "capi/reasons.def"
+#undef ASPEN_PHRASE
+#undef ASPEN_REASON
+};
+
+// What usually helps, by reason or else by code. Empty: the message says it all.
 std::string usual_hint(const Failure& failure) {
-  // It was answered all the time.
-  const bool refused = failure.message.find("OVERLOADED: ") != std::string::npos;
-  if (failure.code == ASPEN_DEADLINE_EXCEEDED &&
-      failure.message.find("GRANT_EXPIRED: ") != std::string::npos) {
-    return "a member reports that the ticket expired; check its clock, or get a new ticket";
-  }
-  if (failure.code == ASPEN_DEADLINE_EXCEEDED && refused) {
-    return "the cluster is overloaded; retry later or raise --timeout";
-  }
-  // A layer whose own server is missing names the remedy in its message.
-  if (failure.message.find("; start one with `") != std::string::npos) return "";
-  // Neither a ticket nor a member is at fault.
-  for (const char* words : {"s3://", "S3 credentials", "another backup", "another copy of the backup"}) {
-    if (failure.message.contains(words)) return "";
+  const std::string_view reason = failure.reason();
+  for (const auto& [name, hint] : kReasonHints) {
+    if (name == reason) return hint;
   }
   switch (failure.code) {
     case ASPEN_LIMIT_EXCEEDED:
@@ -43,10 +40,8 @@ std::string usual_hint(const Failure& failure) {
       return "copy the whole ticket, from `aspen up` or the ready line of `aspen node`; it starts with "
              "aspen1";
     case ASPEN_DEADLINE_EXCEEDED:
-    case ASPEN_UNAVAILABLE:
+      return "--timeout allows more time; `aspen inspect` and `aspen doctor` show what waits, and why";
     case ASPEN_NOT_LEADER:
-      return "check that a majority of the members is running and reachable over UDP (`aspen status`), or "
-             "raise --timeout";
     case ASPEN_CONNECTION_LOST:
     case ASPEN_OVERLOADED:
     case ASPEN_SESSION_EXPIRED:
@@ -57,8 +52,6 @@ std::string usual_hint(const Failure& failure) {
       return "use this node's original --dir, or an empty one for a new node";
     case ASPEN_CORRUPT:
       return "to start afresh, join as a new node with an empty --dir; keep the damaged one until then";
-    case ASPEN_QUOTA_EXCEEDED:
-      return "delete keys under the prefix, or raise the quota with `aspen quota set`";
     case ASPEN_IO:
       return "check free space, permissions and the kernel log";
     case ASPEN_COMPACTED:
@@ -79,7 +72,7 @@ const char* code_name(int32_t code) {
 int Failure::exit_code() const {
   if (code == kUsage) return kExitUsage;
   // A script must not take a mistyped store for a missing key.
-  const bool lacks_store = message.starts_with("there is no store ");
+  const bool lacks_store = reason() == "no_store";
   return code == ASPEN_NOT_FOUND && !needed && !lacks_store ? kExitNo : kExitFailed;
 }
 
@@ -89,11 +82,13 @@ void print_failure(const Failure& failure, Format format) {
   if (format == Format::JSON) {
     nlohmann::ordered_json error = {{"code", code_name(failure.code)},
                                     {"number", failure.code},
+                                    {"reason", nullptr},
                                     {"message", redact_tickets(failure.message)},
                                     {"applied", nullptr},
                                     {"retryable", retryable},
                                     {"hint", hint}};
     if (failure.code < 0) error["number"] = nullptr;
+    if (!failure.reason().empty()) error["reason"] = failure.reason();
     if (failure.status != 0) error["status"] = failure.status;
     if (failure.maybe_applied) error["applied"] = *failure.maybe_applied ? "maybe" : "no";
     fmt::print(stderr, "{}\n", json_text({{"error", error}}));
@@ -115,6 +110,7 @@ void print_failure(const Failure& failure, Format format) {
     fmt::print(stderr, "  code     {}, {}{}\n", code_name(failure.code), aspen_error_text(failure.code),
                retryable ? " (a retry may succeed)" : "");
   }
+  if (!failure.reason().empty()) fmt::print(stderr, "  reason   {}\n", failure.reason());
   if (failure.maybe_applied) {
     fmt::print(stderr, "  applied  {}\n",
                *failure.maybe_applied ? "maybe: it may take effect, now or later; check before you repeat it"

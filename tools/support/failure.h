@@ -37,7 +37,11 @@ struct Failure {
   std::string hint;                   // empty: the code's usual advice
   bool needed = false;                // what was not found was not asked for, but named: a lease
   uint32_t status = 0;                // of REMOTE_ERROR: the application status
+  int command_exit = 0;               // of a command that ran in a sandbox
 
+  std::string_view reason() const { return aspen_error_reason(code, message.c_str()); }
+  // It has that code and no reason, so the command knows best what to advise.
+  bool is_only(int32_t wanted) const { return code == wanted && reason().empty(); }
   int exit_code() const;
 };
 
@@ -54,8 +58,8 @@ inline std::unexpected<Failure> fail_hint(int32_t code, std::string message, std
   return std::unexpected(Failure{code, std::move(message), std::nullopt, std::move(hint)});
 }
 
-// On stderr: lines for people, or one JSON object {"error":{"code","number","message","applied","retryable",
-// "hint"}}; "applied" is "no", "maybe" or null (not a write).
+// On stderr: lines for people, or one JSON object {"error":{"code","number","reason","message","applied",
+// "retryable","hint"}}; "applied" is "no", "maybe" or null (not a write).
 void print_failure(const Failure& failure, Format format);
 
 }  // namespace aspen::tools

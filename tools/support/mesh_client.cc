@@ -36,8 +36,8 @@ Result<Op> MeshClient::wait(Kind kind, int32_t status, Op op) {
   if (aspen_op_status(op.get()) == ASPEN_OK) return op;
   Failure failure = failure_of(op.get(), kind);
   failure.needed = true;
-  if (failure.code == ASPEN_DEADLINE_EXCEEDED) {
-    failure.hint = "see `aspen peers` and `aspen services`; --timeout allows more time";
+  if (failure.is_only(ASPEN_DEADLINE_EXCEEDED)) {
+    failure.hint = "see `aspen inspect` and `aspen doctor`; --timeout allows more time";
   }
   return std::unexpected(std::move(failure));
 }

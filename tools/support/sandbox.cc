@@ -145,9 +145,11 @@ class SandboxWatch {
     if (output_.size() > kSandboxOutputBytesMax)
       return fail(ASPEN_LIMIT_EXCEEDED, "the command wrote more than {} MiB", kSandboxOutputBytesMax >> 20U);
     if (status == 0) return std::move(output_);
-    return fail(ASPEN_REMOTE_ERROR, "exit code {}{}{}",
-                WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status),
-                last_line_.empty() ? "" : ": ", last_line_);
+    const int exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+    auto failed =
+        fail(ASPEN_REMOTE_ERROR, "exit code {}{}{}", exit_code, last_line_.empty() ? "" : ": ", last_line_);
+    failed.error().command_exit = exit_code;
+    return failed;
   }
 
  private:

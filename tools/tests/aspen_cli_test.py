@@ -113,7 +113,7 @@ class Usage(Case):
                 result = aspen(*arguments)
                 self.assert_fails(result, 2)
                 error = json.loads(result.stderr)["error"]
-                self.assertEqual(sorted(error), ["applied", "code", "hint", "message", "number", "retryable"])
+                self.assertEqual(sorted(error), ["applied", "code", "hint", "message", "number", "reason", "retryable"])
                 self.assertEqual((error["code"], error["number"], error["applied"]), ("USAGE", None, None))
 
     def test_bad_tickets_name_their_fault(self):
@@ -134,6 +134,7 @@ class Usage(Case):
         error = json.loads(result.stderr)["error"]
         self.assertIn(error["code"], ["UNAVAILABLE", "DEADLINE_EXCEEDED"])
         self.assertEqual((error["retryable"], error["applied"]), (True, "no"))
+        self.assertEqual(error["reason"], "unreachable")
 
 
 class OverUp(Case):

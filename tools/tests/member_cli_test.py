@@ -62,7 +62,7 @@ class Member(Case):
     def test_errors_name_a_lost_quorum_and_unreachable_members(self):
         self.kill("b")
         self.kill("c")
-        self.assert_fails(self.run_aspen("kv", "get", "k", "--timeout", "2s"), 1, "no quorum")
+        self.assert_fails(self.run_aspen("kv", "get", "k", "--timeout", "2s"), 1, "no quorum", "no_quorum", "majority")
         self.kill("a")
         self.assert_fails(self.run_aspen("kv", "get", "k", "--timeout", "300ms"), 1, "unreachable")
 
