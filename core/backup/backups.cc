@@ -32,11 +32,6 @@ constexpr DurationNs kCutPatience = 15 * kSecond;
 constexpr DurationNs kStalePatience = 2 * kSecond;
 constexpr DurationNs kCutPause = 500 * kMillisecond;
 
-bool may_pass(Code code) {
-  return code == Code::NOT_LEADER || code == Code::UNAVAILABLE || code == Code::OVERLOADED ||
-         code == Code::CONNECTION_LOST || code == Code::SHUTDOWN || code == Code::UNSUPPORTED;
-}
-
 }  // namespace
 
 bool BackupOptions::omits(const std::string& title) const {
@@ -300,8 +295,9 @@ rt::Task<Result<Backups::Offer>> Backups::find_member(rt::Cx& cx, bool stale) {
     for (const NodeId& member : router_.reachable()) {
       auto offer = co_await ask(cx, member, stale);
       ASPEN_CO_CHECK(cx.checkpoint());
-      if (offer || !may_pass(offer.error().code)) co_return offer;
+      if (offer) co_return offer;
       last = offer.error();
+      if (!is_transient(last, Repeat::request) && last.code != Code::UNSUPPORTED) co_return offer;
     }
     if (cx.now() >= until) {
       co_return fail(Code::UNAVAILABLE, "no member sends its state; last: {}", last.to_string());

@@ -493,7 +493,7 @@ rt::Task<Result<Bytes>> Groups::change(rt::Cx& cx, raft::GroupId id, Request req
       if (response.body) co_return std::move(response.body);
       last = response.body.error();
       if (last.applied == Applied::MAYBE) applied = Applied::MAYBE;
-      if (!worth_retrying(last.code)) co_return std::unexpected(last);
+      if (!is_transient(last, Repeat::request)) co_return std::unexpected(last);
     }
     if (auto slept = co_await cx.sleep(backoff.next()); !slept) {
       co_return std::unexpected(Error(slept.error().code, applied,

@@ -6,12 +6,6 @@
 
 namespace aspen::node {
 
-// Whether asking again, maybe elsewhere, can succeed.
-inline bool worth_retrying(Code code) {
-  return code == Code::NOT_LEADER || code == Code::CONNECTION_LOST || code == Code::UNAVAILABLE ||
-         code == Code::OVERLOADED || code == Code::SHUTDOWN;
-}
-
 class MemberAccess {
  public:
   virtual ~MemberAccess() = default;

@@ -94,8 +94,7 @@ struct JoinRequest {
   bool data = false;   // as a data member of the default store; the reply is a Roster
 };
 
-inline constexpr uint32_t kDeadlinesVersion = 5;    // of the subprotocol kStore: timeouts and withdrawals
-inline constexpr uint32_t kDataMembersVersion = 4;  // of the cluster, and of the subprotocol kStore
+inline constexpr uint32_t kDeadlinesVersion = 5;  // of the subprotocol kStore: timeouts and withdrawals
 
 // The default store's committed members, as its leader tells a data member.
 struct Roster {
@@ -144,7 +143,7 @@ struct QuotaList {
 struct MemberList {
   std::optional<LeaderHint> leader;
   std::vector<LeaderHint> members;            // that hold the default store
-  std::vector<LeaderHint> data_members = {};  // only from kDataMembersVersion on
+  std::vector<LeaderHint> data_members = {};  // only from kv::kClusterVersionDataMembers on
 };
 
 // Encoders write only what means something: no freshness, body or leader where there is none.

@@ -7,6 +7,7 @@
 #include "core/base/bytes.h"
 #include "core/base/error.h"
 #include "core/base/wire.h"
+#include "core/kv/cluster_versions.h"
 #include "core/kv/limits.h"
 
 namespace aspen::kv {
@@ -68,20 +69,6 @@ constexpr bool is_step_lease(BytesView prefix, Keyspace keyspace) {
   return keyspace == Keyspace::system && prefix.starts_with(kStepLeaseMark);
 }
 
-// The cluster version says which commands the log may hold (core/kv_service/cluster_version.h).
-inline constexpr uint32_t kClusterVersionFirst = 1;
-inline constexpr uint32_t kClusterVersionSystemKeyspace = 2;
-inline constexpr uint32_t kClusterVersionShares = 2;
-inline constexpr uint32_t kClusterVersionSteps = 3;
-inline constexpr uint32_t kClusterVersionTeams =
-    4;  // quotas of all kinds of data; the authors of stored work
-inline constexpr uint32_t kClusterVersionOrderedRuns = 5;    // workflows with an ordered log
-inline constexpr uint32_t kClusterVersionAgeing = 5;         // lease checkpoints; retention by the capacity
-inline constexpr uint32_t kClusterVersionRestores = 5;       // into running members; blobs moved outside
-inline constexpr uint32_t kClusterVersionBranches = 5;       // large branches, which hold back compaction
-inline constexpr uint32_t kClusterVersionSignedDaemons = 5;  // their certificates' rows
-inline constexpr uint32_t kClusterVersionValueFiles = 6;     // core/store/value_files.h
-inline constexpr uint32_t kClusterVersionMax = 6;            // the newest that this build can apply
 constexpr uint32_t version_needed(Keyspace keyspace) {
   return keyspace == Keyspace::system ? kClusterVersionSystemKeyspace : kClusterVersionFirst;
 }

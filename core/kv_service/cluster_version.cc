@@ -82,7 +82,7 @@ bool ClusterVersion::raise(uint32_t version_max) {
 
 uint32_t ClusterVersion::ceiling(Hold hold) const {
   const bool held = hold == Hold::begins || (hold == Hold::stays && is_held());
-  return held ? kHeldVersionMax : newest();
+  return held ? kv::kClusterVersionHeldMax : newest();
 }
 
 Result<> ClusterVersion::require(uint32_t version, const kv::Command& command) {

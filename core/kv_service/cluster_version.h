@@ -20,9 +20,6 @@ namespace aspen::node {
 // The row of the hold. The previous release lets `admin` write it, and ignores it.
 Bytes upgrade_hold_key();
 
-// Of the oldest release that a hold lets an operator put back.
-inline constexpr uint32_t kHeldVersionMax = 4;
-
 class ClusterVersion {
  public:
   // All three outlive it.
@@ -49,7 +46,7 @@ class ClusterVersion {
   // down, and it is raised before the next command.
   std::function<bool()> is_behind = [] { return false; };
   std::function<uint32_t()> newest = [] { return kv::kClusterVersionMax; };
-  // The version then rises at most to kHeldVersionMax.
+  // The version then rises at most to kv::kClusterVersionHeldMax.
   std::function<bool()> is_held = [] { return false; };
 
  private:

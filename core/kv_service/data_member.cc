@@ -53,7 +53,7 @@ rt::Task<Result<>> DataMember::refresh(rt::Cx& cx) {
   if (failure_) co_return fail(Code::UNAVAILABLE, "this member has stopped: {}", failure_->message);
   Request request{.kind = RequestKind::join,
                   .body = encode(JoinRequest{kStoreGroup, incarnation_, address_, listed(), true}),
-                  .version = kDataMembersVersion};
+                  .version = kv::kClusterVersionDataMembers};
   const Result<Bytes> reply = co_await ground_.router.call(cx, std::move(request));
   if (!reply && reply.error().code == Code::NOT_A_MEMBER) stop(reply.error());
   ASPEN_CO_CHECK(reply);

@@ -440,7 +440,7 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     }
     // What one member cannot be asked for (another node has its address), others can; unless all say the
     // same.
-    bool permanent = !worth_retrying(error.code);
+    bool permanent = !is_transient(error, Repeat::request);
     const bool moved = members_are_searched && error.code == Code::WRONG_PEER;
     if (reached) leaderless = error.code == Code::NOT_LEADER && !response.leader;
     refusals = permanent && !moved ? refusals + 1 : 0;

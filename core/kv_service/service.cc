@@ -555,7 +555,7 @@ void Service::join(const Caller& caller, BytesView body, Respond respond) {
   if (join->group == kStoreGroup) {
     if (auto admitted = replica_.version().admit(caller.node, *join); !admitted)
       return respond(failure(admitted.error()));
-    if (auto known = replica_.version().require(join->data ? kDataMembersVersion : 0); !known)
+    if (auto known = replica_.version().require(join->data ? kv::kClusterVersionDataMembers : 0); !known)
       return respond(failure(known.error()));
   }
   auto done = [this, id = join->group, data = join->data, alive = std::weak_ptr<bool>(alive_),
@@ -682,7 +682,7 @@ Response Service::members(uint32_t caller_version) const {
   for (const raft::Member& member : replica_.driver().core().config().members) {
     (takes_part(member) ? list.members : list.data_members).push_back({member.node, member.address});
   }
-  if (caller_version < kDataMembersVersion)
+  if (caller_version < kv::kClusterVersionDataMembers)
     std::ranges::move(std::exchange(list.data_members, {}), std::back_inserter(list.members));
   return {encode(list), std::nullopt};
 }

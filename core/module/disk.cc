@@ -1,5 +1,6 @@
 #include "core/module/disk.h"
 
+#include "core/base/reason.h"
 #include "core/store/reserve.h"
 
 namespace aspen::module {
@@ -21,7 +22,7 @@ Result<> Disk::check_space(uint64_t bytes) const {
 }
 
 bool is_disk_full(const Error& error) {
-  return error.code == Code::OVERLOADED && error.message.contains("disk");
+  return error.code == Code::OVERLOADED && error.reason() == Reason::disk_full;
 }
 
 }  // namespace aspen::module

@@ -35,7 +35,7 @@ class Disk {
   Result<> check_space(uint64_t bytes) const;
 };
 
-// Whether a member of any release has refused a write because its disk is full. That has no code of its own.
+// Whether a member has refused a write because its disk is full.
 bool is_disk_full(const Error& error);
 
 }  // namespace aspen::module

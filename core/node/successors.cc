@@ -2,6 +2,7 @@
 
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/base/reason.h"
 #include "core/group/member_access.h"
 #include "core/module/tasks.h"
 
@@ -31,11 +32,10 @@ bool may_have_forgotten(const Roster& later, const Roster& earlier) {
 }  // namespace
 
 std::optional<NodeId> node_reached(const Error& refusal) {
-  constexpr std::string_view kBefore = " and reached node ";
   // A dial whose other addresses were silent ends with UNAVAILABLE, and has this in its message too.
-  const size_t at = refusal.message.find(kBefore);
-  if (at == std::string::npos) return std::nullopt;
-  const Result<NodeId> node = NodeId::parse(refusal.message.substr(at + kBefore.size(), NodeId::kTextSize));
+  const std::optional<Mention> other = mention_of(Reason::other_node, refusal.message);
+  if (!other) return std::nullopt;
+  const Result<NodeId> node = NodeId::parse(other->after.substr(0, NodeId::kTextSize));
   return node ? std::optional(*node) : std::nullopt;
 }
 
@@ -153,8 +153,8 @@ rt::Task<Result<>> Successors::examine(rt::Cx& cx, crypto::TicketPeer peer) {
             "this member",
             peer.address, why->message);
       }
-      co_return fail(worth_retrying(why->code) ? Code::UNAVAILABLE : Code::WRONG_PEER, "cannot be used: {}",
-                     why->message);
+      co_return fail(is_transient(*why, Repeat::request) ? Code::UNAVAILABLE : Code::WRONG_PEER,
+                     "cannot be used: {}", why->message);
     }
     if (!co_await cx.sleep(kDialPollPeriod)) co_return fail(Code::UNAVAILABLE, "does not answer");
   }

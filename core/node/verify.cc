@@ -9,6 +9,7 @@
 #include "core/backup/coded_directory.h"
 #include "core/backup/replayed_state.h"
 #include "core/base/mutant.h"
+#include "core/base/reason.h"
 #include "core/group/protocol.h"
 #include "core/journal/overlay_directory.h"
 #include "core/journal/posix_directory.h"
@@ -33,7 +34,7 @@ class Problems {
     json_.push_back({{"code", error.name()}, {"message", error.message}});
     if (!first_) first_ = error;
     for (const int cause : {EACCES, EROFS}) {
-      if (!denied_ && error.message.contains(std::strerror(cause))) denied_ = error.message;
+      if (!denied_ && mentions_errno(error, cause)) denied_ = error.message;
     }
   }
   // False, and one more problem, when it failed; a cancel is none.

@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/printable.h"
+#include "core/base/reason.h"
 #include "core/modules/copies/unavailable.h"
 #include "core/modules/revocation/expiry.h"
 #include "core/net/paths.h"
@@ -159,7 +160,7 @@ std::string Checks::replication() {
     if (vitals.stopped) {
       add(Verdict::failure, &member, "has stopped: " + vitals.trouble,
           "run `aspen verify` on its directory, then restart or replace it");
-    } else if (vitals.trouble.starts_with("a second cluster")) {
+    } else if (mention_of(Reason::second_cluster, vitals.trouble)) {
       add(Verdict::failure, &member, "reports that " + vitals.trouble, "keep the cluster that has your data");
     } else if (!vitals.trouble.empty()) {
       add(Verdict::failure, &member, "cannot store data: " + vitals.trouble,

@@ -1,5 +1,6 @@
 #include "core/modules/reports/reports.h"
 
+#include "core/base/reason.h"
 #include "core/crypto/store_name.h"
 #include "core/module/access.h"
 #include "core/module/system_store.h"
@@ -26,7 +27,7 @@ DurationNs success_age(const Report& report, WallNs now) {
 
 // A leader of an earlier release does not know the area.
 Error explained(const Error& error) {
-  if (error.code != Code::PERMISSION_DENIED || !error.message.contains("area")) return error;
+  if (error.code != Code::PERMISSION_DENIED || !mention_of(Reason::unknown_area, error.message)) return error;
   return {Code::UNSUPPORTED, Applied::NO, "reports need cluster version 5; upgrade all members"};
 }
 
