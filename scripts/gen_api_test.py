@@ -1,11 +1,26 @@
 """Tests of scripts/gen_api: mistakes in a description are explained, and a description can grow."""
 
+import contextlib
+import io
+import runpy
 import subprocess
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
-from apigen import c_header, c_source, go_shim, node_shim, python_shim, reference
+from apigen import (
+    c_header,
+    c_source,
+    coverage,
+    go_records,
+    go_shim,
+    node_named,
+    node_shim,
+    python_named,
+    python_shim,
+    reference,
+)
 from apigen.description import load
 from apigen.output import GeneratorError, with_region
 
@@ -14,6 +29,11 @@ title = "Mail"
 doc = "Letters."
 class = "aspen::mail::Mail"
 includes = []
+
+[limits.letters]
+number = 1
+doc = "letters in an inbox"
+engine = "aspen::mail::kLettersMax"
 
 [enums.speed]
 doc = "How fast."
@@ -67,7 +87,17 @@ MISTAKES = [
     ('"stream"', '"answer"', "an answer has no 'options'"),
     ("number = 1", "number = 2", "consecutive numbers"),
     ("A letter.", "Matches a/*/b.", "goes into C comments"),
+    ('"bytes"', '"bytes", view = "time"', "the view 'time' does not fit the type 'bytes'"),
+    ('"bytes"', '"bytes", nullable = ["go"]', "unknown binding 'go'"),
+    ("errors =", 'unbound.go = " "\nerrors =', "operations.inbox_next.unbound: 'go' needs a reason"),
+    ("errors =", 'unbound.rust = "None."\nerrors =', "unknown key 'rust'"),
 ]
+
+WRAPPERS = {
+    "python/aspen/mail.py": "_api.inbox_next(inbox)",
+    "node/lib/mail.js": "invoke(api.inboxNext, inbox)",
+    "go/mail.go": "apiInboxNext(ctx, inbox)",
+}
 
 
 def parse(text):
@@ -107,6 +137,66 @@ class GeneratorTest(unittest.TestCase):
         command = ["cc", "-xc", "-std=c99", "-pedantic", "-Werror", "-fsyntax-only", "-"]
         for version in (parse(DESCRIPTION), modules):
             subprocess.run(command, input=c_header.files(version)[c_header.PATH] + old_caller, text=True, check=True)
+
+    def test_named_options_and_public_records_have_each_languages_names(self) -> None:
+        option = '{ name = "hold_ns", type = "duration", alias = "keep_for" }'
+        text = DESCRIPTION.replace("[options.mail]", f'[options.mail]\ngo_struct = "MailOptions"\nfields = [{option}]')
+        text = text.replace('"bytes" }]', '"bytes" }, { name = "sent_ms", type = "i64", view = "time" }]')
+        modules = parse(text.replace("[records.letter]", '[records.letter]\npublic = "Post"') + "named = true")
+        for target, expected in (
+            (python_named, ['to_nanoseconds(keep_for, "keep_for")', "sent: datetime", "-> Call[list[Post]]"]),
+            (node_named, ["nanoseconds(keepForMs, 'keepForMs')", "readonly sent: Date;", "result.map(toPost)"]),
+            (go_shim, ["given MailOptions", "given.KeepFor"]),
+            (go_records, ["type Post struct", "Sent time.Time"]),
+        ):
+            for part in expected:
+                self.assertIn(part, "".join(target.files(modules).values()))
+
+
+def problems(reasons: str, sources: dict[str, str]) -> list[str]:
+    with tempfile.TemporaryDirectory() as root:
+        for name, text in sources.items():
+            path = Path(root, "bindings", name)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text)
+        return coverage.problems(parse(DESCRIPTION + reasons), Path(root))
+
+
+class CoverageTest(unittest.TestCase):
+    def test_a_missing_operation_needs_a_reason(self) -> None:
+        self.assertEqual(problems("", WRAPPERS), [])
+        self.assertEqual(problems('unbound.all = "Only for C."', {}), [])
+        for path in WRAPPERS:
+            binding, sources = path.partition("/")[0], WRAPPERS | {path: ""}
+            (problem,) = problems("", sources)
+            self.assertIn(f"mail.toml: operations.inbox_next: bindings/{binding} lacks it", problem)
+            self.assertEqual(problems(f'unbound.{binding} = "It polls."', sources), [])
+
+    def test_an_outdated_reason_is_refused(self) -> None:
+        (problem,) = problems('unbound.go = "It polls."', WRAPPERS)
+        self.assertIn("bindings/go uses it", problem)
+
+    def test_comments_tests_and_generated_files_do_not_count(self) -> None:
+        sources = {
+            "python/aspen/mail.py": '"""_api.inbox_next"""  # _api.inbox_next',
+            "node/lib/mail.js": "/** api.inboxNext */ api.inboxNextPage()",
+            "go/mail.go": "// apiInboxNext",
+            "go/mail_gen.go": "apiInboxNext()",
+            "go/mail_test.go": "apiInboxNext()",
+        }
+        self.assertEqual(len(problems("", sources)), 3)
+
+    def test_the_command_fails_although_no_file_is_stale(self) -> None:
+        for arguments in ([], ["--check"]):
+            for reasons, status in (("", 1), ('unbound.all = "Only for C."', 0)):
+                with (
+                    mock.patch("apigen.description.load", return_value=parse(DESCRIPTION + reasons)),
+                    mock.patch("generated.main", return_value=0),
+                    mock.patch("sys.argv", ["gen_api", *arguments]),
+                    contextlib.redirect_stderr(io.StringIO()) as errors,
+                ):
+                    self.assertEqual(runpy.run_path(str(Path(__file__).with_name("gen_api")))["main"](), status)
+                self.assertEqual(errors.getvalue().count("lacks it"), 3 * status)
 
 
 if __name__ == "__main__":

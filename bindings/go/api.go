@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"time"
 	"unsafe"
 )
 
@@ -171,6 +172,23 @@ func apiHeaders(items *C.aspen_header_t, count C.size_t) map[string]string {
 		headers[C.GoString(item.name)] = C.GoString(item.value)
 	}
 	return headers
+}
+
+func apiTime(unixMs int64) time.Time {
+	if unixMs == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(unixMs)
+}
+
+func apiUnixMs(at time.Time) int64 {
+	if at.IsZero() {
+		return 0
+	}
+	if at.UnixMilli() < 1 {
+		return 1
+	}
+	return at.UnixMilli()
 }
 
 func apiFlag(value bool) C.uint8_t {

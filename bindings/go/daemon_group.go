@@ -15,28 +15,6 @@ type DaemonGroupOptions struct {
 	Volatile bool     // the members' events are not logged; not for standby groups
 }
 
-// DaemonGroupInfo describes a supervisor or a group.
-type DaemonGroupInfo struct {
-	Name    string
-	Kind    string // "supervisor", "replica", "fork" or "standby"
-	Size    uint32
-	Failure string // why a supervisor gave up; otherwise empty
-}
-
-func toDaemonGroupInfo(g apiDaemonGroup) DaemonGroupInfo {
-	return DaemonGroupInfo{Name: g.name, Kind: g.kind, Size: g.size, Failure: g.failure}
-}
-
-// A DaemonMember is a member of a supervisor or a group.
-type DaemonMember struct {
-	Name     string
-	Host     string // a node id; empty unless it has a host
-	Phase    string // a daemon's phase, "stopped", "standby" or "supervisor"
-	Position uint64 // in a standby group: how many events this copy has processed
-	Exits    uint64
-	LastExit string
-}
-
 // A DaemonGroup is a supervisor, or a replica, fork or standby group. It holds no resources and needs no closing.
 //
 // Only a handle from Daemons.Group reaches a later group of the same name. The others fail with ErrNotFound.
@@ -70,21 +48,21 @@ func (g *DaemonGroup) checkCurrent() error {
 func (d *Daemons) ReplicaGroup(
 	ctx context.Context, kind, name string, size uint32, o DaemonGroupOptions,
 ) (*DaemonGroup, error) {
-	return d.groupHandle(apiDaemonReplicaGroup(ctx, d.node, kind, name, size, o.Tags, o.Spread, o.Volatile, o.Where))
+	return d.groupHandle(apiDaemonReplicaGroup(ctx, d.node, kind, name, size, o))
 }
 
 // ForkGroup starts size daemons "NAME/0", "NAME/1", ... from one snapshot of the daemon parent.
 func (d *Daemons) ForkGroup(
 	ctx context.Context, parent, name string, size uint32, o DaemonGroupOptions,
 ) (*DaemonGroup, error) {
-	return d.groupHandle(apiDaemonForkGroup(ctx, d.node, parent, name, size, o.Tags, o.Spread, o.Volatile, o.Where, 0))
+	return d.groupHandle(apiDaemonForkGroup(ctx, d.node, parent, name, size, o, 0))
 }
 
 // StandbyGroup starts the daemon name with size-1 warm copies. If its host fails, the most current one takes over.
 func (d *Daemons) StandbyGroup(
 	ctx context.Context, kind, name string, size uint32, o DaemonGroupOptions,
 ) (*DaemonGroup, error) {
-	return d.groupHandle(apiDaemonStandbyGroup(ctx, d.node, kind, name, size, o.Tags, o.Spread, o.Volatile, o.Where))
+	return d.groupHandle(apiDaemonStandbyGroup(ctx, d.node, kind, name, size, o))
 }
 
 // Group looks up a supervisor or a group. Error: ErrNotFound.
@@ -119,11 +97,17 @@ func (g *DaemonGroup) WithHeaders(headers map[string]string) *DaemonGroup {
 	return &DaemonGroup{node: g.node, name: g.name, life: g.life, key: g.key, headers: headers}
 }
 
+func (g *DaemonGroup) eventOptions(out outgoing) apiDaemonGroupEventOptions {
+	return apiDaemonGroupEventOptions{
+		key: []byte(g.key), headers: out.headers, headersOptional: out.optional, life: g.life,
+	}
+}
+
 // Call sends an event to one member and returns the reply. The running members take turns. Not for supervisors.
 func (g *DaemonGroup) Call(ctx context.Context, data []byte) ([]byte, error) {
 	op := Operation{Kind: OperationDaemonCall, Name: g.name, Headers: g.headers}
 	return sendFor(ctx, g.node, op, func(ctx context.Context, out outgoing) ([]byte, error) {
-		return apiDaemonGroupCall(ctx, g.node, g.name, data, []byte(g.key), out.headers, out.optional, g.life)
+		return apiDaemonGroupCall(ctx, g.node, g.name, data, g.eventOptions(out))
 	})
 }
 
@@ -131,7 +115,7 @@ func (g *DaemonGroup) Call(ctx context.Context, data []byte) ([]byte, error) {
 func (g *DaemonGroup) Send(ctx context.Context, data []byte) error {
 	op := Operation{Kind: OperationDaemonSend, Name: g.name, Headers: g.headers}
 	return g.node.send(ctx, op, func(ctx context.Context, out outgoing) error {
-		return apiDaemonGroupSend(ctx, g.node, g.name, data, []byte(g.key), out.headers, out.optional, g.life)
+		return apiDaemonGroupSend(ctx, g.node, g.name, data, g.eventOptions(out))
 	})
 }
 
@@ -144,11 +128,7 @@ func (g *DaemonGroup) Info(ctx context.Context) (DaemonGroupInfo, error) {
 // Members returns the members in order. Reach one with Daemons.Get.
 func (g *DaemonGroup) Members(ctx context.Context) ([]DaemonMember, error) {
 	members, err := apiDaemonGroupMembers(ctx, g.node, g.name, g.life)
-	return convertAll(members, func(m apiDaemonMember) DaemonMember {
-		return DaemonMember{
-			Name: m.name, Host: m.host, Phase: m.phase, Position: m.position, Exits: m.exits, LastExit: m.lastExit,
-		}
-	}), err
+	return convertAll(members, toDaemonMember), err
 }
 
 // Resize resizes a replica or standby group. Shrinking deletes the last replicas and their state.

@@ -99,11 +99,55 @@ func (h *apiDaemonExits) close() {
 
 func (h *apiDaemonExits) free() { C.aspen_daemon_exits_free(h.pointer) }
 
+type apiFleetOptions struct {
+	life      uint64
+	otherLife uint64
+}
+
+type apiSupervisorOptions struct {
+	restarts []string
+	tags     []string
+	where    []string
+	settings []string
+}
+
+type apiSupervisorAddOptions struct {
+	restarts []string
+	tags     []string
+	where    []string
+	settings []string
+	life     uint64
+}
+
+type apiDaemonGroupEventOptions struct {
+	key             []byte
+	headers         map[string]string
+	headersOptional bool
+	life            uint64
+}
+
+type apiDaemonLinkOptions struct {
+	trap      bool
+	life      uint64
+	otherLife uint64
+}
+
 // apiDaemonSupervise creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them
 // when they exit. A daemon's setting is shutdown_ns=N. A child with an empty kind and the setting
 // strategy=NAME is a nested supervisor, which also takes restarts_max, period_ns, backoff_ns and
 // backoff_max_ns; its children follow it, named CHILD/OTHER.
-func apiDaemonSupervise(ctx context.Context, node *Node, name string, children []string, kinds []string, strategy string, restartsMax uint32, period time.Duration, backoff time.Duration, backoffMax time.Duration, restarts []string, tags []string, spread string, isVolatile bool, where []string, settings []string) (result apiDaemonGroup, err error) {
+func apiDaemonSupervise(ctx context.Context, node *Node, name string, children []string, kinds []string, given SupervisorOptions, own apiSupervisorOptions) (result apiDaemonGroup, err error) {
+	strategy := string(given.Strategy)
+	restartsMax := uint32(given.RestartsMax)
+	period := time.Duration(given.Period)
+	backoff := time.Duration(given.Backoff)
+	backoffMax := time.Duration(given.BackoffMax)
+	restarts := own.restarts
+	tags := own.tags
+	spread := string(given.Spread)
+	isVolatile := bool(given.Volatile)
+	where := own.where
+	settings := own.settings
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -144,7 +188,12 @@ func apiDaemonSupervise(ctx context.Context, node *Node, name string, children [
 
 // apiDaemonSupervisorAdd adds children to a running supervisor, and waits until they run. CHILD/OTHER
 // goes to the nested supervisor CHILD.
-func apiDaemonSupervisorAdd(ctx context.Context, node *Node, name string, children []string, kinds []string, restarts []string, tags []string, where []string, settings []string, life uint64) (result apiDaemonGroup, err error) {
+func apiDaemonSupervisorAdd(ctx context.Context, node *Node, name string, children []string, kinds []string, own apiSupervisorAddOptions) (result apiDaemonGroup, err error) {
+	restarts := own.restarts
+	tags := own.tags
+	where := own.where
+	settings := own.settings
+	life := own.life
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -193,7 +242,11 @@ func apiDaemonSupervisorRemove(ctx context.Context, node *Node, name string, chi
 
 // apiDaemonReplicaGroup starts `size` daemons of `kind`, named NAME/0, NAME/1 and so on, and keeps them
 // running and spread.
-func apiDaemonReplicaGroup(ctx context.Context, node *Node, kind string, name string, size uint32, tags []string, spread string, isVolatile bool, where string) (result apiDaemonGroup, err error) {
+func apiDaemonReplicaGroup(ctx context.Context, node *Node, kind string, name string, size uint32, given DaemonGroupOptions) (result apiDaemonGroup, err error) {
+	tags := []string(given.Tags)
+	spread := string(given.Spread)
+	isVolatile := bool(given.Volatile)
+	where := string(given.Where)
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -220,7 +273,11 @@ func apiDaemonReplicaGroup(ctx context.Context, node *Node, kind string, name st
 
 // apiDaemonForkGroup starts `size` daemons, named NAME/0, NAME/1 and so on, from one snapshot of the
 // daemon `parent`.
-func apiDaemonForkGroup(ctx context.Context, node *Node, parent string, name string, size uint32, tags []string, spread string, isVolatile bool, where string, parentLife uint64) (result apiDaemonGroup, err error) {
+func apiDaemonForkGroup(ctx context.Context, node *Node, parent string, name string, size uint32, given DaemonGroupOptions, parentLife uint64) (result apiDaemonGroup, err error) {
+	tags := []string(given.Tags)
+	spread := string(given.Spread)
+	isVolatile := bool(given.Volatile)
+	where := string(given.Where)
 	var in apiInputs
 	defer in.release(node)
 	cParent := in.text("parent", parent)
@@ -249,7 +306,11 @@ func apiDaemonForkGroup(ctx context.Context, node *Node, parent string, name str
 
 // apiDaemonStandbyGroup starts the daemon `name` with `size` - 1 warm copies. If its host fails, the most
 // current one takes over.
-func apiDaemonStandbyGroup(ctx context.Context, node *Node, kind string, name string, size uint32, tags []string, spread string, isVolatile bool, where string) (result apiDaemonGroup, err error) {
+func apiDaemonStandbyGroup(ctx context.Context, node *Node, kind string, name string, size uint32, given DaemonGroupOptions) (result apiDaemonGroup, err error) {
+	tags := []string(given.Tags)
+	spread := string(given.Spread)
+	isVolatile := bool(given.Volatile)
+	where := string(given.Where)
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -332,7 +393,11 @@ func apiDaemonGroupMembers(ctx context.Context, node *Node, name string, life ui
 }
 
 // apiDaemonGroupCall sends an event to one member and waits for the reply.
-func apiDaemonGroupCall(ctx context.Context, node *Node, name string, event []byte, key []byte, headers map[string]string, headersOptional bool, life uint64) (result []byte, err error) {
+func apiDaemonGroupCall(ctx context.Context, node *Node, name string, event []byte, own apiDaemonGroupEventOptions) (result []byte, err error) {
+	key := own.key
+	headers := own.headers
+	headersOptional := own.headersOptional
+	life := own.life
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -359,7 +424,11 @@ func apiDaemonGroupCall(ctx context.Context, node *Node, name string, event []by
 }
 
 // apiDaemonGroupSend sends an event to one member, without waiting for the reply.
-func apiDaemonGroupSend(ctx context.Context, node *Node, name string, event []byte, key []byte, headers map[string]string, headersOptional bool, life uint64) error {
+func apiDaemonGroupSend(ctx context.Context, node *Node, name string, event []byte, own apiDaemonGroupEventOptions) error {
+	key := own.key
+	headers := own.headers
+	headersOptional := own.headersOptional
+	life := own.life
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -441,7 +510,10 @@ func apiDaemonGroupStop(ctx context.Context, node *Node, name string, life uint6
 }
 
 // apiDaemonLink links two daemons: when one exits for any reason but `normal`, so does the other.
-func apiDaemonLink(ctx context.Context, node *Node, name string, other string, trap bool, life uint64, otherLife uint64) error {
+func apiDaemonLink(ctx context.Context, node *Node, name string, other string, own apiDaemonLinkOptions) error {
+	trap := own.trap
+	life := own.life
+	otherLife := own.otherLife
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -464,7 +536,9 @@ func apiDaemonLink(ctx context.Context, node *Node, name string, other string, t
 }
 
 // apiDaemonUnlink removes a link.
-func apiDaemonUnlink(ctx context.Context, node *Node, name string, other string, life uint64, otherLife uint64) error {
+func apiDaemonUnlink(ctx context.Context, node *Node, name string, other string, own apiFleetOptions) error {
+	life := own.life
+	otherLife := own.otherLife
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -485,7 +559,9 @@ func apiDaemonUnlink(ctx context.Context, node *Node, name string, other string,
 }
 
 // apiDaemonMonitor gives the daemon `name` an event when the daemon `other` exits.
-func apiDaemonMonitor(ctx context.Context, node *Node, name string, other string, life uint64, otherLife uint64) error {
+func apiDaemonMonitor(ctx context.Context, node *Node, name string, other string, own apiFleetOptions) error {
+	life := own.life
+	otherLife := own.otherLife
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -506,7 +582,9 @@ func apiDaemonMonitor(ctx context.Context, node *Node, name string, other string
 }
 
 // apiDaemonDemonitor removes a monitor.
-func apiDaemonDemonitor(ctx context.Context, node *Node, name string, other string, life uint64, otherLife uint64) error {
+func apiDaemonDemonitor(ctx context.Context, node *Node, name string, other string, own apiFleetOptions) error {
+	life := own.life
+	otherLife := own.otherLife
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)

@@ -7,15 +7,6 @@ import (
 	"time"
 )
 
-// A JobFailure is a failed attempt.
-type JobFailure struct {
-	Attempt uint32
-	Time    time.Time
-	Worker  string
-	Error   string
-	Trace   string // the stack of a panic, or the causes of an error; empty after a timeout or a worker's death
-}
-
 // JobListOptions select jobs. The zero value selects all, by kind and number.
 type JobListOptions struct {
 	Kind, State   string
@@ -30,16 +21,6 @@ type PurgeOptions struct {
 	Before time.Time // only jobs that finished earlier
 }
 
-func jobUnixMs(at time.Time) int64 {
-	if at.IsZero() {
-		return 0
-	}
-	if at.UnixMilli() < 1 {
-		return 1
-	}
-	return at.UnixMilli()
-}
-
 // ListWith is List with a limit, a span of time and an order.
 func (j *Jobs) ListWith(ctx context.Context, o JobListOptions) ([]JobInfo, error) {
 	left := o.Limit
@@ -47,8 +28,7 @@ func (j *Jobs) ListWith(ctx context.Context, o JobListOptions) ([]JobInfo, error
 		if o.Limit != 0 && left == 0 {
 			return nil, nil
 		}
-		page, err := apiJobsFind(ctx, j.node, o.Kind, o.State, last.id, left, jobUnixMs(o.Since), jobUnixMs(o.Before),
-			o.Order)
+		page, err := apiJobsFind(ctx, j.node, o.Kind, o.State, last.id, o, left)
 		if o.Limit != 0 {
 			left -= uint32(len(page))
 		}
@@ -70,7 +50,7 @@ func (j *Jobs) Resume(ctx context.Context, kind string) (bool, error) {
 
 // Purge deletes the kind's finished jobs with their logs and results, and returns how many.
 func (j *Jobs) Purge(ctx context.Context, kind string, o PurgeOptions) (int, error) {
-	result, err := apiJobsPurge(ctx, j.node, kind, o.State, jobUnixMs(o.Before))
+	result, err := apiJobsPurge(ctx, j.node, kind, o)
 	return int(result.jobs), err
 }
 
@@ -80,7 +60,5 @@ func (j *Job) Retry(ctx context.Context) error { return apiJobsRetry(ctx, j.node
 // Failures returns the errors and stack traces of the job's last 20 attempts, oldest first.
 func (j *Job) Failures(ctx context.Context) ([]JobFailure, error) {
 	failures, err := apiJobsFailures(ctx, j.node, j.ID)
-	return convertAll(failures, func(f apiJobsFailure) JobFailure {
-		return JobFailure{f.attempt, jobTime(f.timeMs), f.worker, f.error, f.trace}
-	}), err
+	return convertAll(failures, toJobFailure), err
 }

@@ -17,29 +17,12 @@ type ScheduleOptions struct {
 	Missed   string // how the ticks of an outage fire: "once" (the default), "skip" or "all"
 }
 
-// ScheduleInfo describes a schedule that is set.
-type ScheduleInfo struct {
-	Kind, Name             string
-	Every                  time.Duration
-	Cron, TimeZone, Missed string
-	Next                   time.Time
-	LastJob                string
-	Refused                uint64 // ticks without a job, because the kind was full
-}
-
 // HookOptions describe a hook, which watches the members if Members is set, and otherwise the keys with Prefix.
 type HookOptions struct {
 	JobOptions
 	Name    string // among the kind's hooks: "default" if empty
 	Prefix  []byte
 	Members bool
-}
-
-// HookInfo describes a hook that is set.
-type HookInfo struct {
-	Kind, Name string
-	Members    bool
-	Prefix     []byte
 }
 
 func triggerName(name string) string {
@@ -55,8 +38,7 @@ func (j *Jobs) Schedule(ctx context.Context, kind string, payload any, o Schedul
 	if err != nil {
 		return err
 	}
-	return apiJobsScheduleSet(ctx, j.node, kind, triggerName(o.Name), body.Data, body.JSON, int64(o.Priority), o.Tags,
-		o.AttemptsMax, o.Backoff, o.AttemptTimeout, o.Retention, o.Every, o.Cron, o.TimeZone, o.Missed)
+	return apiJobsScheduleSet(ctx, j.node, kind, triggerName(o.Name), body.Data, body.JSON, o)
 }
 
 // Unschedule removes a schedule. Error: ErrNotFound.
@@ -68,22 +50,19 @@ func (j *Jobs) Unschedule(ctx context.Context, kind, name string) error {
 func (j *Jobs) Schedules(ctx context.Context) ([]ScheduleInfo, error) {
 	return jobPages(func(last apiJobsScheduleInfo) ([]apiJobsScheduleInfo, error) {
 		return apiJobsSchedules(ctx, j.node, last.kind, last.name)
-	}, func(s apiJobsScheduleInfo) ScheduleInfo {
-		return ScheduleInfo{s.kind, s.name, s.every, s.cron, s.timeZone, s.missed, jobTime(s.nextMs), s.lastJob, s.refused}
-	})
+	}, toScheduleInfo)
 }
 
 // CronTicks returns the first count times after after that cron matches.
 func (j *Jobs) CronTicks(ctx context.Context, cron, timeZone string, after time.Time,
 	count uint32) ([]time.Time, error) {
 	ticks, err := apiJobsCronTicks(ctx, j.node, cron, timeZone, after.UnixMilli()|1, count) // 0 would mean now
-	return convertAll(ticks, func(t apiJobsTick) time.Time { return jobTime(t.timeMs) }), err
+	return convertAll(ticks, func(t apiJobsTick) time.Time { return apiTime(t.timeMs) }), err
 }
 
 // Hook creates or replaces a hook, which submits a job for each change that it watches.
 func (j *Jobs) Hook(ctx context.Context, kind string, o HookOptions) error {
-	return apiJobsHookSet(ctx, j.node, kind, triggerName(o.Name), o.Prefix, o.Members, int64(o.Priority), o.Tags,
-		o.AttemptsMax, o.Backoff, o.AttemptTimeout, o.Retention)
+	return apiJobsHookSet(ctx, j.node, kind, triggerName(o.Name), o.Prefix, o.Members, o)
 }
 
 // Unhook removes a hook. Error: ErrNotFound.
@@ -94,7 +73,5 @@ func (j *Jobs) Unhook(ctx context.Context, kind, name string) error {
 // Hooks returns all hooks, by kind and name.
 func (j *Jobs) Hooks(ctx context.Context) ([]HookInfo, error) {
 	hooks, err := apiJobsHooks(ctx, j.node)
-	return convertAll(hooks, func(h apiJobsHookInfo) HookInfo {
-		return HookInfo{h.kind, h.name, h.members, h.prefix}
-	}), err
+	return convertAll(hooks, toHookInfo), err
 }

@@ -102,9 +102,15 @@ func (j *Jobs) work(ctx context.Context, kind string, o JobWorkerOptions, workfl
 	if err := checkLossyValues(o.LossyValues); err != nil {
 		return nil, err
 	}
-	replayAlways := workflow && os.Getenv("ASPEN_REPLAY_ALWAYS") == "1"
-	handle, err := apiJobsWork(ctx, j.node, kind, o.Concurrency, o.Lease, o.Tags, workflow, o.OnChange == PauseOnChange,
-		workflow, replayAlways, o.OnChange == RunOnChange, o.ReplayChecks, release)
+	handle, err := apiJobsWork(ctx, j.node, kind, o, apiJobsWorkOptions{
+		workflow:     workflow,
+		turns:        workflow,
+		strict:       o.OnChange == PauseOnChange,
+		lenient:      o.OnChange == RunOnChange,
+		replayAlways: workflow && os.Getenv("ASPEN_REPLAY_ALWAYS") == "1",
+		replayChecks: o.ReplayChecks,
+		defaults:     release,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +144,7 @@ func (j *Jobs) work(ctx context.Context, kind string, o JobWorkerOptions, workfl
 func answerJob(ctx context.Context, handle *apiJobsWorker, r apiJobsRequest, run jobHandler, failures *failureLog) {
 	var permanent *PermanentError
 	quiet := false
-	attempt := &JobAttempt{ID: r.id, Payload: Body{r.payload, r.json}, Attempt: r.attempt, Tick: jobTime(r.tickMs),
+	attempt := &JobAttempt{ID: r.id, Payload: Body{r.payload, r.json}, Attempt: r.attempt, Tick: apiTime(r.tickMs),
 		Headers: r.headers, handle: handle, token: r.token, ordered: r.ordered, defaults: r.defaults}
 	containWithStack(func() error {
 		result, err := run(ctx, attempt)

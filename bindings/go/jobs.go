@@ -32,57 +32,16 @@ type SubmitOptions struct {
 	Headers map[string]string // passed to the handler
 }
 
+// sent returns the options with the headers that the interceptors have left.
+func (o SubmitOptions) sent(out outgoing) (SubmitOptions, apiJobsSubmitOptions) {
+	o.Headers = out.headers
+	return o, apiJobsSubmitOptions{after: o.After, headersOptional: out.optional}
+}
+
 // A Job is a handle to a job. Its methods return ErrNotFound once the job's retention has ended.
 type Job struct {
 	ID   string
 	node *Node
-}
-
-// JobInfo is a job's state. A time that has not come is zero.
-type JobInfo struct {
-	ID, Kind                     string
-	State                        string // blocked, delayed, ready, running, succeeded, failed or cancelled
-	Priority                     int
-	Tags                         []string
-	Attempt, AttemptsMax, Steps  uint32
-	Percent                      uint32
-	Note                         string
-	Error                        string // why it or its last attempt failed
-	Worker                       string
-	Submitted, Started, Finished time.Time
-	Tick                         time.Time // for which a schedule submitted it
-	Payload                      Body      // empty in a list
-	ResultBlob                   string
-	Headers                      map[string]string // empty in a list
-}
-
-// A JobLogLine is a line of a job's log.
-type JobLogLine struct {
-	Number  uint64
-	Time    time.Time
-	Attempt uint32
-	Text    string
-}
-
-// JobKindInfo says how many retained jobs of a kind are in each state.
-type JobKindInfo struct {
-	Name                                                           string
-	Blocked, Delayed, Ready, Running, Succeeded, Failed, Cancelled uint64
-	Workers, Schedules                                             uint64
-	Paused                                                         bool
-}
-
-func jobTime(unixMs int64) time.Time {
-	if unixMs == 0 {
-		return time.Time{}
-	}
-	return time.UnixMilli(unixMs)
-}
-
-func toJobInfo(j apiJobsInfo) JobInfo {
-	return JobInfo{j.id, j.kind, j.state, int(j.priority), j.tags, j.attempt, j.attemptsMax, j.steps, j.percent, j.note,
-		j.error, j.worker, jobTime(j.submittedMs), jobTime(j.startedMs), jobTime(j.finishedMs), jobTime(j.tickMs),
-		Body{j.payload, j.json}, j.resultBlob, j.headers}
 }
 
 func encodeJobValue(value any) (Body, error) {
@@ -129,8 +88,8 @@ func (j *Jobs) SubmitMany(ctx context.Context, kind string, payloads []any, o Su
 	}
 	op := Operation{Kind: OperationJobSubmit, Name: kind, Headers: o.Headers, Count: len(payloads)}
 	jobs, err := sendFor(ctx, j.node, op, func(ctx context.Context, out outgoing) ([]apiJobsSubmitted, error) {
-		return apiJobsSubmit(ctx, j.node, kind, encoded, json, int64(o.Priority), o.Tags, o.AttemptsMax, o.Backoff,
-			o.AttemptTimeout, o.Retention, o.Delay, o.DedupID, o.After, out.headers, out.optional)
+		given, own := o.sent(out)
+		return apiJobsSubmit(ctx, j.node, kind, encoded, json, given, own)
 	})
 	return convertAll(jobs, func(job apiJobsSubmitted) *Job { return j.Get(job.id) }), err
 }
@@ -149,10 +108,7 @@ func (j *Jobs) List(ctx context.Context, kind, state string) ([]JobInfo, error) 
 func (j *Jobs) Kinds(ctx context.Context) ([]JobKindInfo, error) {
 	return jobPages(func(last apiJobsKindInfo) ([]apiJobsKindInfo, error) {
 		return apiJobsKinds(ctx, j.node, last.name)
-	}, func(k apiJobsKindInfo) JobKindInfo {
-		return JobKindInfo{k.name, k.blocked, k.delayed, k.ready, k.running, k.succeeded, k.failed, k.cancelled,
-			k.workers, k.schedules, k.paused}
-	})
+	}, toJobKindInfo)
 }
 
 // Result waits until the job or ctx ends, and stores the result as Body.Decode does; a nil into discards it. Errors:
@@ -180,7 +136,5 @@ func (j *Job) Info(ctx context.Context) (JobInfo, error) {
 // Logs returns those of the last 1,000 lines of the job's log whose number is above after.
 func (j *Job) Logs(ctx context.Context, after uint64) ([]JobLogLine, error) {
 	lines, err := apiJobsLogs(ctx, j.node, j.ID, after)
-	return convertAll(lines, func(l apiJobsLogLine) JobLogLine {
-		return JobLogLine{l.number, jobTime(l.timeMs), l.attempt, l.text}
-	}), err
+	return convertAll(lines, toJobLogLine), err
 }

@@ -473,8 +473,34 @@ func (h *apiJobsWorker) close() {
 
 func (h *apiJobsWorker) free() { C.aspen_jobs_worker_free(h.pointer) }
 
+type apiJobsSubmitOptions struct {
+	after           []string
+	headersOptional bool
+}
+
+type apiJobsWorkOptions struct {
+	workflow     bool
+	strict       bool
+	turns        bool
+	replayAlways bool
+	lenient      bool
+	replayChecks string
+	defaults     string
+}
+
 // apiJobsSubmit submits one job per payload, all or none. Completes when they are durable.
-func apiJobsSubmit(ctx context.Context, node *Node, kind string, payloads [][]byte, json bool, priority int64, tags []string, attemptsMax uint32, backoff time.Duration, attemptTimeout time.Duration, retention time.Duration, delay time.Duration, dedupId string, after []string, headers map[string]string, headersOptional bool) (result []apiJobsSubmitted, err error) {
+func apiJobsSubmit(ctx context.Context, node *Node, kind string, payloads [][]byte, json bool, given SubmitOptions, own apiJobsSubmitOptions) (result []apiJobsSubmitted, err error) {
+	priority := int64(given.Priority)
+	tags := []string(given.Tags)
+	attemptsMax := uint32(given.AttemptsMax)
+	backoff := time.Duration(given.Backoff)
+	attemptTimeout := time.Duration(given.AttemptTimeout)
+	retention := time.Duration(given.Retention)
+	delay := time.Duration(given.Delay)
+	dedupId := string(given.DedupID)
+	after := own.after
+	headers := map[string]string(given.Headers)
+	headersOptional := own.headersOptional
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -697,7 +723,9 @@ func apiJobsResume(ctx context.Context, node *Node, kind string) (result apiJobs
 
 // apiJobsPurge deletes a kind's finished jobs with their logs, and unpins their results' blobs. It takes
 // several writes, and by default up to 10 minutes; repeat it after a timeout.
-func apiJobsPurge(ctx context.Context, node *Node, kind string, state string, beforeMs int64) (result apiJobsCount, err error) {
+func apiJobsPurge(ctx context.Context, node *Node, kind string, given PurgeOptions) (result apiJobsCount, err error) {
+	state := string(given.State)
+	beforeMs := apiUnixMs(given.Before)
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -755,7 +783,10 @@ func apiJobsList(ctx context.Context, node *Node, kind string, state string, aft
 
 // apiJobsFind like aspen_jobs_list, with a limit, a span of time and an order. Pass an empty `after` for
 // the first page, then the last name received; an empty page is the end.
-func apiJobsFind(ctx context.Context, node *Node, kind string, state string, after string, limit uint32, sinceMs int64, beforeMs int64, order string) (result []apiJobsInfo, err error) {
+func apiJobsFind(ctx context.Context, node *Node, kind string, state string, after string, given JobListOptions, limit uint32) (result []apiJobsInfo, err error) {
+	sinceMs := apiUnixMs(given.Since)
+	beforeMs := apiUnixMs(given.Before)
+	order := string(given.Order)
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -840,7 +871,17 @@ func apiJobsKinds(ctx context.Context, node *Node, after string) (result []apiJo
 }
 
 // apiJobsScheduleSet creates or replaces a schedule. If its times are unchanged, so is its next tick.
-func apiJobsScheduleSet(ctx context.Context, node *Node, kind string, name string, payload []byte, json bool, priority int64, tags []string, attemptsMax uint32, backoff time.Duration, attemptTimeout time.Duration, retention time.Duration, every time.Duration, cron string, timeZone string, missed string) error {
+func apiJobsScheduleSet(ctx context.Context, node *Node, kind string, name string, payload []byte, json bool, given ScheduleOptions) error {
+	priority := int64(given.Priority)
+	tags := []string(given.Tags)
+	attemptsMax := uint32(given.AttemptsMax)
+	backoff := time.Duration(given.Backoff)
+	attemptTimeout := time.Duration(given.AttemptTimeout)
+	retention := time.Duration(given.Retention)
+	every := time.Duration(given.Every)
+	cron := string(given.Cron)
+	timeZone := string(given.TimeZone)
+	missed := string(given.Missed)
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -937,7 +978,13 @@ func apiJobsCronTicks(ctx context.Context, node *Node, cron string, timeZone str
 
 // apiJobsHookSet creates or replaces a hook, which submits a job for each change of a key with the
 // prefix, or of the store's members. Needs the permission admin.
-func apiJobsHookSet(ctx context.Context, node *Node, kind string, name string, prefix []byte, members bool, priority int64, tags []string, attemptsMax uint32, backoff time.Duration, attemptTimeout time.Duration, retention time.Duration) error {
+func apiJobsHookSet(ctx context.Context, node *Node, kind string, name string, prefix []byte, members bool, given HookOptions) error {
+	priority := int64(given.Priority)
+	tags := []string(given.Tags)
+	attemptsMax := uint32(given.AttemptsMax)
+	backoff := time.Duration(given.Backoff)
+	attemptTimeout := time.Duration(given.AttemptTimeout)
+	retention := time.Duration(given.Retention)
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -1002,7 +1049,17 @@ func apiJobsHooks(ctx context.Context, node *Node) (result []apiJobsHookInfo, er
 }
 
 // apiJobsWork starts a worker for a kind.
-func apiJobsWork(ctx context.Context, node *Node, kind string, concurrency uint32, lease time.Duration, tags []string, workflow bool, strict bool, turns bool, replayAlways bool, lenient bool, replayChecks string, defaults string) (result *apiJobsWorker, err error) {
+func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOptions, own apiJobsWorkOptions) (result *apiJobsWorker, err error) {
+	concurrency := uint32(given.Concurrency)
+	lease := time.Duration(given.Lease)
+	tags := []string(given.Tags)
+	workflow := own.workflow
+	strict := own.strict
+	turns := own.turns
+	replayAlways := own.replayAlways
+	lenient := own.lenient
+	replayChecks := own.replayChecks
+	defaults := own.defaults
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)

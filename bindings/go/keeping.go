@@ -170,11 +170,17 @@ type BackupOption func(*backupOptions)
 type backupOptions struct {
 	consistency C.int32_t
 	code        string
+	omitStores  []string
 }
 
 // BackupCode writes each file as the shards of an erasure code such as "4+2".
 func BackupCode(code string) BackupOption {
 	return func(options *backupOptions) { options.code = code }
+}
+
+// BackupOmitStores leaves out those named stores and their logs.
+func BackupOmitStores(names ...string) BackupOption {
+	return func(options *backupOptions) { options.omitStores = append(options.omitStores, names...) }
 }
 
 // BackupStale takes what the nearest member has; otherwise a backup holds what was acknowledged before it began.
@@ -207,9 +213,16 @@ func (n *Node) backup(ctx context.Context, dir *C.char, stream C.int32_t, given 
 	}
 	code := C.CString(options.code)
 	defer C.free(unsafe.Pointer(code))
+	var in apiInputs
+	defer in.release(n)
+	omitted := in.textList("a store's name", options.omitStores)
+	if in.err != nil {
+		return nil, in.err
+	}
 	op, err := n.run(ctx, direct(func(c *directCall) C.int32_t {
 		wanted := C.aspen_backup_options_t{struct_size: C.sizeof_aspen_backup_options_t, stream: stream,
-			consistency: options.consistency, timeout_ns: timeout(ctx), code: code}
+			consistency: options.consistency, timeout_ns: timeout(ctx), code: code,
+			omit_stores: omitted, omit_stores_count: C.size_t(len(options.omitStores))}
 		return C.aspen_backup(n.pointer, dir, &wanted, c.queue, c.tag, &c.op)
 	}))
 	if err != nil {

@@ -4,18 +4,6 @@ package aspen
 
 import "context"
 
-// HostInfo describes a node that hosts daemons or is cordoned.
-type HostInfo struct {
-	ID      string
-	State   string // "active", "cordoned", "draining" or "drained"
-	Daemons uint64
-	Problem string // why it did not answer, or why a daemon cannot leave it
-}
-
-func toHostInfo(h apiHostInfo) HostInfo {
-	return HostInfo{ID: h.id, State: h.state, Daemons: h.daemons, Problem: h.problem}
-}
-
 // Hosts returns the live hosts and the cordoned nodes. It needs the admin permission.
 func (d *Daemons) Hosts(ctx context.Context) ([]HostInfo, error) {
 	hosts, err := apiHostList(ctx, d.node)

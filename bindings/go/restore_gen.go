@@ -29,7 +29,8 @@ func apiCopyRestored(from *C.aspen_restored_t, texts *apiTexts) apiRestored {
 
 // apiStoreRestore makes a named store from a backup, with its logs and the blobs that it pins or names by
 // their digests.
-func apiStoreRestore(ctx context.Context, node *Node, name string, backup string, newName string) (result apiRestored, err error) {
+func apiStoreRestore(ctx context.Context, node *Node, name string, backup string, given RestoreOptions) (result apiRestored, err error) {
+	newName := string(given.NewName)
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -49,7 +50,8 @@ func apiStoreRestore(ctx context.Context, node *Node, name string, backup string
 
 // apiEventLogRestore makes a log from a backup, with its cursors, the checkpoints of its folds and the
 // blobs that it names by their digests.
-func apiEventLogRestore(ctx context.Context, node *Node, name string, backup string, newName string) (result apiRestored, err error) {
+func apiEventLogRestore(ctx context.Context, node *Node, name string, backup string, given RestoreOptions) (result apiRestored, err error) {
+	newName := string(given.NewName)
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)

@@ -35,9 +35,7 @@ func (n *Node) callAll(ctx context.Context, target string, request any, need int
 	if err != nil {
 		return nil, err
 	}
-	answers, err := apiRpcCallAll(ctx, n, target, body.data, body.encoding, uint32(need), 0,
-		o.headersWithTrace(ctx), int32(o.Routing), o.Key, o.Provider, o.Tags, o.IdempotencyKey,
-		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown, o.Where)
+	answers, err := apiRpcCallAll(ctx, n, target, body.data, body.encoding, uint32(need), o.withTrace(ctx), 0)
 	if err != nil {
 		return nil, err
 	}

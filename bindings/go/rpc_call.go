@@ -17,9 +17,7 @@ func (n *Node) exchange(ctx context.Context, target string, request apiRpcBody, 
 		o = &CallOptions{}
 	}
 	if o != nil {
-		return apiRpcCall(ctx, n, target, request.data, request.encoding, 0,
-			o.headersWithTrace(ctx), int32(o.Routing), o.Key, o.Provider, o.Tags, o.IdempotencyKey,
-			o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown, o.Where)
+		return apiRpcCall(ctx, n, target, request.data, request.encoding, o.withTrace(ctx), 0)
 	}
 	name := *(**C.char)(unsafe.Pointer(&target)) // unsafe.StringData needs Go 1.20
 	op, err := n.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {

@@ -154,7 +154,20 @@ func (h *apiService) close() {
 func (h *apiService) free() { C.aspen_service_free(h.pointer) }
 
 // apiRpcCall calls a method and waits for its reply. The timeout and a cancellation reach the handler.
-func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, encoding int32, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration, where string) (result apiRpcBody, err error) {
+func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, encoding int32, given CallOptions, durationMax time.Duration) (result apiRpcBody, err error) {
+	headers := map[string]string(given.Headers)
+	routing := int32(given.Routing)
+	key := string(given.Key)
+	provider := string(given.Provider)
+	tags := []string(given.Tags)
+	idempotencyKey := string(given.IdempotencyKey)
+	attemptsMax := uint32(given.AttemptsMax)
+	attemptTimeout := time.Duration(given.AttemptTimeout)
+	backoff := time.Duration(given.Backoff)
+	hedgeAfter := time.Duration(given.HedgeAfter)
+	breakerFailures := uint32(given.BreakerFailures)
+	breakerCooldown := time.Duration(given.BreakerCooldown)
+	where := string(given.Where)
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
@@ -202,7 +215,20 @@ func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, 
 // apiRpcCallAll calls every provider that matches `tags` and `where`. With `need` 0 the result has each
 // one's reply or error, also after a timeout or a cancellation. Otherwise it has the first `need`
 // replies, and the other calls are cancelled.
-func apiRpcCallAll(ctx context.Context, node *Node, target string, request []byte, encoding int32, need uint32, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration, where string) (result []apiRpcReply, err error) {
+func apiRpcCallAll(ctx context.Context, node *Node, target string, request []byte, encoding int32, need uint32, given CallOptions, durationMax time.Duration) (result []apiRpcReply, err error) {
+	headers := map[string]string(given.Headers)
+	routing := int32(given.Routing)
+	key := string(given.Key)
+	provider := string(given.Provider)
+	tags := []string(given.Tags)
+	idempotencyKey := string(given.IdempotencyKey)
+	attemptsMax := uint32(given.AttemptsMax)
+	attemptTimeout := time.Duration(given.AttemptTimeout)
+	backoff := time.Duration(given.Backoff)
+	hedgeAfter := time.Duration(given.HedgeAfter)
+	breakerFailures := uint32(given.BreakerFailures)
+	breakerCooldown := time.Duration(given.BreakerCooldown)
+	where := string(given.Where)
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
@@ -251,7 +277,20 @@ func apiRpcCallAll(ctx context.Context, node *Node, target string, request []byt
 }
 
 // apiRpcCallStream calls a method that replies in parts. Completes when a provider has accepted the call.
-func apiRpcCallStream(ctx context.Context, node *Node, target string, request []byte, encoding int32, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration, where string) (result *apiRpcStream, err error) {
+func apiRpcCallStream(ctx context.Context, node *Node, target string, request []byte, encoding int32, given CallOptions, durationMax time.Duration) (result *apiRpcStream, err error) {
+	headers := map[string]string(given.Headers)
+	routing := int32(given.Routing)
+	key := string(given.Key)
+	provider := string(given.Provider)
+	tags := []string(given.Tags)
+	idempotencyKey := string(given.IdempotencyKey)
+	attemptsMax := uint32(given.AttemptsMax)
+	attemptTimeout := time.Duration(given.AttemptTimeout)
+	backoff := time.Duration(given.Backoff)
+	hedgeAfter := time.Duration(given.HedgeAfter)
+	breakerFailures := uint32(given.BreakerFailures)
+	breakerCooldown := time.Duration(given.BreakerCooldown)
+	where := string(given.Where)
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
@@ -300,7 +339,20 @@ func apiRpcCallStream(ctx context.Context, node *Node, target string, request []
 
 // apiRpcOpen starts a call whose request follows in parts. Completes when a provider has accepted the
 // call. Read the reply with `aspen_rpc_stream_next`.
-func apiRpcOpen(ctx context.Context, node *Node, target string, duplex bool, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration, where string) (result *apiRpcStream, err error) {
+func apiRpcOpen(ctx context.Context, node *Node, target string, duplex bool, given CallOptions, durationMax time.Duration) (result *apiRpcStream, err error) {
+	headers := map[string]string(given.Headers)
+	routing := int32(given.Routing)
+	key := string(given.Key)
+	provider := string(given.Provider)
+	tags := []string(given.Tags)
+	idempotencyKey := string(given.IdempotencyKey)
+	attemptsMax := uint32(given.AttemptsMax)
+	attemptTimeout := time.Duration(given.AttemptTimeout)
+	backoff := time.Duration(given.Backoff)
+	hedgeAfter := time.Duration(given.HedgeAfter)
+	breakerFailures := uint32(given.BreakerFailures)
+	breakerCooldown := time.Duration(given.BreakerCooldown)
+	where := string(given.Where)
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)

@@ -38,10 +38,10 @@ type CallOptions struct {
 	BreakerCooldown time.Duration // for this long: 5 s by default
 }
 
-func (o *CallOptions) headersWithTrace(ctx context.Context) map[string]string {
+func (o CallOptions) withTrace(ctx context.Context) CallOptions {
 	inherited := CallHeaders(ctx)
 	if inherited["traceparent"] == "" || o.Headers["traceparent"] != "" {
-		return o.Headers
+		return o
 	}
 	headers := map[string]string{"traceparent": inherited["traceparent"]}
 	if state, ok := inherited["tracestate"]; ok {
@@ -50,5 +50,6 @@ func (o *CallOptions) headersWithTrace(ctx context.Context) map[string]string {
 	for name, value := range o.Headers {
 		headers[name] = value
 	}
-	return headers
+	o.Headers = headers
+	return o
 }

@@ -30,9 +30,7 @@ func (n *Node) callStream(ctx context.Context, target string, request any, o Cal
 	if err != nil {
 		return nil, err
 	}
-	handle, err := apiRpcCallStream(ctx, n, target, body.data, body.encoding, time.Duration(timeout(ctx)),
-		o.headersWithTrace(ctx), int32(o.Routing), o.Key, o.Provider, o.Tags, o.IdempotencyKey,
-		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown, o.Where)
+	handle, err := apiRpcCallStream(ctx, n, target, body.data, body.encoding, o.withTrace(ctx), time.Duration(timeout(ctx)))
 	if err != nil {
 		return nil, err
 	}
@@ -93,9 +91,7 @@ func (n *Node) openCall(ctx context.Context, target string, duplex bool, o CallO
 }
 
 func (n *Node) openPlainCall(ctx context.Context, target string, duplex bool, o CallOptions) (*DuplexCall, error) {
-	handle, err := apiRpcOpen(ctx, n, target, duplex, time.Duration(timeout(ctx)),
-		o.headersWithTrace(ctx), int32(o.Routing), o.Key, o.Provider, o.Tags, o.IdempotencyKey,
-		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown, o.Where)
+	handle, err := apiRpcOpen(ctx, n, target, duplex, o.withTrace(ctx), time.Duration(timeout(ctx)))
 	if err != nil {
 		return nil, err
 	}

@@ -42,8 +42,8 @@ func (s *Scope) SubmitWith(ctx context.Context, kind string, payload any, o Subm
 	}
 	op := Operation{Kind: OperationJobSubmit, Name: kind, Headers: o.Headers, Count: 1}
 	job, err := sendFor(ctx, s.node, op, func(ctx context.Context, out outgoing) (apiScopeJob, error) {
-		return apiScopeSubmit(ctx, s.handle, kind, body.Data, body.JSON, int64(o.Priority), o.Tags, o.AttemptsMax,
-			o.Backoff, o.AttemptTimeout, o.Retention, o.Delay, o.DedupID, o.After, out.headers, out.optional)
+		given, own := o.sent(out)
+		return apiScopeSubmit(ctx, s.handle, kind, body.Data, body.JSON, given, own)
 	})
 	if err != nil {
 		return nil, err

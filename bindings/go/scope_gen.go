@@ -58,7 +58,18 @@ func apiScopeOpen(ctx context.Context, node *Node, lease time.Duration) (result 
 
 // apiScopeSubmit submits a job that is cancelled when the scope ends. It takes no `dedup_id`, and needs
 // cluster version 4.
-func apiScopeSubmit(ctx context.Context, handle *apiScope, kind string, payload []byte, json bool, priority int64, tags []string, attemptsMax uint32, backoff time.Duration, attemptTimeout time.Duration, retention time.Duration, delay time.Duration, dedupId string, after []string, headers map[string]string, headersOptional bool) (result apiScopeJob, err error) {
+func apiScopeSubmit(ctx context.Context, handle *apiScope, kind string, payload []byte, json bool, given SubmitOptions, own apiJobsSubmitOptions) (result apiScopeJob, err error) {
+	priority := int64(given.Priority)
+	tags := []string(given.Tags)
+	attemptsMax := uint32(given.AttemptsMax)
+	backoff := time.Duration(given.Backoff)
+	attemptTimeout := time.Duration(given.AttemptTimeout)
+	retention := time.Duration(given.Retention)
+	delay := time.Duration(given.Delay)
+	dedupId := string(given.DedupID)
+	after := own.after
+	headers := map[string]string(given.Headers)
+	headersOptional := own.headersOptional
 	var in apiInputs
 	defer in.release(handle)
 	cKind := in.text("kind", kind)

@@ -89,8 +89,8 @@ func (d *Daemons) Supervise(
 ) (*DaemonGroup, error) {
 	var l childLists
 	l.add("", children...)
-	return d.groupHandle(apiDaemonSupervise(ctx, d.node, name, l.names, l.kinds, string(o.Strategy), o.RestartsMax,
-		o.Period, o.Backoff, o.BackoffMax, l.restarts, l.tags, o.Spread, o.Volatile, l.where, l.settings))
+	return d.groupHandle(apiDaemonSupervise(ctx, d.node, name, l.names, l.kinds, o,
+		apiSupervisorOptions{restarts: l.restarts, tags: l.tags, where: l.where, settings: l.settings}))
 }
 
 // Add starts a further child of a supervisor. The name "INNER/NAME" gives it to the nested supervisor INNER.
@@ -100,8 +100,8 @@ func (g *DaemonGroup) Add(ctx context.Context, child Child) error {
 	}
 	var l childLists
 	l.add("", child)
-	_, err := apiDaemonSupervisorAdd(ctx, g.node, g.name, l.names, l.kinds, l.restarts, l.tags, l.where, l.settings,
-		g.life)
+	_, err := apiDaemonSupervisorAdd(ctx, g.node, g.name, l.names, l.kinds,
+		apiSupervisorAddOptions{restarts: l.restarts, tags: l.tags, where: l.where, settings: l.settings, life: g.life})
 	return err
 }
 
@@ -115,27 +115,27 @@ func (g *DaemonGroup) Remove(ctx context.Context, child string) error {
 
 // Link links two daemons: when one exits for any reason but "normal", so does the other.
 func (h *DaemonHandle) Link(ctx context.Context, other string) error {
-	return apiDaemonLink(ctx, h.node, h.name, other, false, h.life, 0)
+	return apiDaemonLink(ctx, h.node, h.name, other, apiDaemonLinkOptions{life: h.life})
 }
 
 // LinkTrapping is like Link, but this daemon gets OnExit instead of exiting.
 func (h *DaemonHandle) LinkTrapping(ctx context.Context, other string) error {
-	return apiDaemonLink(ctx, h.node, h.name, other, true, h.life, 0)
+	return apiDaemonLink(ctx, h.node, h.name, other, apiDaemonLinkOptions{trap: true, life: h.life})
 }
 
 // Unlink removes a link in both directions.
 func (h *DaemonHandle) Unlink(ctx context.Context, other string) error {
-	return apiDaemonUnlink(ctx, h.node, h.name, other, h.life, 0)
+	return apiDaemonUnlink(ctx, h.node, h.name, other, apiFleetOptions{life: h.life})
 }
 
 // Monitor calls this daemon's OnExit when the other exits.
 func (h *DaemonHandle) Monitor(ctx context.Context, other string) error {
-	return apiDaemonMonitor(ctx, h.node, h.name, other, h.life, 0)
+	return apiDaemonMonitor(ctx, h.node, h.name, other, apiFleetOptions{life: h.life})
 }
 
 // Demonitor removes a monitor.
 func (h *DaemonHandle) Demonitor(ctx context.Context, other string) error {
-	return apiDaemonDemonitor(ctx, h.node, h.name, other, h.life, 0)
+	return apiDaemonDemonitor(ctx, h.node, h.name, other, apiFleetOptions{life: h.life})
 }
 
 // Kill makes the daemon exit with the reason "killed". Its state is kept.
@@ -148,14 +148,6 @@ func (h *DaemonHandle) Resume(ctx context.Context) error {
 	return apiDaemonResume(ctx, h.node, h.name, h.life)
 }
 
-// A DaemonExitInfo is one exit of a daemon.
-type DaemonExitInfo struct {
-	Name    string
-	Reason  string // "normal", "error", "shutdown", "killed", "linked", "lost" or "stopped"
-	Message string
-	Count   uint64 // counts the daemon's exits, from 1
-}
-
 // Exits monitors the daemon from this program. If it has exited, that exit comes first; the last is "stopped". The
 // context applies only to opening the stream.
 func (h *DaemonHandle) Exits(ctx context.Context) (*Stream[DaemonExitInfo], error) {
@@ -165,8 +157,6 @@ func (h *DaemonHandle) Exits(ctx context.Context) (*Stream[DaemonExitInfo], erro
 	}
 	return newStream(func(ctx context.Context) ([]DaemonExitInfo, error) {
 		exits, err := apiDaemonExitsNext(ctx, handle)
-		return convertAll(exits, func(e apiDaemonExit) DaemonExitInfo {
-			return DaemonExitInfo{Name: e.name, Reason: e.reason, Message: e.message, Count: e.count}
-		}), err
+		return convertAll(exits, toDaemonExitInfo), err
 	}, handle.close), nil
 }

@@ -5,26 +5,7 @@ package aspen
 import (
 	"context"
 	"strings"
-	"time"
 )
-
-// A JobEvent is an entry of a job's history.
-type JobEvent struct {
-	Time    time.Time
-	Attempt uint32 // 0 for a signal or a child's outcome that has not been received
-	// Kind is attempt, failure, step, retry, compensation, sleep, version, wait, signal, timeout, child, call, send,
-	// result or error.
-	Kind  string
-	Name  string // of the step, version or signal, or the child's id
-	Value Body   // of a failure, a retry or an error, its text
-}
-
-// A JobWait is something that a workflow waits for.
-type JobWait struct {
-	Kind  string    // signal, sleep, child, call or retry
-	Name  string    // of the signal or the step, the child's id, or the actor and its method
-	Until time.Time // its deadline or the time of the next try; zero without one
-}
 
 // Find returns the retained job of a kind that was submitted with dedupID, or nil.
 func (j *Jobs) Find(ctx context.Context, kind, dedupID string) (*Job, error) {
@@ -48,15 +29,13 @@ func (j *Job) Signal(ctx context.Context, name string, value any) error {
 // History returns the steps, signals, sleeps, children and attempts of the job's current run, oldest first.
 func (j *Job) History(ctx context.Context) ([]JobEvent, error) {
 	events, err := apiJobsHistory(ctx, j.node, j.ID)
-	return convertAll(events, func(e apiJobsEvent) JobEvent {
-		return JobEvent{jobTime(e.timeMs), e.attempt, e.kind, e.name, Body{e.data, e.json}}
-	}), err
+	return convertAll(events, toJobEvent), err
 }
 
 // Waits returns up to 64 things that a workflow waits for.
 func (j *Job) Waits(ctx context.Context) ([]JobWait, error) {
 	waits, err := apiJobsWaits(ctx, j.node, j.ID)
-	return convertAll(waits, func(w apiJobsWait) JobWait { return JobWait{w.kind, w.name, jobTime(w.untilMs)} }), err
+	return convertAll(waits, toJobWait), err
 }
 
 // Get reports whether a workflow has published the value name with Workflow.Set, and stores it as Body.Decode does; a

@@ -288,7 +288,7 @@ func TestWorkflowCallsActorsSignalsOthersAndPublishesValues(t *testing.T) {
 func TestWorkflowFinishesARunOfAnEarlierRelease(t *testing.T) {
 	c := newFlowCase(t)
 	job := c.submit("flow")
-	old := must(apiJobsWork(c.ctx, c.node, "flow", 1, 0, nil, true, false, false, false, false, "", ""))
+	old := must(apiJobsWork(c.ctx, c.node, "flow", JobWorkerOptions{Concurrency: 1}, apiJobsWorkOptions{workflow: true}))
 	requests := make(chan apiJobsRequest, 4)
 	go receive("an old worker", old, apiJobsWorkerNext, func(request apiJobsRequest) { requests <- request })
 	token := (<-requests).token

@@ -91,14 +91,29 @@ def parse_fields(module: model.Module, table: Table, key: str, types: set[str]) 
     enums = {enum.name: enum for enum in module.enums}
     limits = {limit.name.lower(): limit for limit in module.limits}
     fields = []
-    for name, row in table.rows(key, "type doc limit only"):
+    for name, row in table.rows(key, "type doc limit only alias public_doc view nullable choices internal"):
         kind = row.choice("type", types | enums.keys())
         if (kind == "duration") != name.endswith("_ns"):
             row.fail("the names of durations, and no others, end in _ns")
         if "limit" in row.data and not kind.startswith("bytes"):
             row.fail("only bytes take a 'limit'")
-        only = tuple(row.get("only", list, []))
-        fields.append(model.Field(name, kind, row.doc(""), enums.get(kind), row.lookup("limit", limits), only))
+        field = model.Field(
+            name=name,
+            type=kind,
+            doc=row.doc(""),
+            enum=enums.get(kind),
+            limit=row.lookup("limit", limits),
+            only=tuple(row.get("only", list, [])),
+            alias=row.get("alias", str, ""),
+            public_doc=row.get("public_doc", str, row.doc("")),
+            view=row.choice("view", model.VIEWS) if "view" in row.data else "",
+            nullable=tuple(row.known("binding", each, ("python", "node")) for each in row.get("nullable", list, [])),
+            choices=tuple(row.get("choices", list, [])),
+            internal=row.get("internal", bool, False),
+        )
+        if field.view and kind not in model.VIEWS[field.view]:
+            row.fail(f"the view '{field.view}' does not fit the type '{kind}'")
+        fields.append(field)
     require_unique(table.where, "name", (name for field in fields for name in field.c_names()))
     return fields
 
@@ -114,6 +129,18 @@ def check_shape(op: model.Operation, table: Table) -> None:
         table.fail("'options' is missing")
     if op.shape == "answer" and (op.options or op.result or not op.args or op.args[0].type != "u64"):
         table.fail("an answer has no 'options' or 'result', and its first argument is the request's u64 id")
+    if op.shape == "answer" and op.named:
+        table.fail("an answer has no options, so it cannot be 'named'")
+
+
+def parse_unbound(operation: Table) -> dict[str, str]:
+    table = Table(f"{operation.where}.unbound", operation.get("unbound", dict, {}), " ".join(["all", *model.BINDINGS]))
+    reasons: dict[str, str] = {}
+    for key in table.data:
+        if not (reason := table.get(key, str).strip()):
+            table.fail(f"'{key}' needs a reason")
+        reasons |= dict.fromkeys(model.BINDINGS if key == "all" else [key], reason)
+    return reasons
 
 
 def parse_operation(
@@ -145,6 +172,8 @@ def parse_operation(
         submit=table.get("submit", str, "submit"),
         shortcut=table.get("shortcut", str, ""),
         default_timeout=table.get("default_timeout", str, ""),
+        named=table.get("named", bool, module.named and on_node),
+        unbound=parse_unbound(table),
     )
     check_shape(op, table)
     for field in op.inputs:
@@ -160,7 +189,7 @@ def parse_module(path: Path, errors: list[str], shared: list[model.Options]) -> 
         data = tomllib.loads(path.read_text(encoding="utf-8-sig"))
     except ValueError as error:
         raise GeneratorError(f"{path.name}: {error}") from None
-    top = Table(path.name, data, "title doc class includes limits enums records handles options operations")
+    top = Table(path.name, data, "title doc class includes named limits enums records handles options operations")
     module = model.Module(
         name=top.identifier(path.stem),
         title=top.get("title", str),
@@ -179,17 +208,29 @@ def parse_module(path: Path, errors: list[str], shared: list[model.Options]) -> 
         records=[],
         options=[],
         operations=[],
+        named=top.get("named", bool, False),
     )
-    for name, table in top.sections("records", "doc engine fields"):
+    for name, table in top.sections("records", "doc engine fields public tuple_size go_alias"):
         fields = parse_fields(module, table, "fields", model.OUTPUT_TYPES)
-        module.records.append(model.Record(name, table.doc(), table.get("engine", str), fields))
-    for name, table in top.sections("options", "fields cpp_fields engine only"):
+        record = model.Record(
+            name=name,
+            doc=table.doc(),
+            engine=table.get("engine", str),
+            fields=fields,
+            public=table.get("public", str, ""),
+            tuple_size=table.get("tuple_size", int, 0),
+            go_alias=table.get("go_alias", str, ""),
+        )
+        module.records.append(record)
+    for name, table in top.sections("options", "fields cpp_fields engine only go_struct converter"):
         fields = parse_fields(module, table, "fields", model.INPUT_TYPES)
         only = tuple(table.get("only", list, []))
         cpp_fields = tuple(parse_fields(module, table, "cpp_fields", model.INPUT_TYPES))
-        module.options.append(model.Options(name, fields, table.get("engine", str, ""), only, cpp_fields))
+        engine, go_struct = table.get("engine", str, ""), table.get("go_struct", str, "")
+        converter = table.get("converter", bool, False)
+        module.options.append(model.Options(name, fields, engine, only, cpp_fields, go_struct, converter))
     operation_keys = "doc shape engine on args options result errors read_only blocks uncounted essential"
-    operation_keys += " about submit shortcut default_timeout"
+    operation_keys += " about submit shortcut default_timeout named unbound"
     for name, table in top.sections("operations", operation_keys):
         module.operations.append(parse_operation(module, name, table, errors, shared))
     for options in module.options:

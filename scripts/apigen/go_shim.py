@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from .c_header import reader_name
-from .model import Field, Handle, Module, Operation, Record, Records, Result
+from .model import Field, Handle, Module, Operation, Options, Record, Records, Result
 from .output import NOTICE, camel, commas, pascal, text_of, wrap
 
 # For each form: the Go type, the conversion to C and the conversion from C.
@@ -27,6 +27,51 @@ OPTION_CONVERSIONS = {"text": 'in.optionalText("{0}", {0})', "bytes": "in.copied
 
 def go_name(field: Field) -> str:
     return camel(field.name.removesuffix("_ns"))
+
+
+def exported_name(field: Field) -> str:
+    return "".join("ID" if word == "id" else word.title() for word in field.public_name.split("_"))
+
+
+def own_fields(options: Options) -> list[Field]:
+    """The options that no public struct has."""
+    return [field for field in options.fields if field.internal or not options.go_struct]
+
+
+def takes_own_struct(op: Operation) -> bool:
+    """A single option stays a parameter, because it cannot be confused with another."""
+    return op.named and op.options is not None and sum(each in op.option_fields for each in own_fields(op.options)) > 1
+
+
+def struct_type(name: str, fields: list[Field]) -> Iterator[str]:
+    width = max(len(go_name(field)) for field in fields)
+    yield f"type api{name} struct {{"
+    yield from (f"\t{go_name(field):{width}} {TYPES[field.form][0]}" for field in fields)
+    yield "}"
+
+
+def parameter(field: Field) -> str:
+    return f"{go_name(field)} {TYPES[field.form][0]}"
+
+
+def option_parameters(op: Operation) -> Iterator[str]:
+    if not op.options:
+        return
+    if op.options.go_struct:
+        yield f"given {op.options.go_struct}"
+    if takes_own_struct(op):
+        yield f"own api{pascal(op.options.name)}Options"
+    else:
+        yield from (parameter(field) for field in own_fields(op.options) if field in op.option_fields)
+
+
+def option_variables(op: Operation) -> Iterator[str]:
+    for field in op.option_fields:
+        if op.options and field not in own_fields(op.options):
+            convert = "apiUnixMs" if field.view == "time" else TYPES[field.form][0]
+            yield f"\t{go_name(field)} := {convert}(given.{exported_name(field)})"
+        elif takes_own_struct(op):
+            yield f"\t{go_name(field)} := own.{go_name(field)}"
 
 
 def c_values(field: Field) -> list[str]:
@@ -63,10 +108,11 @@ def operation(op: Operation) -> Iterator[str]:
     target, kind, node = "node", "Node", "node"
     if op.on != "node":
         target, kind, node = "handle", f"api{pascal(op.on)}", "handle.node"
-    parameters = commas(f"{target} *{kind}", *(f"{go_name(field)} {TYPES[field.form][0]}" for field in op.inputs))
+    parameters = commas(f"{target} *{kind}", *map(parameter, op.args), *option_parameters(op))
     returned = f"(result {result_type(op.result)}, err error)" if op.result else "error"
     yield "\n" + wrap(f"{name} {op.doc[0].lower()}{op.doc[1:]}", "// ")
     yield f"func {name}({'ctx context.Context, ' if op.options else ''}{parameters}) {returned} {{"
+    yield from option_variables(op)
     yield f"\tvar in apiInputs\n\tdefer in.release({target})"
     for field in op.inputs:
         conversion = TYPES[field.form][1]
@@ -89,10 +135,9 @@ def operation(op: Operation) -> Iterator[str]:
 
 def record_type(record: Record) -> Iterator[str]:
     name = pascal(record.name)
-    width = max(len(go_name(field)) for field in record.fields)
-    yield f"\n{wrap(record.doc, '// ')}\ntype api{name} struct {{"
-    yield from (f"\t{go_name(field):{width}} {TYPES[field.form][0]}" for field in record.fields)
-    yield f"}}\n\nfunc apiCopy{name}(from *C.aspen_{record.name}_t, texts *apiTexts) api{name} {{"
+    yield "\n" + wrap(record.doc, "// ")
+    yield from struct_type(name, record.fields)
+    yield f"\nfunc apiCopy{name}(from *C.aspen_{record.name}_t, texts *apiTexts) api{name} {{"
     yield f"\treturn api{name}{{"
     texts = [field for field in record.fields if field.form == "text"]
     for field in record.fields:
@@ -116,6 +161,9 @@ def source(module: Module) -> str:
     body = [f"\nconst api{pascal(each.name)} = {each.number} // {each.doc}" for each in module.constants]
     body += [line for record in module.records for line in record_type(record)]
     body += [line for handle in module.handles for line in handle_type(handle)]
+    for options in module.options:
+        if any(op.options is options and takes_own_struct(op) for op in module.operations):
+            body += ["", *struct_type(f"{pascal(options.name)}Options", own_fields(options))]
     body += [line for op in module.operations for line in operation(op)]
     uses = ("context.Context", "runtime.KeepAlive", "time.Duration", "unsafe.Pointer")
     imports = [f'\t"{use.partition(".")[0]}"' for use in uses if any(use in line for line in body)]

@@ -23,6 +23,19 @@ FORMS = {
 INPUT_TYPES = FORMS.keys() - {"node_list"}
 OUTPUT_TYPES = FORMS.keys() - {"required_node", "error_text", "bytes_as_list", "bytes_list"}
 
+BINDINGS = ("python", "node", "go")
+
+# How the bindings can present a field other than by its type, and the types that each view fits.
+VIEWS = {
+    "time": {"i64", "duration"},  # a date; the field counts milliseconds or nanoseconds from the Unix epoch
+    "int": {"i64"},  # the language's ordinary integer
+    "bigint": {"u64"},  # a member of a record that Node keeps as a bigint
+    "clamped": {"u32"},  # Node lowers a value that does not fit, instead of refusing it
+    "delay": {"duration"},  # 0 is allowed, and means no delay
+    "backoff": {"duration"},  # 0 is allowed, and means the shortest time instead of the default
+    "payload": {"bytes"},  # a value that hand-written code decodes, by the record's member `json`
+}
+
 # The shapes of operations, and what each adds to an operation's documentation.
 SHAPES = {
     "unary": "",
@@ -50,6 +63,11 @@ class Enum:
     engine: str
     values: list[Constant]
 
+    @property
+    def numbers(self) -> dict[str, int]:
+        """By the names that users write."""
+        return {value.name.lower().removeprefix(f"{self.name}_"): value.number for value in self.values}
+
 
 @dataclass(frozen=True)
 class Field:
@@ -61,6 +79,17 @@ class Field:
     enum: Enum | None = None
     limit: Constant | None = None
     only: tuple[str, ...] = ()  # of an option: the operations that use it; empty: as its table says
+    alias: str = ""  # its released name in the bindings, without a unit
+    public_doc: str = ""  # replaces `doc` in the bindings
+    view: str = ""  # one of VIEWS
+    nullable: tuple[str, ...] = ()  # the bindings in which None or null stands for its empty value
+    choices: tuple[str, ...] = ()  # of a record's text: all its values, for TypeScript
+    internal: bool = False  # only the binding's own code sets or reads it, unconverted
+
+    @property
+    def public_name(self) -> str:
+        name = self.name.removesuffix("_ns")
+        return self.alias or (name.removesuffix("_ms") if self.view == "time" else name)
 
     @property
     def form(self) -> str:
@@ -83,6 +112,22 @@ class Record:
     doc: str
     engine: str
     fields: list[Field]
+    public: str = ""  # the name of its generated type in the bindings; empty: it has none
+    tuple_size: int = 0  # in Python it is a named tuple of so many fields, and later ones are attributes
+    go_alias: str = ""  # its released name in Go, if that differs
+
+    @property
+    def public_fields(self) -> list[Field]:
+        return [field for field in self.fields if not field.internal]
+
+    @property
+    def payloads(self) -> list[Field]:
+        return [field for field in self.fields if field.view == "payload"]
+
+    @property
+    def is_all_public(self) -> bool:
+        """Whether a named operation can return the public type, because hand-written code needs no other field."""
+        return bool(self.public) and self.public_fields == self.fields
 
 
 @dataclass(frozen=True)
@@ -123,6 +168,12 @@ class Options:
     engine: str  # the C++ struct in which the engine takes them; empty: one parameter each
     only: tuple[str, ...] = ()  # the operations that use the fields; empty: all
     cpp_fields: tuple[Field, ...] = ()  # further members in C++, which aspen.hpp reads and the engine does not get
+    go_struct: str = ""  # the hand-written Go struct that has the public fields
+    converter: bool = False  # Python and Node get a function that converts the public fields ahead of a call
+
+    @property
+    def public_fields(self) -> list[Field]:
+        return [field for field in self.fields if not field.internal]
 
     @property
     def c_name(self) -> str:
@@ -148,6 +199,8 @@ class Operation:
     submit: str  # the method of capi::ModuleCall that starts it
     shortcut: str  # a function of capi with the same parameters, which returns true if it has done the call
     default_timeout: str  # a C++ constant; empty: that of all calls
+    named: bool  # the bindings get a function that takes its options by name
+    unbound: dict[str, str]  # for each binding that lacks it, the reason
 
     @property
     def waits(self) -> bool:
@@ -179,6 +232,7 @@ class Module:
     handles: list[Handle]
     options: list[Options]
     operations: list[Operation]
+    named: bool  # the default for its operations on a node
 
     @property
     def constants(self) -> list[Constant]:
@@ -188,3 +242,11 @@ class Module:
     def readers(self) -> list[Records]:
         """The distinct record results of the operations; each gets a function that reads it."""
         return list({op.result.name: op.result for op in self.operations if isinstance(op.result, Records)}.values())
+
+
+def named_operations(modules: list[Module], binding: str) -> list[Operation]:
+    return [op for module in modules for op in module.operations if op.named and binding not in op.unbound]
+
+
+def public_records(modules: list[Module]) -> list[Record]:
+    return [record for module in modules for record in module.records if record.public]

@@ -23,6 +23,10 @@ def camel(name: str) -> str:
     return name[0] + pascal(name)[1:]
 
 
+def sentence(phrase: str) -> str:
+    return f"{phrase[0].upper()}{phrase[1:]}."
+
+
 def commas(*items: str) -> str:
     return ", ".join(items)
 

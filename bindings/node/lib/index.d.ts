@@ -36,6 +36,7 @@ import type { Docs } from './types/docs.js';
 import type { Plugins } from './types/plugin.js';
 import type { SecretsMethods } from './types/secrets.js';
 import type { SqlMethods } from './types/sql.js';
+import type { MaintenanceMethods } from './types/maintenance.js';
 import type { StoreMethods } from './types/store.js';
 import type { Wasm } from './types/wasm.js';
 import type { Registry } from './types/registry.js';
@@ -86,6 +87,7 @@ export * from './types/secrets.js';
 export * from './types/sql.js';
 export * from './types/wasm.js';
 export * from './types/registry.js';
+export * from './types/maintenance.js';
 export * from './types/mesh.js';
 export * from './types/paths.js';
 export * from './types/monitor.js';
@@ -104,6 +106,9 @@ export * from './types/typed_stream.js';
 export type Bytes = string | Uint8Array;
 
 export type ErrorCode = errorTable.ErrorName;
+
+/** The cause of an error. Later releases may add others. */
+export type ErrorReason = errorTable.ErrorReason;
 export type ErrorInfo = errorTable.ErrorInfo;
 
 /** The error table: every code with its number, default texts and meanings. */
@@ -117,6 +122,8 @@ export class AspenError extends Error {
   readonly code: ErrorCode | 'CONFLICT' | 'UNKNOWN';
   /** The code as a number, the same in every language. */
   readonly number: number;
+  /** The cause, such as "disk_full" or "quota"; null if the code says all that is known. */
+  readonly reason: ErrorReason | null;
   /** Whether a failed change can have taken effect: certainly not (now or later), or maybe. */
   readonly applied: 'no' | 'maybe';
   /** Whether the same call may succeed later without anything being changed. */
@@ -489,11 +496,13 @@ export class Node {
    * what was acknowledged before the call; with `stale`, what the nearest member has. Any node can be asked, while the
    * network goes on; without `timeoutMs` it takes as long as it takes. A new node begins with it: `restoreFrom`. Fails
    * with ALREADY_EXISTS (something is in the directory), IO, CORRUPT, OVERLOADED, PERMISSION_DENIED. With an erasure
-   * `code` such as "4+2", each file is written as shards.
+   * `code` such as "4+2", each file is written as shards. `omitStores` leaves out those named stores and their logs.
    */
   backup(
     target: string | number,
-    options?: CallOptions & { stale?: boolean | undefined, code?: string | undefined },
+    options?: CallOptions & {
+      stale?: boolean | undefined, code?: string | undefined, omitStores?: readonly string[] | undefined,
+    },
   ): Promise<BackupManifest>;
   /**
    * Completes operations in flight with SHUTDOWN, hands leadership on, closes the data, and waits for what the state
@@ -509,7 +518,7 @@ export class Node {
 
 export interface Node
   extends ChannelMethods, EventLogMethods, MonitorMethods, LockMethods, NumberMethods, QueueMethods, RevocationMethods,
-    ConnectionMethods, InterceptorMethods, RpcMethods, SecretsMethods, SqlMethods, StoreMethods {
+    ConnectionMethods, InterceptorMethods, MaintenanceMethods, RpcMethods, SecretsMethods, SqlMethods, StoreMethods {
   /** Signs up to 4 MiB with this node's key, for `verifySignature` with the same `purpose`. */
   sign(purpose: string, data: Bytes, options?: CallOptions): Promise<Buffer>;
   readonly blobs: Blobs;

@@ -8,6 +8,7 @@ const { run, text } = require('./call.js');
 const { refuseInDaemon } = require('./daemons/daemon_event.js');
 const { invoke } = require('./base/operation.js');
 const { warnUnknown } = require('./base/options.js');
+const { texts } = require('./base/values.js');
 
 const QUOTA_SIZE = 7;
 
@@ -66,8 +67,8 @@ async function backup(handle, target, options) {
     throw new RangeError('target must be a directory, or a descriptor above 0');
   }
   const rest = descriptor ? [undefined, target] : [text(target, 'target'), 0];
-  const { timeoutMs, signal, stale, code = '' } = checkOptions(options);
-  rest.push(text(code, 'code'));
+  const { timeoutMs, signal, stale, code = '', omitStores = [] } = checkOptions(options);
+  rest.push(text(code, 'code'), texts(omitStores, 'omitStores'));
   return JSON.parse(await runOn(handle, { timeoutMs, signal, stale }, (...call) => native.backup(...call, ...rest)));
 }
 

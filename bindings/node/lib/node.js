@@ -9,6 +9,8 @@ const channels = require('./messaging/channel.js');
 const typedStreams = require('./messaging/typed_stream.js');
 const { openBus } = require('./messaging/bus.js');
 const { handOver } = require('./daemons/supervision.js');
+const named = require('./generated/named_gen.js');
+const { refuseInDaemon } = require('./daemons/daemon_event.js');
 const { EventLog, listEventLogs } = require('./event_log/event_log.js');
 const { Memories, Tasks } = require('./event_log/model.js');
 const { openGroup } = require('./group.js');
@@ -237,6 +239,30 @@ class Node extends Stored {
   async backup(target, options) {
     warnUnknown('node.backup', options, 'backup');
     return backup(this.#handle, target, options);
+  }
+
+  async storeRestore(name, dir, options) {
+    refuseInDaemon();
+    return named.storeRestore(this.#handle, name, dir, options);
+  }
+
+  async eventLogRestore(name, dir, options) {
+    refuseInDaemon();
+    return named.eventLogRestore(this.#handle, name, dir, options);
+  }
+
+  async upgradeHold(options) {
+    refuseInDaemon();
+    return named.upgradeHold(this.#handle, options);
+  }
+
+  async upgradeFinish(options) {
+    refuseInDaemon();
+    return named.upgradeFinish(this.#handle, options);
+  }
+
+  async upgradeStatus(options) {
+    return named.upgradeStatus(this.#handle, options);
   }
 
   eventLog(name) {

@@ -30,18 +30,6 @@ namespace {
 
 // ---- nodes
 
-// An array of strings for the C API. `pointers` ends in a null pointer, so its data() is never null.
-struct TextList {
-  explicit TextList(const Napi::Array& given) : texts(given.Length()), pointers(texts.size() + 1) {
-    for (uint32_t i = 0; i < texts.size(); ++i) {
-      texts[i] = get_text(given.Get(i)).value_or("");
-      pointers[i] = texts[i].c_str();
-    }
-  }
-  std::vector<std::string> texts;
-  std::vector<const char*> pointers;
-};
-
 // open({mode, dir, listen, advertise, ticket, restoreFrom, openTimeoutNs, heartbeatNs, electionNs,
 // historyRevisions, historyNs, deadVoterNs, journalSegmentBytes, cacheBytes, clockDriftPpmMax, leaseReads,
 // memberReads, tags, keyFile, capabilities, relay, relayBytesPerSecond, nat, portMapping, mdns, dhtBootstrap,
@@ -395,6 +383,11 @@ Napi::Value limits(Info info) {
   return table;
 }
 
+Napi::Value error_reason(Info info) {
+  const std::string message = info[1].ToString();
+  return Napi::String::New(info.Env(), aspen_error_reason(info[0].ToNumber(), message.c_str()));
+}
+
 Napi::Object init(Napi::Env env, Napi::Object exports) {
   env.SetInstanceData<Instance>(new Instance(env));
   add_function(exports, "open", open);
@@ -434,6 +427,7 @@ Napi::Object init(Napi::Env env, Napi::Object exports) {
   add_function(exports, "logPipe", log_pipe);
   add_function(exports, "logToStderr", log_to_stderr);
   add_function(exports, "limits", limits);
+  add_function(exports, "errorReason", error_reason);
   exports.Set("version", aspen_version());
   return exports;
 }

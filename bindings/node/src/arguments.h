@@ -9,6 +9,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "instance.h"
 
@@ -39,6 +40,18 @@ std::optional<std::string> get_text(const Napi::Value& value);
 void set_bytes(const Napi::Object& object, const char* name, const void*& data, size_t& size);
 // {prefix, start, end, continuation, limit, reverse, keysOnly, revision, stalenessNs}; it borrows the bytes.
 aspen_range_options_t get_range(const Napi::Object& object);
+
+// An array of strings for the C API. `pointers` ends in a null pointer, so its data() is never null.
+struct TextList {
+  explicit TextList(const Napi::Array& given) : texts(given.Length()), pointers(texts.size() + 1) {
+    for (uint32_t i = 0; i < texts.size(); ++i) {
+      texts[i] = get_text(given.Get(i)).value_or("");
+      pointers[i] = texts[i].c_str();
+    }
+  }
+  std::vector<std::string> texts;
+  std::vector<const char*> pointers;
+};
 
 // The first arguments of every call on a node: its handle, a tag, timeoutNs, consistency. A write may
 // give a fence, [name, token], in place of the last.

@@ -7,10 +7,10 @@
 
 namespace {
 
-// backup(node, tag, timeoutNs, consistency, dir or undefined, descriptor, code)
+// backup(node, tag, timeoutNs, consistency, dir or undefined, descriptor, code, omitStores)
 Napi::Value backup(Info info) {
   auto call = Call::from(info);
-  if (!call) return type_error(info.Env(), "backup: arguments");
+  if (!call || !info[7].IsArray()) return type_error(info.Env(), "backup: arguments");
   auto dir = get_text(info[4]);
   aspen_backup_options_t options;
   aspen_backup_options_init(&options, sizeof options);
@@ -19,6 +19,9 @@ Napi::Value backup(Info info) {
   options.stream = static_cast<int32_t>(get_integer(info[5]));
   const std::string code = get_text(info[6]).value_or("");
   options.code = code.c_str();
+  const TextList omitted(info[7].As<Napi::Array>());
+  options.omit_stores = omitted.pointers.data();
+  options.omit_stores_count = omitted.texts.size();
   return call->start(info.Env(), convert_text, aspen_backup, dir ? dir->c_str() : nullptr, &options);
 }
 

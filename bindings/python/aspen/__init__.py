@@ -27,6 +27,22 @@ from . import _native, aio
 from . import tuple as tuple
 from ._admin._admin import Admin
 from ._admin._admin_calls import AuditEntry, ForcedAction, ForceOptions, ObjectInfo, OperatorKey, Operators
+from ._api_gen import (
+    DaemonExit,
+    DaemonGroupInfo,
+    DaemonMember,
+    HookInfo,
+    HostInfo,
+    JobEvent,
+    JobFailure,
+    JobInfo,
+    JobKindInfo,
+    JobLogLine,
+    JobWait,
+    Restored,
+    ScheduleInfo,
+    UpgradeState,
+)
 from ._app._app import App
 from ._app._running import RunningApp
 from ._kv._batch import NestedBatch
@@ -67,7 +83,7 @@ from ._kv._directory import Directory
 from ._event_log._event_log import EventLog, LogReader
 from ._event_log._event_log_calls import Appended, EventLogInfo, EventLogSettings, EventRecord, LogRecovery
 from ._base._fence import Fence
-from ._daemons._fleet import Child, DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo, Supervisor
+from ._daemons._fleet import Child, Supervisor
 from ._event_log._fold import Fold, FoldWatch, Memories, ModelWatch, Tasks
 from ._event_log._fold_calls import FoldInfo, FoldOptions, FoldUpdate
 from ._groups._group import Group
@@ -76,17 +92,7 @@ from ._jobs._flow import FlowHandle, Workflow
 from ._jobs._flow_base import Selected
 from ._jobs._flow_steps import StepAttempt, StepError, StepPolicy, current_step
 from ._jobs._job_attempt import JobAttempt, PermanentError, current_job
-from ._jobs._job_calls import (
-    HookInfo,
-    JobEvent,
-    JobFailure,
-    JobInfo,
-    JobKindInfo,
-    JobLogLine,
-    JobOptions,
-    JobWait,
-    ScheduleInfo,
-)
+from ._jobs._job_calls import JobOptions
 from ._jobs._jobs import Job, Jobs
 from ._node._keeping import Quota
 from ._node._keeping import Problem, Verification
@@ -454,6 +460,7 @@ __all__ = [
     "ReplicatedSet",
     "Revocation",
     "RevokedMember",
+    "Restored",
     "Revision",
     "RunningApp",
     "Scope",
@@ -488,6 +495,7 @@ __all__ = [
     "TypedMessage",
     "Unavailable",
     "Unsupported",
+    "UpgradeState",
     "Verification",
     "Wasm",
     "WasmDeployment",

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "api.h"
 #include "c_call.h"
 
 namespace aspen::python {
@@ -26,13 +27,17 @@ py::list quotas(const Op& op) {
 }
 
 Op backup(Node& node, const std::optional<std::string>& dir, int stream, const std::string& code,
-          int32_t consistency, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+          const std::vector<py::str>& omit_stores, int32_t consistency, int64_t timeout_ns, Queue* queue,
+          uint64_t tag) {
   aspen_backup_options_t options;
   aspen_backup_options_init(&options, sizeof options);
   options.consistency = consistency;
   options.timeout_ns = timeout_ns;
   options.stream = stream;
   options.code = code.c_str();
+  const std::vector<const char*> omitted = c_text_list("omit_stores", omit_stores);
+  options.omit_stores = omitted.data();
+  options.omit_stores_count = omitted.size();
   return start_op(C_FUNCTION(aspen_backup), {queue, tag}, node, dir, &options);
 }
 

@@ -33,7 +33,7 @@ const KNOWN = {
   removeMember: [...CALL, 'force'],
   openGroup: [...CALL, 'found', 'key'],
   groupQuery: [...CALL, 'local'],
-  backup: [...CALL, 'stale', 'code'],
+  backup: [...CALL, 'stale', 'code', 'omitStores'],
   node: [
     ...CALL, 'dir', 'listen', 'ticket', 'advertise', 'tags', 'keyFile', 'restoreFrom', 'heartbeatMs', 'electionMs',
     'historyRevisions', 'historyMs', 'deadVoterMs', 'journalSegmentBytes', 'cacheBytes', 'clockDriftPpm',

@@ -6,18 +6,13 @@ const { nanoseconds, text } = require('../call.js');
 const { refuseInDaemon } = require('../daemons/daemon_event.js');
 const { allPages } = require('../jobs/jobs.js');
 const { invoke, knownOptions } = require('../base/operation.js');
+const { texts } = require('../base/values.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
 
 /** @type {(action: api.ForcedAction) => aspen.ForcedAction} */
 const toForced = (action) => ({ ...action, daemonsTotal: Number(action.daemonsTotal) });
-
-/** @type {(items: readonly string[], what: string) => string[]} */
-function texts(items, what) {
-  if (!Array.isArray(items)) throw new TypeError(`${what} must be an array of strings`);
-  return Array.from(items, (item) => text(item, `one of the ${what}`));
-}
 
 /** @implements {aspen.Admin} */
 class Admin {

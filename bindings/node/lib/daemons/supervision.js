@@ -2,12 +2,14 @@
 'use strict';
 
 const api = require('../generated/api_gen.js');
-const { bytes, count, nanoseconds, text } = require('../call.js');
+const named = require('../generated/named_gen.js');
+const { nanoseconds, text } = require('../call.js');
 const { refuseInDaemon } = require('./daemon_event.js');
 const { AspenError } = require('../error.js');
 const { sending } = require('../monitoring/interceptors.js');
-const { headerList, invoke, knownOptions, tagList } = require('../base/operation.js');
+const { knownOptions, tagList } = require('../base/operation.js');
 const { Reader } = require('../base/reader.js');
+const { positive } = require('../base/values.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -23,18 +25,6 @@ const lives = new WeakMap();
 
 /** @type {(daemon: object | string) => bigint} */
 const lifeOf = (daemon) => (typeof daemon === 'string' ? 0n : lives.get(daemon) ?? 0n);
-
-/** @type {(group: api.DaemonGroup) => aspen.DaemonGroupInfo} */
-const toGroupInfo = ({ name, kind, size, failure }) => ({ name, kind, size, failure });
-
-/** @type {(host: api.HostInfo) => aspen.HostInfo} */
-const toHost = (host) => ({ ...host, daemons: Number(host.daemons) });
-
-/** @type {(value: number, what: string) => number} */
-function positive(value, what) {
-  if (!(count(value, what) > 0)) throw new RangeError(`${what} must be at least 1`);
-  return value;
-}
 
 /** @type {(child: aspen.Child, prefix: string) => string[]} */
 function daemonRow(child, prefix) {
@@ -79,10 +69,12 @@ function childRows(children, prefix) {
   });
 }
 
-/** @type {(children: readonly (aspen.Child | aspen.Supervisor)[]) => string[][]} */
+/** @param {readonly (aspen.Child | aspen.Supervisor)[]} children */
 function childLists(children) {
   const rows = childRows(children, '');
-  return Array.from({ length: 6 }, (_, column) => rows.map((row) => row[column]));
+  const [names, kinds, restarts, tags, where, settings] =
+    Array.from({ length: 6 }, (_, column) => rows.map((row) => row[column]));
+  return { names, kinds, restarts, tags, where, settings };
 }
 
 /** @implements {aspen.DaemonGroup} */
@@ -113,66 +105,60 @@ class DaemonGroup {
 
   /** @type {aspen.DaemonGroup['call']} */
   async call(data, options) {
-    return this.#deliver('daemon_call', api.daemonGroupCall, data, options);
+    return this.#deliver('daemon_call', named.daemonGroupCall, data, options);
   }
 
   /** @type {aspen.DaemonGroup['send']} */
   async send(data, options) {
-    await this.#deliver('daemon_send', api.daemonGroupSend, data, options);
+    await this.#deliver('daemon_send', named.daemonGroupSend, data, options);
   }
 
   /**
    * @template T
    * @param {aspen.OutgoingKind} kind
-   * @param {(...args: Parameters<typeof api.daemonGroupCall>) => Promise<T>} submit
+   * @param {(...args: Parameters<typeof named.daemonGroupCall>) => Promise<T>} submit
    * @param {aspen.Bytes} data
    * @param {aspen.DaemonEventOptions & { key?: aspen.Bytes | undefined }} [options]
    */
   #deliver(kind, submit, data, options) {
-    return sending(this.#owner, { kind, name: this.name }, options, (final, optional) => {
-      const { key = '', headers, ...call } = knownOptions(final, 'key', 'headers');
-      const event = /** @type {const} */ ([bytes(data, 'an event'), bytes(key, 'key')]);
-      return invoke(submit, this.#node, call, this.name, ...event, headerList(headers), optional, this.#life);
-    });
+    return sending(this.#owner, { kind, name: this.name }, options,
+      (final, headersOptional) => submit(this.#node, this.name, data, final, { headersOptional, life: this.#life }));
   }
 
   /** @type {aspen.DaemonGroup['info']} */
   async info(options) {
-    return toGroupInfo(await invoke(api.daemonGroupGet, this.#node, options, this.name, this.#life));
+    return named.toDaemonGroupInfo(await named.daemonGroupGet(this.#node, this.name, options, { life: this.#life }));
   }
 
   /** @type {aspen.DaemonGroup['members']} */
   async members(options) {
-    const members = await invoke(api.daemonGroupMembers, this.#node, options, this.name, this.#life);
-    return members.map((member) => ({ ...member, host: member.host || null, exits: Number(member.exits) }));
+    return named.daemonGroupMembers(this.#node, this.name, options, { life: this.#life });
   }
 
   /** @type {aspen.DaemonGroup['resize']} */
   async resize(size, options) {
-    await invoke(api.daemonGroupResize, this.#node, options, this.name, positive(size, 'size'), this.#life);
+    await named.daemonGroupResize(this.#node, this.name, size, options, { life: this.#life });
   }
 
   /** @type {aspen.DaemonGroup['add']} */
   async add(child, options) {
-    const [names, kinds, restarts, tags, where, settings] = childLists([child]);
-    await invoke(
-      api.daemonSupervisorAdd, this.#node, options, this.name, names, kinds, restarts, tags, where, settings,
-      this.#life);
+    const { names, kinds, ...lists } = childLists([child]);
+    await named.daemonSupervisorAdd(this.#node, this.name, names, kinds, options, { ...lists, life: this.#life });
   }
 
   /** @type {aspen.DaemonGroup['remove']} */
   async remove(child, options) {
-    await invoke(api.daemonSupervisorRemove, this.#node, options, this.name, text(child, "a child's name"), this.#life);
+    await named.daemonSupervisorRemove(this.#node, this.name, child, options, { life: this.#life });
   }
 
   /** @type {aspen.DaemonGroup['resume']} */
   async resume(options) {
-    await invoke(api.daemonGroupResume, this.#node, options, this.name, this.#life);
+    await named.daemonGroupResume(this.#node, this.name, options, { life: this.#life });
   }
 
   /** @type {aspen.DaemonGroup['stop']} */
   async stop(options) {
-    await invoke(api.daemonGroupStop, this.#node, options, this.name, this.#life);
+    await named.daemonGroupStop(this.#node, this.name, options, { life: this.#life });
     this.#stopped = true;
   }
 
@@ -203,45 +189,49 @@ class Supervised {
     this.#node = node;
   }
 
+  /** @param {aspen.DaemonHandle | string} other */
+  #lives(other) {
+    return { life: lifeOf(this), otherLife: lifeOf(other) };
+  }
+
   /** @type {aspen.Supervised['link']} */
   async link(other, options) {
-    const { trap = false, ...call } = knownOptions(options, 'trap');
-    await invoke(api.daemonLink, this.#node(), call, this.name, nameOf(other), trap, lifeOf(this), lifeOf(other));
+    await named.daemonLink(this.#node(), this.name, nameOf(other), options, this.#lives(other));
   }
 
   /** @type {aspen.Supervised['unlink']} */
   async unlink(other, options) {
-    await invoke(api.daemonUnlink, this.#node(), options, this.name, nameOf(other), lifeOf(this), lifeOf(other));
+    await named.daemonUnlink(this.#node(), this.name, nameOf(other), options, this.#lives(other));
   }
 
   /** @type {aspen.Supervised['monitor']} */
   async monitor(other, options) {
-    await invoke(api.daemonMonitor, this.#node(), options, this.name, nameOf(other), lifeOf(this), lifeOf(other));
+    await named.daemonMonitor(this.#node(), this.name, nameOf(other), options, this.#lives(other));
   }
 
   /** @type {aspen.Supervised['demonitor']} */
   async demonitor(other, options) {
-    await invoke(api.daemonDemonitor, this.#node(), options, this.name, nameOf(other), lifeOf(this), lifeOf(other));
+    await named.daemonDemonitor(this.#node(), this.name, nameOf(other), options, this.#lives(other));
   }
 
   /** @type {aspen.Supervised['exits']} */
   async exits(options) {
-    const exits = await invoke(api.daemonExitsOpen, this.#node(), options, this.name, lifeOf(this));
+    const exits = await named.daemonExitsOpen(this.#node(), this.name, options, { life: lifeOf(this) });
     return new Reader(
       this.#owner,
-      async (read) => (await invoke(api.daemonExitsNext, exits, read)).map((e) => ({ ...e, count: Number(e.count) })),
+      (read) => named.daemonExitsNext(exits, read),
       () => api.daemonExitsClose(exits),
       options?.signal);
   }
 
   /** @type {aspen.Supervised['kill']} */
   async kill(message, options) {
-    await invoke(api.daemonKill, this.#node(), options, this.name, text(message ?? '', 'message'), lifeOf(this));
+    await named.daemonKill(this.#node(), this.name, message ?? '', options, { life: lifeOf(this) });
   }
 
   /** @type {aspen.Supervised['resume']} */
   async resume(options) {
-    await invoke(api.daemonResume, this.#node(), options, this.name, lifeOf(this));
+    await named.daemonResume(this.#node(), this.name, options, { life: lifeOf(this) });
   }
 }
 
@@ -256,52 +246,31 @@ class Supervising {
 
   /** @type {aspen.Supervising['supervise']} */
   async supervise(name, children, options) {
-    const { strategy = '', restartsMax, periodMs, backoffMs, backoffMaxMs, spread = '', volatile = false, ...call } =
-      knownOptions(options, 'strategy', 'restartsMax', 'periodMs', 'backoffMs', 'backoffMaxMs', 'spread', 'volatile');
-    const [names, kinds, restarts, tags, where, settings] = childLists(children);
-    const group = await invoke(
-      api.daemonSupervise, this.#owner.handle, call, text(name, 'name'), names, kinds,
-      text(strategy, 'strategy'), restartsMax === undefined ? 0 : positive(restartsMax, 'restartsMax'),
-      nanoseconds(periodMs, 'periodMs'), nanoseconds(backoffMs, 'backoffMs'), nanoseconds(backoffMaxMs, 'backoffMaxMs'),
-      restarts, tags, text(spread, 'spread'), volatile, where, settings);
-    return new DaemonGroup(this.#owner, group);
-  }
-
-  /**
-   * @param {typeof api.daemonForkGroup} create
-   * @param {string} source a kind, or the parent
-   * @param {string} name
-   * @param {number} size
-   * @param {aspen.DaemonGroupOptions | undefined} options
-   * @param {bigint} parentLife only forks use it
-   */
-  async #create(create, source, name, size, options, parentLife = 0n) {
-    const { tags, where = '', spread = '', volatile = false, ...call } =
-      knownOptions(options, 'tags', 'where', 'spread', 'volatile');
-    const group = await invoke(
-      create, this.#owner.handle, call, source, text(name, 'name'), positive(size, 'size'), tagList(tags),
-      text(spread, 'spread'), volatile, text(where, 'where'), parentLife);
+    const { names, kinds, ...lists } = childLists(children);
+    const group = await named.daemonSupervise(this.#owner.handle, name, names, kinds, options, lists);
     return new DaemonGroup(this.#owner, group);
   }
 
   /** @type {aspen.Supervising['replicaGroup']} */
   async replicaGroup(kind, name, size, options) {
-    return this.#create(api.daemonReplicaGroup, text(kind, 'kind'), name, size, options);
+    return new DaemonGroup(this.#owner, await named.daemonReplicaGroup(this.#owner.handle, kind, name, size, options));
   }
 
   /** @type {aspen.Supervising['forkGroup']} */
   async forkGroup(parent, name, size, options) {
-    return this.#create(api.daemonForkGroup, nameOf(parent), name, size, options, lifeOf(parent));
+    const parentLife = lifeOf(parent);
+    const group = await named.daemonForkGroup(this.#owner.handle, nameOf(parent), name, size, options, { parentLife });
+    return new DaemonGroup(this.#owner, group);
   }
 
   /** @type {aspen.Supervising['standbyGroup']} */
   async standbyGroup(kind, name, size, options) {
-    return this.#create(api.daemonStandbyGroup, text(kind, 'kind'), name, size, options);
+    return new DaemonGroup(this.#owner, await named.daemonStandbyGroup(this.#owner.handle, kind, name, size, options));
   }
 
   /** @type {aspen.Supervising['group']} */
   async group(name, options) {
-    const group = await invoke(api.daemonGroupGet, this.#owner.handle, options, text(name, 'name'), 0n);
+    const group = await named.daemonGroupGet(this.#owner.handle, name, options);
     return new DaemonGroup(this.#owner, { ...group, life: 0n });
   }
 
@@ -310,27 +279,27 @@ class Supervising {
     /** @type {aspen.DaemonGroupInfo[]} */
     const all = [];
     for (;;) {
-      const page = await invoke(api.daemonGroupList, this.#owner.handle, options, all.at(-1)?.name ?? '');
+      const page = await named.daemonGroupList(this.#owner.handle, all.at(-1)?.name ?? '', options);
       if (page.length === 0) return all;
-      all.push(...page.map(toGroupInfo));
+      all.push(...page.map(named.toDaemonGroupInfo));
     }
   }
 
   /** @type {aspen.Supervising['hosts']} */
   async hosts(options) {
-    return (await invoke(api.hostList, this.#owner.handle, options)).map(toHost);
+    return named.hostList(this.#owner.handle, options);
   }
 
   /** @type {aspen.Supervising['cordon']} */
   async cordon(nodeId, options) {
     refuseInDaemon();
-    await invoke(api.hostCordon, this.#owner.handle, options, text(nodeId, 'nodeId'));
+    await named.hostCordon(this.#owner.handle, nodeId, options);
   }
 
   /** @type {aspen.Supervising['uncordon']} */
   async uncordon(nodeId, options) {
     refuseInDaemon();
-    await invoke(api.hostUncordon, this.#owner.handle, options, text(nodeId, 'nodeId'));
+    await named.hostUncordon(this.#owner.handle, nodeId, options);
   }
 
   /** @type {aspen.Supervising['drain']} */
@@ -338,11 +307,11 @@ class Supervising {
     refuseInDaemon();
     const { progress = () => {}, ...call } = knownOptions(options, 'progress');
     if (typeof progress !== 'function') throw new TypeError('progress must be a function');
-    let host = await invoke(api.hostDrain, this.#owner.handle, call, text(nodeId, 'nodeId'));
+    let host = await named.hostDrain(this.#owner.handle, nodeId, call);
     for (;;) {
-      await progress(toHost(host));
+      await progress({ ...host });
       if (host.state === 'drained') return;
-      host = await invoke(api.hostDrainWait, this.#owner.handle, call, host.id, host.daemons);
+      host = await named.hostDrainWait(this.#owner.handle, host.id, BigInt(host.daemons), call);
     }
   }
 }
@@ -351,6 +320,6 @@ class Supervising {
  * Moves a closing node's daemons. Never rejected: those that do not move restart on other hosts.
  * @type {(owner: Owner) => Promise<unknown>}
  */
-const handOver = (owner) => invoke(api.daemonHandOver, owner.handle, {}).catch(() => {});
+const handOver = (owner) => named.daemonHandOver(owner.handle).catch(() => {});
 
 module.exports = { Supervised, Supervising, handOver, lifeOf };

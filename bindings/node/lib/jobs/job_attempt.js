@@ -87,4 +87,4 @@ class Attempt {
   }
 }
 
-module.exports = { Attempt, PermanentError, currentStep, decodeValue, encodeValue, forbidsRetry, handlers, toDate };
+module.exports = { Attempt, PermanentError, currentStep, decodeValue, encodeValue, forbidsRetry, handlers };

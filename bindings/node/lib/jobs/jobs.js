@@ -1,47 +1,20 @@
 // Jobs, schedules and hooks. See types/jobs.d.ts.
 'use strict';
 
-const { types } = require('node:util');
-const api = require('../generated/api_gen.js');
-const { bytes, count, nanoseconds, text } = require('../call.js');
+const named = require('../generated/named_gen.js');
+const { checkOptions, count, text } = require('../call.js');
 const { Rules, releaseOf } = require('../base/defaults.js');
 const { sending } = require('../monitoring/interceptors.js');
-const { decodeValue, encodeValue, handlers, toDate } = require('./job_attempt.js');
-const { POLICY, count32, policy } = require('./job_policy.js');
+const { decodeValue, encodeValue, handlers } = require('./job_attempt.js');
+const { count32 } = require('../base/values.js');
 const { JobWorker } = require('./job_worker.js');
-const { headerList, invoke, knownOptions, tagList } = require('../base/operation.js');
+const { knownOptions } = require('../base/operation.js');
 const { replyReader } = require('../payload/payload.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
 
 const WORKFLOW_OPTIONS = ['strict', 'replayChecks', 'lossyValues', 'stepValues', 'onWait', 'badSignals'];
-
-/** @type {(options: aspen.CallOptions) => aspen.CallOptions} */
-const callOptions = ({ timeoutMs, signal }) => ({ timeoutMs, signal });
-
-/** @type {(time: Date | undefined, what: string) => bigint} */
-function unixMs(time, what) {
-  if (time === undefined) return 0n;
-  if (!types.isDate(time) || Number.isNaN(time.getTime())) throw new TypeError(`${what} must be a valid Date`);
-  return BigInt(Math.max(time.getTime(), 1));
-}
-
-/** @type {(info: api.JobsInfo, withPayload?: boolean) => aspen.JobInfo} */
-function toInfo({ submittedMs, startedMs, finishedMs, tickMs, payload, json, ...info }, withPayload = false) {
-  return {
-    ...info,
-    state: /** @type {aspen.JobState} */ (info.state),
-    priority: Number(info.priority),
-    worker: info.worker || null,
-    resultBlob: info.resultBlob || null,
-    submitted: new Date(Number(submittedMs)),
-    started: toDate(startedMs),
-    finished: toDate(finishedMs),
-    tick: toDate(tickMs),
-    payload: withPayload ? decodeValue({ data: payload, json }) : undefined,
-  };
-}
 
 /**
  * @template T
@@ -73,23 +46,22 @@ class Job {
     const read = replyReader(returns);
     const waiter = handlers.getStore();
     const { data, json } = await (waiter?.owner === this.#owner && this.id.startsWith(`${waiter.kind}/`)
-      ? invoke(api.jobsWorkerResult, waiter.handle, call, waiter.token, this.id)
-      : invoke(api.jobsResult, this.#owner.handle, call, this.id));
+      ? named.jobsWorkerResult(waiter.handle, waiter.token, this.id, call)
+      : named.jobsResult(this.#owner.handle, this.id, call));
     return read(data, json);
   }
 
   /** @type {aspen.Job['signal']} */
   async signal(name, value, options) {
-    await invoke(api.jobsSignal, this.#owner.handle, options, this.id, text(name, 'name'), ...encodeValue(value));
+    await named.jobsSignal(this.#owner.handle, this.id, name, ...encodeValue(value), options);
   }
 
   /** @type {aspen.Job['history']} */
   async history(options) {
-    const events = await invoke(api.jobsHistory, this.#owner.handle, options, this.id);
-    return events.map(({ timeMs, attempt, kind, name, data, json }) => {
-      const message = ['failure', 'retry', 'error'].includes(kind) ? String(data) : undefined;
-      const value = ['step', 'signal', 'call', 'result'].includes(kind) ? decodeValue({ data, json }) : message;
-      return { time: toDate(timeMs), attempt, kind: /** @type {aspen.JobEvent['kind']} */ (kind), name, value };
+    return (await named.jobsHistory(this.#owner.handle, this.id, options)).map((event) => {
+      const message = ['failure', 'retry', 'error'].includes(event.kind) ? String(event.data) : undefined;
+      const value = ['step', 'signal', 'call', 'result'].includes(event.kind) ? decodeValue(event) : message;
+      return named.toJobEvent(event, value);
     });
   }
 
@@ -97,64 +69,64 @@ class Job {
   async get(name, options) {
     const { returns, ...call } = knownOptions(options, 'returns');
     const read = replyReader(returns);
-    const values = await invoke(api.jobsValues, this.#owner.handle, call, this.id, text(name, 'name'));
+    const values = await named.jobsValues(this.#owner.handle, this.id, name, call);
     const found = values.find((value) => value.name === name);
     return found && read(found.data, found.json);
   }
 
   /** @type {aspen.Job['waits']} */
   async waits(options) {
-    return (await invoke(api.jobsWaits, this.#owner.handle, options, this.id)).map(
-      ({ kind, name, untilMs }) => ({ kind: /** @type {aspen.JobWait['kind']} */ (kind), name, until: toDate(untilMs) }));
+    return named.jobsWaits(this.#owner.handle, this.id, options);
   }
 
   /** @type {aspen.Job['cancel']} */
   async cancel(options) {
-    return (await invoke(api.jobsCancel, this.#owner.handle, options, this.id)).changed;
+    return (await named.jobsCancel(this.#owner.handle, this.id, options)).changed;
   }
 
   /** @type {aspen.Job['retry']} */
   async retry(options) {
-    await invoke(api.jobsRetry, this.#owner.handle, options, this.id);
+    await named.jobsRetry(this.#owner.handle, this.id, options);
   }
 
   /** @type {aspen.Job['failures']} */
   async failures(options) {
-    return (await invoke(api.jobsFailures, this.#owner.handle, options, this.id)).map(
-      ({ timeMs, worker, ...failure }) => ({ ...failure, time: new Date(Number(timeMs)), worker: worker || null }));
+    return named.jobsFailures(this.#owner.handle, this.id, options);
   }
 
   /** @type {aspen.Job['info']} */
   async info(options) {
-    return toInfo(await invoke(api.jobsGet, this.#owner.handle, options, this.id), true);
+    const info = await named.jobsGet(this.#owner.handle, this.id, options);
+    return named.toJobInfo(info, decodeValue({ data: info.payload, json: info.json }));
   }
 
   /** @type {aspen.Job['logs']} */
   async logs(options) {
     const { after = 0, ...call } = knownOptions(options, 'after');
     const seen = BigInt(count(after || undefined, 'after') ?? 0);
-    return (await invoke(api.jobsLogs, this.#owner.handle, call, this.id, seen)).map(
-      ({ number, timeMs, ...line }) => ({ number: Number(number), time: new Date(Number(timeMs)), ...line }));
+    return named.jobsLogs(this.#owner.handle, this.id, seen, call);
   }
 }
 
 /**
- * @param {string} kind
- * @param {unknown[]} payloads
+ * The options of a submission that the generated functions leave to the binding.
  * @param {aspen.SubmitOptions | undefined} options
- * @param {boolean} optional whether the headers are
+ * @param {boolean} headersOptional
  */
-function submitArguments(kind, payloads, options, optional) {
-  const given = knownOptions(options, ...POLICY, 'delayMs', 'dedupId', 'after', 'headers');
-  const { delayMs, dedupId = '', after = [] } = given;
-  if (!Array.isArray(payloads) || !Array.isArray(after)) throw new TypeError('payloads and after must be arrays');
+function internalOptions(options, headersOptional) {
+  const { after = [] } = checkOptions(options);
+  if (!Array.isArray(after)) throw new TypeError('after must be an array');
+  const ids = after.map((job) => text(job instanceof Job ? job.id : job, 'a job id'));
+  return { after: ids, headersOptional, others: ['after'] };
+}
+
+/** @type {(payloads: unknown[]) => [data: Uint8Array[], json: boolean]} */
+function encodeAll(payloads) {
+  if (!Array.isArray(payloads)) throw new TypeError('payloads must be an array');
   const values = Array.from(payloads, encodeValue);
   const json = values.some((value) => value[1]);
   if (values.some((value) => value[1] !== json)) throw new TypeError('payloads must be all bytes or all JSON values');
-  return /** @type {const} */ ([callOptions(given), text(kind, 'kind'),
-    values.map(([data]) => data), json, ...policy(given), delayMs === 0 ? 0 : nanoseconds(delayMs, 'delayMs'),
-    text(dedupId, 'dedupId'), after.map((job) => text(job instanceof Job ? job.id : job, 'a job id')),
-    headerList(given.headers), optional]);
+  return [values.map(([data]) => data), json];
 }
 
 /** @implements {aspen.Jobs} */
@@ -175,8 +147,8 @@ class Jobs {
   async submitMany(kind, payloads, options) {
     return sending(this.#owner, { kind: 'job_submit', name: kind, batch: payloads }, options,
       async (final, optional) => {
-        const args = submitArguments(kind, payloads, final, optional);
-        const jobs = await invoke(api.jobsSubmit, this.#owner.handle, ...args);
+        const internal = internalOptions(final, optional);
+        const jobs = await named.jobsSubmit(this.#owner.handle, kind, ...encodeAll(payloads), final, internal);
         return jobs.map(({ id }) => this.get(id));
       });
   }
@@ -188,18 +160,18 @@ class Jobs {
 
   /** @type {aspen.Jobs['find']} */
   async find(kind, dedupId, options) {
-    const [job] = await invoke(api.jobsLookup, this.#owner.handle, options, text(kind, 'kind'), text(dedupId, 'dedupId'));
+    const [job] = await named.jobsLookup(this.#owner.handle, kind, dedupId, options);
     return job ? this.get(job.id) : null;
   }
 
   /** @type {aspen.Jobs['list']} */
   async *list(options) {
-    const { kind = '', state = '', limit, since, before, order = '', ...call } =
+    const { kind = '', state = '', limit, since, before, order, ...call } =
       knownOptions(options, 'kind', 'state', 'limit', 'since', 'before', 'order');
+    const wanted = { since, before, order, ...call };
     for (let after = '', left = count32(limit, 'limit'); ;) {
-      const page = await invoke(api.jobsFind, this.#owner.handle, call, text(kind, 'kind'), text(state, 'state'),
-        after, left, unixMs(since, 'since'), unixMs(before, 'before'), text(order, 'order'));
-      yield* page.map((info) => toInfo(info));
+      const page = await named.jobsFind(this.#owner.handle, kind, state, after, wanted, { limit: left });
+      yield* page.map((info) => named.toJobInfo(info, undefined));
       if (page.length === 0 || page.length === left) return;
       if (left > 0) left -= page.length;
       after = page[page.length - 1].id;
@@ -208,27 +180,22 @@ class Jobs {
 
   /** @type {aspen.Jobs['pause']} */
   async pause(kind, options) {
-    return (await invoke(api.jobsPause, this.#owner.handle, options, text(kind, 'kind'))).changed;
+    return (await named.jobsPause(this.#owner.handle, kind, options)).changed;
   }
 
   /** @type {aspen.Jobs['resume']} */
   async resume(kind, options) {
-    return (await invoke(api.jobsResume, this.#owner.handle, options, text(kind, 'kind'))).changed;
+    return (await named.jobsResume(this.#owner.handle, kind, options)).changed;
   }
 
   /** @type {aspen.Jobs['purge']} */
   async purge(kind, options) {
-    const { state = '', before, ...call } = knownOptions(options, 'state', 'before');
-    return Number((await invoke(api.jobsPurge, this.#owner.handle, call, text(kind, 'kind'), text(state, 'state'),
-      unixMs(before, 'before'))).jobs);
+    return Number((await named.jobsPurge(this.#owner.handle, kind, options)).jobs);
   }
 
   /** @type {aspen.Jobs['kinds']} */
   async kinds(options) {
-    /** @type {api.JobsKindInfo[]} */
-    const all = await allPages((last) => invoke(api.jobsKinds, this.#owner.handle, options, last?.name ?? ''));
-    return all.map(({ name, paused, ...counts }) => /** @type {aspen.JobKindInfo} */ (
-      { name, ...Object.fromEntries(Object.entries(counts).map(([state, jobs]) => [state, Number(jobs)])), paused }));
+    return allPages((last) => named.jobsKinds(this.#owner.handle, last?.name ?? '', options));
   }
 
   /** @type {aspen.Jobs['worker']} */
@@ -249,67 +216,63 @@ class Jobs {
    */
   async #work(kind, handler, workflow, options) {
     if (typeof handler !== 'function') throw new TypeError('the handler must be a function');
-    const { concurrency, leaseMs, tags, strict, replayChecks, lossyValues, stepValues, onWait, badSignals, ...call } =
-      knownOptions(options, 'concurrency', 'leaseMs', 'tags', ...workflow ? WORKFLOW_OPTIONS : []);
+    const { strict, replayChecks, lossyValues, stepValues, onWait, badSignals } = workflow ? checkOptions(options) : {};
     const stated = { replayChecks, lossyValues, stepValues, onWait, badSignals };
     const rules = new Rules(`workflow ${text(kind, 'kind')}`, stated, releaseOf(options) ?? this.#owner.release);
-    const handle = await invoke(api.jobsWork, this.#owner.handle, call, kind,
-      count32(concurrency, 'concurrency'), nanoseconds(leaseMs, 'leaseMs'), tagList(tags), workflow, strict === true,
-      workflow, workflow && process.env.ASPEN_REPLAY_ALWAYS === '1', strict === false, replayChecks ?? '', releaseOf(options) ?? '');
+    const handle = await named.jobsWork(this.#owner.handle, kind, options, {
+      workflow,
+      turns: workflow,
+      strict: strict === true,
+      lenient: strict === false,
+      replayAlways: workflow && process.env.ASPEN_REPLAY_ALWAYS === '1',
+      replayChecks,
+      defaults: releaseOf(options),
+      others: workflow ? WORKFLOW_OPTIONS : [],
+    });
     return new JobWorker(this.#owner, kind, handle, handler, workflow ? rules : undefined);
   }
 
   /** @type {aspen.Jobs['schedule']} */
   async schedule(kind, payload, options) {
-    const given = knownOptions(options, ...POLICY, 'everyMs', 'cron', 'timeZone', 'missed', 'name');
-    const { everyMs, cron = '', timeZone = '', missed = '', name = 'default' } = given;
-    await invoke(api.jobsScheduleSet, this.#owner.handle, callOptions(given), text(kind, 'kind'), text(name, 'name'),
-      ...encodeValue(payload), ...policy(given), nanoseconds(everyMs, 'everyMs'), text(cron, 'cron'),
-      text(timeZone, 'timeZone'), text(missed, 'missed'));
+    const { name = 'default' } = checkOptions(options);
+    await named.jobsScheduleSet(this.#owner.handle, kind, name, ...encodeValue(payload), options, { others: ['name'] });
   }
 
   /** @type {aspen.Jobs['unschedule']} */
   async unschedule(kind, name = 'default', options = {}) {
-    await invoke(api.jobsScheduleRemove, this.#owner.handle, options, text(kind, 'kind'), text(name, 'name'));
+    await named.jobsScheduleRemove(this.#owner.handle, kind, name, options);
   }
 
   /** @type {aspen.Jobs['schedules']} */
   async schedules(options) {
-    /** @type {api.JobsScheduleInfo[]} */
-    const all = await allPages(
-      (last) => invoke(api.jobsSchedules, this.#owner.handle, options, last?.kind ?? '', last?.name ?? ''));
-    return all.map(({ kind, name, everyNs, cron, timeZone, missed, nextMs, lastJob, refused }) => ({
-      kind, name, everyMs: everyNs / 1e6 || null, cron: cron || null, timeZone: timeZone || null, missed,
-      next: toDate(nextMs), lastJob: lastJob || null, refused: Number(refused),
-    }));
+    return allPages((last) => named.jobsSchedules(this.#owner.handle, last?.kind ?? '', last?.name ?? '', options));
   }
 
   /** @type {aspen.Jobs['cronTicks']} */
   async cronTicks(cron, options) {
     const { count: wanted = 1, timeZone = '', after, ...call } = knownOptions(options, 'count', 'timeZone', 'after');
-    const ticks = await invoke(api.jobsCronTicks, this.#owner.handle, call, text(cron, 'cron'),
-      text(timeZone, 'timeZone'), BigInt(after === undefined ? 0 : Number(after) || 1), count32(wanted, 'count'));
+    const afterMs = BigInt(after === undefined ? 0 : Number(after) || 1);
+    const ticks = await named.jobsCronTicks(this.#owner.handle, cron, timeZone, afterMs, wanted, call);
     return ticks.map(({ timeMs }) => new Date(Number(timeMs)));
   }
 
   /** @type {aspen.Jobs['hook']} */
   async hook(kind, options) {
-    const given = knownOptions(options, ...POLICY, 'prefix', 'members', 'name');
-    const { prefix, members = false, name = 'default' } = given;
+    const { prefix, members = false, name = 'default' } = checkOptions(options);
     if ((prefix !== undefined) === members) throw new TypeError('a hook needs either a prefix or members: true');
-    await invoke(api.jobsHookSet, this.#owner.handle, callOptions(given), text(kind, 'kind'), text(name, 'name'),
-      bytes(prefix ?? '', 'prefix'), members === true, ...policy(given));
+    const others = ['prefix', 'members', 'name'];
+    await named.jobsHookSet(this.#owner.handle, kind, name, prefix ?? '', members === true, options, { others });
   }
 
   /** @type {aspen.Jobs['unhook']} */
   async unhook(kind, name = 'default', options = {}) {
-    await invoke(api.jobsHookRemove, this.#owner.handle, options, text(kind, 'kind'), text(name, 'name'));
+    await named.jobsHookRemove(this.#owner.handle, kind, name, options);
   }
 
   /** @type {aspen.Jobs['hooks']} */
   async hooks(options) {
-    return invoke(api.jobsHooks, this.#owner.handle, options);
+    return named.jobsHooks(this.#owner.handle, options);
   }
 }
 
-module.exports = { Jobs, allPages, submitArguments };
+module.exports = { Jobs, allPages, internalOptions };

@@ -2,10 +2,12 @@
 'use strict';
 
 const api = require('../generated/api_gen.js');
+const named = require('../generated/named_gen.js');
 const { nanoseconds } = require('../call.js');
 const { DaemonHandle, spawnArguments } = require('../daemons/daemon.js');
 const { sending } = require('../monitoring/interceptors.js');
-const { Jobs, submitArguments } = require('./jobs.js');
+const { encodeValue } = require('./job_attempt.js');
+const { Jobs, internalOptions } = require('./jobs.js');
 const { invoke, knownOptions } = require('../base/operation.js');
 
 /** @import * as aspen from '../index.js' */
@@ -30,8 +32,8 @@ class Scope {
   /** @type {aspen.Scope['submit']} */
   async submit(kind, payload, options) {
     return sending(this.#owner, { kind: 'job_submit', name: kind }, options, async (final, optional) => {
-      const [call, name, [data], ...rest] = submitArguments(kind, [payload], final, optional);
-      const { id } = await invoke(api.scopeSubmit, this.#handle, call, name, data, ...rest);
+      const internal = internalOptions(final, optional);
+      const { id } = await named.scopeSubmit(this.#handle, kind, ...encodeValue(payload), final, internal);
       return new Jobs(this.#owner).get(id);
     });
   }

@@ -2,22 +2,14 @@
 'use strict';
 
 const { AsyncLocalStorage } = require('node:async_hooks');
-const api = require('../generated/api_gen.js');
-const { checkOptions, count, nanoseconds, text } = require('../call.js');
-const { headerList, knownOptions, tagList } = require('../base/operation.js');
+const named = require('../generated/named_gen.js');
+const { checkOptions } = require('../call.js');
+const { headerList, knownOptions } = require('../base/operation.js');
 const { underParent } = require('./rpc_nested.js');
 
 /** @import { CallOptions, RpcOptions } from '../index.js' */
 
-const NAMES = [
-  'headers', 'routing', 'key', 'provider', 'tags', 'idempotencyKey', 'attemptsMax', 'attemptTimeoutMs', 'backoffMs',
-  'hedgeAfterMs', 'breakerFailures', 'breakerCooldownMs', 'where', 'returns',
-];
-const ROUTINGS = new Map([
-  ['round_robin', api.ROUTING_ROUND_ROBIN],
-  ['least_loaded', api.ROUTING_LEAST_LOADED],
-  ['nearest', api.ROUTING_NEAREST],
-]);
+const NAMES = [...named.RPC_CALL_OPTIONS, 'returns'];
 
 /** @type {AsyncLocalStorage<Record<string, string> | undefined>} */
 const trace = new AsyncLocalStorage();
@@ -33,42 +25,22 @@ function traced({ traceparent, tracestate }, handle) {
   else handle();
 }
 
-/** @type {(headers: RpcOptions['headers']) => string[]} */
-function headersWithTrace(headers) {
-  const given = headerList(headers);
+/** @type {(options: RpcOptions) => RpcOptions} */
+function withTrace(options) {
   const inherited = trace.getStore();
-  return inherited && headers?.traceparent === undefined ? headerList({ ...inherited, ...headers }) : given;
+  if (!inherited || options.headers?.traceparent !== undefined) return options;
+  headerList(options.headers); // spreading would hide a wrong type
+  return Object.create(options, { headers: { value: { ...inherited, ...options.headers } } });
 }
 
-/**
- * @typedef {[
- *   string[], number, string, string, string[], string, number, number, number, number, number, number, string,
- * ]} Rest
- * @typedef {{ common: CallOptions, rest: Rest }} CheckedOptions
- */
+/** @typedef {{ common: CallOptions, rest: named.RpcCallOptions }} CheckedOptions */
 
 /** @type {(options: RpcOptions | undefined) => CheckedOptions} */
 function convert(options) {
   const given = knownOptions(options, ...NAMES);
-  const routing = ROUTINGS.get(given.routing ?? 'round_robin');
-  if (routing === undefined) throw new TypeError(`routing must be one of ${[...ROUTINGS.keys()].join(', ')}`);
   return {
     common: underParent({ timeoutMs: given.timeoutMs, signal: given.signal }),
-    rest: [
-      headersWithTrace(given.headers),
-      routing,
-      text(given.key ?? '', 'key'),
-      text(given.provider ?? '', 'provider'),
-      tagList(given.tags),
-      text(given.idempotencyKey ?? '', 'idempotencyKey'),
-      count(given.attemptsMax, 'attemptsMax') ?? 0,
-      nanoseconds(given.attemptTimeoutMs, 'attemptTimeoutMs'),
-      nanoseconds(given.backoffMs, 'backoffMs'),
-      nanoseconds(given.hedgeAfterMs, 'hedgeAfterMs'),
-      count(given.breakerFailures, 'breakerFailures') ?? 0,
-      nanoseconds(given.breakerCooldownMs, 'breakerCooldownMs'),
-      text(given.where ?? '', 'where'),
-    ],
+    rest: named.rpcCallOptions(withTrace(given)),
   };
 }
 

@@ -1,3 +1,6 @@
+import type {
+  HookInfo, JobEvent, JobFailure, JobInfo, JobKindInfo as KindCounts, JobLogLine, JobWait, ScheduleInfo,
+} from '../generated/records_gen.js';
 import type { Bytes, CallOptions } from '../index.js';
 import type { LossOptions } from './defaults.js';
 import type { Worker } from './queue.js';
@@ -7,7 +10,7 @@ import type { Workflow } from './workflow.js';
 /** Throw it in a job's handler to fail the job without further attempts. */
 export class PermanentError extends Error {}
 
-export type JobState = 'blocked' | 'delayed' | 'ready' | 'running' | 'succeeded' | 'failed' | 'cancelled';
+export type JobState = JobInfo['state'];
 
 /** The options of a job, and of the jobs of a schedule or a hook. */
 export interface JobOptions extends CallOptions {
@@ -104,95 +107,10 @@ export interface WorkflowOptions extends JobWorkerOptions, LossOptions {
 
 export type ChildOptions = Omit<JobOptions, keyof CallOptions>;
 
-/** An entry of a job's history. */
-export interface JobEvent {
-  /** Null for a step that an earlier release recorded. */
-  readonly time: Date | null;
-  /** 0 for a signal or a child's outcome that has not been received. */
-  readonly attempt: number;
-  readonly kind: 'attempt' | 'failure' | 'step' | 'retry' | 'compensation' | 'sleep' | 'version' | 'wait' | 'signal'
-    | 'timeout' | 'child' | 'call' | 'send' | 'result' | 'error';
-  /** Of the step, version or signal, or the child's id. */
-  readonly name: string;
-  /** Of a failure, a retry or an error, its text. */
-  readonly value: unknown;
-}
-
-/** Something that a workflow waits for. */
-export interface JobWait {
-  readonly kind: 'signal' | 'sleep' | 'child' | 'call' | 'retry';
-  /** Of the signal or the step, the child's id, or the actor and its method. */
-  readonly name: string;
-  /** Its deadline, or the time of the next try. */
-  readonly until: Date | null;
-}
-
-export interface JobInfo {
-  readonly id: string;
-  readonly kind: string;
-  readonly state: JobState;
-  readonly priority: number;
-  readonly tags: string[];
-  readonly attempt: number;
-  readonly attemptsMax: number;
-  readonly steps: number;
-  readonly percent: number;
-  readonly note: string;
-  /** Why it or its last attempt failed. */
-  readonly error: string;
-  readonly worker: string | null;
-  readonly submitted: Date;
-  readonly started: Date | null;
-  readonly finished: Date | null;
-  /** The tick for which a schedule submitted it. */
-  readonly tick: Date | null;
-  /** Undefined in a list. */
-  readonly payload: unknown;
-  readonly resultBlob: string | null;
-  /** Empty in a list. */
-  readonly headers: Readonly<Record<string, string>>;
-}
-
-/** A failed attempt. */
-export interface JobFailure {
-  readonly attempt: number;
-  readonly time: Date;
-  readonly worker: string | null;
-  readonly error: string;
-  /** The stack trace with its causes; empty after a timeout or a worker's death. */
-  readonly trace: string;
-}
-
-export interface JobLogLine {
-  readonly number: number;
-  readonly time: Date;
-  readonly attempt: number;
-  readonly text: string;
-}
+export type { HookInfo, JobEvent, JobFailure, JobInfo, JobLogLine, JobWait, ScheduleInfo };
 
 /** How many retained jobs of a kind are in each state. */
-export type JobKindInfo =
-  Readonly<{ name: string; paused: boolean } & Record<JobState | 'workers' | 'schedules', number>>;
-
-export interface ScheduleInfo {
-  readonly kind: string;
-  readonly name: string;
-  readonly everyMs: number | null;
-  readonly cron: string | null;
-  readonly timeZone: string | null;
-  readonly missed: string;
-  readonly next: Date | null;
-  readonly lastJob: string | null;
-  /** Ticks without a job, because the kind was full. */
-  readonly refused: number;
-}
-
-export interface HookInfo {
-  readonly kind: string;
-  readonly name: string;
-  readonly members: boolean;
-  readonly prefix: Buffer;
-}
+export type JobKindInfo = Readonly<KindCounts>;
 
 /** A handle to a job. Every method fails with NOT_FOUND once the job's retention has ended. */
 export interface Job {

@@ -1,3 +1,4 @@
+import type { DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo } from '../generated/records_gen.js';
 import type { Bytes, CallOptions } from '../index.js';
 import type { DaemonEventOptions, DaemonHandle } from './daemon.js';
 import type { Handle, Reader } from './handle.js';
@@ -47,47 +48,7 @@ export interface SupervisorOptions extends Omit<DaemonGroupOptions, 'tags' | 'wh
   backoffMaxMs?: number | undefined;
 }
 
-/** A supervisor or a group. */
-export interface DaemonGroupInfo {
-  readonly name: string;
-  /** "supervisor", "replica", "fork" or "standby". */
-  readonly kind: string;
-  readonly size: number;
-  /** Why a supervisor gave up; otherwise empty. */
-  readonly failure: string;
-}
-
-/** A member of a supervisor or a group. */
-export interface DaemonMember {
-  readonly name: string;
-  readonly host: string | null;
-  /** A daemon's phase, "stopped", "standby" or "supervisor". */
-  readonly phase: string;
-  /** In a standby group: how many events this copy has processed. */
-  readonly position: bigint;
-  readonly exits: number;
-  readonly lastExit: string;
-}
-
-/** One exit of a daemon. */
-export interface DaemonExit {
-  readonly name: string;
-  /** "normal", "error", "shutdown", "killed", "linked", "lost" or "stopped". */
-  readonly reason: string;
-  readonly message: string;
-  /** Counts the daemon's exits, from 1. */
-  readonly count: number;
-}
-
-/** A node that hosts daemons or is cordoned. */
-export interface HostInfo {
-  readonly id: string;
-  /** "active", "cordoned", "draining" or "drained". */
-  readonly state: string;
-  readonly daemons: number;
-  /** Why it did not answer, or why a daemon cannot leave it. */
-  readonly problem: string;
-}
+export type { DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo };
 
 /** A supervisor, or a replica, fork or standby group. Closing the handle does not stop it. */
 export interface DaemonGroup extends Handle {

@@ -4,9 +4,10 @@
 const { methodProxy } = require('../actors/actor.js');
 const { encodeArguments } = require('../actors/actor_host.js');
 const api = require('../generated/api_gen.js');
+const { JOBS_CHILD_OPTIONS, jobsChildOptions } = require('../generated/named_gen.js');
 const { nanoseconds, text } = require('../call.js');
 const { Attempt, decodeValue, encodeValue } = require('../jobs/job_attempt.js');
-const { POLICY, policy, stepPolicy } = require('../jobs/job_policy.js');
+const { stepPolicy } = require('../jobs/job_policy.js');
 const { knownOptions } = require('../base/operation.js');
 const { bodyDecoder, replyReader } = require('../payload/payload.js');
 const { decodeForCompensation, decodeStepValue, encodeJson, encodeStepValue } = require('./step_value.js');
@@ -76,13 +77,13 @@ function waitRequest(name, options) {
 
 /** @type {(kind: string, payload: unknown, options?: ChildOptions) => Request} */
 function childRequest(kind, payload, options) {
-  const given = knownOptions(options, ...POLICY, 'returns', 'compensate');
+  const given = knownOptions(options, ...JOBS_CHILD_OPTIONS, 'returns', 'compensate');
   const read = reader(given.returns);
   return {
     kind: api.JOBS_COMMAND_CHILD,
     name: text(kind, 'kind'),
     value: encodeValue(payload),
-    policy: policy(given),
+    policy: jobsChildOptions(given),
     read,
     compensate: compensation(given.compensate, read),
   };
@@ -154,7 +155,7 @@ class Workflow extends Attempt {
       kind: api.JOBS_COMMAND_START,
       name: text(kind, 'kind'),
       value: encodeValue(payload),
-      policy: policy(knownOptions(/** @type {aspen.JobOptions} */ (options), ...POLICY)),
+      policy: jobsChildOptions(knownOptions(/** @type {aspen.JobOptions} */ (options), ...JOBS_CHILD_OPTIONS)),
       read: (action) => String(decodeValue(action)),
       skipped: '',
     }));

@@ -33,7 +33,7 @@ const { StepContext, StepError } = require('./workflow_step.js');
  * @property {[data: Uint8Array, json: boolean]} [value]
  * @property {number} [durationNs]
  * @property {boolean} [concurrent]
- * @property {[bigint, string[], number, number, number, number] | undefined} [policy]
+ * @property {import('../generated/named_gen.js').JobsChildOptions | undefined} [policy]
  * @property {import('./workflow_step.js').Step} [step]
  * @property {(action: api.JobsAction) => unknown} [read] decodes its value, and may be asynchronous
  * @property {unknown} [skipped] its value if a replay for compensation passes it

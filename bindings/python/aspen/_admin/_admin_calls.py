@@ -11,9 +11,9 @@ from .. import _native
 from .._base._arguments import require_list, to_name
 from .._base._calls import Call, Pages, to_nanoseconds
 from .._base._lifetime import NodeBase
+from .._base._listing import Listing
 from .._coord._coord_calls import to_integer
 from .._daemons._daemon_event import refuse_in_daemon
-from .._jobs._job_calls import _Listing
 
 Action = Literal["evict", "restart", "cutover", "abort", "accept", "quarantine", "freeze", "thaw", "operators"]
 
@@ -173,11 +173,12 @@ def audit(node: NodeBase, timeout: float | None) -> Call[list[AuditEntry]]:
 
 
 def objects(node: NodeBase, prefix: str, timeout: float | None) -> Pages[ObjectInfo]:
-    def start(last: ObjectInfo | None) -> Callable[..., _native.Op]:
+    def fetch(last: ObjectInfo | None) -> Call[list[ObjectInfo]]:
         after = (last.kind, last.name) if last else ("", "")
-        return _submit(_native.object_list, node, timeout, to_name(prefix, "prefix"), *after)
+        start = _submit(_native.object_list, node, timeout, to_name(prefix, "prefix"), *after)
+        return Call(start, lambda op: [ObjectInfo(*row) for row in _native.read_object_info_list(op)])
 
-    return _Listing(start, lambda op: [ObjectInfo(*row) for row in _native.read_object_info_list(op)])
+    return Listing(fetch)
 
 
 def remove_object(node: NodeBase, kind: str, name: str, timeout: float | None) -> Call[None]:

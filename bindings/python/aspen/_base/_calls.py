@@ -39,6 +39,7 @@ from ._types import (
 from ..errors import Compacted, InvalidArgument, RemoteError, make
 
 T = TypeVar("T")
+U = TypeVar("U")
 
 _NANOSECONDS_MAX = 2**63 - 1
 _ROLES = {"client": _native.ROLE_CLIENT, "member": _native.ROLE_MEMBER}
@@ -57,6 +58,10 @@ class Call(Generic[T]):
     ) -> None:
         self.submit = submit
         self._result = result
+
+    def then(self, convert: Callable[[T], U]) -> Call[U]:
+        """The same operation with its result converted."""
+        return Call(self.submit, lambda op: convert(self._result(op)))
 
     def finish(self, op: _native.Op) -> T:
         """The result of the completed operation, or its error."""

@@ -5,32 +5,21 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 
-from .. import _native
+from .. import _api_gen as _api
+from .._api_gen import DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo
 from .._base._aio_run import Items, result_of, run
-from .._base._arguments import to_name
 from .._base._handles import AsyncHandle, opening
 from .._base._lifetime import NodeBase
 from .._base._reader import AsyncReader
 from .._base._types import Bytes
+from .._base._values import to_positive
 from .._channels._channels import Headers
 from .._tracing._interceptors import Sending
 from ..errors import AspenError
 from . import _fleet
 from ._daemon_event import refuse_in_daemon
 from ._daemons import Reference
-from ._fleet import (
-    Child,
-    DaemonExit,
-    DaemonGroupInfo,
-    DaemonMember,
-    HostInfo,
-    Strategy,
-    Supervisor,
-    ask,
-    do,
-    life_of,
-    name_of,
-)
+from ._fleet import Child, Strategy, Supervisor, child_lists, life_of, name_of
 
 
 class DaemonExits(AsyncReader[DaemonExit]):
@@ -45,51 +34,52 @@ class DaemonGroup(_fleet.GroupReference, AsyncHandle):
     ) -> bytes:
         """As `aspen.DaemonGroup.call`."""
         with Sending(self._node, "daemon_call", self.name, headers) as sent:
-            event = (*_fleet.event(data, key), *sent.options(), self._life)
-            return await run(ask(self._node, _native.daemon_group_call, _native.Op.reply, timeout, self.name, *event))
+            call = _api.daemon_group_call(
+                self._node, self.name, data, key=key, life=self._life, timeout=timeout, **sent.named()
+            )
+            return await run(call)
 
     async def send(
         self, data: Bytes = b"", *, key: Bytes | None = None, headers: Headers = None, timeout: float | None = None
     ) -> None:
         """As `aspen.DaemonGroup.send`."""
         with Sending(self._node, "daemon_send", self.name, headers) as sent:
-            event = (*_fleet.event(data, key), *sent.options(), self._life)
-            await run(do(self._node, _native.daemon_group_send, timeout, self.name, *event))
+            call = _api.daemon_group_send(
+                self._node, self.name, data, key=key, life=self._life, timeout=timeout, **sent.named()
+            )
+            await run(call)
 
     async def info(self, *, timeout: float | None = None) -> DaemonGroupInfo:
         """As `aspen.DaemonGroup.info`."""
-        return await run(ask(self._node, _native.daemon_group_get, _fleet.read_group, timeout, self.name, self._life))
+        return _api.to_daemon_group(
+            await run(_api.daemon_group_get(self._node, self.name, life=self._life, timeout=timeout))
+        )
 
     async def members(self, *, timeout: float | None = None) -> list[DaemonMember]:
         """As `aspen.DaemonGroup.members`."""
-        return await run(
-            ask(self._node, _native.daemon_group_members, _fleet.read_members, timeout, self.name, self._life)
-        )
+        return await run(_api.daemon_group_members(self._node, self.name, life=self._life, timeout=timeout))
 
     async def resize(self, size: int, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonGroup.resize`."""
-        await run(
-            do(self._node, _native.daemon_group_resize, timeout, self.name, _fleet.to_count(size, "size"), self._life)
-        )
+        await run(_api.daemon_group_resize(self._node, self.name, size, life=self._life, timeout=timeout))
 
     async def add(self, child: Child | Supervisor, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonGroup.add`."""
         await run(
-            do(self._node, _native.daemon_supervisor_add, timeout, self.name, *_fleet.child_lists([child]), self._life)
+            _api.daemon_supervisor_add(self._node, self.name, **child_lists([child]), life=self._life, timeout=timeout)
         )
 
     async def remove(self, child: str, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonGroup.remove`."""
-        arguments = (self.name, to_name(child, "child name"), self._life)
-        await run(do(self._node, _native.daemon_supervisor_remove, timeout, *arguments))
+        await run(_api.daemon_supervisor_remove(self._node, self.name, child, life=self._life, timeout=timeout))
 
     async def resume(self, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonGroup.resume`."""
-        await run(do(self._node, _native.daemon_group_resume, timeout, self.name, self._life))
+        await run(_api.daemon_group_resume(self._node, self.name, life=self._life, timeout=timeout))
 
     async def stop(self, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonGroup.stop`."""
-        await run(do(self._node, _native.daemon_group_stop, timeout, self.name, self._life))
+        await run(_api.daemon_group_stop(self._node, self.name, life=self._life, timeout=timeout))
         self._stopped = True
 
 
@@ -98,25 +88,37 @@ class Supervised(Reference):
 
     async def link(self, other: Reference | str, *, trap: bool = False, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.link`."""
-        await run(
-            do(self._node, _native.daemon_link, timeout, self.name, name_of(other), trap, self._life, life_of(other))
+        call = _api.daemon_link(
+            self._node,
+            self.name,
+            name_of(other),
+            trap=trap,
+            life=self._life,
+            other_life=life_of(other),
+            timeout=timeout,
         )
+        await run(call)
 
     async def unlink(self, other: Reference | str, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.unlink`."""
-        await run(do(self._node, _native.daemon_unlink, timeout, self.name, name_of(other), self._life, life_of(other)))
+        call = _api.daemon_unlink(
+            self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
+        )
+        await run(call)
 
     async def monitor(self, other: Reference | str, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.monitor`."""
-        await run(
-            do(self._node, _native.daemon_monitor, timeout, self.name, name_of(other), self._life, life_of(other))
+        call = _api.daemon_monitor(
+            self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
         )
+        await run(call)
 
     async def demonitor(self, other: Reference | str, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.demonitor`."""
-        await run(
-            do(self._node, _native.daemon_demonitor, timeout, self.name, name_of(other), self._life, life_of(other))
+        call = _api.daemon_demonitor(
+            self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
         )
+        await run(call)
 
     @opening
     async def exits(self, *, timeout: float | None = None) -> DaemonExits:
@@ -125,22 +127,17 @@ class Supervised(Reference):
 
     async def kill(self, message: str = "", *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.kill`."""
-        await run(do(self._node, _native.daemon_kill, timeout, self.name, to_name(message, "message"), self._life))
+        await run(_api.daemon_kill(self._node, self.name, message, life=self._life, timeout=timeout))
 
     async def resume(self, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.resume`."""
-        await run(do(self._node, _native.daemon_resume, timeout, self.name, self._life))
+        await run(_api.daemon_resume(self._node, self.name, life=self._life, timeout=timeout))
 
 
 class Supervising:
     """The methods of `node.daemons` for supervisors, groups and hosts."""
 
     _node: NodeBase
-
-    async def _group(self, submit: _fleet.Submit, timeout: float | None, *arguments: object) -> DaemonGroup:
-        return DaemonGroup(
-            self._node, *await run(ask(self._node, submit, _fleet.read_group_and_life, timeout, *arguments))
-        )
 
     @opening
     async def supervise(
@@ -158,9 +155,20 @@ class Supervising:
         timeout: float | None = None,
     ) -> DaemonGroup:
         """As `aspen.Daemons.supervise`."""
-        times = (period, backoff, backoff_max)
-        arguments = _fleet.supervisor_arguments(name, children, strategy, restarts_max, times, spread, volatile)
-        return await self._group(_native.daemon_supervise, timeout, *arguments)
+        call = _api.daemon_supervise(
+            self._node,
+            name,
+            **child_lists(children),
+            strategy=strategy,
+            restarts_max=to_positive(restarts_max, "restarts_max"),
+            period=period,
+            backoff=backoff,
+            backoff_max=backoff_max,
+            spread=spread,
+            volatile=volatile,
+            timeout=timeout,
+        )
+        return DaemonGroup(self._node, await run(call))
 
     @opening
     async def replica_group(
@@ -176,8 +184,10 @@ class Supervising:
         timeout: float | None = None,
     ) -> DaemonGroup:
         """As `aspen.Daemons.replica_group`."""
-        arguments = _fleet.group_arguments(kind, name, size, tags, spread, volatile, where)
-        return await self._group(_native.daemon_replica_group, timeout, *arguments)
+        call = _api.daemon_replica_group(
+            self._node, kind, name, size, tags=tags, where=where, spread=spread, volatile=volatile, timeout=timeout
+        )
+        return DaemonGroup(self._node, await run(call))
 
     @opening
     async def fork_group(
@@ -193,8 +203,19 @@ class Supervising:
         timeout: float | None = None,
     ) -> DaemonGroup:
         """As `aspen.Daemons.fork_group`."""
-        arguments = _fleet.group_arguments(name_of(parent), name, size, tags, spread, volatile, where)
-        return await self._group(_native.daemon_fork_group, timeout, *arguments, life_of(parent))
+        call = _api.daemon_fork_group(
+            self._node,
+            name_of(parent),
+            name,
+            size,
+            tags=tags,
+            where=where,
+            spread=spread,
+            volatile=volatile,
+            parent_life=life_of(parent),
+            timeout=timeout,
+        )
+        return DaemonGroup(self._node, await run(call))
 
     @opening
     async def standby_group(
@@ -209,48 +230,52 @@ class Supervising:
         timeout: float | None = None,
     ) -> DaemonGroup:
         """As `aspen.Daemons.standby_group`."""
-        arguments = _fleet.group_arguments(kind, name, size, tags, spread, False, where)
-        return await self._group(_native.daemon_standby_group, timeout, *arguments)
+        call = _api.daemon_standby_group(
+            self._node, kind, name, size, tags=tags, where=where, spread=spread, timeout=timeout
+        )
+        return DaemonGroup(self._node, await run(call))
 
     @opening
     async def group(self, name: str, *, timeout: float | None = None) -> DaemonGroup:
         """As `aspen.Daemons.group`."""
-        call = ask(self._node, _native.daemon_group_get, _fleet.read_group, timeout, to_name(name, "group name"), 0)
-        return DaemonGroup(self._node, await run(call))
+        return DaemonGroup(
+            self._node, await run(_api.daemon_group_get(self._node, name, timeout=timeout)), follows_name=True
+        )
 
     async def groups(self, *, timeout: float | None = None) -> list[DaemonGroupInfo]:
         """As `aspen.Daemons.groups`."""
-        return [item async for item in Items(self._node, _fleet.Listing(self._node, timeout))]
+        rows = [item async for item in Items(self._node, _fleet.groups(self._node, timeout))]
+        return [_api.to_daemon_group(row) for row in rows]
 
     async def hosts(self, *, timeout: float | None = None) -> list[HostInfo]:
         """As `aspen.Daemons.hosts`."""
-        return await run(ask(self._node, _native.host_list, _fleet.read_hosts, timeout))
+        return await run(_api.host_list(self._node, timeout=timeout))
 
     async def cordon(self, node_id: str, *, timeout: float | None = None) -> None:
         """As `aspen.Daemons.cordon`."""
         refuse_in_daemon()
-        await run(do(self._node, _native.host_cordon, timeout, to_name(node_id, "node id")))
+        await run(_api.host_cordon(self._node, node_id, timeout=timeout))
 
     async def uncordon(self, node_id: str, *, timeout: float | None = None) -> None:
         """As `aspen.Daemons.uncordon`."""
         refuse_in_daemon()
-        await run(do(self._node, _native.host_uncordon, timeout, to_name(node_id, "node id")))
+        await run(_api.host_uncordon(self._node, node_id, timeout=timeout))
 
     async def drain(
         self, node_id: str, *, progress: Callable[[HostInfo], object] | None = None, timeout: float | None = None
     ) -> None:
         """As `aspen.Daemons.drain`."""
         refuse_in_daemon()
-        host = await run(ask(self._node, _native.host_drain, _fleet.read_host, timeout, to_name(node_id, "node id")))
+        host = await run(_api.host_drain(self._node, node_id, timeout=timeout))
         while True:
             if progress is not None:
                 await result_of(progress(host))
             if host.state == "drained":
                 return
-            host = await run(ask(self._node, _native.host_drain_wait, _fleet.read_host, timeout, host.id, host.daemons))
+            host = await run(_api.host_drain_wait(self._node, host.id, host.daemons, timeout=timeout))
 
 
 async def hand_over(node: NodeBase) -> None:
     if node._hosts_daemons and (not node.closed):
         with suppress(AspenError):
-            await run(do(node, _native.daemon_hand_over, None))
+            await run(_api.daemon_hand_over(node))

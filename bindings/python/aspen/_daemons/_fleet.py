@@ -1,24 +1,23 @@
-"""Records and operations of supervision, groups and placement."""
+"""A supervisor's children, and what the blocking and the asyncio API of groups share."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass
 from functools import partial
-from typing import Literal, TypeVar
+from typing import Literal, TypedDict
 
+from .. import _api_gen as _api
 from .. import _native
 from .._base._arguments import require_list, to_name, to_tags
-from .._base._calls import Call, Pages, _nothing, to_nanoseconds, to_number
-from .._base._keys import to_bytes
+from .._base._calls import Call, to_nanoseconds
 from .._base._lifetime import NodeBase
+from .._base._listing import Listing
 from .._base._reader import Source
-from .._base._types import Bytes
-from ..errors import InvalidArgument, NotFound
+from .._base._values import to_positive
+from ..errors import NotFound
 from ._daemons import Reference
 
-T = TypeVar("T")
-Submit = Callable[..., _native.Op]
 Strategy = Literal["one_for_one", "one_for_all", "rest_for_one"]
 
 
@@ -53,89 +52,15 @@ class Supervisor:
     backoff_max: float | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class DaemonGroupInfo:
-    """A supervisor or a group."""
+class ChildLists(TypedDict):
+    """The children on all levels, as the engine takes them: each list has one entry per child."""
 
-    name: str
-    kind: str
-    """One of "supervisor", "replica", "fork" and "standby"."""
-    size: int
-    failure: str
-    """Why a supervisor gave up; otherwise empty."""
-
-
-@dataclass(frozen=True, slots=True)
-class DaemonMember:
-    """A member of a supervisor or a group."""
-
-    name: str
-    host: str
-    """A node id; empty unless it has a host."""
-    phase: str
-    """A daemon's phase, "stopped", "standby" or "supervisor"."""
-    position: int
-    """In a standby group: how many events this copy has processed."""
-    exits: int
-    last_exit: str
-
-
-@dataclass(frozen=True, slots=True)
-class DaemonExit:
-    """One exit of a daemon."""
-
-    name: str
-    reason: str
-    """One of "normal", "error", "shutdown", "killed", "linked", "lost" and "stopped"."""
-    message: str
-    count: int
-    """Counts the daemon's exits, from 1."""
-
-
-@dataclass(frozen=True, slots=True)
-class HostInfo:
-    """A node that hosts daemons or is cordoned."""
-
-    id: str
-    state: str
-    """One of "active", "cordoned", "draining" and "drained"."""
-    daemons: int
-    problem: str
-    """Why it did not answer, or why a daemon cannot leave it."""
-
-
-def read_group(op: _native.Op) -> DaemonGroupInfo:
-    return DaemonGroupInfo(*_native.read_daemon_group(op)[:-1])
-
-
-def read_group_and_life(op: _native.Op) -> tuple[DaemonGroupInfo, int]:
-    return read_group(op), _native.read_daemon_group(op)[-1]
-
-
-def read_members(op: _native.Op) -> list[DaemonMember]:
-    return [DaemonMember(*row) for row in _native.read_daemon_member_list(op)]
-
-
-def read_host(op: _native.Op) -> HostInfo:
-    return HostInfo(*_native.read_host_info(op))
-
-
-def read_hosts(op: _native.Op) -> list[HostInfo]:
-    return [HostInfo(*row) for row in _native.read_host_info_list(op)]
-
-
-def _read_exits(op: _native.Op) -> list[DaemonExit]:
-    return [DaemonExit(*row) for row in _native.read_daemon_exit_list(op)]
-
-
-def ask(
-    node: NodeBase, submit: Submit, read: Callable[[_native.Op], T], timeout: float | None, *args: object
-) -> Call[T]:
-    return Call(partial(submit, node._native, *args, to_nanoseconds(timeout)), read)
-
-
-def do(node: NodeBase, submit: Submit, timeout: float | None, *args: object) -> Call[None]:
-    return ask(node, submit, _nothing, timeout, *args)
+    children: list[str]
+    kinds: list[str]
+    restarts: list[str]
+    tags: list[str]
+    where: list[str]
+    settings: list[str]
 
 
 def name_of(daemon: Reference | str) -> str:
@@ -144,27 +69,6 @@ def name_of(daemon: Reference | str) -> str:
 
 def life_of(daemon: Reference | str) -> int:
     return daemon._life if isinstance(daemon, Reference) else 0
-
-
-def to_count(value: int, what: str) -> int:
-    if not 0 < to_number(value, what) < 2**32:
-        raise InvalidArgument(f"{what} is {value}; it must be 1 to 2^32-1")
-    return value
-
-
-def event(data: Bytes, key: Bytes | None) -> tuple[bytes, bytes]:
-    return to_bytes(data, "event"), b"" if key is None else to_bytes(key, "key")
-
-
-def _to_spread(spread: str | None) -> str:
-    return "" if spread is None else to_name(spread, "spread")
-
-
-def group_arguments(
-    source: str, name: str, size: int, tags: Iterable[str] | None, spread: str | None, volatile: bool, where: str
-) -> tuple[object, ...]:
-    names = to_name(source, "kind"), to_name(name, "group name")
-    return *names, to_count(size, "size"), to_tags(tags), _to_spread(spread), volatile, to_name(where, "where")
 
 
 def _rows(children: Iterable[Child | Supervisor], prefix: str) -> Iterator[tuple[str, ...]]:
@@ -181,74 +85,37 @@ def _rows(children: Iterable[Child | Supervisor], prefix: str) -> Iterator[tuple
             continue
         settings = [
             f"strategy={to_name(child.strategy, 'strategy')}",
-            f"restarts_max={to_count(child.restarts_max, 'restarts_max')}",
+            f"restarts_max={to_positive(child.restarts_max, 'restarts_max')}",
             *(f"{key}_ns={to_nanoseconds(getattr(child, key), key)}" for key in ("period", "backoff", "backoff_max")),
         ]
         yield name, "", "", "", "", " ".join(settings)
         yield from _rows(child.children, f"{name}/")
 
 
-def child_lists(children: Iterable[Child | Supervisor]) -> list[list[str]]:
+def child_lists(children: Iterable[Child | Supervisor]) -> ChildLists:
     rows = list(_rows(children, ""))
-    return [[row[column] for row in rows] for column in range(6)]
+    names, kinds, restarts, tags, where, settings = ([row[column] for row in rows] for column in range(6))
+    return ChildLists(children=names, kinds=kinds, restarts=restarts, tags=tags, where=where, settings=settings)
 
 
-def supervisor_arguments(
-    name: str,
-    children: Iterable[Child | Supervisor],
-    strategy: Strategy,
-    restarts_max: int,
-    times: tuple[float, float | None, float | None],
-    spread: str | None,
-    volatile: bool,
-) -> tuple[object, ...]:
-    names, kinds, restarts, tags, where, settings = child_lists(children)
-    return (
-        to_name(name, "supervisor name"),
-        names,
-        kinds,
-        to_name(strategy, "strategy"),
-        to_count(restarts_max, "restarts_max"),
-        *map(to_nanoseconds, times, ("period", "backoff", "backoff_max")),
-        restarts,
-        tags,
-        _to_spread(spread),
-        volatile,
-        where,
-        settings,
-    )
-
-
-def exits(node: NodeBase, name: str, life: int, timeout: float | None) -> Call[Source[DaemonExit]]:
-    def opened(op: _native.Op) -> Source[DaemonExit]:
-        handle = _native.take_daemon_exits(op)
+def exits(node: NodeBase, name: str, life: int, timeout: float | None) -> Call[Source[_api.DaemonExit]]:
+    def opened(handle: _native.DaemonExits) -> Source[_api.DaemonExit]:
         fetch = partial(_native.daemon_exits_next, handle)
-        return Source(node, f"the monitor of {name!r}", handle, fetch, _read_exits, finite=True)
+        return Source(node, f"the monitor of {name!r}", handle, fetch, _api.read_daemon_exit_list, finite=True)
 
-    return ask(node, _native.daemon_exits_open, opened, timeout, name, life)
+    return _api.daemon_exits_open(node, name, life=life, timeout=timeout).then(opened)
 
 
-class Listing(Pages[DaemonGroupInfo]):
-    def __init__(self, node: NodeBase, timeout: float | None) -> None:
-        self._fetch = partial(_native.daemon_group_list, node._native)
-        self._timeout_ns = to_nanoseconds(timeout)
-        self._after = ""
-
-    def _submit(self, queue: _native.Queue | None, tag: int) -> _native.Op:
-        return self._fetch(self._after, self._timeout_ns, queue, tag)
-
-    def _take(self, op: _native.Op) -> list[DaemonGroupInfo]:
-        page = [DaemonGroupInfo(*row[:-1]) for row in _native.read_daemon_group_list(op)]
-        self._done, self._after = not page, page[-1].name if page else ""
-        return page
+def groups(node: NodeBase, timeout: float | None) -> Listing[_api.DaemonGroupRow]:
+    return Listing(lambda last: _api.daemon_group_list(node, last.name if last else "", timeout=timeout))
 
 
 class GroupReference:
     """The state of a blocking or asyncio group handle."""
 
-    def __init__(self, node: NodeBase, info: DaemonGroupInfo, life: int = 0) -> None:
+    def __init__(self, node: NodeBase, info: _api.DaemonGroupRow, follows_name: bool = False) -> None:
         self._owner = node
-        self._life = life  # 0: whichever group has the name
+        self._life = 0 if follows_name else info.life  # 0: whichever group has the name
         self._stopped = False
         self.name = info.name
         self.kind = info.kind

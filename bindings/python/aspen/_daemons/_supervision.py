@@ -8,32 +8,21 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 
-from .. import _native
-from .._base._arguments import to_name
+from .. import _api_gen as _api
+from .._api_gen import DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo
 from .._base._handles import Handle
 from .._base._lifetime import NodeBase
 from .._base._reader import Reader
 from .._base._run import result_of, run, walk
 from .._base._types import Bytes
+from .._base._values import to_positive
 from ..errors import AspenError
 from .._channels._channels import Headers
 from .._tracing._interceptors import Sending
 from . import _fleet
 from ._daemon_event import refuse_in_daemon
 from ._daemons import Reference
-from ._fleet import (
-    Child,
-    DaemonExit,
-    DaemonGroupInfo,
-    DaemonMember,
-    HostInfo,
-    Strategy,
-    Supervisor,
-    ask,
-    do,
-    life_of,
-    name_of,
-)
+from ._fleet import Child, Strategy, Supervisor, child_lists, life_of, name_of
 
 
 class DaemonExits(Reader[DaemonExit]):
@@ -51,45 +40,48 @@ class DaemonGroup(_fleet.GroupReference, Handle):
     ) -> bytes:
         """Calls the running members in turn, or always the same one for a `key`. Not for supervisors."""
         with Sending(self._node, "daemon_call", self.name, headers) as sent:
-            event = *_fleet.event(data, key), *sent.options(), self._life
-            return run(ask(self._node, _native.daemon_group_call, _native.Op.reply, timeout, self.name, *event))
+            call = _api.daemon_group_call(
+                self._node, self.name, data, key=key, life=self._life, timeout=timeout, **sent.named()
+            )
+            return run(call)
 
     def send(
         self, data: Bytes = b"", *, key: Bytes | None = None, headers: Headers = None, timeout: float | None = None
     ) -> None:
         """Like `call`, without waiting for the reply."""
         with Sending(self._node, "daemon_send", self.name, headers) as sent:
-            event = *_fleet.event(data, key), *sent.options(), self._life
-            run(do(self._node, _native.daemon_group_send, timeout, self.name, *event))
+            call = _api.daemon_group_send(
+                self._node, self.name, data, key=key, life=self._life, timeout=timeout, **sent.named()
+            )
+            run(call)
 
     def info(self, *, timeout: float | None = None) -> DaemonGroupInfo:
         """Its current size, and whether a supervisor has given up."""
-        return run(ask(self._node, _native.daemon_group_get, _fleet.read_group, timeout, self.name, self._life))
+        return _api.to_daemon_group(run(_api.daemon_group_get(self._node, self.name, life=self._life, timeout=timeout)))
 
     def members(self, *, timeout: float | None = None) -> list[DaemonMember]:
         """The members in order. Reach one with `node.daemons.get(member.name)`."""
-        return run(ask(self._node, _native.daemon_group_members, _fleet.read_members, timeout, self.name, self._life))
+        return run(_api.daemon_group_members(self._node, self.name, life=self._life, timeout=timeout))
 
     def resize(self, size: int, *, timeout: float | None = None) -> None:
         """Resizes a replica or standby group. Shrinking deletes the last replicas and their state."""
-        run(do(self._node, _native.daemon_group_resize, timeout, self.name, _fleet.to_count(size, "size"), self._life))
+        run(_api.daemon_group_resize(self._node, self.name, size, life=self._life, timeout=timeout))
 
     def add(self, child: Child | Supervisor, *, timeout: float | None = None) -> None:
         """Starts a further child of a supervisor. The name "INNER/NAME" gives it to the nested supervisor INNER."""
-        run(do(self._node, _native.daemon_supervisor_add, timeout, self.name, *_fleet.child_lists([child]), self._life))
+        run(_api.daemon_supervisor_add(self._node, self.name, **child_lists([child]), life=self._life, timeout=timeout))
 
     def remove(self, child: str, *, timeout: float | None = None) -> None:
         """Shuts down the child that was added by this name, and deletes it with its state and its own children."""
-        arguments = self.name, to_name(child, "child name"), self._life
-        run(do(self._node, _native.daemon_supervisor_remove, timeout, *arguments))
+        run(_api.daemon_supervisor_remove(self._node, self.name, child, life=self._life, timeout=timeout))
 
     def resume(self, *, timeout: float | None = None) -> None:
         """Makes a supervisor that gave up start its children again."""
-        run(do(self._node, _native.daemon_group_resume, timeout, self.name, self._life))
+        run(_api.daemon_group_resume(self._node, self.name, life=self._life, timeout=timeout))
 
     def stop(self, *, timeout: float | None = None) -> None:
         """Deletes it, with its members and their state."""
-        run(do(self._node, _native.daemon_group_stop, timeout, self.name, self._life))
+        run(_api.daemon_group_stop(self._node, self.name, life=self._life, timeout=timeout))
         self._stopped = True
 
 
@@ -98,19 +90,37 @@ class Supervised(Reference):
 
     def link(self, other: Reference | str, *, trap: bool = False, timeout: float | None = None) -> None:
         """When one of the two exits abnormally, so does the other. With `trap`, this one gets `on_exit` instead."""
-        run(do(self._node, _native.daemon_link, timeout, self.name, name_of(other), trap, self._life, life_of(other)))
+        call = _api.daemon_link(
+            self._node,
+            self.name,
+            name_of(other),
+            trap=trap,
+            life=self._life,
+            other_life=life_of(other),
+            timeout=timeout,
+        )
+        run(call)
 
     def unlink(self, other: Reference | str, *, timeout: float | None = None) -> None:
         """Removes a link in both directions."""
-        run(do(self._node, _native.daemon_unlink, timeout, self.name, name_of(other), self._life, life_of(other)))
+        call = _api.daemon_unlink(
+            self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
+        )
+        run(call)
 
     def monitor(self, other: Reference | str, *, timeout: float | None = None) -> None:
         """Calls this daemon's `on_exit` when `other` exits."""
-        run(do(self._node, _native.daemon_monitor, timeout, self.name, name_of(other), self._life, life_of(other)))
+        call = _api.daemon_monitor(
+            self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
+        )
+        run(call)
 
     def demonitor(self, other: Reference | str, *, timeout: float | None = None) -> None:
         """Removes a monitor."""
-        run(do(self._node, _native.daemon_demonitor, timeout, self.name, name_of(other), self._life, life_of(other)))
+        call = _api.daemon_demonitor(
+            self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
+        )
+        run(call)
 
     def exits(self, *, timeout: float | None = None) -> DaemonExits:
         """Monitors the daemon from this program. If it has exited, that exit comes first."""
@@ -118,20 +128,17 @@ class Supervised(Reference):
 
     def kill(self, message: str = "", *, timeout: float | None = None) -> None:
         """Makes the daemon exit with the reason "killed". Its state is kept."""
-        run(do(self._node, _native.daemon_kill, timeout, self.name, to_name(message, "message"), self._life))
+        run(_api.daemon_kill(self._node, self.name, message, life=self._life, timeout=timeout))
 
     def resume(self, *, timeout: float | None = None) -> None:
         """Starts a daemon that has exited, with its state."""
-        run(do(self._node, _native.daemon_resume, timeout, self.name, self._life))
+        run(_api.daemon_resume(self._node, self.name, life=self._life, timeout=timeout))
 
 
 class Supervising:
     """The methods of `node.daemons` for supervisors, groups and hosts."""
 
     _node: NodeBase
-
-    def _group(self, submit: _fleet.Submit, timeout: float | None, *arguments: object) -> DaemonGroup:
-        return DaemonGroup(self._node, *run(ask(self._node, submit, _fleet.read_group_and_life, timeout, *arguments)))
 
     def supervise(
         self,
@@ -152,9 +159,20 @@ class Supervising:
         It gives up after more than `restarts_max` restarts within `period`. The delay before a restart doubles from
         `backoff` (0.1 s) to `backoff_max` (10 s). Errors: AlreadyExists, NotFound (no host fits), RemoteError.
         """
-        times = period, backoff, backoff_max
-        arguments = _fleet.supervisor_arguments(name, children, strategy, restarts_max, times, spread, volatile)
-        return self._group(_native.daemon_supervise, timeout, *arguments)
+        call = _api.daemon_supervise(
+            self._node,
+            name,
+            **child_lists(children),
+            strategy=strategy,
+            restarts_max=to_positive(restarts_max, "restarts_max"),  # refuses None
+            period=period,
+            backoff=backoff,
+            backoff_max=backoff_max,
+            spread=spread,
+            volatile=volatile,
+            timeout=timeout,
+        )
+        return DaemonGroup(self._node, run(call))
 
     def replica_group(
         self,
@@ -169,8 +187,10 @@ class Supervising:
         timeout: float | None = None,
     ) -> DaemonGroup:
         """Keeps `size` daemons "NAME/0", "NAME/1", ... running and evenly spread. Each has its own state."""
-        arguments = _fleet.group_arguments(kind, name, size, tags, spread, volatile, where)
-        return self._group(_native.daemon_replica_group, timeout, *arguments)
+        call = _api.daemon_replica_group(
+            self._node, kind, name, size, tags=tags, where=where, spread=spread, volatile=volatile, timeout=timeout
+        )
+        return DaemonGroup(self._node, run(call))
 
     def fork_group(
         self,
@@ -185,8 +205,19 @@ class Supervising:
         timeout: float | None = None,
     ) -> DaemonGroup:
         """Starts `size` daemons "NAME/0", "NAME/1", ... from one snapshot of `parent`."""
-        arguments = _fleet.group_arguments(name_of(parent), name, size, tags, spread, volatile, where)
-        return self._group(_native.daemon_fork_group, timeout, *arguments, life_of(parent))
+        call = _api.daemon_fork_group(
+            self._node,
+            name_of(parent),
+            name,
+            size,
+            tags=tags,
+            where=where,
+            spread=spread,
+            volatile=volatile,
+            parent_life=life_of(parent),
+            timeout=timeout,
+        )
+        return DaemonGroup(self._node, run(call))
 
     def standby_group(
         self,
@@ -200,31 +231,33 @@ class Supervising:
         timeout: float | None = None,
     ) -> DaemonGroup:
         """Starts the daemon `name` with `size - 1` warm copies. If its host fails, the most current one takes over."""
-        arguments = _fleet.group_arguments(kind, name, size, tags, spread, False, where)
-        return self._group(_native.daemon_standby_group, timeout, *arguments)
+        call = _api.daemon_standby_group(
+            self._node, kind, name, size, tags=tags, where=where, spread=spread, timeout=timeout
+        )
+        return DaemonGroup(self._node, run(call))
 
     def group(self, name: str, *, timeout: float | None = None) -> DaemonGroup:
         """A handle to an existing supervisor or group. Errors: NotFound."""
-        call = ask(self._node, _native.daemon_group_get, _fleet.read_group, timeout, to_name(name, "group name"), 0)
-        return DaemonGroup(self._node, run(call))
+        return DaemonGroup(self._node, run(_api.daemon_group_get(self._node, name, timeout=timeout)), follows_name=True)
 
     def groups(self, *, timeout: float | None = None) -> list[DaemonGroupInfo]:
         """All supervisors and groups, sorted by name."""
-        return list(walk(_fleet.Listing(self._node, timeout)))
+        rows = list(walk(_fleet.groups(self._node, timeout)))
+        return [_api.to_daemon_group(row) for row in rows]
 
     def hosts(self, *, timeout: float | None = None) -> list[HostInfo]:
         """The live hosts and the cordoned nodes. Needs the admin permission."""
-        return run(ask(self._node, _native.host_list, _fleet.read_hosts, timeout))
+        return run(_api.host_list(self._node, timeout=timeout))
 
     def cordon(self, node_id: str, *, timeout: float | None = None) -> None:
         """Keeps further daemons off a node, and pauses its drain. Needs the admin permission."""
         refuse_in_daemon()
-        run(do(self._node, _native.host_cordon, timeout, to_name(node_id, "node id")))
+        run(_api.host_cordon(self._node, node_id, timeout=timeout))
 
     def uncordon(self, node_id: str, *, timeout: float | None = None) -> None:
         """Ends a cordon or a drain. Needs the admin permission."""
         refuse_in_daemon()
-        run(do(self._node, _native.host_uncordon, timeout, to_name(node_id, "node id")))
+        run(_api.host_uncordon(self._node, node_id, timeout=timeout))
 
     def drain(
         self, node_id: str, *, progress: Callable[[HostInfo], object] | None = None, timeout: float | None = None
@@ -234,17 +267,17 @@ class Supervising:
         `timeout` limits the time without progress. After an error the node keeps draining until `uncordon`.
         """
         refuse_in_daemon()
-        host = run(ask(self._node, _native.host_drain, _fleet.read_host, timeout, to_name(node_id, "node id")))
+        host = run(_api.host_drain(self._node, node_id, timeout=timeout))
         while True:
             if progress is not None:
                 result_of(progress(host))
             if host.state == "drained":
                 return
-            host = run(ask(self._node, _native.host_drain_wait, _fleet.read_host, timeout, host.id, host.daemons))
+            host = run(_api.host_drain_wait(self._node, host.id, host.daemons, timeout=timeout))
 
 
 def hand_over(node: NodeBase) -> None:
     # Daemons that do not move restart on other hosts.
     if node._hosts_daemons and not node.closed:
         with suppress(AspenError):
-            run(do(node, _native.daemon_hand_over, None))
+            run(_api.daemon_hand_over(node))

@@ -5,30 +5,23 @@ from __future__ import annotations
 import builtins
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from datetime import datetime
+from functools import partial
 from typing import Any, Literal, TypeVar, Unpack, overload
 
-from .. import _native
+from .. import _api_gen as _api
+from .._api_gen import HookInfo, JobEvent, JobFailure, JobInfo, JobKindInfo, JobLogLine, JobWait, ScheduleInfo
 from .._base._aio_run import Items, handler_loop, run
 from .._base._defaults import to_option
 from .._base._handles import opening
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
+from .._base._values import from_unix_ms
 from .._queue._aio_queue import Worker
 from .._tracing._interceptors import Sending
+from ..errors import InvalidArgument
 from . import _job_calls, _job_worker
 from ._flow_base import FlowOptions
-from ._job_calls import (
-    HookInfo,
-    JobBase,
-    JobEvent,
-    JobFailure,
-    JobInfo,
-    JobKindInfo,
-    JobLogLine,
-    JobOptions,
-    JobWait,
-    ScheduleInfo,
-)
+from ._job_calls import JobBase, JobListing, JobOptions, decode, encode, known, to_event
 
 T = TypeVar("T")
 
@@ -48,15 +41,15 @@ class Job(JobBase):
 
     async def cancel(self, *, timeout: float | None = None) -> bool:
         """As `aspen.Job.cancel`."""
-        return await run(self._cancel(timeout))
+        return await run(_api.jobs_cancel(self._node, self.id, timeout=timeout))
 
     async def retry(self, *, timeout: float | None = None) -> None:
         """As `aspen.Job.retry`."""
-        await run(self._retry(timeout))
+        await run(_api.jobs_retry(self._node, self.id, timeout=timeout))
 
     async def signal(self, name: str, value: object = None, *, timeout: float | None = None) -> None:
         """As `aspen.Job.signal`."""
-        await run(self._signal(name, value, timeout))
+        await run(_api.jobs_signal(self._node, self.id, name, *encode(value, "signal's value"), timeout=timeout))
 
     async def get(self, name: str, default: Any = None, *, returns: Any = Any, timeout: float | None = None) -> Any:
         """As `aspen.Job.get`."""
@@ -64,23 +57,24 @@ class Job(JobBase):
 
     async def waits(self, *, timeout: float | None = None) -> list[JobWait]:
         """As `aspen.Job.waits`."""
-        return await run(self._waits(timeout))
+        return await run(_api.jobs_waits(self._node, self.id, timeout=timeout))
 
     async def history(self, *, timeout: float | None = None) -> list[JobEvent]:
         """As `aspen.Job.history`."""
-        return await run(self._history(timeout))
+        return [to_event(row) for row in await run(_api.jobs_history(self._node, self.id, timeout=timeout))]
 
     async def failures(self, *, timeout: float | None = None) -> list[JobFailure]:
         """As `aspen.Job.failures`."""
-        return await run(self._failures(timeout))
+        return await run(_api.jobs_failures(self._node, self.id, timeout=timeout))
 
     async def info(self, *, timeout: float | None = None) -> JobInfo:
         """As `aspen.Job.info`."""
-        return await run(self._info(timeout))
+        row = await run(_api.jobs_get(self._node, self.id, timeout=timeout))
+        return _api.to_jobs_info(row, decode(row.payload, row.json))
 
     async def logs(self, after: int = 0, *, timeout: float | None = None) -> list[JobLogLine]:
         """As `aspen.Job.logs`."""
-        return await run(self._logs(after, timeout))
+        return await run(_api.jobs_logs(self._node, self.id, after, timeout=timeout))
 
 
 class Jobs:
@@ -129,7 +123,7 @@ class Jobs:
 
     async def find(self, kind: str, dedup_id: str, *, timeout: float | None = None) -> Job | None:
         """As `aspen.Jobs.find`."""
-        found = await run(_job_calls.lookup(self._node, kind, dedup_id, timeout))
+        found = await run(_api.jobs_lookup(self._node, kind, dedup_id, timeout=timeout))
         return self.get(found[0]) if found else None
 
     def list(
@@ -144,15 +138,19 @@ class Jobs:
         timeout: float | None = None,
     ) -> AsyncIterator[JobInfo]:
         """As `aspen.Jobs.list`."""
-        return Items(self._node, _job_calls.listing(self._node, kind, state, limit, (since, before), order, timeout))
+        find = partial(_api.jobs_find, since=since, before=before, order=order or "", timeout=timeout)
+        return Items(
+            self._node,
+            JobListing(lambda after, left: find(self._node, kind or "", state or "", after, limit=left), limit),
+        )
 
     async def pause(self, kind: str, *, timeout: float | None = None) -> bool:
         """As `aspen.Jobs.pause`."""
-        return await run(_job_calls.set_paused(self._node, kind, True, timeout))
+        return await run(_api.jobs_pause(self._node, kind, timeout=timeout))
 
     async def resume(self, kind: str, *, timeout: float | None = None) -> bool:
         """As `aspen.Jobs.resume`."""
-        return await run(_job_calls.set_paused(self._node, kind, False, timeout))
+        return await run(_api.jobs_resume(self._node, kind, timeout=timeout))
 
     async def purge(
         self,
@@ -163,7 +161,7 @@ class Jobs:
         timeout: float | None = None,
     ) -> int:
         """As `aspen.Jobs.purge`."""
-        return await run(_job_calls.purge(self._node, kind, state, before, timeout))
+        return await run(_api.jobs_purge(self._node, kind, state=state or "", before=before, timeout=timeout))
 
     async def kinds(self, *, timeout: float | None = None) -> builtins.list[JobKindInfo]:
         """As `aspen.Jobs.kinds`."""
@@ -227,12 +225,23 @@ class Jobs:
         **options: Unpack[JobOptions],
     ) -> None:
         """As `aspen.Jobs.schedule`."""
-        times = (every, cron, time_zone, missed)
-        await run(_job_calls.schedule(self._node, (kind, name), payload, times, timeout, options))
+        call = _api.jobs_schedule_set(
+            self._node,
+            kind,
+            name,
+            *encode(payload, "payload"),
+            every=every,
+            cron=cron or "",
+            time_zone=time_zone or "",
+            missed=missed,
+            timeout=timeout,
+            **known(options),
+        )
+        await run(call)
 
     async def unschedule(self, kind: str, name: str = "default", *, timeout: float | None = None) -> None:
         """As `aspen.Jobs.unschedule`."""
-        await run(_job_calls.remove(_native.jobs_schedule_remove, self._node, (kind, name), timeout))
+        await run(_api.jobs_schedule_remove(self._node, kind, name, timeout=timeout))
 
     async def schedules(self, *, timeout: float | None = None) -> builtins.list[ScheduleInfo]:
         """As `aspen.Jobs.schedules`."""
@@ -242,7 +251,9 @@ class Jobs:
         self, cron: str, count: int = 1, *, time_zone: str | None = None, after: datetime | None = None
     ) -> builtins.list[datetime]:
         """As `aspen.Jobs.cron_ticks`."""
-        return await run(_job_calls.cron_ticks(self._node, cron, count, time_zone, after))
+        after_ms = 0 if after is None else int(after.timestamp() * 1000) or 1
+        ticks = await run(_api.jobs_cron_ticks(self._node, cron, time_zone or "", after_ms=after_ms, count=count))
+        return [from_unix_ms(tick) for tick in ticks]
 
     async def hook(
         self,
@@ -255,12 +266,16 @@ class Jobs:
         **options: Unpack[JobOptions],
     ) -> None:
         """As `aspen.Jobs.hook`."""
-        await run(_job_calls.hook(self._node, (kind, name), prefix, members, timeout, options))
+        if (prefix is not None) == members:
+            raise InvalidArgument("a hook needs either a prefix or members=True")
+        await run(
+            _api.jobs_hook_set(self._node, kind, name, prefix or b"", bool(members), timeout=timeout, **known(options))
+        )
 
     async def unhook(self, kind: str, name: str = "default", *, timeout: float | None = None) -> None:
         """As `aspen.Jobs.unhook`."""
-        await run(_job_calls.remove(_native.jobs_hook_remove, self._node, (kind, name), timeout))
+        await run(_api.jobs_hook_remove(self._node, kind, name, timeout=timeout))
 
     async def hooks(self, *, timeout: float | None = None) -> builtins.list[HookInfo]:
         """As `aspen.Jobs.hooks`."""
-        return await run(_job_calls.hooks(self._node, timeout))
+        return await run(_api.jobs_hooks(self._node, timeout=timeout))

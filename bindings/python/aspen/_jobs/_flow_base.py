@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
+from .. import _api_gen as _api
 from .. import _native
 from .._actors._actor_class import kind_of
 from .._base._arguments import to_name
@@ -15,7 +16,7 @@ from .._payload._handlers import StepType
 from ._flow_commands import Command, Commands, Outcome, caller
 from ._flow_steps import Duration, Step, StepPolicy, to_delay_ns
 from ._job_attempt import JobAttempt, Request
-from ._job_calls import JobBase, JobOptions, decode, encode, to_policy
+from ._job_calls import JobBase, JobOptions, decode, encode, known
 
 Compensation = Callable[[Any], object]
 
@@ -126,7 +127,7 @@ class FlowBase(JobAttempt):
     def _start(self, kind: str, payload: object, options: JobOptions) -> Command:
         command = Command(_native.JOBS_COMMAND_START, to_name(kind, "job kind"), caller(), lambda id, _: id.decode())
         command.data, command.json = encode(payload, "payload")
-        command.options = to_policy(options) if options else None
+        command.options = _api.jobs_child_options(**known(options)) if options else None
         return command
 
     def _join(self, child: str, returns: Any) -> Command:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
+from .. import _api_gen as _api
 from .. import _native
 from .._base._calls import Call
 from .._base._dispatcher import describe
@@ -22,7 +23,6 @@ from ._job_calls import encode
 # kind, command, data, json, text, key, number, attempt, alone, status, time_ms
 Action = tuple[int, int, bytes, bool, str, str, int, int, bool, int, int]
 Reader = Callable[[bytes, bool], Any]
-Options = tuple[int, list[str], int, int, int, int]
 
 _PACKAGE = __name__.partition(".")[0] + "."
 
@@ -60,7 +60,7 @@ class Command(Outcome):
         self.names = "", ""  # the target, and an actor's id
         self.data, self.json = b"", False
         self.duration_ns = 0
-        self.options: Options | None = None
+        self.options: _api.JobsChildOptions | None = None
         self.step: Step | None = None
         self.compensate: Reader | None = None
         self.number = 0

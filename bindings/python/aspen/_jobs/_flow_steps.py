@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any
 
+from .. import _api_gen as _api
 from .._base._calls import to_nanoseconds
 from .._payload._handlers import StepType
-from .._rpc._rpc_options import to_count
 from ._job_attempt import JobAttempt
 
 Duration = float | timedelta
@@ -44,10 +44,11 @@ class StepPolicy:
     def __post_init__(self) -> None:
         self._options()
 
-    def _options(self) -> tuple[int, list[str], int, int, int, int]:
+    def _options(self) -> _api.JobsChildOptions:
         timeout = None if self.timeout is None else to_seconds(self.timeout)
-        backoff_ns = 1 if to_seconds(self.backoff) == 0 else to_nanoseconds(to_seconds(self.backoff), "backoff")
-        return (0, [], to_count(self.attempts_max, "attempts_max"), backoff_ns, to_nanoseconds(timeout), 0)
+        to_nanoseconds(timeout)  # so that an error names this class's option
+        backoff = to_seconds(self.backoff)
+        return _api.jobs_child_options(attempts_max=self.attempts_max, backoff=backoff, attempt_timeout=timeout)
 
 
 class StepError(Exception):

@@ -7,7 +7,8 @@ from datetime import datetime
 
 from .. import _native
 from .._base._callables import Bridge, Loop
-from ._job_calls import current, to_time
+from .._base._values import from_unix_ms
+from ._job_calls import current
 
 Request = tuple[int, bool, str, bytes, bool, int, bool, int, dict[str, str], bool, int, str, bool]
 
@@ -41,7 +42,7 @@ class JobAttempt:
     @property
     def tick(self) -> datetime | None:
         """The datetime for which a schedule submitted the job, or None."""
-        return to_time(self._tick_ms)
+        return from_unix_ms(self._tick_ms) if self._tick_ms else None
 
     @property
     def cancelled(self) -> bool:

@@ -12,18 +12,17 @@ from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from typing import Any
 
+from .. import _api_gen as _api
 from .. import _native
 from .._base import _origin
-from .._base._arguments import to_name, to_tags
 from .._base._callables import awaited
-from .._base._calls import Call, to_nanoseconds
+from .._base._calls import Call
 from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async
 from .._base._failure import FailureLog, stack_of
 from .._base._lifetime import NodeBase
 from .._base._pool import Pool
 from .._payload._codec import is_permanent
 from .._payload._handlers import JobTypes
-from .._rpc._rpc_options import to_count
 from .._tracing._interceptors import Interception, Operation
 from ._flow import Workflow
 from ._flow_async import AsyncWorkflow
@@ -51,9 +50,9 @@ class JobRunner(Dispatcher):
         flow: FlowOptions,
         concurrency: int,
         loop: Loop,
-        op: _native.Op,
+        handle: _native.JobsWorker,
     ) -> None:
-        self._handle = _native.take_jobs_worker(op)
+        self._handle = handle
         super().__init__(node, kind, self._handle, loop)
         self._handler = handler
         self._types = types
@@ -188,12 +187,20 @@ def work(
     if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
         raise TypeError("the handler is a generator, whose body would never run; use a plain function")
     concurrency, lease, tags = limits
-    slots = to_count(concurrency, "concurrency"), to_nanoseconds(lease, "lease"), to_tags(tags), workflow
-    turns = workflow, os.environ.get("ASPEN_REPLAY_ALWAYS") == "1"
-    is_lenient = flow.strict is not None and not flow.strict
-    options = *slots, bool(flow.strict), *turns, is_lenient, flow.replay_checks, flow.release
-    types = JobTypes(kind, handler, typed)
-    return Call(
-        partial(_native.jobs_work, node._native, to_name(kind, "job kind"), *options, to_nanoseconds(timeout)),
-        partial(JobRunner, node, kind, handler, types, workflow, flow, concurrency or 1, loop),
+    call = _api.jobs_work(
+        node,
+        kind,
+        concurrency=concurrency,
+        lease=lease,
+        tags=tags,
+        workflow=workflow,
+        turns=workflow,
+        strict=bool(flow.strict),
+        lenient=flow.strict is not None and not flow.strict,
+        replay_always=os.environ.get("ASPEN_REPLAY_ALWAYS") == "1",
+        replay_checks=flow.replay_checks,
+        defaults=flow.release,
+        timeout=timeout,
     )
+    types = JobTypes(kind, handler, typed)
+    return call.then(partial(JobRunner, node, kind, handler, types, workflow, flow, concurrency or 1, loop))

@@ -8,30 +8,23 @@ from __future__ import annotations
 import builtins
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime
+from functools import partial
 from typing import Any, Literal, TypeVar, Unpack, overload
 
-from .. import _native
+from .. import _api_gen as _api
+from .._api_gen import HookInfo, JobEvent, JobFailure, JobInfo, JobKindInfo, JobLogLine, JobWait, ScheduleInfo
 from .._base._defaults import to_option
 from .._base._lifetime import NodeBase
 from .._base._run import handler_loop, run, walk
 from .._base._types import Bytes
+from .._base._values import from_unix_ms
 from .._queue._queue import Worker
 from .._tracing._interceptors import Sending
+from ..errors import InvalidArgument
 from . import _job_calls, _job_worker
 from ._flow import Workflow
 from ._flow_base import FlowOptions
-from ._job_calls import (
-    HookInfo,
-    JobBase,
-    JobEvent,
-    JobFailure,
-    JobInfo,
-    JobKindInfo,
-    JobLogLine,
-    JobOptions,
-    JobWait,
-    ScheduleInfo,
-)
+from ._job_calls import JobBase, JobListing, JobOptions, decode, encode, known, to_event
 
 T = TypeVar("T")
 
@@ -54,18 +47,18 @@ class Job(JobBase):
 
     def cancel(self, *, timeout: float | None = None) -> bool:
         """Cancels the job and asks its handler to stop. False if it had ended or was ending."""
-        return run(self._cancel(timeout))
+        return run(_api.jobs_cancel(self._node, self.id, timeout=timeout))
 
     def retry(self, *, timeout: float | None = None) -> None:
         """Runs a failed, cancelled or paused job again. Errors: InvalidArgument for any other job."""
-        run(self._retry(timeout))
+        run(_api.jobs_retry(self._node, self.id, timeout=timeout))
 
     def signal(self, name: str, value: object = None, *, timeout: float | None = None) -> None:
         """Sends a workflow a value of up to 64 KiB, which is kept until it calls `flow.wait(name)`.
 
         Errors: InvalidArgument if it has ended.
         """
-        run(self._signal(name, value, timeout))
+        run(_api.jobs_signal(self._node, self.id, name, *encode(value, "signal's value"), timeout=timeout))
 
     def get(self, name: str, default: Any = None, *, returns: Any = Any, timeout: float | None = None) -> Any:
         """The value that the workflow last published with `flow.set(name, ...)`, or `default`. It needs no worker."""
@@ -73,23 +66,24 @@ class Job(JobBase):
 
     def waits(self, *, timeout: float | None = None) -> list[JobWait]:
         """Up to 64 signals, sleeps, children, calls and retries that the workflow waits for."""
-        return run(self._waits(timeout))
+        return run(_api.jobs_waits(self._node, self.id, timeout=timeout))
 
     def history(self, *, timeout: float | None = None) -> list[JobEvent]:
         """The steps, signals, sleeps, children and attempts of its current run, oldest first."""
-        return run(self._history(timeout))
+        return [to_event(row) for row in run(_api.jobs_history(self._node, self.id, timeout=timeout))]
 
     def failures(self, *, timeout: float | None = None) -> list[JobFailure]:
         """The errors and stack traces of its last 20 attempts, oldest first."""
-        return run(self._failures(timeout))
+        return run(_api.jobs_failures(self._node, self.id, timeout=timeout))
 
     def info(self, *, timeout: float | None = None) -> JobInfo:
         """The job's state, progress and payload."""
-        return run(self._info(timeout))
+        row = run(_api.jobs_get(self._node, self.id, timeout=timeout))
+        return _api.to_jobs_info(row, decode(row.payload, row.json))
 
     def logs(self, after: int = 0, *, timeout: float | None = None) -> list[JobLogLine]:
         """The last 1,000 lines of its log, or those of them whose number is above `after`."""
-        return run(self._logs(after, timeout))
+        return run(_api.jobs_logs(self._node, self.id, after, timeout=timeout))
 
 
 class Jobs:
@@ -142,7 +136,7 @@ class Jobs:
 
     def find(self, kind: str, dedup_id: str, *, timeout: float | None = None) -> Job | None:
         """The retained job of this kind that was submitted with `dedup_id`, or None."""
-        found = run(_job_calls.lookup(self._node, kind, dedup_id, timeout))
+        found = run(_api.jobs_lookup(self._node, kind, dedup_id, timeout=timeout))
         return self.get(found[0]) if found else None
 
     def list(
@@ -160,15 +154,16 @@ class Jobs:
 
         With an `order` they are sorted by that time across kinds, and `limit` is 1,000 by default and at most 10,000.
         """
-        return walk(_job_calls.listing(self._node, kind, state, limit, (since, before), order, timeout))
+        find = partial(_api.jobs_find, since=since, before=before, order=order or "", timeout=timeout)
+        return walk(JobListing(lambda after, left: find(self._node, kind or "", state or "", after, limit=left), limit))
 
     def pause(self, kind: str, *, timeout: float | None = None) -> bool:
         """Stops handing the kind's jobs to workers. Running ones finish. False if it was paused already."""
-        return run(_job_calls.set_paused(self._node, kind, True, timeout))
+        return run(_api.jobs_pause(self._node, kind, timeout=timeout))
 
     def resume(self, kind: str, *, timeout: float | None = None) -> bool:
         """Ends the kind's pause. False if it was not paused."""
-        return run(_job_calls.set_paused(self._node, kind, False, timeout))
+        return run(_api.jobs_resume(self._node, kind, timeout=timeout))
 
     def purge(
         self,
@@ -182,7 +177,7 @@ class Jobs:
 
         `before` spares those that finished later. `timeout` is 10 minutes by default.
         """
-        return run(_job_calls.purge(self._node, kind, state, before, timeout))
+        return run(_api.jobs_purge(self._node, kind, state=state or "", before=before, timeout=timeout))
 
     def kinds(self, *, timeout: float | None = None) -> builtins.list[JobKindInfo]:
         """The counts of each kind."""
@@ -255,12 +250,23 @@ class Jobs:
         **options: Unpack[JobOptions],
     ) -> None:
         """Creates or replaces a schedule, which submits a job at each tick. `cron` is in UTC without a `time_zone`."""
-        times = every, cron, time_zone, missed
-        run(_job_calls.schedule(self._node, (kind, name), payload, times, timeout, options))
+        call = _api.jobs_schedule_set(
+            self._node,
+            kind,
+            name,
+            *encode(payload, "payload"),
+            every=every,
+            cron=cron or "",
+            time_zone=time_zone or "",
+            missed=missed,
+            timeout=timeout,
+            **known(options),
+        )
+        run(call)
 
     def unschedule(self, kind: str, name: str = "default", *, timeout: float | None = None) -> None:
         """Removes a schedule. Errors: NotFound."""
-        run(_job_calls.remove(_native.jobs_schedule_remove, self._node, (kind, name), timeout))
+        run(_api.jobs_schedule_remove(self._node, kind, name, timeout=timeout))
 
     def schedules(self, *, timeout: float | None = None) -> builtins.list[ScheduleInfo]:
         """All schedules, by kind and name."""
@@ -270,7 +276,9 @@ class Jobs:
         self, cron: str, count: int = 1, *, time_zone: str | None = None, after: datetime | None = None
     ) -> builtins.list[datetime]:
         """The first `count` times that `cron` matches after `after`, or after now."""
-        return run(_job_calls.cron_ticks(self._node, cron, count, time_zone, after))
+        after_ms = 0 if after is None else int(after.timestamp() * 1000) or 1
+        ticks = run(_api.jobs_cron_ticks(self._node, cron, time_zone or "", after_ms=after_ms, count=count))
+        return [from_unix_ms(tick) for tick in ticks]
 
     def hook(
         self,
@@ -283,12 +291,14 @@ class Jobs:
         **options: Unpack[JobOptions],
     ) -> None:
         """Creates or replaces a hook, which submits a job for each change of a key with `prefix`, or of the members."""
-        run(_job_calls.hook(self._node, (kind, name), prefix, members, timeout, options))
+        if (prefix is not None) == members:
+            raise InvalidArgument("a hook needs either a prefix or members=True")
+        run(_api.jobs_hook_set(self._node, kind, name, prefix or b"", bool(members), timeout=timeout, **known(options)))
 
     def unhook(self, kind: str, name: str = "default", *, timeout: float | None = None) -> None:
         """Removes a hook. Errors: NotFound."""
-        run(_job_calls.remove(_native.jobs_hook_remove, self._node, (kind, name), timeout))
+        run(_api.jobs_hook_remove(self._node, kind, name, timeout=timeout))
 
     def hooks(self, *, timeout: float | None = None) -> builtins.list[HookInfo]:
         """All hooks, by kind and name."""
-        return run(_job_calls.hooks(self._node, timeout))
+        return run(_api.jobs_hooks(self._node, timeout=timeout))

@@ -19,12 +19,13 @@ from .._groups._aio_group_worker import ended
 from .._groups._machine import StateMachine
 from .._stores._aio_partitions import Partitioning
 from . import _keeping, _placement
+from ._aio_maintenance import Maintenance
 from ._aio_messaging import Messaging
 from ._keeping import Verification
 from ._placement import Placement, Recovery
 
 
-class Node(Partitioning, Messaging):
+class Node(Maintenance, Partitioning, Messaging):
     """As `aspen.Node`, awaited. Closed by `async with` or `close`."""
 
     async def status(self, *, timeout: float | None = None) -> Status:
@@ -87,10 +88,11 @@ class Node(Partitioning, Messaging):
         *,
         stale: bool = False,
         code: str | None = None,
+        omit_stores: Iterable[str] | None = None,
         timeout: float | None = None,
     ) -> dict[str, Any]:
         """As `aspen.Node.backup`."""
-        return await run(_keeping.backup(self, target, stale, code, timeout))
+        return await run(_keeping.backup(self, target, stale, code, omit_stores, timeout))
 
     async def open_group(
         self,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -14,6 +15,7 @@ from .._base._calls import Call, to_nanoseconds, to_number, to_optional_number
 from .._base._calls import to_optional_text, to_text
 from .._daemons._daemon_event import refuse_in_daemon
 from .._base._keys import to_bytes
+from .._base._values import to_texts
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
 from ..errors import InvalidArgument
@@ -117,7 +119,12 @@ def transfer_leadership(node: NodeBase, to: str | None, timeout: float | None) -
 
 
 def backup(
-    node: NodeBase, target: str | os.PathLike[str] | int, stale: bool, code: str | None, timeout: float | None
+    node: NodeBase,
+    target: str | os.PathLike[str] | int,
+    stale: bool,
+    code: str | None,
+    omit_stores: Iterable[str] | None,
+    timeout: float | None,
 ) -> Call[dict[str, Any]]:
     native, timeout_ns = node._native, to_nanoseconds(timeout)
     consistency = _native.READ_STALE if stale else _native.READ_LINEARIZABLE
@@ -125,7 +132,8 @@ def backup(
     if dir is None and stream <= 0:
         raise InvalidArgument(f"target is the descriptor {stream}; it must be above 0")
     shards = "" if code is None else to_text(code, "code")
-    return Call(lambda queue, tag: native.backup(dir, stream, shards, consistency, timeout_ns, queue, tag), _document)
+    omitted = to_texts(omit_stores, "omit_stores")
+    return Call(partial(native.backup, dir, stream, shards, omitted, consistency, timeout_ns), _document)
 
 
 class Verify(Call[Verification]):

@@ -14,6 +14,7 @@ from typing import Any
 
 from .._base import _calls, _lifetime
 from . import _keeping, _placement
+from ._maintenance import Maintenance
 from .. import _native
 from .._base._calls import NodeOptions
 from .._base._defaults import stated_release
@@ -30,7 +31,7 @@ from .._daemons._supervision import hand_over
 from .._base._types import Bytes, Role, Status
 
 
-class Node(Partitioning, Messaging):
+class Node(Maintenance, Partitioning, Messaging):
     # asyncio doc: As `aspen.Node`, awaited. Closed by `async with` or `close`.
     """A node of this process: `aspen.open`, `found`, `join` or `connect`. Closed by `with` or `close`.
 
@@ -138,6 +139,7 @@ class Node(Partitioning, Messaging):
         *,
         stale: bool = False,
         code: str | None = None,
+        omit_stores: Iterable[str] | None = None,
         timeout: float | None = None,
     ) -> dict[str, Any]:
         """Writes the store, as it is at one revision, into a new directory, or as a tar archive to a descriptor.
@@ -146,8 +148,9 @@ class Node(Partitioning, Messaging):
         asked, while the network goes on. Gives the backup's manifest. `open` and `found` begin with a backup
         (`restore_from`). Errors: AlreadyExists (something is in the directory), Io, Corrupt, Overloaded,
         PermissionDenied. With an erasure `code` such as "4+2", each file is written as shards.
+        `omit_stores` leaves out those named stores and their logs.
         """
-        return run(_keeping.backup(self, target, stale, code, timeout))
+        return run(_keeping.backup(self, target, stale, code, omit_stores, timeout))
 
     def open_group(
         self,

@@ -11,11 +11,12 @@ from .. import _native
 from .._base._arguments import to_name
 from .._base._calls import Call
 from .._base._lifetime import NodeBase
+from .._base._values import to_count
 from .._payload._codec import reply_reader
 from ..errors import AspenError, Cancelled, InvalidArgument, RemoteError, make
 from ._rpc import encode
 from ._rpc_nested import tied, time_limit_ns
-from ._rpc_options import CallOptions, to_count, to_native
+from ._rpc_options import CallOptions, to_native
 
 Need = int | Literal["all"]
 

@@ -22,13 +22,13 @@ from .._base._origin import handler as running_handler
 from .._base._origin import parent
 from .._base._pool import Pool
 from .._base._reader import Source
+from .._base._values import to_count
 from .._tracing import _deferred
 from .._tracing._interceptors import Operation
 from ..errors import BadRequest, Cancelled, Shutdown
 from ._rpc import decode, encode, read_parts
 from ._rpc_context import CallContext, StatusError, current
 from ._rpc_nested import Parent
-from ._rpc_options import to_count
 from ._rpc_requests import RequestType
 
 Handlers = Mapping[str, Callable[[Any], object]]

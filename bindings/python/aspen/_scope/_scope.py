@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Unpack
 
+from .. import _api_gen as _api
 from .. import _native
 from .._base._calls import Call, _nothing, to_nanoseconds
 from .._base._handles import Handle
@@ -17,8 +18,7 @@ from .._base._run import run
 from .._daemons import _daemons
 from .._daemons._daemon_node import DaemonHandle
 from .._daemons._daemons import SpawnOptions
-from .._jobs import _job_calls
-from .._jobs._job_calls import JobBase, JobOptions
+from .._jobs._job_calls import JobBase, JobOptions, encode, known, to_ids
 from .._jobs._jobs import Job
 from .._tracing._interceptors import Sending
 
@@ -44,11 +44,11 @@ class Scope(Handle):
     ) -> Job:
         """Like `node.jobs.submit`. Errors: Fenced once the scope's lease is lost."""
         with Sending(self._node, "job_submit", kind, headers) as sent:
-            arguments = _job_calls.submit_arguments(kind, [payload], delay, None, after, timeout, options, sent)
-            name, (data,), *rest = arguments
-            submit = partial(_native.scope_submit, self._handle, name, data, *rest)
-            (id,) = run(Call(submit, _native.read_scope_job))
-            return Job(self._node, id)
+            body, ids = encode(payload, "payload"), to_ids(after)
+            call = _api.scope_submit(
+                self._handle, kind, *body, delay=delay, after=ids, timeout=timeout, **sent.named(), **known(options)
+            )
+            return Job(self._node, run(call))
 
     def spawn(
         self,

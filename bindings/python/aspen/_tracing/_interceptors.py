@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sized
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from typing import Literal, Protocol, Self, get_args
+from typing import Literal, Protocol, Self, TypedDict, get_args
 
 from .._base._arguments import to_headers
 from .._base._lifetime import ExcType, NodeBase, Traceback
@@ -106,6 +106,11 @@ class Interception:
             raise outcome
 
 
+class HeaderOptions(TypedDict):
+    headers: Mapping[str, str] | None
+    headers_optional: bool
+
+
 class Sending:
     """`with Sending(...) as sent:` runs an outgoing operation, which has to take `sent.headers`."""
 
@@ -140,3 +145,7 @@ class Sending:
     def options(self) -> tuple[dict[str, str], bool]:
         """The engine's `headers` and `headers_optional`."""
         return to_headers(self.headers), self.optional
+
+    def named(self) -> HeaderOptions:
+        """The same for a function of _api_gen.py."""
+        return {"headers": self.headers, "headers_optional": self.optional}
