@@ -50,7 +50,8 @@ constexpr std::pair<Reason, std::string_view> kPhrases[] = {
 // The position after the quotation that begins at `quote`. A quote that is never closed begins none.
 size_t after_quotation(std::string_view message, size_t quote) {
   for (size_t at = quote + 1; at < message.size(); ++at) {
-    if (message[at] == '"' && message[at - 1] != '\\') return at + 1;
+    if (message[at] == message[quote]) return at + 1;
+    if (message[at] == '\\') ++at;
   }
   return quote + 1;
 }
@@ -58,7 +59,8 @@ size_t after_quotation(std::string_view message, size_t quote) {
 std::optional<Mention> find_phrase(std::string_view phrase, std::string_view message) {
   bool quotations_left = !ASPEN_MUTANT("base-reason-from-users-text");
   for (size_t from = 0; from < message.size();) {
-    const size_t quote = quotations_left ? std::min(message.find('"', from), message.size()) : message.size();
+    const size_t quote =
+        quotations_left ? std::min(message.find_first_of("\"`", from), message.size()) : message.size();
     if (const size_t at = message.substr(0, quote).find(phrase, from); at != std::string_view::npos)
       return Mention{message.substr(0, at), message.substr(at + phrase.size())};
     from = after_quotation(message, quote);
@@ -71,6 +73,7 @@ std::optional<Mention> find_phrase(std::string_view phrase, std::string_view mes
 
 Reason find_reason(Code code, std::string_view message) {
   if (error_info(std::to_underlying(code)) == nullptr) return Reason::none;
+  if (code == Code::GRANT_EXPIRED) return Reason::ticket_expired;
   const uint64_t bit = uint64_t{1} << static_cast<unsigned>(code);
   for (const auto& [reason, phrase] : kPhrases) {
     if ((kReasons[std::to_underlying(reason)].codes & bit) != 0 && find_phrase(phrase, message))

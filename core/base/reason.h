@@ -28,7 +28,7 @@ const char* reason_name(Reason reason);
 struct Mention {
   std::string_view before, after;  // the reason's phrase
 };
-// Whatever the code, and also for the reasons that are only for the engine. Text in double quotes is a
+// Whatever the code, and also for the reasons that are only for the engine. Quoted text is a
 // user's, and does not count.
 std::optional<Mention> mention_of(Reason reason, std::string_view message);
 

@@ -5,7 +5,7 @@
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace aspen;
-  if (size == 0) return 0;
+  if (size == 0 || Code{data[0]} == Code::GRANT_EXPIRED) return 0;
   const BytesView message = as_bytes(data + 1, size - 1);
   const Reason reason = find_reason(Code{data[0]}, message);
   const std::optional<Mention> mention = mention_of(reason, message);

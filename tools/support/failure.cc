@@ -34,8 +34,6 @@ std::string usual_hint(const Failure& failure) {
     case ASPEN_NOT_A_MEMBER:
     case ASPEN_WRONG_PEER:
       return "check that the ticket belongs to this network: `aspen ticket inspect TICKET`";
-    case ASPEN_GRANT_EXPIRED:
-      return "ask a member of the network for a new ticket";
     case ASPEN_TICKET_INVALID:
       return "copy the whole ticket, from `aspen up` or the ready line of `aspen node`; it starts with "
              "aspen1";
