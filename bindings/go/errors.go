@@ -97,15 +97,19 @@ type Error struct {
 	Status    int     // of ErrRemote: the application status that the handler gave; else 0
 	// RemoteStack is, of ErrRemote, the handler's stack trace if its service sends them.
 	RemoteStack string
+	Reason      Reason // the cause, such as ReasonDiskFull; empty if the code says all that is known
 	cause       error
 }
 
 func (e *Error) Error() string { return "aspen: " + e.Name + ": " + e.Message }
 
-// Is reports whether target is the error's Code, or the context package's error for it.
+// Is reports whether target is the error's Code or Reason, or the context package's error for it.
 func (e *Error) Is(target error) bool {
 	if code, ok := target.(Code); ok {
 		return code == e.Code
+	}
+	if reason, ok := target.(Reason); ok {
+		return reason == e.Reason
 	}
 	return target == context.Canceled && e.Code == ErrCancelled ||
 		target == context.DeadlineExceeded && e.Code == ErrDeadlineExceeded
@@ -116,7 +120,8 @@ func (e *Error) Unwrap() error { return e.cause }
 
 // An error of this package itself: nothing was sent, so nothing was applied.
 func localError(code Code, message string) *Error {
-	return &Error{Code: code, Name: code.String(), Message: message, Retryable: code.info().retryable}
+	return &Error{Code: code, Name: code.String(), Message: message, Retryable: code.info().retryable,
+		Reason: reasonOf(code, message)}
 }
 
 // The error of a context that was done while no operation was under way: before the call, or as `when` says.

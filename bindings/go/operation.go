@@ -184,6 +184,7 @@ func completeError(ctx context.Context, err *Error, revision uint64) *Error {
 		err.Message, err.RemoteStack, _ = strings.Cut(err.Message, stackHeading)
 	}
 	err.Name = err.Code.String()
+	err.Reason = reasonOf(err.Code, err.Message)
 	return err
 }
 

@@ -1,6 +1,7 @@
 'use strict';
 
 const table = require('./errors.js');
+const native = require('./native.js');
 
 const STACK_HEADING = '\n\nRemote stack:\n';
 
@@ -12,6 +13,7 @@ class AspenError extends Error {
     super(message, options);
     this.code = names.get(number) ?? 'UNKNOWN';
     this.number = number;
+    this.reason = native.errorReason(number, this.message) || null;
     this.applied = applied;
     this.retryable = retryable;
     // Not for users: what an operation answers although it failed.

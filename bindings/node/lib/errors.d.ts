@@ -35,6 +35,30 @@ declare namespace errors {
     | 'BAD_REQUEST'
     | 'BACKPRESSURE';
 
+  type ErrorReason =
+    | 'quota'
+    | 'disk_full'
+    | 'blob_capacity'
+    | 'ticket_expired'
+    | 'revoked'
+    | 'credentials'
+    | 'certificate'
+    | 'proxy'
+    | 'deadlock'
+    | 'upgrade_held'
+    | 'old_release'
+    | 'bad_backup'
+    | 'bucket'
+    | 'no_store'
+    | 'no_vault'
+    | 'undelivered'
+    | 'no_provider'
+    | 'no_host'
+    | 'no_worker'
+    | 'no_quorum'
+    | 'busy'
+    | 'unreachable';
+
   interface ErrorInfo {
     readonly name: ErrorName;
     readonly number: number;

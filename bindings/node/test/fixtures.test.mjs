@@ -32,6 +32,12 @@ test('the error table', () => {
   assert.deepEqual(aspen.errors.map((row) => ({ ...row })), errors);
 });
 
+test('the reasons of errors', () => {
+  for (const { number, message, reason } of read('reasons').errors) {
+    assert.equal(new aspen.AspenError({ number, message }).reason, reason, message);
+  }
+});
+
 test('tickets', () => {
   const { valid, invalid } = read('ticket');
   const id = (hex) => aspen.formatNodeId(Buffer.from(hex, 'hex'));

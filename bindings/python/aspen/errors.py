@@ -12,8 +12,10 @@ the same call may succeed later, and the message which thing, which limit and wh
 from __future__ import annotations
 
 import re
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
+from . import _native
 from ._errors import ERRORS
 
 if TYPE_CHECKING:
@@ -67,6 +69,11 @@ class AspenError(Exception):
     def name(self) -> str:
         """The same as `code`."""
         return self.code
+
+    @cached_property
+    def reason(self) -> str | None:
+        """The cause, such as "disk_full" or "quota"; None if the code says all that is known."""
+        return _native.error_reason(self.number, str(self).encode(errors="replace")) or None
 
     def __str__(self) -> str:
         return self.message

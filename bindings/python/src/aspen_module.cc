@@ -394,6 +394,7 @@ PYBIND11_MODULE(_native, module) {
   module.def("abi_version", &aspen_abi_version);
   module.def("limits", &limits);
   module.def("errors", &errors);
+  module.def("error_reason", &aspen_error_reason);
   module.def("begin_exit", &GilReleased::begin_exit);
   module.def("log_to_fd", &log_to_fd);
   module.def("log_pipe", &aspen_log_pipe);

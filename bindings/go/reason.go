@@ -1,0 +1,19 @@
+package aspen
+
+// #include <stdlib.h>
+// #include "bridge.h"
+import "C"
+
+import "unsafe"
+
+// A Reason names the cause of an Error more exactly than its Code. It is itself an error, so that
+// errors.Is(err, aspen.ReasonDiskFull) can ask for it. Later releases may add others.
+type Reason string
+
+func (r Reason) Error() string { return string(r) }
+
+func reasonOf(code Code, message string) Reason {
+	text := C.CString(message)
+	defer C.free(unsafe.Pointer(text))
+	return Reason(C.GoString(C.aspen_error_reason(C.int32_t(code), text)))
+}
