@@ -15,7 +15,19 @@ constexpr std::array<const char*, kFaultCount> kNames = {
     "failed-write", "failed-sync", "full-disk", "bit-flip",   "buggify",   "cancel"};
 
 constexpr double kSwarmKeeps = 0.6;
+constexpr double kSitesEnabled = 0.3;
 constexpr DurationNs kWallJumpMax = 3600 * kSecond;
+
+// Adds each kind's generator to `randoms`.
+FaultSet choose_faults(const World& world, FaultSet allowed, std::vector<Random>& randoms) {
+  FaultSet chosen;
+  for (Fault fault : FaultSet::all().list()) {
+    randoms.push_back(world.random("fault", static_cast<uint64_t>(fault)));
+    bool kept = randoms.back().chance(kSwarmKeeps);
+    if (kept && allowed.has(fault)) chosen.add(fault);
+  }
+  return chosen.empty() ? allowed : chosen;
+}
 
 }  // namespace
 
@@ -79,19 +91,19 @@ Result<FaultSet> parse_faults(std::string_view text) {
   return set;
 }
 
+void shrink_limits(World& world, FaultSet allowed) {
+  std::vector<Random> unused;
+  if (choose_faults(world, allowed, unused).has(Fault::buggify)) world.set_shrinking(kSitesEnabled);
+}
+
 FaultInjector::FaultInjector(World& world, Cluster& cluster, FaultSet allowed)
     : world_(world), cluster_(cluster), random_(world.random("faults")) {
   constexpr DurationNs kIntervals[] = {1200 * kMillisecond, 3500 * kMillisecond, 10 * kSecond};
   interval_mean_ = kIntervals[random_.below(std::size(kIntervals))];
   lasts_mean_ = random_.between(200, 3000) * kMillisecond;
   cluster.repair_mean = random_.between(50, 3000) * kMillisecond;
-  for (Fault fault : FaultSet::all().list()) {
-    randoms_.push_back(world.random("fault", static_cast<uint64_t>(fault)));
-    bool kept = randoms_.back().chance(kSwarmKeeps);
-    if (kept && allowed.has(fault)) chosen_.add(fault);
-  }
-  if (chosen_.empty()) chosen_ = allowed;
-  if (chosen_.has(Fault::buggify)) world.set_buggify(0.3, 0.05);
+  chosen_ = choose_faults(world, allowed, randoms_);
+  if (chosen_.has(Fault::buggify)) world.set_buggify(kSitesEnabled, 0.05);
 }
 
 void FaultInjector::start() {

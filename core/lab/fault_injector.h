@@ -44,7 +44,7 @@ enum class Fault : uint8_t {
   failed_sync,  // after which nobody knows what is durable
   full_disk,
   bit_flip,  // in what was durable
-  buggify,   // the engine takes rare paths
+  buggify,   // the engine takes rare paths, and some of its limits are small
   cancel,    // clients change their minds
 };
 inline constexpr uint32_t kDriftPpmMax = 20'000;  // of Fault::drift, either way
@@ -72,6 +72,9 @@ class FaultSet {
 
 // "all", "none", or names with commas between. Errors: INVALID_ARGUMENT naming the fault and the known ones.
 Result<FaultSet> parse_faults(std::string_view text);
+
+// Shrinks limits if an injector with these faults will choose Fault::buggify. Call it before the nodes start.
+void shrink_limits(World& world, FaultSet allowed);
 
 class FaultInjector {
  public:

@@ -667,8 +667,7 @@ uint64_t run(World& world, Cluster& cluster, const Scenario& scenario, const Run
   if (load) load->start();
   injector.start();
   DurationNs duration = options.duration > 0 ? options.duration : scenario.duration;
-  bool faulty = !options.faults.empty();
-  if (scenario.happens && faulty) {
+  if (scenario.happens && !options.faults.empty()) {
     happen_again(world, scenario.every, std::make_shared<Random>(world.random("happens")),
                  world.now() + duration, [&](Random& random) { scenario.happens(world, cluster, random); });
   }
@@ -769,6 +768,7 @@ Result<RunReport> run_scenario(const RunOptions& options) {
   World world({.seed = site.seed,
                .recording = record ? Trace::Recording::on : Trace::Recording::off,
                .trace_lines_max = options.trace_lines_max});
+  shrink_limits(world, found->faults & options.faults);
   if (found->has_zones) cluster_options.configure = std::bind_front(operations::give_zone, std::cref(world));
   RunReport report{.scenario = options.scenario, .seed = options.seed};
   {

@@ -43,6 +43,8 @@ World::World(const WorldOptions& options)
   sodium_random = &sodium_random_;
   randombytes_set_implementation(&seeded);
   buggify_hook = buggify;
+  shrink_hook = shrink;
+  panic_hook = [](const char* text) { current->violate("assertions hold", text); };
   network_.trace = [this](const char* what, uint32_t from, uint32_t to, size_t bytes) {
     trace_.add_often(now(), 0, what, {from, to, bytes}, [&] {
       return fmt::format("{} > {}, {} bytes", network_.address_of(from), network_.address_of(to), bytes);
@@ -52,6 +54,8 @@ World::World(const WorldOptions& options)
 
 World::~World() {
   buggify_hook = nullptr;
+  shrink_hook = nullptr;
+  panic_hook = nullptr;
   randombytes_set_implementation(&randombytes_sysrandom_implementation);
   sodium_random = nullptr;
   current = nullptr;
@@ -80,17 +84,33 @@ void World::set_buggify(double enabled, double fires) {
   buggify_fires_ = fires;
 }
 
+void World::set_shrinking(double chance) {
+  ASPEN_ASSERT(!limits_asked_);
+  shrink_chance_ = chance;
+}
+
+bool World::is_enabled(const char* site, double chance) {
+  auto found = sites_.find(std::string_view(site));
+  if (found == sites_.end()) {
+    // By the site's name, so that the order in which sites are reached decides nothing.
+    found = sites_.emplace(site, random_.fork(site).chance(chance)).first;
+    buggified_.emplace(site, 0);
+  }
+  return found->second;
+}
+
+bool World::shrink(const char* site) {
+  World& world = *current;
+  world.limits_asked_ = true;
+  if (world.shrink_chance_ == 0 || !world.is_enabled(site, world.shrink_chance_)) return false;
+  ++world.buggified_[site];
+  return true;
+}
+
 bool World::buggify(const char* site) {
   World& world = *current;
-  if (world.buggify_fires_ == 0) return false;
-  auto found = world.sites_.find(std::string_view(site));
-  if (found == world.sites_.end()) {
-    // By the site's name, so that the order in which sites are reached decides nothing.
-    bool enabled = world.random_.fork(site).chance(world.buggify_enabled_);
-    found = world.sites_.emplace(site, enabled).first;
-    world.buggified_.emplace(site, 0);
-  }
-  if (!found->second || !world.buggify_random_.chance(world.buggify_fires_)) return false;
+  if (world.buggify_fires_ == 0 || !world.is_enabled(site, world.buggify_enabled_)) return false;
+  if (!world.buggify_random_.chance(world.buggify_fires_)) return false;
   ++world.buggified_[site];
   return true;
 }

@@ -56,7 +56,7 @@ class World {
   void note(uint64_t node, std::string_view kind, fmt::format_string<Args...> format, Args&&... args) {
     trace_.add(now(), node, kind, fmt::format(format, std::forward<Args>(args)...));
   }
-  // Keeps the first.
+  // Keeps the first. A failed assertion is one, also where a task contains it.
   void violate(std::string_view oracle, std::string detail);
   const std::optional<Violation>& violation() const { return violation_; }
 
@@ -68,12 +68,18 @@ class World {
   // ASPEN_BUGGIFY sites are enabled one by one, each for a whole run with this chance; an enabled site fires
   // with `fires`. 0, the default: none.
   void set_buggify(double enabled, double fires);
+  // Each lab_limit() is small for the whole run with this chance. 0, the default: none. A workload that
+  // measures capacity sets 0 in its constructor. Requires: no node has asked for a limit yet.
+  void set_shrinking(double chance);
+  // For a limit, call it before the nodes start.
   void disable_site(const std::string& site) { sites_[site] = false; }
   // How often each site fired that was reached.
   const std::map<std::string, uint64_t>& buggified() const { return buggified_; }
 
  private:
   static bool buggify(const char* site);
+  static bool shrink(const char* site);
+  bool is_enabled(const char* site, double chance);
 
   uint64_t seed_;
   Random random_;
@@ -81,6 +87,8 @@ class World {
   Random sodium_random_;
   double buggify_enabled_ = 0;
   double buggify_fires_ = 0;
+  double shrink_chance_ = 0;
+  bool limits_asked_ = false;
   std::map<std::string, bool, std::less<>> sites_;
   std::map<std::string, uint64_t> buggified_;
   Events events_;
