@@ -3,6 +3,7 @@
 #include "core/base/codes.h"
 #include "core/base/crc32c.h"
 #include "core/modules/admin/admin.h"
+#include "core/modules/admin/limits.h"
 #include "core/modules/daemon/services.h"
 
 namespace aspen::lab {
@@ -137,7 +138,11 @@ rt::Task<Result<>> DaemonLoad::force(rt::Cx& cx, Visit at, std::string name) {
   ASPEN_CO_CHECK(co_await cx.sleep(at.random.exponential(20 * kMillisecond)));
   if (at.dead()) co_return Result<>();
   const char* action = kActions.at(at.random.below(kActions.size()));
-  ASPEN_CO_CHECK(co_await at.engine->modules().get<admin::Admin>().force(cx, action, name, {}));
+  const auto forced = co_await at.engine->modules().get<admin::Admin>().force(cx, action, name, {});
+  // Requests that expire later may have taken all receipts.
+  if (!forced && forced.error().code == Code::LIMIT_EXCEEDED && admin::receipts_max() < admin::kReceiptsMax)
+    co_return Result<>();
+  ASPEN_CO_CHECK(forced);
   co_return Result<>();
 }
 

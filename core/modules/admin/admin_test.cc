@@ -297,5 +297,35 @@ TEST_F(Administration, LongAFloodDisplacesOnlyItsOwnEntriesAndAllowsNoReplay) {
   EXPECT_EQ(entries[1].by, a_.id());
 }
 
+// Two receipts, pages of one row, and a lost reply on demand. The hooks outlive the nodes.
+struct RareAdminPaths {
+  RareAdminPaths() {
+    shrink_hook = [](const char* site) { return std::string_view(site) == "admin-receipts"; };
+    buggify_hook = [](const char* site) {
+      if (std::string_view(site) == "admin-reply-lost") return loses_reply.exchange(false);
+      return std::string_view(site) == "kv-range-one-entry";
+    };
+  }
+  ~RareAdminPaths() { shrink_hook = buggify_hook = nullptr; }
+  static inline std::atomic<bool> loses_reply = false;
+};
+
+class FewReceipts : protected RareAdminPaths, public Administration {};
+
+TEST_F(FewReceipts, AShortPageDoesNotHideTheLimit) {
+  const Request first = request("thaw");
+  ASSERT_EQ(submit(first, {}), "ok");
+  for (int i = 0; i < 3; ++i) ASSERT_EQ(outcome(force(a_, "thaw")), "ok");
+  EXPECT_THAT(submit(first, {}), HasSubstr("LIMIT_EXCEEDED"));
+}
+
+TEST_F(FewReceipts, ARefusalAfterALostReplyLeavesTheOutcomeOpen) {
+  require_two_of_three();
+  ASSERT_TRUE(audit(a_));
+  EXPECT_EQ(force(b_, "thaw").error().applied, Applied::NO);
+  loses_reply = true;
+  EXPECT_EQ(force(b_, "thaw").error().applied, Applied::MAYBE);
+}
+
 }  // namespace
 }  // namespace aspen::admin

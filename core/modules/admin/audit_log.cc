@@ -16,9 +16,14 @@ Bytes ordered_number(uint64_t number) {
 
 Result<Bytes> trim_rows(const Host& host, const Bytes& prefix, uint32_t rows_max,
                         kv::Transaction& transaction) {
-  ASPEN_TRY(const kv::RangeReply rows,
-            host.range({prefix, prefix_end(prefix), rows_max, /*reverse=*/true, /*keys_only=*/true}));
-  if (rows.entries.size() < rows_max) return Bytes();
+  kv::RangeRequest rest{prefix, prefix_end(prefix), rows_max, /*reverse=*/true, /*keys_only=*/true};
+  ASPEN_TRY(kv::RangeReply rows, host.range(rest));
+  while (rows.entries.size() < rest.limit) {
+    if (!rows.more) return Bytes();
+    rest.limit -= static_cast<uint32_t>(rows.entries.size());
+    rest.end = rows.continuation;
+    ASPEN_TRY(rows, host.range(rest));
+  }
   const Bytes& last = rows.entries.back().key;
   transaction.then.push_back(
       {.kind = kv::Op::Kind::erase_range, .range = {prefix, last + '\0'}, .nested = {}});
@@ -38,7 +43,8 @@ Note AuditLog::stamp(const module::Caller& caller, Entry entry, uint64_t revisio
 
 Result<> AuditLog::add(const Note& note, kv::Transaction& transaction) const {
   const Bytes prefix = module::system_key(Area::audit, note.entry.action) + '\0';
-  ASPEN_CHECK(trim_rows(host_, prefix, kEntriesPerActionMax, transaction));
+  ASPEN_CHECK(
+      trim_rows(host_, prefix, lab_limit("admin-audit-entries", kEntriesPerActionMax, 2), transaction));
   transaction.then.push_back({.key = prefix + note.id, .value = codec::encode(note.entry), .nested = {}});
   return {};
 }

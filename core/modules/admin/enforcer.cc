@@ -67,10 +67,10 @@ rt::Task<Result<std::optional<Receipt>>> Enforcer::attempt(rt::Cx& cx, const mod
   ASPEN_CO_CHECK(check_expiry(request, cx.env().wall_now()));
   // Deleted receipts sort before all that remain, so no clock is needed to refuse their requests.
   kv::Transaction trim;
-  ASPEN_CO_TRY(const Bytes oldest, trim_rows(host_, receipts_prefix(), kReceiptsMax, trim));
+  ASPEN_CO_TRY(const Bytes oldest, trim_rows(host_, receipts_prefix(), receipts_max(), trim));
   if (key < oldest) {
     co_return fail(Code::LIMIT_EXCEEDED, "{} used requests expire after this one; make one that lasts longer",
-                   kReceiptsMax);
+                   receipts_max());
   }
   ASPEN_CO_TRY(const std::set<NodeId> signers, signers_of(request, force.approvals, stored.policy));
   if (!force.dry_run && signers.size() < stored.policy.required) {
@@ -88,6 +88,8 @@ rt::Task<Result<std::optional<Receipt>>> Enforcer::attempt(rt::Cx& cx, const mod
     ASPEN_CO_TRY(receipt.effect, co_await orders_.plan(cx, order_of(request), force.dry_run, edit));
   }
   if (force.dry_run) co_return receipt;
+  ASPEN_ASSERT(signers.size() >= stored.policy.required);
+  ASPEN_TEST_ASSERT(key > oldest);  // or the trim would delete this receipt
   edit.expect(policy_key(), stored.revision)
       .put(policy_key(), codec::encode(sets_policy ? request.policy : stored.policy))
       .put(key, codec::encode(receipt));

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 
+#include "core/base/buggify.h"
 #include "core/base/time.h"
 
 namespace aspen::admin {
@@ -27,5 +28,9 @@ inline constexpr size_t kDetailBytesMax = 2048;
 
 inline constexpr size_t kStreamsPerPeerMax = 16;
 inline constexpr DurationNs kRequestTime = 10 * kSecond;
+
+inline uint32_t receipts_max() {
+  return lab_limit("admin-receipts", kReceiptsMax, 2);
+}
 
 }  // namespace aspen::admin
