@@ -2,11 +2,13 @@
 
 #include <ranges>
 
+#include "core/base/reason.h"
+
 namespace aspen::replicas {
 namespace {
 
 Error explained(const Error& error) {
-  if (error.code != Code::PERMISSION_DENIED || !error.message.contains("area")) return error;
+  if (error.code != Code::PERMISSION_DENIED || !mention_of(Reason::unknown_area, error.message)) return error;
   return {Code::UNSUPPORTED, Applied::NO, "this needs cluster version 4; upgrade all members"};
 }
 
@@ -59,6 +61,8 @@ rt::Task<Result<std::optional<Entry>>> Catalog::replace(rt::Cx& cx, std::string 
   also.push_back({.key = key_of(name), .value = row});
   kv::Transaction change{.compares = {kv::mod_revision_is(key_of(name), revision)}, .then = std::move(also)};
   ASPEN_CO_TRY(const kv::WriteReply reply, co_await context_.store->write(cx, std::move(change)));
+  if (ASPEN_BUGGIFY("replicas-catalog-reply-lost"))
+    co_return fail(Code::CONNECTION_LOST, "the reply was lost");
   if (!reply.succeeded) co_return co_await find(cx, name);
   const kv::Record stored{.value = std::move(row), .mod_revision = reply.revision};
   co_return take(name, &stored, reply.revision);

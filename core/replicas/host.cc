@@ -122,6 +122,7 @@ rt::Task<Result<>> Host::compare(rt::Cx& cx) {
     if (const std::shared_ptr<Replica> replica = replica_of(group)) {
       ASPEN_CO_CHECK(co_await catalog.find(cx, replica->listing().name));
     } else if (suspects.contains(group)) {
+      ASPEN_TEST_ASSERT(orphans().contains(group) || !stored_.contains(group));
       ASPEN_CO_CHECK(co_await erase_replica(cx, group, true));
     }
   }

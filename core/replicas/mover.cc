@@ -9,6 +9,18 @@ constexpr DurationNs kCatchUpTime = 2 * kSecond;  // a replica that is further b
 constexpr DurationNs kVerifyTime = 2 * kSecond;
 constexpr DurationNs kVerdictTime = 5 * kSecond;
 
+// A listed replica stays. A voter goes only if the leader stays, because the verified copy is the leader's.
+bool keeps_needed_replicas(const Leadership& group, const Step& step) {
+  const auto stays = [&](raft::PeerId peer) {
+    return std::ranges::count(step.members, peer, &raft::Member::peer) > 0;
+  };
+  return std::ranges::all_of(group.status.config.members, [&](const raft::Member& one) {
+    if (stays(one.peer)) return true;
+    return !group.entry.places_on(one.node) &&
+           (one.role != raft::MemberRole::voter || stays(group.status.self));
+  });
+}
+
 }  // namespace
 
 bool Mover::reigns() const {
@@ -61,6 +73,7 @@ rt::Task<Result<>> Mover::move(rt::Cx& cx) {
   if (plan().action == Step::Action::wait) co_return Result<>();
   ASPEN_CO_CHECK(co_await confirm_entry(cx));
   const Step step = plan();
+  ASPEN_TEST_ASSERT(step.action != Step::Action::change || keeps_needed_replicas(leadership(), step));
   if (step.action == Step::Action::change) open_group()->change_to(step.members);
   // The next leader verifies its own copy.
   const bool yields =

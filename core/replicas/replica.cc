@@ -140,6 +140,8 @@ rt::Task<Result<>> Replica::erase(rt::Cx& cx) {
   const bool deleted = phase_ == State::deleting;
   if (!deleted) ASPEN_CO_CHECK(co_await forbid_founding(cx));
   while (in_use_.use_count() > 1) ASPEN_CO_CHECK(co_await cx.sleep(100 * kMillisecond));
+  ASPEN_ASSERT(deleted ? retired_ : phase_ == State::erasing);
+  ASPEN_TEST_ASSERT(group() == nullptr);
   ASPEN_CO_CHECK(co_await owner_.erase_replica(cx, entry_.group, deleted));
   if (const std::optional<Error>& cause = failure_ ? failure_ : damage(); cause && !deleted) {
     ++owner_.rebuilt;

@@ -4,6 +4,7 @@
 
 #include "core/base/codes.h"
 #include "core/modules/eventlog/files.h"
+#include "core/modules/eventlog/limits.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::lab {
@@ -213,7 +214,8 @@ void EventLogLoad::place(size_t number, uint64_t offset) {
   Append& sent = appends_[number];
   Log& log = *sent.log;
   if (sent.offset == offset || (!log.is_synced() && !settled_)) return;
-  if (sent.offset) lost(log, fmt::format("append {} is at {} and at {}", number, *sent.offset, offset));
+  if (sent.offset && !may_be_forgotten(sent, *sent.offset, offset))
+    lost(log, fmt::format("append {} is at {} and at {}", number, *sent.offset, offset));
   if (offset < sent.floor || (sent.options.conditional && offset != sent.options.expected_offset)) {
     if (log.is_synced())
       lost(log,
@@ -222,9 +224,22 @@ void EventLogLoad::place(size_t number, uint64_t offset) {
   sent.offset = offset;
   for (size_t i = 0; i < sent.count; ++i) {
     const auto [known, fresh] = log.records.try_emplace(offset + i, number, i);
-    if (!fresh)
+    if (!fresh && known->second != std::pair(number, i))
       lost(log, fmt::format("offset {} has appends {} and {}", offset + i, known->second.first, number));
   }
+}
+
+bool EventLogLoad::may_be_forgotten(const Append& sent, uint64_t one, uint64_t other) const {
+  size_t producers = 0;
+  for (uint64_t offset = std::min(one, other) + sent.count; offset < std::max(one, other); ++offset) {
+    const auto known = sent.log->records.find(offset);
+    if (known == sent.log->records.end()) {
+      ++producers;  // nobody has seen this record yet
+    } else if (const auto [number, index] = known->second; index == 0) {
+      producers += appends_[number].options.producer.empty() ? 0 : 1;
+    }
+  }
+  return !sent.options.producer.empty() && producers >= eventlog::producers_max();
 }
 
 void EventLogLoad::lost(const Log& log, const std::string& what) {
@@ -287,6 +302,11 @@ bool EventLogLoad::audit_all() {
       Result<> audited = co_await audit(cx, at, log);
       // A log in memory may begin anew in the midst of it.
       if (!audited && !at.dead() && log.options.durability == Durability::memory)
+        audited = co_await audit(cx, at, log);
+      // The log may have forgotten this node. That refusal renews its session, so it cannot come twice.
+      const auto sessions = world_.buggified().find("eventlog-sessions");
+      const bool forgets = sessions != world_.buggified().end() && sessions->second > 0;
+      if (!audited && !at.dead() && forgets && audited.error().code == Code::SESSION_EXPIRED)
         audited = co_await audit(cx, at, log);
       *outcome = std::move(audited);
       co_return Result<>();

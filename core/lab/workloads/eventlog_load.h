@@ -54,6 +54,9 @@ class EventLogLoad final : public Load {
   rt::Task<Result<>> audit(rt::Cx& cx, Visit at, Log& log);
   void on_record(Log& log, const eventlog::Record& record);
   void place(size_t number, uint64_t offset);
+  // Whether so many other producers may have written between two copies of an append that the log forgot its
+  // own.
+  bool may_be_forgotten(const Append& sent, uint64_t one, uint64_t other) const;
   void lost(const Log& log, const std::string& what);
   // Empty if every member has a sound replica of every log.
   std::string find_weakness();

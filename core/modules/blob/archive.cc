@@ -135,6 +135,7 @@ rt::Task<Result<>> restore_blobs(rt::Cx& cx, Parts& parts, const module::BackupS
     const Layout layout = draft->finish();
     if (layout.digest != saved.digest)
       co_return fail(Code::CORRUPT, "a blob in the backup does not match its digest; use another copy");
+    ASPEN_CO_TRY(const auto lock, co_await parts.files.lock(cx, layout.digest));
     ASPEN_CO_CHECK(co_await draft->install(cx, layout));
     draft.reset();
   }

@@ -138,7 +138,9 @@ class BlobModule final : public Blobs {
     Applied applied = Applied::NO;
     for (Retries retries(cx);;) {
       const size_t full = parts_.members.count_full();
-      const Result<Entry> entry = co_await upload(cx, shared, options);
+      Result<Entry> entry = co_await upload(cx, shared, options);
+      if (entry && ASPEN_BUGGIFY("blob-put-reply-lost"))
+        entry = fail(Code::CONNECTION_LOST, "the reply was lost");
       if (entry) co_return co_await complete(cx, *entry, code, options.channel);
       applied = std::max(applied, entry.error().applied);
       // The failure domains may have led it to the only members that are full.

@@ -107,7 +107,7 @@ rt::Task<Result<Layout>> Catalog::layout(rt::Cx& cx, const Entry& entry) {
 
 rt::Task<Result<Page>> Catalog::page(rt::Cx& cx, std::string after, From from) {
   const kv::RangeRequest request{
-      .start = entry_key(after + '\0'), .end = entry_key("\xff"), .limit = kPageEntriesMax};
+      .start = entry_key(after + '\0'), .end = entry_key("\xff"), .limit = page_entries_max()};
   ASPEN_CO_TRY(const kv::RangeReply reply, co_await range(cx, request, from));
   Page page;
   for (const kv::KeyRecord& one : reply.entries) {
@@ -149,6 +149,9 @@ rt::Task<Result<Entry>> Catalog::update(rt::Cx& cx, std::string digest, Edit edi
     ASPEN_MODEL_EVENT("blob {} read {}", digest, change.compares[0].number);
     ASPEN_CO_TRY(const bool keep, edit(entry));
     if (keep) {
+      ASPEN_TEST_ASSERT(decode_entry(encode_entry(entry)));
+      ASPEN_TEST_ASSERT(entry.object.empty() || (entry.replicas == 0 && !entry.coding));
+      ASPEN_TEST_ASSERT(!entry.coding || entry.coding->count(entry.nodes()) == entry.coding->nodes().size());
       change.then.push_back({.key = key, .value = encode_entry(entry), .nested = {}});
     } else {
       change.then = {{.kind = kv::Op::Kind::erase, .key = key, .nested = {}},
@@ -156,6 +159,8 @@ rt::Task<Result<Entry>> Catalog::update(rt::Cx& cx, std::string digest, Edit edi
     }
     const auto write = [&](rt::Cx& task) { return store_.write(task, std::move(change)); };
     ASPEN_CO_TRY(kv::WriteReply reply, co_await rt::timeout(cx, kStoreTime, write));
+    if (ASPEN_BUGGIFY("blob-catalog-reply-lost"))
+      co_return std::unexpected(Error(Code::UNAVAILABLE, Applied::MAYBE, "the reply was lost"));
     if (reply.succeeded) co_return entry;
     current = reply.current ? std::optional(std::move(reply.current->record)) : std::nullopt;
   }

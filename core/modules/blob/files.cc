@@ -98,6 +98,7 @@ std::vector<Shard> Files::shards_of(const std::string& digest) const {
 
 void Files::account(const std::string& name, uint64_t size) {
   Held& held = held_[name];
+  ASPEN_ASSERT(used_bytes_ >= held.size);
   used_bytes_ += size - held.size;
   held = {size, context_.executor.now(), held.keep_until};
 }
@@ -109,6 +110,7 @@ void Files::forget(const std::string& name) {
 
 void Files::remove(const std::string& name) {
   if (!has(name)) return;
+  ASPEN_ASSERT(name.ends_with(kUploadSuffix) || is_locked(name));
   forget(name);
   ASPEN_MODEL_EVENT("blob {} delete {}", name, context_.identity.id().to_string());
   // A file that stays is found at the next start.
@@ -177,6 +179,8 @@ rt::Task<Result<Bytes>> Files::read(rt::Cx& cx, std::string name, uint64_t offse
 }
 
 rt::Task<Result<>> Files::install(rt::Cx& cx, journal::File& file, std::string from, const Layout& layout) {
+  ASPEN_ASSERT(is_locked(layout.digest));
+  ASPEN_TEST_ASSERT(!has(layout.digest));  // a crash before the rename would lose that copy
   const auto sync_and_rename = [&]() -> Result<> {
     if (!ASPEN_MUTANT("blob-not-synced")) ASPEN_CHECK(file.sync());
     ASPEN_CHECK(clear_name(layout.digest));
@@ -218,6 +222,7 @@ rt::Task<Result<size_t>> Files::fill(rt::Cx& cx, journal::File& file, const std:
 }
 
 rt::Task<Result<size_t>> Files::mend(rt::Cx& cx, const Layout& layout, ChunkSource source) {
+  ASPEN_ASSERT(is_locked(layout.digest));
   const bool in_place = has(layout.digest);
   const std::string name = in_place ? layout.digest : layout.digest + kPartSuffix;
   const bool known = has(name);

@@ -107,6 +107,7 @@ class Files {
   // Runs `write` on the lane. Until it ends, `bytes` count as taken, though the disk may still show them
   // free.
   rt::Task<Result<>> grow(rt::Cx& cx, std::string name, uint64_t bytes, std::function<Result<>()> write);
+  bool is_locked(const std::string& name) const { return locked_.contains(name.substr(0, kDigestSize)); }
   Result<> clear_name(const std::string& name);
   void account(const std::string& name, uint64_t size);
   void forget(const std::string& name);

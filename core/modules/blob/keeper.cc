@@ -258,12 +258,13 @@ rt::Task<Result<size_t>> Keeper::sweep(rt::Cx& cx) {
     ASPEN_CO_TRY(const auto lock, co_await parts_.files.lock(cx, name.substr(0, kDigestSize)));
     parts_.files.remove(name);
   }
-  co_return pages;
+  co_return 1 + ((pages - 1) * page_entries_max() / kPageEntriesMax);
 }
 
 rt::Task<Result<>> Keeper::work(rt::Cx& cx) {
   const auto is_due = [&](const auto& one) { return one.second.at <= cx.now(); };
-  const size_t workers = std::min<size_t>(std::ranges::count_if(due_, is_due), kWorkers);
+  const size_t workers =
+      std::min<size_t>(std::ranges::count_if(due_, is_due), lab_limit("blob-workers", kWorkers, 2));
   if (workers == 0) co_return Result<>();
   std::string last;
   rt::Region working(cx);
@@ -423,6 +424,7 @@ rt::Task<Result<>> Keeper::tend(rt::Cx& cx, std::string digest, Chore chore) {
 Result<> Keeper::enlist(Entry& entry) const {
   if (entry.holders.size() >= kHoldersMax && !available_.empty())
     std::erase_if(entry.holders, [this](const NodeId& node) { return !available_.contains(node); });
+  ASPEN_ASSERT(parts_.files.has(entry.digest));
   entry.holders.insert(parts_.self());
   ASPEN_MODEL_EVENT("blob {} ask_to_list {}", entry.digest, parts_.self().to_string());
   if (entry.holders.size() <= kHoldersMax) return {};
@@ -487,7 +489,9 @@ rt::Task<Result<bool>> Keeper::collect(rt::Cx& cx, std::string digest, DurationN
     const WallNs now = parts_.wall_now();
     const DurationNs retained =
         retain_since_ == 0 ? 0 : std::max<DurationNs>(now - retain_since_, 0) + kRetainMargin;
-    return keep = !entry.collectable(now, std::max(grace, retained));
+    keep = !entry.collectable(now, std::max(grace, retained));
+    ASPEN_TEST_ASSERT(keep || !entry.pinned(now));
+    return keep;
   };
   Result<Entry> entry = co_await parts_.catalog.update(cx, digest, erase);
   if (!entry && entry.error().code != Code::NOT_FOUND) co_return forward_error(std::move(entry));
@@ -568,7 +572,9 @@ rt::Task<Result<>> Keeper::drop_copy(rt::Cx& cx, const Entry& entry, const Domai
   };
   ASPEN_CO_TRY(const auto lock, co_await parts_.files.lock(cx, entry.digest));
   if (ASPEN_MUTANT("blob-deletes-before-unlisting")) parts_.files.remove(entry.digest);
-  ASPEN_CO_CHECK(co_await parts_.catalog.update(cx, entry.digest, unlist));
+  ASPEN_CO_TRY(const Entry left, co_await parts_.catalog.update(cx, entry.digest, unlist));
+  ASPEN_ASSERT(!left.holders.contains(parts_.self()) &&
+               left.holders.size() >= std::max<size_t>(left.replicas, 1));
   parts_.files.remove(entry.digest);
   ++parts_.totals.dropped_copies;
   co_return Result<>();

@@ -83,7 +83,7 @@ class Keeper {
   double heat(const std::string& digest) const;
   View view_of(const std::string& digest) const;
   Step step_for(const std::string& digest, const std::optional<Entry>& entry) const;
-  // Returns the number of pages in the catalog.
+  // Returns the size of the catalog, in pages of kPageEntriesMax.
   rt::Task<Result<size_t>> sweep(rt::Cx& cx);
   View leaving_view(const std::string& digest) const;
   rt::Task<Result<>> work(rt::Cx& cx);

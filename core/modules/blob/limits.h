@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "core/base/buggify.h"
 #include "core/base/time.h"
 
 namespace aspen::blob {
@@ -90,5 +91,9 @@ inline constexpr double kShortageWater = 0.90;  // of pinned blobs; then the old
 inline constexpr double kHot = 2.5;
 inline constexpr DurationNs kHeatHalfLife = 1800 * kSecond;
 inline constexpr size_t kHeatEntriesMax = 4096;
+
+inline uint32_t page_entries_max() {
+  return lab_limit("blob-page-entries", uint32_t{kPageEntriesMax}, 4);
+}
 
 }  // namespace aspen::blob

@@ -1,6 +1,7 @@
 #include "core/modules/blob/members.h"
 
 #include "core/base/mutant.h"
+#include "core/base/reason.h"
 #include "core/module/peer_table.h"
 #include "core/module/tasks.h"
 #include "core/net/limits.h"
@@ -20,12 +21,9 @@ bool takes_long(const Request& request) {
 
 }  // namespace
 
-bool is_transient(const Error& error) {
-  return error.retryable() || error.code == Code::SHUTDOWN || error.code == Code::CANCELLED;
-}
-
 bool lacks_space(const Error& error) {
-  return error.code == Code::QUOTA_EXCEEDED && error.message.contains("has no space for the blob");
+  return error.code == Code::QUOTA_EXCEEDED &&
+         (error.reason() == Reason::blob_capacity || error.reason() == Reason::disk_full);
 }
 
 rt::Task<Result<>> Retries::after(rt::Cx& cx, Error last) {
@@ -40,7 +38,7 @@ rt::Task<Result<>> Retries::after(rt::Cx& cx, Error last) {
 Members::Members(const module::Context& context, bool is_member)
     : context_(context),
       is_member_(is_member),
-      asks_(context.executor, "blob requests", {.count = kAsksMax}),
+      asks_(context.executor, "blob requests", {.count = lab_limit("blob-asks", kAsksMax, 4)}),
       large_reads_(context.executor, "blob reads", {.count = kAsksMax}),
       rotation_(self().key.front()) {}
 
@@ -197,6 +195,7 @@ rt::Task<Result<Bytes>> Members::ask_one(rt::Cx& cx, NodeId node, Request reques
   }
   ASPEN_CO_TRY(const OpenPipe pipe, co_await open(cx, node, std::move(request)));
   ASPEN_CO_TRY(Bytes reply, co_await pipe->next(cx, long_work ? kLongAnswerTime : kAnswerTime));
+  if (ASPEN_BUGGIFY("blob-reply-lost")) co_return fail(Code::CONNECTION_LOST, "the reply was lost");
   if (const Result<Failed> failed = codec::decode<Failed>(reply, "blob reply"))
     co_return std::unexpected(failed->error);
   co_return reply;

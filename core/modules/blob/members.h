@@ -18,8 +18,6 @@ using module::OpenPipe;
 using module::Pipe;
 inline constexpr Pipe::Limits kPipeLimits{kWindowChunks, kChunkBytes};
 
-// Whether another member, or a later attempt, may succeed.
-bool is_transient(const Error& error);
 // Whether a member is full. A team's quota has the same code.
 bool lacks_space(const Error& error);
 

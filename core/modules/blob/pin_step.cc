@@ -13,7 +13,8 @@ using AnyStep = std::variant<PinStep, DeferredPin, SettledPin>;
 // Otherwise a pin would give access to any blob whose digest the caller knows.
 bool may_pin(const Entry& entry, const PinStep& step, const kv::StepContext& context) {
   const auto covers = [&](BytesView prefix, BytesView name) {
-    if (prefix.empty() || context.cluster_version < kStorePinsVersion) return name.starts_with(prefix);
+    if (prefix.empty() || context.cluster_version < kv::kClusterVersionStorePins)
+      return name.starts_with(prefix);
     const crypto::StoredName pin = crypto::split_store(name), allowed = crypto::split_store(prefix);
     return pin.store == allowed.store && pin.name.starts_with(allowed.name);
   };
@@ -111,7 +112,7 @@ Result<kv::Found> find_row(kv::StepContext& context, BytesView key) {
 
 uint32_t blob_op_version(const kv::Op& op) {
   if (op.kind == kv::Op::Kind::put) return entry_version(op);
-  return std::holds_alternative<PinStep>(to_step(op).value_or(PinStep{})) ? 0 : kStorePinsVersion;
+  return std::holds_alternative<PinStep>(to_step(op).value_or(PinStep{})) ? 0 : kv::kClusterVersionStorePins;
 }
 
 Result<kv::Op> pin_op(std::string digest, const PinStep& step) {
@@ -120,6 +121,7 @@ Result<kv::Op> pin_op(std::string digest, const PinStep& step) {
   return kv::Op{.kind = kv::Op::Kind::step, .key = entry_key(digest), .value = codec::encode(step)};
 }
 
-const module::RowStep kPinStep{4, kPinStepsMax, "pins and unpins", admit_pin_op, adds_pin, run_pin_op};
+const module::RowStep kPinStep{
+    kv::kClusterVersionPinSteps, kPinStepsMax, "pins and unpins", admit_pin_op, adds_pin, run_pin_op};
 
 }  // namespace aspen::blob

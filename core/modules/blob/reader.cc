@@ -102,15 +102,16 @@ rt::Task<Result<Chunk>> join_chunk(rt::Cx& cx, Parts& parts, const Coding& codin
     if (error.code == Code::PERMISSION_DENIED) co_return std::unexpected(error);
     message += ", " + error.message;
   }
-  const bool may_pass = pieces.size() + std::ranges::count_if(errors, is_transient) >= coding.code.data;
-  co_return fail(may_pass ? Code::UNAVAILABLE : Code::CORRUPT, "{}", message);
+  const auto awaited = std::ranges::count_if(errors, [](const Error& error) { return is_transient(error); });
+  const bool transient = pieces.size() + awaited >= coding.code.data;
+  co_return fail(transient ? Code::UNAVAILABLE : Code::CORRUPT, "{}", message);
 }
 
 rt::Task<Result<Chunk>> fetch_chunk(rt::Cx& cx, Parts& parts, std::shared_ptr<const Entry> entry,
                                     std::shared_ptr<const Layout> layout, size_t number) {
   const Read request{layout->digest, layout->offset(number), layout->length(number)};
   std::vector<std::string> reasons;
-  bool may_pass = false;
+  bool transient = false;
   for (const NodeId& node : sources_of(parts, *entry, number)) {
     Result<Bytes> bytes = co_await parts.members.read(cx, node, request);
     Result<Chunk> chunk = co_await verify_chunk(cx, parts, *layout, number, std::move(bytes),
@@ -120,13 +121,13 @@ rt::Task<Result<Chunk>> fetch_chunk(rt::Cx& cx, Parts& parts, std::shared_ptr<co
     const bool damaged = chunk.error().code == Code::CORRUPT;
     if (damaged) parts.members.tell(node, {layout->digest, Chore::damaged});
     if (!damaged && !entry->holders.contains(node)) continue;
-    may_pass |= is_transient(chunk.error());
+    transient |= is_transient(chunk.error());
     reasons.push_back(chunk.error().message);
   }
   if (entry->coding) {
     Result<Chunk> chunk = co_await join_chunk(cx, parts, *entry->coding, *layout, number);
     if (chunk || chunk.error().code == Code::PERMISSION_DENIED) co_return chunk;
-    may_pass |= is_transient(chunk.error());
+    transient |= is_transient(chunk.error());
     reasons.push_back(chunk.error().message);
   }
   const std::vector<std::string> locations = entry->locations();
@@ -137,14 +138,14 @@ rt::Task<Result<Chunk>> fetch_chunk(rt::Cx& cx, Parts& parts, std::shared_ptr<co
         co_await verify_chunk(cx, parts, *layout, number, std::move(bytes), "outside storage");
     if (chunk || (reasons.empty() && locations.size() == 1 && chunk.error().code != Code::CORRUPT))
       co_return chunk;
-    may_pass |= is_transient(chunk.error());
+    transient |= is_transient(chunk.error());
     reasons.push_back(chunk.error().message);
   }
   if (reasons.empty()) reasons.emplace_back("no member has a copy");
-  co_return fail(may_pass ? Code::UNAVAILABLE : Code::CORRUPT,
+  co_return fail(transient ? Code::UNAVAILABLE : Code::CORRUPT,
                  "cannot read bytes {} to {} of blob {}: {}; {}", request.offset,
                  request.offset + request.length, layout->digest, fmt::join(reasons, ", "),
-                 !may_pass                    ? "put the blob again, or restore a backup"
+                 !transient                   ? "put the blob again, or restore a backup"
                  : is_object(entry->location) ? "start `aspen blob serve` for that storage"
                                               : "start a member that holds it");
 }

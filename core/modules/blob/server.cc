@@ -239,6 +239,8 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
   // By then the other holders are listed, or are missing. The file of a refused blob goes at once.
   keeper_.review(layout.digest, !entry && entry.error().code == Code::QUOTA_EXCEEDED ? 0 : kStragglerTime);
   if (!entry) co_return forward_error(std::move(entry));
+  ASPEN_ASSERT(files.has(layout.digest) && entry->holders.contains(parts_.self()));
+  ASPEN_TEST_ASSERT(restores || std::ranges::count(entry->pins, request.pin, &Pin::name) == 1);
   keeper_.prompt_move(*entry);
   call.pipe->send(codec::encode(Found{shown(call, *std::move(entry))}));
   co_return Result<>();

@@ -1,5 +1,6 @@
 #include "core/modules/blob/shards.h"
 
+#include "core/base/mutant.h"
 #include "core/modules/blob/reader.h"
 
 namespace aspen::blob {
@@ -59,6 +60,7 @@ rt::Task<Result<>> Shards::hold(rt::Cx& cx, HoldShard request) {
   const auto relist = [&](Entry& current) -> Result<bool> {
     ASPEN_CHECK(check_place(current, request, self));
     std::optional<NodeId>& holder = current.coding->holders[request.shard.number];
+    ASPEN_ASSERT(built.has_value() == parts_.files.has(request.shard.file(request.digest)));
     if (built) holder = self;
     if (!built && holder == self) holder.reset();
     return true;
@@ -83,7 +85,8 @@ rt::Task<Result<>> Shards::tidy(rt::Cx& cx, const Entry& entry, const View& view
     return shards_changed(entry.digest);
   };
   ASPEN_CO_TRY(const auto lock, co_await parts_.files.lock(cx, entry.digest));
-  ASPEN_CO_CHECK(co_await parts_.catalog.update(cx, entry.digest, check));
+  ASPEN_CO_TRY(const Entry left, co_await parts_.catalog.update(cx, entry.digest, check));
+  ASPEN_ASSERT(left.coding->shard_of(parts_.self()) != shard);
   parts_.files.remove(shard.file(entry.digest));
   ++parts_.totals.dropped_copies;
   co_return Result<>();
@@ -123,6 +126,7 @@ rt::Task<Result<>> Shards::encode(rt::Cx& cx, Entry entry, const View& view) {
     ASPEN_CO_CHECK(cx.checkpoint());
   }
   if (failed || done.count(view.staying) < done.code.shards()) co_return last;
+  ASPEN_TEST_ASSERT(done.nodes().size() == done.code.shards());
   Result<> dropped;
   for (const NodeId& node : entry.holders) {
     if (node != view.self && !view.available.contains(node)) continue;
@@ -175,7 +179,8 @@ rt::Task<Result<>> Shards::retire(rt::Cx& cx, const Entry& entry, const View& vi
 }
 
 rt::Task<Result<>> Shards::discard(rt::Cx& cx, std::string digest) {
-  ASPEN_CO_TRY(const auto lock, co_await parts_.files.lock(cx, digest));
+  ASPEN_CO_TRY(auto lock, co_await parts_.files.lock(cx, digest));
+  if (ASPEN_MUTANT("blob-discards-unlocked")) lock.reset();
   ASPEN_CO_TRY(const std::optional<Entry> entry,
                co_await parts_.catalog.find(cx, digest, Catalog::From::quorum));
   for (const std::string& name : parts_.files.names_of(digest)) {

@@ -58,12 +58,13 @@ Result<> run(kv::StepContext& context, const kv::Op& op, const DeferredPin& step
     ASPEN_TRY(const kv::Found floor, find_row(context, floor_key()));
     if (step.held_at <= (floor.exists() ? coord::from_sortable(floor.value()) : 0) &&
         !ASPEN_MUTANT("store-pin-ignores-floor")) {
-      return fail(kHoldEnded, "{}; try again", kHoldEndedText);
+      return fail(kHoldEnded, "the commit came too long after its blobs were held; try again");
     }
   }
   const Bytes first = outbox_key(rows.index());
   const Bytes key = first + coord::sortable(rows.count_changes(first, prefix_end(first)));
   ASPEN_TRY(kv::Found found, find_row(context, key));
+  ASPEN_TEST_ASSERT(!found.exists());
   return rows.put(key, std::move(found), codec::encode(OutboxRow{op.key.substr(1), step}), 0);
 }
 
@@ -75,6 +76,7 @@ Result<> run(kv::StepContext& context, const kv::Op& op, const SettledPin& step)
   if (hold == entry.pins.end() || !hold->live(context.now)) return {};
   entry.pins.erase(hold);
   ASPEN_CHECK(entry.pin(step.pin, step.ttl, context.now));
+  ASPEN_TEST_ASSERT(entry.pinned(context.now));
   return context.revision.put(op.key, std::move(found), encode_entry(entry), 0);
 }
 

@@ -15,10 +15,8 @@
 
 namespace aspen::blob {
 
-inline constexpr uint32_t kStorePinsVersion = 5;  // of the cluster
 // Of a commit whose holds the floor has passed.
 inline constexpr Code kHoldEnded = Code::NOT_FOUND;
-inline constexpr std::string_view kHoldEndedText = "the commit came too long after its blobs were held";
 
 struct DeferredPin {
   static constexpr uint64_t kKind = 33;

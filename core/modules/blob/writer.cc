@@ -166,7 +166,7 @@ rt::Task<Result<>> Writer::send(rt::Cx& cx, uint64_t size, bool last) {
   ASPEN_CO_CHECK(check_majority());
   while (!ending_ && (last || size >= sent_ + parts_.chunk_bytes)) {
     const size_t window = parts_.window_chunks(holders_ | std::views::transform(&Holder::node));
-    ASPEN_CO_CHECK(co_await await_holders(cx, window - 1));
+    ASPEN_CO_CHECK(co_await await_holders(cx, lab_limit("blob-write-window", window, 1) - 1));
     ASPEN_CO_CHECK(check_majority());
     ending_ = sent_ == size;
     broadcast(take(std::min<uint64_t>(parts_.chunk_bytes, size - sent_)));
@@ -187,6 +187,9 @@ rt::Task<Result<>> Writer::flush(rt::Cx& cx, uint64_t size) {
 
 rt::Task<Result<Entry>> Writer::finish(rt::Cx& cx) {
   Result<> sent = co_await send(cx, size_, true);
+  ASPEN_TEST_ASSERT(!sent || (entry_ && sent_ == size_));
+  ASPEN_TEST_ASSERT(!sent ||
+                    std::cmp_greater_equal(std::ranges::count(holders_, 0U, &Holder::unanswered), majority_));
   abort(sent ? Error(Code::INVALID_ARGUMENT, "the blob is finished; create another writer") : sent.error());
   if (!sent) co_return forward_error(std::move(sent));
   ++parts_.totals.puts;

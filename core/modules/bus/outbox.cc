@@ -19,6 +19,8 @@ uint64_t Outbox::make_space(uint64_t bytes) {
 }
 
 void Outbox::push(uint32_t shard, Outgoing event) {
+  // A back end takes a lower number for a duplicate.
+  ASPEN_TEST_ASSERT(shards_[shard].queued.empty() || shards_[shard].queued.back().sequence < event.sequence);
   ++events_;
   bytes_ += event.data.size() + kEventOverheadBytes;
   shards_[shard].queued.push_back(std::move(event));
@@ -50,6 +52,7 @@ uint64_t Outbox::oldest_ticket() const {
 }
 
 void Outbox::release(const Outgoing& event) {
+  ASPEN_ASSERT(events_ > 0 && bytes_ >= event.data.size() + kEventOverheadBytes);
   --events_;
   bytes_ -= event.data.size() + kEventOverheadBytes;
 }

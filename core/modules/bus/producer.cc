@@ -158,6 +158,8 @@ rt::Task<Result<>> Producer::write(rt::Cx& cx, Backend& backend, uint32_t shard)
     counts_.stored += *stored;
     counts_.duplicates += batch->size() - *stored;
     outbox_.finish(shard);
+    ASPEN_TEST_ASSERT(counts_.emitted ==
+                      counts_.stored + counts_.duplicates + counts_.dropped + outbox_.events());
     admit_waiting();
     on_stored_();
   }

@@ -6,10 +6,6 @@
 
 namespace aspen::copies {
 
-bool may_pass(const Error& error) {
-  return error.retryable() || error.code == Code::SHUTDOWN || error.code == Code::CANCELLED;
-}
-
 uint32_t Asker::version_of(const NodeId& node) const {
   const net::Connection* connection = context_.peers.find(node);
   return connection != nullptr ? connection->version(module::kCopies).value_or(0) : 0;
@@ -71,7 +67,7 @@ rt::Task<Result<Reply>> Asker::ask_any(rt::Cx& cx, Request request, DurationNs t
     if (reply || cx.cancelled()) co_return reply;
     const Error& error = reply.error();
     const bool old = error.code == Code::UNSUPPORTED;
-    if (!old && !may_pass(error)) co_return reply;
+    if (!old && !is_transient(error)) co_return reply;
     const int own = old                                    ? 2
                     : context_.peers.find(node) == nullptr ? 1
                     : error.code == Code::NOT_LEADER       ? 3

@@ -14,9 +14,6 @@ Result<T> expect(Result<Reply> reply) {
   return fail(Code::PROTOCOL, "a member sent the wrong kind of reply about copies");
 }
 
-// Whether another member, or a later attempt, may succeed.
-bool may_pass(const Error& error);
-
 class Asker {
  public:
   explicit Asker(const module::Context& context) : context_(context) {}

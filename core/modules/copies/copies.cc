@@ -143,7 +143,7 @@ class CopiesModule final : public Copies {
   rt::Task<Result<Reply>> act(rt::Cx& cx, Request request) {
     for (const TimeNs until = cx.after(kRemovalPatience / 2);;) {
       Result<Reply> reply = co_await asker_.ask_any(cx, request, kActionTime);
-      if (reply || !may_pass(reply.error()) || cx.now() >= until || !co_await cx.sleep(kActionPause))
+      if (reply || !is_transient(reply.error()) || cx.now() >= until || !co_await cx.sleep(kActionPause))
         co_return reply;
     }
   }

@@ -140,6 +140,8 @@ rt::Task<Result<>> Cut::copy(rt::Cx& cx, uint64_t group, Sink sink) {
   std::optional<TimeNs> failing_since;
   for (Fetch fetch{id_, group};;) {
     Result<Record> record = expect<Record>(co_await asker_.ask(cx, node, fetch, kFetchTime));
+    if (record && ASPEN_BUGGIFY("copies-record-lost"))
+      record = fail(Code::CONNECTION_LOST, "the reply was lost");
     if (record && record->bytes.empty()) co_return Result<>();
     if (record) {
       ASPEN_CO_CHECK(co_await sink(cx, std::move(record->bytes)));
@@ -148,7 +150,7 @@ rt::Task<Result<>> Cut::copy(rt::Cx& cx, uint64_t group, Sink sink) {
       continue;
     }
     const Error& error = record.error();
-    if (!may_pass(error) || cx.cancelled()) co_return std::unexpected(error);
+    if (!is_transient(error) || cx.cancelled()) co_return std::unexpected(error);
     if (!failing_since) failing_since = cx.now();
     if (error.code == Code::SESSION_EXPIRED || cx.now() - *failing_since >= kFetchPatience)
       co_return fail(Code::UNAVAILABLE, "{}; make the backup again", error.message);

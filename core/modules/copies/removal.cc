@@ -50,10 +50,10 @@ rt::Task<Result<Removal>> MemberRemoval::run(rt::Cx& cx) {
     } else if (!cx.cancelled() || applied_ == Applied::MAYBE) {
       obstacle = removed.error();
     }
-    if (!removed && !cx.cancelled() && (stalled_ || !may_pass(*obstacle) || cx.now() >= patient_until)) {
+    if (!removed && !cx.cancelled() && (stalled_ || !is_transient(*obstacle) || cx.now() >= patient_until)) {
       if (phase_ == Phase::leave && applied_ == Applied::NO)
         (void)co_await asker_.ask_any(cx, Vacate{node_, Phase::stay}, kRoundTime);
-      const Code code = stalled_ || !may_pass(*obstacle) ? obstacle->code : Code::DEADLINE_EXCEEDED;
+      const Code code = stalled_ || !is_transient(*obstacle) ? obstacle->code : Code::DEADLINE_EXCEEDED;
       co_return std::unexpected(Error(code, applied_, obstacle->message));
     }
     const Result<> slept = co_await cx.sleep(removed && left_ == 0 ? kMillisecond : kRoundPause);
@@ -76,6 +76,7 @@ rt::Task<Result<bool>> MemberRemoval::round(rt::Cx& cx) {
     co_return co_await remove(cx);
   }
   if (!report) co_return std::unexpected(report.error());
+  if (ASPEN_BUGGIFY("copies-removal-reply-lost")) co_return fail(Code::CONNECTION_LOST, "the reply was lost");
   if (!report->member || ASPEN_MUTANT("copies-removal-moves-nothing")) co_return co_await remove(cx);
   outcome_.was_member = true;
   if (!report->no_quorum.empty()) co_return fail(Code::UNAVAILABLE, "{}", report->no_quorum);
@@ -101,6 +102,7 @@ rt::Task<Result<bool>> MemberRemoval::round(rt::Cx& cx) {
   }
   clean_rounds_ = clean_rounds + 1;
   if (clean_rounds_ < 2) co_return false;
+  ASPEN_ASSERT(force_ || (left_ == 0 && !unchecked && outcome_.losses.empty()));
   if (force_ && !audited_) {
     ASPEN_CO_CHECK(co_await asker_.ask_any(cx, Accept{node_, outcome_.losses}, kRoundTime));
     audited_ = true;

@@ -149,6 +149,7 @@ rt::Task<Result<Reply>> Sessions::answer(rt::Cx& cx, const module::Caller& calle
     Result<Bytes> record = co_await held->capture->next(cx);
     held->busy = false;
     ASPEN_CO_TRY(held->last, std::move(record));
+    ASPEN_ASSERT(request.number == held->next);
     ++held->next;
     if (held->last.empty()) held->capture = nullptr;  // which lets retention and deletion free the space
   }

@@ -27,7 +27,7 @@ rt::Task<Result<>> copy_log(rt::Cx& cx, Router& router, const Entry& entry, modu
   ASPEN_CO_TRY(const State state, codec::decode<State>(encoded.bytes, "state of a log"));
   ASPEN_CO_CHECK(co_await backup.write(cx, codec::encode(entry)));
   wanted = {entry.id(), stale, false, state.first_page(), state.end_page()};
-  for (; wanted.page < wanted.end_page; wanted.page = (wanted.page / kChunkPages + 1) * kChunkPages) {
+  for (; wanted.page < wanted.end_page; wanted.page = (wanted.page / chunk_pages() + 1) * chunk_pages()) {
     ASPEN_CO_TRY(Data pages, expect<Data>(co_await bounded_call(cx, router, entry.name, wanted)));
     ASPEN_CO_CHECK(co_await backup.write(cx, std::move(pages.bytes)));
   }
@@ -71,7 +71,7 @@ class LogCapture final : public module::Capture {
   rt::Task<Result<Bytes>> next(rt::Cx& cx) override {
     if (!entry_.empty()) co_return std::exchange(entry_, {});
     if (page_ >= end_page_) co_return std::exchange(state_, {});
-    const uint64_t end = std::min(end_page_, (page_ / kChunkPages + 1) * kChunkPages);
+    const uint64_t end = std::min(end_page_, (page_ / chunk_pages() + 1) * chunk_pages());
     ASPEN_CO_TRY(Pages pages, co_await read_(cx, page_, std::min(end, stored_end_)));
     for (uint64_t page = std::max(page_, stored_end_); page < end; ++page)
       pages.bytes += *replayed_.at(page - stored_end_);

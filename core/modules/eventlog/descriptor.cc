@@ -62,11 +62,11 @@ Bytes local_system_row(node::Replica& replica, Bytes key) {
 
 // A member without a replica of the store is in a cluster of at least that version.
 Result<> allow_all_logs(node::Replica* replica, bool raise) {
-  constexpr uint32_t kVersion = 4;
   if (replica == nullptr) return {};
   if (replica->driver().replacing()) return fail(Code::UNAVAILABLE, "this member is receiving a snapshot");
-  if (replica->machine().cluster_version() >= kVersion) return {};
-  return raise ? replica->version().require(kVersion) : fail(Code::UNSUPPORTED, "the cluster is older");
+  if (replica->machine().cluster_version() >= kv::kClusterVersionManyLogs) return {};
+  return raise ? replica->version().require(kv::kClusterVersionManyLogs)
+               : fail(Code::UNSUPPORTED, "the cluster is older");
 }
 
 module::Made make_module(const module::Wiring& wiring) {

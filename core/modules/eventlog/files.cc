@@ -3,6 +3,7 @@
 #include <charconv>
 #include <cstring>
 
+#include "core/base/assert.h"
 #include "core/base/crc32c.h"
 #include "core/base/mutant.h"
 
@@ -169,6 +170,7 @@ Result<> Files::confirm(const Checkpoint& checkpoint) {
 
 Result<> Files::write_checkpoint(BytesView state) {
   ASPEN_CHECK(sync_pages());
+  ASPEN_TEST_ASSERT(state.size() <= kStateBytesMax);  // or it could not be read again
   const Bytes bytes = frame_checkpoint(state);
   for (int written = 0; written < 2; ++written, next_copy_ ^= 1) {
     const std::string file_name = name(kCopies[next_copy_]);
@@ -181,6 +183,7 @@ Result<> Files::write_checkpoint(BytesView state) {
 }
 
 Result<> Files::write_pages(const Geometry& geometry, uint64_t number, BytesView pages) {
+  ASPEN_TEST_ASSERT(pages.size() % geometry.page_bytes == 0);
   while (!pages.empty()) {
     const uint64_t segment = number / geometry.segment_pages;
     if (!unsynced_.contains(segment)) {

@@ -108,7 +108,7 @@ rt::Task<Result<Reply>> Host::list_page(rt::Cx& cx, const crypto::Membership& wh
       const std::string one = row.key.substr(1);
       if (one <= wanted.after || !(shows(who, one) || who.allows(crypto::Permission::admin, {}))) continue;
       ASPEN_CO_TRY(page.entries.emplace_back(), codec::decode<Entry>(row.record.value, "entry of a log"));
-      if (page.entries.size() == kListPage) co_return page;
+      if (page.entries.size() == lab_limit("eventlog-list-page", kListPage, 1)) co_return page;
     }
     if (!some.more) co_return page;
     rest.start = std::move(some.continuation);

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "core/base/buggify.h"
 #include "core/base/time.h"
 
 namespace aspen::eventlog {
@@ -71,5 +72,17 @@ inline constexpr size_t kUpkeepsMax = 64;
 // A retention limit of this or more means no limit. It fits a JavaScript number.
 inline constexpr uint64_t kUnlimited = (uint64_t{1} << 53) - 1;
 inline constexpr DurationNs kUnlimitedAge = DurationNs{100} * 365 * 86'400 * kSecond;
+
+inline size_t producers_max() {
+  return lab_limit("eventlog-producers", kProducersMax, 2);
+}
+
+inline uint64_t chunk_pages() {
+  return lab_limit("eventlog-chunk-pages", kChunkPages, 2);
+}
+
+inline size_t unwritten_bytes_max() {
+  return lab_limit("eventlog-unwritten-bytes", kUnwrittenBytesMax, 8192);
+}
 
 }  // namespace aspen::eventlog

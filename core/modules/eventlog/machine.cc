@@ -25,7 +25,7 @@ class PageSource final : public raft::SnapshotSource {
   }
 
   Result<uint64_t> seek(uint64_t chunk) override {
-    page_ = std::clamp(std::min(chunk, end_) * kChunkPages, first_, end_);
+    page_ = std::clamp(std::min(chunk, end_) * chunk_pages(), first_, end_);
     ended_ = false;
     return chunk;
   }
@@ -53,7 +53,7 @@ class PageSink final : public raft::SnapshotSink {
     });
   }
 
-  uint64_t chunks() const override { return high_ / kChunkPages; }
+  uint64_t chunks() const override { return high_ / chunk_pages(); }
 
   Result<> write(BytesView bytes) override {
     Result<Chunk> chunk = codec::decode<Chunk>(bytes, "chunk of a log");
@@ -107,7 +107,7 @@ class LogMachine final : public raft::StateMachine {
     signals_->applied();
     return replies;
   }
-  bool ready() const override { return storage_->unwritten_bytes() < kUnwrittenBytesMax; }
+  bool ready() const override { return storage_->unwritten_bytes() < unwritten_bytes_max(); }
   Result<> check_room() const override { return storage_->check_room(); }
   Result<> check_room_for_data(size_t /*bytes*/) const override {
     return signals_->low_space ? Result<>(std::unexpected(*signals_->low_space)) : Result<>();

@@ -196,7 +196,8 @@ Result<Found> find_records(const View& view, const Query& query) {
       break;
   }
   found.start = walker.at();
-  for (size_t bytes = 0; !walker.at_end() && found.records.size() < query.count_max && bytes < kReadBytes;) {
+  const size_t bytes_max = lab_limit("eventlog-read-bytes", kReadBytes, 1000);
+  for (size_t bytes = 0; !walker.at_end() && found.records.size() < query.count_max && bytes < bytes_max;) {
     const Result<WallNs> head = walker.peek();
     Result<Record> record = head ? walker.take() : std::unexpected(head.error());
     if (!record && found.records.empty()) return forward_error(std::move(record));

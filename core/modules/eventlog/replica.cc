@@ -202,7 +202,7 @@ void Replica::on_applied() {
                 storage_->inspect([](const State& state) { return state.settings.sync_interval; });
     work_.notify_one();
   }
-  if (storage_->unwritten_bytes() >= kWriteAtBytes) work_.notify_one();
+  if (storage_->unwritten_bytes() >= std::min(kWriteAtBytes, unwritten_bytes_max())) work_.notify_one();
   check_space();
 }
 

@@ -226,6 +226,8 @@ rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const Read& read) {
   Events events{.id = id(), .end = end()};
   ASPEN_CO_TRY(Found found, co_await find(cx, {{start, 0, read.time}, read.page, read.count_max}));
   events.offset = std::max(start, found.start.offset);
+  ASPEN_TEST_ASSERT(read.time > 0 || events.offset == start);
+  ASPEN_TEST_ASSERT(found.records.empty() || found.records.front().offset == events.offset);
   events.end = std::max(events.end, found.start.offset + found.records.size());
   events.page = found.page;
   events.events.reserve(found.records.size());

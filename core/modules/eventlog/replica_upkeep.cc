@@ -117,6 +117,9 @@ rt::Task<Result<>> Replica::apply_retention(rt::Cx& cx) {
   if (!due) co_return Result<>();
   ASPEN_CO_TRY(const Found found, co_await find(cx, query));
   if (found.start != release.base) {
+    // Without a limit on bytes or age, only trimmed records go.
+    ASPEN_TEST_ASSERT(query.from.position > 0 || query.from.time > 0 ||
+                      found.start.offset == query.from.offset);
     release.base = found.start;
     ASPEN_CO_CHECK(co_await propose(cx, codec::encode(release), raft::Driver::Adds::nothing));
     ASPEN_CO_CHECK(leading());

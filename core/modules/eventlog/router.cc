@@ -14,15 +14,10 @@ constexpr DurationNs kSuccessorDelay = 400 * kMillisecond;  // no election ends 
 constexpr DurationNs kSuccessorPeriod = 40 * kMillisecond;  // or a twentieth of the wait so far
 constexpr DurationNs kSuccessorPatience = 500 * kMillisecond;
 
-bool may_pass(const Error& error, TimeNs now, Search& search) {
+bool search_goes_on(const Error& error, TimeNs now, Search& search) {
   switch (error.code) {
     case Code::CONNECTION_LOST:
       search.patience.next();
-      return true;
-    case Code::NOT_LEADER:
-    case Code::UNAVAILABLE:
-    case Code::SHUTDOWN:
-    case Code::CANCELLED:
       return true;
     case Code::NOT_A_MEMBER:
     case Code::GRANT_EXPIRED:
@@ -31,7 +26,7 @@ bool may_pass(const Error& error, TimeNs now, Search& search) {
       if (!search.overloaded_since) search.overloaded_since = now;
       return now - *search.overloaded_since < kOverloadTime;
     default:
-      return false;
+      return is_transient(error, Repeat::request) || error.code == Code::CANCELLED;
   }
 }
 
@@ -128,6 +123,8 @@ rt::Task<Result<std::optional<Reply>>> Router::attempt(rt::Cx& cx, const std::st
                     ? ask_while_leading(cx, node, name, request, search)
                     : links_.ask(cx, node, name, request, search.patience.peek() + held);
   Result<Reply> reply = co_await std::move(asking);
+  if (reply && ASPEN_BUGGIFY("eventlog-reply-lost"))
+    reply = fail(Code::CONNECTION_LOST, "the reply was lost");
   const auto* elsewhere = reply ? std::get_if<Redirect>(&*reply) : nullptr;
   if (reply && elsewhere == nullptr) {
     if (leaders_.size() > 4 * kLogsMax) leaders_.clear();
@@ -145,7 +142,7 @@ rt::Task<Result<std::optional<Reply>>> Router::attempt(rt::Cx& cx, const std::st
   search.maybe_applied |= error.applied == Applied::MAYBE;
   if (const Result<> running = cx.checkpoint(); !running)
     co_return std::unexpected(explain(running.error(), search));
-  if (!may_pass(error, cx.now(), search)) {
+  if (!search_goes_on(error, cx.now(), search)) {
     if (search.maybe_applied) error.applied = Applied::MAYBE;
     co_return std::unexpected(std::move(error));
   }

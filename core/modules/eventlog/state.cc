@@ -1,5 +1,6 @@
 #include "core/modules/eventlog/state.h"
 
+#include "core/base/assert.h"
 #include "core/base/mutant.h"
 
 namespace aspen::eventlog {
@@ -65,12 +66,13 @@ struct Applier {
 
   void remember(const Append& append, uint64_t stored) {
     std::vector<ProducerRow>& rows = state.producers;
-    if (!find_row(rows, append.producer).second && rows.size() >= kProducersMax) {
+    if (!find_row(rows, append.producer).second && rows.size() >= producers_max()) {
       rows.erase(std::ranges::min_element(rows, {}, &ProducerRow::end));
     }
     auto [row, known] = find_row(rows, append.producer);
     if (!known) row = rows.insert(row, ProducerRow{append.producer});
     const uint64_t last = append.sequence + append.count - 1;
+    ASPEN_TEST_ASSERT(row->sequence + stored <= last && row->end + stored <= end());
     const bool continues = row->sequence + stored == last && row->end + stored == end();
     row->run = (continues ? row->run : 0) + stored;
     row->sequence = last;
@@ -128,9 +130,10 @@ SessionRow* session_of(State& state, const Write& write) {
   const auto place = [&] { return std::ranges::lower_bound(rows, write.session, {}, &SessionRow::id); };
   if (const auto row = place(); row != rows.end() && row->id == write.session) return &*row;
   if ((write.seen_id == state.geometry.id ? write.seen_index : 0) < state.forgotten_index) return nullptr;
-  if (rows.size() >= kSessionsMax) {
+  if (rows.size() >= lab_limit("eventlog-sessions", kSessionsMax, 2)) {
     const auto oldest = std::ranges::min_element(rows, {}, &SessionRow::index);
-    state.forgotten_index = oldest->index;
+    ASPEN_TEST_ASSERT(oldest->index >= state.forgotten_index);
+    if (!ASPEN_MUTANT("eventlog-forgotten-session-unmarked")) state.forgotten_index = oldest->index;
     rows.erase(oldest);
   }
   return &*rows.insert(place(), SessionRow{write.session});
@@ -147,6 +150,7 @@ Written apply_write(const Write& write, Applier applier) {
     session->outcomes.clear();
     for (const Item& item : write.items) session->outcomes.push_back(std::visit(applier, item));
   }
+  ASPEN_TEST_ASSERT(state.is_consistent());
   written.outcomes = session->outcomes;
   return written;
 }

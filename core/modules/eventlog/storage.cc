@@ -1,5 +1,7 @@
 #include "core/modules/eventlog/storage.h"
 
+#include "core/base/assert.h"
+
 namespace aspen::eventlog {
 namespace {
 
@@ -21,6 +23,7 @@ std::vector<Bytes> Storage::apply(std::span<const raft::EntryPtr> entries) {
   replies.reserve(entries.size());
   std::vector<Page> sealed;
   for (const raft::EntryPtr& entry : entries) {
+    ASPEN_TEST_ASSERT(entry->index == state_.applied + 1);
     state_.applied = entry->index;
     state_.term = entry->term;
     const bool is_command = entry->kind == raft::EntryKind::command;
@@ -66,7 +69,7 @@ Result<Page> Storage::read_page(uint64_t number) {
 
 Result<Pages> Storage::read_pages(uint64_t number, uint64_t end) {
   Pages pages{number};
-  for (end = std::min(end, (number / kChunkPages + 1) * kChunkPages); number < end; ++number) {
+  for (end = std::min(end, (number / chunk_pages() + 1) * chunk_pages()); number < end; ++number) {
     ASPEN_TRY(const Page page, read_page(number));
     pages.bytes.append(*page);
   }
@@ -125,6 +128,7 @@ Result<> Storage::write_recent() {
   for (const uint64_t end = state_.end_page(); written_ < end;) {
     const uint64_t number = written_;
     const uint64_t count = std::min<uint64_t>(end - number, kWriteCallBytes / geometry.page_bytes);
+    ASPEN_ASSERT(state_.end_page() - number <= recent_.size());
     const auto from = recent_.end() - static_cast<ptrdiff_t>(state_.end_page() - number);
     const std::vector<Page> pages(from, from + static_cast<ptrdiff_t>(count));
     lock.unlock();
@@ -134,16 +138,17 @@ Result<> Storage::write_recent() {
     ASPEN_CHECK(noted(write_new(number, bytes)));
     lock.lock();
     written_ += count;
-    while (recent_.size() > std::max<uint64_t>(kRecentPages, state_.end_page() - written_))
-      recent_.pop_front();
+    const size_t kept = lab_limit("eventlog-recent-pages", kRecentPages, 1);
+    while (recent_.size() > std::max<uint64_t>(kept, state_.end_page() - written_)) recent_.pop_front();
   }
   return {};
 }
 
 Result<raft::Index> Storage::checkpoint() {
   const std::lock_guard disk(disk_mutex_);
-  const auto [bytes, applied, first_page] = inspect(
-      [](const State& state) { return std::tuple(codec::encode(state), state.applied, state.first_page()); });
+  const auto [bytes, applied, first_page, end_page] = inspect([](const State& state) {
+    return std::tuple(codec::encode(state), state.applied, state.first_page(), state.end_page());
+  });
   if (sync_journal_) ASPEN_CHECK(sync_journal_());
   Result<> saved = save(bytes, first_page);
   if (!saved && saved.error().code == Code::OVERLOADED) {
@@ -153,6 +158,9 @@ Result<raft::Index> Storage::checkpoint() {
   }
   ASPEN_CHECK(saved);
   const std::lock_guard lock(mutex_);
+  // The Raft log is cut next.
+  ASPEN_ASSERT(written_ >= end_page);
+  ASPEN_TEST_ASSERT(applied >= saved_);
   saved_ = applied;
   return applied;
 }
@@ -277,6 +285,8 @@ Result<> Storage::install(State state) {
   const Result<> saved = files_->write_checkpoint(codec::encode(state));
   if (!saved) return fail(Code::IO, "{}", saved.error().message);
   const std::lock_guard lock(mutex_);
+  ASPEN_TEST_ASSERT(state.settings.durability != Durability::synced ||
+                    state.tail.end.offset >= state_.tail.end.offset);
   state_ = std::move(state);
   tail_ = nullptr;
   recent_.clear();

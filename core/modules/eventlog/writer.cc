@@ -64,15 +64,17 @@ rt::Task<Result<Appended>> Writer::wait(rt::Cx& cx, PendingPtr pending) {
 Request Writer::take_batch() {
   Write write{session_, ++sequence_, seen_id_, seen_index_};
   guard_ = 0;
+  const size_t items_max = lab_limit("eventlog-write-items", kWriteItemsMax, 1);
   for (size_t bytes = 0; !queue_.empty(); queue_.pop_front()) {
     Pending& pending = *queue_.front();
     if (pending.abandoned) {
       bytes_ -= cost_of(pending.item);
       continue;
     }
+    ASPEN_ASSERT(!pending.maybe_applied);  // a new sequence number would apply it again
     const Append* append = plain(pending.item);
     bytes += append != nullptr ? append->records.size() : cost_of(pending.item);
-    if (!batch_.empty() && (bytes > kWriteBytes || write.items.size() == kWriteItemsMax)) break;
+    if (!batch_.empty() && (bytes > kWriteBytes || write.items.size() == items_max)) break;
     // A full disk refuses every batch that has an append, but a trim has to get through.
     if (search_.overloaded_since && !batch_.empty() &&
         std::holds_alternative<Append>(pending.item) !=
@@ -145,6 +147,7 @@ rt::Task<Result<>> Writer::run(rt::Cx& cx) {
     finish(*pending, std::unexpected(Error(Code::SHUTDOWN, applied, "the node is closing")));
   }
   search_ = {};
+  ASPEN_TEST_ASSERT(bytes_ == 0);
   running_ = false;
   co_return running;
 }
@@ -170,13 +173,14 @@ bool Writer::conclude(const Result<Written>& written) {
     } else if (pending->place < written->outcomes.size()) {
       finish(*pending, judge(*pending, written->outcomes[pending->place]));
     } else {
-      finish(*pending,
-             std::unexpected(Error(
-                 Code::SESSION_EXPIRED, Applied::MAYBE,
-                 fmt::format(
-                     "more than {} other nodes wrote to {} while this write was retried, so its outcome is "
-                     "unknown; a producer id makes an append safe to repeat",
-                     kSessionsMax, title(name_)))));
+      finish(
+          *pending,
+          std::unexpected(Error(
+              Code::SESSION_EXPIRED, Applied::MAYBE,
+              fmt::format(
+                  "more than {} nodes have written to {} and this write's reply was lost, so its outcome is "
+                  "unknown; a producer id makes an append safe to repeat",
+                  kSessionsMax, title(name_)))));
     }
   }
   return true;
@@ -195,6 +199,7 @@ void Writer::drop_guarded() {
 }
 
 void Writer::finish(Pending& pending, Result<Appended> result) {
+  ASPEN_ASSERT(bytes_ >= cost_of(pending.item));
   bytes_ -= cost_of(pending.item);
   if (result) appended_ += result->records;
   pending.done.set(std::move(result));

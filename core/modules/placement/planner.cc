@@ -1,8 +1,10 @@
 #include "core/modules/placement/planner.h"
 
 #include <algorithm>
+#include <set>
 #include <tuple>
 
+#include "core/base/assert.h"
 #include "core/modules/placement/limits.h"
 
 namespace aspen::placement {
@@ -81,7 +83,9 @@ class Planner {
   }
 
  private:
-  bool may_move() const { return plan_.moving + plan_.moves.size() < kMovesMax; }
+  bool may_move() const {
+    return plan_.moving + plan_.moves.size() < lab_limit("placement-moves", kMovesMax, 1);
+  }
   bool is_steady(Id one) const {
     return members_[one].standing == Standing::candidate && members_[one].health == Health::steady;
   }
@@ -95,6 +99,8 @@ class Planner {
 
   void move(size_t index, Ids nodes) {
     Group& group = groups_[index];
+    ASPEN_TEST_ASSERT(group.leader && std::ranges::count(plan_.moves, index, &Plan::Move::group) == 0);
+    ASPEN_TEST_ASSERT(!nodes.empty() && std::set<Id>(nodes.begin(), nodes.end()).size() == nodes.size());
     for (const Id node : group.nodes) --loads_[node].replicas;
     for (const Id node : nodes) {
       ++loads_[node].replicas;
@@ -109,6 +115,7 @@ class Planner {
 
   void replace(size_t index, Id from, Id to) {
     Ids nodes = groups_[index].nodes;
+    ASPEN_TEST_ASSERT(is_settled(groups_[index]) && has(nodes, from) && can_take(groups_[index], to));
     std::ranges::replace(nodes, from, to);
     move(index, std::move(nodes));
   }
@@ -123,7 +130,7 @@ class Planner {
       if (nodes == group.nodes) continue;
       const bool waits = std::ranges::any_of(nodes, [&](Id one) {
         return !has(group.nodes, one) && !has(group.voters, one) && members_[one].is_up() &&
-               arriving_[one] >= kRepairsPerMemberMax;
+               arriving_[one] >= lab_limit("placement-repairs", kRepairsPerMemberMax, 1);
       });
       all = all && !waits;
       if (!waits) move(i, std::move(nodes));
@@ -216,6 +223,7 @@ class Planner {
   }
 
   void lead(size_t index, Id to) {
+    ASPEN_TEST_ASSERT(can_lead(groups_[index], to));
     --loads_[*groups_[index].leader].leaders;
     ++loads_[to].leaders;
     groups_[index].leader = to;

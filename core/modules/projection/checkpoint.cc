@@ -5,6 +5,10 @@ namespace {
 
 constexpr uint32_t kChunksPerErase = 16;  // below what one transaction may replace
 
+size_t row_bytes() {
+  return lab_limit("projection-row-bytes", kChunkBytes, 64);
+}
+
 }  // namespace
 
 CheckpointRows::CheckpointRows(module::SystemStore& store, const std::string& log, const std::string& name)
@@ -15,7 +19,7 @@ Bytes CheckpointRows::chunks(uint64_t generation) const {
 }
 
 Bytes CheckpointRows::chunk(uint64_t generation, size_t offset) const {
-  return chunks(generation) + fmt::format("{:04x}", offset / kChunkBytes);
+  return chunks(generation) + fmt::format("{:04x}", offset / row_bytes());
 }
 
 rt::Task<Result<std::optional<Checkpoint>>> CheckpointRows::load(rt::Cx& cx) {
@@ -26,7 +30,7 @@ rt::Task<Result<std::optional<Checkpoint>>> CheckpointRows::load(rt::Cx& cx) {
   while (header && state.size() < header->size) {
     ASPEN_CO_TRY(const kv::GetReply part,
                  co_await store_.get(cx, {chunk(header->generation, state.size()), row.revision}));
-    if (!part.record || part.record->value.size() != std::min(kChunkBytes, header->size - state.size()))
+    if (!part.record || part.record->value.size() != std::min(row_bytes(), header->size - state.size()))
       break;
     state += part.record->value;
   }
@@ -54,8 +58,8 @@ rt::Task<Result<>> CheckpointRows::save(rt::Cx& cx, CheckpointHeader header, Byt
     }
     header.generation = cx.env().random_u64() | 1;
     bool current = true;
-    for (size_t at = 0; current && at < state.size(); at += kChunkBytes) {
-      kv::Op put{.key = chunk(header.generation, at), .value = Bytes(state.substr(at, kChunkBytes))};
+    for (size_t at = 0; current && at < state.size(); at += row_bytes()) {
+      kv::Op put{.key = chunk(header.generation, at), .value = Bytes(state.substr(at, row_bytes()))};
       ASPEN_CO_TRY(current, co_await write(cx, revision, std::move(put)));
     }
     if (!current) continue;
@@ -74,7 +78,9 @@ rt::Task<Result<>> CheckpointRows::save(rt::Cx& cx, CheckpointHeader header, Byt
 // Only while the header is that of `revision` (0: none), and only older chunks: newer ones belong to the next
 // writer.
 rt::Task<Result<>> CheckpointRows::erase_rows(rt::Cx& cx, uint64_t revision, Bytes start, Bytes end) {
-  kv::RangeRequest request{.start = std::move(start), .end = std::move(end), .limit = kChunksPerErase};
+  kv::RangeRequest request{.start = std::move(start),
+                           .end = std::move(end),
+                           .limit = lab_limit("projection-rows-per-erase", kChunksPerErase, 1)};
   request.keys_only = true;
   for (;;) {
     ASPEN_CO_TRY(kv::RangeReply page, co_await store_.range(cx, request));

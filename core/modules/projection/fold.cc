@@ -62,8 +62,10 @@ rt::Task<Result<>> Fold::open(rt::Cx& cx) {
     }
   }
   saved_position_ = info_.position;
-  const eventlog::ReadOptions from{
-      .offset = info_.position, .follow = true, .count_max = kWorkRecordsMax, .log_id = log_id_};
+  const eventlog::ReadOptions from{.offset = info_.position,
+                                   .follow = true,
+                                   .count_max = lab_limit("projection-work-records", kWorkRecordsMax, 3),
+                                   .log_id = log_id_};
   ASPEN_CO_TRY(reader_, co_await logs_.open_reader(cx, log_, from));
 
   start("fold reader", &Fold::read_loop);
@@ -160,6 +162,7 @@ rt::Task<Result<>> Fold::apply(rt::Cx& cx, std::span<const eventlog::Record> rec
     ASPEN_CO_TRY(const Reducer::Progress progress,
                  co_await reducer_->apply(cx, records.first(std::min(count, records.size()))));
     size_t done = progress.folded;
+    ASPEN_TEST_ASSERT(done + (progress.failure ? 1 : 0) <= std::min(count, records.size()));
     if (progress.failure && !options_.skip_errors) {
       info_.position += done;
       co_return fail(code::REMOTE_ERROR, "the fold of log \"{}\" failed at offset {}: {}", log_,
@@ -180,6 +183,7 @@ rt::Task<Result<>> Fold::apply(rt::Cx& cx, std::span<const eventlog::Record> rec
 }
 
 rt::Task<Result<>> Fold::take_snapshot(rt::Cx& cx) {
+  ASPEN_ASSERT(!to_restore_);
   Result<Bytes> state = co_await reducer_->snapshot(cx);
   ASPEN_CO_CHECK(cx.checkpoint());
   if (state && state->size() > kStateBytesMax)
@@ -246,6 +250,7 @@ rt::Task<Result<>> Fold::save(rt::Cx& cx) {
   ASPEN_CO_TRY(const std::shared_ptr<const Snapshot> taken, co_await snapshot(cx));
   if (!taken->state) co_return std::unexpected(taken->state.error());
   ASPEN_CO_CHECK(co_await describe_log(cx));
+  ASPEN_TEST_ASSERT(log_id_ != 0 && taken->position > 0 && taken->position <= info_.position);
   ASPEN_CO_CHECK(
       co_await rows_.save(cx, {log_id_, taken->position, taken->time}, *taken->state, distrusted_));
   info_.checkpoint_position = saved_position_ = std::max(saved_position_, taken->position);

@@ -46,7 +46,7 @@ class Transfer {
   rt::Task<Result<>> try_to_send(rt::Cx& cx, Bytes record) {
     if (pipe_ == nullptr) ASPEN_CO_CHECK(co_await open(cx));
     if (done_) co_return Result<>();
-    const size_t ahead = record.empty() ? 0 : kRecordsAhead;
+    const size_t ahead = record.empty() ? 0 : lab_limit("restore-records-ahead", kRecordsAhead, 1);
     pipe_->send(std::move(record));
     for (++unanswered_; unanswered_ > ahead && !done_; --unanswered_) {
       ASPEN_CO_TRY(const Bytes frame, co_await pipe_->next(cx, kRecordTime));

@@ -13,6 +13,7 @@ rt::Task<Result<Frame>> ask(rt::Cx& cx, module::PeerTable& peers, NodeId node, F
   }
   ASPEN_CO_TRY(const Bytes bytes,
                co_await module::exchange(cx, *connection, module::kRevocation, codec::encode(request), time));
+  if (ASPEN_BUGGIFY("revocation-reply-lost")) co_return fail(Code::CONNECTION_LOST, "the reply was lost");
   ASPEN_CO_TRY(Frame reply, codec::decode<Frame>(bytes, "revocation reply"));
   if (const auto* outcome = std::get_if<Outcome>(&reply); outcome != nullptr && outcome->error)
     co_return std::unexpected(*outcome->error);

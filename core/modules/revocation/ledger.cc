@@ -33,6 +33,7 @@ Result<> Ledger::refresh() {
     }));
   }
   if (!inherited_ && host_.has_system_keyspace()) ASPEN_CHECK(inherit(ids));
+  ASPEN_TEST_ASSERT(revision >= revision_);  // no revocation is taken back
   revision_ = revision;
   if (!ids.empty()) changed_(std::move(ids));
   return {};

@@ -1,5 +1,6 @@
 #include "core/modules/revocation/revocations.h"
 
+#include "core/base/reason.h"
 #include "core/modules/revocation/expiry.h"
 #include "core/modules/revocation/ledger.h"
 #include "core/modules/revocation/list.h"
@@ -233,8 +234,10 @@ rt::Task<Result<>> RevocationDriver::compare_lists(rt::Cx& cx, NodeId node, Dura
 void RevocationDriver::connection_ended(const NodeId& peer, const Error& why) {
   neighbours_.erase(peer);
   if (net::Connection* newer = context_.peers.find(peer)) connection_began(*newer);
+  const std::optional<Mention> revoked = mention_of(Reason::revoked, why.message);
+  if (!revoked) return;
   for (const std::string& id : own_ids_) {
-    if (!refusal_ && why.message.contains(was_revoked(id)) && is_member(peer))
+    if (!refusal_ && revoked->before.ends_with(id) && is_member(peer))
       refusal_ = Refusal{id, context_.executor.now()};
   }
 }
@@ -321,7 +324,7 @@ rt::Task<Result<Outcome>> RevocationDriver::ask_leader(rt::Cx& cx, Frame request
       co_return fail(Code::PROTOCOL, "the leader sent the wrong kind of reply");
     }
     const Error& error = reply.error();
-    if (!error.retryable() && error.code != Code::SHUTDOWN) co_return std::unexpected(error);
+    if (!is_transient(error)) co_return std::unexpected(error);
     if (const Result<> slept = co_await cx.sleep(kTickPeriod); !slept) {
       co_return std::unexpected(Error(slept.error().code, Applied::MAYBE, error.message));
     }

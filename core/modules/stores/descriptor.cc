@@ -9,7 +9,7 @@ namespace aspen::stores {
 namespace {
 
 uint32_t pins_version(const kv::Op& /*put*/) {
-  return blob::kStorePinsVersion;
+  return kv::kClusterVersionStorePins;
 }
 
 constexpr module::AreaRule kAreas[] = {

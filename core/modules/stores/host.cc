@@ -57,14 +57,14 @@ const module::Mirror& Host::cordons() {
 
 uint32_t Host::version_max() const {
   node::Replica* own = ground.node.replica();
-  return std::max(blob::kStorePinsVersion, own != nullptr ? own->machine().cluster_version()
-                                                          : ground.node.data_member()->roster().version);
+  return std::max(kv::kClusterVersionStorePins, own != nullptr ? own->machine().cluster_version()
+                                                               : ground.node.data_member()->roster().version);
 }
 
 bool Host::has_version_max() {
   node::Replica* own = ground.node.replica();
   if (own == nullptr) return may_raise_version().has_value();
-  return !own->driver().replacing() && own->machine().cluster_version() >= blob::kStorePinsVersion;
+  return !own->driver().replacing() && own->machine().cluster_version() >= kv::kClusterVersionStorePins;
 }
 
 Result<> Host::may_raise_version() {
@@ -85,7 +85,7 @@ rt::Task<Result<>> Host::check_version(rt::Cx& cx) {
   // An older leader does not know the area.
   if (!reply && reply.error().code == Code::PERMISSION_DENIED) {
     default_version_ = fail(Code::UNSUPPORTED, "this operation needs cluster version {}; upgrade all members",
-                            blob::kStorePinsVersion);
+                            kv::kClusterVersionStorePins);
   }
   co_return Result<>();
 }
@@ -175,7 +175,7 @@ rt::Task<Result<>> Host::erase(rt::Cx& cx, const module::Caller& caller, const D
     kv::Transaction change{.compares = {kv::mod_revision_is(key, row->revision)},
                            .then = {{.kind = kv::Op::Kind::erase, .key = key}}};
     // No earlier version has pins of stores.
-    if (ground.node.replica()->machine().cluster_version() >= blob::kStorePinsVersion) {
+    if (ground.node.replica()->machine().cluster_version() >= kv::kClusterVersionStorePins) {
       change.then.push_back(
           {.key = cursor_key(request.name), .value = codec::encode(PinCursor{request.id, 0, true})});
     }

@@ -24,6 +24,8 @@ rt::Task<Result<>> write_if(rt::Cx& cx, module::SystemStore& store, kv::Transact
   return module::within(cx, kStepTime,
                         [&store, change = std::move(change)](rt::Cx& task) -> rt::Task<Result<>> {
                           ASPEN_CO_TRY(const kv::WriteReply reply, co_await store.write(task, change));
+                          if (ASPEN_BUGGIFY("stores-pins-reply-lost"))
+                            co_return fail(Code::CONNECTION_LOST, "the reply was lost");
                           if (reply.succeeded) co_return Result<>();
                           co_return fail(Code::UNAVAILABLE, "another member is working on the same pins");
                         });
@@ -50,7 +52,7 @@ struct PinPage {
 
 rt::Task<Result<PinPage>> read_pins(rt::Cx& cx, module::SystemStore& default_store, Bytes start, bool local) {
   const kv::RangeRequest request{
-      .start = std::move(start), .end = blob::entry_key("\xff"), .limit = blob::kPageEntriesMax};
+      .start = std::move(start), .end = blob::entry_key("\xff"), .limit = blob::page_entries_max()};
   kv::RangeReply rows;
   ASPEN_CO_CHECK(co_await module::within(cx, kStepTime, [&](rt::Cx& task) -> rt::Task<Result<>> {
     ASPEN_CO_TRY(rows, co_await (local ? default_store.range_local(task, request)
@@ -73,11 +75,12 @@ rt::Task<Result<PinPage>> read_pins(rt::Cx& cx, module::SystemStore& default_sto
 // The outbox's first whole revisions, as many as one transaction can forward.
 rt::Task<Result<kv::RangeReply>> read_outbox(rt::Cx& cx, module::SystemStore& store) {
   const module::Span outbox = module::Span::prefix(module::Area::pin_outbox, {});
+  const size_t rows_max = lab_limit("stores-outbox-rows", blob::kPinStepsMax, 3);
   kv::RangeReply all{{}, true, outbox.start};
   // A page may end anywhere. With one row more than a transaction has, the first revision is whole.
-  while (all.more && all.entries.size() <= blob::kPinStepsMax) {
+  while (all.more && all.entries.size() <= rows_max) {
     kv::RangeRequest rest{.start = all.continuation, .end = outbox.end};
-    rest.limit = static_cast<uint32_t>(blob::kPinStepsMax + 1 - all.entries.size());
+    rest.limit = static_cast<uint32_t>(rows_max + 1 - all.entries.size());
     rest.revision = all.revision;
     ASPEN_CO_TRY(kv::RangeReply page, co_await store.range(cx, rest));
     if (all.revision == 0) all.revision = page.revision;
@@ -85,7 +88,7 @@ rt::Task<Result<kv::RangeReply>> read_outbox(rt::Cx& cx, module::SystemStore& st
     all.continuation = std::move(page.continuation);
     all.more = page.more && !ASPEN_MUTANT("store-outbox-read-in-part");
   }
-  if (all.entries.size() <= blob::kPinStepsMax) co_return all;
+  if (all.entries.size() <= rows_max) co_return all;
   const Bytes partial = blob::outbox_key(blob::outbox_revision(all.entries.back().key));
   std::erase_if(all.entries, [&](const kv::KeyRecord& row) { return row.key.starts_with(partial); });
   if (all.entries.empty()) co_return fail(Code::CORRUPT, "a revision has too many pins");
@@ -135,6 +138,8 @@ rt::Task<Result<uint64_t>> forward_pins(rt::Cx& cx, module::SystemStore& default
     }
     change.then.push_back({.key = cursor_key(name.name), .value = codec::encode(PinCursor{name.id, last})});
     if (last > cursor.forwarded) ASPEN_CO_CHECK(co_await write_if(cx, default_store, std::move(change)));
+    // Revisions are trimmed whole, and only those that were read.
+    ASPEN_TEST_ASSERT(rows.front().key.ends_with(coord::sortable(0)) && last <= outbox.revision);
     const kv::Op trim{.kind = kv::Op::Kind::erase_range,
                       .range = {.start = blob::outbox_key(0), .end = blob::outbox_key(last + 1)}};
     ASPEN_CO_CHECK(co_await write_if(cx, store, {.then = {trim}}));
@@ -151,8 +156,10 @@ rt::Task<Result<>> end_holds(rt::Cx& cx, module::SystemStore& default_store, Cat
                               .value = floor};
   kv::Transaction raise{.compares = {is_higher}};
   raise.otherwise = {{.key = blob::floor_key(), .value = floor}};
-  ASPEN_CO_CHECK(co_await store.write(cx, std::move(raise)));
-  ASPEN_CO_CHECK(co_await forward_pins(cx, default_store, catalog, std::move(name), store));
+  ASPEN_CO_TRY(const kv::WriteReply raised, co_await store.write(cx, std::move(raise)));
+  ASPEN_CO_TRY(const uint64_t empty_at,
+               co_await forward_pins(cx, default_store, catalog, std::move(name), store));
+  ASPEN_TEST_ASSERT(empty_at >= raised.revision);  // or a commit could still depend on a hold
   co_return co_await unpin_all(cx, default_store, holds);
 }
 

@@ -1,4 +1,5 @@
 // A client's part in a named store's pins.
+#include "core/base/reason.h"
 #include "core/base/utf8.h"
 #include "core/module/tasks.h"
 #include "core/modules/blob/blobs.h"
@@ -107,7 +108,7 @@ rt::Task<Result<kv::WriteReply>> PinWriter::write(rt::Cx& cx, kv::Command comman
   }
   Result<kv::WriteReply> reply = co_await router_.write(cx, command);
   if (!reply && reply.error().code == blob::kHoldEnded &&
-      reply.error().message.starts_with(blob::kHoldEndedText)) {
+      mention_of(Reason::hold_ended, reply.error().message)) {
     if (!held) co_return held;
     reply.error().code = Code::UNAVAILABLE;
   }
@@ -117,6 +118,7 @@ rt::Task<Result<kv::WriteReply>> PinWriter::write(rt::Cx& cx, kv::Command comman
   if (reply) add_steps_that_ran(command.transaction, reply->succeeded, reply->results, ran);
   kv::Transaction unused;
   for (const Deferred& one : pins) {
+    ASPEN_TEST_ASSERT(held || one.step.remove || !ran.contains(one.op));
     if (held && !one.step.remove && !ran.contains(one.op)) unused.then.push_back(one.hold(true));
   }
   // The members finish what does not happen in time, and the outcome stands.

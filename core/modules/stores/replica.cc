@@ -10,8 +10,6 @@
 namespace aspen::stores {
 namespace {
 
-constexpr uint32_t kFirstClusterVersion = 4;
-
 Result<> begin_from(kv::StateMachine& machine, kv::StateMachine& other, const raft::SnapshotMeta& meta) {
   ASPEN_TRY(const auto source, other.snapshot());
   ASPEN_TRY(const auto sink, machine.begin_with(meta));
@@ -25,7 +23,8 @@ Result<> begin_from(kv::StateMachine& machine, kv::StateMachine& other, const ra
 // Every founder computes the same state.
 Result<> begin_empty(kv::StateMachine& machine, const Entry& entry, raft::Config founders) {
   ASPEN_TRY(const auto empty, kv::StateMachine::open(store::open_memory()));
-  const kv::Command raise{.kind = kv::Command::Kind::raise_version, .cluster_version = kFirstClusterVersion};
+  const kv::Command raise{.kind = kv::Command::Kind::raise_version,
+                          .cluster_version = kv::kClusterVersionStores};
   const raft::EntryPtr first =
       std::make_shared<const raft::Entry>(1, 1, raft::EntryKind::command, entry.created, kv::encode(raise));
   ASPEN_CHECK(empty->apply({&first, 1}));

@@ -275,8 +275,7 @@ rt::Task<Result<>> StoresModule::ask_once(rt::Cx& cx, const Request& request) {
 rt::Task<Result<>> StoresModule::ask_leader(rt::Cx& cx, Request request) {
   for (rt::Backoff backoff(10 * kMillisecond, kSecond / 2);;) {
     const Result<> done = co_await ask_once(cx, request);
-    if (done || (!cx.cancelled() && !done.error().retryable() && done.error().code != Code::SHUTDOWN))
-      co_return done;
+    if (done || (!cx.cancelled() && !is_transient(done.error()))) co_return done;
     if (const Result<> slept = co_await cx.sleep(backoff.next()); !slept)
       co_return std::unexpected(Error(slept.error().code, Applied::MAYBE, done.error().message));
   }
