@@ -1,5 +1,7 @@
 #include "core/modules/daemon/history.h"
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/crc32c.h"
 
 namespace aspen::daemon {
@@ -76,14 +78,18 @@ std::optional<Outcome> History::take(uint64_t position) {
 }
 
 void History::add(uint64_t position, Outcome outcome, TimeNs store_by) {
+  ASPEN_TEST_ASSERT(unstored_.empty() || unstored_.back().first < position);
   unstored_.emplace_back(position, std::move(outcome));
   due_ = std::min(due_, store_by);
 }
 
 Outcomes History::seal() {
+  ASPEN_TEST_ASSERT(sealed_ == 0);  // one write at a time
   Outcomes row{.first = unstored_.empty() ? 0 : unstored_.front().first};
   for (size_t bytes = 0; const auto& [position, outcome] : unstored_) {
-    if (bytes >= kOutcomeRowBytes || position != row.first + sealed_) break;
+    if (bytes >= lab_limit("daemon-outcome-row", kOutcomeRowBytes, 2 * kOutcomeBytes) ||
+        position != row.first + sealed_)
+      break;
     bytes += kOutcomeBytes + (kOutputBytes * outcome.outputs.size());
     row.outcomes.push_back(outcome);
     ++sealed_;

@@ -1,6 +1,7 @@
 #include "core/modules/daemon/inbox.h"
 
 #include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/hash.h"
 #include "core/base/mutant.h"
 
@@ -136,7 +137,8 @@ void Inbox::uncount(const Entry& entry) {
 Batch Inbox::seal() {
   ASPEN_ASSERT(durable_ + unsealed_.size() == accepted());
   Batch batch{.epoch = epoch_, .first = durable_ + 1, .processed = processed_};
-  for (size_t bytes = 0; bytes < kBatchBytes && !unsealed_.empty(); unsealed_.pop_front()) {
+  const size_t bytes_max = lab_limit("daemon-batch-bytes", kBatchBytes, 2 * kItemOverheadBytes);
+  for (size_t bytes = 0; bytes < bytes_max && !unsealed_.empty(); unsealed_.pop_front()) {
     bytes += batch.inputs.emplace_back(std::move(unsealed_.front())).cost();
   }
   return batch;
@@ -146,6 +148,8 @@ void Inbox::commit(const Batch& batch) {
   ASPEN_ASSERT(batch.first == durable_ + 1);
   for (size_t i = 0; i < batch.inputs.size(); ++i) {
     Entry& entry = at(++durable_);
+    ASPEN_TEST_ASSERT(entry.mark.origin == batch.inputs[i].origin &&
+                      entry.mark.sequence == batch.inputs[i].sequence);
     if (entry.respond && !entry.wants_reply) std::exchange(entry.respond, nullptr)(Reply{});
   }
 }
@@ -153,6 +157,7 @@ void Inbox::commit(const Batch& batch) {
 void Inbox::withdraw(Batch refused, const Error& why) {
   std::ranges::move(std::exchange(unsealed_, {}), std::back_inserter(refused.inputs));
   if (refused.inputs.empty()) return;
+  ASPEN_TEST_ASSERT(durable_ + refused.inputs.size() == accepted());
   std::deque<Respond> waiting;
   for (; accepted() > durable_; backlog_.pop_back()) {
     uncount(backlog_.back());
@@ -176,6 +181,8 @@ void Inbox::finish(Reply reply) {
   backlog_.pop_front();
   ++processed_;
   uncount(entry);
+  ASPEN_ASSERT(entry.mark.position == processed_);
+  ASPEN_TEST_ASSERT(!backlog_.empty() || (backlog_bytes_ == 0 && positions_.empty() && shares_.total() == 0));
   if (entry.mark.sequence != 0) processed_senders_.record(entry.mark, entry.floor);
   if (entry.source) processed_senders_.record(*entry.source);
   if (entry.wants_reply) processed_senders_.keep({entry.mark, reply});

@@ -1,4 +1,5 @@
 // Delivers an Instance's outputs, with one task for each queue that has any.
+#include "core/base/assert.h"
 #include "core/kv_service/named_store.h"
 #include "core/modules/daemon/instance.h"
 
@@ -60,6 +61,7 @@ rt::Task<Result<>> Instance::send_outputs(rt::Cx& cx, std::string queue) {
   for (module::Ordered<Bytes>& sent : window) {
     const Result<Bytes> reply = co_await sent(cx);
     ASPEN_CO_CHECK(count_delivery({false, queue}, reply ? Result<>() : std::unexpected(reply.error())));
+    ASPEN_TEST_ASSERT(core_.outputs.queues().at(queue).front().sequence <= core_.history.stored_sequence());
     core_.outputs.pop(queue);
   }
   co_return Result<>();

@@ -1,4 +1,5 @@
 // Moves an Instance's state between the program and the store.
+#include "core/base/assert.h"
 #include "core/base/codes.h"
 #include "core/modules/daemon/instance.h"
 #include "core/modules/daemon/model_events.h"
@@ -164,6 +165,8 @@ rt::Task<Result<>> Instance::write_checkpoint(rt::Cx& cx) {
   }
   ASPEN_CO_CHECK(co_await until(cx, [this] { return !probes_snapshot_; }));
   if (saving.outcome) {
+    ASPEN_ASSERT(saving.chunks.taken() == saving.id.bytes);
+    ASPEN_TEST_ASSERT(saving.id.position >= from_.record.checkpoint.position);
     ASPEN_CO_CHECK(co_await update(cx, [&](Record& record) {
       record.checkpoint = saving.id;
       record.notes.state_version = version();
@@ -179,6 +182,7 @@ rt::Task<Result<>> Instance::write_checkpoint(rt::Cx& cx) {
     ++services_.totals.snapshot_failures;
   }
   core_.end_checkpoint(saving.outcome);
+  ASPEN_TEST_ASSERT(from_.record.checkpoint.position <= core_.inbox.processed());
   ASPEN_CO_CHECK(co_await storage_.truncate(cx, owner_, from_.record.checkpoint, saving.id.number));
   // A large state occupies the store for a fifth of the time at most.
   core_.rest_until(cx.after((4 * (cx.now() - began)) + (saving.outcome ? 0 : kCheckpointWorkTime)));

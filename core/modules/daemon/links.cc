@@ -1,6 +1,8 @@
 #include "core/modules/daemon/links.h"
 
+#include "core/base/buggify.h"
 #include "core/base/crc32c.h"
+#include "core/base/reason.h"
 #include "core/modules/daemon/tasks.h"
 
 namespace aspen::daemon {
@@ -23,7 +25,8 @@ TimeNs deadline_of(const Command& command, TimeNs now) {
 }  // namespace
 
 bool is_lost_connection(const Retry& retry) {
-  return retry.maybe_applied && retry.reason.starts_with("the connection to node ");
+  const std::optional<Mention> ended = mention_of(Reason::connection_ended, retry.reason);
+  return retry.maybe_applied && ended && ended->before.empty();
 }
 
 Links::Links(rt::Executor& executor, module::PeerTable& peers, mesh::Mesh& mesh)
@@ -125,6 +128,8 @@ rt::Task<Result<Answer>> Links::ask(rt::Cx& cx, NodeId node, std::string name, C
   if (!id) co_return Retry{id.error().message};
   Result<Answer> answer = co_await answered.recv(cx);
   forget(*id);
+  if (answer && ASPEN_BUGGIFY("daemon-control-answer-lost"))
+    co_return lost_connection(node, {Code::CONNECTION_LOST, "the answer was lost"});
   if (!answer) {
     answer.error().message += fmt::format(", waiting for node {}", node.short_string());
   } else if (const auto* reply = std::get_if<Reply>(&*answer); reply != nullptr && reply->error) {

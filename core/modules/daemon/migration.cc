@@ -1,5 +1,6 @@
 #include "core/modules/daemon/migration.h"
 
+#include "core/base/reason.h"
 #include "core/modules/daemon/placement/drainer.h"
 #include "core/modules/daemon/placement/placement.h"
 #include "core/net/limits.h"
@@ -15,9 +16,8 @@ std::unexpected<Error> aborted_error() {
 
 }  // namespace
 
-// The source may be of an earlier release, so only the text tells.
 bool is_fault_of_target(const Error& error) {
-  return error.code != Code::DEADLINE_EXCEEDED && error.message.contains(" failed in the restore phase: ");
+  return error.code != Code::DEADLINE_EXCEEDED && mention_of(Reason::restore_failed, error.message);
 }
 
 // A planned move is usually part of a deployment, and a kind need not have a version.

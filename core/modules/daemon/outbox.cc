@@ -1,6 +1,7 @@
 #include "core/modules/daemon/outbox.h"
 
 #include "core/base/assert.h"
+#include "core/base/buggify.h"
 
 namespace aspen::daemon {
 
@@ -58,9 +59,10 @@ void Outbox::shed(TimeNs now, DurationNs latency) {
 
 std::optional<Event> Outbox::next(bool hold_calls) {
   const auto it = events_.upper_bound(last_sent_);
-  if (stalled_ || it == events_.end() || flying_ >= kWindowEvents || flying_bytes_ >= window_bytes_)
-    return {};
+  const size_t window = lab_limit("daemon-window", kWindowEvents, 2);
+  if (stalled_ || it == events_.end() || flying_ >= window || flying_bytes_ >= window_bytes_) return {};
   if (hold_calls && it->first > last_without_reply_) return {};
+  ASPEN_ASSERT(!it->second.flying);
   last_sent_ = it->first;
   it->second.flying = true;
   ++flying_;
@@ -135,6 +137,7 @@ void Outbox::land(Pending& event, bool maybe_applied) {
 }
 
 void Outbox::complete(Events::iterator event, Result<Bytes> result) {
+  ASPEN_ASSERT(!event->second.flying);  // its place in the window would be lost
   bytes_ -= event->second.size();
   events_.extract(event).mapped().done(std::move(result));
 }

@@ -1,5 +1,7 @@
 #include "core/modules/daemon/outputs.h"
 
+#include "core/base/assert.h"
+
 namespace aspen::daemon {
 namespace {
 
@@ -59,6 +61,7 @@ void Outputs::push(Output output) {
 
 void Outputs::pop(const std::string& queue) {
   const auto found = queues_.find(queue);
+  ASPEN_ASSERT(found != queues_.end());
   --size_;
   bytes_ -= found->second.front().cost();
   found->second.pop_front();

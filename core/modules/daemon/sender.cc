@@ -1,5 +1,6 @@
 #include "core/modules/daemon/sender.h"
 
+#include "core/base/buggify.h"
 #include "core/base/codes.h"
 #include "core/base/utf8.h"
 #include "core/modules/daemon/placement/placer.h"
@@ -208,6 +209,9 @@ void Sender::transmit() {
     if (is_call) add_timeout(*event);
     const auto request =
         services_.links.send(host_.host, name_, std::move(*event), [this, sequence](Answer answer) {
+          // Only replies: after a lost Expired the event is in doubt, and fails.
+          if (std::holds_alternative<Reply>(answer) && ASPEN_BUGGIFY("daemon-answer-lost"))
+            answer = Retry{"the answer was lost", true};
           answered(sequence, std::move(answer));
           transmit();
         });

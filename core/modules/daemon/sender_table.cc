@@ -1,5 +1,8 @@
 #include "core/modules/daemon/sender_table.h"
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
+
 namespace aspen::daemon {
 namespace {
 
@@ -8,6 +11,10 @@ size_t reply_cost(const Reply& reply) {
 }
 
 }  // namespace
+
+size_t SenderTable::capacity() {
+  return lab_limit("daemon-senders", kSendersMax, 4);
+}
 
 SenderTable::SenderTable(const Checkpoint& checkpoint) : horizon_(checkpoint.horizon) {
   for (const Mark& sender : checkpoint.senders) record(sender);
@@ -24,8 +31,9 @@ void SenderTable::record(const Mark& input, uint64_t floor) {
   latest = input;
   senders_by_age_.emplace(input.position, input.origin);
   if (floor > 0) drop_replies(input.origin, 0, floor - 1);
-  if (latest_.size() <= kSendersMax) return;
+  if (latest_.size() <= capacity()) return;
 
+  ASPEN_ASSERT(senders_by_age_.size() == latest_.size());
   const Origin evicted = senders_by_age_.begin()->second;
   senders_by_age_.erase(senders_by_age_.begin());
   latest_.erase(evicted);
@@ -67,6 +75,7 @@ SenderTable SenderTable::without_replies() const {
 }
 
 Checkpoint SenderTable::save() const {
+  ASPEN_ASSERT(replies_by_age_.size() == replies_.size() && replies_.empty() == (reply_bytes_ == 0));
   Checkpoint checkpoint{.horizon = horizon_};
   for (const auto& [origin, latest] : latest_) checkpoint.senders.push_back(latest);
   for (const auto& [id, kept] : replies_) checkpoint.replies.push_back(kept);

@@ -18,6 +18,9 @@ using InputId = std::pair<Origin, uint64_t>;  // with the sequence number
 
 class SenderTable {
  public:
+  // The number of senders that a table remembers.
+  static size_t capacity();
+
   SenderTable() = default;
   // Takes the senders but not the replies.
   explicit SenderTable(const Checkpoint& checkpoint);

@@ -1,5 +1,7 @@
 #include "core/modules/daemon/storage.h"
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/utf8.h"
 #include "core/kv/limits.h"
 #include "core/module/disk.h"
@@ -219,7 +221,7 @@ rt::Task<Result<Stored>> Storage::find(rt::Cx& cx) {
 
 rt::Task<Result<std::vector<Batch>>> Storage::read_log(rt::Cx& cx, uint64_t first, uint64_t revision) {
   kv::RangeRequest range{key(Area::daemon_input, {first}), prefix_end(key(Area::daemon_input, {})),
-                         kPageRows};
+                         lab_limit<uint32_t>("daemon-log-page", kPageRows, 8)};
   range.revision = revision;
   std::vector<Batch> batches;
   Bytes encoded;
@@ -407,6 +409,7 @@ void Storage::put_batch(kv::Transaction& transaction, const Batch& batch) const 
 
 rt::Task<Result<>> Storage::write_chunk(rt::Cx& cx, Owner owner, CheckpointId id, uint64_t offset,
                                         Bytes chunk) {
+  ASPEN_TEST_ASSERT(offset % kStateChunkBytes == 0 && chunk.size() <= kStateChunkBytes);
   kv::Transaction transaction{.compares = {owned_by(owner)}};
   transaction.then.push_back(store_op(
       kv::Op::Kind::put, key(Area::daemon_checkpoint, {id.epoch, id.number, offset}), std::move(chunk)));

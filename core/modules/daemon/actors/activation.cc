@@ -1,6 +1,8 @@
 #include "core/modules/daemon/actors/activation.h"
 
+#include "core/base/assert.h"
 #include "core/base/crc32c.h"
+#include "core/base/mutant.h"
 #include "core/modules/daemon/actors/actor_edits.h"
 #include "core/modules/daemon/event_headers.h"
 #include "core/net/limits.h"
@@ -142,6 +144,7 @@ rt::Task<Result<>> Activation::load(rt::Cx& cx) {
     answer_all(std::exchange(waiting_, {}), refusal);
     co_return Result<>();
   }
+  ASPEN_TEST_ASSERT(!dirty_ && finished_.empty() && (running_.empty() || spoiled_));
   row_ = std::move(read->row);
   stored_ = read->at;
   archive_ = std::move(read->archive);
@@ -290,7 +293,8 @@ void Activation::take_calls() {
     } else if (std::optional<Answer> known = row_.recall(call->request)) {
       call->answer = std::move(*known);
       finished_.splice(finished_.end(), waiting_, call);
-      finished_.back().request.claim.reset();  // the first run has settled it
+      // It keeps its claim: if the store does not confirm this row, the call may yet run.
+      if (ASPEN_MUTANT("actor-recalled-call-loses-claim")) finished_.back().request.claim.reset();
     } else if (kind_->methods.find(call->request.method) == nullptr) {
       if (has_many_claims()) break;
       call->result.emplace(std::unexpected(no_such_method(call->request.method)));

@@ -1,4 +1,5 @@
 // Applies the calls that an Activation has run to its row, stores that, and answers them.
+#include "core/base/assert.h"
 #include "core/base/printable.h"
 #include "core/module/disk.h"
 #include "core/modules/daemon/actors/activation.h"
@@ -8,6 +9,7 @@
 namespace aspen::daemon {
 
 void Activation::finish(Call& call) {
+  ASPEN_TEST_ASSERT(loaded_);
   ++services_.totals.calls[actor_.kind];
   ActorCall& request = call.request;
   Reply reply;
@@ -98,7 +100,7 @@ void Activation::make_letter(Call& call, ActorMessage failed, const Error& error
 bool Activation::has_many_claims() const {
   size_t count = 0, bytes = 0;
   for (const Call& call : finished_) {
-    if (!call.request.claim && !call.letter) continue;
+    if (!(call.writes && call.request.claim) && !call.letter) continue;
     ++count;
     if (call.letter) bytes += call.letter->call.data.size();
     if (call.request.is_fenced()) bytes += std::get<Reply>(call.answer).data.size();
@@ -116,7 +118,9 @@ kv::Transaction Activation::changes_of(const Calls& calls) {
   const Bytes header = actor_key(actor_) + Bytes(kActorHeaderSuffix);
   kv::Transaction changes{.compares = {kv::mod_revision_is(header, archive_.header_revision())}};
   for (const Call& call : calls) {
-    if (call.request.claim) add_claim(changes, actor_, call.request, std::get<Reply>(call.answer), wall());
+    // A call that was answered from the row has not run, and settles nothing.
+    if (call.writes && call.request.claim)
+      add_claim(changes, actor_, call.request, std::get<Reply>(call.answer), wall());
     if (!call.letter) continue;
     last_letter_ = std::max<uint64_t>(last_letter_ + 1, wall() / kMicrosecond);
     add_letter(changes, actor_.name, last_letter_, *call.letter);
@@ -161,6 +165,9 @@ rt::Task<Result<>> Activation::commit(rt::Cx& cx) {
   }
   busy_ = false;
   if (stored && *stored) {
+    ASPEN_TEST_ASSERT(writes ||
+                      (last_output == stored_output_ && std::ranges::none_of(calls, &Call::writes)));
+    ASPEN_TEST_ASSERT((*stored)->revision >= stored_.revision);
     stored_ = **stored;
     archive_.confirm(stored_.revision);
     stored_output_ = last_output;

@@ -1,4 +1,5 @@
 // Delivers an Activation's stored outputs, in order for each destination, and within their authors' rights.
+#include "core/base/assert.h"
 #include "core/modules/daemon/actors/activation.h"
 
 namespace aspen::daemon {
@@ -91,6 +92,7 @@ rt::Task<Result<>> Activation::deliver(rt::Cx& cx, ActorMessage receiver) {
   }
   uint64_t done = 0;
   for (const ActorMessage& output : outputs) {
+    ASPEN_TEST_ASSERT(output.number > done);
     if (const Result<> ended = co_await deliver_one(cx, output, life); !ended) {
       blocked_.insert(queue);
       if (!cx.cancelled()) note_problem(output, life, ended.error());

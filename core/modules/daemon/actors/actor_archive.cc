@@ -1,5 +1,6 @@
 #include "core/modules/daemon/actors/actor_archive.h"
 
+#include "core/base/buggify.h"
 #include "core/base/mutant.h"
 
 namespace aspen::daemon {
@@ -86,12 +87,13 @@ size_t ActorArchive::bytes() const {
 
 // The sessions are in the order of their use, so the archived ones come first.
 size_t ActorArchive::count_archived(const ActorRow& row, bool may_grow) const {
+  const size_t bytes_max = lab_limit("daemon-actor-idle-sessions", kActorIdleSessionsBytesMax, 0);
   size_t count = row.sessions.size();
   for (size_t bytes = 0; count > 0; --count) {
     const ActorSession& session = row.sessions[count - 1];
     if (touched_.contains(session.id)) continue;
     bytes += session_bytes(session);
-    if (sizes_.contains(session.id) || (may_grow && bytes > kActorIdleSessionsBytesMax)) break;
+    if (sizes_.contains(session.id) || (may_grow && bytes > bytes_max)) break;
   }
   return count;
 }

@@ -2,19 +2,13 @@
 
 #include <fmt/ranges.h>
 
+#include "core/base/buggify.h"
 #include "core/base/hash.h"
 #include "core/base/mutant.h"
+#include "core/base/reason.h"
 #include "core/modules/daemon/tasks.h"
 
 namespace aspen::daemon {
-
-namespace {
-
-bool is_about_load(std::string_view reason) {
-  return reason.contains("is full") || reason.contains("too many");
-}
-
-}  // namespace
 
 std::optional<NodeId> place_actor(const mesh::Mesh& mesh, const ActorName& actor) {
   const std::vector<const mesh::Peer*> peers = mesh.providers(mesh::OfferKind::actor_kind, actor.kind);
@@ -166,10 +160,10 @@ rt::Task<Result<Bytes>> ActorCaller::transmit(rt::Cx& cx, ActorName actor, Actor
       in_doubt = retry->maybe_applied;
       if (call.repeated && is_recorded) co_return failure(Code::UNAVAILABLE, retry->reason);
       // An attempt that the deadline cut short says less than a refusal for load.
-      if (!cx.cancelled() || !is_about_load(obstacle)) obstacle = retry->reason;
+      if (!cx.cancelled() || !mention_of(Reason::host_busy, obstacle)) obstacle = retry->reason;
       // Gossip may not have brought the record that its host went by.
       const auto sync = [this](rt::Cx& task) { return services_.mesh.sync(task); };
-      if (!cx.cancelled() && !is_about_load(obstacle))
+      if (!cx.cancelled() && !mention_of(Reason::host_busy, obstacle))
         std::ignore = co_await within(cx, kRecheckPeriod, sync);
     }
     ready = cx.checkpoint();
@@ -204,6 +198,8 @@ rt::Task<Answer> ActorCaller::attempt(rt::Cx& cx, NodeId host, const ActorName& 
   flights_.erase(*request);
   if (answer) {
     services_.links.forget(*request);
+    if (std::holds_alternative<Reply>(*answer) && ASPEN_BUGGIFY("daemon-actor-answer-lost"))
+      co_return Retry{"the answer was lost", true};
     if (std::holds_alternative<Reply>(*answer)) last_reply_ = {host, cx.now()};
     co_return std::move(*answer);
   }

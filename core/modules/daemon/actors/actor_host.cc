@@ -1,5 +1,7 @@
 #include "core/modules/daemon/actors/actor_host.h"
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/mutant.h"
 #include "core/crypto/tag_rules.h"
 #include "core/module/mirror.h"
@@ -212,7 +214,8 @@ Activation& ActorHost::activate(const std::shared_ptr<ActorKind>& kind, const st
 void ActorHost::on_idle(Activation& actor) {
   kept_bytes_ = kept_bytes_ - std::exchange(actor.kept_bytes, actor.bytes()) + actor.bytes();
   actor.idle_since = daemons_.node.executor.now();
-  if (loaded_ > kActorsKeptMax || kept_bytes_ > kActorsKeptBytesMax) return unload(actor);
+  if (loaded_ > lab_limit("daemon-actor-kept", kActorsKeptMax, 1) || kept_bytes_ > kActorsKeptBytesMax)
+    return unload(actor);
   if (!sweeper_.armed()) sweeper_.arm(actor.idle_since + kActorIdleTime);
 }
 
@@ -222,6 +225,7 @@ void ActorHost::unload(Activation& actor) {
   auto& actors = actor.kind().actors;
   const auto found = actors.find(actor.actor().name);
   if (found == actors.end() || found->second.get() != &actor) return;
+  ASPEN_TEST_ASSERT(actor.idle() || actor.kind().tasks.cancelled());
   actors.erase(found);
   --loaded_;
 }

@@ -2,6 +2,8 @@
 
 #include <charconv>
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"
 #include "core/modules/channel/pattern.h"
@@ -106,16 +108,19 @@ void ActorRow::remember(const ActorCall& call, const Reply& reply, WallNs now) {
     session.floor = call.floor;
     std::erase_if(session.receipts, [&](const ActorReceipt& one) { return one.sequence < call.floor; });
   }
+  ASPEN_TEST_ASSERT(std::ranges::count(session.receipts, call.sequence, &ActorReceipt::sequence) == 0);
   session.receipts.push_back({call.sequence, call.is_output ? Reply{} : reply});
 }
 
 void ActorRow::trim(WallNs now) {
   const auto is_old = [now](const ActorSession& session) { return session.time < now - kActorSessionTime; };
+  const size_t sessions_max = lab_limit("daemon-actor-sessions", kActorSessionsMax, 2);
   size_t receipts = 0;
   for (const ActorSession& session : sessions) receipts += session.receipts.size();
-  while (!sessions.empty() && (sessions.size() > kActorSessionsMax || receipts > kActorReceiptsMax ||
+  while (!sessions.empty() && (sessions.size() > sessions_max || receipts > kActorReceiptsMax ||
                                (sessions.size() > kActorSessionsMin && is_old(sessions.front())))) {
-    horizon = std::max<WallNs>({horizon, sessions.front().stamp, 1});
+    if (!ASPEN_MUTANT("actor-forgets-callers-silently"))
+      horizon = std::max<WallNs>({horizon, sessions.front().stamp, 1});
     receipts -= sessions.front().receipts.size();
     sessions.erase(sessions.begin());
   }

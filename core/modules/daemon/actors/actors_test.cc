@@ -79,6 +79,28 @@ TEST_F(ActorsOnANode, AToldCallAndATimerWaitForAHostWithTheirMethod) {
   EXPECT_TRUE(eventually([&] { return problems() == 0; }));
 }
 
+TEST_F(ActorsOnANode, ACallThatADiscardedRowRefusedKeepsItsIdempotencyKey) {
+  const auto store_row = [&](WallNs horizon) {
+    const ActorRow row{.kind = "k", .state = "", .horizon = horizon};
+    const kv::Transaction transaction{
+        .then = {{.key = actor_key({"k", "k/a"}), .value = codec::encode(row)}}};
+    return outcome(node_.write({.transaction = transaction, .keyspace = kv::Keyspace::system}));
+  };
+  const auto pay = [&](const std::string& key) {
+    return node_.with<Actors, Bytes>([&](Actors& actors, rt::Cx& cx) {
+      return actors.call(cx, "k", "a", "pay", "", {.idempotency_key = key});
+    });
+  };
+  host({"pay"});
+  ASSERT_EQ(store_row(static_cast<WallNs>(kTimeField.max - kSecond)), "ok");
+  ASSERT_TRUE(pay(""));
+  // The host still has the first row, whose horizon refuses a new call.
+  ASSERT_EQ(store_row(0), "ok");
+  ASSERT_TRUE(pay("once"));
+  ASSERT_TRUE(pay("once"));
+  EXPECT_EQ(state("a"), "pay ");
+}
+
 TEST_F(ActorsOnANode, AfterAnHourOfWaitingTheyBecomeDeadLetters) {
   const WallNs long_ago = std::chrono::system_clock::now().time_since_epoch() / std::chrono::nanoseconds(1) -
                           kActorMethodWaitTime;
