@@ -1,5 +1,6 @@
 #include "core/modules/jobs/courier.h"
 
+#include "core/base/buggify.h"
 #include "core/modules/jobs/limits.h"
 #include "core/rt/backoff.h"
 
@@ -22,6 +23,16 @@ bool may_repeat(const board::Operation& operation, const Error& error) {
 // A Take that got a place in line is not followed by another call, so the next step must not wait for one.
 size_t callers_answered(const board::Reply& reply) {
   return static_cast<size_t>(std::ranges::count(reply.outcomes, uint64_t{0}, &board::Outcome::position));
+}
+
+// In the lab, loses some replies to batches that are sent again as a whole.
+void lose_reply(const std::vector<CallPtr>& calls, Result<board::Reply>& reply) {
+  if (!reply || !ASPEN_BUGGIFY("jobs-reply-lost")) return;
+  const Error lost(Code::UNAVAILABLE, Applied::MAYBE, "the reply was lost");
+  const auto repeats = [&lost](const CallPtr& call) {
+    return !board::is_producer(call->operation) && may_repeat(call->operation, lost);
+  };
+  if (std::ranges::all_of(calls, repeats)) reply = std::unexpected(lost);
 }
 
 void drop_optional_headers(Call& call) {
@@ -143,6 +154,7 @@ rt::Task<Result<>> Courier::send_batch(rt::Cx& cx) {
   const bool recent = std::ranges::any_of(batch.operations, board::is_recent);
   const bool full = !unsent_.empty();
   Result<board::Reply> reply = co_await exchange(cx, std::move(batch));
+  lose_reply(calls, reply);
   full_step_time_ = full && reply ? std::min(cx.now() - began, (2 * full_step_time_) + kStepTimeGrowth) : 0;
   pacer_.on_reply(cx.now(), reply ? callers_answered(*reply) : 0);
   if (!reply && recent && reply.error().code == Code::UNSUPPORTED && reply.error().applied == Applied::NO) {

@@ -101,6 +101,18 @@ std::string describe_waits(const std::vector<board::Wait>& waits) {
   return fmt::format("it waits for {} {}{}", noun, first->name, waits.size() > 1 ? ", and for more" : "");
 }
 
+// Its own quotes are escaped, so that a handler's words do not count as a reason.
+std::string quoted_error(const std::string& error) {
+  std::string escaped;
+  for (const char letter : error.substr(0, kHoldupErrorBytes)) {
+    if (letter == '"' || letter == '\\') escaped += '\\';
+    escaped += letter;
+  }
+  const size_t shown = escaped.size();
+  if (error.size() > kHoldupErrorBytes) escaped.append(error, kHoldupErrorBytes);
+  return quoted(escaped, shown);
+}
+
 }  // namespace
 
 rt::Task<Result<std::string>> find_holdup(rt::Cx& cx, module::SystemStore& store, board::JobRef reference) {
@@ -125,11 +137,11 @@ rt::Task<Result<std::string>> find_holdup(rt::Cx& cx, module::SystemStore& store
     ASPEN_CO_TRY(const std::vector<board::Wait> waits, co_await read_waits(cx, store, reference.kind, *job));
     if (std::string said = describe_waits(waits); !said.empty()) co_return said;
   }
-  co_return fmt::format("it is delayed for another {:.1f} s{}",
-                        in_seconds(std::max<DurationNs>(job->not_before - now, 0)),
-                        job->failures > 0 ? fmt::format(", after attempt {} failed with {}", job->attempt,
-                                                        quoted(job->error, kHoldupErrorBytes))
-                                          : "");
+  co_return fmt::format(
+      "it is delayed for another {:.1f} s{}", in_seconds(std::max<DurationNs>(job->not_before - now, 0)),
+      job->failures > 0
+          ? fmt::format(", after attempt {} failed with {}", job->attempt, quoted_error(job->error))
+          : "");
 }
 
 }  // namespace aspen::jobs

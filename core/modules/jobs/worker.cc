@@ -27,8 +27,8 @@ bool is_over_quota(const Result<T>& result) {
 }
 
 bool is_curable(const Error& error) {
-  return error.retryable() || error.code == code::FENCED || error.code == Code::LIMIT_EXCEEDED ||
-         error.code == Code::QUOTA_EXCEEDED || error.applied == Applied::MAYBE;
+  return is_transient(error, Repeat::record) || error.code == code::FENCED ||
+         error.code == Code::LIMIT_EXCEEDED;
 }
 
 // The size of the first line, or of as many of its characters as fit in a log line.

@@ -8,8 +8,8 @@
 
 #include "core/module/activity.h"
 #include "core/modules/jobs/courier.h"
-#include "core/modules/jobs/replay.h"
 #include "core/modules/jobs/runs/rules.h"
+#include "core/modules/jobs/unordered/replay.h"
 
 namespace aspen::blob {
 class Blobs;
@@ -73,21 +73,22 @@ class Worker : public std::enable_shared_from_this<Worker> {
   void progress(uint64_t token, uint32_t percent, std::string note);
   void log(uint64_t token, std::string_view text);
 
-  // In workflow.cc.
+  // In unordered/steps.cc.
   module::Ordered<StepState> begin_step(uint64_t token, const std::string& name, board::StepRole role);
   module::Ordered<> record_step(uint64_t token, const std::string& key, Value value);
   rt::Task<Result<StepState>> version(rt::Cx& cx, uint64_t token, std::string name);
   void rename_step(uint64_t token, std::string former, std::string name);
   module::Ordered<Compensation> unwind(uint64_t token, const std::string& compensated);
 
-  // In waits.cc.
+  // In unordered/waits.cc.
   module::Ordered<StepState> sleep(uint64_t token, DurationNs duration);
   module::Ordered<StepState> wait(uint64_t token, const std::string& name, DurationNs timeout);
   module::Ordered<StepState> start_child(uint64_t token, const std::string& kind, Value payload,
                                          const HookOptions& options);
   module::Ordered<StepState> join_child(uint64_t token, const std::string& child);
   module::Ordered<StepState> continue_as_new(uint64_t token, Value payload);
-  // The handler begins (1) or ceases (-1) to wait for a job of this kind.
+
+  // In deadlock.cc. The handler begins (1) or ceases (-1) to wait for a job of this kind.
   void count_wait(uint64_t token, int change);
   // Fails once `awaited` needs a slot that only such waits occupy.
   rt::Task<Result<>> detect_deadlock(rt::Cx& cx, uint64_t token, board::JobRef awaited);
@@ -158,22 +159,24 @@ class Worker : public std::enable_shared_from_this<Worker> {
   rt::Task<Result<std::string>> upload(rt::Cx& cx, uint64_t token, Bytes data, DurationNs retention);
   board::Report* pending_report(uint64_t token);
 
-  // In workflow.cc.
+  // In unordered/steps.cc.
   Result<> check_step(std::string_view name, size_t size_max) const;
   module::Ordered<StepState> count_step(uint64_t token, const std::string& name, board::StepRole role);
   rt::Task<Result<>> load_steps(rt::Cx& cx, uint64_t token);
   rt::Task<Result<StepState>> look_up_step(rt::Cx& cx, uint64_t token, std::string key, board::StepRole role);
   void record_open_steps(Attempt& attempt);
-  // Ends the attempt with a sleep: at once, or with the handler's answer if a step is in progress.
-  void suspend(uint64_t token, std::string key, DurationNs delay, Bytes suspension);
-  bool part(uint64_t token);
-  void warn_node(uint64_t id, const std::string& text);
   // These require that the attempt exists.
   bool parts_instead_of_success(uint64_t token);
   rt::Task<Result<>> check_compensated(rt::Cx& cx, uint64_t token);
 
-  // In waits.cc. Begins a step that the board records, and unless it is stopped or skipped calls `then`, for
-  // which the attempt exists.
+  // In workflow.cc.
+  // Ends the attempt with a sleep: at once, or with the handler's answer if a step is in progress.
+  void suspend(uint64_t token, std::string key, DurationNs delay, Bytes suspension);
+  bool part(uint64_t token);
+  void warn_node(uint64_t id, const std::string& text);
+
+  // In unordered/waits.cc. Begins a step that the board records, and unless it is stopped or skipped calls
+  // `then`, for which the attempt exists.
   module::Ordered<StepState> own_step(uint64_t token, const std::string& name, Result<> valid, OwnStep then);
   // Sends a Receive or a Spawn until it is answered.
   rt::Task<Result<StepState>> make_step(rt::Cx& cx, uint64_t token, board::Operation operation);
@@ -181,6 +184,8 @@ class Worker : public std::enable_shared_from_this<Worker> {
   rt::Task<Result<std::optional<board::Mail>>> receive(rt::Cx& cx, uint64_t token, StepState step,
                                                        std::string mailbox, DurationNs timeout);
   rt::Task<Result<StepState>> copy_result(rt::Cx& cx, uint64_t token, std::string child, board::Mail mail);
+
+  // In deadlock.cc.
   bool is_stuck() const;
 
   const Services services_;

@@ -1,6 +1,8 @@
 // The life cycle of jobs: submission, dependencies, retries and timers.
 #include "core/modules/jobs/board/board.h"
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/mutant.h"
 #include "core/kv_service/named_store.h"
 #include "core/module/access.h"
@@ -9,6 +11,17 @@
 
 namespace aspen::coord::board {
 namespace {
+
+bool lanes_match_counts(const State& state) {
+  uint64_t jobs = 0, ready = 0;
+  for (const Lane& lane : state.lanes) {
+    jobs += lane.jobs;
+    ready += lane.ready.size;
+  }
+  return ready == state.count(Status::ready) && jobs == ready + state.count(Status::blocked) +
+                                                            state.count(Status::delayed) +
+                                                            state.count(Status::running);
+}
 
 DurationNs backoff_after(const JobRow& job) {
   const DurationNs first = job.policy.backoff;
@@ -50,6 +63,7 @@ Result<> Board::load() {
 }
 
 Result<> Board::save() {
+  ASPEN_TEST_ASSERT(lanes_match_counts(state_));
   for (const auto& [kind, sibling] : siblings_) {
     ASPEN_CHECK(sibling->board.save());
     ASPEN_CHECK(sibling->object.save());
@@ -73,6 +87,9 @@ Result<JobRow> Board::require(uint64_t id) {
 }
 
 Result<> Board::store(const JobRow& job) {
+  ASPEN_TEST_ASSERT((job.status == Status::running) == (job.token != 0));
+  ASPEN_TEST_ASSERT(job.ended() || (job.status == Status::ready) == (job.position != 0));
+  ASPEN_TEST_ASSERT(job.status != Status::delayed || job.timer != 0);  // nothing else would wake it
   return object_.put(key(Table::job, sortable(job.id)), codec::encode(job));
 }
 
@@ -88,12 +105,18 @@ Result<Board*> Board::board_of(const std::string& kind) {
   return &sibling->board;
 }
 
+bool Board::has_room() const {
+  const size_t rows = object_.changed_rows() + (3 * siblings_.size());
+  return rows < lab_limit("jobs-entry-rows", kEntryRowsMax, 16) && bytes_ < kPayloadBytesMax;
+}
+
 Result<> Board::push(Line& line, Table table, const Bytes& rest, BytesView value) {
   if (line.size++ == 0 || rest < line.front) line.front = rest;
   return object_.put(key(table, rest), value);
 }
 
 Result<> Board::remove(Line& line, Table table, const Bytes& rest) {
+  ASPEN_TEST_ASSERT(line.size > 0 && rest >= line.front);
   --line.size;
   return object_.erase(key(table, rest));
 }
@@ -219,6 +242,7 @@ Result<> Board::add_dependencies(JobRow& job, const std::set<JobRef>& after) {
 }
 
 void Board::set_status(JobRow& job, Status status) {
+  ASPEN_TEST_ASSERT(job.status != Status::succeeded && state_.count(job.status) > 0);
   --state_.counts[static_cast<size_t>(std::exchange(job.status, status))];
   ++state_.counts[static_cast<size_t>(status)];
   ++state_.totals[static_cast<size_t>(status)];
@@ -286,6 +310,7 @@ Result<> Board::give_up(JobRow& job) {
 }
 
 Result<> Board::end(JobRow& job, Status status) {
+  ASPEN_TEST_ASSERT(!job.ended() && job.position == 0 && state_.unfinished_bytes >= job.payload_bytes);
   if (job.status <= Status::delayed) ASPEN_CHECK(erase_author(key(Table::job, sortable(job.id))));
   ASPEN_TRY(const FlowRow flow, stop_waiting(job));
   if (status != Status::succeeded) {

@@ -94,9 +94,7 @@ class Board {
   Result<> store(const JobRow& job);
   Result<Board*> board_of(const std::string& kind);
   // Saving a sibling changes up to three more rows.
-  bool has_room() const {
-    return object_.changed_rows() + (3 * siblings_.size()) < kEntryRowsMax && bytes_ < kPayloadBytesMax;
-  }
+  bool has_room() const;
 
   Result<> push(Line& line, Table table, const Bytes& rest, BytesView value = {});
   Result<> remove(Line& line, Table table, const Bytes& rest);

@@ -1,4 +1,5 @@
 // Deletes a whole job kind, over as many entries as that takes. Between them the kind works as usual.
+#include "core/base/assert.h"
 #include "core/modules/jobs/board/board.h"
 #include "core/modules/queue/deleted_ids.h"
 
@@ -70,6 +71,7 @@ Result<bool> Board::erase() {
       std::ranges::any_of(state_.counts, [](uint64_t jobs) { return jobs > 0; }))
     return false;
   if (object_.claims() > 0 || object_.state().empty()) return true;
+  ASPEN_TEST_ASSERT(state_.timers.size == 0 && state_.kept_bytes == 0 && state_.unfinished_bytes == 0);
   object_.state().clear();
   if (keeps_by_space()) {
     Object tokens = tokens_of(object_);

@@ -4,6 +4,7 @@
 // the capacity, several share it, and a quarter is left for work that has not finished.
 #include "core/modules/jobs/board/retention.h"
 
+#include "core/base/assert.h"
 #include "core/base/mutant.h"
 #include "core/modules/jobs/board/board.h"
 
@@ -121,6 +122,7 @@ Result<bool> Board::settle_reader(const JobRow& job, bool early) {
 }
 
 Result<> Board::stop_keeping(const JobRow& job, const Bytes& expiry) {
+  ASPEN_TEST_ASSERT(state_.kept_bytes >= kept_size(job));
   state_.kept_bytes -= kept_size(job);
   if (keeps_by_space()) {
     ASPEN_TRY(const Bytes age, age_key(job));
@@ -136,6 +138,7 @@ Result<> Board::purge(const Bytes& expiry, bool early) {
   ASPEN_TRY(std::optional<JobRow> found, find(from_sortable(id)));
   if (!found) return purge_remains(expiry);
   JobRow& job = *found;
+  ASPEN_TEST_ASSERT(job.ended() && job.timer == 0 && job.notified == job.dependents);
   ASPEN_TRY(const bool had_reader, settle_reader(job, early));
   if (had_reader) return {};
   ASPEN_TRY(const bool erased, erase_flow(job));

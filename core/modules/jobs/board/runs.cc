@@ -1,4 +1,5 @@
 // The logs of ordered runs, and the effects of their entries. None of it exists before cluster version 5.
+#include "core/base/assert.h"
 #include "core/base/mutant.h"
 #include "core/module/access.h"
 #include "core/modules/jobs/board/board.h"
@@ -195,6 +196,7 @@ Result<> Board::apply(JobRow& job, const TakeMail& take, Entry& /*entry*/) {
     ASPEN_TRY(const std::optional<Bytes> mail, object_.get(key(Table::flow, rest)));
     if (!mail) continue;
     ASPEN_TRY(FlowRow flow, read_flow(job));
+    ASPEN_TEST_ASSERT(flow.mails > 0 && job.extra_bytes >= kExtraRowBytes + mail->size());
     --flow.mails;
     job.extra_bytes -= kExtraRowBytes + mail->size();
     ASPEN_CHECK(object_.erase(key(Table::flow, rest)));

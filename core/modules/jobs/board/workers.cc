@@ -3,6 +3,7 @@
 // A worker is a claim that holds running jobs for as long as its lease is renewed. An idle worker also has a
 // waiter, a claim in line. As in a queue, the entry that makes a job ready hands it to the first matching
 // waiter with a provisional grant, so a worker that has died keeps it only briefly and costs it no attempt.
+#include "core/base/assert.h"
 #include "core/base/mutant.h"
 #include "core/modules/jobs/board/board.h"
 
@@ -58,6 +59,7 @@ Result<> Board::abandon(const Claim& claim) {
   ASPEN_CHECK(remove_waiter({claim.id.lease, worker.waiter}, false));
   for (const uint64_t id : worker.held) {
     ASPEN_TRY(JobRow job, require(id));
+    ASPEN_TEST_ASSERT(job.status == Status::running && job.worker == claim.id);
     ASPEN_CHECK(end_attempt(job));
     ASPEN_CHECK(fail_attempt(job, "its worker ended or lost its lease", true, false));
     ASPEN_CHECK(store(job));
@@ -109,6 +111,7 @@ Result<Outcome> Board::deliver(const Take& take, WorkerRow& worker) {
       lane->ready.front = row.key;
       if (!wants()) break;
       ASPEN_TRY(JobRow job, require(from_sortable(row.record.value)));
+      ASPEN_TEST_ASSERT(job.status == Status::ready);
       ASPEN_CHECK(leave_lane(job));
       set_status(job, Status::running);
       ++job.attempt;
@@ -194,6 +197,7 @@ Result<> Board::revoke(const JobRow& job) {
 
 Result<> Board::end_attempt(JobRow& job) {
   ASPEN_TRY(WorkerRow * worker, find_worker(job.worker));
+  ASPEN_TEST_ASSERT(worker == nullptr || worker->held.contains(job.id));
   if (worker != nullptr) worker->held.erase(job.id);
   job.token = 0;
   return set_timer(job, 0);

@@ -1,8 +1,9 @@
 #include "core/modules/jobs/runs/commitments.h"
 
+#include "core/base/assert.h"
 #include "core/base/mutant.h"
 #include "core/modules/jobs/policy.h"
-#include "core/modules/jobs/replay.h"
+#include "core/modules/jobs/unordered/replay.h"
 #include "core/rt/backoff.h"
 
 namespace aspen::jobs {
@@ -222,6 +223,7 @@ void Commitments::stop_by(Issued& one, TimeNs time) {
 }
 
 void Commitments::stop_running(Issued& one) {
+  ASPEN_TEST_ASSERT(one.state == Issued::Try::running && running_ > 0);
   stops_.erase({std::exchange(one.stop_at, kNever), one.command.number});
   one.state = Issued::Try::none;
   --running_;

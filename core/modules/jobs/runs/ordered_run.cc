@@ -1,5 +1,6 @@
 #include "core/modules/jobs/runs/ordered_run.h"
 
+#include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/printable.h"
 #include "core/modules/jobs/job_scan.h"
@@ -161,7 +162,9 @@ class OrderedRun final : public Run {
   TimeNs linger_until() {
     if (std::exchange(idle_position_, log_.end()) != log_.end()) idle_since_ = now();
     const DurationNs time = std::min(static_cast<DurationNs>(log_.end()) * kLingerPerEntry, kLingerMax);
-    if (log_.end() < kLingerEntriesMin || terms_.timed || worker_.is_closed()) return 0;
+    if (log_.end() < lab_limit("jobs-linger-entries", kLingerEntriesMin, 4) || terms_.timed ||
+        worker_.is_closed())
+      return 0;
     const std::vector<board::Wait> waits = turns_->commitments().describe_waits(board_now());
     const bool is_full = worker_.running() >= worker_.options().concurrency;
     const bool is_near = std::ranges::any_of(waits, [&](const board::Wait& wait) {
@@ -262,8 +265,7 @@ class OrderedRun final : public Run {
   // False if the attempt has ended. It pauses after an error that may pass, and fails the attempt after
   // another.
   rt::Task<bool> survives(rt::Cx& cx, Error error) {
-    if (!fenced_ && !error.retryable() && error.code != Code::QUOTA_EXCEEDED && error.applied == Applied::NO)
-      worker_.fail(receipt_.token, error.message, false);
+    if (!fenced_ && !is_transient(error, Repeat::record)) worker_.fail(receipt_.token, error.message, false);
     co_return co_await cx.sleep(kRetryPause) && !fenced_;
   }
 
@@ -341,8 +343,7 @@ class OrderedRun final : public Run {
       const Result<> committed = outcome.refusal ? std::unexpected(*outcome.refusal) : commit(outcome);
       if (committed) return;
       const Error& error = committed.error();
-      if (!error.retryable() && error.code != Code::QUOTA_EXCEEDED && error.applied == Applied::NO)
-        return worker_.fail(receipt_.token, error.message, false);
+      if (!is_transient(error, Repeat::record)) return worker_.fail(receipt_.token, error.message, false);
       const DurationNs pause = backoff.next();
       spawn("workflow write",
             [this, again = std::move(sent), backoff, error, pause](rt::Cx& cx) mutable -> rt::Task<Result<>> {

@@ -2,7 +2,7 @@
 
 #include "core/modules/jobs/limits.h"
 #include "core/modules/jobs/runs/ordered_run.h"
-#include "core/modules/jobs/runs/unordered_run.h"
+#include "core/modules/jobs/unordered/unordered_run.h"
 #include "core/modules/jobs/worker.h"
 
 namespace aspen::jobs {

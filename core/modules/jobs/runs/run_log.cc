@@ -2,7 +2,9 @@
 
 #include <fmt/ranges.h>
 
-#include "core/modules/jobs/replay.h"
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
+#include "core/modules/jobs/unordered/replay.h"
 
 namespace aspen::jobs {
 namespace {
@@ -204,12 +206,14 @@ std::string RunLog::caveat() const {
 }
 
 board::Advance RunLog::next_write() {
+  ASPEN_TEST_ASSERT(in_flight_ == 0);  // one write at a time
+  const size_t changes_max = lab_limit("jobs-run-changes", board::kChangesMax, 2);
   board::Advance advance{.number = writes_, .caveat = caveat()};
   board::Weight weight;
   weight.add(board::Operation(board::Advance()));
   for (const board::Change& change : unwritten_) {
     weight.add(change);
-    if (!advance.changes.empty() && (!weight.fits() || advance.changes.size() == board::kChangesMax)) break;
+    if (!advance.changes.empty() && (!weight.fits() || advance.changes.size() == changes_max)) break;
     advance.changes.push_back(change);
   }
   in_flight_ = advance.changes.size();

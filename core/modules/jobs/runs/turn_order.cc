@@ -1,8 +1,8 @@
 // The part of Turns that decides what the function gets next.
 #include "core/base/mutant.h"
 #include "core/modules/jobs/limits.h"
-#include "core/modules/jobs/replay.h"
 #include "core/modules/jobs/runs/turns.h"
+#include "core/modules/jobs/unordered/replay.h"
 
 namespace aspen::jobs {
 

@@ -3,7 +3,7 @@
 
 #include "core/base/mutant.h"
 #include "core/modules/jobs/limits.h"
-#include "core/modules/jobs/replay.h"
+#include "core/modules/jobs/unordered/replay.h"
 
 namespace aspen::jobs {
 namespace {

@@ -1,4 +1,4 @@
-#include "core/modules/jobs/runs/unordered_run.h"
+#include "core/modules/jobs/unordered/unordered_run.h"
 
 #include <deque>
 

@@ -1,4 +1,4 @@
-#include "core/modules/jobs/replay.h"
+#include "core/modules/jobs/unordered/replay.h"
 
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"

@@ -1,4 +1,4 @@
-#include "core/modules/jobs/replay.h"
+#include "core/modules/jobs/unordered/replay.h"
 
 #include <gtest/gtest.h>
 
