@@ -14,6 +14,11 @@ channel::Channels& channels_at(const Visit& at) {
   return at.engine->modules().get<channel::Channels>();
 }
 
+// A publisher that a node no longer tracks can repeat unacknowledged messages.
+bool forgets_publishers() {
+  return channel::absent_publishers_max() < channel::kAbsentPublishersMax;
+}
+
 rt::Task<Result<>> await_ordered(rt::Cx& cx, module::Ordered<> call) {
   co_return co_await call(cx);
 }
@@ -76,7 +81,8 @@ rt::Task<Result<>> ChannelJoinLoad::work(rt::Cx& cx, Visit at) {
     if (at.dead() || batch.empty()) co_return Result<>();
     const channel::Message& message = batch.front();
     Job& job = jobs_.at(std::stoull(message.data));
-    if (message.kind == channel::MessageKind::live && std::exchange(job.delivered, true))
+    if (message.kind == channel::MessageKind::live && std::exchange(job.delivered, true) &&
+        !forgets_publishers())
       world_.violate(kQueueGroup, "job " + message.data + " was delivered twice");
     ASPEN_CO_CHECK(co_await cx.sleep(at.random.between(0, 200) * kMillisecond));
     if (at.dead()) co_return Result<>();
@@ -113,6 +119,7 @@ rt::Task<Result<>> ChannelJoinLoad::consume(rt::Cx& cx, Visit at) {
     for (const channel::Message& message : batch) {
       const uint64_t value = std::stoull(message.data);
       const auto [before, first] = last.try_emplace(message.session, value - 1);
+      if (!first && value <= before->second && forgets_publishers()) continue;
       if (first != (message.kind == channel::MessageKind::snapshot) || value != before->second + 1)
         world_.violate(kLateJoiner, fmt::format("value {} follows {}", value,
                                                 first ? "no snapshot" : std::to_string(before->second)));

@@ -174,9 +174,12 @@ void ChannelLoad::check(Reader& reader, const channel::Message& message) {
     return violate(kChannelOrder, "was not published");
   }
   if (!channel::matches(reader.pattern, message.channel)) return violate(kChannelOrder, "does not match");
+  // A publisher that a node no longer tracks can repeat messages, and a dropped repetition counts as missed.
+  const bool may_repeat = channel::absent_publishers_max() < channel::kAbsentPublishersMax;
+  if (index < cursor.earliest && may_repeat) return;
   if (index < cursor.earliest) return violate(kChannelOrder, "is repeated or out of order");
   const size_t least = count_matches(reader, writer, cursor.latest, index);
-  const size_t most = count_matches(reader, writer, cursor.earliest, index);
+  const size_t most = count_matches(reader, writer, may_repeat ? 0 : cursor.earliest, index);
   if (message.missed < least || message.missed > most) {
     return violate(kChannelLoss, fmt::format("follows {} to {} lost messages", least, most));
   }

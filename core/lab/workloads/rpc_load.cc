@@ -2,6 +2,7 @@
 
 #include "core/base/codes.h"
 #include "core/modules/rpc/limits.h"
+#include "core/modules/rpc/reply_cache.h"
 
 namespace aspen::lab {
 namespace {
@@ -192,7 +193,8 @@ rt::Task<Result<>> RpcLoad::exchange(rt::Cx& cx, rpc::Rpc& own, size_t number) {
     const auto ask = [&] { return own.call(cx, kRpcTarget, request, rpc::Encoding::raw, call.options); };
     ASPEN_CO_TRY(rpc::Body reply, co_await ask());
     if (call.plan == Plan::repeat && call.runs == 1) {
-      call.answered_by = call.last_run;
+      // A full cache loses its oldest reply, and the call then runs again.
+      if (rpc::ReplyCache::capacity() == rpc::kReplyCacheBytesMax) call.answered_by = call.last_run;
       reply = (co_await ask()).value_or(reply);
     }
     co_return check_rpc_answer(reply, request, 0);

@@ -1,5 +1,6 @@
 #include "core/modules/channel/inbox.h"
 
+#include "core/base/assert.h"
 #include "core/base/mutant.h"
 
 namespace aspen::channel {
@@ -127,6 +128,7 @@ Inbox::Source& Inbox::choose_victim() {
 }
 
 void Inbox::drop_oldest(Source& source) {
+  ASPEN_ASSERT(count_ > 1);  // a later message reports the loss
   ++totals_.missed;
   const bool has_more = source.items.size() > 1;
   const uint64_t lost = pop(source).missed + (ASPEN_MUTANT("channel-drop-not-counted") ? 0 : 1);
@@ -215,6 +217,7 @@ std::vector<MessageView> Inbox::read(size_t count_max, TimeNs now) {
 
 Receipt Inbox::receipt(const Origin& origin, TimeNs now) {
   const Source& source = sources_.at(origin);
+  ASPEN_TEST_ASSERT(source.items.empty() == (source.bytes == 0) && heads_.empty() == (count_ == 0));
   auto free_space = [](uint64_t limit, uint64_t used) { return limit - std::min(limit, used); };
   const uint64_t credit =
       std::min(free_space(terms_.window, source.bytes), free_space(terms_.window * kCreditWindows, bytes_));

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 
+#include "core/base/buggify.h"
 #include "core/base/time.h"
 
 namespace aspen::channel {
@@ -47,6 +48,9 @@ inline constexpr DurationNs kFailedKeepTime = 3600 * kSecond;
 inline constexpr size_t kFailedNodesMax = 256;
 // A subscriber remembers its position for so many disconnected publishers.
 inline constexpr size_t kAbsentPublishersMax = 4096;
+inline size_t absent_publishers_max() {
+  return lab_limit("channel-absent-publishers", kAbsentPublishersMax, 2);
+}
 
 // How long storeless nodes get to find a member again after it restarted.
 inline constexpr DurationNs kRejoinTime = 3 * kSecond;

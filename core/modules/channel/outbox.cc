@@ -1,5 +1,7 @@
 #include "core/modules/channel/outbox.h"
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"
 
@@ -137,6 +139,8 @@ void Outbox::remove(uint64_t subscription) {
   while (!feed.queue.empty()) erase(feed, 0, Outcome::closed);
   all_.routes.erase(feed.pattern, &feed);
   all_.changed = true;
+  ASPEN_TEST_ASSERT(feed.bytes == 0 && feed.sent == 0 && feed.unhandled.empty());
+  ASPEN_TEST_ASSERT(std::ranges::none_of(unsent_, [&](const auto& one) { return one.second == &feed; }));
   withdrawn_.erase(subscription);
   feeds_.erase(subscription);
 }
@@ -160,6 +164,7 @@ std::deque<SharedPayload> Outbox::take_untold(uint64_t subscription,
   // A snapshot is for this member alone.
   while (!feed.queue.empty() && feed.queue.back().position > feed.told &&
          feed.queue.back().kind != MessageKind::snapshot && wanted(*feed.queue.back().payload)) {
+    ASPEN_TEST_ASSERT(feed.sent < feed.queue.size());  // or two members would get the message
     taken.push_front(erase(feed, feed.queue.size() - 1, Outcome::pending).payload);
     --feed.position;
   }
@@ -363,13 +368,14 @@ void Outbox::detach() {
 Bytes Outbox::take_frame() {
   BatchBuilder batch;
   size_t bytes = 0;
+  const size_t targets_max = lab_limit("channel-frame-items", kFrameItemsMax, 3);
   for (bool full = false; !full && has_unsent();) {
     auto place = unsent_.extract(unsent_.begin());
     Feed& feed = *place.mapped();
     // The feed goes on until another one has an older message.
     while (feed.sent < feed.queue.size() && (unsent_.empty() || unsent_key(feed) < unsent_.begin()->first)) {
       const Payload& payload = *feed.queue[feed.sent].payload;
-      full = batch.targets() == kFrameItemsMax || (bytes >= kFrameBytes && !batch.ends_with(payload));
+      full = batch.targets() == targets_max || (bytes >= kFrameBytes && !batch.ends_with(payload));
       if (full) break;
       if (!batch.ends_with(payload)) bytes += payload.cost();
       batch.add_next_unsent(feed);
@@ -434,6 +440,8 @@ void Outbox::apply(Feed& feed, const Receipt& receipt) {
     feed.unhandled_bytes -= feed.unhandled.front().payload->cost();
     feed.unhandled.pop_front();
   }
+  ASPEN_TEST_ASSERT(feed.queue.empty() == (feed.bytes == 0) &&
+                    feed.unhandled.empty() == (feed.unhandled_bytes == 0));
   feed.credit = std::min(receipt.credit, feed.terms.window);
   feed.slots = receipt.slots;
   feed.frozen = receipt.state == ReaderState::frozen;

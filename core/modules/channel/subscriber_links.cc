@@ -159,7 +159,7 @@ void Subscriber::detach(net::Stream& stream) {
   links_.erase(origin.node);
   absent_[origin] = context_.executor.now();
   forget_if_left(origin);
-  if (absent_.size() > kAbsentPublishersMax) {
+  if (absent_.size() > absent_publishers_max()) {
     forget(std::ranges::min_element(absent_, {}, [](const auto& one) { return one.second; })->first);
   }
 }

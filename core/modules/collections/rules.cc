@@ -1,5 +1,6 @@
 #include "core/modules/collections/rules.h"
 
+#include "core/base/assert.h"
 #include "core/modules/collections/protocol.h"
 
 namespace aspen::collections {
@@ -19,6 +20,7 @@ class Editor {
     ASPEN_CHECK(rows_.kind == Kind::list ? edit_list(write) : edit_keyed(write));
     if (summary_.size != size_before || list_edited_) {
       const bool empty = summary_.size == 0;
+      ASPEN_TEST_ASSERT(!empty || !has_item_rows());
       object_.state() = empty ? "" : "1";
       ASPEN_CHECK(empty ? object_.erase(rows_.summary) : object_.put(rows_.summary, codec::encode(summary_)));
     }
@@ -29,6 +31,11 @@ class Editor {
   }
 
  private:
+  bool has_item_rows() {
+    const auto first = object_.scan(rows_.item(), prefix_end(rows_.item()), 1);
+    return first && !first->empty();
+  }
+
   Result<> edit_keyed(const Write& write) {
     const auto at = [](const std::vector<Bytes>& items, size_t i) {
       return i < items.size() ? BytesView(items[i]) : BytesView();
@@ -77,6 +84,7 @@ class Editor {
     ASPEN_TRY(std::optional<Bytes> current, object_.get(row));
     if (!current) return {};
     if (ranked) ASPEN_CHECK(object_.erase(rows_.item(current->append(key))));
+    ASPEN_TEST_ASSERT(summary_.size > 0);
     --summary_.size;
     return object_.erase(row);
   }

@@ -1,5 +1,7 @@
 #include "core/modules/coord/barrier_rules.h"
 
+#include "core/base/assert.h"
+
 namespace aspen::coord {
 namespace {
 
@@ -27,6 +29,7 @@ Result<Bytes> end_barrier_round(Object& object, BarrierState& state, bool broken
     ASPEN_TRY(const bool lives, object.alive(waiter.id.lease));
     broken = broken || !lives;
   }
+  ASPEN_TEST_ASSERT(broken || waiters.size() == state.parties);
   if (broken) state.generation = std::max(state.generation + 1, object.index());
   Bytes outcome = broken ? Bytes() : sortable(++state.rounds);
   for (const Claim& waiter : waiters) ASPEN_CHECK(object.grant(waiter.id, outcome));

@@ -1,5 +1,7 @@
 #include "core/modules/coord/client.h"
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/mutant.h"
 #include "core/module/access.h"
 #include "core/module/object_name.h"
@@ -265,6 +267,7 @@ class StepClient final : public Client {
   }
 
   void begin_drop(const StakePtr& stake) {
+    ASPEN_ASSERT(stake->given_up && !stake->sending);  // a drop must not overtake the request
     if (stake->names.empty() || leases_.is_lost(*stake->lease)) {
       stake->dropped = stake->names.empty() ? Result<>() : stake->lost_error();
       return;
@@ -284,6 +287,7 @@ class StepClient final : public Client {
     for (bool repeated = false;; repeated = true) {
       const Result<kv::WriteReply> written = co_await write(cx, transaction);
       if (!written && written.error().code == Code::SESSION_EXPIRED) continue;
+      if (written && ASPEN_BUGGIFY("coord-drop-reply-lost")) continue;
       if (!written) leases_.lose(*stake->lease);
       ASPEN_CO_CHECK(written);
       ASPEN_CO_TRY(const StepReply reply, step_reply_at(*written, 0));

@@ -2,6 +2,8 @@
 
 #include <ranges>
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/mutant.h"
 #include "core/module/system_store.h"
 
@@ -17,6 +19,7 @@ Bytes lock_holder_key(const Object& object, uint64_t token) {
 
 Result<Bytes> grant_lock(Object& object, LockState& state, ClaimId id, uint64_t token,
                          const LockRequest& request) {
+  ASPEN_TEST_ASSERT(token > state.token);
   Bytes outcome = codec::encode(LockGrant{token, request.count});
   ASPEN_CHECK(object.grant(id, outcome));
   Bytes row = sortable(id.lease);
@@ -46,10 +49,12 @@ Result<bool> grant_to_first_waiter(Object& object, LockState& state, bool may_gr
 }
 
 Result<> advance_lock_line(Object& object, LockState state) {
+  const size_t grants_max = lab_limit("coord-lock-grants", kLockGrantsMax, 1);
   for (size_t grants = 0; state.taken < state.permits; ++grants) {
-    ASPEN_TRY(const bool granted, grant_to_first_waiter(object, state, grants < kLockGrantsMax));
+    ASPEN_TRY(const bool granted, grant_to_first_waiter(object, state, grants < grants_max));
     if (!granted) break;
   }
+  ASPEN_TEST_ASSERT((state.taken == 0) == (object.claims() == object.waiters()));
   object.state() = object.claims() == 0 ? Bytes() : codec::encode(state);
   return {};
 }
@@ -115,6 +120,7 @@ Result<> release_lock(Object& object, const Claim& claim) {
   ASPEN_TRY(LockState state, decode_state<LockState>(object.state()));
   if (!claim.waiting) {
     ASPEN_TRY(const LockGrant grant, codec::decode<LockGrant>(claim.data, "lock grant"));
+    ASPEN_TEST_ASSERT(grant.count <= state.taken && grant.token <= state.token);
     state.taken -= grant.count;
     ASPEN_CHECK(object.erase(lock_holder_key(object, grant.token)));
   }

@@ -1,5 +1,6 @@
 #include "core/modules/fleet/controller.h"
 
+#include "core/base/assert.h"
 #include "core/modules/daemon/control.h"
 #include "core/modules/daemon/placement/shutdown.h"
 #include "core/modules/fleet/relations.h"
@@ -124,6 +125,7 @@ void Controller::ask(std::string name, Stored member, DurationNs time, bool is_f
 rt::Task<Result<>> Controller::start_member(rt::Cx& cx, const Group& group, size_t index, Edit& edit) {
   const std::string name = group.member_name(index);
   Stored member = group.members[index];
+  ASPEN_TEST_ASSERT(!group.has(index) || !is_alive(member));
   if (member.exists()) {
     ASPEN_CO_CHECK(co_await revive(cx, services_, member.record));
   } else {

@@ -1,5 +1,6 @@
 #include "core/modules/mesh/catalog.h"
 
+#include "core/base/assert.h"
 #include "core/base/mutant.h"
 #include "core/modules/mesh/record.h"
 namespace aspen::mesh {
@@ -331,6 +332,7 @@ bool Catalog::make_space(const NodeId& node, size_t bytes) {
 }
 
 void Catalog::forget(NodeId node) {
+  ASPEN_ASSERT(!live_.contains(node) && !suspects_.contains(node));
   bytes_ -= rows_.extract(node).mapped().bytes;
   news_.erase(node);
   failed_.erase(node);

@@ -1,5 +1,6 @@
 #include "core/modules/mesh/connection_watches.h"
 
+#include "core/base/assert.h"
 #include "core/base/printable.h"
 #include "core/module/peer_table.h"
 
@@ -88,6 +89,7 @@ void ConnectionWatches::look() {
 void ConnectionWatches::report(const ConnectionEvent& event) {
   for (auto& [id, events] : unread_) {
     if (events.size() >= kConnectionEventsMax) events.erase(events.begin(), events.begin() + 2);
+    ASPEN_TEST_ASSERT(events.empty() || events.back().connected != event.connected);
     events.push_back(event);
   }
   news_.notify_all();

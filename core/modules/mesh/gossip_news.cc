@@ -1,4 +1,5 @@
 // The part of Gossip that passes changes on: whom a node tells, and whom it asks to tell it.
+#include "core/base/buggify.h"
 #include "core/modules/mesh/gossip.h"
 
 namespace aspen::mesh {
@@ -157,7 +158,8 @@ std::set<NodeId> Gossip::audience(bool with_neighbours) const {
 
 void Gossip::tell(const std::set<NodeId>& nodes, const std::vector<Status>& news, size_t record_bytes_max) {
   if (nodes.empty()) return;
-  const Update message = update(news, news.size() > kEagerRecordsMax ? 0 : record_bytes_max);
+  const size_t eager_max = lab_limit("mesh-eager-records", kEagerRecordsMax, 1);
+  const Update message = update(news, news.size() > eager_max ? 0 : record_bytes_max);
   if (message.entries.empty()) return;
   const Bytes frame = codec::encode(message);
   for (const NodeId& node : nodes) sends_.push_back({node, frame});

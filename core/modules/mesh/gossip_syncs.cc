@@ -1,4 +1,5 @@
 // The part of Gossip that compares two catalogs.
+#include "core/base/buggify.h"
 #include "core/modules/mesh/gossip.h"
 #include "core/modules/mesh/record.h"
 
@@ -87,7 +88,7 @@ void Gossip::answer_sync(const NodeId& from, const std::string& address, const S
     const bool newer = peer->record.version > known.version;
     const bool worse = peer->record.version == known.version && peer->state > known.state;
     if (!shareable(peer->id()) || (!newer && !worse)) continue;
-    reply.more = bytes >= kUpdateBytes;
+    reply.more = bytes >= lab_limit("mesh-sync-page", kUpdateBytes, 1024);
     if (reply.more) break;
     reply.entries.push_back(catalog_.entry(peer->id(), newer ? kRecordBytesMax : 0, now_,
                                            peer->id() == from ? 0 : known.version));

@@ -1,5 +1,7 @@
 #include "core/modules/queue/backlog.h"
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/mutant.h"
 #include "core/modules/queue/deleted_ids.h"
 #include "core/rt/backoff.h"
@@ -60,7 +62,7 @@ Outcome Backlog::put(const Put& put) {
   for (const Bytes& data : put.items) {
     const uint64_t id = ++state_.last_id;
     ItemRow item{.size = data.size(), .key = put.key, .due = put.delay == 0 ? 0 : object_.now() + put.delay};
-    if (data.size() <= kInlineBytesMax) {
+    if (data.size() <= lab_limit("queue-inline-bytes", kInlineBytesMax, 1)) {
       item.data = data;
     } else {
       rows_.put(Table::payload, sortable(id), data);
@@ -115,12 +117,14 @@ Item Backlog::deliver(ClaimId taker) {
   const uint64_t id = state_.ready.head;
   rows_.unlink(state_.ready, id);
   ItemRow& item = rows_.edit(id);
+  ASPEN_TEST_ASSERT(!rows_.ok() || item.token == 0);
   ++item.attempt;
   item.taker = taker;
   item.token = state_.last_token = std::max(state_.last_token + 1, object_.index() * kTokensPerEntry);
   ++state_.in_flight;
   Bytes data =
       item.data.size() == item.size ? item.data : rows_.get(Table::payload, sortable(id)).value_or("");
+  ASPEN_TEST_ASSERT(!rows_.ok() || data.size() == item.size);
   Item delivered{id, std::move(data), item.key, item.attempt, item.token, item.reason};
   if (item.has_headers && (taker.number & kTakerReadsHeaders) != 0)
     delivered.headers = rows_.read<HeadersRow>(Table::headers, sortable(id)).value_or(HeadersRow{}).headers;
@@ -129,6 +133,7 @@ Item Backlog::deliver(ClaimId taker) {
 
 void Backlog::settle(uint64_t id, const Settle& how) {
   ItemRow& item = rows_.edit(id);
+  ASPEN_TEST_ASSERT(!rows_.ok() || (item.token != 0 && item.attempt > 0 && state_.in_flight > 0));
   item.token = 0;
   --state_.in_flight;
   if (how.action == Action::release) {
@@ -171,6 +176,7 @@ void Backlog::unblock(const std::string& key) {
   }
   rows_.unlink(behind, next);
   rows_.put(Table::key, key, codec::encode(behind));
+  ASPEN_TEST_ASSERT(!rows_.ok() || (state_.blocked > 0 && rows_.find(next)->key == key));
   --state_.blocked;
   schedule(next, true);
 }
@@ -178,7 +184,7 @@ void Backlog::unblock(const std::string& key) {
 void Backlog::drop_data(uint64_t id, const ItemRow& item) {
   if (item.data.size() != item.size) rows_.erase(Table::payload, sortable(id));
   if (item.has_headers) rows_.erase(Table::headers, sortable(id));
-  state_.bytes -= item.size;
+  if (!ASPEN_MUTANT("queue-counts-erased-bytes")) state_.bytes -= item.size;
 }
 
 bool Backlog::redrive(uint64_t id, bool discard) {

@@ -1,7 +1,9 @@
 #include "core/modules/queue/pipeline.h"
 
+#include "core/base/buggify.h"
 #include "core/base/codes.h"
 #include "core/base/mutant.h"
+#include "core/base/reason.h"
 #include "core/modules/queue/rows.h"
 #include "core/rt/backoff.h"
 #include "core/rt/timeout.h"
@@ -17,6 +19,11 @@ constexpr DurationNs kDiagnosisTime = 20 * kMillisecond;
 template <typename T, typename Function>
 auto guard(T& value, Function function) {
   return std::unique_ptr<T, Function>(&value, std::move(function));
+}
+
+// Whether it is sent again if its outcome is unknown.
+bool is_idempotent(const Operation& operation) {
+  return std::holds_alternative<Settle>(operation) || std::holds_alternative<Leave>(operation);
 }
 
 bool cancel_releases() {
@@ -75,7 +82,7 @@ rt::Task<Result<Outcome>> Pipeline::await(rt::Cx& cx, CallPtr call) {
   if (!outcome.refusal) co_return outcome;
   if (outcome.refusal->code == Code::DEADLINE_EXCEEDED) {
     std::string& message = outcome.refusal->message;  // rt::timeout's words, then the diagnosis
-    if (message.starts_with("it took"))
+    if (const auto inner = mention_of(Reason::inner_timeout, message); inner && inner->before.empty())
       message.replace(0, message.find_first_of(",;"), "the deadline passed");
     std::ignore = co_await cx.sleep(kDiagnosisTime);
   }
@@ -241,7 +248,7 @@ bool Pipeline::on_outcome(Call& call, Outcome outcome) {
 }
 
 bool Pipeline::on_failure(Call& call, const Error& error) {
-  const bool transient = error.retryable() || error.code == Code::SESSION_EXPIRED;
+  const bool transient = error.retryable();
   const bool is_take = std::holds_alternative<Take>(call.operation);
   // The taker may hold items that nobody has seen. Dropping it returns them.
   if (is_take && error.applied == Applied::MAYBE) takers_.erase(call.visibility);
@@ -251,7 +258,7 @@ bool Pipeline::on_failure(Call& call, const Error& error) {
   const bool settles = std::holds_alternative<Settle>(call.operation);
   const Applied applied = settles && repeats ? Applied::MAYBE : error.applied;
   on_outcome(call, {.refusal = Error(error.code, applied, error.message)});
-  return repeats && (settles || std::holds_alternative<Leave>(call.operation));
+  return repeats && is_idempotent(call.operation);
 }
 
 // Acks shrink the queue, so they pass when they are sent alone. An answer that nobody awaits must not be
@@ -318,7 +325,9 @@ rt::Task<Result<>> Pipeline::send(rt::Cx& cx) {
   size_t answered = 0;
   for (size_t i = 0; i < calls.size(); ++i) {
     Call& call = *calls[i];
-    if (reply ? on_outcome(call, std::move(reply->outcomes[i])) : on_failure(call, reply.error())) {
+    const bool resends =
+        reply ? on_outcome(call, std::move(reply->outcomes[i])) : on_failure(call, reply.error());
+    if (resends || (is_idempotent(call.operation) && ASPEN_BUGGIFY("queue-reply-lost"))) {
       again.push_back(calls[i]);
     } else if (call.deadline && !call.abandoned && call.outcome && call.outcome->position == 0) {
       ++answered;

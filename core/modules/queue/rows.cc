@@ -1,5 +1,6 @@
 #include "core/modules/queue/rows.h"
 
+#include "core/base/assert.h"
 #include "core/module/system_store.h"
 
 namespace aspen::coord::queue {
@@ -57,6 +58,8 @@ void Rows::link(List& list, uint64_t id, uint64_t before) {
 
 void Rows::unlink(List& list, uint64_t id) {
   const ItemRow& item = edit(id);
+  ASPEN_TEST_ASSERT(!ok() ||
+                    ((item.previous == 0) == (list.head == id) && (item.next == 0) == (list.tail == id)));
   (item.previous != 0 ? edit(item.previous).next : list.head) = item.next;
   (item.next != 0 ? edit(item.next).previous : list.tail) = item.previous;
   --list.size;

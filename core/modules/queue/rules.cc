@@ -2,6 +2,8 @@
 
 #include <ranges>
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/codes.h"
 #include "core/modules/queue/backlog.h"
 
@@ -59,11 +61,16 @@ class Update {
   }
 
   void maintain(uint32_t count) {
-    backlog_.maintain(count);
+    backlog_.maintain(lab_limit("queue-maintenance", count, 2));
     serve_waiters();
   }
 
   Result<> save() {
+    ASPEN_TEST_ASSERT(!rows_.ok() || state_.items() > 0 || state_.bytes == 0);
+    // A blocked item waits for an older one with its key.
+    ASPEN_TEST_ASSERT(!rows_.ok() || state_.blocked == 0 ||
+                      state_.delayed + state_.ready.size + state_.in_flight > 0);
+    ASPEN_TEST_ASSERT(!rows_.ok() || state_.first_timer.empty() == (state_.delayed + state_.seen == 0));
     for (const auto& [id, taker] : takers_) ASPEN_CHECK(object_.grant(id, codec::encode(taker)));
     object_.set_due(can_serve() ? object_.now() : backlog_.next_due());
     // The generation must outlive the takers that refer to an earlier one.

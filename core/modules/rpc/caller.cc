@@ -1,5 +1,6 @@
 #include "core/modules/rpc/caller.h"
 
+#include "core/base/assert.h"
 #include "core/base/mutant.h"
 #include "core/net/connection.h"
 #include "core/net/limits.h"
@@ -35,6 +36,7 @@ void Caller::start(OutgoingCall& call) {
 }
 
 void Caller::route(OutgoingCall& call) {
+  ASPEN_TEST_ASSERT(!call.outcome && !call.accepted);
   detach(call);
   Directory::Route* route = directory_.find(call.target);
   Link* link = route != nullptr ? choose(call, *route) : nullptr;
@@ -159,6 +161,7 @@ Caller::Link::Throttle* Caller::throttle_for(Link& link, const OutgoingCall& cal
 void Caller::flush(Link& link) {
   while (link.phase == Phase::ready && !(link.held.empty() && link.late.empty())) {
     OutgoingCall& call = next_held(link);
+    ASPEN_TEST_ASSERT(call.id_ == 0 && call.link_ == &link);
     const Result<> allowed =
         module::authorize(io_.membership(link.node), module::Action::serve, call.target.service);
     if (!allowed) {

@@ -1,5 +1,7 @@
 #include "core/modules/rpc/provider.h"
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/base/mutant.h"
 #include "core/modules/rpc/validate.h"
 #include "core/net/limits.h"
@@ -39,6 +41,7 @@ void Provider::close_service(uint64_t service, DurationNs grace) {
                                            : io_.send(call.session, frame::Refused{call.wire_id, why});
     forget(call);
   }
+  ASPEN_TEST_ASSERT(closing.waiting == 0);
   closing.closed = true;
   names_.erase(closing.name);
   if (closing.calls.total() == 0) services_.erase(found);
@@ -63,12 +66,13 @@ std::vector<Request> Provider::take(uint64_t service, size_t untried_max) {
   const TimeNs now = io_.now();
   from.pace.note_request(now);
   std::vector<Request> requests = std::exchange(from.cancels, {});
-  const size_t size_max = requests.size() + kRequestBatchMax;
+  const size_t size_max = requests.size() + lab_limit("rpc-request-batch", kRequestBatchMax, 2);
   if (!from.saturated()) requests.reserve(std::min(size_max, requests.size() + from.waiting));
   while (requests.size() < size_max && untried_max > 0 && !from.saturated()) {
     Call* next = next_queued(from);
     if (next == nullptr) break;
     Call& call = *next;
+    ASPEN_ASSERT(!call.running);
     if (!reserve_reply(call) || absorb_repeat(from, call)) continue;
     if (*call.reply_bytes == 0 && call.shape == Shape::unary) --untried_max;
     call.running = true;
@@ -279,6 +283,7 @@ void Provider::admit(uint64_t session_id, Session& session, const frame::Call& f
 void Provider::close_session(uint64_t session) {
   const auto& calls = sessions_.at(session).calls;
   while (!calls.empty()) cancel(*calls.begin()->second);
+  ASPEN_TEST_ASSERT(sessions_.at(session).expected_bytes == 0 && sessions_.at(session).deferred.empty());
   sessions_.erase(session);
 }
 

@@ -1,6 +1,13 @@
 #include "core/modules/rpc/reply_cache.h"
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
+
 namespace aspen::rpc {
+
+size_t ReplyCache::capacity() {
+  return lab_limit("rpc-reply-cache", kReplyCacheBytesMax, 3 * kPartOverheadBytes);
+}
 
 Hash ReplyCache::fingerprint(const NodeId& caller, const frame::Call& call) {
   std::map<std::string_view, std::string_view> sorted;
@@ -27,7 +34,7 @@ void ReplyCache::insert(const Hash& fingerprint, Share share, const BodyView& re
   if (!replies_.try_emplace(fingerprint, Body{Bytes(reply.data), reply.encoding}).second) return;
   expiries_[share].emplace_back(now + kReplyCacheTime, fingerprint);
   cost_.add(share, part_cost(reply.data));
-  while (cost_.total() > kReplyCacheBytesMax) drop_oldest(cost_.largest());
+  while (cost_.total() > capacity()) drop_oldest(cost_.largest());
 }
 
 TimeNs ReplyCache::expire(TimeNs now) {
@@ -37,6 +44,7 @@ TimeNs ReplyCache::expire(TimeNs now) {
     if (!queue.empty()) next = std::min(next, next_multiple(queue.front().first, kSecond));
   }
   std::erase_if(expiries_, [](const auto& entry) { return entry.second.empty(); });
+  ASPEN_TEST_ASSERT(expiries_.empty() == replies_.empty() && replies_.empty() == (cost_.total() == 0));
   return next;
 }
 

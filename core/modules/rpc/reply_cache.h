@@ -14,6 +14,8 @@ namespace aspen::rpc {
 
 class ReplyCache {
  public:
+  // In bytes.
+  static size_t capacity();
   // Covers the caller and the request too, so a key that is reused never returns another call's reply.
   // Of the headers it leaves out the trace context, which differs between repeats.
   static Hash fingerprint(const NodeId& caller, const frame::Call& call);

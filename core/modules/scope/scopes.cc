@@ -2,6 +2,8 @@
 
 #include <deque>
 
+#include "core/base/assert.h"
+#include "core/base/buggify.h"
 #include "core/kv/limits.h"
 #include "core/module/lease.h"
 #include "core/modules/coord/limits.h"
@@ -95,7 +97,8 @@ Result<std::shared_ptr<Scopes::Scope>> Scopes::find_open(uint64_t id) const {
 }
 
 rt::Task<Result<>> Scopes::forget_ended(rt::Cx& cx, Scope& scope) const {
-  for (int i = 0; i < 2 && scope.jobs.size() > kUncheckedJobsMax; ++i) {
+  const size_t unchecked_max = lab_limit("scope-unchecked-jobs", kUncheckedJobsMax, 0);
+  for (int i = 0; i < 2 && scope.jobs.size() > unchecked_max; ++i) {
     jobs::OwnedJob job = std::move(scope.jobs.front());
     scope.jobs.pop_front();
     const Result<bool> ended = co_await job.has_ended(cx, *context_.store);
@@ -209,6 +212,7 @@ rt::Task<Result<>> Scopes::finish(rt::Cx& cx, uint64_t id) {
                     ended.error().message, scope->jobs.front().id())));
   }
   ASPEN_CO_CHECK(co_await end_daemons(cx, *scope));
+  ASPEN_TEST_ASSERT(scope->jobs.empty() && scope->daemons.empty());
   std::ignore = co_await let_go(cx, *scope);
   co_return Result<>();
 }
