@@ -101,6 +101,7 @@ class Subscriber {
   std::map<NodeId, Link> links_;
   bool paused_ = false;
   std::map<Origin, TimeNs> absent_;  // publishers without a stream, and since when
+  bool absent_overflowed_ = false;   // so an unknown publisher may be a forgotten one
   std::map<Origin, std::set<uint64_t>> owed_;
   std::set<uint64_t> read_;  // subscriptions that were read since the last report
   uint64_t delivered_ = 0;

@@ -1,4 +1,5 @@
 // The part of Subscriber that talks to publishers: checks what they send, and acknowledges it.
+#include "core/base/mutant.h"
 #include "core/crypto/tag_rules.h"
 #include "core/modules/channel/subscriber.h"
 
@@ -44,7 +45,7 @@ Result<> Subscriber::accept(net::Stream& stream, const Open& opening) {
   absent_.erase(origin);
   std::set<uint64_t>& owed = owe_ack(origin);
   for (const auto& [id, subscription] : subscriptions_) {
-    if (subscription.inbox.knows(origin)) owed.insert(id);
+    if (absent_overflowed_ || subscription.inbox.knows(origin)) owed.insert(id);
   }
   return {};
 }
@@ -160,6 +161,7 @@ void Subscriber::detach(net::Stream& stream) {
   absent_[origin] = context_.executor.now();
   forget_if_left(origin);
   if (absent_.size() > absent_publishers_max()) {
+    absent_overflowed_ = true;
     forget(std::ranges::min_element(absent_, {}, [](const auto& one) { return one.second; })->first);
   }
 }
@@ -206,6 +208,10 @@ Result<> Subscriber::send_ack(const Link& link, const std::set<uint64_t>& ids) {
       ack.receipts.push_back({.subscription = id, .state = ReaderState::closed});
     } else if (subscription->inbox.knows(link.origin)) {
       ack.receipts.push_back(subscription->inbox.receipt(link.origin, context_.executor.now()));
+    } else if (!ASPEN_MUTANT("channel-forgotten-gets-no-credit")) {
+      // A publisher that was forgotten while it had no credit would wait forever. It starts like a new one.
+      const Terms& terms = subscription->inbox.terms();
+      ack.receipts.push_back({.subscription = id, .credit = terms.window, .slots = terms.messages_max});
     }
   }
   return link.stream->send(codec::encode(ack));
