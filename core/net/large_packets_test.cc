@@ -100,7 +100,7 @@ TEST(LargePackets, APathThatDropsAllTrainsStillWorks) {
 
 TEST(LargePackets, TrainsCostLittleUnderLoss) {
   for (const bool neighbours : {false, true}) {
-    for (const double loss : {0.001, 0.01}) {
+    for (const double loss : {0.001, 0.01, 0.05}) {
       const auto seconds = [&](bool trains) {
         BulkFlow flow;
         flow.network.neighbours = neighbours;
