@@ -31,7 +31,7 @@ TEST_F(UpgradesTest, AHoldOutlastsRestartsUntilItIsFinished) {
   node.close();
   reopen(node);
   EXPECT_THAT(use_newest(node), HasSubstr("aspen upgrade finish"));
-  EXPECT_EQ(node.status()["cluster_version"], node::kHeldVersionMax);
+  EXPECT_EQ(node.status()["cluster_version"], kv::kClusterVersionHeldMax);
   ASSERT_TRUE(finish(node));
   EXPECT_FALSE(held(node));
   EXPECT_EQ(node.status()["cluster_version"], kv::kClusterVersionMax);
