@@ -1,4 +1,6 @@
 // When connections use trains and jumbo frames, and what that costs on a bad path. All on virtual time.
+#include "core/net/large_packets.h"
+
 #include <gtest/gtest.h>
 
 #include "core/net/simulated_network.h"
