@@ -6,7 +6,7 @@
 namespace aspen::node {
 namespace {
 
-const std::string kUnfinishedManifest = std::string(kManifestName) + ".new";
+constexpr const char* kUnfinishedManifest = "manifest.json.new";
 
 Bytes frame(BytesView chunk) {
   Bytes bytes;

@@ -21,8 +21,13 @@ inline constexpr Option kActorState{"actor_state", {"fields", "attributes", "att
 inline constexpr Option kStepValues{"step_values", {"json", "typed", "typed"}, {"json", "typed"}};
 inline constexpr Option kOnWait{"on_wait", {"unwind", "drop", "drop"}, {"unwind", "drop"}};
 inline constexpr Option kAsyncioSleep{"asyncio_sleep", {"local", "durable", "durable"}, {"local", "durable"}};
+inline constexpr Option kRetryFor{"retry_for", {"0", "0", "600"}, {"0", "600"}};
+inline constexpr Option kStrayCalls{"stray_calls", {"same_kind", "same_kind", "route"}, {"stay", "same_kind", "route"}};
 inline constexpr Option kStore{"store", {"default", "environment", "environment"}, {"default", "environment"}};
 inline constexpr Option kForward{"forward", {"members", "members", "all"}, {"none", "members", "all"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kStore, kForward};
+inline constexpr Option kFailedMessages{"failed_messages", {"drop", "drop", "retry"}, {"drop", "retry"}};
+inline constexpr Option kChangedResend{"changed_resend", {"skip", "skip", "refuse"}, {"skip", "refuse"}};
+inline constexpr Option kCovers{"covers", {"keys", "keys", "unchanged"}, {"keys", "unchanged"}};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kChangedResend, kCovers};
 
 }  // namespace aspen::defaults

@@ -50,6 +50,8 @@ Result<std::unique_ptr<LogHost>> LogHost::open(Platform& platform,
   host->directory_ = std::move(directory);
   ASPEN_TRY(host->logs_, raft::LogJournal::open(*host->directory_, std::move(options)));
   host->lane_ = platform.open_lane(LaneUse::log);
+  // This starts its thread. A write that found none would stop the member.
+  if (platform.loop() != nullptr) ASPEN_CHECK(host->lane_->submit([] {}, [] {}));
   host->writer_ = std::make_unique<raft::LogWriter>(executor, *host->lane_, *host->logs_);
   return host;
 }

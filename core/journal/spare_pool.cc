@@ -93,7 +93,7 @@ Result<> SparePool::make_slice_of_new() {
     ASPEN_TRY(making_, directory_.create(name));
     zeroed_ = 0;
   }
-  static const Bytes zeroes(limits::kJournalZeroBytes, '\0');
+  static const Bytes& zeroes = *new Bytes(limits::kJournalZeroBytes, '\0');  // in use during exit()
   auto slice = BytesView(zeroes).substr(0, std::min<size_t>(zeroes.size(), segment_bytes_ - zeroed_));
   ASPEN_CHECK(making_->write(zeroed_, slice));
   // Each slice, so that the last one, and syncs of others meanwhile, need not wait for all of them.

@@ -21,8 +21,8 @@ Result<Connection*> EndpointImpl::connect(const NodeId& peer, const std::string&
     return &state;
   }
   if (peers_.size() >= options_.connections_max) {
-    return fail(Code::OVERLOADED, "{} peers are connected; at most {}", peers_.size(),
-                options_.connections_max);
+    return fail(Code::OVERLOADED, "{} peers are connected; at most {}, so raise connections in ASPEN_LIMITS",
+                peers_.size(), options_.connections_max);
   }
   ConnectionState& state = add_peer(peer);
   state.address = address;

@@ -120,7 +120,9 @@ void EndpointImpl::link_hello(Link& link, Bytes frame) {
   if (const Share share = acceptance->membership.share; !link.dialed() && !peers_.contains(*link.peer())) {
     ShareUse use{.used = peers_.size(), .capacity = options_.connections_max};
     for (const auto& [id, peer] : peers_) use.held += peer->acceptance.membership.share == share ? 1 : 0;
-    if (const Result<> room = check_share(share, use, "connections"); !room)
+    if (const Result<> room =
+            check_share(share, use, "connections (connections in that node's ASPEN_LIMITS)");
+        !room)
       return refuse(link, room.error());
   }
   ConnectionState* state = link.dialed() ? link.connection : claim(link);

@@ -44,6 +44,7 @@ struct alignas(cmsghdr) Control {
 template <typename T>
 void add_control(msghdr& header, int level, int type, const T& value) {
   auto* c = reinterpret_cast<cmsghdr*>(static_cast<char*>(header.msg_control) + header.msg_controllen);
+  std::memset(c, 0, CMSG_SPACE(sizeof value));  // Valgrind checks the padding too
   c->cmsg_level = level;
   c->cmsg_type = type;
   c->cmsg_len = CMSG_LEN(sizeof value);

@@ -5,6 +5,7 @@
 #include "core/base/blocked_signals.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/base/no_thread.h"
 #include "core/rt/limits.h"
 
 namespace aspen::rt {
@@ -62,7 +63,7 @@ Result<> BlockingPool::start_thread() {
   } catch (const std::system_error& e) {
     threads_.erase(self);
     // Fewer threads than wanted will do; with none, nothing would ever run.
-    if (threads_.empty()) result = fail(Code::OVERLOADED, "no thread can be started: {}", e.what());
+    if (threads_.empty()) result = no_thread(e);
   }
   return result;
 }

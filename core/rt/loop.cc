@@ -27,8 +27,12 @@ int check_fd(int fd, const char* what) {
 // Linux before 5.11, and sandboxes of that time, wait for whole milliseconds only.
 int wait_for_events(int epoll_fd, epoll_event* events, DurationNs duration) {
   const timespec timeout{duration / kSecond, duration % kSecond};
-  const int n = epoll_pwait2(epoll_fd, events, kEventsMax, &timeout, nullptr);
-  if (n >= 0 || (errno != ENOSYS && errno != EPERM)) return n;
+  static thread_local bool refused = false;  // Valgrind prints a warning for each refused call
+  if (!refused) {
+    const int n = epoll_pwait2(epoll_fd, events, kEventsMax, &timeout, nullptr);
+    if (n >= 0 || (errno != ENOSYS && errno != EPERM)) return n;
+    refused = true;
+  }
   return epoll_wait(epoll_fd, events, kEventsMax,
                     static_cast<int>((duration + kMillisecond - 1) / kMillisecond));
 }

@@ -284,6 +284,7 @@ rocksdb::Options tuned_options(const RocksOptions& options) {
   tuned.level0_slowdown_writes_trigger *= kFilesOfLayer;
   tuned.level0_stop_writes_trigger *= kFilesOfLayer;
   tuned.max_background_jobs = 2;
+  tuned.max_file_opening_threads = 1;  // RocksDB aborts if it can start only some of them
   tuned.max_open_files = kOpenFilesMax;
   tuned.max_manifest_file_size = kManifestBytesMax;
   tuned.compaction_readahead_size = kCompactionReadBytes;
@@ -364,6 +365,7 @@ Result<std::unique_ptr<Reader>> check_rocksdb(const std::string& path) {
   options.create_if_missing = false;
   options.avoid_unnecessary_blocking_io = false;  // RocksDB 7.8 asserts that only a store for writing does
   std::unique_ptr<rocksdb::DB> db;
+  ASPEN_CHECK(start_rocksdb_threads());
   rocksdb::Status status = open_db(options, path, true, db);
   if (!status.ok()) return fail(Code::CORRUPT, "{}: {}", path, status.ToString());
   status = db->VerifyChecksum();
@@ -398,6 +400,7 @@ Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options
   tuned.compaction_filter_factory = filters;
   tuned.periodic_compaction_seconds = kRewriteSeconds;
   std::unique_ptr<rocksdb::DB> owned;
+  ASPEN_CHECK(start_rocksdb_threads());
   rocksdb::Status status = open_db(tuned, options.path, false, owned);
   if (status.ToString().contains(std::strerror(EACCES))) {
     return fail(Code::IO, "{}: a file cannot be opened: {}; check the files' owner and permissions",

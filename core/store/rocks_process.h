@@ -12,4 +12,8 @@ namespace aspen::store {
 // Errors: UNSUPPORTED in such a child.
 Result<> claim_rocksdb();
 
+// Call before opening a database, which then starts no thread.
+// Errors: OVERLOADED.
+Result<> start_rocksdb_threads();
+
 }  // namespace aspen::store

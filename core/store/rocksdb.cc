@@ -21,6 +21,7 @@
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/base/no_thread.h"
 #include "core/store/absent_keys.h"
 #include "core/store/gaps.h"
 #include "core/store/layer.h"
@@ -435,7 +436,7 @@ Result<std::unique_ptr<Store>> open_rocksdb(const RocksOptions& options) {
     ASPEN_TRY(auto files, RocksFiles::open(options));
     return std::make_unique<RocksStore>(std::move(files), options.cache_bytes / 4 * 3);
   } catch (const std::system_error& e) {
-    return fail(Code::OVERLOADED, "no thread can be started: {}", e.what());
+    return no_thread(e);
   }
 }
 

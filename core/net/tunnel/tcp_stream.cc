@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "core/base/fork.h"
+#include "core/base/paths.h"
 
 namespace aspen::net {
 namespace {
@@ -29,7 +30,7 @@ Result<> check_tls(int status) {
 }  // namespace
 
 Authorities::Authorities() {
-  if (const char* file = std::getenv("SSL_CERT_FILE")) file_ = file;
+  if (const char* file = std::getenv("SSL_CERT_FILE")) file_ = resolve_path(file);
 }
 
 Result<gnutls_certificate_credentials_t> Authorities::get() {
