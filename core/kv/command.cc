@@ -13,6 +13,7 @@ namespace {
 using Kind = Command::Kind;
 
 constexpr uint64_t kGrantForPut = 34;  // the encoded kind of such a lease_grant
+constexpr uint64_t kExpiringWrite = 35;
 
 bool is_numbered(Kind kind) {
   return kind != Kind::open_session && kind != Kind::close_session;
@@ -24,7 +25,7 @@ bool is_command_kind(uint64_t encoded) {
     if (encoded == encoded_kind(kind, Keyspace::system)) return true;
   }
   return (encoded != 0 && encoded <= static_cast<uint64_t>(Kind::quota_step)) ||
-         (encoded >= static_cast<uint64_t>(Kind::raise_version) && encoded <= kGrantForPut);
+         (encoded >= static_cast<uint64_t>(Kind::raise_version) && encoded <= kExpiringWrite);
 }
 
 // The last field: nothing for 0.
@@ -51,6 +52,19 @@ bool decode_forgets(wire::Reader& reader) {
   return forgets;
 }
 
+void encode_grant(wire::Writer& writer, const Command& command) {
+  writer.i64(command.ttl);
+  writer.bytes(command.prefix);
+  layout::encode_share(writer, command.share, command.prefixes);
+}
+
+void decode_grant(wire::Reader& reader, Command& command) {
+  command.ttl = reader.i64();
+  command.prefix = reader.bytes(limits::kKeyBytesMax, "prefix");
+  command.share = layout::decode_share(reader);
+  command.prefixes = layout::decode_prefixes(reader);
+}
+
 void encode_body(wire::Writer& writer, const Command& command) {
   switch (command.kind) {
     case Kind::open_session:
@@ -60,6 +74,12 @@ void encode_body(wire::Writer& writer, const Command& command) {
       return;
     case Kind::write:
       encode(writer, command.transaction);
+      if (command.expires) {
+        writer.u64(command.objects_bytes_max);
+        writer.u64(static_cast<uint64_t>(command.checkpoint.time));
+        writer.u64(static_cast<uint64_t>(command.lease_ends));
+        return encode_grant(writer, command);
+      }
       if (command.objects_bytes_max == 0) return encode_forgets(writer, command);
       writer.boolean(false);  // steps never forget
       return writer.u64(command.objects_bytes_max);
@@ -68,9 +88,7 @@ void encode_body(wire::Writer& writer, const Command& command) {
     case Kind::raise_version:
       return writer.u64(command.cluster_version);
     case Kind::lease_grant:
-      writer.i64(command.ttl);
-      writer.bytes(command.prefix);
-      return layout::encode_share(writer, command.share, command.prefixes);
+      return encode_grant(writer, command);
     case Kind::lease_revoke:
       writer.u64(command.leases.at(0));
       writer.bytes(command.prefix);
@@ -116,6 +134,12 @@ void decode_body(wire::Reader& reader, Command& command) {
       return;
     case Kind::write:
       command.transaction = decode_transaction(reader);
+      if (command.expires) {
+        command.objects_bytes_max = reader.u64_max(INT64_MAX, "objects_bytes_max");
+        command.checkpoint.time = static_cast<DurationNs>(reader.u64_max(kLeaseTimeMax, "lease time"));
+        command.lease_ends = static_cast<DurationNs>(reader.u64_max(kLeaseTimeMax, "end of a lease"));
+        return decode_grant(reader, command);
+      }
       if (reader.at_end() || (command.forgets = reader.boolean())) return;
       if (!reader.at_end()) command.objects_bytes_max = reader.u64_max(INT64_MAX, "objects_bytes_max");
       if (command.objects_bytes_max == 0) reader.refuse("a command that says that it does not forget");
@@ -127,11 +151,7 @@ void decode_body(wire::Reader& reader, Command& command) {
       command.cluster_version = static_cast<uint32_t>(reader.u64_max(kClusterVersionMax, "cluster version"));
       return;
     case Kind::lease_grant:
-      command.ttl = reader.i64();
-      command.prefix = reader.bytes(limits::kKeyBytesMax, "prefix");
-      command.share = layout::decode_share(reader);
-      command.prefixes = layout::decode_prefixes(reader);
-      return;
+      return decode_grant(reader, command);
     case Kind::lease_revoke:
       command.leases = {reader.u64()};
       command.prefix = reader.bytes(limits::kKeyBytesMax, "prefix");
@@ -182,6 +202,17 @@ Result<> validate_prefix(const Command& command, const char* of) {
               limits::kKeyBytesMax);
 }
 
+// Steps may follow the put, as fences do.
+Result<> validate_expiring(const Transaction& transaction) {
+  const std::vector<Op>& ops = transaction.then;
+  const auto is_step = [](const Op& op) { return op.kind == Op::Kind::step; };
+  if (!transaction.compares.empty() || ops.empty() || ops[0].kind != Op::Kind::put ||
+      !std::all_of(ops.begin() + 1, ops.end(), is_step))
+    return fail(Code::INVALID_ARGUMENT, "a write with a ttl is one put");
+  if (ops[0].lease != 0) return fail(Code::INVALID_ARGUMENT, "put takes lease or ttl, not both");
+  return validate(transaction);
+}
+
 bool adds_data(const Transaction& transaction);
 
 bool adds_data(const Op& op) {
@@ -197,6 +228,7 @@ bool adds_data(const Transaction& transaction) {
 }  // namespace
 
 uint32_t version_needed(const Command& command) {
+  if (command.expires) return kClusterVersionPutLeases;
   if (is_large_commit(command.transaction)) return kClusterVersionBranches;
   if (command.for_put || command.kind == Kind::leases_checkpoint) return kClusterVersionAgeing;
   if (command.covers_all || command.objects_bytes_max != 0) return kClusterVersionTeams;
@@ -219,7 +251,8 @@ bool may_forget(const Command& command) {
 
 Bytes encode(const Command& command) {
   wire::Writer writer;
-  writer.begin(command.for_put ? kGrantForPut : encoded_kind(command.kind, command.keyspace));
+  const uint64_t kind = command.for_put ? kGrantForPut : encoded_kind(command.kind, command.keyspace);
+  writer.begin(command.expires ? kExpiringWrite : kind);
   if (command.kind != Kind::open_session) writer.u64(command.session);
   if (is_numbered(command.kind)) {
     writer.u64(command.session == 0 ? 0 : command.sequence);
@@ -238,6 +271,8 @@ Result<Command> decode_command(BytesView bytes) {
     reader.refuse(fmt::format("unknown command {}", kind));
     kind = static_cast<uint64_t>(Kind::open_session);
   }
+  command.expires = kind == kExpiringWrite;
+  if (command.expires) kind = static_cast<uint64_t>(Kind::write);
   command.for_put = kind == kGrantForPut;
   command.kind = command.for_put ? Kind::lease_grant : static_cast<Kind>(kind & ~kSystemKindBit);
   command.keyspace = keyspace_of_kind(kind);
@@ -258,7 +293,9 @@ Result<Command> decode_command(BytesView bytes) {
 Result<> validate(const Command& command) {
   switch (command.kind) {
     case Kind::write:
-      return validate(command.transaction);
+      if (!command.expires) return validate(command.transaction);
+      ASPEN_CHECK(validate_expiring(command.transaction));
+      [[fallthrough]];
     case Kind::lease_grant:
       if (command.ttl >= limits::kLeaseTtlMin && command.ttl <= limits::kLeaseTtlMax) {
         return validate_prefix(command, "lease");

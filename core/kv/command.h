@@ -81,6 +81,11 @@ struct Command {
   bool for_put =
       false;  // of a lease_grant in the users' keyspace: the lease ends when its last key leaves it
   LeaseCheckpoint checkpoint = {};
+  // Of a write: its put gets a put lease (leases.h), with the fields of a grant. The leader sets `lease_ends`
+  // and `checkpoint.time`.
+  bool expires = false;
+  DurationNs lease_ends = 0;
+  bool keeps_covers = false;  // of a quota_set, and not encoded: the router takes `covers_all` from the quota
 
   bool operator==(const Command&) const = default;
 };

@@ -61,7 +61,8 @@ class Check {
       const bool in =
           index.state == Index::State::ready || (index.state == Index::State::building && key < index.cursor);
       if (!in || !key.starts_with(index.prefix)) continue;
-      for (const Bytes& value : indexes_.extract(index.id, record.value)) {
+      const std::vector<Bytes> values = indexes_.stored(index.id, key, record.value).values;
+      for (const Bytes& value : values) {
         expected_[index.id].add(index_entry(value, key));
       }
     }

@@ -43,6 +43,15 @@ Tuple items_of_tuple(BytesView value, size_t item) {
   return {std::move((*tuple)[item])};
 }
 
+// A text may be too long to pack.
+void shorten_text(TupleItem& item) {
+  const Text* text = item.get<Text>();
+  size_t size = limits::kIndexValueBytesMax;
+  if (text == nullptr || text->utf8.size() <= size) return;
+  while (size < text->utf8.size() && (text->utf8[size] & 0xc0) == 0x80) ++size;  // within a character
+  item = TupleItem(Text{text->utf8.substr(0, size)});
+}
+
 }  // namespace
 
 Result<Extractor> Extractor::parse(BytesView text) {
@@ -69,21 +78,45 @@ Result<Extractor> Extractor::parse(BytesView text) {
 }
 
 std::vector<Bytes> Extractor::extract(BytesView value) const {
+  return first_values(value, limits::kValueBytesMax).values;
+}
+
+Extractor::Stored Extractor::whole(BytesView key, BytesView value) const {
+  Stored stored = first_values(value, limits::kIndexValuesMax);
+  if (!stored.omits && stored.values.size() * key.size() <= limits::kIndexKeyBytesMax) return stored;
+  return {{Bytes(kOmitted)}, true};
+}
+
+Extractor::Stored Extractor::cut(BytesView value) const {
+  if (value.size() > limits::kCutIndexDocumentBytesMax) return {.omits = true};
+  Stored stored = first_values(value, limits::kCutIndexValuesMax);
+  const auto is_long = [](const Bytes& one) { return one.size() > limits::kCutIndexValueBytesMax; };
+  stored.omits |= std::erase_if(stored.values, is_long) > 0;
+  return stored;
+}
+
+Extractor::Stored Extractor::first_values(BytesView value, size_t count_max) const {
   Tuple items;
   switch (kind_) {
     case Kind::json:
     case Kind::number:
-      if (value.size() > limits::kIndexDocumentBytesMax) break;
-      items = json_scalars(value, path_, limits::kIndexValuesMax);
+      if (std::optional<Tuple> found = json_scalars(value, path_, count_max + 1)) {
+        items = *std::move(found);
+      } else {
+        items = json_scalars(repaired_json(value), path_, count_max + 1).value_or(Tuple());
+        if (count_max == limits::kCutIndexValuesMax)
+          return {.omits = !items.empty()};  // cut() repairs nothing
+      }
       break;
     case Kind::tuple:
       items = items_of_tuple(value, item_);
       break;
     case Kind::whole:
-      if (value.size() <= limits::kIndexValueBytesMax) items.push_back(Blob{Bytes(value)});
+      items.push_back(Blob{Bytes(value.substr(0, limits::kIndexValueBytesMax))});
       break;
   }
-  if (items.size() > limits::kIndexValuesMax) items.resize(limits::kIndexValuesMax);
+  const bool omits = items.size() > count_max;
+  if (omits) items.resize(count_max);
   std::vector<Bytes> packed;
   for (TupleItem& item : items) {
     if (kind_ == Kind::number) {
@@ -95,13 +128,16 @@ std::vector<Bytes> Extractor::extract(BytesView value) const {
         continue;
       }
     }
+    shorten_text(item);
     Result<Bytes> one = pack({std::move(item)});
-    if (one && one->size() <= limits::kIndexValueBytesMax) packed.push_back(*std::move(one));
+    if (!one) continue;
+    one->resize(std::min(one->size(), limits::kIndexValueBytesMax + 1));
+    packed.push_back(*std::move(one));
   }
   std::ranges::sort(packed);
   const auto twice = std::ranges::unique(packed);
   packed.erase(twice.begin(), twice.end());
-  return packed;
+  return {std::move(packed), omits};
 }
 
 }  // namespace aspen::kv

@@ -12,9 +12,8 @@
 //   value              all of the value, as a blob
 //
 // An array, and a tuple in a tuple, stands for each of its elements. What is not of the form, lacks the item,
-// or is an object or an array in the array, has no value: the record is not in the index. Nor are values
-// that are over limits::kIndexValueBytesMax packed, JSON texts over kIndexDocumentBytesMax, and elements
-// after the first kIndexValuesMax. Of a name that an object has twice the last one counts.
+// or is an object or an array in the array, has no value: the record is not in the index. Of a name that an
+// object has twice the last one counts.
 //
 // Thread safety: a value.
 #pragma once
@@ -32,11 +31,26 @@ class Extractor {
   // Errors: INVALID_ARGUMENT naming what is known; LIMIT_EXCEEDED.
   static Result<Extractor> parse(BytesView text);
 
-  // Each as a packed tuple of one item, ascending and none twice.
+  // Each as a packed tuple of one item, ascending and none twice. Of one over limits::kIndexValueBytesMax
+  // there is only the first byte beyond that, which is enough to sort it.
   std::vector<Bytes> extract(BytesView value) const;
+
+  // Those that have stored entries (index_omissions.h).
+  struct Stored {
+    std::vector<Bytes> values = {};
+    bool omits = false;  // extract() may find more
+  };
+  // Sorts after all packed values.
+  static constexpr BytesView kOmitted = "\xff";
+  // All of them, or kOmitted if they are too many.
+  Stored whole(BytesView key, BytesView value) const;
+  // By the limits of older cluster versions.
+  Stored cut(BytesView value) const;
 
  private:
   enum class Kind : uint8_t { json, number, tuple, whole };
+
+  Stored first_values(BytesView value, size_t count_max) const;
 
   Kind kind_ = Kind::whole;
   std::vector<std::string> path_;  // of json and number: the pointer's tokens

@@ -20,7 +20,7 @@ std::vector<Bytes> packed(std::vector<TupleItem> items) {
 std::vector<Bytes> found(BytesView extractor, BytesView value) {
   auto parsed = Extractor::parse(extractor);
   EXPECT_TRUE(parsed) << parsed.error().to_string();
-  return parsed ? parsed->extract(value) : std::vector<Bytes>();
+  return parsed ? parsed->cut(value).values : std::vector<Bytes>();
 }
 
 TEST(Extractor, FindsScalarsByTheirPointer) {
@@ -62,7 +62,7 @@ TEST(Extractor, AnArrayStandsForItsElements) {
   EXPECT_EQ(found("json:/-", R"([0, 1])"), packed({}));
   std::string many = "[";
   for (int i = 0; i < 100; ++i) many += (i == 0 ? "" : ",") + std::to_string(i);
-  EXPECT_EQ(found("json:", many + "]").size(), limits::kIndexValuesMax);
+  EXPECT_EQ(found("json:", many + "]").size(), limits::kCutIndexValuesMax);
 }
 
 TEST(Extractor, WhatIsNotJsonHasNoValue) {
@@ -74,6 +74,17 @@ TEST(Extractor, WhatIsNotJsonHasNoValue) {
   EXPECT_EQ(found("json:/a", R"({"a": 1} x)"), packed({}));
 }
 
+TEST(Extractor, AWholeIndexTakesWhatCommonEncodersWrite) {
+  const Extractor city = *Extractor::parse("json:/city");
+  for (const char* odd : {R"("hi \ud83d")", R"("\uDE00\\")", "1e400", "NaN", "[-Infinity,1e-400]"}) {
+    const Bytes text = fmt::format(R"({{"odd": {}, "city": ["NaN \"\ud83d\ude00", 7]}})", odd);
+    EXPECT_EQ(city.whole("k", text).values, packed({"NaN \"\xf0\x9f\x98\x80", 7})) << text;
+    EXPECT_TRUE(city.cut(text).omits && city.cut(text).values.empty()) << text;
+    for (size_t size = 0; size < text.size(); ++size)
+      EXPECT_EQ(city.extract(text.substr(0, size)), packed({}));
+  }
+}
+
 TEST(Extractor, OfANameTwiceTheLastCounts) {
   EXPECT_EQ(found("json:/a", R"({"a": [1, 2], "a": 3})"), packed({3}));
   EXPECT_EQ(found("json:/a/b", R"({"a": {"b": 1}, "a": {}})"), packed({}));
@@ -81,16 +92,16 @@ TEST(Extractor, OfANameTwiceTheLastCounts) {
 }
 
 TEST(Extractor, WhatIsTooLongIsNotIndexed) {
-  const std::string longest(limits::kIndexValueBytesMax - 2, 'x');
+  const std::string longest(limits::kCutIndexValueBytesMax - 2, 'x');
   EXPECT_EQ(found("json:", '"' + longest + '"'), packed({Text{longest}}));
   EXPECT_EQ(found("json:", '"' + longest + "x\""), packed({}));
   EXPECT_EQ(found("json:", "[1,\"" + longest + "x\"]"), packed({1}));
   EXPECT_EQ(found("value", longest), packed({Blob{longest}}));
   EXPECT_EQ(found("value", longest + "x"), packed({}));
-  EXPECT_EQ(found("json:", std::string(limits::kIndexDocumentBytesMax - 1, ' ') + "1"), packed({1}));
-  EXPECT_EQ(found("json:", std::string(limits::kIndexDocumentBytesMax, ' ') + "1"), packed({}));
+  EXPECT_EQ(found("json:", std::string(limits::kCutIndexDocumentBytesMax - 1, ' ') + "1"), packed({1}));
+  EXPECT_EQ(found("json:", std::string(limits::kCutIndexDocumentBytesMax, ' ') + "1"), packed({}));
   // Deep, and no stack is used for it.
-  EXPECT_EQ(found("json:", std::string(limits::kIndexDocumentBytesMax, '[')), packed({}));
+  EXPECT_EQ(found("json:", std::string(limits::kCutIndexDocumentBytesMax, '[')), packed({}));
 }
 
 TEST(Extractor, ReadsTuplesTheProgramHasPacked) {

@@ -439,7 +439,7 @@ TEST_F(HistoryTest, KeysOfALeaseComeInPages) {
 TEST_F(HistoryTest, TellsOfLeasesThatComeAndGo) {
   std::string news;
   machine_->on_leases([&](const std::vector<StateMachine::LeaseNews>& leases) {
-    for (const auto& [id, ttl] : leases) news += fmt::format("{}:{} ", id, ttl / kMillisecond);
+    for (const auto& [id, ttl, ends] : leases) news += fmt::format("{}:{} ", id, ttl / kMillisecond);
     news += "| ";
   });
   LeaseId first = done(grant());

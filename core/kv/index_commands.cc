@@ -30,7 +30,8 @@ Result<> build_some(Revision& revision, Indexes& indexes, Index index, size_t ro
                                 ++rows;
                                 bytes += key.size() + record.value.size();
                                 index.cursor = Bytes(key) + '\0';
-                                for (const Bytes& value : indexes.extract(index.id, record.value)) {
+                                const Extractor::Stored stored = indexes.stored(index.id, key, record.value);
+                                for (const Bytes& value : stored.values) {
                                   entries.push_back(layout::index_entry_key(revision.generation(), index.id,
                                                                             index_entry(value, key)));
                                 }
@@ -42,6 +43,32 @@ Result<> build_some(Revision& revision, Indexes& indexes, Index index, size_t ro
   if (!more) {
     index.state = State::ready;
     index.cursor.clear();
+  }
+  store_index(revision, indexes, std::move(index));
+  return {};
+}
+
+// Adds what an older cluster version has cut.
+Result<> complete_some(Revision& revision, Indexes& indexes, Index index, size_t rows_max) {
+  std::vector<KeyRecord> records;
+  size_t bytes = 0;
+  const Bytes from = std::max(*std::exchange(index.cut_from, std::nullopt), index.prefix);
+  const auto take = [&](BytesView key, const RecordView& record) -> Result<bool> {
+    if (records.size() >= rows_max || bytes >= limits::kIndexStepBytes) {
+      index.cut_from.emplace(key);
+      return false;
+    }
+    bytes += key.size() + record.value.size();
+    records.push_back({Bytes(key), record.copy()});
+    return true;
+  };
+  ASPEN_CHECK(for_each_record(revision.rows(), revision.generation(), from, prefix_end(index.prefix), take));
+  const Extractor& extractor = indexes.extractor(index.id);
+  for (const auto& [key, record] : records) {
+    const Extractor::Stored old = extractor.cut(record.value);
+    if (!old.omits || ASPEN_MUTANT("kv-index-stays-cut")) continue;
+    change_entries(revision.rows(), revision.generation().number, index.id, key, old.values,
+                   extractor.whole(key, record.value).values);
   }
   store_index(revision, indexes, std::move(index));
   return {};
@@ -74,23 +101,28 @@ Result<> erase_some(Revision& revision, Indexes& indexes, Index index, size_t ro
 
 }  // namespace
 
-Result<uint64_t> create_index(Revision& revision, Indexes& indexes, const IndexDeclaration& declaration) {
+Result<uint64_t> create_index(Revision& revision, Indexes& indexes, const IndexDeclaration& declaration,
+                              uint32_t cluster_version) {
+  const bool whole = cluster_version >= kClusterVersionWholeIndexes;
+  const size_t count_max = whole ? limits::kIndexesMax : limits::kCutIndexesMax;
+  const size_t depth_max = whole ? limits::kIndexesOfKeyMax : limits::kCutIndexesOfKeyMax;
   if (indexes.find(declaration.name) != nullptr) {
     return revision.refuse(Code::ALREADY_EXISTS, "there is an index \"{}\"; drop it or take another name",
                            declaration.name);
   }
-  if (indexes.size() >= limits::kIndexesMax) {
+  if (indexes.size() >= count_max) {
     return revision.refuse(Code::LIMIT_EXCEEDED,
                            "there are {} indexes, those being dropped counted; at most {}", indexes.size(),
-                           limits::kIndexesMax);
+                           count_max);
   }
-  if (indexes.depth_with(declaration.prefix) > limits::kIndexesOfKeyMax) {
+  if (indexes.depth_with(declaration.prefix) > depth_max) {
     return revision.refuse(Code::LIMIT_EXCEEDED, "some keys would be under more than {} indexes; drop one",
-                           limits::kIndexesOfKeyMax);
+                           depth_max);
   }
-  store_index(
-      revision, indexes,
-      {revision.index(), Bytes(declaration.name), Bytes(declaration.prefix), Bytes(declaration.extractor)});
+  Index index{revision.index(), Bytes(declaration.name), Bytes(declaration.prefix),
+              Bytes(declaration.extractor)};
+  if (whole) index.cut_from.reset();
+  store_index(revision, indexes, std::move(index));
   return revision.index();
 }
 
@@ -105,12 +137,14 @@ Result<uint64_t> drop_index(Revision& revision, Indexes& indexes, BytesView name
   return id;
 }
 
-Result<uint64_t> step_indexes(Revision& revision, Indexes& indexes, uint64_t rows_max) {
+Result<uint64_t> step_indexes(Revision& revision, Indexes& indexes, uint64_t rows_max,
+                              uint32_t cluster_version) {
   if (rows_max == 0 || rows_max > limits::kIndexStepRows) rows_max = limits::kIndexStepRows;
-  if (const Index* next = indexes.working()) {
+  if (const Index* next = indexes.working(cluster_version)) {
     const Index index = *next;
-    ASPEN_CHECK(index.state == State::building ? build_some(revision, indexes, index, rows_max)
-                                               : erase_some(revision, indexes, index, rows_max));
+    if (index.state == State::building) ASPEN_CHECK(build_some(revision, indexes, index, rows_max));
+    if (index.state == State::ready) ASPEN_CHECK(complete_some(revision, indexes, index, rows_max));
+    if (index.state == State::dropping) ASPEN_CHECK(erase_some(revision, indexes, index, rows_max));
   }
   uint64_t working = 0;
   for (const Index& index : indexes.all()) working += index.state == State::ready ? 0 : 1;

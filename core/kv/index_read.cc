@@ -13,13 +13,29 @@ namespace {
 
 constexpr size_t kScanBoundBytesMax = limits::kIndexEntryBytesMax + 1;
 
-Result<IndexEntry> read_entry(const store::Reader& rows, uint32_t generation, BytesView entry) {
-  ASPEN_TRY(IndexEntryView view, parse_index_entry(entry));
-  ASPEN_TRY(std::optional<Bytes> row, rows.get(layout::record_key(generation, view.key)));
-  if (!row) return fail(Code::CORRUPT, "an index has an entry of a key that is absent");
-  ASPEN_TRY(RecordView record, layout::decode_record(*row));
-  return IndexEntry{Bytes(view.value), std::move(view.key), record.copy()};
-}
+// Of one page. A large record is read once, however many entries it has.
+struct EntryReader {
+  const store::Reader& rows;
+  uint32_t generation;
+  bool keys_only;
+  size_t read_bytes = 0;
+  std::map<Bytes, store::RowPtr> large = {};
+
+  Result<IndexEntry> read(BytesView entry) {
+    constexpr size_t kLargeBytes = 1024;
+    ASPEN_TRY(IndexEntryView view, parse_index_entry(entry));
+    const auto known = large.find(view.key);
+    const bool is_new = known == large.end();
+    ASPEN_TRY(const store::RowPtr row,
+              is_new ? rows.find(layout::record_key(generation, view.key)) : known->second);
+    if (!row) return fail(Code::CORRUPT, "an index has an entry of a key that is absent");
+    ASPEN_TRY(RecordView record, layout::decode_record(row->value()));
+    if (is_new) read_bytes += record.value.size();
+    if (is_new && record.value.size() > kLargeBytes) large.emplace(view.key, row);
+    if (keys_only) record.value = {};
+    return IndexEntry{Bytes(view.value), std::move(view.key), record.copy()};
+  }
+};
 
 // By value and key, one way or the other, and none twice.
 bool in_order(const std::vector<IndexEntry>& entries) {
@@ -38,7 +54,10 @@ Result<IndexScanReply> scan_index(const store::Reader& rows, uint32_t generation
                                           : std::min<size_t>(request.limit, limits::kRangeEntriesMax);
   const Bytes prefix = layout::index_entry_key(generation, index.id, {});
   const Bytes start = prefix + request.start;
-  const Bytes end = request.end.empty() ? prefix_end(prefix) : prefix + request.end;
+  const Bytes end =
+      prefix +
+      (request.end.empty() || request.end > Extractor::kOmitted ? Bytes(Extractor::kOmitted) : request.end);
+  if (start >= end) return IndexScanReply{};
   std::unique_ptr<store::Iterator> it = rows.scan({start, end}, marks_max);
   if (request.reverse) {
     it->seek_for_prev(end);
@@ -54,16 +73,22 @@ Result<IndexScanReply> scan_index(const store::Reader& rows, uint32_t generation
     if (ASPEN_MUTANT("kv-index-scan-skips") && !request.reverse) reply.continuation = last.value + '\xff';
     if (!request.reverse) reply.continuation.push_back('\0');
   };
-  for (size_t bytes = 0, read = 0; it->valid() && it->key() >= start && it->key() < end;
+  EntryReader reader{rows, generation, request.keys_only};
+  for (size_t bytes = 0; it->valid() && it->key() >= start && it->key() < end;
        request.reverse ? it->prev() : it->next()) {
-    ASPEN_TRY(IndexEntry entry, read_entry(rows, generation, it->key().substr(prefix.size())));
-    read += entry.record.value.size();
-    if (request.keys_only) entry.record.value.clear();
+    ASPEN_TRY(IndexEntry entry, reader.read(it->key().substr(prefix.size())));
     bytes += entry.value.size() + entry.key.size() + entry.record.value.size();
-    const bool full = bytes > limits::kRangeBytesMax || read > limits::kRangeReadBytesMax;
-    if (!reply.entries.empty() && (reply.entries.size() == limit || full)) {
+    const bool full = bytes > limits::kRangeBytesMax || reader.read_bytes > limits::kRangeReadBytesMax;
+    const bool too_long = entry.value.size() > limits::kIndexValueBytesMax;
+    if (!reply.entries.empty() && (reply.entries.size() == limit || full || too_long)) {
       go_on_after_last();
       return reply;
+    }
+    if (too_long) {
+      return fail(Code::LIMIT_EXCEEDED,
+                  "the scan of index \"{}\" has come to key \"{}\", whose indexed value has over {} bytes; "
+                  "shorten that value, or index a hash of it",
+                  index.name, entry.key, limits::kIndexValueBytesMax);
     }
     reply.entries.push_back(std::move(entry));
   }
@@ -137,7 +162,8 @@ Result<IndexScanReply> decode_index_scan_reply(BytesView bytes) {
 Bytes encode(const IndexList& list) {
   wire::Writer writer;
   writer.u64(list.indexes.size());
-  for (const Index& index : list.indexes) {
+  for (Index index : list.indexes) {
+    index.cut_from = Bytes();  // older clients do not know the field
     writer.u64(index.id);
     writer.bytes(encode(index));
   }
@@ -157,6 +183,7 @@ Result<IndexList> decode_index_list(BytesView bytes) {
       if (reader.ok()) reader.refuse(row.error().message);
       break;
     }
+    if (row->cut_from != Bytes()) reader.refuse("bytes after a listed index");
     index = {index.id,
              std::move(row->name),
              std::move(row->prefix),

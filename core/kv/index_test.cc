@@ -287,7 +287,7 @@ TEST_F(IndexTest, HasLimits) {
             "LIMIT_EXCEEDED: some keys would be under more than 4 indexes; drop one");
   EXPECT_EQ(refusal(create("e", "", "json:")).code, Code::LIMIT_EXCEEDED);
   done(create("e", "j", "json:"));
-  for (size_t i = 5; i < limits::kIndexesMax; ++i)
+  for (size_t i = 5; i < limits::kCutIndexesMax; ++i)
     done(create(fmt::format("x{}", i), fmt::format("{:03}", i), "value"));
   EXPECT_EQ(refusal(create("one more", "y", "json:")).to_string(),
             "LIMIT_EXCEEDED: there are 64 indexes, those being dropped counted; at most 64");
@@ -300,6 +300,7 @@ TEST_F(IndexTest, HasLimits) {
 }
 
 TEST_F(IndexTest, TheLongestEntriesGoThroughASnapshot) {
+  done({.kind = Command::Kind::raise_version, .cluster_version = kClusterVersionWholeIndexes});
   done(create("i", "", "json:"));
   build();
   put(Bytes(limits::kKeyBytesMax, '\0'), '"' + Bytes(limits::kIndexValueBytesMax - 2, 'x') + '"');
@@ -362,7 +363,8 @@ Entries entries_of(const Index& index, const TestModel::State& records) {
   for (const auto& [key, record] : records) {
     const bool in = index.state == Index::State::ready || key < index.cursor;
     if (!key.starts_with(index.prefix) || !in) continue;
-    for (Bytes& value : extractor.extract(record.value)) entries.emplace_back(std::move(value), key);
+    for (Bytes& value : std::vector(extractor.cut(record.value).values))
+      entries.emplace_back(std::move(value), key);
   }
   std::ranges::sort(entries);
   return entries;

@@ -25,13 +25,22 @@ Bytes index_entry(BytesView packed_value, BytesView key) {
 Result<IndexEntryView> parse_index_entry(BytesView entry) {
   Result<Tuple> tuple = unpack(entry);
   const Blob* key = tuple && tuple->size() == 2 ? (*tuple)[1].get<Blob>() : nullptr;
+  if (key != nullptr) {
+    const size_t size = entry.size() - pack_key(key->bytes).size();
+    if (size <= limits::kIndexValueBytesMax) return IndexEntryView{entry.substr(0, size), key->bytes};
+  }
+  // The values that are no packed items have fixed sizes.
+  const BytesView value =
+      entry.substr(0, entry.starts_with(Extractor::kOmitted) ? 1 : limits::kIndexValueBytesMax + 1);
+  tuple = unpack(entry.substr(value.size()));
+  key = tuple && tuple->size() == 1 ? tuple->front().get<Blob>() : nullptr;
   if (key == nullptr) return fail(Code::CORRUPT, "stored index entry that is no value and key");
-  return IndexEntryView{entry.substr(0, entry.size() - pack_key(key->bytes).size()), key->bytes};
+  return IndexEntryView{value, key->bytes};
 }
 
 Bytes encode(const Index& index) {
   return encode(layout::IndexRow{index.name, index.prefix, index.extractor, static_cast<uint8_t>(index.state),
-                                 index.cursor, index.records});
+                                 index.cursor, index.records, index.cut_from});
 }
 
 Result<Indexes> Indexes::load(const store::Reader& reader, uint32_t generation) {
@@ -45,7 +54,8 @@ Result<Indexes> Indexes::load(const store::Reader& reader, uint32_t generation) 
       return fail(Code::UNSUPPORTED, "stored index \"{}\": {}", row.name, known.error().message);
     }
     indexes.set({name.number, std::move(row.name), std::move(row.prefix), std::move(row.extractor),
-                 static_cast<Index::State>(row.state), std::move(row.cursor), row.records});
+                 static_cast<Index::State>(row.state), std::move(row.cursor), row.records,
+                 std::move(row.cut_from)});
   }
   ASPEN_CHECK(it->status());
   if (indexes.size() <= limits::kIndexesMax) return indexes;
@@ -65,11 +75,23 @@ const Index* Indexes::find(BytesView name) const {
   return nullptr;
 }
 
-const Index* Indexes::working() const {
+const Index* Indexes::working(uint32_t cluster_version) const {
   for (const auto& [id, declared] : declared_) {
     if (declared.index.state != Index::State::ready) return &declared.index;
   }
+  if (cluster_version < kClusterVersionWholeIndexes) return nullptr;
+  for (const auto& [id, declared] : declared_) {
+    if (declared.index.cut_from) return &declared.index;
+  }
   return nullptr;
+}
+
+bool Indexes::wants_whole() const {
+  constexpr uint64_t kLongSurvey = 50'000;
+  return std::ranges::any_of(declared_, [](const auto& item) {
+    const Omissions& known = item.second.omissions;
+    return item.second.index.cut_from && (!known.keys.empty() || known.surveyed > kLongSurvey);
+  });
 }
 
 size_t Indexes::depth_with(BytesView prefix) const {
@@ -93,7 +115,14 @@ void Indexes::set(Index index) {
   Result<Extractor> extractor = Extractor::parse(index.extractor);
   ASPEN_ASSERT(extractor.has_value());
   const uint64_t id = index.id;
-  declared_.insert_or_assign(id, Declared{std::move(index), *std::move(extractor)});
+  Declared& declared = declared_[id];
+  if (!index.cut_from) declared.omissions = {};
+  declared.index = std::move(index);
+  declared.extractor = *std::move(extractor);
+}
+
+Extractor::Stored Indexes::Declared::stored(BytesView key, BytesView value) const {
+  return index.cut_from && key >= *index.cut_from ? extractor.cut(value) : extractor.whole(key, value);
 }
 
 bool Indexes::Declared::has_entries_of(BytesView key) const {
@@ -104,25 +133,36 @@ bool Indexes::Declared::has_entries_of(BytesView key) const {
   return index.state == Index::State::building && key < index.cursor;
 }
 
-void Indexes::maintain(BytesView key, std::optional<BytesView> before, std::optional<BytesView> after,
-                       uint32_t generation, Overlay& rows) const {
-  if (before == after) return;
-  if (!after && ASPEN_MUTANT("kv-index-keeps-erased")) return;
+size_t Indexes::maintain(BytesView key, std::optional<BytesView> before, std::optional<BytesView> after,
+                         uint32_t generation, Overlay& rows) const {
+  if (before == after) return 0;
+  if (!after && ASPEN_MUTANT("kv-index-keeps-erased")) return 0;
+  size_t changed = 0;
   for (const auto& [id, declared] : declared_) {
     if (!declared.has_entries_of(key)) continue;
-    std::vector<Bytes> old, now, gone, come;
-    if (before) old = declared.extractor.extract(*before);
-    if (after) now = declared.extractor.extract(*after);
-    std::ranges::set_difference(old, now, std::back_inserter(gone));
-    std::ranges::set_difference(now, old, std::back_inserter(come));
-    if (after && ASPEN_MUTANT("kv-index-keeps-old-values")) gone.clear();
-    for (const Bytes& value : gone) {
-      rows.erase(layout::index_entry_key(generation, id, index_entry(value, key)));
-    }
-    for (const Bytes& value : come) {
-      rows.put(layout::index_entry_key(generation, id, index_entry(value, key)), Bytes());
-    }
+    Extractor::Stored old, now;
+    if (before) old = declared.stored(key, *before);
+    if (after) now = declared.stored(key, *after);
+    if (after && ASPEN_MUTANT("kv-index-keeps-old-values")) old = {};
+    changed += change_entries(rows, generation, id, key, old.values, now.values);
+    if (!now.omits || ASPEN_MUTANT("kv-index-omission-unnoted")) continue;
+    Omissions& known = declared.omissions;
+    if (!known.unknown_from || key < *known.unknown_from) known.keys.emplace(key);
+    if (known.keys.size() > 2 * limits::kIndexOmittedMax) known = {};
   }
+  return changed;
+}
+
+size_t change_entries(Overlay& rows, uint32_t generation, uint64_t index, BytesView key,
+                      const std::vector<Bytes>& old, const std::vector<Bytes>& now) {
+  std::vector<BytesView> gone, come;
+  std::ranges::set_difference(old, now, std::back_inserter(gone));
+  std::ranges::set_difference(now, old, std::back_inserter(come));
+  for (const BytesView value : gone)
+    rows.erase(layout::index_entry_key(generation, index, index_entry(value, key)));
+  for (const BytesView value : come)
+    rows.put(layout::index_entry_key(generation, index, index_entry(value, key)), Bytes());
+  return gone.size() + come.size();
 }
 
 }  // namespace aspen::kv

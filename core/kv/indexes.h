@@ -22,12 +22,13 @@
 //
 // Invariants: at most limits::kIndexesMax, of which at most kIndexesOfKeyMax can have entries of the same
 // key; those that are not dropping have different names; a ready index has exactly the entries that its
-// extractor finds in the records there are, and those are also what it finds in the record of every entry.
+// extractor stores for the records there are, and those are also what it finds in the record of every entry.
 // Thread safety: none.
 #pragma once
 
 #include <map>
 #include <optional>
+#include <set>
 
 #include "core/kv/extractor.h"
 #include "core/kv/layout.h"
@@ -45,6 +46,9 @@ struct Index {
   State state = State::building;
   Bytes cursor = {};  // while it is building: keys below it are in; while dropping: entries below it are gone
   uint64_t records = 0;  // looked at by its steps
+  // Keys from this one on have the entries of Extractor::cut. Steps move it on from
+  // kClusterVersionWholeIndexes.
+  std::optional<Bytes> cut_from = Bytes();
 
   bool operator==(const Index&) const = default;
 };
@@ -58,6 +62,13 @@ struct IndexEntryView {
 // Errors: CORRUPT.
 Result<IndexEntryView> parse_index_entry(BytesView entry);
 
+// What a member knows of an index's omissions (index_omissions.h). It is not replicated.
+struct Omissions {
+  std::optional<Bytes> unknown_from = Bytes();
+  std::set<Bytes> keys = {};  // at least those below it whose records lack entries
+  uint64_t surveyed = 0;      // records
+};
+
 class Indexes {
  public:
   // Errors: CORRUPT, IO; UNSUPPORTED when an extractor is unknown.
@@ -70,7 +81,9 @@ class Indexes {
   // The one with that name that is not being dropped; null: there is none.
   const Index* find(BytesView name) const;
   // The one to take the next step; null: none has work to do.
-  const Index* working() const;
+  const Index* working(uint32_t cluster_version = kClusterVersionFirst) const;
+  // Whether a scan has found one that would be faster if it were whole.
+  bool wants_whole() const;
   // How many that are not being dropped a key with this prefix would be under, if there was one more over it.
   size_t depth_with(BytesView prefix) const;
 
@@ -78,22 +91,31 @@ class Indexes {
   void set(Index index);
   void erase(uint64_t id) { declared_.erase(id); }
 
-  std::vector<Bytes> extract(uint64_t id, BytesView value) const {
-    return declared_.at(id).extractor.extract(value);
+  const Extractor& extractor(uint64_t id) const { return declared_.at(id).extractor; }
+  Extractor::Stored stored(uint64_t id, BytesView key, BytesView value) const {
+    return declared_.at(id).stored(key, value);
   }
-  // Writes what the change of a record's value (none: the key is absent) does to the entries.
-  void maintain(BytesView key, std::optional<BytesView> before, std::optional<BytesView> after,
-                uint32_t generation, Overlay& rows) const;
+  Omissions& omissions(uint64_t id) const { return declared_.at(id).omissions; }
+  // Writes what the change of a record's value (none: the key is absent) does to the entries. Says how many
+  // changed.
+  size_t maintain(BytesView key, std::optional<BytesView> before, std::optional<BytesView> after,
+                  uint32_t generation, Overlay& rows) const;
 
  private:
   struct Declared {
     Index index;
     Extractor extractor;
+    mutable Omissions omissions = {};
+    Extractor::Stored stored(BytesView key, BytesView value) const;
     bool has_entries_of(BytesView key) const;
   };
 
   std::map<uint64_t, Declared> declared_;  // by id
 };
+
+// Replaces the key's entries. Says how many changed.
+size_t change_entries(Overlay& rows, uint32_t generation, uint64_t index, BytesView key,
+                      const std::vector<Bytes>& old, const std::vector<Bytes>& now);
 
 Bytes encode(const Index& index);
 

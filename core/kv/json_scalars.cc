@@ -1,5 +1,6 @@
 #include "core/kv/json_scalars.h"
 
+#include <charconv>
 #include <nlohmann/json.hpp>
 
 namespace aspen::kv {
@@ -94,9 +95,50 @@ class Finder final : public nlohmann::json_sax<nlohmann::json> {
   Tuple found_;
 };
 
+// Whether the text begins with the escape of a surrogate whose second digit is one of these.
+bool begins_surrogate(BytesView text, BytesView digits) {
+  return text.size() >= 6 && (text.starts_with("\\ud") || text.starts_with("\\uD")) &&
+         digits.contains(text[3]);
+}
+
+// Both append the next piece of `text`, and return its size there.
+size_t repair_escape(BytesView text, Bytes& out) {
+  const bool pair = begins_surrogate(text, "89abAB") && begins_surrogate(text.substr(6), "cdefCDEF");
+  const bool lone = !pair && begins_surrogate(text, "89abcdefABCDEF");
+  const BytesView piece = lone ? "\\ufffd" : text.substr(0, pair ? 12 : 2);
+  out += piece;
+  return piece.size();
+}
+
+size_t repair_number(BytesView text, Bytes& out) {
+  const BytesView word = text.substr(0, text.find_first_of(",]}\" \t\r\n"));
+  double number = 0;
+  // The parser takes a number that is too small.
+  const bool huge = std::from_chars(word.begin(), word.end(), number).ec == std::errc::result_out_of_range &&
+                    !nlohmann::json::accept(word);
+  out += huge || word == "Infinity" ? "1.7976931348623157e308" : word == "NaN" ? "{}" : word;
+  return word.size();
+}
+
 }  // namespace
 
-Tuple json_scalars(BytesView text, const std::vector<std::string>& path, size_t count_max) {
+Bytes repaired_json(BytesView text) {
+  Bytes out;
+  for (bool quoted = false; !text.empty();) {
+    if (quoted && text[0] == '\\') {
+      text.remove_prefix(repair_escape(text, out));
+    } else if (!quoted && BytesView("0123456789IN").contains(text[0])) {
+      text.remove_prefix(repair_number(text, out));
+    } else {
+      quoted ^= text[0] == '"';
+      out += text[0];
+      text.remove_prefix(1);
+    }
+  }
+  return out;
+}
+
+std::optional<Tuple> json_scalars(BytesView text, const std::vector<std::string>& path, size_t count_max) {
   Finder finder(path, count_max);
   if (!nlohmann::json::sax_parse(text.begin(), text.end(), &finder)) return {};
   return finder.take();

@@ -154,6 +154,19 @@ Bytes lease_key(Generation generation, LeaseId lease) {
   return row;
 }
 
+Bytes put_lease_key(Generation generation, LeaseId lease) {
+  Bytes row = row_prefix(generation, RowKind::put_lease, kNumberBytes);
+  append_big_endian(row, lease, kNumberBytes);
+  return row;
+}
+
+Bytes lease_end_key(Generation generation, const LeaseEnd& end) {
+  Bytes row = row_prefix(generation, RowKind::lease_end, 2 * kNumberBytes);
+  append_big_endian(row, static_cast<uint64_t>(end.ends), kNumberBytes);
+  append_big_endian(row, end.id, kNumberBytes);
+  return row;
+}
+
 Bytes attachment_key(Generation generation, LeaseId lease, BytesView key) {
   Bytes row = row_prefix(generation, RowKind::attachment, kNumberBytes + key.size());
   append_big_endian(row, lease, kNumberBytes);
@@ -204,8 +217,15 @@ Result<RowName> parse_row_name(BytesView key) {
     case RowKind::history:
       if (parse_history_name(rest, name)) return name;
       break;
+    case RowKind::lease_end:
+      if (rest.size() != 2 * kNumberBytes) break;
+      name.ends = static_cast<DurationNs>(read_big_endian(rest.substr(0, kNumberBytes)));
+      name.number = read_big_endian(rest.substr(kNumberBytes));
+      if (name.ends >= 0 && name.ends <= kLeaseTimeMax) return name;
+      break;
     case RowKind::changes:
     case RowKind::lease:
+    case RowKind::put_lease:
     case RowKind::index:
       if (rest.size() != kNumberBytes) break;
       name.number = read_big_endian(rest);
@@ -287,6 +307,7 @@ Bytes encode(const ChangeRow& changes) {
 
 Bytes encode(const LeaseRow& lease) {
   wire::Writer writer;
+  if (lease.own_key) writer.bytes(*lease.own_key);
   if (lease.for_put || lease.ends != 0) {
     writer.i64(0);
     writer.boolean(lease.for_put);
@@ -337,6 +358,7 @@ Bytes encode(const IndexRow& index) {
   writer.u8(index.state);
   writer.bytes(index.cursor);
   writer.u64(index.records);
+  if (index.cut_from != Bytes()) writer.bytes(index.cut_from.value_or(Bytes()));  // empty: nothing is cut
   return writer.take();
 }
 
@@ -429,9 +451,10 @@ Result<ChangeRow> decode_changes(BytesView bytes) {
   return row;
 }
 
-Result<LeaseRow> decode_lease(BytesView bytes) {
+Result<LeaseRow> decode_lease(BytesView bytes, RowKind kind) {
   wire::Reader reader(bytes);
   LeaseRow lease;
+  if (kind == RowKind::put_lease) lease.own_key.emplace(reader.bytes(limits::kKeyBytesMax, "key of a lease"));
   lease.ttl = reader.i64();
   if (lease.ttl == 0) {
     lease.for_put = reader.boolean();
@@ -488,6 +511,8 @@ Result<IndexRow> decode_index(BytesView bytes) {
   }
   index.cursor = reader.bytes(limits::kKeyBytesMax + 1, "cursor");
   index.records = reader.u64();
+  if (!reader.at_end() && index.cut_from.emplace(reader.bytes(limits::kKeyBytesMax, "cut")).empty())
+    index.cut_from.reset();
   ASPEN_CHECK(finish_row(reader, "index"));
   return index;
 }

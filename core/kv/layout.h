@@ -12,6 +12,8 @@
 //   generation, 0x08, index            index: its name, prefix, extractor, how far it is built
 //   generation, 0x09, index, entry     index entry: nothing; `entry` is the tuple of the value and the key
 //   generation, 0x0a                   lease time of the last checkpoint (lease_clock.h), in both keyspaces
+//   generation, 0x0b, lease            put lease (leases.h): its own key, and then as a lease
+//   generation, 0x0c, end, lease       end of a put lease: nothing
 //   generation, 0x40 + kind, ...       records, history, changes, leases, attachments of the system keyspace
 //   generation, 0xff                   how far the restore of that generation has come (unfinished_restore.h)
 //
@@ -39,6 +41,7 @@
 // In version 9 a quota may cover all kinds of data.
 //
 // From cluster version 5 on there is lease time, and a second form of a lease's row, which begins with 0.
+// From 6 on there are put leases and whole indexes. An older build refuses the progress row's version.
 //
 // A session has several rows. One apply() writes one of them, however many of the session's commands it
 // carried out: the replies it gave, and when the session was last used and what it has acknowledged, of
@@ -73,7 +76,9 @@ enum class RowKind : uint8_t {
   quota = 7,
   index = 8,
   index_entry = 9,
-  lease_time = 10
+  lease_time = 10,
+  put_lease = 11,
+  lease_end = 12
 };
 
 // The rows of one keyspace in one generation. A plain number converts to the users' keyspace.
@@ -123,6 +128,8 @@ struct LeaseRow {
   std::vector<Bytes> prefixes = {};  // as Command::prefixes
   bool for_put = false;              // as Command::for_put
   DurationNs ends = 0;               // as LeaseEnd::ends
+  // Set for a put lease: the key of its put, which has no attachment row. Empty once that key has changed.
+  std::optional<Bytes> own_key = {};
 };
 
 struct QuotaRow {
@@ -142,7 +149,8 @@ struct IndexRow {
   // While it is built, the first key that was not looked at; while it is dropped, the first bytes of the
   // first entry that is left.
   Bytes cursor = {};
-  uint64_t records = 0;  // looked at
+  uint64_t records = 0;                     // looked at
+  std::optional<Bytes> cut_from = Bytes();  // as in kv::Index
 };
 
 struct SessionRow {
@@ -186,6 +194,8 @@ Bytes history_key(Generation generation, BytesView key, uint64_t mod_revision);
 Bytes history_bound(Generation generation, BytesView key);
 Bytes changes_key(Generation generation, uint64_t revision);
 Bytes lease_key(Generation generation, LeaseId lease);
+Bytes put_lease_key(Generation generation, LeaseId lease);
+Bytes lease_end_key(Generation generation, const LeaseEnd& end);
 Bytes attachment_key(Generation generation, LeaseId lease, BytesView key);
 Bytes quota_key(uint32_t generation, BytesView prefix);
 Bytes index_key(Generation generation, uint64_t index);
@@ -204,6 +214,7 @@ struct RowName {
   Bytes key = {};       // of a history row and an attachment its key, of a quota its prefix; the entry
   uint64_t number = 0;  // of a history row its mod revision, of changes theirs; the lease; the index
   Keyspace keyspace = Keyspace::user;
+  DurationNs ends = 0;  // of the end of a lease
 };
 // Errors: CORRUPT.
 Result<RowName> parse_row_name(BytesView key);
@@ -227,7 +238,7 @@ Result<RecordView> decode_record(BytesView bytes);
 // The views are into the bytes.
 Result<HistoryRow> decode_history(BytesView bytes);
 Result<ChangeRow> decode_changes(BytesView bytes);
-Result<LeaseRow> decode_lease(BytesView bytes);
+Result<LeaseRow> decode_lease(BytesView bytes, RowKind kind = RowKind::lease);
 Result<DurationNs> decode_lease_time(BytesView bytes);
 Result<QuotaRow> decode_quota(BytesView bytes);
 Result<IndexRow> decode_index(BytesView bytes);

@@ -5,6 +5,9 @@
 //
 // A lease is a row with its time and how much is attached to it; each of its keys has a row of its own. Here
 // is only what the log decided: whether the time has run out is the leader's to say (Command::leases_expire).
+//
+// A put lease is granted by the put of a key with a TTL. Its end is always stored, and a row sorts it by that
+// end. No member keeps it in memory, so only the disk and the quotas limit how many there are.
 #pragma once
 
 #include "core/kv/layout.h"
@@ -26,11 +29,28 @@ struct Lease {
   bool operator==(const Lease&) const = default;
 };
 
+// Of either kind.
+Result<std::optional<layout::LeaseRow>> read_lease(const store::Reader& rows, layout::Generation generation,
+                                                   LeaseId id);
+Bytes key_of_lease(layout::Generation generation, LeaseId id, const layout::LeaseRow& lease);
+
 // Errors: NOT_FOUND.
 Result<Lease> find_lease(const store::Reader& rows, layout::Generation generation, LeaseId id);
 // Those with a higher id than `after`, by id, at most `limit`.
 Result<std::vector<Lease>> list_leases(const store::Reader& rows, layout::Generation generation,
                                        LeaseId after, size_t limit);
+// The same for one kind of row.
+Result<std::vector<Lease>> list_leases(const store::Reader& rows, layout::Generation generation,
+                                       layout::RowKind kind, LeaseId after, size_t limit);
+
+struct DueLeases {
+  std::vector<LeaseId> ids = {};
+  std::optional<LeaseEnd> first = {};  // no put lease ends earlier; nothing: there is none
+};
+// The put leases from `from` on that end by `time`, at most `limit`. It stops early after many erased rows.
+Result<DueLeases> due_leases(const store::Reader& rows, layout::Generation generation, LeaseEnd from,
+                             DurationNs time, size_t limit);
+
 // Those of a lease from `start` on, in order: as many as these allow, at least one if there is any.
 struct KeyPage {
   Bytes start = {};
@@ -39,7 +59,7 @@ struct KeyPage {
 };
 Result<std::vector<Bytes>> keys_of_lease(const store::Reader& rows, layout::Generation generation, LeaseId id,
                                          const KeyPage& page);
-// All of them.
+// All but the put leases.
 Result<ShareCounts> count_leases(const store::Reader& rows, layout::Generation generation);
 
 // Erases the lease's keys, and the lease. Says how many keys. Errors: NOT_FOUND, as a refusal, also of one
@@ -49,8 +69,9 @@ Result<uint64_t> revoke_lease(Revision& revision, LeaseId id, BytesView prefix);
 // many, from the first on.
 Result<uint64_t> expire_leases(Revision& revision, const std::vector<LeaseId>& ids);
 
-// Leases that no longer exist are left out.
+// Leases that no longer exist are left out. The end of a put lease only moves later.
 Result<> store_checkpoint(Revision& revision, const LeaseCheckpoint& checkpoint);
+Result<> raise_lease_time(Overlay& rows, layout::Generation generation, DurationNs time);
 // Of the last checkpoint; 0 before the first.
 Result<DurationNs> stored_lease_time(const store::Reader& rows, layout::Generation generation);
 

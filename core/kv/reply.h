@@ -45,6 +45,7 @@ struct WriteReply {
   std::optional<KeyRecord> current = {};
   // One for each operation of the branch that was taken.
   std::vector<OpResult> results = {};
+  LeaseId lease = 0;  // of a write that expires; not encoded, but set by the router
 
   bool operator==(const WriteReply&) const = default;
 };

@@ -4,6 +4,8 @@
 
 #include "core/base/mutant.h"
 #include "core/kv/extension.h"
+#include "core/kv/index_limits.h"
+#include "core/kv/leases.h"
 #include "core/kv/limits.h"
 
 namespace aspen::kv {
@@ -39,9 +41,9 @@ Result<Revision::Change*> Revision::note(BytesView key, Found& found) {
 Result<> Revision::check_lease(LeaseId lease, BytesView key) {
   if (lease == 0) return {};
   if (lease != known_lease_) {
-    ASPEN_TRY(std::optional<Bytes> row, rows_.get(layout::lease_key(generation_, lease)));
+    ASPEN_TRY(auto row, read_lease(rows_, generation_, lease));
     if (!row) return refuse(Code::NOT_FOUND, "lease {} does not exist", lease);
-    ASPEN_TRY(layout::LeaseRow found, layout::decode_lease(*row));
+    layout::LeaseRow& found = *row;
     if (is_step_lease(found.prefix, generation_.keyspace)) {
       return refuse(Code::INVALID_ARGUMENT, "lease {} takes no keys", lease);
     }
@@ -62,6 +64,7 @@ Result<> Revision::check_lease(LeaseId lease, BytesView key) {
 
 Result<> Revision::put(BytesView key, Found found, BytesView value, LeaseId lease) {
   ASPEN_CHECK(check_lease(lease, key));
+  if (has_put_lease_) lease = index_;
   const uint64_t created = found.exists() ? found.create_revision : index_;
   ASPEN_TRY(Change * change, note(key, found));
   change->exists = true;
@@ -83,6 +86,17 @@ Result<> Revision::erase(BytesView key, Found found) {
 
 void Revision::grant_lease(const layout::LeaseRow& lease) {
   rows_.put(layout::lease_key(generation_, index_), encode(lease));
+}
+
+void Revision::grant_put_lease(const layout::LeaseRow& lease) {
+  has_put_lease_ = true;
+  rows_.put(layout::put_lease_key(generation_, index_), encode(lease));
+  rows_.put(layout::lease_end_key(generation_, {index_, lease.ends}), {});
+}
+
+void Revision::end_lease(LeaseId id, const layout::LeaseRow& lease) {
+  ended_leases_.emplace(id, lease.own_key ? std::nullopt : std::optional(lease.share));
+  if (lease.own_key) rows_.erase(layout::lease_end_key(generation_, {id, lease.ends}));
 }
 
 bool Revision::changes(BytesView key) const {
@@ -168,19 +182,22 @@ void Revision::finish_attachment(BytesView key, const Change& change, const Reco
   const auto key_size = static_cast<int64_t>(key.size());
   const auto old_size = static_cast<int64_t>(before.value.size());
   const auto new_size = static_cast<int64_t>(change.value_size);
-  if (lease == before.lease) {
+  // Only a put lease is granted by the revision that puts its key.
+  const bool was_own_key = before.lease != 0 && before.lease == before.mod_revision;
+  if (lease == before.lease && !was_own_key) {
     if (lease != 0 && new_size != old_size) totals.leases[lease].value_bytes += new_size - old_size;
     return;
   }
   if (before.lease != 0) {
     bool stays = !change.exists && ASPEN_MUTANT("kv-erased-key-stays-attached");
-    if (!stays) rows_.erase(layout::attachment_key(generation_, before.lease, key));
+    if (!stays && !was_own_key) rows_.erase(layout::attachment_key(generation_, before.lease, key));
     LeaseGrowth& growth = totals.leases[before.lease];
+    growth.own_key_changed |= was_own_key;
     --growth.keys;
     growth.key_bytes -= key_size;
     growth.value_bytes -= old_size;
   }
-  if (lease != 0) {
+  if (lease != 0 && !has_put_lease_) {
     rows_.put(layout::attachment_key(generation_, lease, key), Bytes());
     LeaseGrowth& growth = totals.leases[lease];
     ++growth.keys;
@@ -197,16 +214,21 @@ Result<> Revision::finish_indexes(BytesView key, const Change& change, const Rec
     ASPEN_TRY(found, find(key));
     now = found.value();
   }
-  indexes_.maintain(key, old, now, generation_.number, rows_);
-  return {};
+  const size_t changed = indexes_.maintain(key, old, now, generation_.number, rows_);
+  index_changes_ += changed - std::min(changed, limits::kIndexChangesFree);
+  // One key can always change, and a lease can always end.
+  if (index_changes_ <= limits::kIndexChangesMax || changes_.size() == 1 || !ended_leases_.empty()) return {};
+  return refuse(Code::LIMIT_EXCEEDED, "the transaction changes more than {} index entries; do it in several",
+                limits::kIndexChangesMax);
 }
 
 Result<> Revision::finish_leases(const Totals& totals) {
   for (const auto& [id, growth] : totals.leases) {
     if (ended_leases_.contains(id)) continue;
-    ASPEN_TRY(std::optional<Bytes> row, rows_.get(layout::lease_key(generation_, id)));
+    ASPEN_TRY(auto row, read_lease(rows_, generation_, id));
     if (!row) return fail(Code::CORRUPT, "a record has lease {}, which does not exist", id);
-    ASPEN_TRY(layout::LeaseRow lease, layout::decode_lease(*row));
+    layout::LeaseRow& lease = *row;
+    if (lease.own_key && growth.own_key_changed) lease.own_key->clear();
     lease.keys += static_cast<uint64_t>(growth.keys);
     lease.key_bytes += static_cast<uint64_t>(growth.key_bytes);
     // Not of values that were put before they were counted.
@@ -221,11 +243,14 @@ Result<> Revision::finish_leases(const Totals& totals) {
           "leases",
           id, limits::kLeaseKeysMax, limits::kLeaseKeyBytesMax, limits::kLeaseValueBytesMax);
     }
-    rows_.put(layout::lease_key(generation_, id), encode(lease));
-    if (lease.for_put && lease.keys == 0 && !ASPEN_MUTANT("kv-replaced-lease-stays"))
-      end_lease(id, lease.share);
+    if (lease.for_put && lease.keys == 0 && !ASPEN_MUTANT("kv-replaced-lease-stays")) {
+      end_lease(id, lease);
+    } else {
+      rows_.put(key_of_lease(generation_, id, lease), encode(lease));
+    }
   }
-  for (const auto& [id, share] : ended_leases_) rows_.erase(layout::lease_key(generation_, id));
+  for (const auto& [id, share] : ended_leases_)
+    rows_.erase(share ? layout::lease_key(generation_, id) : layout::put_lease_key(generation_, id));
   return {};
 }
 

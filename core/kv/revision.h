@@ -78,9 +78,13 @@ class Revision {
 
   // A lease with no key yet, whose id is the index.
   void grant_lease(const layout::LeaseRow& lease);
+  // A put lease, which counts the command's one put already.
+  void grant_put_lease(const layout::LeaseRow& lease);
   // Requires: all keys of the lease are erased.
-  void end_lease(LeaseId id, Share share) { ended_leases_.emplace(id, share); }
-  const std::map<LeaseId, Share>& ended_leases() const { return ended_leases_; }
+  void end_lease(LeaseId id, const layout::LeaseRow& lease);
+  // A put lease counts against no share.
+  using EndedLeases = std::map<LeaseId, std::optional<Share>>;
+  const EndedLeases& ended_leases() const { return ended_leases_; }
 
   // What its keys were before is not kept: nobody can ask for an earlier revision any more.
   void forget() { forgets_ = true; }
@@ -121,6 +125,7 @@ class Revision {
     int64_t keys = 0;
     int64_t key_bytes = 0;
     int64_t value_bytes = 0;
+    bool own_key_changed = false;
   };
   struct Totals {
     std::map<LeaseId, LeaseGrowth> leases;
@@ -147,7 +152,9 @@ class Revision {
   LeaseId known_lease_ = 0;  // exists
   std::vector<Bytes> known_prefixes_;
   Bytes known_prefix_;  // its
-  std::map<LeaseId, Share> ended_leases_;
+  EndedLeases ended_leases_;
+  bool has_put_lease_ = false;
+  size_t index_changes_ = 0;
   Quotas::Growths charged_;
   Refusal refusal_ = Refusal::never;
   bool refused_ = false;

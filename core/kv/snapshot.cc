@@ -62,7 +62,8 @@ Result<> check_row(BytesView key, BytesView value, uint64_t& compacted) {
       return check_session(name, row);
     }
     case layout::RowKind::lease:
-      ASPEN_CHECK(layout::decode_lease(value));
+    case layout::RowKind::put_lease:
+      ASPEN_CHECK(layout::decode_lease(value, name.kind));
       return {};
     case layout::RowKind::lease_time:
       ASPEN_CHECK(layout::decode_lease_time(value));
@@ -73,6 +74,7 @@ Result<> check_row(BytesView key, BytesView value, uint64_t& compacted) {
     case layout::RowKind::index:
       ASPEN_CHECK(layout::decode_index(value));
       return {};
+    case layout::RowKind::lease_end:
     case layout::RowKind::attachment:
     case layout::RowKind::index_entry:
       if (value.empty()) return {};

@@ -55,6 +55,13 @@ Result<> SnapshotScan::add_row(BytesView key, BytesView value) {
       missing_.emplace(name.number, lease.keys);
       break;
     }
+    case layout::RowKind::put_lease: {
+      ASPEN_TRY(const layout::LeaseRow lease, layout::decode_lease(value, name.kind));
+      return add_put_lease(name.number, lease.keys, lease.own_key != Bytes());
+    }
+    case layout::RowKind::lease_end:
+      --missing_ends_;
+      break;
     case layout::RowKind::lease_time:
       break;
     case layout::RowKind::attachment:
@@ -75,11 +82,25 @@ Result<> SnapshotScan::add_row(BytesView key, BytesView value) {
 
 Result<> SnapshotScan::add_attachment(LeaseId lease) {
   auto found = missing_.find(lease);
+  if (found == missing_.end() && contents_.cluster_version >= kClusterVersionPutLeases) {
+    ++unclaimed_[lease];
+    return {};
+  }
   if (found == missing_.end() || found->second == 0) {
     return fail(Code::CORRUPT, "snapshot: lease {} has a key that it does not count", lease);
   }
   --found->second;
   ++attachments_;
+  return {};
+}
+
+Result<> SnapshotScan::add_put_lease(LeaseId lease, uint64_t keys, bool has_own_key) {
+  const auto others = unclaimed_.extract(lease);
+  if (keys != (others ? others.mapped() : 0) + (has_own_key ? 1 : 0))
+    return fail(Code::CORRUPT, "snapshot: lease {} does not have the {} keys that it counts", lease, keys);
+  ++contents_.leases;
+  ++missing_ends_;
+  attachments_ += keys;
   return {};
 }
 
@@ -89,6 +110,11 @@ Result<SnapshotContents> SnapshotScan::finish() const {
   for (const auto& [lease, keys] : missing_) {
     if (keys != 0) return fail(Code::CORRUPT, "snapshot: {} keys of lease {} are missing", keys, lease);
   }
+  if (!unclaimed_.empty())
+    return fail(Code::CORRUPT, "snapshot: lease {} has a key that it does not count",
+                unclaimed_.begin()->first);
+  if (missing_ends_ != 0)
+    return fail(Code::CORRUPT, "snapshot: the leases of puts and their ends differ in number");
   if (attachments_ != attached_records_) {
     return fail(Code::CORRUPT, "snapshot: {} records have a lease, and leases have {} keys",
                 attached_records_, attachments_);

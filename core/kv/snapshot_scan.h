@@ -53,12 +53,15 @@ class SnapshotScan {
  private:
   Result<> add_row(BytesView key, BytesView value);
   Result<> add_attachment(LeaseId lease);
+  Result<> add_put_lease(LeaseId lease, uint64_t keys, bool has_own_key);
 
   SnapshotParser parser_;
   SnapshotContents contents_;
   uint64_t attached_records_ = 0;
   uint64_t attachments_ = 0;
-  std::map<LeaseId, uint64_t> missing_;  // attachments of each lease that have not come
+  std::map<LeaseId, uint64_t> missing_;    // attachments of each lease that have not come
+  std::map<LeaseId, uint64_t> unclaimed_;  // attachments of put leases, whose rows come later
+  int64_t missing_ends_ = 0;
 };
 
 // Of a store that is not open as a StateMachine: reads all of the state through.

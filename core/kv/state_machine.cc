@@ -8,6 +8,7 @@
 #include "core/kv/history.h"
 #include "core/kv/index_commands.h"
 #include "core/kv/index_numbers.h"
+#include "core/kv/index_omissions.h"
 #include "core/kv/layout.h"
 #include "core/kv/limits.h"
 #include "core/kv/overlay.h"
@@ -41,6 +42,21 @@ Result<PerKeyspace<ShareCounts>> count_all_leases(const store::Reader& rows, uin
   return counts;
 }
 
+layout::LeaseRow put_lease_of(const Command& command, WallNs now) {
+  const Op& put = command.transaction.then.front();
+  return {.ttl = command.ttl,
+          .granted = now,
+          .keys = 1,
+          .key_bytes = put.key.size(),
+          .prefix = command.prefix,
+          .value_bytes = put.value.size(),
+          .share = command.share,
+          .prefixes = command.prefixes,
+          .for_put = true,
+          .ends = command.lease_ends,
+          .own_key = put.key};
+}
+
 // Of the past, or of the clients, of the store that it came from.
 bool stays_behind(BytesView row_key) {
   auto name = layout::parse_row_name(row_key);
@@ -61,6 +77,7 @@ struct StateMachine::Span {
   PerKeyspace<std::vector<ChangeSet>> changes;
   PerKeyspace<std::vector<LeaseNews>> leases;
   std::vector<Bytes> signals;
+  DurationNs lease_time = 0;  // the latest that a put has brought
 
   // Of the command that is being applied.
   Revision* revision = nullptr;
@@ -288,6 +305,7 @@ Result<StateMachine::Stored> StateMachine::store_entries(std::span<const raft::E
               apply_entry(entry, ahead ? std::move(ahead->commands[i]) : decode(entry), span));
   }
   last_time_ = entries.back()->time;
+  if (span.lease_time != 0) ASPEN_CHECK(raise_lease_time(span.rows, generation_, span.lease_time));
   store::Batch batch = std::move(span.others);
   sessions_.write_used(batch);
   quotas_.write_changed(generation_, batch);
@@ -383,8 +401,13 @@ Result<Bytes> StateMachine::apply_command(const Command& command, const raft::En
     leases_[keyspace].add(command.share);
     span.leases[keyspace].push_back({entry.index, command.ttl});
   }
+  if (command.expires) {
+    span.leases[keyspace].push_back({entry.index, command.ttl, command.lease_ends});
+    span.lease_time = std::max(span.lease_time, command.checkpoint.time);
+  }
   for (const auto& [ended, share] : revision.ended_leases()) {
-    leases_[keyspace].remove(share);
+    if (!share) continue;
+    leases_[keyspace].remove(*share);
     span.leases[keyspace].push_back({ended, 0});
   }
   return reply;
@@ -425,6 +448,7 @@ Result<Bytes> StateMachine::carry_out(const Command& command, WallNs now, Revisi
     case Command::Kind::close_session:
       break;
     case Command::Kind::write: {
+      if (command.expires) revision.grant_put_lease(put_lease_of(command, now));
       auto step = [this, &span](const Op& op) { return run_step(op, span); };
       ASPEN_TRY(WriteReply reply,
                 Evaluator(revision, compacted_, cluster_version_, step).run(command.transaction));
@@ -462,7 +486,7 @@ Result<Bytes> StateMachine::carry_out(const Command& command, WallNs now, Revisi
     }
     case Command::Kind::index_create: {
       const IndexDeclaration declaration{command.name, command.prefix, command.extractor};
-      ASPEN_TRY(done.result, create_index(revision, indexes_, declaration));
+      ASPEN_TRY(done.result, create_index(revision, indexes_, declaration, cluster_version_));
       return encode(done);
     }
     case Command::Kind::index_drop: {
@@ -470,7 +494,7 @@ Result<Bytes> StateMachine::carry_out(const Command& command, WallNs now, Revisi
       return encode(done);
     }
     case Command::Kind::index_step: {
-      ASPEN_TRY(done.result, step_indexes(revision, indexes_, command.rows_max));
+      ASPEN_TRY(done.result, step_indexes(revision, indexes_, command.rows_max, cluster_version_));
       return encode(done);
     }
   }
@@ -567,7 +591,8 @@ Result<IndexScanReply> StateMachine::scan(const IndexScanRequest& request, size_
   }
   IndexScanRequest part = as_stored(request, *index);
   if (ASPEN_BUGGIFY("kv-index-scan-one-entry")) part.limit = 1;  // the caller asks for the rest
-  ASPEN_TRY(IndexScanReply reply, scan_index_by_value(*rows, generation_, *index, part, marks_max));
+  ASPEN_TRY(IndexScanReply reply,
+            scan_with_omitted(*rows, generation_, indexes_, *index, part, marks_max, cluster_version_));
   reply.revision = applied();
   return reply;
 }

@@ -89,7 +89,8 @@ class StateMachine final : public raft::StateMachine {
   // is not among that. Null: nobody asks.
   struct LeaseNews {
     LeaseId id;
-    DurationNs ttl;  // 0: it has ended
+    DurationNs ttl;                       // 0: it has ended
+    std::optional<DurationNs> ends = {};  // of a put lease; there is no news when one ends
   };
   using OnLeases = std::function<void(const std::vector<LeaseNews>&)>;
   void on_leases(OnLeases listener, Keyspace keyspace = Keyspace::user) {

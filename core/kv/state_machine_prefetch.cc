@@ -1,5 +1,5 @@
-// The state machine's work for worker threads. It only fills caches: every result is computed on the engine
-// thread, from the current state. So errors are ignored here, and met again there.
+// The state machine's work for worker threads. It only fills caches: every result is computed
+// later, from the current state. So errors are ignored here, and met again there.
 #include "core/base/buggify.h"
 #include "core/kv/index_numbers.h"
 #include "core/kv/limits.h"
@@ -25,6 +25,22 @@ void each_named_key(const Transaction& transaction, const See& see) {
   }
 }
 
+// Adds the rows that end with put leases. They were last used a TTL ago.
+void add_rows_of_put_leases(const store::Store& store, uint32_t generation, const std::vector<LeaseId>& ids,
+                            std::vector<Bytes>& keys) {
+  std::vector<Bytes> leases;
+  for (const LeaseId id : ids) leases.push_back(layout::put_lease_key(generation, id));
+  const std::unique_ptr<store::Reader> rows = store.prefetch(leases);
+  if (!rows) return;
+  for (Bytes& key : leases) {
+    if (const Result<store::RowPtr> row = rows->find(key); row && *row) {
+      const auto lease = layout::decode_lease((*row)->value(), layout::RowKind::put_lease);
+      if (lease) keys.push_back(layout::record_key(generation, *lease->own_key));
+    }
+    keys.push_back(std::move(key));
+  }
+}
+
 }  // namespace
 
 std::move_only_function<void()> StateMachine::prefetch(std::span<const raft::EntryPtr> entries) {
@@ -35,17 +51,23 @@ std::move_only_function<void()> StateMachine::prefetch(std::span<const raft::Ent
   prefetched_->first = entries.front()->index;
   prefetched_->commands.reserve(entries.size());
   std::vector<Bytes> keys;
+  std::vector<LeaseId> ending;
   for (const raft::EntryPtr& entry : entries) {
     const Result<Command>& command = prefetched_->commands.emplace_back(decode(*entry));
     if (!command) break;
+    if (command->kind == Command::Kind::leases_expire && command->keyspace == Keyspace::user &&
+        ending.size() < kPrefetchKeysMax)
+      ending.insert(ending.end(), command->leases.begin(), command->leases.end());
     each_named_key(command->transaction, [&](BytesView key) {
       Bytes row_key = layout::record_key(generation(command->keyspace), key);
       cold = cold || !cached->find(row_key);  // after the first miss, the worker looks
       if (cold && keys.size() < kPrefetchKeysMax) keys.push_back(std::move(row_key));
     });
   }
-  if (keys.empty()) return nullptr;
-  return [store = store_.get(), ahead = prefetched_, keys = std::move(keys)]() mutable {
+  if (keys.empty() && ending.empty()) return nullptr;
+  return [store = store_.get(), ahead = prefetched_, keys = std::move(keys), generation = generation_,
+          ending = std::move(ending)]() mutable {
+    if (!ending.empty()) add_rows_of_put_leases(*store, generation, ending, keys);
     ahead->rows = store->prefetch(std::move(keys));
   };
 }

@@ -211,6 +211,11 @@ class TestModel {
         done.result = step_quotas(command.rows_max);
         return encode(done);
       case Command::Kind::write: {
+        if (command.expires) {
+          Command put{.transaction = command.transaction};
+          leases[put.transaction.then[0].lease = index_] = command.prefix;
+          return carry_out(put);
+        }
         WriteReply reply;
         reply.revision = index_;
         ASPEN_TRY(auto failed, compare(command.transaction.compares));

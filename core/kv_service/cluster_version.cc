@@ -86,7 +86,7 @@ uint32_t ClusterVersion::ceiling(Hold hold) const {
 }
 
 Result<> ClusterVersion::require(uint32_t version, const kv::Command& command) {
-  static const Bytes kHoldKey = upgrade_hold_key();
+  static const Bytes& kHoldKey = *new Bytes(upgrade_hold_key());
   const std::vector<kv::Op>& ops = command.transaction.then;
   if (!ops.empty() && ops.front().value.size() >= store::kSeparateValueBytesMin)
     large_values_bytes_ += ops.front().value.size();

@@ -4,6 +4,7 @@
 
 #include "core/base/mutant.h"
 #include "core/kv/limits.h"
+#include "core/kv_service/put_leases.h"
 #include "core/rt/idle_time.h"
 
 namespace aspen::node {
@@ -21,6 +22,7 @@ void LeaseKeeper::follow_role(TimeNs now) {
   if (clock_.leading() && reign != term_ && !(reign && ASPEN_MUTANT("node-lease-terms-mixed"))) {
     clock_.follow();
     checkpoints_.reset();
+    puts_.reset();
     expiring_ = checkpointing_ = false;
     answer_waiting();
   }
@@ -30,6 +32,8 @@ void LeaseKeeper::follow_role(TimeNs now) {
   clock_.replace(leases, now);
   clock_.lead(now);
   checkpoints_.emplace(stored, clock_.elapsed());
+  offset_ = stored - clock_.elapsed();
+  puts_ = std::make_shared<PutLeases>(host_, stored);
   for (const kv::LeaseClock::Lease& lease : leases) {
     if (lease.ends > kv::LeaseEnd::kRenewed) clock_.shorten(lease.id, lease.ends - stored);
     watch(lease, now);
@@ -46,7 +50,7 @@ bool LeaseKeeper::round_counts(TimeNs now) {
     round_began_ = now;
   }
   if (ASPEN_MUTANT("node-lease-stands-while-slow")) return now == round_began_;
-  return now - round_began_ < clock_.shortest_ttl() / kRoundsOfALease;
+  return now - round_began_ < std::min(clock_.shortest_ttl(), puts_->shortest_ttl()) / kRoundsOfALease;
 }
 
 void LeaseKeeper::tick(TimeNs now) {
@@ -55,6 +59,19 @@ void LeaseKeeper::tick(TimeNs now) {
   clock_.tick(now, round_counts(now) || ASPEN_MUTANT("node-lease-ages-unapplied"));
   if (!expiring_) expire();
   checkpoint();
+  puts_->tick(clock_.elapsed() + offset_, unconfirmed_.empty() ? kNever : *unconfirmed_.begin() + offset_);
+}
+
+Result<> LeaseKeeper::stamp(kv::Command& command, TimeNs now) {
+  follow_role(now);
+  if (!clock_.leading()) return std::unexpected(not_leading());
+  command.checkpoint.time = clock_.elapsed() + offset_;
+  command.lease_ends = puts_->begin(command.ttl, clock_.arrival(now) + offset_);
+  return {};
+}
+
+void LeaseKeeper::granted_by_put(kv::LeaseEnd end) {
+  if (puts_) puts_->granted(end);
 }
 
 // A follower hears of all leases when it begins to lead.
@@ -137,7 +154,8 @@ void LeaseKeeper::confirmed(Waiting waiting) {
     ttls.push_back(kept == KeepAlive::done ? clock_.ttl(id) : 0);
   }
   if (waits) return waiting_.push_back(std::move(waiting));
-  waiting.done(std::move(ttls));
+  puts_->keep_alive(std::move(waiting.ids), std::move(ttls), waiting.arrived + offset_,
+                    std::move(waiting.done));
 }
 
 void LeaseKeeper::answer_waiting() {
@@ -154,14 +172,17 @@ Result<DurationNs> LeaseKeeper::remaining(kv::LeaseId id, TimeNs now) {
   follow_role(now);
   if (!clock_.leading()) return std::unexpected(not_leading());
   std::optional<DurationNs> left = clock_.remaining(id, now);
-  if (!left) return fail(Code::NOT_FOUND, "there is no lease {}", id);
-  return *left;
+  if (left) return *left;
+  const std::optional<kv::Lease> of_put = host_.find(id);
+  if (!of_put) return fail(Code::NOT_FOUND, "there is no lease {}", id);
+  return std::clamp<DurationNs>(of_put->ends - offset_ - clock_.arrival(now), 0, of_put->ttl);
 }
 
 DurationNs LeaseKeeper::idle_time(DurationNs silence, TimeNs now, std::vector<kv::LeaseId>& kept) const {
   kept.clear();
-  if (!clock_.leading() || clock_.size() == 0) return kNever;
-  DurationNs idle = kNever;
+  if (!clock_.leading()) return kNever;
+  DurationNs idle = puts_->idle_time(clock_.arrival(now) + offset_);
+  if (clock_.size() == 0) return idle;
   for (const kv::LeaseClock::Lease& lease : host_.leases()) {
     const DurationNs left = clock_.remaining(lease.id, now).value_or(0);
     const DurationNs age = lease.ttl - left;

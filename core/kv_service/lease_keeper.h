@@ -26,10 +26,14 @@
 #include <set>
 #include <vector>
 
+#include "core/kv/command.h"
 #include "core/kv/lease_checkpoints.h"
+#include "core/kv/leases.h"
 #include "core/raft/types.h"
 
 namespace aspen::node {
+
+class PutLeases;
 
 // What the leases stand on: the replica, or a test's.
 class LeaseHost {
@@ -39,7 +43,11 @@ class LeaseHost {
   virtual std::optional<raft::Term> reign() const = 0;
   virtual raft::Index applied() const = 0;
   virtual raft::Index last_index() const = 0;
+  // Without the put leases.
   virtual std::vector<kv::LeaseClock::Lease> leases() const = 0;
+  virtual std::optional<kv::Lease> find(kv::LeaseId id) const = 0;
+  // As many as one command should expire.
+  virtual kv::DueLeases due_put_leases(kv::LeaseEnd from, DurationNs time) const = 0;
   // Puts the command in the log. Errors say whether it may still be applied.
   using Proposed = std::move_only_function<void(Result<>)>;
   virtual void expire(std::vector<kv::LeaseId> ids, Proposed done) = 0;
@@ -65,6 +73,10 @@ class LeaseKeeper {
   void tick(TimeNs now);
   void granted(kv::LeaseId id, DurationNs ttl, TimeNs now);
   void removed(kv::LeaseId id);
+
+  // Sets the times of a write that expires. Errors: NOT_LEADER.
+  Result<> stamp(kv::Command& command, TimeNs now);
+  void granted_by_put(kv::LeaseEnd end);
 
   // What each lease was granted for, from the keep-alive's arrival on; 0: there is no such lease (any more).
   // Errors: NOT_LEADER; those of confirm(); SHUTDOWN.
@@ -98,6 +110,8 @@ class LeaseKeeper {
   const bool all_renewed_;
   kv::LeaseClock clock_;
   std::optional<kv::LeaseCheckpoints> checkpoints_;  // while it leads
+  std::shared_ptr<PutLeases> puts_;                  // likewise
+  DurationNs offset_ = 0;                            // from the clock's time to that of the log
   bool checkpointing_ = false;                       // a proposal is on its way
   raft::Term term_ = 0;                              // in which this member leads
   uint64_t reign_ = 0;                               // counts the times it began to

@@ -11,6 +11,8 @@ namespace {
 using Ids = std::vector<kv::LeaseId>;
 
 struct FakeHost final : LeaseHost {
+  std::optional<kv::Lease> find(kv::LeaseId) const override { return {}; }
+  kv::DueLeases due_put_leases(kv::LeaseEnd, DurationNs) const override { return {}; }
   std::optional<raft::Term> reign() const override { return term; }
   raft::Index applied() const override { return done; }
   raft::Index last_index() const override { return last; }

@@ -9,7 +9,7 @@
 namespace aspen::node {
 namespace {
 
-constexpr size_t kListPage = 1000;
+constexpr size_t kListPage = 4096;
 
 std::unexpected<Error> no_such(kv::LeaseId id) {
   return fail(Code::NOT_FOUND, "lease {} does not exist", id);
@@ -73,7 +73,19 @@ void LeaseService::info(const Scope& scope, BytesView body, Answer answer) {
 void LeaseService::list(const Scope& scope, BytesView body, Answer answer) {
   auto request = decode_lease_list_request(body);
   if (!request) return answer(std::unexpected(std::move(request).error()));
-  confirmed([this, scope, request = *request] { return list_now(scope, request); }, std::move(answer));
+  list_on(scope, *request, {}, std::move(answer));
+}
+
+void LeaseService::list_on(Scope scope, LeaseListRequest request, LeaseList list, Answer answer) {
+  auto go_on = [this, scope = std::move(scope), request, list = std::move(list),
+                answer = std::move(answer)](Result<Bytes> ready) mutable {
+    if (!ready) return answer(std::move(ready));
+    const Result<bool> complete = list_some(scope, request, list);
+    if (!complete) return answer(std::unexpected(complete.error()));
+    if (*complete) return answer(encode(list));
+    list_on(std::move(scope), request, std::move(list), std::move(answer));
+  };
+  confirmed([] { return Bytes(); }, std::move(go_on));
 }
 
 void LeaseService::confirmed(std::function<Result<Bytes>()> read, Answer answer) {
@@ -109,21 +121,18 @@ Result<Bytes> LeaseService::info_now(const Scope& scope, const LeaseRequest& req
   return encode(info);
 }
 
-Result<Bytes> LeaseService::list_now(const Scope& scope, const LeaseListRequest& request) const {
-  LeaseList list;
+Result<bool> LeaseService::list_some(const Scope& scope, LeaseListRequest& request, LeaseList& list) const {
   const size_t limit = at_most(request.limit, kLeasesListedMax);
-  for (kv::LeaseId after = request.after;;) {
-    ASPEN_TRY(std::vector<kv::Lease> page, replica_.machine().leases(after, kListPage, keyspace_));
-    for (const kv::Lease& lease : page) {
-      after = lease.id;
-      bool seen = scope_covers(scope, lease) || ASPEN_MUTANT("node-lease-of-another-scope");
-      if (!seen) continue;
-      list.more = list.leases.size() == limit;
-      if (list.more) return encode(list);
-      ASPEN_TRY(list.leases.emplace_back(), state(lease));
-    }
-    if (page.size() < kListPage) return encode(list);
+  ASPEN_TRY(std::vector<kv::Lease> page, replica_.machine().leases(request.after, kListPage, keyspace_));
+  for (const kv::Lease& lease : page) {
+    request.after = lease.id;
+    bool seen = scope_covers(scope, lease) || ASPEN_MUTANT("node-lease-of-another-scope");
+    if (!seen) continue;
+    list.more = list.leases.size() == limit;
+    if (list.more) return true;
+    ASPEN_TRY(list.leases.emplace_back(), state(lease));
   }
+  return page.size() < kListPage;
 }
 
 Result<> LeaseService::check_attached(const Scope& scope, const kv::Transaction& transaction) const {

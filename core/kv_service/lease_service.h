@@ -46,7 +46,10 @@ class LeaseService {
   bool hidden(const Scope& scope, kv::LeaseId id) const;
   Result<LeaseState> state(const kv::Lease& lease) const;
   Result<Bytes> info_now(const Scope& scope, const LeaseRequest& request) const;
-  Result<Bytes> list_now(const Scope& scope, const LeaseListRequest& request) const;
+  // A page at a time, because millions of leases may be those of others.
+  void list_on(Scope scope, LeaseListRequest request, LeaseList list, Answer answer);
+  // Whether the list is complete.
+  Result<bool> list_some(const Scope& scope, LeaseListRequest& request, LeaseList& list) const;
   void confirmed(std::function<Result<Bytes>()> read, Answer answer);
 
   Replica& replica_;

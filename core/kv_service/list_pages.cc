@@ -1,6 +1,6 @@
 #include "core/kv_service/list_pages.h"
 
-#include "core/base/log.h"
+#include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/kv/index_undo.h"
 #include "core/rt/timeout.h"
@@ -37,8 +37,8 @@ bool has_lost_revision(const rt::Cx& cx, const Error& error) {
 }
 
 void warn_of_lost_revision(uint64_t listed_at, uint64_t revision, const Error& why) {
-  log(LogLevel::warn, "a list of revision {} resumes at revision {} and is no snapshot: {}", listed_at,
-      revision, why.message);
+  report_loss("a list of revision {} resumes at revision {} and is no snapshot: {}", listed_at, revision,
+              why.message);
 }
 
 // Leaves time to read the page at the newest revision instead.

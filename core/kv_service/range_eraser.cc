@@ -20,7 +20,6 @@ rt::Task<Result<kv::WriteReply>> write_step(rt::Cx& cx, Router& router, kv::Comm
                                       [&](rt::Cx& task) { return router.write(task, std::move(command)); });
 }
 
-// For a ticket that may write the keys but not list them.
 rt::Task<Result<RangeErased>> erase_in_one_step(rt::Cx& cx, Router& router, kv::KeyRange range,
                                                 std::vector<kv::Op> guards) {
   kv::Command command;
@@ -39,10 +38,11 @@ rt::Task<Result<RangeErased>> erase_range(rt::Cx& cx, Router& router, kv::KeyRan
                                           std::vector<kv::Op> guards) {
   RangeErased erased;
   uint32_t step = kStepKeys;
-  for (bool more = true; more;) {
+  for (bool more = true, first = true; more;) {
     auto page = co_await module::run_step(cx, [&](rt::Cx& task) {
       return router.range(task, {.start = range.start, .end = range.end, .limit = step, .keys_only = true});
     });
+    // A ticket may write keys that it cannot list.
     if (!page && page.error().code == Code::PERMISSION_DENIED && erased.keys == 0) {
       co_return co_await erase_in_one_step(cx, router, std::move(range), std::move(guards));
     }
@@ -50,6 +50,12 @@ rt::Task<Result<RangeErased>> erase_range(rt::Cx& cx, Router& router, kv::KeyRan
     erased.revision = std::max(erased.revision, page->revision);
     if (page->entries.empty()) break;
     more = page->more;
+    if (std::exchange(first, false)) {
+      Result<RangeErased> all = co_await erase_in_one_step(cx, router, range, guards);
+      if (all) co_return all;
+      if (all.error().code != Code::LIMIT_EXCEEDED)
+        co_return std::unexpected(interrupted(erased, all.error()));
+    }
     const Bytes end = page->entries.back().key + '\0';
     kv::Command command;
     command.transaction.then = {

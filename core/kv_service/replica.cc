@@ -3,7 +3,9 @@
 #include <sched.h>
 
 #include "core/base/buggify.h"
+#include "core/base/limit_settings.h"
 #include "core/base/log.h"
+#include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/group/protocol.h"
 #include "core/module/steps/limits.h"
@@ -23,6 +25,12 @@ std::shared_ptr<raft::ApplyPool> apply_pool_of(Platform& platform) {
   const auto pool = std::make_shared<raft::ApplyPool>(platform.executor(), std::move(threads), workers);
   platform.apply_pool = pool;
   return pool;
+}
+
+// Whether the history has to give way.
+bool is_too_little(std::optional<uint64_t> room) {
+  constexpr uint64_t kHistoryFreeMib = 1024;
+  return room && *room <= limit_setting(LimitSetting::history_free_mib, kHistoryFreeMib) << 20U;
 }
 
 }  // namespace
@@ -90,7 +98,14 @@ bool Replica::forgets(const kv::Command& command) const {
   if (ASPEN_BUGGIFY("node-erasing-forgets")) return true;
   // Who wants to keep all can until nothing else helps.
   const std::optional<uint64_t> room = group_->driver().little_room();
-  return room && (*room == 0 || !options_.history.keeps_all());
+  return room && (*room == 0 || (is_too_little(room) && !options_.history.keeps_all()));
+}
+
+void Replica::explain_compaction(Error& error) const {
+  const raft::Driver& driver = group_->driver();
+  if (error.code == Code::COMPACTED &&
+      (is_too_little(driver.little_room()) || is_too_little(driver.core().followers_room(-1))))
+    error.message += " (history is short, because a member is low on disk space)";
 }
 
 Replica::History* Replica::history(TimeNs now) {
@@ -134,12 +149,17 @@ void Replica::keep_history(TimeNs now) {
   kept->with_little_room.sample(applied, now);
   kept->holds.sample(applied, now);
   std::optional<uint64_t> to = kept->usual.due(applied, compacted, now);
+  const bool low = is_too_little(driver().little_room());
   // Without patience, also a follower counts that the majority does not need.
-  const bool some_disk_is_low = driver().little_room() || driver().core().followers_room(/*patience=*/-1);
+  const bool some_disk_is_low = low || is_too_little(driver().core().followers_room(/*patience=*/-1));
   // That follower may need a snapshot beside its old state, which would not fit this disk either.
   const bool too_large_to_copy = some_disk_is_low && machine_->little_room(machine_->store().stored_bytes());
-  if (!to && (driver().little_room() || too_large_to_copy))
+  if (!to && (low || too_large_to_copy)) {
     to = kept->with_little_room.due(applied, compacted, now);
+    if (to && !std::exchange(history_is_short_, true))
+      report_loss("a member is low on disk space, so a store keeps only 10 s of history; free some space");
+  }
+  if (!some_disk_is_low) history_is_short_ = false;
   if (to && !kept->ignores_holds && (!some_disk_is_low || ASPEN_MUTANT("node-branch-holds-a-full-disk"))) {
     to = std::min(*to, kept->holds.compactable(applied, now));
     if (*to <= compacted) return;
@@ -184,7 +204,7 @@ void Replica::take_steps() {
   kv::Command step{.kind = kv::Command::Kind::quota_step,
                    .rows_max = ASPEN_BUGGIFY("node-step-small") ? 1u : 0u};
   if (!machine_->counting_quotas()) {
-    if (machine_->indexes().working() == nullptr) return;
+    if (machine_->indexes().working(machine_->cluster_version()) == nullptr) return;
     step.kind = kv::Command::Kind::index_step;
   }
   stepping_ = true;

@@ -58,6 +58,8 @@ class Replica {
   Result<> hold_history(uint64_t revision, TimeNs now);
   // Whether the command, if it is proposed now, should say that it forgets.
   bool forgets(const kv::Command& command) const;
+  // Adds the cause to a COMPACTED, if it may be a disk.
+  void explain_compaction(Error& error) const;
 
   // Likewise, its Command::objects_bytes_max. Errors: as ClusterVersion::require.
   Result<uint64_t> objects_bytes_max(const kv::Command& command);
@@ -100,7 +102,8 @@ class Replica {
   // Null unless this member leads.
   History* history(TimeNs now);
   std::optional<History> history_;
-  bool compacting_ = false;        // one was proposed and is not answered yet
+  bool compacting_ = false;  // one was proposed and is not answered yet
+  bool history_is_short_ = false;
   uint64_t saved_compaction_ = 0;  // while there was little room on the disk
   bool stepping_ = false;          // likewise a step of an index or a quota
   uint64_t objects_bytes_ = 0;

@@ -17,8 +17,10 @@ ReplicaLeases::ReplicaLeases(rt::Executor& executor, raft::Driver& driver, kv::S
       may_checkpoint_(std::move(may_checkpoint)),
       keeper_(*this, keyspace == kv::Keyspace::system) {
   auto listener = [this](const std::vector<kv::StateMachine::LeaseNews>& news) {
-    for (const auto& [id, ttl] : news) {
-      if (ttl == 0) {
+    for (const auto& [id, ttl, ends] : news) {
+      if (ends) {
+        keeper_.granted_by_put({id, *ends});
+      } else if (ttl == 0) {
         keeper_.removed(id);
       } else {
         keeper_.granted(id, ttl, now());
@@ -56,7 +58,8 @@ std::optional<raft::Term> ReplicaLeases::reign() const {
 // One scan at the beginning of a reign.
 std::vector<kv::LeaseClock::Lease> ReplicaLeases::leases() const {
   std::vector<kv::LeaseClock::Lease> leases;
-  auto found = machine_.leases(0, limits::kLeasesMax, keyspace_);
+  auto found = kv::list_leases(machine_.store(), machine_.generation(keyspace_), kv::layout::RowKind::lease,
+                               0, limits::kLeasesMax);
   if (!found) {
     driver_.storage_failed(found.error());
     return leases;
@@ -68,6 +71,21 @@ std::vector<kv::LeaseClock::Lease> ReplicaLeases::leases() const {
     leases.push_back({lease.id, ttl, lease.ends});
   }
   return leases;
+}
+
+std::optional<kv::Lease> ReplicaLeases::find(kv::LeaseId id) const {
+  Result<kv::Lease> lease = machine_.lease(id, keyspace_);
+  if (lease) return *std::move(lease);
+  if (lease.error().code != Code::NOT_FOUND) driver_.storage_failed(lease.error());
+  return std::nullopt;
+}
+
+kv::DueLeases ReplicaLeases::due_put_leases(kv::LeaseEnd from, DurationNs time) const {
+  constexpr size_t kBatch = 512;  // applying more would hold up the engine
+  Result<kv::DueLeases> due =
+      kv::due_leases(machine_.store(), machine_.generation(keyspace_), from, time, kBatch);
+  if (!due) driver_.storage_failed(due.error());
+  return std::move(due).value_or(kv::DueLeases());
 }
 
 void ReplicaLeases::expire(std::vector<kv::LeaseId> ids, Proposed done) {

@@ -25,12 +25,15 @@ class ReplicaLeases final : LeaseHost {
   void confirm(Confirmed ready) override;
   void keep_alive(std::vector<kv::LeaseId> ids, LeaseKeeper::Kept done);
   Result<DurationNs> remaining(kv::LeaseId id) { return keeper_.remaining(id, now()); }
+  Result<> stamp(kv::Command& command) { return keeper_.stamp(command, now()); }
 
  private:
   std::optional<raft::Term> reign() const override;
   raft::Index applied() const override { return machine_.applied(); }
   raft::Index last_index() const override { return driver_.core().last_index(); }
   std::vector<kv::LeaseClock::Lease> leases() const override;
+  std::optional<kv::Lease> find(kv::LeaseId id) const override;
+  kv::DueLeases due_put_leases(kv::LeaseEnd from, DurationNs time) const override;
   void expire(std::vector<kv::LeaseId> ids, Proposed done) override;
   DurationNs lease_time() const override;
   bool may_checkpoint() override { return may_checkpoint_(); }

@@ -4,6 +4,7 @@
 
 #include "core/base/buggify.h"
 #include "core/base/log.h"
+#include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/kv/extension.h"
 #include "core/module/disk.h"
@@ -289,6 +290,8 @@ rt::Task<Response> Router::ask(rt::Cx& cx, const NodeId& node, const Request& re
   uint64_t id = next_id_++;
   if (auto queued = peer.streams.send(traffic, id, request, cx.deadline(), reply); !queued)
     co_return unsent(queued.error());
+  // follow_members() goes on to another member by itself.
+  if (request.kind != RequestKind::members || patience == kNoPatience) asked_.notify_all();
   rt::Timer timer(executor_, [&] {
     if (reply.has_value()) return;
     peer.streams.give_up(id);
@@ -539,11 +542,40 @@ rt::Task<Result<kv::IndexList>> Router::indexes(rt::Cx& cx) {
 }
 
 rt::Task<Result<kv::WriteReply>> Router::write(rt::Cx& cx, kv::Command command) {
+  if (command.expires) return write_expiring(cx, std::move(command));
   if (pin_writer != nullptr && pin_writer->takes(command)) return pin_writer->write(cx, std::move(command));
   return in_session(cx, std::move(command), kv::decode_write_reply);
 }
 
+// An older cluster needs a grant first.
+rt::Task<Result<kv::WriteReply>> Router::write_expiring(rt::Cx& cx, kv::Command command) {
+  using Kind = kv::Command::Kind;
+  Result<kv::WriteReply> reply = co_await in_session(cx, command, kv::decode_write_reply);
+  if (reply) reply->lease = reply->revision;
+  if (reply || reply.error().code != Code::UNSUPPORTED) co_return reply;
+  const auto granted = co_await run(cx, {.kind = Kind::lease_grant, .ttl = command.ttl, .for_put = true});
+  if (!granted) co_return std::unexpected(Error(granted.error().code, Applied::NO, granted.error().message));
+  command.expires = false;
+  command.transaction.then.front().lease = granted->result;
+  reply = co_await in_session(cx, std::move(command), kv::decode_write_reply);
+  if (reply) reply->lease = granted->result;
+  if (!reply && reply.error().applied == Applied::NO)
+    (void)co_await run(cx, {.kind = Kind::lease_revoke, .leases = {granted->result}});  // it expires anyway
+  co_return reply;
+}
+
 rt::Task<Result<kv::DoneReply>> Router::run(rt::Cx& cx, kv::Command command) {
+  if (command.keeps_covers && command.bytes_max != 0) {
+    ASPEN_CO_TRY(const QuotaList list, co_await quotas(cx));
+    const auto quota = std::ranges::find(list.quotas, command.prefix, &kv::Quota::prefix);
+    // Until here, `covers_all` says whether the program's defaults keep the coverage.
+    const bool covered_all = quota != list.quotas.end() && quota->other;
+    if (covered_all && !command.covers_all)
+      report_loss(
+          "without `covers`, the quota of \"{}\" stops counting all data; set it again with covers=all",
+          command.prefix);
+    command.covers_all &= covered_all;
+  }
   if (command.for_put) {
     Result<kv::DoneReply> granted = co_await in_session(cx, command, kv::decode_done_reply);
     if (granted || granted.error().code != Code::UNSUPPORTED) co_return granted;
@@ -639,7 +671,9 @@ rt::Task<Result<>> Router::look_for_leader(rt::Cx& cx, NodeId silent) {
 }
 
 rt::Task<Result<>> Router::watch_leader(rt::Cx& cx) {
+  const auto owes_answer = [](const auto& peer) { return peer.second.streams.silent_since() != kNever; };
   for (;;) {
+    if (std::ranges::none_of(peers_, owes_answer)) ASPEN_CO_CHECK(co_await asked_.wait(cx));
     ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kSuspectPeriod)));
     if (!leader_ || *leader_ == self_) continue;
     auto it = peers_.find(*leader_);

@@ -37,6 +37,7 @@
 #include "core/module/schema.h"
 #include "core/net/endpoint.h"
 #include "core/rt/event.h"
+#include "core/rt/notify.h"
 #include "core/rt/oneshot.h"
 #include "core/rt/retry_gate.h"
 
@@ -137,6 +138,7 @@ class Router final : public MemberAccess {
     std::vector<rt::Oneshot<Result<>>*> connecting;  // calls that wait for the stream
   };
 
+  rt::Task<Result<kv::WriteReply>> write_expiring(rt::Cx& cx, kv::Command command);
   template <typename Reply>
   rt::Task<Result<Reply>> in_session(rt::Cx& cx, kv::Command command, Result<Reply> (*decode)(BytesView));
   rt::Task<Result<Bytes>> route(rt::Cx& cx, Request request, bool& maybe_applied,
@@ -178,6 +180,7 @@ class Router final : public MemberAccess {
   std::vector<rt::Oneshot<Result<>>*> racing_;
   std::optional<NodeId> leader_;
   uint64_t next_id_ = 1;
+  rt::Notify asked_;  // wakes watch_leader()
   WriteSessions sessions_{executor_, std::bind_front(&Router::open_session, this)};
   rt::RetryGate retries_{executor_};
   rt::RetryGate full_disk_retries_{executor_};

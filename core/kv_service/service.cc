@@ -4,6 +4,7 @@
 
 #include "core/base/buggify.h"
 #include "core/base/mutant.h"
+#include "core/kv/index_limits.h"
 #include "core/kv/limits.h"
 #include "core/kv/quota_limits.h"
 #include "core/kv_service/growth.h"
@@ -120,6 +121,7 @@ Response Service::elsewhere(const Error& stopped) {
 // A replica that cannot read its own state stops, so that another answers and this one is repaired. Not if
 // the majority needs it: the same read would then stop one replica after the other.
 Response Service::of_read(Result<Bytes> reply) {
+  if (!reply) replica_.explain_compaction(reply.error());
   if (reply || (reply.error().code != Code::CORRUPT && reply.error().code != Code::IO))
     return {std::move(reply), std::nullopt};
   const raft::Status status = replica_.driver().core().status();
@@ -202,6 +204,16 @@ void Service::handle(const Caller& caller, Request request, Respond respond, con
 
 Result<> Service::attribute(const Caller& caller, kv::Command& command) {
   using Kind = kv::Command::Kind;
+  if (command.expires) {
+    command.prefix.clear();
+    command.share = caller.ticket->share;
+    ASPEN_CHECK(LeaseService::restrict(lease_scope(caller, command), command));
+    return replica_.leases(command.keyspace).stamp(command);
+  }
+  // A sole member raises the version only on demand.
+  if (command.kind == Kind::index_create && !replica_.driver().replacing() &&
+      replica_.machine().indexes().size() >= limits::kCutIndexesOfKeyMax)
+    (void)replica_.version().require(kv::kClusterVersionWholeIndexes);
   if (command.kind == Kind::lease_grant || command.kind == Kind::lease_revoke) {
     const LeaseService::Scope scope = lease_scope(caller, command);
     if (kv::is_step_lease(command.prefix, command.keyspace))
@@ -252,7 +264,7 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
     const Result<uint32_t> version = coord::version_with_steps(replica_.schema(), *decoded);
     valid = version ? replica_.version().require(*version, *decoded) : std::unexpected(version.error());
   }
-  if (valid && decoded->kind != kv::Command::Kind::write) {
+  if (valid && (decoded->kind != kv::Command::Kind::write || decoded->expires)) {
     valid = attribute(caller, *decoded);
     command = kv::encode(*decoded);
   }
@@ -657,7 +669,12 @@ Result<kv::IndexScanReply> Service::scan(const Caller& caller, const kv::IndexSc
   if (index != nullptr && !ASPEN_MUTANT("node-index-scope-ignored")) {
     ASPEN_CHECK(caller.ticket->require(crypto::Permission::kv_read, index->prefix));
   }
-  return replica_.machine().scan(request, marks_max, rows);
+  Result<kv::IndexScanReply> reply = replica_.machine().scan(request, marks_max, rows);
+  if (index != nullptr && index->cut_from && replica_.machine().indexes().wants_whole()) {
+    const Result<> raised = replica_.version().require(kv::kClusterVersionWholeIndexes);
+    if (!reply && !raised && raised.error().code == Code::UNAVAILABLE) return std::unexpected(raised.error());
+  }
+  return reply;
 }
 
 Bytes Service::indexes(const Caller& caller) const {

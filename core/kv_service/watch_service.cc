@@ -258,6 +258,7 @@ void WatchService::flush() {
     auto found = routes_.find(output.watcher);
     if (found == routes_.end()) continue;
     const bool ended = output.kind == kv::WatchOutput::Kind::ended;
+    if (output.error) replica_.explain_compaction(*output.error);
     if (found->second.peer) {
       std::shared_ptr<Peer> peer = found->second.peer;
       const uint64_t id = found->second.id;

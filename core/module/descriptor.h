@@ -32,6 +32,9 @@ struct Limit {
   uint64_t most = 0;
   std::string_view gauge = {};  // a key of the module's status()
   std::optional<Area> area = {};
+  uint64_t (*setting)() = nullptr;  // in place of `most`
+
+  uint64_t value() const { return setting != nullptr ? setting() : most; }
 };
 
 // A view of a constant array, whose type may be incomplete here.

@@ -66,15 +66,19 @@ bool step_adds_data(const Schema& schema, const Step& step) {
   return kind == nullptr || kind->rules.adds_data == nullptr || kind->rules.adds_data(step);
 }
 
-Result<> check_stored_bytes(const Schema& schema, Object::Stored stored, const Step& step,
+Result<> check_stored_bytes(const Schema& schema, const Object& object, const Step& step,
                             const kv::StepContext& context) {
+  const Object::Stored stored = object.grown_to();
+  const uint64_t capacity = object.capacity();
   const uint64_t all_max = context.objects_bytes_max;
   // A job kind limits its backlog itself, and its finished jobs by the space that is left.
   const bool has_own_limits =
       step.kind == Kind::job_board && context.cluster_version >= kv::kClusterVersionAgeing;
-  if (stored.own > kObjectBytesMax && !has_own_limits && step_adds_data(schema, step)) {
-    return fail(Code::LIMIT_EXCEEDED, "{} is full: one object stores at most {} GiB; remove items from it",
-                describe(step.kind, step.name), kObjectBytesMax >> 30U);
+  const uint64_t own_max = grown_limit(kObjectBytesMax, capacity);
+  if (stored.own > own_max && !has_own_limits && step_adds_data(schema, step)) {
+    return fail(Code::LIMIT_EXCEEDED, "{} is full: one object stores at most {} GiB; remove items from it{}",
+                describe(step.kind, step.name), own_max >> 30U,
+                capacity != 0 ? ", or raise the members' --object-capacity" : "");
   }
   const uint64_t most = all_max != 0 ? all_max : kAllObjectsBytesMax;
   if (stored.all <= most || step.action != Step::Action::apply) return {};
@@ -94,7 +98,7 @@ Result<Bytes> run_client_step(const Schema& schema, kv::StepContext& context, co
   ASPEN_CHECK(object.load(step.kind));
   ASPEN_TRY(const StepReply reply, evaluate_step(schema, object, step));
   ASPEN_CHECK(object.save());
-  ASPEN_CHECK(check_stored_bytes(schema, object.grown_to(), step, context));
+  ASPEN_CHECK(check_stored_bytes(schema, object, step, context));
   if (step.action == Step::Action::apply && context.revision.quotas().cover_all()) {
     context.revision.refuse_growth(step_adds_data(schema, step) ? kv::Refusal::at_limit
                                                                 : kv::Refusal::beyond_reserve);

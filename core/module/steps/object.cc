@@ -105,6 +105,11 @@ Result<std::optional<Object::Space>> Object::space() {
                context_.objects_bytes_max};
 }
 
+uint64_t Object::capacity() const {
+  if (cluster_version() < kv::kClusterVersionKeptWork) return 0;
+  return context_.objects_bytes_max != 0 ? context_.objects_bytes_max : kUnstatedCapacity;
+}
+
 void Object::signal(Bytes key) {
   context_.signals.push_back(std::move(key));
 }

@@ -30,6 +30,8 @@ class Object {
   uint64_t index() const;
   // A released step may gain an effect only from a version that its release lacks.
   uint32_t cluster_version() const;
+  // For grown_limit(); 0 while the cluster version keeps the limits fixed.
+  uint64_t capacity() const;
 
   // Empty for a new object. Keep it small: it is rewritten with every change.
   Bytes& state() { return header_.state; }
