@@ -3,6 +3,7 @@
 
 #include "core/modules/channel/inbox.h"
 #include "core/modules/channel/outbox.h"
+#include "core/modules/channel/retained.h"
 #include "core/modules/channel/value.h"
 
 namespace aspen::channel {
@@ -37,6 +38,20 @@ void fuzz_outbox(const Ack& ack) {
   if (!codec::decode<Batch>(outbox.take_frame(), "output") || outbox.has_unsent()) std::abort();
 }
 
+void fuzz_retained(const Page& page) {
+  PolicyTable policies;
+  policies.assign({{.pattern = ">", .retain = 2}});
+  Retained retained(policies, 4 * kMessageOverheadBytes);
+  for (const KeptMessage& one : page.messages) retained.adopt(one);
+  for (const Sighting& seen : page.replaced) {
+    retained.backdate(seen);
+    retained.note_replaced(seen);
+  }
+  for (const Cut& cut : page.cuts) retained.adopt_cut(cut);
+  retained.on_policies_changed();
+  if (retained.find(">", [](const std::string&) { return true; }).messages.size() > 4) std::abort();
+}
+
 }  // namespace
 }  // namespace aspen::channel
 
@@ -47,6 +62,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (!codec::refused_or_canonical<WireMessage>(bytes)) std::abort();
   if (const auto batch = codec::decode<Batch>(bytes, "input")) fuzz_inbox(*batch);
   if (const auto ack = codec::decode<Ack>(bytes, "input")) fuzz_outbox(*ack);
+  if (const auto page = codec::decode<Page>(bytes, "input")) fuzz_retained(*page);
   if (const auto json = cbor_to_json(bytes); json && !json_to_cbor(*json)) std::abort();
   return 0;
 }

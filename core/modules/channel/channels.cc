@@ -1,6 +1,6 @@
 #include "core/modules/channel/channels.h"
 
-#include "core/modules/channel/keeper.h"
+#include "core/modules/channel/handover.h"
 #include "core/modules/channel/publisher.h"
 #include "core/modules/channel/rejoin_period.h"
 
@@ -28,6 +28,7 @@ class ChannelModule final : public Channels {
         publisher_(context, mesh, policies_),
         subscriber_(context, mesh, policies_),
         keeper_(context, mesh, policies_, subscriber_),
+        handover_(context, mesh, policies_, subscriber_, keeper_),
         rejoin_(context, mesh) {
     mesh.listen([this](const mesh::Change& change) {
       policies_.on_change(change);
@@ -38,22 +39,30 @@ class ChannelModule final : public Channels {
 
   std::vector<net::Subprotocol> subprotocols() override {
     return {{.id = module::kChannel,
+             .version_max = kPagesVersion,
              .required_roles = crypto::kRoleClient,
              .on_stream = [this](net::Stream& stream) { accept(stream); },
              .on_datagram = [this](net::Connection& from,
                                    BytesView datagram) { subscriber_.on_datagram(from, datagram); }}};
   }
-  rt::Task<Result<>> start(rt::Cx& /*cx*/) override {
+  rt::Task<Result<>> start(rt::Cx& cx) override {
     if (role_.restarted) ASPEN_CO_CHECK(rejoin_.begin());
-    co_return role_.member ? keeper_.start() : Result<>();
+    if (role_.member) ASPEN_CO_CHECK(keeper_.start());
+    if (role_.member && !role_.embedded) co_return co_await handover_.start(cx);
+    co_return Result<>();
   }
+  rt::Task<Result<>> prepare_stop(rt::Cx& cx) override {
+    return role_.embedded ? Channels::prepare_stop(cx) : handover_.leave(cx);
+  }
+  module::Custodian* custodian() override { return &handover_; }
   rt::Task<Result<>> stop(rt::Cx& cx) override {
     rejoin_.end();
     subscriber_.stop();
     return publisher_.stop(cx);
   }
   module::Counters status() const override {
-    module::Counters counters{{"retained", keeper_.size()}};
+    module::Counters counters;
+    keeper_.retained().add_status(counters);
     publisher_.add_status(counters);
     subscriber_.add_status(counters);
     return counters;
@@ -93,6 +102,9 @@ class ChannelModule final : public Channels {
   }
   module::Ordered<> acknowledge(uint64_t subscription) override {
     return module::ready<void>(subscriber_.acknowledge(subscription));
+  }
+  module::Ordered<> nack(uint64_t subscription, bool give_up) override {
+    return module::ready<void>(subscriber_.nack(subscription, give_up));
   }
   module::Ordered<Statistics> statistics(uint64_t subscription) override {
     return module::ready<Statistics>(subscriber_.statistics(subscription));
@@ -176,7 +188,10 @@ class ChannelModule final : public Channels {
   Result<> serve(net::Stream& stream, const Bytes& frame) {
     ASPEN_TRY(const FirstFrame first, codec::decode<FirstFrame>(frame, "first channel frame"));
     if (const auto* open = std::get_if<Open>(&first)) return subscriber_.accept(stream, *open);
-    if (const auto* request = std::get_if<HistoryRequest>(&first)) return keeper_.accept(stream, *request);
+    if (const auto* request = std::get_if<HistoryRequest>(&first))
+      return keeper_.accept(stream, {*request}, /*paged=*/false);
+    if (const auto* request = std::get_if<PagesRequest>(&first))
+      return keeper_.accept(stream, *request, /*paged=*/true);
     const uint64_t subscription = std::get<TailRequest>(first).subscription;
     ASPEN_CHECK(stream.send(codec::encode(publisher_.tail(stream.connection().peer(), subscription))));
     stream.finish();
@@ -190,6 +205,7 @@ class ChannelModule final : public Channels {
   Publisher publisher_;
   Subscriber subscriber_;
   Keeper keeper_;
+  Handover handover_;
   RejoinPeriod rejoin_;
 };
 

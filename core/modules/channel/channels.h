@@ -14,6 +14,7 @@ namespace aspen::channel {
 struct Role {
   bool member = false;     // it retains messages for late joiners
   bool restarted = false;  // a member that may have forgotten running subscribers
+  bool embedded = false;
 };
 
 class Channels : public module::Module {
@@ -55,6 +56,9 @@ class Channels : public module::Module {
   // In a reliable group, acknowledges the messages that were read. next() does so too. In any subscription it
   // restarts kFreezeTime.
   virtual module::Ordered<> acknowledge(uint64_t subscription) = 0;
+  // In a reliable group, has the next read return the last batch again, after a delay. With `give_up`, or
+  // after the last attempt, reports its loss instead. Errors: INVALID_ARGUMENT (another subscription).
+  virtual module::Ordered<> nack(uint64_t subscription, bool give_up) = 0;
   virtual module::Ordered<Statistics> statistics(uint64_t subscription) = 0;
   // Completes once next(), called by another task, has returned or counted as missed all that live publishers
   // had queued for the subscription before this call. Errors: NOT_FOUND (it is closed).

@@ -254,6 +254,78 @@ TEST_F(ChannelsTest, PoliciesAndRetainedMessagesOutliveThePublisherAndTheQuorum)
   EXPECT_THAT(read(app, id.value(), 2), ElementsAre("3", "4"));
 }
 
+TEST_F(ChannelsTest, RetainedMessagesOfManyPagesOutliveARollingRestart) {
+  auto members = cluster(3);
+  TestNode user = client();
+  ASSERT_TRUE(user.with<Channels>(
+      [](Channels& channels, rt::Cx& cx) { return channels.set_policy(cx, "kept", {.retain = 3000}); }));
+  std::vector<Bytes> data = numbers(3000);
+  for (Bytes& one : data) one.resize(4500);
+  ASSERT_TRUE(publish(user, "kept", data));
+  ASSERT_TRUE(flush(user));
+  for (TestNode& member : members) {
+    member.close();
+    reopen(member);
+  }
+  const auto id = members[2].with<Channels, uint64_t>(
+      [](Channels& channels, rt::Cx& cx) { return channels.subscribe_with(cx, "kept", {}); });
+  EXPECT_TRUE(read(members[2], id.value(), data.size()) == data);
+}
+
+TEST_F(ChannelsTest, ARefusedMessageIsRetriedThenPassedOnAndAtLastFailsTheFlush) {
+  TestNode node = embedded();
+  const auto join = [&] {
+    const SubscribeOptions options{.group = "g", .delivery = DeliveryClass::reliable, .attempts_max = 2};
+    return node
+        .with<Channels, uint64_t>(
+            [&](Channels& channels, rt::Cx& cx) { return channels.subscribe_with(cx, "a", options); })
+        .value();
+  };
+  const auto nack = [&](uint64_t id) {
+    return start(node, [id](Channels& channels) { return channels.nack(id, false); }).get();
+  };
+  const auto flush_handled = [&] {
+    return start(node, [](Channels& channels) { return channels.flush_with(true); }).get();
+  };
+  const uint64_t first = join();
+  EXPECT_THAT(error_of(nack(first)), HasSubstr("no message is unacknowledged"));
+  ASSERT_TRUE(publish(node, "a", {"x"}));
+  EXPECT_THAT(read(node, first, 1), ElementsAre("x"));
+  ASSERT_TRUE(nack(first));
+  ASSERT_TRUE(node.with<Channels>([&](Channels& channels, rt::Cx& cx) { return channels.drain(cx, first); }));
+  EXPECT_TRUE(next(node, first, 1).value().empty());
+  const uint64_t second = join();
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    EXPECT_EQ(next(node, second, 1).value().at(0).kind, MessageKind::redelivered);
+    ASSERT_TRUE(nack(second));
+  }
+  EXPECT_THAT(error_of(flush_handled()), HasSubstr("after their last attempt"));
+  EXPECT_TRUE(flush_handled());
+  EXPECT_EQ(counter(node, "given_up_total"), 1u);
+}
+
+TEST_F(ChannelsTest, ADrainingMemberRetriesOnlyAfterTheMessagesThatNobodyElseCanGet) {
+  auto members = cluster(1);
+  TestNode& node = members[0];
+  const SubscribeOptions reliable{.group = "g", .delivery = DeliveryClass::reliable};
+  const auto join = [&](Channels& channels, rt::Cx& cx) {
+    return channels.subscribe_with(cx, "a", reliable);
+  };
+  const uint64_t id = node.with<Channels, uint64_t>(join).value();
+  TestNode writer = client();
+  ASSERT_TRUE(publish(writer, "a", numbers(3)));
+  writer.close();
+  const auto has_left = [](mesh::Mesh& mesh, rt::Cx&) -> rt::Task<Result<bool>> {
+    co_return mesh.providers(mesh::OfferKind::publication, "").empty();
+  };
+  ASSERT_TRUE(eventually([&] { return node.with<mesh::Mesh, bool>(has_left).value(); }));
+  EXPECT_THAT(read(node, id, 1), ElementsAre("0"));
+  ASSERT_TRUE(start(node, [id](Channels& channels) { return channels.nack(id, false); }).get());
+  ASSERT_TRUE(node.with<Channels>([&](Channels& channels, rt::Cx& cx) { return channels.drain(cx, id); }));
+  for (const char* data : {"1", "2", "0"}) EXPECT_EQ(next(node, id, 1).value().at(0).data, data);
+  EXPECT_TRUE(next(node, id, 1).value().empty());
+}
+
 TEST_F(ChannelsTest, APublisherSendsNothingOutOfItsSubnet) {
   auto members = cluster(1);
   ASSERT_TRUE(members[0].with<Channels>(
@@ -332,6 +404,31 @@ TEST_F(ChannelsTest, ASubscriberChecksWhatAPublisherSends) {
   EXPECT_THAT(error_of(closed), HasSubstr("PROTOCOL"));
   EXPECT_THAT(read(node, id, 1), ElementsAre("app/a"));
   EXPECT_EQ(counter(node, "refused"), 4u);
+}
+
+TEST_F(ChannelsTest, APublisherThatMayBeForgottenGetsCredit) {
+  TestNode node = embedded();
+  const uint64_t id = subscribe(node, "a").value();
+  ASSERT_TRUE(publish(node, "a", {""}));
+  const uint64_t session = next(node, id, 1).value().at(0).session;
+  // Each session of a mock publisher makes the one before it absent.
+  std::optional<Ack> ack;
+  ASSERT_TRUE(node.with<Channels>([&](Channels& channels, rt::Cx& cx) -> rt::Task<Result<>> {
+    const crypto::KeyPair key = crypto::KeyPair::from_seed({});
+    const module::Identity identity{key, {}, {}, {.roles = crypto::kRoleClient, .scope = ""}};
+    module::Loopback connection(cx.executor(), identity, channels.subprotocols());
+    for (uint64_t own = 0; own <= kAbsentPublishersMax + 1 && !cx.cancelled(); ++own) {
+      ack.reset();
+      net::Stream& stream = *connection.open_stream(module::kChannel).value();
+      stream.on_frame([&](const Bytes& frame) { ack = codec::decode<Ack>(frame, "ack").value(); });
+      EXPECT_TRUE(stream.send(codec::encode(Open{own, session})));
+      while (!ack && !cx.cancelled()) EXPECT_TRUE(co_await cx.sleep(kMicrosecond));
+    }
+    connection.shut_down();
+    co_return cx.checkpoint();
+  }));
+  ASSERT_EQ(ack.value().receipts.size(), 2u);  // the first is the keeper's
+  EXPECT_EQ(ack.value().receipts[1].credit, kWindowBytes);
 }
 
 TEST_F(ChannelsTest, ABarrierWaitsUntilEarlierMessagesAreRead) {

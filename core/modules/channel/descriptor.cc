@@ -23,6 +23,7 @@ constexpr module::Metric kMetrics[] = {
     {"channels_published_total", "Messages that this node published."},
     {"channels_delivered_total", "Messages delivered to this node's subscriptions."},
     {"channels_missed_total", "Messages that this node's subscriptions lost."},
+    {"channels_given_up_total", "Messages that reliable queue groups here dropped after their last attempt."},
     {"channels_refused_total", "Incoming messages that this node refused."},
     {"channels_sent_total", "Messages published, by channel."},
     {"channels_received_total", "Messages received, by channel."},
@@ -44,12 +45,15 @@ constexpr module::Metric kMetrics[] = {
 
 constexpr module::Limit kLimits[] = {
     {"channel_policies", "channel policies", "remove some", kPoliciesMax, {}, module::Area::channel_policy},
+    {"retained_bytes", "retained bytes of a channel policy",
+     "raise retained_mib in the members' ASPEN_LIMITS, or retain less"},
 };
 
 module::Made make_module(const module::Wiring& wiring) {
-  const bool reopened = wiring.node.reopened() && wiring.node.options().mode != node::Mode::embedded;
+  const bool embedded = wiring.node.options().mode == node::Mode::embedded;
+  const bool reopened = wiring.node.reopened() && !embedded;
   return Channels::make(wiring.context, wiring.get<mesh::Mesh>(),
-                        {wiring.node.holds_default_store(), reopened});
+                        {wiring.node.holds_default_store(), reopened, embedded});
 }
 
 }  // namespace

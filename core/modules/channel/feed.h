@@ -4,8 +4,10 @@
 #include <deque>
 #include <list>
 
+#include "core/base/loss.h"
 #include "core/modules/channel/pattern_trie.h"
 #include "core/modules/channel/payload.h"
+#include "core/modules/channel/vacancies.h"
 
 namespace aspen::channel {
 
@@ -42,6 +44,7 @@ struct Feed {
   bool has_rivals = false;  // other members, when it was last chosen
   uint64_t told = 0;        // the last position of which the node may know
   uint64_t reported = 0;    // the last one that a flush has reported as lost
+  uint64_t given_up = 0;    // the last one that the member has reported as failed
 
   // In the lossy class.
   uint64_t streamed = 0;  // the last position that went on the stream
@@ -69,13 +72,22 @@ struct Orphan {
 struct Feeds {
   PatternTrie<Feed*> routes;
   std::list<Orphan> orphans;
+  Vacancies vacancies;
   bool alone = false;    // the publisher reaches no member, so that all others look failed
   bool changed = false;  // since Router::rebalance
   // A reliable message was given up. The next flush fails with this.
   std::optional<Error> loss;
+  // The same for a flush that waits for acknowledgements.
+  std::optional<Error> unhandled_loss;
   uint64_t last_serial = 0;
   uint64_t dropped = 0;
   uint64_t disconnected = 0;
+
+  // Tells the program now, and through `pending` at its next flush.
+  static void lose(std::optional<Error>& pending, std::string what) {
+    report_loss("publishing: {}", what);
+    if (!pending) pending = Error(Code::UNAVAILABLE, Applied::MAYBE, std::move(what));
+  }
 };
 
 }  // namespace aspen::channel

@@ -347,6 +347,53 @@ TEST_F(FeedTest, AGroupsUnhandledMessagesWaitForTheNextMember) {
   EXPECT_TRUE(router_.flushed(3, Flush::handled, now_).value());
 }
 
+TEST_F(FeedTest, MessagesWaitWhileAGroupsOnlyMemberRestarts) {
+  const Terms member{.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"};
+  resubscribe(member);
+  set_state(mesh::State::left);
+  publish(2);
+  resubscribe(member);
+  publish(1);
+  exchange();
+  EXPECT_FALSE(router_.flushed(1, Flush::handled, now_).value());
+  EXPECT_EQ(inbox_.read(1, now_).at(0).sequence, 1u);
+  EXPECT_EQ(drain(), "2 read, 0 missed");
+}
+
+TEST_F(FeedTest, AGroupThatLeavesForGoodDelaysAndFailsNothing) {
+  resubscribe({.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"});
+  set_state(mesh::State::left);
+  for (int i = 0; i < 20; ++i) {
+    Publication large{"a", {Bytes(kMessageBytesMax, 'x')}};
+    ASSERT_TRUE(router_.try_publish(large, now_).value());
+  }
+  for (const uint64_t dropped : {5u, 20u}) {
+    EXPECT_EQ(expire(), dropped < 20);
+    EXPECT_TRUE(router_.flushed(20, Flush::handled, now_).value());
+    std::map<std::string, uint64_t> counters;
+    router_.add_status(counters, now_);
+    EXPECT_EQ(counters["dropped_total"], dropped);
+    now_ += kFailedWindowTime;
+  }
+}
+
+TEST_F(FeedTest, APostponedMessageStaysUnacknowledged) {
+  resubscribe({.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"});
+  publish(3);
+  exchange();
+  inbox_.read(1, now_);
+  inbox_.retry(now_);
+  inbox_.postpone();
+  EXPECT_EQ(inbox_.unacknowledged([](const Origin&) { return true; }), 3u);
+  EXPECT_EQ(drain(), "2 read, 0 missed");
+  inbox_.acknowledge();
+  EXPECT_EQ(inbox_.receipt({}, now_).handled, 0u);
+  inbox_.resume();
+  EXPECT_EQ(inbox_.read(1, now_).at(0).sequence, 1u);
+  inbox_.acknowledge();
+  EXPECT_EQ(inbox_.receipt({}, now_).handled, 3u);
+}
+
 TEST_F(FeedTest, AGroupGetsTheUnhandledValuesOfAClosedProducerWithAConsumerLimit) {
   const Terms member{.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"};
   resubscribe(member);
@@ -396,10 +443,11 @@ TEST(PolicyTable, TheMostSpecificPolicyBoundsWhatIsRetained) {
   table.assign({{.pattern = ">", .retain = 9}, {.pattern = "a/*", .retain = 2}, {.pattern = "a/b"}});
   EXPECT_EQ(table.find("a/*").pattern, "a/*");
   EXPECT_EQ(table.find("a/>").pattern, ">");
-  Retained retained(table);
-  for (const char* channel : {"a/b", "a/c", "a/c", "a/c"}) retained.add({channel, "x", {}});
-  for (int i = 0; i < 5; ++i) retained.add({"large", Bytes(kMessageBytesMax, 'x'), {}});
-  EXPECT_EQ(retained.find("a/>", [](const std::string&) { return true; }).size(), 2u);
+  Retained retained(table, 3 * kMessageBytesMax);
+  uint64_t sequence = 0;
+  for (const char* channel : {"a/b", "a/c", "a/c", "a/c"}) retained.add({channel, "x", {}, 0, ++sequence});
+  for (int i = 0; i < 5; ++i) retained.add({"large", Bytes(kMessageBytesMax, 'x'), {}, 0, ++sequence});
+  EXPECT_EQ(retained.find("a/>", [](const std::string&) { return true; }).messages.size(), 2u);
   EXPECT_EQ(retained.size(), 4u);
   table.assign({{.pattern = "a/*", .retain = 1}});
   retained.on_policies_changed();

@@ -1,7 +1,9 @@
 #include "core/modules/channel/inbox.h"
 
 #include "core/base/assert.h"
+#include "core/base/loss.h"
 #include "core/base/mutant.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::channel {
 
@@ -71,7 +73,15 @@ bool Inbox::repeats_stamp(const Payload& payload) {
       return true;
   }
   stamps_[key] = stamp.sequence;
-  if (stamps_.size() > kStampsMax) older_stamps_ = std::exchange(stamps_, {});
+  if (stamps_.size() <= kStampsMax) return false;
+  if (!older_stamps_.empty() && !terms_.keeper && !std::exchange(forgot_stamps_, true)) {
+    report_loss(
+        "a subscription gets the outputs of over {} daemons, as on {:?}; one that restarts after a quiet "
+        "time "
+        "can repeat its last outputs",
+        kStampsMax, payload.channel);
+  }
+  older_stamps_ = std::exchange(stamps_, {});
   return false;
 }
 
@@ -81,7 +91,9 @@ bool Inbox::was_retained(const Origin& origin, const Payload& payload) const {
   return through != retained_through_.end() && payload.sequence <= through->second;
 }
 
-void Inbox::prepend(std::vector<Message> retained) {
+void Inbox::prepend(std::vector<Message> retained, uint64_t cut) {
+  cut_ = cut;
+  totals_.missed += cut;
   for (Message& message : retained) {
     retained_through_[{{message.publisher, message.session}, message.channel}] = message.sequence;
     message.kind = MessageKind::retained;
@@ -177,6 +189,10 @@ void Inbox::begin_read(TimeNs now) {
 }
 
 std::vector<MessageView> Inbox::read(size_t count_max, TimeNs now) {
+  if (std::exchange(retry_at_, std::nullopt)) {
+    ++attempts_;
+    return held_;
+  }
   thawed_ |= frozen(now);
   const size_t count = count_max == 0 ? default_count_ : std::min(count_max, kReadCountMax);
   const size_t bytes_before = bytes_;
@@ -205,6 +221,11 @@ std::vector<MessageView> Inbox::read(size_t count_max, TimeNs now) {
     }
     mend_head(*source, arrival);
   }
+  if (!batch.empty()) batch.front().missed += std::exchange(cut_, 0);
+  if (terms_.redelivers()) {
+    held_ = batch;
+    attempts_ = 1;
+  }
   totals_.delivered += batch.size();
   for (const MessageView& message : batch) totals_.delivered_bytes += message.data.size();
   unreported_count_ += batch.size();
@@ -230,10 +251,54 @@ Receipt Inbox::receipt(const Origin& origin, TimeNs now) {
   } else if (terms_.redelivers()) {
     made.handled = source.items.empty() ? source.position : source.items.front().position - 1;
   }
+  if (const auto aside = postponed_positions_.find(origin); aside != postponed_positions_.end())
+    made.handled = std::min(made.handled, *aside->second.begin() - 1);
   return made;
 }
 
+void Inbox::retry(TimeNs now) {
+  retry_at_ = now + rt::Backoff(kRetryDelayMin, kRetryDelayMax).peek(attempts_ - 1);
+  for (MessageView& message : held_) {
+    message.kind = MessageKind::redelivered;
+    message.missed = 0;
+  }
+}
+
+void Inbox::postpone() {
+  if (!retry_at_) return;
+  for (const MessageView& message : held_) {
+    const Origin origin{message.publisher, message.session};
+    postponed_positions_[origin].insert(unhandled_.at(origin));
+  }
+  postponed_.emplace(*retry_at_,
+                     Postponed{std::exchange(held_, {}), std::exchange(unhandled_, {}), attempts_});
+  retry_at_.reset();
+}
+
+void Inbox::resume() {
+  if (postponed_.empty() || !held_.empty()) return;
+  auto first = postponed_.extract(postponed_.begin());
+  retry_at_ = first.key();
+  held_ = std::move(first.mapped().batch);
+  unhandled_ = std::move(first.mapped().unhandled);
+  attempts_ = first.mapped().attempts;
+  for (const auto& [origin, position] : unhandled_) {
+    std::multiset<uint64_t>& positions = postponed_positions_[origin];
+    positions.erase(position);
+    if (positions.empty()) postponed_positions_.erase(origin);
+  }
+}
+
+void Inbox::give_up() {
+  retry_at_.reset();
+  for (const auto& [origin, position] : unhandled_) {
+    if (knows(origin)) sources_.at(origin).given_up = position;
+  }
+}
+
 std::vector<Origin> Inbox::acknowledge() {
+  if (retry_at_) return {};
+  held_.clear();
   std::vector<Origin> origins;
   for (const auto& [origin, position] : std::exchange(unhandled_, {})) origins.push_back(origin);
   return origins;
@@ -247,11 +312,17 @@ std::vector<Origin> Inbox::close() {
   return origins;
 }
 
-std::vector<Origin> Inbox::unread_origins() const {
-  std::vector<Origin> origins;
-  origins.reserve(heads_.size());
-  for (const auto& [arrival, source] : heads_) origins.push_back(source->origin);
-  return origins;
+size_t Inbox::unread(const std::function<bool(const Origin&)>& counts) const {
+  size_t total = 0;
+  for (const auto& [arrival, source] : heads_) total += counts(source->origin) ? source->items.size() : 0;
+  return total;
+}
+
+size_t Inbox::unacknowledged(const std::function<bool(const Origin&)>& counts) const {
+  size_t total = unread(counts);
+  for (const MessageView& message : held_) total += counts({message.publisher, message.session}) ? 1 : 0;
+  for (const auto& [origin, positions] : postponed_positions_) total += counts(origin) ? positions.size() : 0;
+  return total;
 }
 
 bool Inbox::report_is_urgent() const {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <list>
 
 #include "core/modules/channel/payload.h"
@@ -29,7 +30,8 @@ class Inbox {
   Outcome receive(const Origin& origin, const Target& target, SharedPayload payload, TimeNs now,
                   Overflow overflow = Overflow::automatic);
   // Puts retained messages first. Live ones that are not newer are discarded. Requires: nothing was read.
-  void prepend(std::vector<Message> retained);
+  // `cut` more were not retained, which the next message reports.
+  void prepend(std::vector<Message> retained, uint64_t cut = 0);
   // The reader has finished its last batch and asks for the next; that sizes the default batch.
   void begin_read(TimeNs now);
   // `count_max` 0: the default.
@@ -38,6 +40,19 @@ class Inbox {
   void note_progress(TimeNs now);
   // In a reliable group, marks all that was read as handled. Returns the publishers that need a receipt.
   std::vector<Origin> acknowledge();
+  // In a reliable group, the last batch until it is acknowledged, and how often it was read.
+  const std::vector<MessageView>& held() const { return held_; }
+  uint32_t attempts() const { return attempts_; }
+  // The next read returns held() again, and should wait until retry_at(). Nothing is acknowledged meanwhile.
+  void retry(TimeNs now);
+  std::optional<TimeNs> retry_at() const { return retry_at_; }
+  // Sets a batch that waits for its retry aside, unacknowledged, so that later messages can be read.
+  void postpone();
+  // Unless a batch is held, takes back the postponed one that is due first.
+  void resume();
+  // Marks held() as failed. given_up() is the position of the last such batch, or 0.
+  void give_up();
+  uint64_t given_up(const Origin& origin) const { return knows(origin) ? sources_.at(origin).given_up : 0; }
   // Later receipts say so. Returns all publishers.
   std::vector<Origin> close();
 
@@ -53,12 +68,13 @@ class Inbox {
   // Drops the position. Unread messages stay.
   void forget(const Origin& origin);
 
-  // The publishers of the unread messages.
-  std::vector<Origin> unread_origins() const;
+  // These count the messages of some publishers. The unacknowledged ones include the unread.
+  size_t unread(const std::function<bool(const Origin&)>& counts) const;
+  size_t unacknowledged(const std::function<bool(const Origin&)>& counts) const;
   uint64_t arrivals() const { return arrivals_; }
   // Whether the first so many arrivals were read or dropped.
   bool has_read(uint64_t arrivals) const { return heads_.empty() || heads_.begin()->first > arrivals; }
-  bool empty() const { return heads_.empty() && retained_.empty(); }
+  bool empty() const { return heads_.empty() && retained_.empty() && !retry_at_; }
   size_t bytes() const { return bytes_; }
   bool disconnected() const { return state_ == ReaderState::disconnected; }
   uint64_t missed() const { return totals_.missed; }
@@ -81,6 +97,12 @@ class Inbox {
     bool forgotten = false;
     uint64_t missed = 0;  // since the last item
     PayloadArena arena = {};
+    uint64_t given_up = 0;
+  };
+  struct Postponed {
+    std::vector<MessageView> batch;
+    std::map<Origin, uint64_t> unhandled;
+    uint32_t attempts = 0;
   };
 
   bool frozen(TimeNs now) const { return !heads_.empty() && now - unread_since_ >= kFreezeTime; }
@@ -102,10 +124,18 @@ class Inbox {
   std::map<uint64_t, Source*> heads_;  // by the arrival of their first item
   std::set<Origin> short_of_credit_;
   std::map<Origin, uint64_t> unhandled_;  // the first position that was read and not acknowledged
+  std::vector<MessageView> held_;
+  uint32_t attempts_ = 0;
+  std::optional<TimeNs> retry_at_;
+  std::multimap<TimeNs, Postponed> postponed_;  // by the time of the retry
+  // For each postponed message, the position at which its batch begins.
+  std::map<Origin, std::multiset<uint64_t>> postponed_positions_;
+  uint64_t cut_ = 0;  // that no message has reported yet
   std::list<Message> retained_;
   std::map<std::pair<Origin, std::string>, uint64_t> retained_through_;  // sequences, by channel
   // The last sequence by daemon and life. When the first table is full, it replaces the second.
   std::map<std::pair<std::string, uint64_t>, uint64_t> stamps_, older_stamps_;
+  bool forgot_stamps_ = false;
   ReaderState state_ = ReaderState::reading;  // or closed, or disconnected
   Statistics totals_;
   size_t count_ = 0;

@@ -14,29 +14,32 @@ namespace aspen::channel {
 
 class Keeper {
  public:
-  Keeper(const module::Context& context, mesh::Mesh& mesh, PolicyStore& policies, Subscriber& subscriber)
-      : context_(context),
-        mesh_(mesh),
-        policies_(policies),
-        subscriber_(subscriber),
-        retained_(policies.table()) {}
+  Keeper(const module::Context& context, mesh::Mesh& mesh, PolicyStore& policies, Subscriber& subscriber);
 
   // Requires: the node has no subscription yet, because late joiners look for number 1.
   Result<> start();
   // Errors: UNSUPPORTED (not started), INVALID_ARGUMENT, PERMISSION_DENIED, OVERLOADED.
-  Result<> accept(net::Stream& stream, HistoryRequest request);
+  Result<> accept(net::Stream& stream, PagesRequest request, bool paged);
+  // Waits until it has stored what publishers have queued for it, or for kFreezeTime.
+  rt::Task<Result<>> catch_up(rt::Cx& cx);
   Retained& retained() { return retained_; }
-  size_t size() const { return retained_.size(); }
+  const Retained& retained() const { return retained_; }
+
+  bool copying = false;                                    // late joiners wait meanwhile (handover.h)
+  std::function<bool()> is_behind = [] { return false; };  // likewise, for at most kCopyWaitTime
 
  private:
   struct Call {
     net::Stream* stream;  // null once it has closed
-    HistoryRequest request;
+    PagesRequest request;
     Share share;
+    bool paged;
   };
 
   rt::Task<Result<>> collect(rt::Cx& cx);
   rt::Task<Result<>> answer(rt::Cx& cx, std::shared_ptr<Call> call);
+  Retained::Found find(const Call& call) const;
+  static rt::Task<Result<>> send_pages(rt::Cx& cx, const Call& call, Retained::Found found);
 
   module::Context context_;
   mesh::Mesh& mesh_;

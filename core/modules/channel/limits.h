@@ -62,8 +62,11 @@ inline constexpr DurationNs kDrainTime = 5 * kSecond;
 inline constexpr DurationNs kTailRepairTime = 200 * kMillisecond;
 
 // Reliable queue groups.
-inline constexpr size_t kUnhandledBytesMax = 256u << 20;  // kept for one member
-inline constexpr size_t kOrphanBytesMax = 64u << 20;      // kept while groups have no member
+inline constexpr size_t kUnhandledBytesMax = 256u << 20;          // kept for one member
+inline constexpr size_t kOrphanBytesMax = 64u << 20;              // kept while groups have no member
+inline constexpr uint32_t kAttemptsDefault = 5;                   // of a message at one member
+inline constexpr DurationNs kRetryDelayMin = 500 * kMillisecond;  // doubles with each attempt
+inline constexpr DurationNs kRetryDelayMax = 30 * kSecond;
 
 // Policies.
 inline constexpr size_t kPoliciesMax = 256;
@@ -72,9 +75,14 @@ inline constexpr DurationNs kPolicyQuorumTime = 300 * kMillisecond;  // then any
 inline constexpr DurationNs kPolicyReadTime = 3 * kSecond;           // then the node keeps its copy
 
 // Retained messages.
-inline constexpr size_t kRetainMax = 10'000;            // of one channel
-inline constexpr size_t kRetainedBytesMax = 12u << 20;  // of one policy, and for one late joiner
-inline constexpr size_t kHistoryCallsMax = 128;         // at one member; further callers retry
+inline constexpr size_t kRetainMax = 10'000;       // of one channel
+inline constexpr size_t kRetainedMibDefault = 64;  // of one policy
+inline constexpr size_t kCutChannelsMax = 65'536;  // further ones are counted under their policy's pattern
+inline constexpr size_t kHistoryBytesMax = 12u << 20;      // for a late joiner that takes no pages
+inline constexpr DurationNs kHistoryTime = 120 * kSecond;  // for sending all pages of one answer
+inline constexpr DurationNs kCopyWaitTime = 5 * kSecond;   // that a starting member waits for its own copy
+inline constexpr DurationNs kHandOverTime = 15 * kSecond;  // that a closing member waits for another's copy
+inline constexpr size_t kHistoryCallsMax = 128;            // at one member; further callers retry
 inline constexpr size_t kHistoryCallsPerNodeMax = 16;
 
 // Typed streams.

@@ -105,6 +105,7 @@ Outbox::LossyFrame next_lossy_frame(Feed& feed, size_t datagram_bytes) {
 }  // namespace
 
 void Outbox::add(const std::string& pattern, const Terms& terms, uint64_t start) {
+  if (terms.redelivers()) all_.vacancies.on_joined(terms.group);
   if (feeds_.contains(terms.subscription) || !check_pattern(pattern) || !allows(pattern)) return;
   Feed feed{.outbox = *this,
             .pattern = pattern,
@@ -114,8 +115,15 @@ void Outbox::add(const std::string& pattern, const Terms& terms, uint64_t start)
             .acknowledged = start,
             .credit = terms.window,
             .slots = terms.messages_max,
-            .reliable = terms.delivery == DeliveryClass::reliable};
+            .reliable = terms.delivery == DeliveryClass::reliable,
+            .given_up = start};
   all_.routes.insert(pattern, &feeds_.emplace(terms.subscription, std::move(feed)).first->second);
+}
+
+void Outbox::unroute(Feed& feed) {
+  all_.routes.erase(feed.pattern, &feed);
+  if (feed.terms.redelivers() && !expired_ && !ASPEN_MUTANT("channel-closed-group-is-forgotten"))
+    all_.vacancies.on_left(feed.terms.group, feed.pattern);
 }
 
 void Outbox::withdraw(uint64_t subscription, TimeNs now) {
@@ -123,7 +131,7 @@ void Outbox::withdraw(uint64_t subscription, TimeNs now) {
   if (found == feeds_.end()) return;
   Feed& feed = found->second;
   if (feed.queue.empty() && feed.unhandled.empty()) return remove(subscription);
-  all_.routes.erase(feed.pattern, &feed);
+  unroute(feed);
   withdrawn_.try_emplace(subscription, now);
 }
 
@@ -137,7 +145,7 @@ void Outbox::remove(uint64_t subscription) {
   if (feed.terms.redelivers()) release(subscription);
   all_.dropped += feed.queue.size();
   while (!feed.queue.empty()) erase(feed, 0, Outcome::closed);
-  all_.routes.erase(feed.pattern, &feed);
+  unroute(feed);
   all_.changed = true;
   ASPEN_TEST_ASSERT(feed.bytes == 0 && feed.sent == 0 && feed.unhandled.empty());
   ASPEN_TEST_ASSERT(std::ranges::none_of(unsent_, [&](const auto& one) { return one.second == &feed; }));
@@ -183,13 +191,13 @@ void Outbox::note_group_losses(uint64_t sequence) {
     const auto lost = std::ranges::count_if(feed.queue, [&](const Feed::Entry& entry) {
       return entry.position > feed.reported && entry.payload->sequence <= sequence;
     });
-    if (lost == 0 || all_.loss) continue;
+    if (lost == 0) continue;
     feed.reported = feed.position;
-    all_.loss = Error(Code::UNAVAILABLE, Applied::MAYBE,
-                      fmt::format("node {} of queue group {} stopped answering, and may lack {} message{}; a "
-                                  "reliable group would get them again",
-                                  node_.short_string(), quoted(feed.terms.group, module::kNameBytesMax), lost,
-                                  lost == 1 ? "" : "s"));
+    Feeds::lose(all_.loss,
+                fmt::format("node {} of queue group {} stopped answering, and may lack {} message{}; a "
+                            "reliable group would get them again",
+                            node_.short_string(), quoted(feed.terms.group, module::kNameBytesMax), lost,
+                            lost == 1 ? "" : "s"));
   }
 }
 
@@ -224,10 +232,9 @@ void Outbox::set_live(bool live, TimeNs now) {
 }
 
 void Outbox::note_loss(const Feed& feed, const char* why) {
-  if (!feed.reliable || all_.loss || expired_) return;
-  all_.loss = Error(Code::UNAVAILABLE, Applied::MAYBE,
-                    fmt::format("the reliable subscription to {} on node {} lost messages: {}",
-                                quoted(feed.pattern, module::kNameBytesMax), node_.short_string(), why));
+  if (!feed.reliable || expired_) return;
+  Feeds::lose(all_.loss, fmt::format("the reliable subscription to {} on node {} lost messages: {}",
+                                     quoted(feed.pattern, module::kNameBytesMax), node_.short_string(), why));
 }
 
 void Outbox::abandon(const char* why) {
@@ -272,12 +279,12 @@ void Outbox::push(Feed& feed, std::span<const SharedPayload> payloads, Overflow 
   if (!overrun && !expired_) return;
   const uint64_t dropped = feed.dropped_total;
   trim(feed, sheds(overflow) ? kWindowBytes : feed.terms.window, overflow >= Overflow::drop_newest);
-  if (feed.dropped_total == dropped || sheds(overflow) || feed.terms.keeper || all_.loss) return;
+  if (feed.dropped_total == dropped || sheds(overflow) || feed.terms.keeper) return;
   if (liveness_ != net::Liveness::unreachable || !seems_alive()) return;
-  all_.loss =
-      Error(Code::UNAVAILABLE, Applied::MAYBE,
-            fmt::format("the subscription to {} on node {} lost messages while this node could not reach it",
-                        quoted(feed.pattern, module::kNameBytesMax), node_.short_string()));
+  Feeds::lose(
+      all_.loss,
+      fmt::format("the subscription to {} on node {} lost messages while this node could not reach it",
+                  quoted(feed.pattern, module::kNameBytesMax), node_.short_string()));
 }
 
 bool Outbox::expire(TimeNs now) {
@@ -298,13 +305,20 @@ bool Outbox::expire(TimeNs now) {
 }
 
 void Outbox::trim(Feed& feed, size_t bytes_kept, bool newest) {
+  const uint64_t dropped = feed.dropped_total;
   while (feed.queue.size() > 1) {
     const size_t index = newest ? feed.queue.size() - 2 : 0;
     if (!expired_ && feed.bytes - feed.queue[index].payload->cost() < bytes_kept) break;
     erase(feed, index, index < feed.sent ? Outcome::unconfirmed : Outcome::queue_full);
     ++feed.dropped_total;
     ++all_.dropped;
-    note_loss(feed, "its queue overflowed");
+  }
+  if (feed.dropped_total == dropped) return;
+  note_loss(feed, "its queue overflowed");
+  if (cut_off()) {
+    report_loss(
+        "this node reaches no member, and has dropped {} messages for the subscription to {:?} on node {}",
+        feed.dropped_total, feed.pattern, node_.short_string());
   }
 }
 
@@ -419,6 +433,17 @@ void Outbox::acknowledge(const Ack& ack, TimeNs now) {
     const auto entry = std::ranges::lower_bound(feed.queue, refusal.position, {}, &Feed::Entry::position);
     if (entry != feed.queue.end() && entry->position == refusal.position)
       tally(feed, *entry, refusal.outcome);
+  }
+  for (const GivenUp& failed : ack.given_up.value_or(std::vector<GivenUp>())) {
+    const auto found = feeds_.find(failed.subscription);
+    if (found == feeds_.end() || !found->second.terms.redelivers() ||
+        failed.position <= found->second.given_up)
+      continue;
+    Feed& feed = found->second;
+    feed.given_up = failed.position;
+    Feeds::lose(all_.unhandled_loss, fmt::format("queue group {:?} lost unacknowledged messages on {:?} "
+                                                 "after their last attempt; see the log of node {}",
+                                                 feed.terms.group, feed.pattern, node_.short_string()));
   }
   for (const Receipt& receipt : ack.receipts) {
     if (const auto found = feeds_.find(receipt.subscription); found != feeds_.end())

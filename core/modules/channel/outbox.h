@@ -92,6 +92,8 @@ class Outbox {
   bool seems_alive() const {
     return !left_ && !expired_ && ((live() && !suspect_) || (all_.alone && !refused_));
   }
+  // The fault may be on this side.
+  bool cut_off() const { return all_.alone && !refused_ && !left_; }
   bool out_of_reach(TimeNs now) const {
     return seems_alive() && liveness_ != net::Liveness::answering && unresponsive(now - kUnreachedTime);
   }
@@ -116,6 +118,7 @@ class Outbox {
   const std::map<uint64_t, Feed>& feeds() const { return feeds_; }
 
  private:
+  void unroute(Feed& feed);
   bool allows(std::string_view name) const;
   void remove(uint64_t subscription);
   void apply(Feed& feed, const Receipt& receipt);

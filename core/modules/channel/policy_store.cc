@@ -94,6 +94,22 @@ rt::Task<Result<std::vector<Policy>>> PolicyStore::list(rt::Cx& cx) {
   co_return std::move(listing.policies);
 }
 
+rt::Task<Result<std::vector<std::string>>> PolicyStore::retaining_patterns(rt::Cx& cx, bool local) {
+  const auto from_leader = [this](rt::Cx& task) {
+    return module::read_span(task, *context_.store, all_policies());
+  };
+  Result<kv::RangeReply> rows;
+  if (!local) rows = co_await rt::timeout(cx, kPolicyQuorumTime, from_leader);
+  if (local || !rows) rows = co_await module::read_span(cx, *context_.store, all_policies(), /*local=*/true);
+  if (!rows) co_return forward_error(std::move(rows));
+  const Listing listing = parse(rows->entries);
+  std::vector<std::string> patterns;
+  for (const Policy& policy : listing.policies) {
+    if (policy.retain > 0) patterns.push_back(policy.pattern);
+  }
+  co_return patterns;
+}
+
 rt::Task<Result<>> PolicyStore::set(rt::Cx& cx, Policy policy) {
   ASPEN_CO_CHECK(compile_policy(policy));
   ASPEN_CO_TRY(const std::vector<Policy> all, co_await list(cx));

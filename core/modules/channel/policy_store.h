@@ -28,6 +28,8 @@ class PolicyStore {
   rt::Task<Result<>> set(rt::Cx& cx, Policy policy);
   rt::Task<Result<>> remove(rt::Cx& cx, std::string pattern);
   rt::Task<Result<std::vector<Policy>>> list(rt::Cx& cx);
+  // Of the policies that retain messages. Needs no quorum, and does not begin to follow the policies.
+  rt::Task<Result<std::vector<std::string>>> retaining_patterns(rt::Cx& cx, bool local);
   rt::Task<Result<>> set_subnet_rules(rt::Cx& cx, SubnetRules rules);
   rt::Task<Result<SubnetRules>> subnet_rules(rt::Cx& cx);
   rt::Task<Result<std::vector<SubnetNode>>> subnet_nodes(rt::Cx& cx);

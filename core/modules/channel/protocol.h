@@ -10,6 +10,9 @@
 
 namespace aspen::channel {
 
+// The version of the subprotocol that added Ack::given_up and PagesRequest.
+inline constexpr uint32_t kPagesVersion = 2;
+
 inline constexpr codec::Bounds kTagBounds{
     .max = module::kNameBytesMax, .count = mesh::kTagsMax, .text = true};
 
@@ -161,14 +164,27 @@ struct Refusal {
   }
 };
 
+// The last message of a feed on which a member of a reliable group has used all its attempts.
+struct GivenUp {
+  uint64_t subscription = 0;
+  uint64_t position = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("subscription", self.subscription);
+    field("position", self.position, {.min = 1});
+  }
+};
+
 struct Ack {
   static constexpr uint64_t kKind = 3;
   std::vector<Receipt> receipts;
   std::vector<Refusal> refusals = {};
+  codec::Added<std::vector<GivenUp>> given_up = {};
 
   static void fields(auto& self, auto& field) {
     field("receipts", self.receipts, {.count = kFrameItemsMax});
     field("refusals", self.refusals, {.count = kFrameItemsMax});
+    field("given_up", self.given_up, {.count = kFrameItemsMax});
   }
 };
 
@@ -204,12 +220,78 @@ struct History {
   std::vector<Message> messages;
 
   static void fields(auto& self, auto& field) {
-    field("messages", self.messages, {.count = kRetainedBytesMax / kMessageOverheadBytes});
+    field("messages", self.messages, {.count = kHistoryBytesMax / kMessageOverheadBytes});
   }
 };
 
-using FirstFrame = std::variant<Open, TailRequest, HistoryRequest>;
-using WireMessage =
-    std::variant<Open, Batch, Ack, TailRequest, Tail, Terms, HistoryRequest, History, Policy, SubnetRules>;
+// A HistoryRequest that is answered with Pages.
+struct PagesRequest : HistoryRequest {
+  static constexpr uint64_t kKind = 11;
+  bool copy = false;  // for another member's keeper, whatever the policies ask of subscribers
+
+  static void fields(auto& self, auto& field) {
+    HistoryRequest::fields(self, field);
+    field("copy", self.copy);
+  }
+};
+
+struct KeptMessage {
+  Message message;
+  uint64_t share = 0;      // of its publisher; 0 except in a copy
+  uint64_t stored_at = 0;  // the earliest wall time at which a member had it; 0: unknown
+
+  static void fields(auto& self, auto& field) {
+    Message::fields(self.message, field);
+    field("share", self.share);
+    field("stored_at", self.stored_at, {.max = INT64_MAX});
+  }
+};
+
+// A member had a publisher's messages on a channel, up to `sequence`, at the wall time `stored_at`.
+struct Sighting {
+  std::string channel;
+  NodeId publisher;
+  uint64_t session = 0;
+  uint64_t sequence = 0;
+  uint64_t stored_at = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("channel", self.channel, {.max = module::kNameBytesMax, .text = true});
+    field("publisher", self.publisher);
+    field("session", self.session);
+    field("sequence", self.sequence, {.min = 1});
+    field("stored_at", self.stored_at, {.max = INT64_MAX});
+  }
+};
+
+// Messages that a member should have retained, and lacks.
+struct Cut {
+  std::string pattern;  // their channel, if that is known
+  uint64_t count = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("pattern", self.pattern, {.max = module::kNameBytesMax, .text = true});
+    field("count", self.count);
+  }
+};
+
+struct Page {
+  static constexpr uint64_t kKind = 12;
+  std::vector<KeptMessage> messages = {};
+  std::vector<Cut> cuts = {};
+  std::vector<Sighting> replaced = {};  // only in a copy
+  bool last = false;
+
+  static void fields(auto& self, auto& field) {
+    field("messages", self.messages, {.count = kFrameItemsMax});
+    field("cuts", self.cuts, {.count = kFrameItemsMax});
+    field("replaced", self.replaced, {.count = kFrameItemsMax});
+    field("last", self.last);
+  }
+};
+
+using FirstFrame = std::variant<Open, TailRequest, HistoryRequest, PagesRequest>;
+using WireMessage = std::variant<Open, Batch, Ack, TailRequest, Tail, Terms, HistoryRequest, History, Policy,
+                                 SubnetRules, PagesRequest, Page>;
 
 }  // namespace aspen::channel

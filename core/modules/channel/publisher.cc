@@ -1,7 +1,7 @@
 #include "core/modules/channel/publisher.h"
 
 #include "core/base/codes.h"
-#include "core/base/log.h"
+#include "core/base/loss.h"
 #include "core/base/utf8.h"
 #include "core/modules/channel/rejoin_period.h"
 #include "core/modules/channel/value.h"
@@ -11,8 +11,12 @@
 namespace aspen::channel {
 namespace {
 
-const char* obstacle(const Publication& publication) {
-  return publication.producer == 0 ? "a slow subscriber" : "a consumer or the egress limit";
+std::string obstacle(const Router& router, const Publication& publication) {
+  if (publication.producer != 0) return "a consumer or the egress limit";
+  const std::optional<NodeId> node = router.full_node(publication.channel);
+  if (!node) return "a slow subscriber";
+  return fmt::format("a {} subscriber on node {}", router.outboxes().at(*node).live() ? "slow" : "failed",
+                     node->short_string());
 }
 
 }  // namespace
@@ -199,7 +203,7 @@ rt::Task<Result<>> Publisher::wait(rt::Cx& cx, Request& request) {
   if (interrupted && request.stage == Request::Stage::publish) {
     why.message = fmt::format("nothing was published on {} while waiting for {}: {}",
                               quoted(request.publication.channel, module::kNameBytesMax),
-                              ready() ? obstacle(request.publication) : "the mesh", why.message);
+                              ready() ? obstacle(router_, request.publication) : "the mesh", why.message);
   }
   if (interrupted && request.flush_through) {
     const bool handled = request.level == Flush::handled;
@@ -274,7 +278,7 @@ Result<bool> Publisher::advance(Request& request, const Lines& blocked) {
     if (!queued) {
       ++backpressure_;
       return fail(code::BACKPRESSURE, "backpressure: a publish on {} would wait for {}; try again later",
-                  quoted(publication.channel, module::kNameBytesMax), obstacle(publication));
+                  quoted(publication.channel, module::kNameBytesMax), obstacle(router_, publication));
     }
     request.stage = Request::Stage::report;
   }
@@ -369,12 +373,8 @@ rt::Task<Result<>> Publisher::stop(rt::Cx& cx) {
   module::Ordered<> last = flush(Flush::received);
   Result<> flushed = co_await last(cx);
   if (!flushed && flushed.error().code == Code::UNAVAILABLE)
-    log(LogLevel::warn, "closing: {}", flushed.error().message);
-  for (const auto& [node, outbox] : router_.outboxes()) {
-    if (outbox.bytes() == 0 || !outbox.live()) continue;
-    log(LogLevel::warn, "closing with {} bytes of messages unacknowledged by {}", outbox.bytes(),
-        node.short_string());
-  }
+    report_loss("closing: {}", flushed.error().message);
+  router_.report_undelivered();
   phase_ = Phase::stopped;
   fail_waiting(Error(Code::SHUTDOWN, "the node is closing"));
   senders_.clear();

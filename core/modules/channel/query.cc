@@ -21,9 +21,11 @@ Result<> Query::ask() {
   net::Connection* connection = peers_.find(node_);
   if (connection == nullptr) return peers_.dial(node_);
   ASPEN_TRY(stream_, connection->open_stream(module::kChannel));
-  stream_->on_frame([this](Bytes frame) { answer_ = std::move(frame); });
+  stream_->on_frame([this](Bytes frame) {
+    if (!answer_ && completes(frame)) answer_ = std::move(frame);
+  });
   stream_->on_close([this](const Error&) { stream_ = nullptr; });
-  Result<> sent = stream_->send(request_);
+  Result<> sent = stream_->send(begin(connection->version(module::kChannel).value_or(1)));
   if (!sent) stream_->reset(sent.error().code);
   return sent;
 }

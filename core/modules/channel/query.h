@@ -8,16 +8,27 @@
 
 namespace aspen::channel {
 
+inline DurationNs poll_delay(DurationNs waited) {
+  return std::clamp(waited / 8, kMillisecond, kProgressInterval);
+}
+
 class Query {
  public:
   Query(module::PeerTable& peers, NodeId node, Bytes request)
       : peers_(peers), node_(node), request_(std::move(request)) {}
-  ~Query();
+  virtual ~Query();
   Query(const Query&) = delete;
   Query& operator=(const Query&) = delete;
 
   // The answer, once there is one. Until then, dials and asks as needed.
   const std::optional<Bytes>& poll(TimeNs now);
+  bool answered() const { return answer_.has_value(); }
+
+ protected:
+  // An attempt begins, in this version of the subprotocol. Returns the request.
+  virtual const Bytes& begin(uint32_t /*version*/) { return request_; }
+  // Whether the frame is the answer's last.
+  virtual bool completes(const Bytes& /*frame*/) { return true; }
 
  private:
   Result<> ask();

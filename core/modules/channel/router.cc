@@ -86,7 +86,7 @@ void Router::rebalance(TimeNs now) {
 void Router::expire(TimeNs now) {
   rebalance(now);
   expire_orphans(now);
-  expiring_ = !feeds_.orphans.empty();
+  expiring_ = !feeds_.orphans.empty() || !feeds_.vacancies.empty();
   std::set<std::pair<TimeNs, NodeId>> failed;
   for (auto& [node, outbox] : outboxes_) {
     expiring_ |= outbox.expire(now);
@@ -142,6 +142,11 @@ Router::Audience Router::audience(const std::string& channel, const Producer* pr
     }
     return true;
   });
+  // A direct producer waits for its consumer, and a selective one decides what a new consumer gets.
+  if (producer != nullptr && (producer->selective() || producer->options->to)) return all;
+  all.vacant = feeds_.vacancies.match(channel);
+  for (const auto& [group, members] : all.groups) all.vacant.erase(group);
+  for (const auto& [feed, outcome] : all.refused) all.vacant.erase(feed->terms.group);
   return all;
 }
 
@@ -188,6 +193,8 @@ void Router::distribute(const Audience& audience, std::span<const SharedPayload>
   };
   for (const auto& [feed, outcome] : audience.refused) note(*feed, outcome);
   for (Feed* feed : audience.singles) push(*feed, payloads);
+  // A report tells its caller that no member got the message, and the caller may publish it again.
+  if (!payloads.front()->tally) feeds_.vacancies.keep(audience.vacant, payloads);
   for (const auto& [group, members] : audience.groups) {
     for (size_t i = 0; i < payloads.size(); ++i) {
       Feed& member = choose(members, now);
@@ -216,7 +223,8 @@ Result<bool> Router::try_publish(Publication& publication, TimeNs now) {
   const auto thins_out = [&](const Feed* feed) {
     return effective_overflow(policy, feed->terms, false) >= Overflow::drop_newest;
   };
-  if (!publication.packed.empty() && (!all.groups.empty() || std::ranges::any_of(all.singles, thins_out))) {
+  if (!publication.packed.empty() &&
+      (!all.groups.empty() || !all.vacant.empty() || std::ranges::any_of(all.singles, thins_out))) {
     for (const auto& payload : std::exchange(publication.packed, {}))
       publication.messages.emplace_back(payload->data);
   }
@@ -240,8 +248,34 @@ size_t Router::free_space(const std::string& channel) const {
 }
 
 void Router::note_refusal(const Error& why) {
-  if (!feeds_.loss)
-    feeds_.loss = Error(Code::UNAVAILABLE, Applied::MAYBE, "messages were lost: " + why.message);
+  Feeds::lose(feeds_.loss, "messages were lost: " + why.message);
+}
+
+std::optional<NodeId> Router::full_node(const std::string& channel) const {
+  std::vector<Feed*> matching;
+  feeds_.routes.match(channel, matching);
+  for (const Feed* feed : matching) {
+    const Overflow overflow = effective_overflow(policies_.find(channel), feed->terms, false);
+    if (feed->full() && !sheds(overflow) && (overflow == Overflow::block || !feed->frozen))
+      return feed->outbox.node();
+  }
+  return std::nullopt;
+}
+
+void Router::report_undelivered() const {
+  for (const auto& [node, outbox] : outboxes_) {
+    for (const auto& [subscription, feed] : outbox.feeds()) {
+      const bool awaited = outbox.cut_off() || (outbox.live() && !outbox.left() && !feed.terms.keeper);
+      if (feed.queue.empty() || !awaited) continue;
+      report_loss(
+          "closing with {} messages unacknowledged by the subscription to {:?} on node {}; they may be lost",
+          feed.queue.size(), feed.pattern, node.short_string());
+    }
+  }
+  feeds_.vacancies.report_undelivered();
+  if (feeds_.orphans.empty()) return;
+  report_loss("closing drops {} unacknowledged messages of queue groups that have no member, such as {:?}",
+              feeds_.orphans.size(), feeds_.orphans.front().group);
 }
 
 Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {

@@ -62,6 +62,10 @@ class Router {
   size_t free_space(const std::string& channel) const;
   // Messages were refused after their calls had completed. The next flush fails.
   void note_refusal(const Error& why);
+  // A node for which a publish on the channel has to wait.
+  std::optional<NodeId> full_node(const std::string& channel) const;
+  // Tells the program what is lost because the node closes.
+  void report_undelivered() const;
   // Whether no outbox holds a message up to `sequence`. Errors: UNAVAILABLE, once live nodes have theirs and
   // a reliable subscription has not, or one on a node that is alive and out of reach.
   Result<bool> flushed(uint64_t sequence, Flush level, TimeNs now);
@@ -88,6 +92,7 @@ class Router {
     std::vector<Feed*> singles;
     std::map<std::string_view, std::vector<Feed*>> groups;
     std::vector<std::pair<Feed*, Outcome>> refused;
+    Vacancies::Groups vacant;
   };
 
   // The feeds that match a channel. `producer` may be null.
@@ -126,7 +131,6 @@ class Router {
   uint64_t redelivered_ = 0;
   uint64_t last_turn_ = 0;
   uint64_t last_producer_ = 0;
-  bool orphans_lost_ = false;  // since the last flush that waited for acknowledgements
   bool expiring_ = false;
 };
 

@@ -71,26 +71,33 @@ void Router::redeliver(TimeNs now) {
       if (successor(feed.terms.group, *oldest.payload, now) != nullptr) outbox.release(subscription);
     }
   }
+  const auto pass_on = [&](const std::string& group, const SharedPayload& payload) {
+    Feed* member = successor(group, *payload, now);
+    if (member == nullptr) return false;
+    member->turn = ++last_turn_;
+    replay(*member, payload, MessageKind::redelivered, now);
+    ++redelivered_;
+    return true;
+  };
   const Orphan* stuck = nullptr;  // saves the search for a run of equal ones
   auto route = [](const Orphan& one) {
     return std::tie(one.group, one.payload->channel, one.payload->producer);
   };
   for (auto it = feeds_.orphans.begin(); it != feeds_.orphans.end();) {
     const bool hopeless = stuck != nullptr && route(*stuck) == route(*it);
-    if (Feed* member = hopeless ? nullptr : successor(it->group, *it->payload, now)) {
-      member->turn = ++last_turn_;
-      replay(*member, it->payload, MessageKind::redelivered, now);
-      ++redelivered_;
+    if (!hopeless && pass_on(it->group, it->payload)) {
       it = feeds_.orphans.erase(it);
     } else {
       it->since = std::min(it->since, now);
       stuck = &*it++;
     }
   }
+  feeds_.vacancies.hand_out(pass_on);
   expire_orphans(now);
 }
 
 void Router::expire_orphans(TimeNs now) {
+  feeds_.dropped += feeds_.vacancies.expire(now);
   size_t bytes = 0;
   for (const Orphan& orphan : feeds_.orphans) bytes += orphan.payload->cost();
   for (; !feeds_.orphans.empty(); feeds_.orphans.pop_front()) {
@@ -98,17 +105,17 @@ void Router::expire_orphans(TimeNs now) {
     if (bytes <= kOrphanBytesMax && now - oldest.since < kFailedWindowTime) break;
     bytes -= oldest.payload->cost();
     ++feeds_.dropped;
-    orphans_lost_ = true;
-    if (oldest.flushed || feeds_.loss) continue;
-    feeds_.loss = Error(Code::UNAVAILABLE, Applied::MAYBE,
-                        fmt::format("queue group {} lost messages while it had no member",
-                                    quoted(oldest.group, module::kNameBytesMax)));
+    const std::string what = fmt::format("queue group {} lost messages while it had no member",
+                                         quoted(oldest.group, module::kNameBytesMax));
+    Feeds::lose(feeds_.unhandled_loss, what);
+    if (!oldest.flushed && !feeds_.loss) feeds_.loss = Error(Code::UNAVAILABLE, Applied::MAYBE, what);
   }
 }
 
 Result<bool> Router::orphans_flushed(uint64_t sequence, bool handled) {
-  if (handled && std::exchange(orphans_lost_, false))
-    return fail(Code::UNAVAILABLE, "a queue group lost unacknowledged messages while it had no member");
+  if (handled) {
+    if (auto loss = std::exchange(feeds_.unhandled_loss, {})) return std::unexpected(*std::move(loss));
+  }
   const Orphan* unreported = nullptr;
   for (Orphan& orphan : feeds_.orphans) {
     if (orphan.payload->sequence > sequence) continue;

@@ -31,7 +31,9 @@ void Sender::pump() {
     // What is sent cannot go to another member of the group without the risk of a duplicate.
     if (outbox->has_rivals() && !stream_->connection().confirm(true)) break;
     send(outbox->take_frame());
+    if (refused_) break;
   }
+  if (outbox->bytes() == 0 || (accepted_ && !outbox->has_unsent())) refused_ = false;
   if (stream_ == nullptr) {
     if (outbox->live() && !outbox->feeds().empty()) timer_.arm(connect_at_);
     return;
@@ -121,7 +123,10 @@ void Sender::detach() {
 }
 
 void Sender::send(Bytes frame) {
-  if (const Result<> sent = stream_->send(std::move(frame)); !sent) disconnect(sent.error());
+  const Result<> sent = stream_->send(std::move(frame));
+  if (sent) return;
+  refused_ = true;
+  disconnect(sent.error());
 }
 
 void Sender::receive(const Bytes& frame) {

@@ -34,6 +34,9 @@ class Sender {
   NodeId node_;
   std::function<void()> on_change_;
   net::Stream* stream_ = nullptr;
+  // A refused frame resets the stream, which discards the frames before it. So the backlog then goes one
+  // frame at a time, or it might never get through.
+  bool refused_ = false;
   bool accepted_ = false;  // the subscriber has answered on this stream
   size_t buffered_ = 0;    // in the stream, after the last pump
   TimeNs connect_at_ = 0;

@@ -1,18 +1,17 @@
 #include "core/modules/channel/subscriber.h"
 
 #include "core/base/codes.h"
+#include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"
+#include "core/module/tasks.h"
+#include "core/modules/channel/history_fetch.h"
 #include "core/modules/channel/query.h"
 #include "core/modules/channel/value.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::channel {
 namespace {
-
-DurationNs poll_delay(DurationNs waited) {
-  return std::clamp(waited / 8, kMillisecond, kProgressInterval);
-}
 
 MessageView as_json(const MessageView& view) {
   Message message = view.copy();
@@ -61,6 +60,7 @@ rt::Task<Result<uint64_t>> Subscriber::subscribe(rt::Cx& cx, std::string pattern
       !options.skip_retained && options.group.empty() && policies_.table().retains(pattern);
   ASPEN_CO_TRY(const uint64_t id, open(std::move(pattern), std::move(terms)));
   subscriptions_.at(id).as_json = options.as_json;
+  if (options.attempts_max > 0) subscriptions_.at(id).attempts_max = options.attempts_max;
   Result<> announced = co_await announce(cx);
   if (announced && joins_late) announced = co_await fetch_retained(cx, id);
   if (announced) co_return id;
@@ -79,52 +79,87 @@ rt::Task<Result<>> Subscriber::announce(rt::Cx& cx) {
   co_return co_await mesh_.push(cx, std::move(publishers));
 }
 
-// Retained messages are in memory, so the member that started first has the most. A record's version starts
-// at that time. The mesh is asked, because a storeless node's list of members can be out of date.
-std::optional<NodeId> Subscriber::oldest_keeper() const {
-  std::set<std::tuple<mesh::State, uint64_t, NodeId>> keepers;
-  const mesh::Offer wanted{mesh::OfferKind::subscription, ">",
-                           codec::encode(Terms{.subscription = 1, .keeper = true})};
-  for (const mesh::Peer* peer : mesh_.providers(wanted.kind, wanted.name)) {
-    if (peer->membership.is_member() && peer->record.offers.contains(wanted))
-      keepers.emplace(peer->state, peer->record.version, peer->id());
+rt::Task<Result<>> Subscriber::fetch_retained(rt::Cx& cx, uint64_t id) {
+  if (find(id) == nullptr) co_return Result<>();
+  const PagesRequest request{{find(id)->offer.name}};
+  const Terms terms = find(id)->inbox.terms();
+  ASPEN_CO_TRY(auto history, co_await fetch_history(cx, context_, mesh_, request, Keepers::all));
+  if (!history) {
+    report_loss("the subscription to {:?} gets no retained messages, because no member is reachable",
+                request.pattern);
+    co_return Result<>();
   }
-  return keepers.empty() ? std::nullopt : std::optional(std::get<NodeId>(*keepers.begin()));
+  // The tags of a publisher that has left are in a record that only peers() fetches.
+  const auto unknown = [this](const KeptMessage& kept) {
+    return mesh_.peer(kept.message.publisher) == nullptr;
+  };
+  if (!terms.publisher_tags.empty() && std::ranges::any_of(history->all.messages, unknown))
+    ASPEN_CO_CHECK(co_await mesh_.peers(cx));
+  Subscription* subscription = find(id);
+  if (subscription == nullptr) co_return Result<>();
+  std::vector<Message> messages;
+  for (auto& [message, share, stored_at] : history->all.messages) {
+    if (terms.publisher && terms.publisher != message.publisher) continue;
+    const mesh::Peer* peer = mesh_.peer(message.publisher);
+    if (peer == nullptr ? terms.publisher_tags.empty() : satisfies(peer->record.tags, terms.publisher_tags))
+      messages.push_back(std::move(message));
+  }
+  uint64_t cut = 0;
+  for (const Cut& one : history->all.cuts) cut += one.count;
+  if (cut > 0) {
+    report_loss(
+        "the subscription to {:?} missed up to {} retained messages that the members could not keep; raise "
+        "retained_mib in their ASPEN_LIMITS, and publish them again",
+        request.pattern, cut);
+  }
+  missed_ += cut;
+  subscription->missed_reported += cut;
+  subscription->inbox.prepend(std::move(messages), cut);
+  co_return Result<>();
 }
 
-rt::Task<Result<>> Subscriber::fetch_retained(rt::Cx& cx, uint64_t id) {
-  std::optional<NodeId> asked;
-  std::optional<Query> query;
-  for (const TimeNs began = cx.now(); Subscription* subscription = find(id);) {
-    const std::optional<NodeId> keeper = oldest_keeper();
-    if (!keeper) break;
-    if (std::exchange(asked, keeper) != keeper || !query)
-      query.emplace(context_.peers, *keeper,
-                    codec::encode(HistoryRequest{subscription->offer.name, own_record().tags}));
-    if (const std::optional<Bytes>& answer = query->poll(cx.now())) {
-      ASPEN_CO_TRY(History history, codec::decode<History>(*answer, "retained messages"));
-      const Terms terms = subscription->inbox.terms();
-      // The tags of a publisher that has left are in a record that only peers() fetches.
-      const auto unknown = [this](const Message& message) {
-        return mesh_.peer(message.publisher) == nullptr;
-      };
-      if (!terms.publisher_tags.empty() && std::ranges::any_of(history.messages, unknown)) {
-        ASPEN_CO_CHECK(co_await mesh_.peers(cx));
-        subscription = find(id);
-        if (subscription == nullptr) break;
-      }
-      std::erase_if(history.messages, [&](const Message& message) {
-        if (terms.publisher && terms.publisher != message.publisher) return true;
-        const mesh::Peer* peer = mesh_.peer(message.publisher);
-        return peer == nullptr ? !terms.publisher_tags.empty()
-                               : !satisfies(peer->record.tags, terms.publisher_tags);
-      });
-      subscription->inbox.prepend(std::move(history.messages));
-      break;
-    }
-    ASPEN_CO_CHECK(co_await cx.sleep(poll_delay(cx.now() - began)));
+void Subscriber::report_missed(Subscription& subscription) {
+  const uint64_t total = subscription.inbox.missed();
+  const uint64_t count = total - std::exchange(subscription.missed_reported, total);
+  if (count == 0) return;
+  if (subscription.inbox.terms().keeper)
+    return report_loss("this member missed {} messages on channels that retain some; publish more slowly",
+                       count);
+  report_loss("the subscription to {:?} missed {} messages; read faster, or use reliable delivery",
+              subscription.offer.name, count);
+}
+
+void Subscriber::report_all_missed() {
+  missed_report_after_ = context_.executor.now() + kLossPeriodSeconds * kSecond;
+  for (auto& [id, subscription] : subscriptions_) report_missed(subscription);
+}
+
+Result<> Subscriber::nack(uint64_t id, bool give_up) {
+  Subscription* subscription = find(id);
+  if (subscription == nullptr) return fail(Code::CANCELLED, "the subscription is closed");
+  Inbox& inbox = subscription->inbox;
+  if (!inbox.terms().redelivers())
+    return fail(Code::INVALID_ARGUMENT, "nack needs a subscription with a queue group and reliable delivery");
+  if (inbox.held().empty())
+    return fail(Code::INVALID_ARGUMENT,
+                "no message is unacknowledged; call nack before ack and before the next read");
+  if (ASPEN_MUTANT("channel-nack-acknowledges")) return acknowledge(id);
+  if (!give_up && inbox.attempts() < subscription->attempts_max) {
+    inbox.retry(context_.executor.now());
+    subscription->changed.notify_all();
+    return {};
   }
-  co_return Result<>();
+  for (const MessageView& message : inbox.held()) {
+    report_loss(
+        "queue group {:?} dropped message {} of node {} on {:?} after attempt {}; raise attempts_max, or use "
+        "a "
+        "queue, which keeps failed items",
+        inbox.terms().group, message.sequence, message.publisher.short_string(), message.channel,
+        inbox.attempts());
+  }
+  given_up_ += inbox.held().size();
+  inbox.give_up();
+  return acknowledge(id);
 }
 
 Result<> Subscriber::acknowledge(uint64_t id) {
@@ -164,7 +199,14 @@ rt::Task<Result<std::vector<MessageView>>> Subscriber::read(rt::Cx& cx, uint64_t
     for (const Origin& origin : subscription->inbox.acknowledge()) owe_ack(origin).insert(id);
     subscription->inbox.begin_read(cx.now());
   }
-  while (subscription != nullptr && !subscription->drained && subscription->inbox.empty()) {
+  while (subscription != nullptr && (!subscription->drained || has_work_left(*subscription))) {
+    if (subscription->drained) put_stranded_first(subscription->inbox);
+    if (const TimeNs due = subscription->inbox.retry_at().value_or(cx.now()); cx.now() < due) {
+      ASPEN_CO_CHECK(co_await module::wait_until(cx, subscription->changed, due));
+      subscription = find(id);
+      continue;
+    }
+    if (subscription->drained || !subscription->inbox.empty()) break;
     if (subscription->inbox.disconnected()) {
       co_return fail(code::BACKPRESSURE,
                      "the subscription to {} was disconnected because its queue overflowed; subscribe again, "
@@ -261,19 +303,39 @@ rt::Task<Result<>> Subscriber::drain(rt::Cx& cx, uint64_t id) {
   co_return arrived;
 }
 
-// Only a publisher that is still there can redeliver.
+bool Subscriber::is_gone(const Origin& publisher) const {
+  const auto link = links_.find(publisher.node);
+  const mesh::Peer* peer = mesh_.peer(publisher.node);
+  return link == links_.end() || link->second.origin != publisher || (peer != nullptr && !peer->live());
+}
+
+size_t Subscriber::stranded(const Inbox& inbox) const {
+  if (!inbox.terms().redelivers()) return 0;
+  return inbox.unacknowledged([this](const Origin& origin) { return is_gone(origin); });
+}
+
+// A draining member has little time, so retries get only what its unread messages leave of it.
+void Subscriber::put_stranded_first(Inbox& inbox) const {
+  inbox.postpone();
+  if (inbox.unread([this](const Origin& origin) { return is_gone(origin); }) == 0) inbox.resume();
+}
+
 bool Subscriber::has_work_left(const Subscription& subscription) const {
-  if (!subscription.inbox.terms().redelivers()) return !subscription.inbox.empty();
-  return std::ranges::any_of(subscription.inbox.unread_origins(), [this](const Origin& origin) {
-    const auto link = links_.find(origin.node);
-    const mesh::Peer* peer = mesh_.peer(origin.node);
-    return link == links_.end() || link->second.origin != origin || (peer != nullptr && !peer->live());
-  });
+  const Inbox& inbox = subscription.inbox;
+  return inbox.terms().redelivers() ? stranded(inbox) > 0 : !inbox.empty();
 }
 
 void Subscriber::close(uint64_t id) {
   Subscription* subscription = find(id);
   if (subscription == nullptr) return;
+  report_missed(*subscription);
+  if (const size_t count = stranded(subscription->inbox); count > 0) {
+    report_loss(
+        "the subscription to {:?} closed with {} unacknowledged messages whose publisher is gone, "
+        "so no other member of its queue group gets them; {}",
+        subscription->offer.name, count,
+        subscription->drained ? "give it longer to drain, or use a queue" : "drain it first");
+  }
   for (const Origin& origin : subscription->inbox.close()) owe_ack(origin).insert(id);
   send_acks();
   subscription->changed.notify_all();
@@ -285,6 +347,7 @@ void Subscriber::close(uint64_t id) {
 void Subscriber::stop() {
   while (!subscriptions_.empty()) close(subscriptions_.begin()->first);
   report_.disarm();
+  missed_report_.disarm();
   send_acks();
 }
 
@@ -294,6 +357,7 @@ void Subscriber::add_status(module::Counters& counters) const {
   received_.report(counters, "received_total", "channel");
   counters["delivered"] = delivered_;
   counters["missed"] = missed_;
+  counters["given_up_total"] = given_up_;
   counters["refused"] = refused_;
   uint64_t& unread = counters["unread_bytes"];
   uint64_t& count = counters["subscriptions"];

@@ -18,12 +18,15 @@ class Subscriber {
   rt::Task<Result<uint64_t>> subscribe(rt::Cx& cx, std::string pattern, SubscribeOptions options);
   // Offers a subscription, without checks and without waiting for publishers.
   Result<uint64_t> open(std::string pattern, Terms terms);
+  // Returns when the publishers know all subscriptions.
+  rt::Task<Result<>> announce(rt::Cx& cx);
   rt::Task<Result<std::vector<Message>>> next(rt::Cx& cx, uint64_t id, uint32_t count_max);
   rt::Task<Result<std::vector<MessageView>>> read(rt::Cx& cx, uint64_t id, uint32_t count_max);
   rt::Task<Result<>> barrier(rt::Cx& cx, uint64_t id);
   rt::Task<Result<>> drain(rt::Cx& cx, uint64_t id);
   // Errors: CANCELLED (it is closed).
   Result<> acknowledge(uint64_t id);
+  Result<> nack(uint64_t id, bool give_up);
   Result<Statistics> statistics(uint64_t id);
   void close(uint64_t id);
   void stop();
@@ -47,6 +50,8 @@ class Subscriber {
     rt::Notify changed;
     bool as_json = false;
     bool drained = false;  // nothing more is awaited
+    uint32_t attempts_max = kAttemptsDefault;
+    uint64_t missed_reported = 0;
   };
   // A publisher's current stream.
   struct Link {
@@ -68,13 +73,16 @@ class Subscriber {
   };
 
   Subscription* find(uint64_t id);
-  rt::Task<Result<>> announce(rt::Cx& cx);
   // Waits until all that live publishers have queued for the subscription has arrived, or it is closed.
   rt::Task<Result<>> await_tails(rt::Cx& cx, uint64_t id);
-  // Requires: it is drained.
+  bool is_gone(const Origin& publisher) const;
+  // The messages of a reliable group's member that no publisher can redeliver.
+  size_t stranded(const Inbox& inbox) const;
+  void put_stranded_first(Inbox& inbox) const;
   bool has_work_left(const Subscription& subscription) const;
   rt::Task<Result<>> fetch_retained(rt::Cx& cx, uint64_t id);
-  std::optional<NodeId> oldest_keeper() const;
+  static void report_missed(Subscription& subscription);
+  void report_all_missed();
   const mesh::Record& own_record() const { return mesh_.peer(context_.identity.id())->record; }
   Result<> deliver(const Link& link, BytesView frame);
   Access access(const Link& link, std::string_view channel) const;
@@ -106,12 +114,15 @@ class Subscriber {
   std::set<uint64_t> read_;  // subscriptions that were read since the last report
   uint64_t delivered_ = 0;
   uint64_t missed_ = 0;
+  uint64_t given_up_ = 0;
   uint64_t refused_ = 0;
   uint64_t disconnected_ = 0;
   uint64_t datagrams_ = 0;
   module::CounterByName received_;
   rt::Deferred ack_{[this] { send_acks(); }};
   rt::Timer report_;
+  rt::Timer missed_report_{context_.executor, [this] { report_all_missed(); }};
+  TimeNs missed_report_after_ = 0;
 };
 
 }  // namespace aspen::channel

@@ -1,4 +1,5 @@
 // The part of Subscriber that talks to publishers: checks what they send, and acknowledges it.
+#include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/crypto/tag_rules.h"
 #include "core/modules/channel/subscriber.h"
@@ -139,6 +140,8 @@ Outcome Subscriber::deliver(const Link& link, const Policy& policy, const Recipi
       inbox.receive(link.origin, target, to.wanted ? payload : nullptr, context_.executor.now(),
                     effective_overflow(policy, inbox.terms(), direct));
   missed_ += inbox.missed() - missed_before;
+  if (inbox.missed() != missed_before && !missed_report_.armed())
+    missed_report_.arm(std::max(context_.executor.now() + kProgressInterval, missed_report_after_));
   if (inbox.disconnected() && !was_disconnected) {
     ++disconnected_;
     mesh_.withdraw(to.subscription->offer);
@@ -161,7 +164,12 @@ void Subscriber::detach(net::Stream& stream) {
   absent_[origin] = context_.executor.now();
   forget_if_left(origin);
   if (absent_.size() > absent_publishers_max()) {
-    absent_overflowed_ = true;
+    if (!std::exchange(absent_overflowed_, true)) {
+      report_loss(
+          "over {} publishers disconnected without closing; one of the oldest that returns can repeat its "
+          "unacknowledged messages",
+          absent_publishers_max());
+    }
     forget(std::ranges::min_element(absent_, {}, [](const auto& one) { return one.second; })->first);
   }
 }
@@ -208,6 +216,9 @@ Result<> Subscriber::send_ack(const Link& link, const std::set<uint64_t>& ids) {
       ack.receipts.push_back({.subscription = id, .state = ReaderState::closed});
     } else if (subscription->inbox.knows(link.origin)) {
       ack.receipts.push_back(subscription->inbox.receipt(link.origin, context_.executor.now()));
+      const uint64_t failed = subscription->inbox.given_up(link.origin);
+      if (failed > 0 && link.stream->connection().version(module::kChannel) >= kPagesVersion)
+        (ack.given_up ? *ack.given_up : ack.given_up.emplace()).push_back({id, failed});
     } else if (!ASPEN_MUTANT("channel-forgotten-gets-no-credit")) {
       // A publisher that was forgotten while it had no credit would wait forever. It starts like a new one.
       const Terms& terms = subscription->inbox.terms();

@@ -110,6 +110,7 @@ struct SubscribeOptions {
   TagCondition publisher_tags = {};
   bool skip_retained = false;
   bool as_json = false;
+  uint32_t attempts_max = 0;
 };
 
 struct Statistics {

@@ -1,0 +1,94 @@
+#include "core/modules/channel/vacancies.h"
+
+#include "core/base/loss.h"
+
+namespace aspen::channel {
+namespace {
+
+void report_unclaimed(const std::string& group, size_t count) {
+  if (count == 0) return;
+  report_loss(
+      "queue group {:?} does not get {} messages that were published after its last member closed; "
+      "if it needs them, run a second member or use a queue",
+      group, count);
+}
+
+}  // namespace
+
+void Vacancies::on_left(const std::string& group, const std::string& pattern) {
+  if (places_.size() >= kPlacesMax && !places_.contains({group, pattern})) {
+    return report_loss("members of over {} queue groups closed within a minute; no messages wait for {:?}",
+                       kPlacesMax, group);
+  }
+  const auto [place, created] = places_.insert_or_assign({group, pattern}, kNever);
+  if (created) routes_.insert(pattern, &*place);
+}
+
+void Vacancies::on_joined(const std::string& group) {
+  if (const auto backlog = backlogs_.find(group); backlog != backlogs_.end()) backlog->second.joined = true;
+}
+
+Vacancies::Groups Vacancies::match(std::string_view channel) const {
+  Groups groups;
+  if (places_.empty()) return groups;
+  std::vector<const Places::value_type*> places;
+  routes_.match(channel, places);
+  for (const auto* place : places) {
+    TimeNs& until = groups[place->first.first];
+    until = std::max(until, place->second);
+  }
+  return groups;
+}
+
+void Vacancies::keep(const Groups& groups, std::span<const SharedPayload> payloads) {
+  for (const auto& [group, until] : groups) {
+    Backlog& backlog = backlogs_[std::string(group)];
+    for (const SharedPayload& payload : payloads) {
+      if (bytes_ + payload->cost() > kOrphanBytesMax) {
+        ++backlog.dropped;
+        continue;
+      }
+      bytes_ += payload->cost();
+      backlog.messages.emplace_back(payload, until);
+    }
+  }
+}
+
+void Vacancies::hand_out(const std::function<bool(const std::string&, const SharedPayload&)>& take) {
+  for (auto& [group, backlog] : backlogs_) {
+    if (!std::exchange(backlog.joined, false)) continue;
+    for (auto& [payload, until] : std::exchange(backlog.messages, {})) {
+      if (take(group, payload)) {
+        bytes_ -= payload->cost();
+      } else {
+        backlog.messages.emplace_back(std::move(payload), until);
+      }
+    }
+  }
+}
+
+size_t Vacancies::expire(TimeNs now) {
+  for (auto& place : places_) {
+    place.second = std::min(place.second, now + kFailedWindowTime);
+    if (place.second <= now) routes_.erase(place.first.second, &place);
+  }
+  std::erase_if(places_, [now](const auto& place) { return place.second <= now; });
+  size_t dropped = 0;
+  for (auto& [group, backlog] : backlogs_) {
+    for (auto& kept = backlog.messages; !kept.empty() && kept.front().second <= now; kept.pop_front()) {
+      bytes_ -= kept.front().first->cost();
+      ++backlog.dropped;
+    }
+    report_unclaimed(group, backlog.dropped);
+    dropped += std::exchange(backlog.dropped, 0);
+  }
+  std::erase_if(backlogs_, [](const auto& one) { return one.second.messages.empty(); });
+  return dropped;
+}
+
+void Vacancies::report_undelivered() const {
+  for (const auto& [group, backlog] : backlogs_)
+    report_unclaimed(group, backlog.messages.size() + backlog.dropped);
+}
+
+}  // namespace aspen::channel
