@@ -1,1 +1,1 @@
-aspen_module(daemon aspen_channel aspen_blob TEST_LINKS aspen_node)
+aspen_module(daemon aspen_channel aspen_blob aspen_eventlog TEST_LINKS aspen_node)

@@ -2,11 +2,14 @@
 
 #include "core/module/progress.h"
 #include "core/modules/channel/pattern.h"
+#include "core/modules/daemon/followed_log.h"
 #include "core/modules/daemon/migration.h"
 #include "core/modules/daemon/placement/placer.h"
+#include "core/modules/daemon/row_access.h"
 #include "core/modules/daemon/sender.h"
 #include "core/modules/daemon/signing/notary.h"
 #include "core/modules/daemon/trouble.h"
+#include "core/modules/eventlog/event_logs.h"
 
 namespace aspen::daemon {
 namespace {
@@ -27,12 +30,17 @@ Result<> ignore_fenced(const Result<>& result) {
 Info describe(const std::string& name, const Stored& stored) {
   const Record& record = stored.record;
   const Ancestor parent = record.policy.ancestry.empty() ? Ancestor{} : record.policy.ancestry.front();
+  std::vector<std::string> subscriptions;
+  for (const std::string& pattern : record.subscriptions) {
+    std::string shown = subscription_name(pattern);
+    if (std::ranges::count(subscriptions, shown) == 0) subscriptions.push_back(std::move(shown));
+  }
   return {.name = name,
           .kind = record.kind,
           .host = stored.owner ? std::optional(record.host) : std::nullopt,
           .epoch = record.epoch,
           .phase = phase_of(stored),
-          .subscriptions = record.subscriptions,
+          .subscriptions = std::move(subscriptions),
           .target = stored.owner && record.migration != 0 ? std::optional(record.target) : std::nullopt,
           .is_volatile = record.settings.is_volatile,
           .group = record.policy.group,
@@ -177,14 +185,57 @@ rt::Task<Result<Stored>> Control::save(rt::Cx& cx) {
 rt::Task<Result<>> Control::subscribe(rt::Cx& cx, std::string pattern) {
   ASPEN_CO_CHECK(channel::check_pattern(pattern));
   ASPEN_CO_CHECK(module::authorize(services_.node.identity.membership, module::Action::subscribe, pattern));
+  co_return co_await add_subscription(cx, std::move(pattern));
+}
+
+rt::Task<Result<>> Control::follow(rt::Cx& cx, std::string log_name, uint64_t start) {
+  ASPEN_CO_CHECK(module::check_name("log name", log_name));
+  if (log_name.size() > kFollowedNameBytesMax)
+    co_return fail(Code::LIMIT_EXCEEDED, "a daemon can follow a log whose name has at most {} bytes",
+                   kFollowedNameBytesMax);
+  FollowedLog followed{log_name, 0, start};
+  ASPEN_CO_CHECK(authorize_subscriptions(services_.node.identity.membership, {followed.pattern()}));
+  if (const Result<eventlog::Info> info = co_await services_.logs.info(cx, log_name)) {
+    followed.id = info->id;
+    if (start == 0) followed.start = info->first;
+  } else if (info.error().code != Code::NOT_FOUND) {
+    co_return std::unexpected(info.error());
+  }
+  co_return co_await add_subscription(cx, followed.pattern());
+}
+
+rt::Task<Result<>> Control::retry(rt::Cx& cx, uint64_t id) {
+  for (;;) {
+    ASPEN_CO_TRY(const Stored stored, overall(co_await storage_.find(cx)));
+    const Result<Quarantined> row = co_await storage_.find_quarantined(cx, id);
+    if (!row && row.error().code == Code::NOT_FOUND && maybe_applied_) co_return Result<>();
+    ASPEN_CO_CHECK(overall(row));
+    const Result<Stored> hosted = co_await locate_recent(cx);
+    if (!hosted && hosted.error().code == Code::UNSUPPORTED && !row->to) {
+      // Such a host can only take the data as a new message.
+      auto send = services_.senders.submit(name_, row->input.data, false, {.life = stored.life});
+      ASPEN_CO_CHECK(co_await send(cx));
+      co_return co_await storage_.discard(cx, id);
+    }
+    ASPEN_CO_CHECK(hosted);
+    const Result<Answer> answer = co_await ask(cx, hosted->record.host, Redo{id, time_for_host(cx)});
+    // An earlier attempt has just taken it.
+    if (!answer && answer.error().code == Code::NOT_FOUND && maybe_applied_ && !row->to) continue;
+    ASPEN_CO_CHECK(answer);
+    if (std::holds_alternative<Reply>(*answer)) co_return Result<>();
+  }
+}
+
+rt::Task<Result<>> Control::add_subscription(rt::Cx& cx, std::string pattern) {
   ASPEN_CO_CHECK(co_await services_.mesh.enter(cx));  // the host needs this node's tags
   for (;;) {
-    ASPEN_CO_TRY(const Stored stored, co_await locate(cx));
+    auto located = FollowedLog::parse(pattern) ? locate_recent(cx) : locate(cx);
+    ASPEN_CO_TRY(const Stored stored, co_await std::move(located));
     ASPEN_CO_TRY(const Answer answer, co_await ask(cx, stored.record.host, Subscribe{pattern}));
     if (!std::holds_alternative<Reply>(answer)) continue;
     maybe_applied_ = true;
     co_return overall(co_await become_author(cx, [&](const Stored& current, const std::string& one) {
-      return current.life == stored.life && one == pattern;
+      return current.life == stored.life && subscription_name(one) == subscription_name(pattern);
     }));
   }
 }
@@ -277,6 +328,20 @@ rt::Task<Result<Stored>> Control::locate(rt::Cx& cx) {
     if (stored.record.failure && cx.now() - began >= kRestartDelayMin / 2 && phase_of(stored) == "diverged")
       co_return overall<Stored>(std::unexpected(*failure_of(stored.record)));
     ASPEN_CO_CHECK(co_await back_off(cx, why_unhosted(stored)));
+  }
+}
+
+rt::Task<Result<Stored>> Control::locate_recent(rt::Cx& cx) {
+  for (;;) {
+    ASPEN_CO_TRY(Stored stored, co_await locate(cx));
+    const NodeId host = stored.record.host;
+    if (const Result<> connected = co_await services_.links.connect(cx, host); !connected) {
+      ASPEN_CO_CHECK(co_await back_off(cx, connected.error().message));
+      continue;
+    }
+    if (services_.links.takes(host, kKeptWorkVersion)) co_return stored;
+    co_return fail(Code::UNSUPPORTED, "the host {} of {} runs an older release; upgrade it",
+                   host.short_string(), label(name_));
   }
 }
 

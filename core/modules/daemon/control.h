@@ -25,6 +25,8 @@ class Control {
   // With `wait`, it waits for a host that fits.
   rt::Task<Result<Info>> spawn(rt::Cx& cx, Record record, std::optional<NodeId> on, bool wait);
   rt::Task<Result<>> subscribe(rt::Cx& cx, std::string pattern);
+  rt::Task<Result<>> follow(rt::Cx& cx, std::string log_name, uint64_t start);
+  rt::Task<Result<>> retry(rt::Cx& cx, uint64_t id);
   // Without `to`, or with `or_other`, it tries further hosts if the daemon cannot start on one.
   rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::optional<NodeId> to, bool or_other = false);
   rt::Task<Result<>> stop(rt::Cx& cx);
@@ -40,6 +42,9 @@ class Control {
   rt::Task<Result<Info>> spawn_once(rt::Cx& cx, const Record& record, std::optional<NodeId> on);
   rt::Task<Result<Migrated>> migrate_once(rt::Cx& cx, std::optional<NodeId> to);
   rt::Task<Result<Stored>> locate(rt::Cx& cx);
+  rt::Task<Result<>> add_subscription(rt::Cx& cx, std::string pattern);
+  // As locate(), once the host is connected. Errors: UNSUPPORTED if it lacks kKeptWorkVersion.
+  rt::Task<Result<Stored>> locate_recent(rt::Cx& cx);
   // A Retry is returned after a delay.
   rt::Task<Result<Answer>> ask(rt::Cx& cx, NodeId host, Command command);
   rt::Task<Result<>> back_off(rt::Cx& cx, std::string reason);

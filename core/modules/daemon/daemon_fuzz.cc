@@ -3,6 +3,7 @@
 
 #include "core/modules/daemon/actors/actor_storage.h"
 #include "core/modules/daemon/event_headers.h"
+#include "core/modules/daemon/followed_log.h"
 #include "core/modules/daemon/history.h"
 #include "core/modules/daemon/inbox.h"
 #include "core/modules/daemon/outputs.h"
@@ -36,6 +37,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     if (const ActorMessage* timer = actor->next_timer()) actor->fire(std::string(timer->target), true, 0);
     std::ignore = actor->alarm();
   }
+
+  if (!bytes.starts_with(subscription_name(Bytes(bytes)))) std::abort();
 
   Inbox inbox(1);
   if (auto checkpoint = codec::decode<Checkpoint>(bytes, "input")) {

@@ -10,8 +10,11 @@ rt::Task<Result<>> list_problems(rt::Cx& cx, Daemons& daemons, DurationNs time, 
       ASPEN_CO_TRY(std::vector<Info> page, co_await daemons.list(task, after));
       if (page.empty()) co_return Result<>();
       after = page.back().name;
-      for (Info& info : page)
-        into.add(std::move(info.name), info.revoked ? "revoked" : info.phase, std::move(info.problem));
+      for (Info& info : page) {
+        if (info.revoked) info.phase = "revoked";
+        if (info.quarantines) info.phase = "quarantining";
+        into.add(std::move(info.name), info.phase, std::move(info.problem));
+      }
     }
   });
 }

@@ -24,6 +24,8 @@ constexpr DaemonProblemNames kDaemonProblemNames[] = {
     {"stuck", "stuck", false, "find out what it waits for, or run `aspen force restart`"},
     {"recovering", "unhosted", false, "start a program that registers its kind"},
     {"revoked", "revoked", false, "run `aspen daemon resume` with the team's new ticket, or stop it"},
+    {"quarantining", "quarantining", false,
+     "run `aspen daemon quarantine NAME`, correct the cause, then add --retry-all"},
     {"running", "differed", false, "it still serves; check its state and correct its code"},
 };
 

@@ -15,7 +15,7 @@ inline constexpr int64_t kDaemonListingPauseFactor = 10;
 
 struct DaemonProblems {
   // The worst come first.
-  enum class Kind : uint8_t { diverged, failing, fatal, stuck, unhosted, revoked, differed };
+  enum class Kind : uint8_t { diverged, failing, fatal, stuck, unhosted, revoked, quarantining, differed };
   struct Daemon {
     Kind kind = Kind::diverged;
     std::string name;
@@ -30,7 +30,7 @@ struct DaemonProblems {
   module::Diagnosis diagnosis(const std::optional<Result<>>& listed) const;
 
   uint64_t checked = 0;
-  std::array<uint64_t, 7> counts = {};  // by Kind
+  std::array<uint64_t, 8> counts = {};  // by Kind
   std::vector<Daemon> named = {};       // by Kind; at most kDaemonsNamedMax
 };
 

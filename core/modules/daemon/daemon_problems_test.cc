@@ -22,7 +22,7 @@ TEST(DaemonProblems, TheWorstAreNamed) {
   for (size_t i = 0; i < problems.size(); ++i) EXPECT_EQ(problems[i].failure, i < 3) << i;
 
   const module::Counters gauges = found.gauges();
-  EXPECT_EQ(gauges.size(), 7 + kDaemonsNamedMax);
+  EXPECT_EQ(gauges.size(), 8 + kDaemonsNamedMax);
   EXPECT_EQ(gauges.at("differed"), 30U);
   for (const char* key : {"diverged", "failing", "fatal", "stuck", "unhosted", "problem daemon=stuck"})
     EXPECT_EQ(gauges.at(key), 1U) << key;

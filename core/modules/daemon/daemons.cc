@@ -1,10 +1,12 @@
 #include "core/modules/daemon/daemons.h"
 
 #include "core/base/codes.h"
+#include "core/base/loss.h"
 #include "core/module/disk.h"
 #include "core/modules/blob/blobs.h"
 #include "core/modules/daemon/control.h"
 #include "core/modules/daemon/daemon_gauges.h"
+#include "core/modules/daemon/followed_log.h"
 #include "core/modules/daemon/placement/drainer.h"
 #include "core/modules/daemon/placement/edit.h"
 #include "core/modules/daemon/sender.h"
@@ -19,13 +21,15 @@ namespace {
 class DaemonModule final : public Daemons, public module::Inspected {
  public:
   DaemonModule(const module::Context& context, mesh::Mesh& mesh, channel::Channels& channels,
-               blob::Blobs& blobs, const module::Authors& authors)
-      : blobs_(blobs), services_{context,
-                                 mesh,
-                                 channels,
-                                 authors,
-                                 Links(context.executor, context.peers, mesh),
-                                 TaskSet(context.background)} {
+               blob::Blobs& blobs, eventlog::EventLogs& logs, const module::Authors& authors)
+      : blobs_(blobs),
+        services_{context,
+                  mesh,
+                  channels,
+                  logs,
+                  authors,
+                  Links(context.executor, context.peers, mesh),
+                  TaskSet(context.background)} {
     mesh.listen([this](const mesh::Change& change) {
       if (!change.peer.live()) services_.links.drop(change.peer.id());
       const mesh::State state = change.peer.state;
@@ -36,7 +40,7 @@ class DaemonModule final : public Daemons, public module::Inspected {
   std::vector<net::Subprotocol> subprotocols() override {
     net::Subprotocol protocol;
     protocol.id = module::kDaemon;
-    protocol.version_max = kActorCancelVersion;
+    protocol.version_max = kKeptWorkVersion;
     protocol.on_stream = [this](net::Stream& stream) {
       services_.links.accept(stream, std::bind_front(&Server::handle, &server_));
     };
@@ -90,6 +94,12 @@ class DaemonModule final : public Daemons, public module::Inspected {
       ASPEN_CO_CHECK(co_await services_.storage(prefixes.at(0)).check_stores_certificates(cx));
     }
     ASPEN_CO_CHECK(co_await services_.drainer->wait_retired(cx, kind));
+    if (options.version == 0 && options.pool.empty()) {
+      report_loss(
+          "the daemon kind {:?} has no version, so changed code can rewrite answered events after a crash; "
+          "register it with a version",
+          kind);
+    }
     ASPEN_CO_TRY(const uint64_t registration, host_.add_kind(kind, std::move(options)));
     Result<> announced = co_await services_.mesh.sync(cx);
     if (announced) co_return registration;
@@ -187,6 +197,12 @@ class DaemonModule final : public Daemons, public module::Inspected {
     co_return co_await Control(services_, name, life).subscribe(cx, std::move(pattern));
   }
 
+  rt::Task<Result<>> follow(rt::Cx& cx, std::string name, std::string log_name, uint64_t start,
+                            uint64_t life) override {
+    ASPEN_CO_CHECK(check_daemon(membership(), name));
+    co_return co_await Control(services_, name, life).follow(cx, std::move(log_name), start);
+  }
+
   rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::string name, std::optional<NodeId> to,
                                      uint64_t life) override {
     ASPEN_CO_CHECK(check_daemon(membership(), name));
@@ -248,6 +264,11 @@ class DaemonModule final : public Daemons, public module::Inspected {
     co_return co_await services_.storage(name, life).discard(cx, id);
   }
 
+  rt::Task<Result<>> retry(rt::Cx& cx, std::string name, uint64_t id, uint64_t life) override {
+    ASPEN_CO_CHECK(check_daemon(membership(), name));
+    co_return co_await Control(services_, name, life).retry(cx, id);
+  }
+
   module::Ordered<std::vector<CausalLink>> verify(std::vector<Bytes> causes,
                                                   std::vector<Bytes> data) override {
     return module::ready(verify_chain(causes, data));
@@ -277,10 +298,11 @@ class DaemonModule final : public Daemons, public module::Inspected {
       for (const auto& [name, stored] : page) {
         for (const auto& [pattern, authority] : stored.authorities) {
           if (!stored.exists() || !authority.depends_on(ticket_id) || found.size() == count_max) continue;
-          found.push_back(
-              pattern.empty()
-                  ? module::Belonging{"daemon", name, "kept without timers and outputs"}
-                  : module::Belonging{"subscription", fmt::format("{} of {}", pattern, name), "stopped"});
+          found.push_back(pattern.empty()
+                              ? module::Belonging{"daemon", name, "kept without timers and outputs"}
+                              : module::Belonging{"subscription",
+                                                  fmt::format("{} of {}", subscription_name(pattern), name),
+                                                  "stopped"});
         }
       }
       after = page.rbegin()->first;
@@ -291,7 +313,7 @@ class DaemonModule final : public Daemons, public module::Inspected {
  private:
   const crypto::Membership& membership() const { return services_.node.identity.membership; }
 
-  // Also says if no host is left, or an author was revoked.
+  // Also says if no host is left, an author was revoked, or the quarantine is not empty.
   rt::Task<Result<Info>> describe_fully(rt::Cx& cx, const std::string& name, const Stored& stored) {
     Info info = describe(name, stored);
     info.identity = identity_of(services_, name, stored);
@@ -315,9 +337,18 @@ class DaemonModule final : public Daemons, public module::Inspected {
                     label(name))
               : fmt::format(
                     "the subscription of {} to {:?} has stopped, because the ticket that made it was revoked",
-                    label(name), pattern);
+                    label(name), subscription_name(pattern));
       info.problem += "; resume the daemon with another ticket, or stop it";
     }
+    if (stored.record.quarantined == 0) co_return info;
+    ASPEN_CO_TRY(const size_t kept, co_await services_.storage(name).count_quarantined(cx));
+    if (kept == 0) co_return info;
+    info.quarantines = info.problem.empty();
+    info.problem += fmt::format("{}{} has {}{} in its quarantine; retry or discard {}",
+                                info.quarantines ? "" : "; also, ", label(name),
+                                kept == kQuarantineEventsMax ? "at least " : "",
+                                kept == 1 ? "1 event or output" : fmt::format("{} events or outputs", kept),
+                                kept == 1 ? "it" : "them");
     co_return info;
   }
 
@@ -361,8 +392,8 @@ class DaemonModule final : public Daemons, public module::Inspected {
 
 std::unique_ptr<Daemons> Daemons::make(const module::Context& context, mesh::Mesh& mesh,
                                        channel::Channels& channels, blob::Blobs& blobs,
-                                       const module::Authors& authors) {
-  return std::make_unique<DaemonModule>(context, mesh, channels, blobs, authors);
+                                       eventlog::EventLogs& logs, const module::Authors& authors) {
+  return std::make_unique<DaemonModule>(context, mesh, channels, blobs, logs, authors);
 }
 
 Result<> check_kind_names(const std::vector<std::string>& names) {

@@ -17,6 +17,10 @@ namespace aspen::blob {
 class Blobs;
 }
 
+namespace aspen::eventlog {
+class EventLogs;
+}
+
 namespace aspen::daemon {
 
 class Host;
@@ -44,7 +48,7 @@ class Daemons : public module::Module, public module::Belongings {
  public:
   static std::unique_ptr<Daemons> make(const module::Context& context, mesh::Mesh& mesh,
                                        channel::Channels& channels, blob::Blobs& blobs,
-                                       const module::Authors& authors);
+                                       eventlog::EventLogs& logs, const module::Authors& authors);
 
   // Makes this node a host of `kind`.
   virtual rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, KindOptions options) = 0;
@@ -108,6 +112,10 @@ class Daemons : public module::Module, public module::Belongings {
   virtual module::Ordered<Bytes> call_with(std::string name, Bytes data, EventOptions options) = 0;
   virtual module::Ordered<> send_with(std::string name, Bytes data, EventOptions options) = 0;
   virtual rt::Task<Result<>> subscribe(rt::Cx& cx, std::string name, std::string pattern, uint64_t life) = 0;
+  // Each record of the log from `start` on becomes one event; with 0, from the oldest. A daemon that follows
+  // the log already keeps its position.
+  virtual rt::Task<Result<>> follow(rt::Cx& cx, std::string name, std::string log_name, uint64_t start,
+                                    uint64_t life) = 0;
   // Without `to`, any other host of the kind. After a failure the daemon keeps running where it was.
   virtual rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::string name, std::optional<NodeId> to,
                                              uint64_t life) = 0;
@@ -126,6 +134,8 @@ class Daemons : public module::Module, public module::Belongings {
   virtual rt::Task<Result<std::vector<QuarantinedEvent>>> quarantined(rt::Cx& cx, std::string name,
                                                                       uint64_t after, uint64_t life) = 0;
   virtual rt::Task<Result<>> discard(rt::Cx& cx, std::string name, uint64_t id, uint64_t life) = 0;
+  // Takes an event or an output out of the quarantine, and delivers it again.
+  virtual rt::Task<Result<>> retry(rt::Cx& cx, std::string name, uint64_t id, uint64_t life) = 0;
   // See verify_chain() in cause.h.
   virtual module::Ordered<std::vector<CausalLink>> verify(std::vector<Bytes> causes,
                                                           std::vector<Bytes> data) = 0;

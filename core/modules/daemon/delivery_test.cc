@@ -118,6 +118,38 @@ TEST_F(Delivery, EvictionFailsOnlyEventsInDoubtAndRepeatsNone) {
   EXPECT_EQ(inbox_.save().senders.size(), kSendersMax);
 }
 
+TEST_F(Delivery, ALostExpiryFailsNoEventThatTheTableWouldKnow) {
+  for (const char* data : {"new ", "forgotten"}) {
+    evict_all_senders();
+    evict_all_senders();
+    outbox_.resume(1, 1, inbox_.durable() - kCheckpointEvents);
+    add(data);
+    transmit(true);
+    move_host();
+    retry();
+    retry();
+    process();
+  }
+  EXPECT_THAT(results_, ElementsAre("new ", "new forgotten"));
+}
+
+TEST_F(Delivery, ADaemonAndALogOutliveTheirEviction) {
+  const Input output{.data = "paid", .source = Source{"payer", 7, 1}};
+  inbox_.offer_own(output);
+  inbox_.offer_own({.origin = Origin::of_log(9, 1), .sequence = 5});
+  process();
+  evict_all_senders();
+  const Checkpoint saved = inbox_.save();
+  inbox_ = Inbox(2);
+  inbox_.restore(saved);
+  inbox_.offer_own(output);
+  process();
+  EXPECT_EQ(applied_, "paid");
+  EXPECT_EQ(inbox_.senders().find_log(1)->sequence, 5U);
+  for (const Mark& mark : saved.outlived) inbox_.release(mark);
+  EXPECT_TRUE(inbox_.save().outlived.empty());
+}
+
 TEST_F(Delivery, AnEventInDoubtDoesNotReachTheNextLife) {
   add("a");
   transmit(true);

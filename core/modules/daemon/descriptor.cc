@@ -5,6 +5,7 @@
 #include "core/modules/daemon/placement/placement.h"
 #include "core/modules/daemon/row_access.h"
 #include "core/modules/daemon/storage.h"
+#include "core/modules/eventlog/event_logs.h"
 
 namespace aspen::daemon {
 namespace {
@@ -37,7 +38,9 @@ void charge_record(BytesView key, BytesView value, std::vector<kv::Charge>& char
 }
 
 uint32_t quarantine_version(const kv::Op& put) {
-  if (!put.key.contains('\0')) return kv::kClusterVersionOrderedRuns;  // see storage_quarantine.cc
+  // See storage_quarantine.cc.
+  if (!put.key.contains('\0'))
+    return put.value.empty() ? kv::kClusterVersionOrderedRuns : kv::kClusterVersionKeptWork;
   if (is_certificate_key(put.key)) return kv::kClusterVersionSignedDaemons;
   return is_headers_key(put.key) ? kv::kClusterVersionTeams : 0;
 }
@@ -109,7 +112,7 @@ constexpr module::Metric kMetrics[] = {
     {"daemon_events_total", "Events processed, by kind."},
     {"daemon_migrating", "The phase of a migration from this node, from 1 (snapshot) to 6 (complete)."},
     {"daemon_migrations_total", "Migrations from this node."},
-    {"daemon_quarantined_total", "Events set aside after crashing their daemon repeatedly."},
+    {"daemon_quarantined_total", "Events and outputs that were put into a quarantine."},
     {"daemon_event_failures_total", "Events whose processing failed."},
     {"daemon_events_refused_total", "Events that a mailbox refused."},
     {"daemon_outputs_total", "Outputs to channels and other daemons."},
@@ -124,22 +127,27 @@ constexpr module::Metric kMetrics[] = {
     {"daemon_unhosted", "Daemons of the network whose kind no live node has registered."},
     {"daemon_revoked", "Daemons of the network that were spawned or subscribed by a revoked ticket."},
     {"daemon_differed", "Daemons of the network that serve despite a problem, such as a differing replay."},
+    {"daemon_quarantining",
+     "Daemons of the network whose only problem is that their quarantine is not empty."},
     {"daemon_problem", "1 for each of the worst daemons with a problem."},
 };
 
 constexpr module::Limit kLimits[] = {
-    {"daemons", "daemons on a host", "add hosts, or use actors", kInstancesMax, "instances"},
+    {"daemons", "daemons on a host", "add hosts, use actors, or raise host_daemons in ASPEN_LIMITS"},
+    {"daemon_state", "bytes of a daemon's state",
+     "split the daemon, or raise daemon_state_mib in ASPEN_LIMITS"},
 };
 
 module::Made make_module(const module::Wiring& wiring) {
   return Daemons::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.get<channel::Channels>(),
-                       wiring.get<blob::Blobs>(), wiring.get<module::Authors>());
+                       wiring.get<blob::Blobs>(), wiring.get<eventlog::EventLogs>(),
+                       wiring.get<module::Authors>());
 }
 
 }  // namespace
 
 extern constexpr module::Descriptor kModule{.name = "daemon",
-                                            .needs = "revocation mesh channels blobs",
+                                            .needs = "revocation event_logs mesh channels blobs",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .metrics = kMetrics,

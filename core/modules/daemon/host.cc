@@ -1,7 +1,10 @@
 #include "core/modules/daemon/host.h"
 
+#include "core/base/crc32c.h"
 #include "core/base/utf8.h"
 #include "core/module/peer_table.h"
+#include "core/module/usage.h"
+#include "core/modules/daemon/host_limits.h"
 #include "core/modules/daemon/placement/placer.h"
 #include "core/modules/daemon/row_access.h"
 #include "core/net/limits.h"
@@ -31,7 +34,13 @@ Result<uint64_t> Host::add_kind(const std::string& kind, KindOptions options) {
     persist("daemon scan", [this](rt::Cx& cx) { return scan(cx); });
     return last_registration_;
   }
-  persist("daemon lease", [this](rt::Cx& cx) { return lease_.keep(cx); });
+  // Names are hashed to leases, so several are only half filled.
+  const size_t leases = instances_max() <= kInstancesMax ? 1 : (2 * instances_max() / kInstancesMax) + 1;
+  while (leases_.size() < leases) {
+    module::Lease& lease =
+        leases_.emplace_back(*services_.node.store, module::LeaseOptions{host_lease_ttl()});
+    persist("daemon lease", [&lease](rt::Cx& cx) { return lease.keep(cx); });
+  }
   for (const Bytes& names : services_.node.identity.membership.prefixes(crypto::Permission::daemon)) {
     persist("daemon watch", [this, names](rt::Cx& cx) { return watch_owners(cx, names); });
   }
@@ -90,7 +99,8 @@ std::vector<uint64_t> Host::registrations() const {
 
 rt::Task<Result<>> Host::close(rt::Cx& cx) {
   while (!queues_.empty()) remove_kind(queues_.begin()->first);
-  return lease_.revoke(cx);
+  for (module::Lease& lease : leases_) ASPEN_CO_CHECK(co_await lease.revoke(cx));
+  co_return Result<>();
 }
 
 void Host::list_handlers(module::Activities& into) const {
@@ -101,6 +111,12 @@ module::Counters Host::status() const {
   module::Counters counters{{"kinds", queues_.size()}, {"instances", instances_.size()}};
   for (const auto& [registration, one] : queues_)
     counters[module::series("running", "kind", one->kind())] = one->objects();
+  module::note_use(counters, "daemons", instances_.size(), instances_max());
+  const auto largest =
+      std::ranges::max_element(instances_, {}, [](const auto& one) { return one.second->state_bytes(); });
+  if (largest != instances_.end())
+    module::note_use(counters, "daemon_state", largest->second->state_bytes(), state_bytes_max(),
+                     largest->first);
   return counters;
 }
 
@@ -149,9 +165,11 @@ Result<std::shared_ptr<Instance>> Host::start(Instance::Start how, const std::st
     return fail(Code::NOT_FOUND, "node {} has not registered the daemon kind {}",
                 services_.id().short_string(), aspen::quoted(from.record.kind, module::kNameBytesMax));
   }
-  if (instances_.size() >= kInstancesMax) {
-    return fail(Code::LIMIT_EXCEEDED, "node {} hosts the maximum of {} daemons; use another host",
-                services_.id().short_string(), kInstancesMax);
+  if (instances_.size() >= instances_max()) {
+    return fail(
+        Code::LIMIT_EXCEEDED,
+        "node {} hosts the maximum of {} daemons; use another host, or raise host_daemons in ASPEN_LIMITS",
+        services_.id().short_string(), instances_max());
   }
   if (const Result<> offered = check_offered(work->options().names, name); !offered)
     return fail(offered.error().code, "node {} {}", services_.id().short_string(), offered.error().message);
@@ -162,10 +180,10 @@ Result<std::shared_ptr<Instance>> Host::start(Instance::Start how, const std::st
       share = services_.share_of((how == Instance::Start::spawn ? all.front() : all.back()).share);
   }
   ASPEN_CHECK(
-      check_share(share, shares_.use(share, kInstancesMax), "the host's daemons", Code::LIMIT_EXCEEDED));
+      check_share(share, shares_.use(share, instances_max()), "the host's daemons", Code::LIMIT_EXCEEDED));
   shares_.add(share);
-  auto instance = std::make_shared<Instance>(services_, lease_, std::move(work), ++last_instance_, name,
-                                             std::move(from), share);
+  auto instance = std::make_shared<Instance>(services_, leases_[crc32c(name) % leases_.size()],
+                                             std::move(work), ++last_instance_, name, std::move(from), share);
   instances_[name] = instance;
   instance->start(how, [this](const Instance& one, const Error& why) { ended(one, why); });
   if (how == Instance::Start::standby) schedule(name, kRecheckPeriod);

@@ -79,7 +79,7 @@ class Host {
   bool is_standby(const Stored& stored) const;
 
   Services& services_;
-  module::Lease lease_{*services_.node.store, {kLeaseTtl}};  // of the Owner rows of all its daemons
+  std::deque<module::Lease> leases_;  // of its daemons' Owner rows
   std::map<uint64_t, std::shared_ptr<WorkQueue>> queues_;
   std::map<std::string, Offered> offers_;     // by kind
   std::map<std::string, uint64_t> retiring_;  // registrations by kind

@@ -8,15 +8,23 @@
 namespace aspen::daemon {
 namespace {
 
-// A daemon is a sender whose node id is a hash of its name.
 std::optional<Origin> source_origin(const Input& input) {
   if (!input.source || input.kind == EventKind::timer) return {};
-  const Hash id =
-      hash("aspen daemon source", {input.source->daemon, Bytes(1, static_cast<char>(input.kind))});
-  return Origin{.node = {id}, .session = input.source->life, .subscription = input.origin.subscription};
+  Origin origin = origin_of_daemon(input.source->daemon, input.source->life, input.kind);
+  origin.subscription = input.origin.subscription;
+  return origin;
 }
 
 }  // namespace
+
+Origin origin_of_daemon(const std::string& name, uint64_t life, EventKind kind) {
+  return {.node = {hash("aspen daemon source", {name, Bytes(1, static_cast<char>(kind))})}, .session = life};
+}
+
+void Inbox::release(const Mark& outlived) {
+  accepted_senders_.release(outlived);
+  processed_senders_.release(outlived);
+}
 
 void Inbox::restore(const Checkpoint& checkpoint) {
   ASPEN_ASSERT(accepted() == 0);
@@ -43,7 +51,13 @@ Result<> Inbox::replay(const Batch& batch) {
 void Inbox::offer(const NodeId& sender, Event event, Respond respond, const std::optional<Answer>& refusal,
                   Share share) {
   const Origin origin{.node = sender, .session = event.session, .since = event.since};
-  if (event.since > durable_ || accepted_senders_.expired(origin)) return respond(Expired{durable_});
+  if (event.since > durable_ || accepted_senders_.expired(origin)) {
+    Expired expired{durable_};
+    // Otherwise withdraw() could take the eviction back.
+    if (processed_senders_.expired(origin) && accepted_senders_.expired(origin))
+      expired.forgotten.emplace(accepted_senders_.forgotten());
+    return respond(expired);
+  }
   const Mark* latest = accepted_senders_.find(origin);
   const uint64_t last = latest != nullptr ? latest->sequence : 0;
   if (event.sequence <= last && !ASPEN_MUTANT("daemon-applies-duplicates")) {
@@ -73,12 +87,13 @@ bool Inbox::full_for(Share share) const {
 }
 
 void Inbox::offer_own(Input input) {
-  if (!repeats_source(input)) accept(unsealed_.emplace_back(std::move(input)), epoch_, nullptr);
+  if (input.retries != 0 || !repeats_source(input))
+    accept(unsealed_.emplace_back(std::move(input)), epoch_, nullptr);
 }
 
 const Mark* Inbox::latest_of_source(const Input& input) const {
   const std::optional<Origin> origin = source_origin(input);
-  return origin ? accepted_senders_.find(*origin) : nullptr;
+  return origin ? accepted_senders_.find_source(*origin) : nullptr;
 }
 
 bool Inbox::repeats_source(const Input& input) const {
@@ -115,7 +130,7 @@ void Inbox::offer_message(Input message, uint64_t restart_epoch) {
 }
 
 void Inbox::accept(const Input& input, uint64_t epoch, Respond respond, std::optional<Share> share) {
-  const Mark mark{input.origin, input.sequence, accepted() + 1, epoch};
+  const Mark mark{input.origin, input.sequence, accepted() + 1, input.origin.is_log() ? input.floor : epoch};
   if (input.sequence != 0) accepted_senders_.record(mark);
   std::optional<Mark> source;
   if (const std::optional<Origin> origin = source_origin(input)) {

@@ -19,6 +19,9 @@
 
 namespace aspen::daemon {
 
+// A daemon is a sender whose node id is a hash of its name.
+Origin origin_of_daemon(const std::string& name, uint64_t life, EventKind kind = EventKind::message);
+
 class Inbox {
  public:
   explicit Inbox(uint64_t epoch, size_t capacity = kBacklogEventsMax) : epoch_(epoch), capacity_(capacity) {}
@@ -32,7 +35,7 @@ class Inbox {
   // With a `refusal`, that is the answer unless the event is a duplicate.
   void offer(const NodeId& sender, Event event, Respond respond, const std::optional<Answer>& refusal = {},
              Share share = kMembersShare);
-  // Offers a timer or a signal.
+  // Offers a timer, a signal, a record of a log or a retried input.
   void offer_own(Input input);
   // Offers a channel message. Messages published between the last one before `restart_epoch` and this one
   // are counted as missed.
@@ -52,6 +55,9 @@ class Inbox {
 
   // The deduplication table as of processed(), without the program's state.
   Checkpoint save() const;
+  // As of accepted().
+  const SenderTable& senders() const { return accepted_senders_; }
+  void release(const Mark& outlived);
   uint64_t accepted() const { return processed_ + backlog_.size(); }
   uint64_t durable() const { return durable_; }
   uint64_t processed() const { return processed_; }

@@ -1,7 +1,9 @@
 #include "core/modules/daemon/instance.h"
 
+#include "core/base/loss.h"
 #include "core/base/printable.h"
 #include "core/module/disk.h"
+#include "core/modules/daemon/followed_log.h"
 #include "core/modules/daemon/model_events.h"
 
 namespace aspen::daemon {
@@ -42,9 +44,9 @@ void Instance::end(const Error& why) {
   if (ended_) return;
   const std::shared_ptr<Instance> self = shared_from_this();  // the host may hold the only other reference
   if (closing_ && serving() && processed() > from_.record.checkpoint.position) {
-    log(LogLevel::error, "{} is closed without a checkpoint, so its next host {} the events since {}{}",
-        label(name_), settings().is_volatile ? "may lack" : "replays", from_.record.checkpoint.position,
-        trouble().second.empty() ? "" : ": " + printable_message(trouble().second));
+    report_loss("{} is closed without a checkpoint, so its next host {} the events since {}{}", label(name_),
+                settings().is_volatile ? "may lack" : "replays", from_.record.checkpoint.position,
+                trouble().second.empty() ? "" : ": " + printable_message(trouble().second));
   }
   ended_ = why;
   tasks_.cancel();
@@ -183,10 +185,21 @@ rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx) {
   co_return co_await until(cx, [this] { return controls_ == 0; });
 }
 
+rt::Task<Result<uint64_t>> Instance::open_subscription(rt::Cx& cx, std::string pattern) {
+  if (FollowedLog::parse(pattern)) co_return uint64_t{0};
+  co_return co_await services_.channels.subscribe(cx, pattern);
+}
+
 rt::Task<Result<>> Instance::open_subscriptions(rt::Cx& cx) {
   for (const std::string& pattern : from_.record.subscriptions) {
-    ASPEN_CO_TRY(const uint64_t subscription, co_await services_.channels.subscribe(cx, pattern));
+    ASPEN_CO_TRY(const uint64_t subscription, co_await open_subscription(cx, pattern));
     start_reading(subscription, pattern);
+    if (subscription != 0 && owns()) {
+      report_loss(
+          "{} has restarted, so it lacks what was published to {:?} meanwhile; to miss nothing, follow an "
+          "event log",
+          label(name_), pattern);
+    }
   }
   loaded_ = true;
   changed_.notify_all();
@@ -195,7 +208,9 @@ rt::Task<Result<>> Instance::open_subscriptions(rt::Cx& cx) {
 
 rt::Task<Result<>> Instance::subscribe(rt::Cx& cx, std::string pattern, Authority authority) {
   std::vector<std::string> patterns = from_.record.subscriptions;
-  if (std::ranges::count(patterns, pattern) > 0) co_return Result<>();
+  if (std::ranges::count(patterns, pattern) > 0 || follows(pattern)) co_return Result<>();
+  const bool is_log = FollowedLog::parse(pattern).has_value();
+  if (is_log) ASPEN_CO_CHECK(co_await check_can_follow(cx, pattern));
   if (patterns.size() >= kSubscriptionsMax) {
     co_return fail(Code::LIMIT_EXCEEDED, "{} has the maximum of {} subscriptions; use a wildcard",
                    label(name_), kSubscriptionsMax);
@@ -203,10 +218,16 @@ rt::Task<Result<>> Instance::subscribe(rt::Cx& cx, std::string pattern, Authorit
   ASPEN_CO_CHECK(check_share(share_, services_.subscribed.use(share_, mesh::kOffersBytesMax),
                              "the host's bytes of subscriptions", Code::LIMIT_EXCEEDED));
   patterns.push_back(pattern);
-  ASPEN_CO_TRY(const uint64_t subscription, co_await services_.channels.subscribe(cx, pattern));
+  ASPEN_CO_TRY(const uint64_t subscription, co_await open_subscription(cx, pattern));
   const Authorities added{{pattern, std::move(authority)}};
-  const Result<> stored =
-      co_await storage_.update(cx, owner_, [&](Record& record) { record.subscriptions = patterns; }, added);
+  const auto add = [&](Record& record) {
+    record.subscriptions = patterns;
+    if (!is_log) return;
+    std::vector<std::string>& tags = record.policy.placement.tags;
+    std::erase(tags, kFollowsTag);
+    tags.emplace_back(kFollowsTag);
+  };
+  const Result<> stored = co_await storage_.update(cx, owner_, add, added);
   if (!stored && stored.error().code == Code::QUOTA_EXCEEDED) {
     services_.channels.close(subscription);
     co_return stored;
@@ -222,26 +243,32 @@ void Instance::start_reading(uint64_t subscription, const std::string& pattern) 
   if (ended_) return services_.channels.close(subscription);
   services_.subscribed.add(share_, pattern.size() + kSubscriptionOverheadBytes);
   subscribed_bytes_ += pattern.size() + kSubscriptionOverheadBytes;
-  launch("daemon feed",
-         [this, index = subscriptions_.size()](rt::Cx& cx) { return read_subscription(cx, index); });
+  launch("daemon feed", [this, is_log = subscription == 0, index = subscriptions_.size()](rt::Cx& cx) {
+    return is_log ? follow_log(cx, index) : read_subscription(cx, index);
+  });
   subscriptions_.push_back(subscription);
+}
+
+rt::Task<Result<uint32_t>> Instance::await_allowance(rt::Cx& cx) {
+  const auto blocked = [this] {
+    return serving() && (core_.obstacle(false) || !check_buffers(buffered_bytes_));
+  };
+  const auto allowance = [this, before = processed()] {
+    // The migration of a paused daemon waits until its messages are logged.
+    const size_t earned = migrating_ && core_.gate() != Processor::kOpen
+                              ? 2 * kFeedBacklogEvents
+                              : (processed() - before) / subscriptions_.size();
+    return static_cast<uint32_t>(feed_.allowance(earned));
+  };
+  ASPEN_CO_CHECK(co_await until(cx, [&] { return allowance() > 0 && !blocked(); }));
+  co_return allowance();
 }
 
 rt::Task<Result<>> Instance::read_subscription(rt::Cx& cx, size_t index) {
   const std::string pattern = from_.record.subscriptions.at(index);
-  const auto blocked = [this] {
-    return serving() && (core_.obstacle(false) || !check_buffers(buffered_bytes_));
-  };
   for (;;) {
-    const auto allowance = [this, before = processed()] {
-      // The migration of a paused daemon waits until its messages are logged.
-      const size_t earned = migrating_ && core_.gate() != Processor::kOpen
-                                ? 2 * kFeedBacklogEvents
-                                : (processed() - before) / subscriptions_.size();
-      return static_cast<uint32_t>(feed_.allowance(earned));
-    };
-    ASPEN_CO_CHECK(co_await until(cx, [&] { return allowance() > 0 && !blocked(); }));
-    ASPEN_CO_TRY(auto messages, co_await services_.channels.next(cx, subscriptions_[index], allowance()));
+    ASPEN_CO_TRY(const uint32_t allowance, co_await await_allowance(cx));
+    ASPEN_CO_TRY(auto messages, co_await services_.channels.next(cx, subscriptions_[index], allowance));
     if (messages.empty()) co_return fail(kFenced, "its subscription was closed");
     for (channel::Message& message : messages) {
       if (refuses(pattern, message)) continue;
@@ -262,8 +289,9 @@ rt::Task<Result<>> Instance::read_subscription(rt::Cx& cx, size_t index) {
 }
 
 rt::Task<Result<>> Instance::drain_subscriptions(rt::Cx& cx) {
-  for (const uint64_t subscription : subscriptions_)
-    ASPEN_CO_CHECK(co_await services_.channels.barrier(cx, subscription));
+  for (const uint64_t subscription : subscriptions_) {
+    if (subscription != 0) ASPEN_CO_CHECK(co_await services_.channels.barrier(cx, subscription));
+  }
   co_return co_await wait_durable(cx);
 }
 

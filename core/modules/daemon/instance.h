@@ -49,6 +49,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   // These fail with the reason for end().
   rt::Task<Result<>> wait_running(rt::Cx& cx);
   rt::Task<Result<>> subscribe(rt::Cx& cx, std::string pattern, Authority authority);
+  rt::Task<Result<>> redo(rt::Cx& cx, Redo request);
   // Logs an `exit` or `down` event, unless `sequence` was reached for this kind, source and session.
   rt::Task<Result<>> signal(rt::Cx& cx, EventKind kind, std::string source, Bytes data, uint64_t session,
                             uint64_t sequence);
@@ -113,6 +114,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
     Result<> outcome = {};
     bool answered = false;
     std::string refusal = {};  // by a full disk or a quota
+    std::vector<Mark> outlived = {};
   };
 
   // instance.cc: starting and ending.
@@ -123,14 +125,45 @@ class Instance : public std::enable_shared_from_this<Instance> {
   // Changes the stored record and this instance's copy.
   rt::Task<Result<>> update(rt::Cx& cx, std::function<void(Record&)> change);
   rt::Task<Result<>> open_subscriptions(rt::Cx& cx);
+  // Returns 0 for a log.
+  rt::Task<Result<uint64_t>> open_subscription(rt::Cx& cx, std::string pattern);
   void start_reading(uint64_t subscription, const std::string& pattern);
   rt::Task<Result<>> read_subscription(rt::Cx& cx, size_t index);
+  // Waits until a subscription may read, and returns how many events.
+  rt::Task<Result<uint32_t>> await_allowance(rt::Cx& cx);
   Work work(WorkKind kind, Bytes data = {}) const;
   const Settings& settings() const { return from_.record.settings; }
   const Notes& notes() const { return from_.record.notes; }
   TimeNs now() const { return services_.node.executor.now(); }
   bool owns() const { return stage_ >= Stage::acquired && !ended_; }
   bool serving() const { return owns() && stage_ >= Stage::serving && !leaving_; }
+
+  // instance_logs.cc: following event logs.
+  // The index of the latest subscription to that pattern's log.
+  std::optional<size_t> find_followed(const std::string& pattern) const;
+  bool follows(const std::string& pattern) const;
+  rt::Task<Result<>> check_can_follow(rt::Cx& cx, std::string pattern);
+  rt::Task<Result<>> follow_log(rt::Cx& cx, size_t index);
+  rt::Task<Result<>> take_records(rt::Cx& cx, size_t index, uint32_t count_max, TimeNs& taken_at);
+  // Whether it is a log's record beyond this instance's position.
+  bool is_unread(const Input& input) const;
+  rt::Task<Result<bool>> will_read(rt::Cx& cx, const Input& input);
+
+  // instance_quarantine.cc: keeping and retrying failed work.
+  rt::Task<Result<bool>> keeps_work(rt::Cx& cx);
+  rt::Task<Result<>> keep(rt::Cx& cx, std::vector<Quarantined> rows);
+  bool has_failed(uint64_t through) const;
+  rt::Task<Result<>> keep_failed(rt::Cx& cx);
+  rt::Task<Result<>> load_kept(rt::Cx& cx);
+  // `position` and `time` are those of a logged input.
+  void skip_if_kept(Input& input, uint64_t position = 0, WallNs time = 0);
+  rt::Task<Result<>> prepare_volatile_redo(rt::Cx& cx, const Quarantined& row);
+  rt::Task<Result<>> redo_input(rt::Cx& cx, Quarantined row);
+  rt::Task<Result<>> redo_output(rt::Cx& cx, Quarantined row);
+
+  // instance_sources.cc: the marks of sending daemons that the table has evicted.
+  rt::Task<Result<>> save_outlived(rt::Cx& cx);
+  rt::Task<Result<>> release_outlived(rt::Cx& cx);
 
   // instance_rights.cc: its authors' permissions and shares.
   bool is_revoked(const std::string& pattern = {}) const;
@@ -161,7 +194,12 @@ class Instance : public std::enable_shared_from_this<Instance> {
   rt::Task<Result<>> send_outputs(rt::Cx& cx, std::string queue);
   rt::Task<Result<>> publish_outputs(rt::Cx& cx);
   uint64_t life_mask() const;
-  Result<> count_delivery(const Destination& to, const Result<>& outcome);
+  void pop_delivered(const std::string& queue);
+  // Moves the queue's first outputs to the quarantine, up to one for each refusal.
+  rt::Task<Result<>> keep_outputs(rt::Cx& cx, std::string queue, std::vector<Error> refusals);
+  // Drops the outputs that an earlier host has moved there.
+  rt::Task<Result<>> skip_kept_outputs(rt::Cx& cx, std::string queue);
+  void note_delivered();
   rt::Task<Result<>> record_delivered(rt::Cx& cx);
 
   // signing/instance_signing.cc
@@ -194,7 +232,8 @@ class Instance : public std::enable_shared_from_this<Instance> {
   rt::Task<Result<>> await_promotion(rt::Cx& cx);
   rt::Task<Result<>> tail_log(rt::Cx& cx);
   rt::Task<Result<>> confirm_inputs(rt::Cx& cx);
-  bool can_continue(const Stored& current) const;
+  rt::Task<bool> has_same_log(rt::Cx& cx, const Stored& current);
+  rt::Task<bool> can_continue(rt::Cx& cx, const Stored& current);
 
   // instance_crash.cc: exits, crashes and restarts.
   rt::Task<Result<>> recover(rt::Cx& cx, Stored from);
@@ -230,7 +269,8 @@ class Instance : public std::enable_shared_from_this<Instance> {
   Owner owner_;
   Processor core_;
   Feed feed_{core_.inbox};
-  std::vector<uint64_t> subscriptions_;  // the channel module's ids, in the record's order
+  std::vector<uint64_t> subscriptions_;         // the channel module's ids, in the record's order; 0: a log
+  std::map<size_t, std::string> log_problems_;  // by that index
   uint64_t& kind_events_;
   const Share share_;
   size_t buffered_bytes_ = 0;    // what it has added to Services::buffered
@@ -249,7 +289,8 @@ class Instance : public std::enable_shared_from_this<Instance> {
   TimeNs acquire_began_ = 0;
   DurationNs pause_ = 0;
 
-  TimeNs log_until_ = 0;  // of a volatile daemon
+  TimeNs log_until_ = 0;        // of a volatile daemon
+  uint64_t last_unlogged_ = 0;  // the position of such a daemon's input
   bool migrating_ = false;
   bool writing_ = false;
   size_t controls_ = 0;   // unanswered control events
@@ -259,7 +300,16 @@ class Instance : public std::enable_shared_from_this<Instance> {
   rt::Timer event_timer_;
   rt::IdleWait idle_ = follow_idle_time();
 
+  bool keeping_ = false;  // a write to the quarantine is under way
+  bool keeping_failed_ = false;
+  std::set<uint64_t> redoing_;
+  // The quarantined inputs that a volatile daemon may get again. A record is its subscription, sequence and
+  // time; a logged input is 0, its position and its batch's time.
+  std::optional<std::set<std::tuple<uint64_t, uint64_t, WallNs>>> kept_;
+  size_t release_at_ = SenderTable::capacity();  // so many outlived marks
+
   std::set<std::string> delivering_;
+  std::optional<std::vector<Tally::Settled>> settled_;  // by earlier hosts
   bool recording_ = false;
   bool claimed_tenure_ = false;
   uint64_t inherited_ = 0;  // the end of the log at that time

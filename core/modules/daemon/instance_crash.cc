@@ -1,4 +1,5 @@
 // How an Instance exits, crashes and restarts.
+#include "core/base/loss.h"
 #include "core/modules/daemon/instance.h"
 
 namespace aspen::daemon {
@@ -78,13 +79,14 @@ rt::Task<Result<>> Instance::convict(rt::Cx& cx, Callback culprit) {
 rt::Task<Result<Error>> Instance::quarantine(rt::Cx& cx, Suspect suspect, std::string reason) {
   const std::string error = fmt::format("{} crashed on event {}, which is now in its quarantine: {}",
                                         label(name_), suspect.position, reason);
-  ASPEN_CO_TRY(const bool moved,
-               co_await storage_.quarantine(cx, owner_, {.suspect = suspect, .reason = reason}, error));
+  ASPEN_CO_TRY(const bool tallies, co_await keeps_work(cx));
+  ASPEN_CO_TRY(const bool moved, co_await storage_.quarantine(
+                                     cx, owner_, {.suspect = suspect, .reason = reason}, error, tallies));
   if (moved) {
     ++from_.record.quarantined;
     ++services_.totals.quarantined;
-    log(LogLevel::warn, "{} quarantined event {} after attempt {}: {:?}", label(name_), suspect.position,
-        suspect.attempts, reason);
+    report_loss("{} quarantined event {} after attempt {}: {:?}", label(name_), suspect.position,
+                suspect.attempts, reason);
   }
   co_return Result<Error>(std::in_place, code::REMOTE_ERROR, error);
 }
@@ -122,6 +124,9 @@ rt::Task<Result<>> Instance::crash(rt::Cx& cx, Verdict verdict) {
     Error error(code::REMOTE_ERROR, fmt::format("{} crashed: {}", label(name_), reason));
     if (verdict.logged) {
       ASPEN_CO_TRY(error, co_await quarantine(cx, suspect, reason));
+    } else if (!verdict.is_call) {
+      report_loss("{} is volatile, and lost event {}, which crashed it: {:?}", label(name_), position,
+                  reason);
     }
     last_reply_ = Reply{.error = error};
     suspect = {};
@@ -129,6 +134,8 @@ rt::Task<Result<>> Instance::crash(rt::Cx& cx, Verdict verdict) {
   co_return co_await release(cx, [&](Record& record) {
     record.suspect = suspect;
     mark_exited(record, ExitKind::error, reason);
+    if (verdict.is_message && record.policy.supervised)
+      record.exit.cause = cx.env().random_u64() | Exit::kByMessage;
     if (!record.policy.supervised && record.policy.group.empty()) record.phase = Phase::recovering;
   });
 }
@@ -137,7 +144,7 @@ rt::Task<Result<>> Instance::exit(rt::Cx& cx, Verdict verdict) {
   last_reply_ = std::move(verdict.reply);
   start_deliveries();
   const TimeNs give_up = cx.after(kExitFlushTime);
-  while ((core_.outputs.size() > 0 || awaits_tenure()) && cx.now() < give_up)
+  while ((core_.outputs.size() > 0 || awaits_tenure() || has_failed(UINT64_MAX)) && cx.now() < give_up)
     ASPEN_CO_CHECK(co_await wait_until(cx, changed_, give_up));
   if (const std::optional<Summary> last = summary())
     std::ignore = co_await storage_.put_summary(cx, owner_, *last);

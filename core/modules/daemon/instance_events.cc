@@ -1,4 +1,5 @@
 // An Instance's inputs, from their arrival through the log and the program to their replies.
+#include "core/base/loss.h"
 #include "core/base/printable.h"
 #include "core/modules/daemon/event_headers.h"
 #include "core/modules/daemon/instance.h"
@@ -65,7 +66,7 @@ void Instance::control(EventKind kind) {
 // A volatile daemon whose lease is in doubt may have a successor. Logging lets the store fence it.
 bool Instance::logging() const {
   if (!settings().is_volatile || (migrating_ && !ASPEN_MUTANT("daemon-migrates-unlogged"))) return true;
-  return now() < log_until_ || !lease_.holds(lease_id_, now());
+  return now() < log_until_ || !redoing_.empty() || !lease_.holds(lease_id_, now());
 }
 
 // Also stores the outcomes that are due.
@@ -84,6 +85,7 @@ void Instance::commit_inputs() {
     if (writing_) return launch("daemon log", [=, this](rt::Cx& cx) { return write_log(cx, with_inputs); });
     Batch batch = seal();
     core_.inbox.commit(batch);
+    last_unlogged_ = core_.inbox.durable();
     core_.dispatch(std::move(batch), false, now());
     advance();
   }
@@ -152,6 +154,8 @@ void Instance::advance() {
       if (!leaving_) finish(std::move(result), std::move(effects));
     });
   }
+  if (owns() && has_failed(core_.history.stored_position()) && !std::exchange(keeping_failed_, true))
+    launch("daemon quarantine", [this](rt::Cx& cx) { return keep_failed(cx); });
   commit_inputs();
   arm_timers();
   if (!event_timer_.armed()) check_event_time();
@@ -169,8 +173,11 @@ void Instance::finish(Result<Bytes> result, std::vector<Effect> effects) {
     services_.totals.event_failures += verdict.raised ? 1 : 0;
   }
   if (verdict.kind == Verdict::Kind::go_on) {
-    if (!verdict.reason.empty())
+    if (core_.divergence().position == verdict.position) {
+      report_loss("{} {}; give its kind a version", label(name_), printable_message(verdict.reason));
+    } else if (!verdict.reason.empty()) {
       log(LogLevel::warn, "{} {}", label(name_), printable_message(verdict.reason));
+    }
     if (has_effects && serving()) start_deliveries();
     return advance();
   }

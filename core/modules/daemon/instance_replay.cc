@@ -33,6 +33,11 @@ rt::Task<Result<>> Instance::replay_batch(rt::Cx& cx, Batch batch) {
   ASPEN_CO_CHECK(co_await until(cx, [this] {
     return core_.inbox.backlog() < kBacklogEventsMax && core_.inbox.backlog_bytes() < kBacklogBytesMax;
   }));
+  if (how_ == Start::restart && settings().is_volatile) {
+    ASPEN_CO_CHECK(co_await load_kept(cx));
+    for (size_t i = 0; i < batch.inputs.size(); ++i)
+      skip_if_kept(batch.inputs[i], batch.first + i, batch.time);
+  }
   ASPEN_CO_CHECK(core_.inbox.replay(batch));
   ASPEN_INSTANCE_EVENT("replay {} {}", batch.first, core_.inbox.accepted());
   if (loaded_) feed_.replayed(batch);
@@ -92,7 +97,8 @@ rt::Task<Result<>> Instance::stand_by(rt::Cx& cx) {
     if (behind()) continue;
 
     ASPEN_CO_TRY(Stored current, co_await storage_.read(cx));
-    if (current.record.migration != migration_ || current.owner != from_.owner || !can_continue(current))
+    const bool continues = co_await can_continue(cx, current);
+    if (current.record.migration != migration_ || current.owner != from_.owner || !continues)
       co_return fail(kFenced, "the migration was abandoned");
     if (step_.phase != Phase::cutover && !current.record.forced) continue;
     // Another write to the record can come between the read and the cutover.
@@ -112,10 +118,20 @@ rt::Task<Result<Moved>> Instance::follow(rt::Cx& cx, Step step) {
   co_return Moved{owner_.epoch, pause_};
 }
 
+// Whether no input was taken out of the log since this copy began.
+rt::Task<bool> Instance::has_same_log(rt::Cx& cx, const Stored& current) {
+  if (current.life != from_.life) co_return false;
+  if (current.record.quarantined == from_.record.quarantined) co_return true;
+  const Result<Tally> tally = co_await storage_.read_tally(cx, current);
+  if (!tally || tally->removed > from_.record.quarantined) co_return false;
+  from_.record.quarantined = current.record.quarantined;
+  co_return true;
+}
+
 // Whether the log still leads from this instance's state to the daemon's.
-bool Instance::can_continue(const Stored& current) const {
-  return current.life == from_.life && current.record.quarantined == from_.record.quarantined &&
-         current.record.checkpoint.position <= core_.inbox.accepted();
+rt::Task<bool> Instance::can_continue(rt::Cx& cx, const Stored& current) {
+  if (current.record.checkpoint.position > core_.inbox.accepted()) co_return false;
+  co_return co_await has_same_log(cx, current);
 }
 
 void Instance::promote(Stored current) {
@@ -135,7 +151,8 @@ rt::Task<Result<>> Instance::await_promotion(rt::Cx& cx) {
   auto waiting = settings().is_volatile ? promoted(cx) : first_of(cx, promoted, keep_up);
   if (const Result<> waited = co_await std::move(waiting); !waited)
     co_return fail(kFenced, "{}", waited.error().message);
-  if (!can_continue(*promotion_) || promotion_->record.recoveries > 0 || settings().is_volatile ||
+  const bool continues = co_await can_continue(cx, *promotion_);
+  if (!continues || promotion_->record.recoveries > 0 || settings().is_volatile ||
       promotion_->record.notes.version != version())
     co_return fail(kFenced, "its warm copy is out of date");
   owner_.epoch = promotion_->record.epoch + 1;
@@ -165,9 +182,9 @@ rt::Task<Result<>> Instance::confirm_inputs(rt::Cx& cx) {
     ASPEN_CO_CHECK(co_await until(cx, [this] { return core_.inbox.accepted() > core_.gate(); }));
     ASPEN_CO_CHECK(co_await cx.sleep(kFollowPeriod));
     ASPEN_CO_TRY(const Stored current, co_await storage_.read(cx));
-    if (current.life != from_.life || current.record.quarantined != from_.record.quarantined)
-      co_return fail(kFenced, "its warm copy is out of date");
+    if (!co_await has_same_log(cx, current)) co_return fail(kFenced, "its warm copy is out of date");
     from_.record.exit_position = current.record.exit_position;
+    core_.drop_failed(current.record.checkpoint.position);
     core_.outputs.skip_through(current.record.delivered);
     if (!current.hosted() || current.record.phase == Phase::recovering) continue;
     ASPEN_CO_TRY(const Answer answer,

@@ -1,6 +1,7 @@
 // Keeps an Instance within its authors' permissions and shares; see authority.h.
 //
 // Each message and output is judged when it passes, so later policies and revocations hold.
+#include "core/base/loss.h"
 #include "core/modules/daemon/instance.h"
 
 namespace aspen::daemon {
@@ -60,9 +61,8 @@ bool Instance::refuses(const std::string& pattern, const channel::Message& messa
   ++core_.counted.refused;
   ++services_.totals.events_refused;
   if (std::has_single_bit(++refused_messages_)) {
-    log(LogLevel::warn,
-        "{} dropped a message that the author of its subscription {:?} may not get ({} so far): {:?}",
-        label(name_), pattern, refused_messages_, allowed.error().message);
+    report_loss("{} dropped a message that the author of its subscription {:?} may not get ({} so far): {:?}",
+                label(name_), pattern, refused_messages_, allowed.error().message);
   }
   return true;
 }

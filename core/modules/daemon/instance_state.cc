@@ -1,12 +1,15 @@
 // Moves an Instance's state between the program and the store.
 #include "core/base/assert.h"
 #include "core/base/codes.h"
+#include "core/base/loss.h"
+#include "core/modules/daemon/host_limits.h"
 #include "core/modules/daemon/instance.h"
 #include "core/modules/daemon/model_events.h"
 
 namespace aspen::daemon {
 
 rt::Task<Result<>> Instance::load(rt::Cx& cx) {
+  if (state_bytes_max() > kStateBytesMax) ASPEN_CO_CHECK(co_await keeps_work(cx));
   core_.outputs.skip_through(from_.record.delivered);
   ASPEN_CO_CHECK(co_await initialize(cx, Callback::constructor, work(WorkKind::create)));
   const CheckpointId id = from_.record.checkpoint;
@@ -114,7 +117,8 @@ void Instance::submit_snapshot(Work item) {
     if (last) add_state(std::move(*last));
     if (!last && saving_->outcome)
       saving_->outcome = std::unexpected(raised(Callback::snapshot, last.error()));
-    const Checkpoint checkpoint = core_.finish_snapshot(now());
+    Checkpoint checkpoint = core_.finish_snapshot(now());
+    saving_->outlived = std::move(checkpoint.outlived);
     ASPEN_ASSERT(checkpoint.position == saving_->id.position);
     saving_->id.state_bytes = saving_->chunks.added();
     saving_->chunks.add(codec::encode(checkpoint));
@@ -128,9 +132,12 @@ void Instance::submit_snapshot(Work item) {
 }
 
 void Instance::add_state(Bytes part) {
-  if (saving_->chunks.added() + part.size() > kStateBytesMax)
-    saving_->outcome = fail(Code::LIMIT_EXCEEDED, "the state of {} is over the limit of {} bytes",
-                            label(name_), kStateBytesMax);
+  const uint64_t most = state_bytes_max(services_.keeps_work);
+  if (saving_->chunks.added() + part.size() > most)
+    saving_->outcome = fail(
+        Code::LIMIT_EXCEEDED,
+        "the state of {} is over the limit of {} bytes; raise daemon_state_mib in its hosts' ASPEN_LIMITS",
+        label(name_), most);
   if (saving_->outcome) saving_->chunks.add(std::move(part));
   core_.snapshot_progress(now());
   changed_.notify_all();
@@ -163,7 +170,11 @@ rt::Task<Result<>> Instance::write_checkpoint(rt::Cx& cx) {
     core_.snapshot_progress(active_at_);
     changed_.notify_all();
   }
-  ASPEN_CO_CHECK(co_await until(cx, [this] { return !probes_snapshot_; }));
+  ASPEN_CO_CHECK(co_await until(cx, [&] { return !probes_snapshot_ && !has_failed(saving.id.position); }));
+  if (saving.outcome) {
+    saving.outcome = co_await save_outlived(cx);
+    if (!saving.outcome && saving.outcome.error().code != Code::QUOTA_EXCEEDED) co_return saving.outcome;
+  }
   if (saving.outcome) {
     ASPEN_ASSERT(saving.chunks.taken() == saving.id.bytes);
     ASPEN_TEST_ASSERT(saving.id.position >= from_.record.checkpoint.position);
@@ -177,8 +188,8 @@ rt::Task<Result<>> Instance::write_checkpoint(rt::Cx& cx) {
     ++services_.totals.checkpoints;
   } else {
     if (core_.snapshot_outcome())
-      log(LogLevel::warn, "{} has no new checkpoint until a snapshot succeeds: {:?}", label(name_),
-          saving.outcome.error().message);
+      report_loss("{} has no new checkpoint until a snapshot succeeds: {:?}", label(name_),
+                  saving.outcome.error().message);
     ++services_.totals.snapshot_failures;
   }
   core_.end_checkpoint(saving.outcome);

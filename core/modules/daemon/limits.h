@@ -9,10 +9,12 @@ namespace aspen::daemon {
 
 // Exceeding these is LIMIT_EXCEEDED.
 inline constexpr size_t kEventBytesMax = 4U << 20;  // also of a reply
-inline constexpr size_t kStateBytesMax = 1U << 30;
+inline constexpr size_t kStateBytesMax = 1U << 30;  // unless `daemon_state_mib` is set
+inline constexpr uint64_t kStoredStateBytesMax = uint64_t{1} << 40U;
 inline constexpr size_t kSubscriptionsMax = 64;  // of one daemon
 inline constexpr size_t kKindsMax = 256;         // of one host
-inline constexpr size_t kInstancesMax = 10'000;  // of one host: the keys that one lease can hold
+inline constexpr size_t kInstancesMax =
+    10'000;  // of one host, unless `host_daemons` is set; one lease holds so many
 
 inline constexpr size_t kKindNamesMax = 32;  // prefixes of one registration
 
@@ -49,11 +51,15 @@ inline constexpr DurationNs kAttestTimeMax = 8 * kSecond;
 // Events that crash their daemon.
 inline constexpr uint32_t kAttemptsMax = 100;
 inline constexpr uint32_t kHostDeathsDefault = 4;
-inline constexpr size_t kQuarantineEventsMax = 256;        // of one daemon; the oldest is deleted
 inline constexpr DurationNs kProbeTimeMax = 10 * kSecond;  // that a suspect has the host to itself
 inline constexpr DurationNs kProbeGraceTime = kSecond;     // the same once another daemon wants to restart
 inline constexpr DurationNs kProbationTime =
     10 * kSecond;  // that a restarted volatile daemon logs its events
+
+// The quarantine. Only quotas and the disk limit its size.
+inline constexpr size_t kQuarantineEventsMax = 256;   // in one write or page
+inline constexpr size_t kFailedBytesMax = 32U << 20;  // on their way there; then the daemon takes no events
+inline constexpr size_t kSettledQueuesMax = 1024;     // in a Tally; further outputs wait
 
 // Replays and changed code.
 inline constexpr DurationNs kOutcomeDelay = 10 * kMillisecond;  // until one that nothing waits for is stored
@@ -89,6 +95,7 @@ inline constexpr size_t kFeedBufferBytesMax = 32U << 20;  // received before an 
 
 // Deduplication, per daemon. The least recently used sender and the oldest reply are evicted.
 inline constexpr size_t kSendersMax = 4096;
+inline constexpr size_t kUnseenSendersMax = 65'536;  // evicted daemons that the host's ticket cannot look up
 inline constexpr size_t kRepliesBytesMax = 32U << 20;
 inline constexpr size_t kItemOverheadBytes = 256;  // counted for each event or reply
 inline constexpr size_t kHeaderOverheadBytes = 64;

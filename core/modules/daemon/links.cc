@@ -40,8 +40,10 @@ void Links::accept(net::Stream& stream, Handler handler) {
                                                                BytesView frame) -> Result<> {
     ASPEN_TRY(Request request, codec::decode<Request>(frame, "daemon request"));
     if (std::holds_alternative<ActorCancel>(request.command)) link.withdraw(request.id);
-    auto respond = [link = link.shared_from_this(), id = request.id,
+    auto respond = [link = link.shared_from_this(), id = request.id, version = link.version(),
                     deadline = deadline_of(request.command, executor_.now())](Answer answer) {
+      if (auto* expired = std::get_if<Expired>(&answer); expired != nullptr && version < kKeptWorkVersion)
+        expired->forgotten.reset();
       const Result<> sent =
           link->send(codec::encode(Response{id, std::move(answer)}), {.key = id, .deadline = deadline});
       if (!sent) std::ignore = link->send(codec::encode(Response{id, Retry{sent.error().message, true}}));
@@ -114,9 +116,9 @@ bool Links::has_answered(const NodeId& node, TimeNs since) const {
   return link != nullptr && link->answered_at > since;
 }
 
-bool Links::takes_headers(const NodeId& node) {
+bool Links::takes(const NodeId& node, uint32_t version) {
   const Result<module::Link*> link = calls_.open(node);
-  return !link || (*link)->version() >= kHeadersVersion;
+  return !link || (*link)->version() >= version;
 }
 
 rt::Task<Result<Answer>> Links::ask(rt::Cx& cx, NodeId node, std::string name, Command command,

@@ -34,8 +34,8 @@ class Links {
   bool takes_timeouts(const NodeId& node) const;
   // Whether the node has answered any request since then.
   bool has_answered(const NodeId& node, TimeNs since) const;
-  // False if the node is connected and runs a release from before kHeadersVersion.
-  bool takes_headers(const NodeId& node);
+  // False if the node is connected and runs a release from before that version of the subprotocol.
+  bool takes(const NodeId& node, uint32_t version);
   // Takes back and forgets a request that has not left this node. False for any other.
   bool withdraw(uint64_t request) { return calls_.withdraw(request); }
   void forget(uint64_t request) { std::ignore = withdraw(request) || calls_.forget(request); }

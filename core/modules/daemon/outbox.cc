@@ -65,6 +65,7 @@ std::optional<Event> Outbox::next(bool hold_calls) {
   ASPEN_ASSERT(!it->second.flying);
   last_sent_ = it->first;
   it->second.flying = true;
+  if (!it->second.maybe_applied) it->second.sent_after = position_;
   ++flying_;
   flying_bytes_ += it->second.size();
   const Envelope& envelope = it->second.envelope;
@@ -103,11 +104,15 @@ void Outbox::stall() {
   for (auto& [sequence, event] : events_) land(event, true);
 }
 
-void Outbox::resume(uint64_t life, uint64_t epoch) {
+void Outbox::resume(uint64_t life, uint64_t epoch, uint64_t position) {
   ASPEN_ASSERT(flying_ == 0);
   if (life != life_) {
     begin_session(0, {Code::NOT_FOUND, Applied::MAYBE, label_ + " was stopped before it answered"});
   } else if (expired_) {
+    // The daemon would still know a session with an input that recent.
+    for (auto& [sequence, event] : events_) {
+      if (expired_->forgotten && *expired_->forgotten <= event.sent_after) event.maybe_applied = false;
+    }
     begin_session(expired_->position,
                   {Code::SESSION_EXPIRED, Applied::MAYBE,
                    fmt::format("{} cannot tell whether it applied the event; it remembers {} senders", label_,
@@ -115,6 +120,7 @@ void Outbox::resume(uint64_t life, uint64_t epoch) {
   }
   life_ = life;
   epoch_ = epoch;
+  position_ = position;
   last_sent_ = 0;
   stalled_ = false;
 }

@@ -40,8 +40,8 @@ class Outbox {
   void answered(uint64_t sequence, Answer answer);
   // Gives up on the answers that are outstanding; the driver must not deliver them later.
   void stall();
-  // Requires: nothing is in flight.
-  void resume(uint64_t life, uint64_t epoch);
+  // The daemon's log has reached `position`. Requires: nothing is in flight.
+  void resume(uint64_t life, uint64_t epoch, uint64_t position = 0);
 
   bool empty() const { return events_.empty(); }
   bool has_unsent() const { return events_.size() > flying_; }
@@ -66,6 +66,7 @@ class Outbox {
     TimeNs deadline = kNever;
     bool flying = false;
     bool maybe_applied = false;  // by an earlier transmission
+    uint64_t sent_after = 0;     // a position that the log had reached before that one
 
     size_t size() const { return data.size() + headers_cost(envelope.headers); }
   };
@@ -80,6 +81,7 @@ class Outbox {
   uint64_t since_ = 0;
   uint64_t life_ = 0;
   uint64_t epoch_ = 0;
+  uint64_t position_ = 0;
   std::optional<Expired> expired_;
   bool stalled_ = true;
   Events events_;

@@ -69,6 +69,7 @@ std::optional<Answer> Processor::obstacle(bool from_daemon) const {
                                                        label(name_), snapshot_outcome_.error().message))};
   }
   if (log_bytes() >= kLogBytesMax) return Retry{"its log is full until the next checkpoint"};
+  if (failed_bytes_ >= kFailedBytesMax) return Retry{"its failed events wait for space in its quarantine"};
   if (outputs.bytes() >= (from_daemon ? 2 : 1) * kOutputBytesMax)
     return Retry{fmt::format("it has {} undelivered outputs", outputs.size())};
   return {};

@@ -26,6 +26,8 @@ struct Verdict {
   bool logged = false;
   bool is_new = false;  // this epoch took the input
   bool raised = false;
+  bool is_message = false;  // the input came from outside, unlike a timer
+  bool is_call = false;
   std::string reason = {};          // of the crash, exit or divergence; otherwise a warning, or empty
   std::optional<Reply> reply = {};  // to the input that exits
 };
@@ -79,6 +81,10 @@ class Processor {
   std::optional<Verdict> time_out(DurationNs limit) const;
   // The engine made the running event fail.
   void excuse();
+
+  // The inputs that raised and have to be copied to the quarantine, by position. A replay finds them again.
+  const std::list<Quarantined>& failed() const { return failed_; }
+  void drop_failed(uint64_t through);
 
   // The last position that the program may get.
   uint64_t gate() const { return gate_; }
@@ -158,6 +164,7 @@ class Processor {
   Reply reply_of(Result<Bytes> result) const;
   void add_effects(const Queued& item, const std::optional<Outcome>& first, Outcome outcome,
                    std::vector<Effect>& effects, TimeNs now);
+  void add_failed(const Queued& item, const std::string& error, bool had_effects);
   void complete(Reply reply);
 
   std::string name_;
@@ -172,6 +179,8 @@ class Processor {
 
   std::list<Queued> queued_;
   std::list<Queued> running_;
+  std::list<Quarantined> failed_;
+  size_t failed_bytes_ = 0;
   uint64_t gate_ = kOpen;
   bool held_ = false;
   bool backpressure_ = false;

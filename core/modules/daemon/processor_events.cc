@@ -39,7 +39,8 @@ std::optional<Work> Processor::next(TimeNs now) {
     Queued item = std::move(queued_.front());
     queued_.pop_front();
     Input& input = item.input;
-    if (input.quarantined || (is_timer && !timers_.current(input))) {
+    const bool is_retried = input.source && input.source->sequence == 0;
+    if (input.quarantined || (is_timer && !is_retried && !timers_.current(input))) {
       timers_.fire(input, item.time);
       std::vector<Effect> none;
       add_effects(item, history.take(item.position), {.kind = Outcome::Kind::skipped}, none, now);
@@ -47,8 +48,8 @@ std::optional<Work> Processor::next(TimeNs now) {
       continue;
     }
     Work work{.name = name_,
-              .data = std::move(input.data),
-              .channel = std::move(input.channel),
+              .data = input.data,
+              .channel = input.channel,
               .position = item.position,
               .missed = input.missed,
               .event = input.kind,
@@ -73,6 +74,8 @@ std::optional<Verdict> Processor::time_out(DurationNs limit) const {
   return Verdict{.kind = Verdict::Kind::crash,
                  .position = item.position,
                  .logged = item.logged,
+                 .is_message = item.input.kind == EventKind::message,
+                 .is_call = item.input.wants_reply,
                  .reason = fmt::format("it did not finish within the event timeout of {} s",
                                        static_cast<double>(limit) / kSecond)};
 }
@@ -106,11 +109,14 @@ Verdict Processor::finish(Result<Bytes> result, std::vector<Effect> effects, Tim
   if (result) {
     if (const Result<> set = timers_.apply(effects, item.time); !set) result = std::unexpected(set.error());
   }
+  const bool had_effects = !effects.empty();
   if (!result) effects.clear();
   Verdict verdict{.position = item.position,
                   .logged = item.logged,
                   .is_new = item.epoch == owner_.epoch,
-                  .raised = !result};
+                  .raised = !result,
+                  .is_message = item.input.kind == EventKind::message,
+                  .is_call = item.input.wants_reply};
   const auto conclude = [&verdict](Verdict::Kind kind, std::string reason) {
     verdict.kind = kind;
     verdict.reason = std::move(reason);
@@ -135,6 +141,7 @@ Verdict Processor::finish(Result<Bytes> result, std::vector<Effect> effects, Tim
     verdict.reason = fmt::format("raised on event {}: {}", item.position, error);
   }
 
+  if (!result && (!first || first->kind == Outcome::Kind::raised)) add_failed(item, error, had_effects);
   add_effects(item, first, std::move(outcome), effects, now);
   const auto asked = std::ranges::find(effects, EffectKind::exit, &Effect::kind);
   if (asked != effects.end() && difference != Difference::effects &&
@@ -144,6 +151,25 @@ Verdict Processor::finish(Result<Bytes> result, std::vector<Effect> effects, Tim
   }
   complete(reply_of(std::move(result)));
   return verdict;
+}
+
+// A caller gets the error, but those who wait for the event's outputs and timers do not.
+void Processor::add_failed(const Queued& item, const std::string& error, bool had_effects) {
+  if (item.input.wants_reply && !had_effects) return;
+  if (item.epoch != owner_.epoch && ASPEN_MUTANT("daemon-replay-keeps-nothing")) return;
+  const std::string reason = fmt::format("it raised, and its changes of state remain{}: {}",
+                                         had_effects ? " without its outputs and timers" : "", error);
+  failed_.push_back({.suspect = {item.position, 1},
+                     .reason = reason,
+                     .time = item.time,
+                     .input = item.input,
+                     .epoch = item.epoch});
+  failed_bytes_ += item.input.cost() + reason.size();
+}
+
+void Processor::drop_failed(uint64_t through) {
+  for (; !failed_.empty() && failed_.front().suspect.position <= through; failed_.pop_front())
+    failed_bytes_ -= failed_.front().input.cost() + failed_.front().reason.size();
 }
 
 Reply Processor::reply_of(Result<Bytes> result) const {

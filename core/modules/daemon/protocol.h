@@ -14,6 +14,7 @@ inline constexpr uint32_t kActorCancelVersion = 3;
 inline constexpr uint32_t kCallTimeoutVersion = 3;
 inline constexpr uint32_t kActorClaimVersion = 3;
 inline constexpr uint32_t kLifeVersion = 3;
+inline constexpr uint32_t kKeptWorkVersion = 4;
 
 struct Event {
   static constexpr uint64_t kKind = 1;
@@ -134,8 +135,20 @@ struct Summarize {
   static void fields(auto& self, auto& field) { field("epoch", self.epoch); }
 };
 
+// Runs a quarantined input or sends a quarantined output again. From kKeptWorkVersion on.
+struct Redo {
+  static constexpr uint64_t kKind = 10;
+  uint64_t id = 0;
+  DurationNs timeout = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("timeout", self.timeout, {.max = kControlTimeMax});
+  }
+};
+
 using Command = std::variant<Event, Spawn, Subscribe, Migrate, Step, Inspect, Save, Rank, Probe, Close,
-                             ActorCall, ActorQuery, ActorCancel, Attest, Summarize>;
+                             ActorCall, ActorQuery, ActorCancel, Attest, Summarize, Redo>;
 
 struct Request {
   static constexpr uint64_t kKind = 1;
@@ -167,9 +180,13 @@ struct Retry {
 // The event was refused because its session may have been evicted.
 struct Expired {
   static constexpr uint64_t kKind = 3;
-  uint64_t position = 0;  // Event::since for a new session
+  uint64_t position = 0;                  // Event::since for a new session
+  codec::Added<uint64_t> forgotten = {};  // no evicted session has a later input; from kKeptWorkVersion on
 
-  static void fields(auto& self, auto& field) { field("position", self.position); }
+  static void fields(auto& self, auto& field) {
+    field("position", self.position);
+    field("forgotten", self.forgotten);
+  }
 };
 
 struct Moved {

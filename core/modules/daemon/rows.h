@@ -60,7 +60,7 @@ struct CheckpointId {
     field("epoch", self.epoch);
     field("number", self.number);
     field("position", self.position);
-    field("state_bytes", self.state_bytes, {.max = kStateBytesMax});
+    field("state_bytes", self.state_bytes, {.max = kStoredStateBytesMax});
     field("bytes", self.bytes);
   }
 };
@@ -209,6 +209,11 @@ struct Origin {
   uint64_t since = 0;
   uint64_t subscription = 0;  // counts Record::subscriptions from 1; 0: a sender
 
+  // A followed log is the session, and its offsets count from 1. A record's time is the `floor` of its Input
+  // and the `epoch` of its Mark.
+  static Origin of_log(uint64_t id, uint64_t subscription) { return {{}, id, 1, subscription}; }
+  bool is_log() const { return subscription != 0 && since == 1; }
+
   auto operator<=>(const Origin&) const = default;
   static void fields(auto& self, auto& field) {
     field("node", self.node);
@@ -244,9 +249,10 @@ struct Input {
   uint64_t missed = 0;
   Bytes data = {};
   EventKind kind = EventKind::message;
-  std::optional<Source> source = {};  // of a timer: its name and Alarm::id
+  std::optional<Source> source = {};  // of a timer: its name and Alarm::id, or 0 if it is retried
   bool quarantined = false;           // the program does not get it, and `data` is the caller's error
   module::Headers headers = {};       // not one of its fields; see BatchHeaders
+  uint64_t retries = 0;               // nor this: the number in the quarantine that logging it deletes
 
   size_t cost() const {
     return data.size() + channel.size() + kItemOverheadBytes + headers_cost(headers) +
@@ -428,6 +434,7 @@ struct Checkpoint {
   std::vector<Alarm> alarms = {};
   std::vector<ChainHead> chains = {};
   std::vector<Output> outputs = {};  // undelivered
+  std::vector<Mark> outlived = {};   // not one of its fields; see SenderTable
 
   static void fields(auto& self, auto& field) {
     field("position", self.position);
@@ -441,7 +448,7 @@ struct Checkpoint {
   }
 };
 
-// An input that was set aside. Its data is in the next row.
+// An input or an output that was set aside. Its data is in the next row.
 struct Quarantined {
   static constexpr uint64_t kKind = 8;
   uint64_t id = 0;
@@ -449,6 +456,8 @@ struct Quarantined {
   std::string reason = {};
   WallNs time = 0;
   Input input = {};
+  codec::Added<Destination> to = {};  // of an output; the input is what its receiver would get
+  uint64_t epoch = 0;                 // of the input's batch; not one of its fields
 
   static void fields(auto& self, auto& field) {
     field("id", self.id);
@@ -456,10 +465,43 @@ struct Quarantined {
     field("reason", self.reason, kReasonField);
     field("time", self.time);
     field("input", self.input);
+    field("to", self.to);
   }
 };
 
-using Row =
-    std::variant<Record, Owner, Batch, Checkpoint, Quarantined, Notes, Outcomes, Authority, BatchHeaders>;
+// How far a daemon's quarantine has got, so that a replay sets nothing aside twice.
+struct Tally {
+  static constexpr uint64_t kKind = 13;
+  // The outputs of this queue up to `sequence` have arrived or are set aside.
+  struct Settled {
+    std::string queue;
+    uint64_t sequence = 0;
+
+    static void fields(auto& self, auto& field) {
+      field("queue", self.queue, kNameField);
+      field("sequence", self.sequence);
+    }
+  };
+  uint64_t life = 0;
+  uint64_t base = 0;     // a number plus this is an id
+  uint64_t last = 0;     // the highest number
+  uint64_t removed = 0;  // the highest number of an input that was taken out of the log
+  uint64_t epoch = 0;    // with the position, the last input that was copied
+  uint64_t position = 0;
+  std::vector<Settled> settled = {};
+
+  static void fields(auto& self, auto& field) {
+    field("life", self.life);
+    field("base", self.base);
+    field("last", self.last);
+    field("removed", self.removed);
+    field("epoch", self.epoch);
+    field("position", self.position);
+    field("settled", self.settled, {.count = kSettledQueuesMax + 1});
+  }
+};
+
+using Row = std::variant<Record, Owner, Batch, Checkpoint, Quarantined, Notes, Outcomes, Authority,
+                         BatchHeaders, Tally>;
 
 }  // namespace aspen::daemon

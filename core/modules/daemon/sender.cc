@@ -20,9 +20,13 @@ std::string exit_text(const Exit& exit) {
 
 Result<> check_not_exited(const std::string& name, const Record& record) {
   if (record.phase != Phase::exited || (!record.policy.group.empty() && !record.exit.is_final)) return {};
-  return std::unexpected(
-      Error(code::REMOTE_ERROR, Applied::NO,
-            fmt::format("{} has exited ({}); resume or stop it", label(name), exit_text(record.exit))));
+  const std::string& group = record.policy.group;
+  const std::string hint =
+      group.empty() ? ""
+                    : fmt::format(". If its supervisor {:?} has given up, `aspen doctor` says why", group);
+  return std::unexpected(Error(
+      code::REMOTE_ERROR, Applied::NO,
+      fmt::format("{} has exited ({}); resume or stop it{}", label(name), exit_text(record.exit), hint)));
 }
 
 std::string why_unhosted(const Stored& stored) {
@@ -133,7 +137,7 @@ rt::Task<Result<>> Sender::locate(rt::Cx& cx) {
   obstacle_.clear();
   stuck_ = phase_of(*stored) == "stuck" ? stored->record.notes.problem : "";
   active_at_ = cx.now();
-  outbox_.resume(stored->life, host_.epoch);
+  outbox_.resume(stored->life, host_.epoch, stored->record.checkpoint.position);
   transmit();
   co_return Result<>();
 }
@@ -178,7 +182,7 @@ std::optional<Answer> Sender::fit_headers(Event& event) {
   if (!event.headers) return {};
   const bool needed = outbox_.needs_headers(event.sequence);
   if (needed && !services_.stores_headers) return Retry{"the cluster version has to be checked"};
-  if (services_.links.takes_headers(host_.host)) return {};
+  if (services_.links.takes(host_.host, kHeadersVersion)) return {};
   event.headers.reset();
   if (!needed) return {};
   return Reply{
@@ -209,9 +213,7 @@ void Sender::transmit() {
     if (is_call) add_timeout(*event);
     const auto request =
         services_.links.send(host_.host, name_, std::move(*event), [this, sequence](Answer answer) {
-          // Only replies: after a lost Expired the event is in doubt, and fails.
-          if (std::holds_alternative<Reply>(answer) && ASPEN_BUGGIFY("daemon-answer-lost"))
-            answer = Retry{"the answer was lost", true};
+          if (ASPEN_BUGGIFY("daemon-answer-lost")) answer = Retry{"the answer was lost", true};
           answered(sequence, std::move(answer));
           transmit();
         });

@@ -2,12 +2,21 @@
 
 #include "core/base/assert.h"
 #include "core/base/buggify.h"
+#include "core/base/mutant.h"
+#include "core/kv_service/named_store.h"
 
 namespace aspen::daemon {
 namespace {
 
 size_t reply_cost(const Reply& reply) {
   return kItemOverheadBytes + reply.data.size() + (reply.error ? reply.error->message.size() : 0);
+}
+
+// A daemon's session is its life, which is a revision. A node's is random, and seldom that small.
+bool outlives_eviction(const Origin& origin) {
+  if (origin.subscription != 0) return origin.is_log();
+  return origin.since == 0 && origin.session < node::kNamedRevisionsEnd &&
+         !ASPEN_MUTANT("daemon-forgets-sources");
 }
 
 }  // namespace
@@ -17,6 +26,7 @@ size_t SenderTable::capacity() {
 }
 
 SenderTable::SenderTable(const Checkpoint& checkpoint) : horizon_(checkpoint.horizon) {
+  for (const Mark& source : checkpoint.outlived) outlived_[source.origin] = source;
   for (const Mark& sender : checkpoint.senders) record(sender);
 }
 
@@ -25,7 +35,28 @@ const Mark* SenderTable::find(const Origin& origin) const {
   return found == latest_.end() ? nullptr : &found->second;
 }
 
+const Mark* SenderTable::find_source(const Origin& origin) const {
+  const auto found = outlived_.find(origin);
+  return found == outlived_.end() ? find(origin) : &found->second;
+}
+
+const Mark* SenderTable::find_log(uint64_t subscription) const {
+  for (const auto* marks : {&latest_, &outlived_}) {
+    for (const auto& [origin, mark] : *marks) {
+      if (origin.node != NodeId()) break;  // logs sort first
+      if (origin.is_log() && origin.subscription == subscription) return &mark;
+    }
+  }
+  return nullptr;
+}
+
+void SenderTable::release(const Mark& outlived) {
+  const auto found = outlived_.find(outlived.origin);
+  if (found != outlived_.end() && found->second.position == outlived.position) outlived_.erase(found);
+}
+
 void SenderTable::record(const Mark& input, uint64_t floor) {
+  outlived_.erase(input.origin);
   Mark& latest = latest_[input.origin];
   senders_by_age_.erase({latest.position, input.origin});
   latest = input;
@@ -36,6 +67,7 @@ void SenderTable::record(const Mark& input, uint64_t floor) {
   ASPEN_ASSERT(senders_by_age_.size() == latest_.size());
   const Origin evicted = senders_by_age_.begin()->second;
   senders_by_age_.erase(senders_by_age_.begin());
+  if (outlives_eviction(evicted)) outlived_[evicted] = latest_.at(evicted);
   latest_.erase(evicted);
   drop_replies(evicted, 0, UINT64_MAX);
   horizon_ = std::max(horizon_, evicted.since + 1);
@@ -70,6 +102,7 @@ SenderTable SenderTable::without_replies() const {
   SenderTable table;
   table.horizon_ = horizon_;
   table.latest_ = latest_;
+  table.outlived_ = outlived_;
   table.senders_by_age_ = senders_by_age_;
   return table;
 }
@@ -79,6 +112,7 @@ Checkpoint SenderTable::save() const {
   Checkpoint checkpoint{.horizon = horizon_};
   for (const auto& [origin, latest] : latest_) checkpoint.senders.push_back(latest);
   for (const auto& [id, kept] : replies_) checkpoint.replies.push_back(kept);
+  for (const auto& [origin, source] : outlived_) checkpoint.outlived.push_back(source);
   return checkpoint;
 }
 

@@ -1,6 +1,7 @@
 #include "core/modules/daemon/server.h"
 
 #include "core/crypto/tag_rules.h"
+#include "core/modules/daemon/followed_log.h"
 #include "core/modules/daemon/migration.h"
 #include "core/modules/daemon/placement/drainer.h"
 #include "core/modules/daemon/placement/placer.h"
@@ -104,6 +105,7 @@ rt::Task<Result<Authority>> Server::authority_for(rt::Cx& cx, const module::Call
   const bool known = peer != nullptr && crypto::check_claim(caller.ticket.tags, peer->record.tags);
   Principal principal = Principal::of(services_.authors, caller.ticket, known ? &peer->record.tags : nullptr);
   for (const std::string& pattern : patterns) {
+    if (FollowedLog::parse(pattern)) continue;  // logs have no policies
     ASPEN_CO_CHECK(services_.channels.authorize_for(caller.ticket,
                                                     principal.tags ? &*principal.tags : nullptr,
                                                     module::Action::subscribe, pattern, nullptr));
@@ -135,6 +137,8 @@ rt::Task<Result<Answer>> Server::control(rt::Cx& cx, module::Caller from, Reques
   }
   const std::shared_ptr<Instance> instance = addressee(request);
   if (!instance) co_return not_here();
+  if (const auto* redo = std::get_if<Redo>(&request.command))
+    co_return answer_of(co_await instance->redo(cx, *redo));
   if (!instance->reserve()) co_return Retry{"it is restarting, migrating, saving or subscribing"};
   Result<Answer> answer = Reply{};
   if (const auto* migrate = std::get_if<Migrate>(&request.command)) {

@@ -8,6 +8,10 @@
 #include "core/modules/daemon/turns.h"
 #include "core/rt/window.h"
 
+namespace aspen::eventlog {
+class EventLogs;
+}
+
 namespace aspen::daemon {
 
 class Drainer;
@@ -48,6 +52,7 @@ struct Services {
   module::Context node;
   mesh::Mesh& mesh;
   channel::Channels& channels;
+  eventlog::EventLogs& logs;
   const module::Authors& authors;
   Links links;
   TaskSet tasks;  // cancelled when the module stops
@@ -58,6 +63,7 @@ struct Services {
   ShareCounts buffered = {};    // bytes, of kHostBufferBytes
   ShareCounts subscribed = {};  // bytes, of the node's offers
   bool stores_headers = false;  // the cluster version is known to allow them
+  bool keeps_work = false;      // likewise
   Placer* placer = nullptr;     // Fleet sets these two before the node starts
   Drainer* drainer = nullptr;
   Links::Handler serve_actor = {};  // and Actors these two
@@ -65,6 +71,13 @@ struct Services {
 
   const NodeId& id() const { return node.identity.id(); }
   Storage storage(std::string name, uint64_t life = 0) const { return {*node.store, std::move(name), life}; }
+
+  // As Storage::check_keeps_work() of that daemon.
+  rt::Task<Result<>> check_keeps_work(rt::Cx& cx, std::string name) {
+    if (!keeps_work) ASPEN_CO_CHECK(co_await storage(std::move(name)).check_keeps_work(cx));
+    keeps_work = true;
+    co_return Result<>();
+  }
 
   // Of this node alone.
   Authority authority() const {

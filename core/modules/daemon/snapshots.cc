@@ -3,6 +3,7 @@
 #include "core/module/lease.h"
 #include "core/modules/daemon/chunker.h"
 #include "core/modules/daemon/control.h"
+#include "core/modules/daemon/host_limits.h"
 #include "core/modules/daemon/signing/notary.h"
 
 namespace aspen::daemon {
@@ -110,9 +111,11 @@ rt::Task<Result<Info>> spawn_from(rt::Cx& cx, Services& services, std::string na
                                   std::optional<NodeId> on, std::vector<Bytes> parts, bool wait) {
   Upload upload{services, services.storage(name), std::move(record), on, wait};
   for (Bytes& part : parts) upload.chunks.add(std::move(part));
-  if (upload.chunks.added() > kStateBytesMax)
-    co_return fail(Code::LIMIT_EXCEEDED, "the snapshot is {} bytes; at most {}", upload.chunks.added(),
-                   kStateBytesMax);
+  if (upload.chunks.added() > kStateBytesMax) ASPEN_CO_CHECK(co_await services.check_keeps_work(cx, name));
+  if (upload.chunks.added() > state_bytes_max())
+    co_return fail(Code::LIMIT_EXCEEDED,
+                   "the snapshot is {} bytes; at most {} (daemon_state_mib in ASPEN_LIMITS)",
+                   upload.chunks.added(), state_bytes_max());
   co_return co_await upload.run(cx);
 }
 

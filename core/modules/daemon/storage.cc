@@ -22,6 +22,10 @@ constexpr char kLastChunkWithHeaders = 2;  // earlier releases take it for kLast
 
 constexpr uint32_t kChunksPerRequest = 8;
 
+// Outlived marks are in chunks of their own, beyond those that earlier releases read.
+constexpr uint64_t kOutlivedOffset = uint64_t{1} << 63U;
+constexpr size_t kMarksPerChunk = 2048;
+
 template <typename T>
 Result<T> decode_row(BytesView value, std::string_view name) {
   Result<T> row = codec::decode<T>(value, "stored row");
@@ -311,7 +315,37 @@ rt::Task<Result<Checkpoint>> Storage::read_checkpoint(rt::Cx& cx, CheckpointId i
     ASPEN_CO_TRY(const Bytes part, co_await read_chunks(cx, id, revision, id.state_bytes + encoded.size()));
     encoded += part;
   }
-  co_return decode_row<Checkpoint>(encoded, name_);
+  ASPEN_CO_TRY(Checkpoint checkpoint, decode_row<Checkpoint>(encoded, name_));
+  kv::RangeRequest range{.start = key(Area::daemon_checkpoint, {id.epoch, id.number, kOutlivedOffset}),
+                         .end = key(Area::daemon_checkpoint, {id.epoch, id.number + 1}),
+                         .revision = revision};
+  while (checkpoint.horizon != 0 && range.start < range.end) {
+    const Result<kv::RangeReply> page = co_await next_page(cx, store_, range);
+    if (!page && page.error().code == Code::COMPACTED) {
+      ASPEN_CO_TRY(const Stored now, co_await read_record(cx));
+      const CheckpointId& current = now.record.checkpoint;
+      range.revision = now.read_revision;
+      if (now.exists() && now.life <= revision && current.epoch == id.epoch && current.number == id.number)
+        continue;
+    }
+    if (!page) co_return std::unexpected(page.error());
+    for (const kv::KeyRecord& row : page->entries) {
+      ASPEN_CO_TRY(const Checkpoint part, decode_row<Checkpoint>(row.record.value, name_));
+      std::ranges::copy(part.senders, std::back_inserter(checkpoint.outlived));
+    }
+  }
+  co_return checkpoint;
+}
+
+rt::Task<Result<>> Storage::write_outlived(rt::Cx& cx, Owner owner, CheckpointId id,
+                                           const std::vector<Mark>& marks) {
+  uint64_t offset = kOutlivedOffset;
+  for (size_t next = 0; next < marks.size(); offset += kStateChunkBytes) {
+    Checkpoint part;
+    while (next < marks.size() && part.senders.size() < kMarksPerChunk) part.senders.push_back(marks[next++]);
+    ASPEN_CO_CHECK(co_await write_chunk(cx, owner, id, offset, codec::encode(part)));
+  }
+  co_return Result<>();
 }
 
 rt::Task<Result<kv::WriteReply>> Storage::resolve(rt::Cx& cx, kv::Transaction transaction, GivesUp gives_up) {
@@ -385,6 +419,9 @@ rt::Task<Result<>> Storage::append(rt::Cx& cx, Owner owner, const Batch& batch, 
   kv::Transaction transaction;
   if (!ASPEN_MUTANT("daemon-appends-unfenced")) transaction.compares = {owned_by(owner)};
   if (!batch.inputs.empty()) put_batch(transaction, batch);
+  for (const Input& input : batch.inputs) {
+    if (input.retries != 0) transaction.then.push_back(erase_quarantined(input.retries));
+  }
   if (!outcomes.outcomes.empty()) {
     const uint64_t last = outcomes.first + outcomes.outcomes.size() - 1;
     transaction.then.push_back(store_op(kv::Op::Kind::put, outcomes_key(last), codec::encode(outcomes)));

@@ -90,11 +90,21 @@ class Storage {
   rt::Task<Result<>> check_stores_headers(rt::Cx& cx);
   // The same for signed daemons.
   rt::Task<Result<>> check_stores_certificates(rt::Cx& cx);
+  // The same for a Tally and all that came with it.
+  rt::Task<Result<>> check_keeps_work(rt::Cx& cx);
   // Up to that epoch. It has a summary only if its last host stored one.
   rt::Task<Result<Certificate>> read_certificate(rt::Cx& cx, uint64_t epoch);
-  // These two fail with NOT_FOUND unless the daemon exists. No two daemons of one name share an id.
+  // These three fail with NOT_FOUND unless the daemon exists. No two daemons of one name share an id.
   rt::Task<Result<std::vector<QuarantinedEvent>>> read_quarantine(rt::Cx& cx, uint64_t after);
+  // With its data and headers. Its `id` is its number.
+  rt::Task<Result<Quarantined>> find_quarantined(rt::Cx& cx, uint64_t id);
   rt::Task<Result<>> discard(rt::Cx& cx, uint64_t id);
+  // Shows each quarantined input, without its data.
+  rt::Task<Result<>> scan_quarantine(rt::Cx& cx, std::function<void(const Quarantined&)> visit);
+  // Stops counting at kQuarantineEventsMax.
+  rt::Task<Result<size_t>> count_quarantined(rt::Cx& cx);
+  // At least as recent as `stored`.
+  rt::Task<Result<Tally>> read_tally(rt::Cx& cx, const Stored& stored);
 
   // Writes `from.record` and makes `owner` the owner, unless the record or its owner changed since `from`
   // was read. Returns the daemon's life. A spawn also writes `from.authorities`.
@@ -117,8 +127,14 @@ class Storage {
   rt::Task<Result<>> truncate(rt::Cx& cx, Owner owner, CheckpointId current, uint64_t last_number);
   rt::Task<Result<>> erase_log(rt::Cx& cx, Owner owner, uint64_t first);
   // Moves the input from the log to the quarantine, and leaves `error` in its place. False if it is not
-  // logged.
-  rt::Task<Result<bool>> quarantine(rt::Cx& cx, Owner owner, Quarantined row, std::string error);
+  // logged. `tallies`: check_keeps_work() passes.
+  rt::Task<Result<bool>> quarantine(rt::Cx& cx, Owner owner, Quarantined row, std::string error,
+                                    bool tallies);
+  // Adds inputs, or outputs of one queue, to the quarantine, in order. Skips those that it has had before.
+  // Returns Record::quarantined. Errors: BACKPRESSURE at kSettledQueuesMax.
+  rt::Task<Result<uint64_t>> keep(rt::Cx& cx, Owner owner, const std::vector<Quarantined>& rows);
+  // Checkpoint::outlived. Requires: check_keeps_work() passes.
+  rt::Task<Result<>> write_outlived(rt::Cx& cx, Owner owner, CheckpointId id, const std::vector<Mark>& marks);
   // Deletes the tenures beyond kTenuresMax.
   rt::Task<Result<>> put_attestation(rt::Cx& cx, Owner owner, Attestation attestation);
   rt::Task<Result<>> put_summary(rt::Cx& cx, Owner owner, const Summary& summary);
@@ -138,7 +154,7 @@ class Storage {
   Bytes certificate_key(uint64_t slot) const {
     return key(module::Area::daemon_quarantine, {0, 1, UINT64_MAX, slot});
   }
-  rt::Task<Result<>> check_stores(rt::Cx& cx, Bytes unused);
+  rt::Task<Result<>> check_stores(rt::Cx& cx, Bytes unused, Bytes value = {});
   kv::Compare owned_by(const std::optional<Owner>& owner) const;
   kv::Transaction replace_record(const Stored& from) const;
   void put_authorities(kv::Transaction& transaction, const Authorities& authorities) const;
@@ -146,8 +162,10 @@ class Storage {
   // Completes the batches that begin at `firsts`, which ascend and are not empty.
   rt::Task<Result<>> read_headers(rt::Cx& cx, std::vector<Batch>& batches, std::vector<uint64_t> firsts,
                                   uint64_t revision);
-  // What is added to the numbers of the daemon's quarantined inputs to make their ids.
-  rt::Task<Result<uint64_t>> quarantine_base(rt::Cx& cx, uint64_t life);
+  void put_quarantined(kv::Transaction& transaction, Quarantined row) const;
+  kv::Op erase_quarantined(uint64_t number) const;
+  // Errors: NOT_FOUND for an id of an earlier daemon.
+  rt::Task<Result<uint64_t>> number_of(rt::Cx& cx, const Stored& stored, uint64_t id);
   rt::Task<Result<std::optional<Batch>>> find_batch(rt::Cx& cx, uint64_t position);
   rt::Task<Result<Bytes>> read_chunks(rt::Cx& cx, CheckpointId id, uint64_t revision, uint64_t offset);
   rt::Task<Result<Stored>> read_record(rt::Cx& cx);

@@ -16,9 +16,9 @@ rt::Task<Result<>> Storage::check_stores_headers(rt::Cx& cx) {
 }
 
 // The store checks a transaction's cluster version before its comparisons, which here cannot both hold.
-rt::Task<Result<>> Storage::check_stores(rt::Cx& cx, Bytes unused) {
+rt::Task<Result<>> Storage::check_stores(rt::Cx& cx, Bytes unused, Bytes value) {
   kv::Transaction probe{.compares = {kv::key_absent(unused), kv::key_present(unused)}};
-  probe.then.push_back({.key = unused, .nested = {}});
+  probe.then.push_back({.key = unused, .value = std::move(value), .nested = {}});
   ASPEN_CO_CHECK(co_await store_.write(cx, std::move(probe)));
   co_return Result<>();
 }

@@ -122,6 +122,7 @@ struct Info {
   bool revoked = false;  // the problem is a revoked ticket
   uint64_t life = 0;
   std::string identity = {};
+  bool quarantines = false;  // the problem is its quarantine
 };
 
 struct Migrated {
@@ -185,6 +186,7 @@ struct QuarantinedEvent {
   WallNs time = 0;
   uint32_t attempts = 0;
   std::string reason;
+  std::string target = {};
 };
 
 // A verified Cause, with its hashes in hexadecimal.

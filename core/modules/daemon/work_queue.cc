@@ -131,7 +131,8 @@ void WorkQueue::emit(uint64_t work, Effect effect) {
         fail(Code::LIMIT_EXCEEDED, "one event can have at most {} outputs and timers, of {} bytes in all",
              kEffectsMax, kEffectsBytesMax);
   }
-  if (open->effects_valid) open->effects.push_back(std::move(effect));
+  // An invalid one fails the event, so it only shows that the event had effects.
+  open->effects.push_back(open->effects_valid ? std::move(effect) : Effect{});
 }
 
 rt::Task<Result<Bytes>> WorkQueue::transfer(rt::Cx& cx, uint64_t work, WorkKind kind, Bytes part) {

@@ -181,7 +181,7 @@ rt::Task<Result<bool>> ExitRelay::deliver(rt::Cx& cx, std::string name) {
           co_await instance->signal(cx, kind, relation.target, exit_text(*exit), relation.life, exit->count));
     } else if (exit->kind != ExitKind::normal && cause != cause_of(name, stored.life, record.exit)) {
       mark_exited(record, ExitKind::linked,
-                  exit->cause != 0 ? exit->message : relation.target + ": " + exit_text(*exit));
+                  exit->kind == ExitKind::linked ? exit->message : relation.target + ": " + exit_text(*exit));
       record.exit.cause = cause;
     }
     relation.seen = exit->count;

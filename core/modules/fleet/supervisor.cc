@@ -201,10 +201,11 @@ bool Supervisor::compare_nested(const Group& group, const Layout& layout, const 
   }
   if (!nested.finished_) return false;
   const auto reason = actor::ExitReason::error({code::REMOTE_ERROR, nested.failure_});
+  by_message_ = nested.by_message_;
   child.nested.reset();
   child.expect = Expect::down;
   child.blocks_next = grouped_;
-  feed(Supervision::Exited{key, reason});
+  feed(Supervision::Exited{key, reason, key_ != 0 || !by_message_});
   return true;
 }
 
@@ -220,7 +221,9 @@ void Supervisor::exited(const Group& group, const Slot& slot) {
   child.blocks_next = supervises && (exit.kind == ExitKind::shutdown || grouped_);
   actor::ExitReason reason;
   if (should_restart(group, index)) reason = actor::ExitReason::error({code::REMOTE_ERROR, exit_text(exit)});
-  feed(Supervision::Exited{slot.node.key, reason, supervises && at_fault, at_fault});
+  if (at_fault) by_message_ = exit.is_by_message();
+  feed(Supervision::Exited{slot.node.key, reason, supervises && at_fault && (key_ != 0 || !by_message_),
+                           at_fault});
 }
 
 void Supervisor::collect(const Group& group, const Layout& layout, std::vector<Action>& actions) {

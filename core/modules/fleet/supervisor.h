@@ -8,6 +8,8 @@
 // A nested supervisor is a child with a Supervisor of its own. It has started once its children have, it ends
 // by shutting them down, and giving up is its exit.
 //
+// The outermost supervisor gives up for good, so it does not count what a bad message has caused.
+//
 // Thread safety: none. Sans-I/O.
 #pragma once
 
@@ -79,6 +81,7 @@ class Supervisor {
   TimeNs now_;
   std::map<uint64_t, Child> children_;  // by key
   bool has_children_ = false;           // it has had some, so further ones were added while it ran
+  bool by_message_ = false;             // a message caused the latest exit that it counted
   bool finished_ = false;
   std::string failure_;
 };

@@ -77,6 +77,15 @@ TEST(Supervisor, BacksOffAndGivesUpButNotForLostHosts) {
   EXPECT_THAT(one.supervisor->failure(), testing::ContainsRegex("3 restarts.*g/b.*boom"));
 }
 
+TEST(Supervisor, DoesNotGiveUpForBadMessages) {
+  Supervised one(Strategy::one_for_one);
+  for (int i = 0; i < 5; ++i) {
+    one.exit_b(ExitKind::error, 0);
+    one.group.members[1].record.exit.cause = Exit::kByMessage;
+    EXPECT_EQ(one.run(), "+b");
+  }
+}
+
 TEST(Supervisor, ASuccessorFinishesARestartFromAnyStep) {
   for (size_t steps = 0; steps < 8; ++steps) {
     Supervised all(Strategy::one_for_all);

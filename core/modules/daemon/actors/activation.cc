@@ -2,6 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/crc32c.h"
+#include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/modules/daemon/actors/actor_edits.h"
 #include "core/modules/daemon/event_headers.h"
@@ -234,11 +235,9 @@ bool Activation::take_timer() {
            .timer = name});
       return true;
     }
-    log(LogLevel::warn, "{} dropped its timer {:?}, because the ticket that set it was revoked",
-        actor_label(actor_.name), name);
+    if (has_many_claims()) return false;
+    put_aside(*timer, {Code::PERMISSION_DENIED, "the ticket that set it was revoked"});
     std::erase_if(row_.timers, [&](const ActorMessage& one) { return one.target == name; });
-    ++services_.totals.dropped;
-    dirty_ = true;
   }
   woken_at_ = 0;
   woken_for_ = kNever;
@@ -295,6 +294,13 @@ void Activation::take_calls() {
       finished_.splice(finished_.end(), waiting_, call);
       // It keeps its claim: if the store does not confirm this row, the call may yet run.
       if (ASPEN_MUTANT("actor-recalled-call-loses-claim")) finished_.back().request.claim.reset();
+    } else if (resumes(call->request)) {
+      if (has_many_claims()) break;
+      call->result.emplace();
+      finish(*call);
+      finished_.splice(finished_.end(), waiting_, call);
+    } else if (route(*call)) {
+      waiting_.erase(call);
     } else if (kind_->methods.find(call->request.method) == nullptr) {
       if (has_many_claims()) break;
       call->result.emplace(std::unexpected(no_such_method(call->request.method)));
@@ -311,6 +317,38 @@ void Activation::take_calls() {
     }
   }
   batch_max_ = std::max(batch_max_, kActorBatchGrowth * running_.size());
+}
+
+bool Activation::route(Call& call) {
+  const std::string home = is_indirect(call.request) ? kind_->partition.other_home(actor_) : "";
+  if (home.empty()) return false;
+  if (row_.state || !kind_->partition.routes(call.request)) {
+    if (kind_->partition.take_warning()) {
+      report_loss(
+          "{} gets a call in the store {:?}, but the partitions look for it in {:?}; set the kind's option "
+          "stray_calls, and delete the actor if it is a second one",
+          actor_label(actor_.name), services_.daemons.node.named->name, home);
+    }
+    return false;
+  }
+  launch("actor routing", [this, home, routed = std::move(call)](rt::Cx& cx) mutable -> rt::Task<Result<>> {
+    Reply reply;
+    const auto send = [&](rt::Cx& task) -> rt::Task<Result<>> {
+      ASPEN_CO_TRY(reply.data,
+                   co_await route_call(task, services_.stores(), store(), home, actor_, routed.request));
+      co_return Result<>();
+    };
+    const Result<> sent =
+        co_await within(cx, std::clamp<DurationNs>(routed.deadline - now(), 1, kActorTombstoneTime), send);
+    if (!sent) reply.error = sent.error();
+    if (!sent && (cx.cancelled() || now() >= routed.deadline || sent.error().code == Code::SHUTDOWN)) {
+      routed.respond(Retry{sent.error().message, true});
+    } else {
+      routed.respond(std::move(reply));
+    }
+    co_return Result<>();
+  });
+  return true;
 }
 
 void Activation::measure(const Call& call) {
@@ -373,7 +411,10 @@ module::Activity Activation::handler_of(uint64_t work) {
 }
 
 void Activation::emit(uint64_t work, ActorMessage effect) {
-  Call& call = running(work);
+  add_effect(running(work), std::move(effect));
+}
+
+void Activation::add_effect(Call& call, ActorMessage effect) const {
   if (!call.effects_valid) return;
   effect.authors = call.request.authors;
   if (effect.effect < ActorEffect::set_timer) effect.trace = trace_context(call.request.headers);

@@ -15,6 +15,7 @@
 #include "core/module/activity.h"
 #include "core/module/batch_pace.h"
 #include "core/modules/daemon/actors/actor_caller.h"
+#include "core/modules/daemon/actors/actor_partition.h"
 #include "core/modules/daemon/actors/method_table.h"
 #include "core/modules/daemon/actors/output_backlog.h"
 #include "core/rt/idle_time.h"
@@ -52,6 +53,8 @@ struct ActorServices {
   TimeNs warn_after = 0;  // of a blocked output
   std::function<void(Activation&)> on_idle = {};
   bool has_claims = false;  // supports_claims() is known to hold
+  std::function<ActorStores&()> stores = {};
+  std::string stray_calls = {};  // by the node's defaults
 
   // Asks the store, unless it is known.
   rt::Task<Result<bool>> learn_claims(rt::Cx& cx, std::string name) {
@@ -75,6 +78,8 @@ struct ActorKind {
   MethodTable methods;
   TaskSet tasks;  // cancelled when it closes
   OutputBacklog backlog;
+  ActorPartition partition;
+  std::map<std::string, WallNs> retried = {};  // when each told call that has failed was made
   rt::Notify backlogged = {};
   std::map<std::string, MethodCost> costs = {};
   size_t row_bytes = kActorStateBytesMax;  // a moving average of its loads
@@ -137,6 +142,7 @@ class Activation : public std::enable_shared_from_this<Activation> {
   TimeNs idle_since = 0;           // likewise
 
  private:
+  using Queue = std::pair<ActorEffect, std::string>;  // of outputs
   struct Call {
     ActorCall request;
     Respond respond = nullptr;  // null for a timer
@@ -152,9 +158,9 @@ class Activation : public std::enable_shared_from_this<Activation> {
     Answer answer = {};
     bool writes = false;
     std::unique_ptr<DeadLetter> letter = {};
+    std::optional<Queue> stops = {};  // see stopped_
   };
   using Calls = std::list<Call>;
-  using Queue = std::pair<ActorEffect, std::string>;  // of outputs
 
   void launch(const char* name, module::Ordered<> body);
   rt::Task<Result<>> load(rt::Cx& cx);
@@ -163,6 +169,9 @@ class Activation : public std::enable_shared_from_this<Activation> {
   bool take_timer();
   void await_method(ActorMessage timer);
   void take_calls();
+  // True if the call has left for another partition.
+  bool route(Call& call);
+  void add_effect(Call& call, ActorMessage effect) const;
   Calls::iterator skip_late(Calls::iterator call);
   void measure(const Call& call);
   Call& running(uint64_t work);
@@ -175,8 +184,6 @@ class Activation : public std::enable_shared_from_this<Activation> {
   // activation_commit.cc
   void finish(Call& call);
   Result<> accept(Call& call);
-  void fail_timer(Call& call, const Error& error);
-  void make_letter(Call& call, ActorMessage failed, const Error& error);
   bool has_many_claims() const;
   ActorArchive::Terms archive_terms() const;
   kv::Transaction changes_of(const Calls& calls);
@@ -185,6 +192,20 @@ class Activation : public std::enable_shared_from_this<Activation> {
   void refuse(Calls calls, const Error& error, bool writes, bool cancelled);
   void discard_changes();
   void requeue(Calls calls);
+
+  // activation_letters.cc
+  // For a told call that has run. True if its sender is to try again.
+  bool retries(const ActorCall& told, bool failed);
+  void fail_timer(Call& call, const Error& error);
+  void make_letter(Call& call, ActorMessage failed, const Error& error);
+  // Requires: the caller removes the timer or the output from the row.
+  void put_aside(ActorMessage effect, const Error& why);
+  // Of `outputs`, which begin with the one that has failed for good. False if that has to wait.
+  bool put_outputs_aside(std::span<const ActorMessage> outputs, uint64_t life, const Error& why);
+  static bool resumes(const ActorCall& call) {
+    return call.claims(ActorClaim::Kind::letter) && call.method == kResumeMethod;
+  }
+  Result<> resume(Call& call);
 
   // activation_outputs.cc
   Result<> authorize(const ActorMessage& output) const;
@@ -195,7 +216,8 @@ class Activation : public std::enable_shared_from_this<Activation> {
   void start_deliveries();
   void warn_undelivered(std::string_view why);
   rt::Task<Result<>> deliver(rt::Cx& cx, ActorMessage receiver);
-  rt::Task<Result<>> deliver_one(rt::Cx& cx, const ActorMessage& output, uint64_t life);
+  // Fails if the output has to wait. A returned error is final.
+  rt::Task<Result<std::optional<Error>>> deliver_one(rt::Cx& cx, const ActorMessage& output, uint64_t life);
   void note_problem(const ActorMessage& output, uint64_t life, const Error& problem);
   rt::Task<Result<>> send_output(rt::Cx& cx, ActorMessage output, uint64_t life);
   rt::Task<Result<>> tell(rt::Cx& cx, ActorMessage output, uint64_t life);
@@ -235,6 +257,8 @@ class Activation : public std::enable_shared_from_this<Activation> {
   rt::ProgramTimer timeout_{services_.daemons.node.executor, [this] { end_late_method(); }};
   std::set<std::string> told_;  // the receivers that may have a mark of delivered outputs
   std::set<Queue> delivering_;
+  // Until their dead letters are stored. After a later output, a receiver would take those for duplicates.
+  std::set<Queue> stopped_;
   std::set<Queue> blocked_;  // until the next wake()
   WallNs woken_at_ = 0;      // timers up to then are due; 0: not woken
   WallNs woken_for_ = kNever;

@@ -1,5 +1,6 @@
 // Applies the calls that an Activation has run to its row, stores that, and answers them.
 #include "core/base/assert.h"
+#include "core/base/loss.h"
 #include "core/base/printable.h"
 #include "core/module/disk.h"
 #include "core/modules/daemon/actors/activation.h"
@@ -15,7 +16,7 @@ void Activation::finish(Call& call) {
   Reply reply;
   if (!*call.result) {
     reply.error = call.result->error();
-  } else if (const Result<> accepted = accept(call); accepted) {
+  } else if (const Result<> accepted = resumes(request) ? resume(call) : accept(call); accepted) {
     reply.data = std::move(**call.result);
   } else {
     reply.error = Error(accepted.error().code, Applied::NO,
@@ -25,6 +26,11 @@ void Activation::finish(Call& call) {
     spoiled_ = call.state.size() <= kActorStateBytesMax;
   }
   if (reply.error) ++services_.totals.failures;
+  if (request.is_output && retries(request, reply.error.has_value())) {
+    call.writes = false;
+    call.answer = Reply{.error = Error(Code::UNAVAILABLE, Applied::NO, reply.error->message)};
+    return;
+  }
   if (reply.error && !call.timer.empty()) {
     fail_timer(call, *reply.error);
   } else if (reply.error && request.is_output && (services_.has_claims || request.claim)) {
@@ -35,7 +41,7 @@ void Activation::finish(Call& call) {
                             .authors = request.authors};
     make_letter(call, told, *std::exchange(reply.error, {}));
   } else if (reply.error && request.is_output) {
-    log(LogLevel::warn, "{}", printable_message(reply.error->message));
+    report_loss("a told call is dropped: {}", printable_message(reply.error->message));
   }
   // Without a receipt, a delayed transmission could take effect after the caller has got this reply.
   call.writes = call.writes || !call.timer.empty() || request.repeated || request.claim;
@@ -73,28 +79,6 @@ Result<> Activation::accept(Call& call) {
   row_.state = std::exchange(call.state, {});
   row_.version = kind_->options.version;
   return {};
-}
-
-// A periodic timer leaves a dead letter for the first of a series of failures.
-void Activation::fail_timer(Call& call, const Error& error) {
-  const auto found = std::ranges::find(row_.timers, call.timer, &ActorMessage::target);
-  if (found == row_.timers.end()) return;
-  ActorMessage timer = *found;
-  const bool begins_series = timer.period != 0 && (timer.problem.empty() || !timer.id.empty());
-  found->problem = error.message;
-  const bool given_up = row_.fire(call.timer, true, wall());
-  if ((given_up || begins_series) && services_.has_claims) return make_letter(call, std::move(timer), error);
-  services_.totals.dropped += given_up ? 1 : 0;
-  log(LogLevel::warn, "{}{}", given_up ? "giving up a timer: " : "", printable_message(error.message));
-}
-
-void Activation::make_letter(Call& call, ActorMessage failed, const Error& error) {
-  log(LogLevel::warn, "a dead letter: {}", printable_message(error.message));
-  failed.time = wall();
-  failed.problem = error.message;
-  const std::string sender = call.request.claim ? call.request.claim->origin : "";
-  call.letter =
-      std::make_unique<DeadLetter>(DeadLetter{actor_.kind, sender, std::move(failed), own_rights()});
 }
 
 bool Activation::has_many_claims() const {
@@ -197,6 +181,7 @@ rt::Task<Result<>> Activation::commit(rt::Cx& cx) {
 void Activation::acknowledge(Calls calls) {
   for (Call& call : calls) {
     if (call.letter) ++services_.totals.dead_letters;
+    if (call.stops) stopped_.erase(*call.stops);
     if (call.respond) call.respond(std::move(call.answer));
   }
 }
@@ -224,6 +209,7 @@ void Activation::discard_changes() {
   loaded_ = dirty_ = false;
   spoiled_ = true;
   told_.clear();
+  blocked_.merge(std::exchange(stopped_, {}));
   requeue(std::exchange(finished_, {}));
 }
 

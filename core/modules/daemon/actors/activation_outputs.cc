@@ -1,5 +1,6 @@
 // Delivers an Activation's stored outputs, in order for each destination, and within their authors' rights.
 #include "core/base/assert.h"
+#include "core/base/loss.h"
 #include "core/modules/daemon/actors/activation.h"
 
 namespace aspen::daemon {
@@ -58,8 +59,10 @@ bool Activation::is_stored(const ActorMessage& output) const {
 void Activation::start_deliveries() {
   for (const ActorMessage& output : row_.outputs) {
     const Queue queue = output.queue();
-    if (!is_stored(output) || blocked_.contains(queue) || delivering_.contains(queue)) continue;
-    // An output that is only to be dropped need not wait for its receiver.
+    if (!is_stored(output) || blocked_.contains(queue) || delivering_.contains(queue) ||
+        stopped_.contains(queue))
+      continue;
+    // An output that is only to be put aside need not wait for its receiver.
     if (kind_->backlog.begin(actor_.name, output, now(), is_revoked(output.authors))) {
       delivering_.insert(queue);
       const ActorMessage receiver{output.effect, output.target, output.id, output.method};
@@ -91,52 +94,55 @@ rt::Task<Result<>> Activation::deliver(rt::Cx& cx, ActorMessage receiver) {
     if (is_stored(output) && output.queue() == queue) outputs.push_back(output);
   }
   uint64_t done = 0;
-  for (const ActorMessage& output : outputs) {
+  for (std::span<const ActorMessage> rest = outputs; !rest.empty(); rest = rest.subspan(1)) {
+    const ActorMessage& output = rest.front();
     ASPEN_TEST_ASSERT(output.number > done);
-    if (const Result<> ended = co_await deliver_one(cx, output, life); !ended) {
-      blocked_.insert(queue);
-      if (!cx.cancelled()) note_problem(output, life, ended.error());
-      break;
+    const Result<std::optional<Error>> refusal = co_await deliver_one(cx, output, life);
+    if (refusal && !*refusal) {
+      done = output.number;
+      continue;
     }
-    done = output.number;
+    if (!refusal && !cx.cancelled()) note_problem(output, life, refusal.error());
+    if (!refusal || !put_outputs_aside(rest, life, **refusal)) blocked_.insert(queue);
+    break;
   }
   delivering_.erase(queue);
   kind_->backlog.end(actor_.name, receiver, !blocked_.contains(queue), now());
   if (kind_->backlog.has_waiting()) kind_->backlogged.notify_all();
   const auto is_done = [&](const ActorMessage& one) { return one.number <= done && one.queue() == queue; };
-  if (!loaded_ || stored_.life != life || std::erase_if(row_.outputs, is_done) == 0) co_return Result<>();
+  if (!loaded_ || stored_.life != life) co_return Result<>();
+  if (std::erase_if(row_.outputs, is_done) == 0 && !stopped_.contains(queue)) co_return Result<>();
   dirty_ = true;
   if (receiver.effect == ActorEffect::tell && services_.has_claims && authorize_host(receiver))
     told_.insert(receiver.destination());
   co_return Result<>();
 }
 
-// Fails if the output has to wait.
-rt::Task<Result<>> Activation::deliver_one(rt::Cx& cx, const ActorMessage& output, uint64_t life) {
+rt::Task<Result<std::optional<Error>>> Activation::deliver_one(rt::Cx& cx, const ActorMessage& output,
+                                                               uint64_t life) {
   const bool tells = output.effect == ActorEffect::tell;
   Result<> sent = authorize_authors(output);
+  if (!sent && tells && services_.has_claims &&
+      authorize_host(output)) {  // an earlier attempt may have counted
+    ASPEN_CO_TRY(const std::optional<Bytes> told, co_await find_told(cx, output, life));
+    if (told) co_return std::optional<Error>();
+  }
   if (sent) {
     sent = authorize_host(output);
-    if (!sent && tells) co_return sent;  // the next host may have the right
+    if (!sent && tells) co_return std::unexpected(sent.error());  // the next host may have the right
   }
   if (sent) {
     const auto send = [&](rt::Cx& task) -> rt::Task<Result<>> {
       if (!tells) co_return co_await send_output(task, output, life);
       Result<> told = co_await tell(task, output, life);
-      if (told || !is_final(told.error()) || !services_.has_claims) co_return told;
+      if (told || told.error().code != code::REMOTE_ERROR || !services_.has_claims) co_return told;
       co_return co_await leave_letter(task, output, life, told.error());
     };
     sent = co_await within(cx, kActorDeliveryTime, send);
   }
-  if (sent) {
-    ++services_.totals.outputs;
-  } else if (is_final(sent.error())) {
-    ++services_.totals.dropped;
-    log(LogLevel::warn, "{} dropped an output to {:?}: {:?}", actor_label(actor_.name), output.destination(),
-        sent.error().message);
-    co_return Result<>();
-  }
-  co_return sent;
+  if (!sent && !is_final(sent.error())) co_return std::unexpected(sent.error());
+  if (sent) ++services_.totals.outputs;
+  co_return sent ? std::optional<Error>() : sent.error();
 }
 
 // What only a deploy can solve is stored, for `aspen doctor`.
@@ -207,7 +213,7 @@ rt::Task<Result<std::optional<Bytes>>> Activation::find_told(rt::Cx& cx, const A
   co_return Bytes();
 }
 
-// For a receiver that could not: its host runs an earlier release, or its name belongs to another kind.
+// For a receiver that could not, because its host runs an earlier release.
 rt::Task<Result<>> Activation::leave_letter(rt::Cx& cx, ActorMessage output, uint64_t life, Error error) {
   constexpr uint64_t kSpread = 1'000'000;  // every attempt finds the same number, and other senders do not
   const uint64_t number =
@@ -220,7 +226,7 @@ rt::Task<Result<>> Activation::leave_letter(rt::Cx& cx, ActorMessage output, uin
              {receiver.kind, actor_.name, std::move(output), own_rights()});
   ASPEN_CO_CHECK(co_await store().write(cx, std::move(transaction)));
   ++services_.totals.dead_letters;
-  log(LogLevel::warn, "a dead letter: {:?}", error.message);
+  report_loss("a dead letter: {:?}; see `aspen actor dead {}`", error.message, receiver.kind);
   co_return Result<>();
 }
 

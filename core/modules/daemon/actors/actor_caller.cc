@@ -198,8 +198,7 @@ rt::Task<Answer> ActorCaller::attempt(rt::Cx& cx, NodeId host, const ActorName& 
   flights_.erase(*request);
   if (answer) {
     services_.links.forget(*request);
-    if (std::holds_alternative<Reply>(*answer) && ASPEN_BUGGIFY("daemon-actor-answer-lost"))
-      co_return Retry{"the answer was lost", true};
+    if (ASPEN_BUGGIFY("daemon-actor-answer-lost")) co_return Retry{"the answer was lost", true};
     if (std::holds_alternative<Reply>(*answer)) last_reply_ = {host, cx.now()};
     co_return std::move(*answer);
   }

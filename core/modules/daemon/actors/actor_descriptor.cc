@@ -126,12 +126,16 @@ constexpr module::Metric kActorMetrics[] = {
     {"actors_conflicts_total", "Times that calls ran again because another node had changed their actor."},
     {"actors_outputs_total", "Outputs to channels, daemons and other actors."},
     {"actors_dropped_total", "Outputs and timers that were given up without a dead letter."},
-    {"actors_dead_letters_total", "Told calls and timers that became dead letters."},
+    {"actors_dead_letters_total", "Told calls, timers and outputs that became dead letters."},
+    {"actors_dead", "Stored dead letters, up to 1,000. Every member reports the same ones."},
+    {"actors_blocked",
+     "Actors whose timers or told calls fail or lack a host, among the first 256 with any. Every member "
+     "reports the same ones."},
     {"actors_expired_total", "Idle actors that this node deleted."},
 };
 
 module::Made make_actors(const module::Wiring& wiring) {
-  return Actors::make(wiring.get<Daemons>());
+  return Actors::make(wiring.get<Daemons>(), wiring.node);
 }
 
 }  // namespace

@@ -34,11 +34,14 @@ Result<uint64_t> ActorHost::add_kind(const std::string& name, ActorKindOptions o
   if (kinds_.size() >= kKindsMax)
     return fail(Code::LIMIT_EXCEEDED, "a node can register at most {} actor kinds", kKindsMax);
   ASPEN_TRY(MethodTable methods, MethodTable::make(options));
+  ASPEN_TRY(ActorPartition partition,
+            ActorPartition::make(options, daemons_.node.named, services_.stray_calls));
   OutputBacklog backlog(
       [this](const std::string& told) { return place_actor(daemons_.mesh, {told}).has_value(); });
   // NOLINTNEXTLINE(modernize-make-shared): an aggregate that cannot move
-  const std::shared_ptr<ActorKind> added(new ActorKind{
-      name, std::move(options), std::move(methods), TaskSet(daemons_.node.background), std::move(backlog)});
+  const std::shared_ptr<ActorKind> added(new ActorKind{name, std::move(options), std::move(methods),
+                                                       TaskSet(daemons_.node.background), std::move(backlog),
+                                                       std::move(partition)});
   added->offer = offer_for(*added);
   ASPEN_CHECK(daemons_.mesh.offer(added->offer));
   kinds_[++last_registration_] = added;

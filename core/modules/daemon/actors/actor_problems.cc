@@ -6,6 +6,7 @@ namespace aspen::daemon {
 namespace {
 
 constexpr size_t kActorProblemsMax = 20;
+constexpr uint32_t kLettersCountedMax = 1000;
 
 std::optional<module::Diagnosis::Problem> actor_problem(const Services& services, const ActorAlarm& alarm,
                                                         const ActorRow& row) {
@@ -84,6 +85,32 @@ rt::Task<Result<>> find_actor_problems(rt::Cx& cx, Services& services,
         problems.push_back(std::move(*problem));
     }
   }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> count_actor_problems(rt::Cx& cx, Services& services, module::Counters& gauges) {
+  module::SystemStore& store = *services.node.store;
+  const auto first_keys = [&](module::Area area, uint32_t count) {
+    const Bytes start = module::system_key(area, {});
+    return store.range_local(cx,
+                             {.start = start, .end = prefix_end(start), .limit = count, .keys_only = true});
+  };
+  ASPEN_CO_TRY(const kv::RangeReply letters,
+               co_await first_keys(module::Area::actor_letter, kLettersCountedMax));
+  gauges["dead"] = letters.entries.size();
+  ASPEN_CO_TRY(const kv::RangeReply alarms, co_await first_keys(module::Area::actor_alarm, kPageRows));
+  uint64_t blocked = 0;
+  for (const kv::KeyRecord& entry : alarms.entries) {
+    const std::optional<ActorAlarm> alarm = parse_actor_alarm(entry.key);
+    if (!alarm) continue;
+    const Bytes key = module::system_key(module::Area::actor, alarm->name);
+    const kv::RangeRequest own_row{key, key + '\0'};
+    ASPEN_CO_TRY(const kv::RangeReply rows, co_await store.range_local(cx, own_row));
+    if (rows.entries.empty()) continue;
+    const Result<StoredActor> stored = parse_actor(alarm->name, rows.entries[0].record);
+    if (stored && actor_problem(services, *alarm, stored->row)) ++blocked;
+  }
+  gauges["blocked"] = blocked;
   co_return Result<>();
 }
 

@@ -70,5 +70,18 @@ TEST(ActorRow, AWriterCannotNameAnothersPermissions) {
   EXPECT_TRUE(authorize_actor_row(team, codec::encode(row)));
 }
 
+TEST(ActorRow, AFullTableRefusesOnlyStampsThatItMayHaveForgotten) {
+  ActorRow row;
+  for (uint64_t caller = 1; caller <= kActorSessionsMax + 10; ++caller) {
+    row.remember({.session = caller, .sequence = 1, .stamp = static_cast<WallNs>(caller)}, {}, 0);
+    row.trim(0);
+  }
+  constexpr uint64_t kNewCaller = 9999, kForgottenCaller = 10;
+  for (const uint64_t caller : {kNewCaller, kForgottenCaller}) {
+    EXPECT_FALSE(row.recall({.session = caller, .sequence = 2, .stamp = 11, .repeated = true}));
+    EXPECT_TRUE(row.recall({.session = caller, .sequence = 1, .stamp = 10, .repeated = true}));
+  }
+}
+
 }  // namespace
 }  // namespace aspen::daemon

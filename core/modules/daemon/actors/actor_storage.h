@@ -19,8 +19,8 @@
 namespace aspen::daemon {
 
 // All that is stored or sent of actors outside a frame.
-using ActorValue =
-    std::variant<ActorRow, ActorWaits, ActorOffer, ActorHeader, ArchivedSession, DeadLetter, KeyedReply>;
+using ActorValue = std::variant<ActorRow, ActorWaits, ActorOffer, ActorHeader, ArchivedSession, DeadLetter,
+                                KeyedReply, StoppedEffect>;
 
 // Which row a host has read or written. The default is no row.
 struct ActorRevision {

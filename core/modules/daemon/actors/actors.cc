@@ -1,6 +1,8 @@
 #include "core/modules/daemon/actors/actors.h"
 
+#include "core/base/defaults_gen.h"
 #include "core/module/disk.h"
+#include "core/module/wiring.h"
 #include "core/modules/daemon/actors/actor_edits.h"
 #include "core/modules/daemon/actors/actor_host.h"
 #include "core/modules/daemon/actors/actor_problems.h"
@@ -11,7 +13,9 @@ namespace {
 
 class ActorModule final : public Actors, public module::Inspected {
  public:
-  explicit ActorModule(Services& daemons) : daemons_(daemons) {
+  ActorModule(Services& daemons, module::Host& node) : daemons_(daemons), node_(node) {
+    services_.stores = [&node]() -> ActorStores& { return node.modules().get<ActorStores>(); };
+    services_.stray_calls = node.options().defaults.value(defaults::kStrayCalls);
     daemons_.serve_actor = std::bind_front(&ActorHost::handle, &host_);
     daemons_.hand_over_actors = [this](rt::Cx& cx) { return host_.hand_over(cx); };
     daemons_.mesh.listen([this](const mesh::Change& change) {
@@ -25,6 +29,16 @@ class ActorModule final : public Actors, public module::Inspected {
   }
 
   module::Counters status() const override { return host_.status(); }
+
+  rt::Task<module::Counters> measure(rt::Cx& cx, DurationNs patience) override {
+    if (node_.replica() == nullptr || patience <= 0 || cx.now() < measure_at_) co_return gauges_;
+    measure_at_ = cx.after(kActorGaugePeriod);
+    const auto count = [this](rt::Cx& task) { return count_actor_problems(task, daemons_, gauges_); };
+    std::ignore = co_await within(cx, patience, count);
+    co_return gauges_;
+  }
+
+  ActorCaller& actor_caller() override { return services_.caller; }
 
   void list_activities(module::Activities& into) override {
     for (const auto& [work, actor] : services_.running) into.push_back(actor->handler_of(work));
@@ -41,6 +55,8 @@ class ActorModule final : public Actors, public module::Inspected {
   rt::Task<Result<uint64_t>> register_kind(rt::Cx& cx, std::string kind, ActorKindOptions options) override {
     ASPEN_CO_CHECK(check_actor(kind, "x"));
     ASPEN_CO_CHECK(check_daemon(membership(), kind + '/'));
+    if (options.retry_for < 0 || options.retry_for > kTimerDelayMax)
+      co_return aspen::fail(Code::INVALID_ARGUMENT, "the time for retries must be between 0 and 10 years");
     if (options.idle_expiry != 0) {
       if (options.idle_expiry < kActorExpiryMin || options.idle_expiry > kTimerDelayMax)
         co_return aspen::fail(Code::INVALID_ARGUMENT, "the idle expiry must be between 1 s and 10 years");
@@ -248,7 +264,12 @@ class ActorModule final : public Actors, public module::Inspected {
             parse_actor(alarm->name, got.record.value_or(kv::Record{})).value_or(StoredActor{});
         for (const ActorMessage& timer : stored.row.timers) {
           if (Authority{timer.authors}.depends_on(ticket_id) && found.size() < count_max)
-            found.push_back({"actor timer", fmt::format("{} of {}", timer.target, alarm->name), "dropped"});
+            found.push_back({"actor timer", fmt::format("{} of {}", timer.target, alarm->name), "stopped"});
+        }
+        for (const ActorMessage& output : stored.row.outputs) {
+          if (Authority{output.authors}.depends_on(ticket_id) && found.size() < count_max)
+            found.push_back(
+                {"actor output", fmt::format("{} to {}", alarm->name, output.destination()), "stopped"});
         }
       }
     }
@@ -323,14 +344,17 @@ class ActorModule final : public Actors, public module::Inspected {
   }
 
   Services& daemons_;
+  module::Host& node_;
+  module::Counters gauges_;
+  TimeNs measure_at_ = 0;
   ActorServices services_{daemons_};
   ActorHost host_{services_};
 };
 
 }  // namespace
 
-std::unique_ptr<Actors> Actors::make(Daemons& daemons) {
-  return std::make_unique<ActorModule>(daemons.services());
+std::unique_ptr<Actors> Actors::make(Daemons& daemons, module::Host& node) {
+  return std::make_unique<ActorModule>(daemons.services(), node);
 }
 
 }  // namespace aspen::daemon

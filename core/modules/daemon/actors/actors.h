@@ -10,11 +10,20 @@
 #include "core/modules/daemon/actors/types.h"
 #include "core/modules/daemon/daemons.h"
 
+namespace aspen::module {
+class Host;
+}
+
 namespace aspen::daemon {
+
+class ActorCaller;
 
 class Actors : public module::Module, public module::Belongings, public module::RecordedCalls {
  public:
-  static std::unique_ptr<Actors> make(Daemons& daemons);
+  static std::unique_ptr<Actors> make(Daemons& daemons, module::Host& node);
+
+  // For calls from another partition.
+  virtual ActorCaller& actor_caller() = 0;
 
   // Errors: ALREADY_EXISTS, PERMISSION_DENIED, UNSUPPORTED (the cluster version).
   virtual rt::Task<Result<uint64_t>> register_kind(rt::Cx& cx, std::string kind,

@@ -29,6 +29,13 @@ struct DeadLetter {
   }
 };
 
+// A timer or an output that its own actor could not carry out. Its dead letter is a call of kResumeMethod
+// with these arguments. The host's engine runs that call: it gives the actor the timer or the output again.
+inline constexpr std::string_view kResumeMethod = "aspen:resume";
+struct StoppedEffect : ActorMessage {
+  static constexpr uint64_t kKind = 39;
+};
+
 struct KeyedReply {
   static constexpr uint64_t kKind = 37;
   Bytes digest = {};  // call_digest()

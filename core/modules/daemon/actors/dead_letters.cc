@@ -40,6 +40,11 @@ std::optional<ActorDeadLetter> describe_letter(const kv::KeyRecord& row) {
   const std::string actor = row.key.substr(1, mark - 1);
   if (!actor.starts_with(letter->kind + '/') || !module::check_name("actor name", actor)) return {};
   ActorMessage& call = letter->call;
+  if (Result<StoppedEffect> stopped = codec::decode<StoppedEffect>(call.data, "effect");
+      stopped && call.method == kResumeMethod) {
+    call.method = std::move(stopped->method);
+    call.data = std::move(stopped->data);
+  }
   return ActorDeadLetter{
       .name = fmt::format("{}#{}", actor, parse_actor_key_number(row.key.substr(mark + 1))),
       .kind = letter->kind,
@@ -97,9 +102,9 @@ rt::Task<Result<>> retry_dead_letter(rt::Cx& cx, Services& services, ActorCaller
     co_return fail(Code::NOT_FOUND, "the actor of the dead letter {:?} was deleted; discard the letter",
                    name);
   ActorMessage& failed = letter.call;
-  if (Authority{failed.authors}.is_revoked(services.authors)) {
-    co_return fail(Code::PERMISSION_DENIED,
-                   "the ticket that caused the dead letter {:?} was revoked; discard it", name);
+  // This node takes the place of a revoked ticket, whose permissions still limit the call.
+  for (Principal& one : failed.authors) {
+    if (services.authors.is_revoked(one.author)) one.author = {};
   }
   add_author(failed.authors, std::move(letter.writer));
   ActorCall call{.kind = letter.kind,

@@ -31,6 +31,10 @@ inline constexpr size_t kActorKeyBytesMax = 255;
 inline constexpr DurationNs kActorMethodWaitTime = 3600 * kSecond;
 inline constexpr DurationNs kActorMethodRecheckMax = 30 * kSecond;  // of a timer
 
+// Of one kind: the told calls that have failed and are tried again. Further ones are dead letters at once.
+inline constexpr size_t kActorRetriedMax = 65'536;
+inline constexpr DurationNs kActorGaugePeriod = 10 * kSecond;
+
 inline constexpr DurationNs kActorExpiryMin = kSecond;
 inline constexpr DurationNs kActorExpirySteps = 8;  // a read is recorded once in this part of the idle time
 

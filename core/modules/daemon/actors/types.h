@@ -16,6 +16,9 @@ struct ActorKindOptions {
   std::vector<std::string> method_timeouts = {};
   DurationNs idle_expiry = 0;
   uint32_t overdue_max = 0;
+  DurationNs retry_for = 0;
+  uint32_t partitions = 0;
+  std::string stray_calls = {};
 };
 
 struct ActorCallOptions {

@@ -27,7 +27,7 @@ Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& rec
     return fail(Code::NOT_FOUND, "has not registered the kind as `signed`");
   const Placement& placement = record.policy.placement;
   for (const std::string& tag : placement.tags) {
-    if (!peer.record.tags.contains(tag) && tag != kCheckedTag && tag != kSignedTag &&
+    if (!peer.record.tags.contains(tag) && tag != kCheckedTag && tag != kSignedTag && tag != kFollowsTag &&
         !tag.starts_with(kScopeTag))
       return fail(Code::NOT_FOUND, "lacks the required tag {}", aspen::quoted(tag, module::kNameBytesMax));
   }

@@ -34,6 +34,10 @@ struct Exit {
   uint64_t cause = 0;     // of a `linked` exit: identifies the exit that began the cascade
   bool is_final = false;  // its supervisor will not restart it
 
+  // An `error` exit has a cause with these bits if a call or another message crashed the daemon.
+  static constexpr uint64_t kByMessage = UINT32_MAX;
+  bool is_by_message() const { return (cause & kByMessage) == kByMessage; }
+
   static void fields(auto& self, auto& field) {
     field("count", self.count);
     field("exit_kind", self.kind, {.max = std::to_underlying(ExitKind::stopped)});
@@ -53,6 +57,9 @@ inline constexpr std::string_view kScopeTag = "aspen-scope:";
 
 // Marks a signed daemon, for the rest of its life. It also keeps away hosts of earlier releases.
 inline constexpr std::string_view kSignedTag = "aspen-signed";
+
+// Keeps hosts of earlier releases away from a daemon that follows a log.
+inline constexpr std::string_view kFollowsTag = "needs-aspen-0.4";
 
 struct Placement {
   std::vector<std::string> tags = {};  // a host needs all of them

@@ -17,7 +17,7 @@ rt::Task<void> ask_to_shut_down(rt::Cx& cx, Services& services, std::string name
           !stored.owner)
         co_return Result<>();
       if (co_await services.links.connect(task, record.host)) {
-        if (!services.links.takes_headers(record.host)) co_return Result<>();
+        if (!services.links.takes(record.host, kHeadersVersion)) co_return Result<>();
         const Close request{record.epoch, std::max<DurationNs>(end - task.now(), 0), is_final};
         ASPEN_CO_CHECK(co_await services.links.ask(task, record.host, name, request));
       }
