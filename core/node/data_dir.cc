@@ -74,8 +74,11 @@ Result<int> lock(const std::string& path) {
       char holder[32] = {};
       ssize_t size = ::read(fd, holder, sizeof holder - 1);
       close_private(fd);
-      return fail(Code::IN_USE, "the data directory {} is in use by process {}", path,
-                  size > 0 ? holder : "(unknown)");
+      return fail(Code::IN_USE, "the data directory {} is in use by process {}{}", path,
+                  size > 0 ? holder : "(unknown)",
+                  holder == std::to_string(::getpid())
+                      ? ", the id of this process; use the node that is open, or close it first"
+                      : "");
     }
     // The holder before us may have removed the file: a lock on it would keep nobody out.
     struct stat held{};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/limit_settings.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/kv_service/system_client.h"
@@ -213,6 +214,7 @@ Result<> Engine::open_endpoint() {
   options.membership = identity_->membership;
   options.listen = options_.listen;
   options.trains = options_.network.trains;
+  options.connections_max = limit_setting(LimitSetting::connections, options.connections_max);
   const DurationNs patience = options_.network.silence_timeout;
   if (patience != 0 && (patience < limits::kUnreachableAfter || patience > limits::kSilenceTimeoutMax)) {
     return fail(Code::INVALID_ARGUMENT, "`silence_timeout` is {} s; use {} to {} s", in_seconds(patience),

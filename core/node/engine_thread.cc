@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "core/base/blocked_signals.h"
+#include "core/base/limit_settings.h"
 #include "core/base/limits.h"
 #include "core/node/copy_check.h"
 #include "core/node/engine.h"
@@ -163,11 +164,13 @@ Node::OperationId SystemThread::enqueue(StoreDoor& door, const char* name, Durat
   }
   const size_t counts = waits ? 0 : 1;
   size_t in_flight = in_flight_.fetch_add(counts, std::memory_order_relaxed);
-  if (in_flight >= limits::kOpsInFlightMax && counts > 0 && !operation->essential) {
-    loop_.post([this, in_flight, operation = std::move(operation)] {
+  const uint64_t most = limit_setting(LimitSetting::operations, limits::kOpsInFlightMax);
+  if (in_flight >= most && counts > 0 && !operation->essential) {
+    loop_.post([this, in_flight, most, operation = std::move(operation)] {
       in_flight_.fetch_sub(1, std::memory_order_relaxed);
-      operation->finish(fail(Code::OVERLOADED, "{} operations are in flight; at most {}", in_flight,
-                             limits::kOpsInFlightMax));
+      operation->finish(fail(Code::OVERLOADED,
+                             "{} operations are in flight; at most {}, unless ASPEN_LIMITS sets `operations`",
+                             in_flight, most));
     });
     return id;
   }

@@ -46,6 +46,13 @@ TEST_F(RangeEraserTest, MoreKeysThanACommandMayErase) {
   EXPECT_EQ(count(), 1u);
 }
 
+TEST_F(RangeEraserTest, WhatFitsACommandGoesInOneRevision) {
+  fill("a/", limits::kRevisionKeysMax, 1, 4000);
+  const uint64_t revision = erase({"a/", "a0"})->revision;
+  EXPECT_EQ(count(), 0u);
+  EXPECT_EQ(node_.range({.limit = 1, .revision = revision - 1})->entries.at(0).key, "a/000000");
+}
+
 TEST_F(RangeEraserTest, OnlyTheDefaultTimeoutAppliesToEachStep) {
   const auto time_for_a_step = [&](DurationNs timeout) {
     const auto begin = [](module::ModuleSet&) -> module::Ordered<DurationNs> {

@@ -83,6 +83,7 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
 . atomic
 7:
 9:
+18: retry_for<=315360000000000000 dead_keys<=2
 10: [1000]
 1: [1000] payloads<=1048576 json policy( rank<=200 [8] tags<=255 attempts_max>=1
    backoff<=315360000000000000 timeout<=315360000000000000 retention<=315360000000000000 )
@@ -124,6 +125,12 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
 76:
 . ) caveat<=1024 [64] waits( wait_kind<=255 name<=1024 until )
 64: id attempt reason<=1024 delay<=315360000000000000
+17: retry_for<=315360000000000000 failed_retention<=315360000000000000
+18: name<=255 every<=315360000000000000 cron( minutes hours days months weekdays
+   either_day [1024] zone( at<=9223372036 biased_offset<=172800 ) ) cron_text<=255
+   zone_name<=255 missed<=2 payload( data<=1048576 json ) policy( rank<=200
+   [8] tags<=255 attempts_max>=1 backoff<=315360000000000000 timeout<=315360000000000000
+   retention<=315360000000000000 )
 . atomic + author( [4] tickets<=52 )
 11: node [256] tags<=255 workflow
 60:

@@ -247,6 +247,9 @@ Result<std::optional<Bytes>> Object::get(BytesView key) {
     return item.in[place->second] == 1 ? std::optional(codec::encode(item.row)) : std::nullopt;
   }
   if (any_bool()) return std::nullopt;
+  // The theorems count attempts by `attempts_max`, so they do not cover `retry_for`.
+  if (queue::table_of(key) == queue::Table::configured)
+    return codec::encode(queue::Configure{0, any_bool() ? queue::DeadKeys::hold : queue::DeadKeys::pass});
   if (queue::table_of(key) != queue::Table::key) return Bytes();
   return codec::encode(
       queue::List{any_bool() ? queue::current->follower.id : 0, any_number(), any_up_to(kCountMax)});

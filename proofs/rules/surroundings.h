@@ -40,6 +40,10 @@ uint64_t Object::index() const {
   return context_.index;
 }
 
+uint64_t Object::capacity() const {
+  return any_number();
+}
+
 uint32_t Object::cluster_version() const {
   return context_.cluster_version;
 }

@@ -35,8 +35,8 @@ Result<std::shared_ptr<Admission::Upload>> Admission::begin_upload(const crypto:
       blobs = std::max<size_t>(blobs, quota.other->kinds[std::to_underlying(kv::UseKind::blobs)].objects);
   }
   if (blobs > 0)
-    ASPEN_CHECK(check_share(who.share, {std::min(blobs, files), files, kFilesMax}, "a member's blobs",
-                            Code::LIMIT_EXCEEDED));
+    ASPEN_CHECK(check_share(who.share, {std::min(blobs, files), files, files_max()},
+                            "a member's blobs (blobs in its ASPEN_LIMITS)", Code::LIMIT_EXCEEDED));
   auto upload = std::make_shared<Upload>(who.share, std::move(pin));
   uploads_.emplace_back(upload);
   return upload;

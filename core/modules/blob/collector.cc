@@ -29,7 +29,7 @@ Collected Collector::excess(double share, uint64_t bytes) const {
         std::max(0.0, static_cast<double>(used) - (share * static_cast<double>(most))));
   };
   const Files& files = parts_.files;
-  return {over(files.all().size(), kFilesMax), over(files.used_bytes() + bytes, files.capacity_bytes())};
+  return {over(files.all().size(), files_max()), over(files.used_bytes() + bytes, files.capacity_bytes())};
 }
 
 std::optional<uint64_t> Collector::gain_from(const std::string& digest) const {

@@ -52,7 +52,13 @@ constexpr module::Metric kMetrics[] = {
 };
 
 constexpr module::Limit kLimits[] = {
-    {"blob_files", "blobs on a member", "unpin blobs, or add members", kFilesMax, "files"},
+    {"blob_files",
+     "blobs on a member",
+     "unpin blobs, add members, or raise blobs in ASPEN_LIMITS",
+     0,
+     "files",
+     {},
+     files_max},
     {"blob_space", "bytes of blobs on a member", "unpin blobs, add members, or raise `--blob-capacity`"},
     {"blob_pins", "pins of one blob", "remove some; `aspen blob info` lists them"},
 };

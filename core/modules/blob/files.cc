@@ -134,9 +134,11 @@ uint64_t Files::capacity_bytes() const {
 
 Result<> Files::check_space(uint64_t bytes, double share) const {
   const std::string node = context_.identity.id().short_string();
-  if (held_.size() > kFilesMax) {
+  if (held_.size() > files_max()) {
     return fail(Code::QUOTA_EXCEEDED,
-                "node {} holds {} blobs, which is the limit; collect some or add members", node, kFilesMax);
+                "node {} holds {} blobs, which is the limit; collect some, add members, or raise blobs in "
+                "its ASPEN_LIMITS",
+                node, files_max());
   }
   const uint64_t capacity = capacity_bytes();
   if (static_cast<double>(used_bytes_ + bytes) <= share * static_cast<double>(capacity)) return {};

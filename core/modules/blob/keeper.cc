@@ -116,7 +116,7 @@ size_t Keeper::failing() const {
 }
 
 void Keeper::review(const std::string& digest, DurationNs delay, bool verify) {
-  if (due_.size() >= 2 * kFilesMax) return;  // the next sweep finds it
+  if (due_.size() >= 2 * files_max()) return;  // the next sweep finds it
   Due& due = due_[digest];
   due.verify |= verify;
   // A failed repair tells its own node of the damage again, so such notices do not end the back-off.

@@ -92,6 +92,9 @@ inline constexpr double kHot = 2.5;
 inline constexpr DurationNs kHeatHalfLife = 1800 * kSecond;
 inline constexpr size_t kHeatEntriesMax = 4096;
 
+// kFilesMax, unless a setting says otherwise.
+size_t files_max();
+
 inline uint32_t page_entries_max() {
   return lab_limit("blob-page-entries", uint32_t{kPageEntriesMax}, 4);
 }

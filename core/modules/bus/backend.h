@@ -28,6 +28,7 @@ struct Settings {
 struct Layout {
   uint32_t shards = 0;  // those of an existing bus
   size_t event_bytes_max = SIZE_MAX;
+  bool compares = false;  // the back end checks the events that it skips, and reports any loss
 };
 
 struct Outgoing {
@@ -81,7 +82,8 @@ struct MemoryBus;
 using MemoryBuses = std::map<std::string, std::shared_ptr<MemoryBus>>;
 
 std::unique_ptr<Backend> make_memory_backend(MemoryBuses& buses);
-std::unique_ptr<Backend> make_log_backend(eventlog::EventLogs& logs);
+// With `refuses_changes`, a duplicate that differs from its original fails this and all later appends.
+std::unique_ptr<Backend> make_log_backend(eventlog::EventLogs& logs, bool refuses_changes);
 // Redis or NATS. All calls of the client library run on `lane`.
 std::unique_ptr<Backend> make_broker_backend(const Url& url, std::unique_ptr<rt::Lane> lane);
 

@@ -80,7 +80,7 @@ class BusProducer : public testing::Test {
   void play(Overflow overflow, uint32_t shards, std::function<rt::Task<void>(rt::Cx&)> story) {
     shards_ = shards;
     const OpenOptions options{.overflow = overflow, .buffer_bytes = 3 * (kEventOverheadBytes + 1)};
-    producer = std::make_shared<Producer>(options, Layout{shards}, [] {});
+    producer = std::make_shared<Producer>("test", options, Layout{shards}, [] {});
     std::ignore = rt::run_task([&](rt::Cx& cx) -> rt::Task<Result<>> {
       ASPEN_CO_CHECK(co_await backend.open(cx, {"b", shards, 0, "nonce"}));
       rt::Region region(cx);

@@ -1,6 +1,7 @@
 #include "core/modules/bus/buses.h"
 
 #include "core/base/log.h"
+#include "core/base/loss.h"
 #include "core/module/disk.h"
 #include "core/module/series.h"
 #include "core/modules/bus/limits.h"
@@ -28,6 +29,12 @@ struct Buses::Handle {
   TimeNs watch_from = kNever;  // they may from then on
   rt::Notify sleeping = {};
 
+  void note_missed(uint64_t count) {
+    missed += count;
+    if (count > 0)
+      report_loss("a reader of the bus {} missed {} events that retention had removed; raise events_max",
+                  name, count);
+  }
   Statistics statistics() const {
     Statistics counts = producer ? producer->statistics() : Statistics();
     counts.delivered = delivered;
@@ -77,6 +84,13 @@ rt::Task<Result<uint64_t>> Buses::open(rt::Cx& cx, std::string name, OpenOptions
   if (!simulated_host_.empty() && !url.host.empty())
     co_return fail(Code::UNSUPPORTED,
                    "a simulation cannot use a bus on Redis or NATS; use log:// in the test");
+  if (options.url.empty() && std::exchange(warns_of_default_, false)) {
+    report_loss(
+        "the bus {} has no URL, so other nodes do not see its events, and they are lost when this node "
+        "closes; "
+        "give log:// for the cluster, or memory:// to confirm",
+        name);
+  }
   // A closed handle holds its nonce file, and its place among the handles, until it has drained.
   const auto in_the_way = [&](const auto& entry) {
     const Handle& other = *entry.second;
@@ -117,7 +131,9 @@ rt::Task<Result<>> Buses::connect(rt::Cx& cx, Handle& handle) {
   if (handle.url.scheme == Url::Scheme::memory) {
     handle.backend = make_memory_backend(memory_);
   } else if (handle.url.scheme == Url::Scheme::log) {
-    handle.backend = make_log_backend(logs_);
+    // An event that an earlier run dropped has no original.
+    const bool drops = options.overflow == Overflow::drop_oldest || options.overflow == Overflow::drop_newest;
+    handle.backend = make_log_backend(logs_, refuses_changes_ && !drops);
   } else {
     handle.backend = make_broker_backend(handle.url, context_.disk->open_lane());
   }
@@ -128,8 +144,8 @@ rt::Task<Result<>> Buses::connect(rt::Cx& cx, Handle& handle) {
                    "the bus {} has {} shards, not {}; omit the option, or use another name", handle.name,
                    layout.shards, options.shards);
   }
-  handle.producer =
-      std::make_shared<Producer>(options, layout, [this, name = handle.name] { wake_subscriptions(name); });
+  handle.producer = std::make_shared<Producer>(handle.name, options, layout,
+                                               [this, name = handle.name] { wake_subscriptions(name); });
   co_return Result<>();
 }
 
@@ -164,8 +180,7 @@ rt::Task<Result<>> Buses::run(rt::Cx& cx, uint64_t bus) {
     rt::Region watching(cx);
     if (watcher) watching.spawn("bus watch", [&](rt::Cx& task) { return watch(task, *handle, *watcher); });
     if (const Result<> drained = co_await handle->producer->run(cx, *handle->backend); !drained)
-      log(LogLevel::warn, "the bus {} was closed and drops its buffer: {}", handle->name,
-          drained.error().message);
+      report_loss("the bus {} was closed and drops its buffer: {}", handle->name, drained.error().message);
     watching.cancel({rt::CancelKind::shutdown, "the bus is closed"});
     co_await watching.close();
     if (watcher) std::ignore = co_await watcher->close(cx);
@@ -229,6 +244,20 @@ module::Ordered<> Buses::flush(uint64_t bus) {
   return handle ? (*handle)->producer->flush() : module::ready<void>(forward_error(std::move(handle)));
 }
 
+module::Ordered<> Buses::flush_all() {
+  return [handles = handles_](rt::Cx& cx) -> rt::Task<Result<>> {
+    Result<> first;
+    for (const auto& [bus, handle] : handles) {
+      if (handle->producer == nullptr) continue;
+      module::Ordered<> flush = handle->producer->flush();
+      const Result<> flushed = co_await flush(cx);
+      if (first && !flushed)
+        first = fail(Code::UNAVAILABLE, "bus {}: {}", handle->name, flushed.error().message);
+    }
+    co_return first;
+  };
+}
+
 rt::Task<Result<Statistics>> Buses::statistics(rt::Cx& /*cx*/, uint64_t bus) {
   ASPEN_CO_TRY(const HandlePtr handle, find(bus));
   co_return handle->statistics();
@@ -240,7 +269,7 @@ rt::Task<Result<Buses::Events>> Buses::poll(rt::Cx& cx, uint64_t bus, ReadOption
   ASPEN_CO_TRY(const Query query, co_await make_query(cx, *handle->backend, shards, std::move(options)));
   ASPEN_CO_TRY(Scan found, co_await scan(cx, *handle->backend, query));
   handle->delivered += found.events.size();
-  handle->missed += found.missed;
+  handle->note_missed(found.missed);
   found.events.push_back({.data = {}, .cursor = encode_cursor(found.cursor), .more = found.more});
   co_return std::move(found.events);
 }
@@ -271,7 +300,7 @@ rt::Task<Result<Buses::Events>> Buses::next(rt::Cx& cx, uint64_t id) {
     if (found) {
       subscription->query.cursor = std::move(found->cursor);
       handle.delivered += found->events.size();
-      handle.missed += found->missed;
+      handle.note_missed(found->missed);
       if (!found->events.empty() || found->more || subscription->idle_at == kNever)
         subscription->idle_at = cx.after(kIdleTime);
       if (!found->events.empty()) co_return std::move(found->events);

@@ -17,8 +17,13 @@ class Buses final : public module::Module {
  public:
   using Events = std::vector<Event>;
 
-  Buses(const module::Context& context, eventlog::EventLogs& logs, std::string simulated_host)
-      : context_(context), logs_(logs), simulated_host_(std::move(simulated_host)) {}
+  Buses(const module::Context& context, eventlog::EventLogs& logs, std::string simulated_host, bool networked,
+        bool refuses_changes)
+      : context_(context),
+        logs_(logs),
+        simulated_host_(std::move(simulated_host)),
+        warns_of_default_(networked),
+        refuses_changes_(refuses_changes) {}
 
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
@@ -27,6 +32,8 @@ class Buses final : public module::Module {
   void close(uint64_t bus);
   module::Ordered<> emit(uint64_t bus, std::vector<Bytes> events, EmitOptions options);
   module::Ordered<> flush(uint64_t bus);
+  // Also of those that are closing. Errors: UNAVAILABLE, with the first failure.
+  module::Ordered<> flush_all();
   rt::Task<Result<Statistics>> statistics(rt::Cx& cx, uint64_t bus);
   // The last element is not an event: it has no data, and holds the cursor and `more`.
   rt::Task<Result<Events>> poll(rt::Cx& cx, uint64_t bus, ReadOptions options);
@@ -50,6 +57,8 @@ class Buses final : public module::Module {
   const module::Context context_;
   eventlog::EventLogs& logs_;
   const std::string simulated_host_;  // empty on a real node
+  bool warns_of_default_;             // once, of a bus without a URL
+  const bool refuses_changes_;        // the node's changed_resend is "refuse"
   MemoryBuses memory_;
   std::map<uint64_t, HandlePtr> handles_;  // until their tasks end
   std::map<uint64_t, std::shared_ptr<Subscription>> subscriptions_;

@@ -1,3 +1,4 @@
+#include "core/base/defaults_gen.h"
 #include "core/group/platform.h"
 #include "core/module/wiring.h"
 #include "core/modules/bus/buses.h"
@@ -22,8 +23,10 @@ constexpr module::Metric kBusMetrics[] = {
 
 module::Made make_module(const module::Wiring& wiring) {
   const bool simulated = wiring.node.platform().loop() == nullptr;
+  const std::string_view rule = wiring.node.options().defaults.value(defaults::kChangedResend);
   return std::make_unique<Buses>(wiring.context, wiring.get<eventlog::EventLogs>(),
-                                 simulated ? wiring.node.options().process.host : "");
+                                 simulated ? wiring.node.options().process.host : "",
+                                 wiring.node.options().mode != node::Mode::embedded, rule == "refuse");
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 #include <charconv>
 #include <span>
 
+#include "core/base/loss.h"
 #include "core/modules/bus/backend.h"
 #include "core/modules/bus/limits.h"
 #include "core/modules/eventlog/event_logs.h"
@@ -11,7 +12,8 @@ namespace {
 
 class LogBackend final : public Backend {
  public:
-  explicit LogBackend(eventlog::EventLogs& logs) : logs_(logs) {}
+  LogBackend(eventlog::EventLogs& logs, bool refuses_changes)
+      : logs_(logs), refuses_changes_(refuses_changes) {}
 
   rt::Task<Result<Layout>> open(rt::Cx& cx, Settings settings) override {
     settings_ = std::move(settings);
@@ -23,12 +25,13 @@ class LogBackend final : public Backend {
     if (existing != 0) settings_.shards = existing;
     for (uint32_t shard = 0; shard < settings_.shards; ++shard) ASPEN_CO_CHECK(co_await prepare(cx, shard));
     highest_.resize(settings_.shards);
-    co_return Layout{.shards = settings_.shards};
+    co_return Layout{.shards = settings_.shards, .compares = true};
   }
 
   // A log numbers the records of an append consecutively, but a shard's sequence numbers have gaps. So the
   // duplicates are removed here, and the others get numbers that end at the last event's.
   rt::Task<Result<uint64_t>> append(rt::Cx& cx, uint32_t shard, Batch batch) override {
+    ASPEN_CO_CHECK(accepting());
     std::span<const Outgoing> events = *batch;
     uint64_t stored = 0;
     if (!highest_[shard]) {
@@ -37,7 +40,12 @@ class LogBackend final : public Backend {
       ASPEN_CO_TRY(const auto producer, co_await logs_.producer(cx, log_name(shard), settings_.nonce));
       highest_[shard] = producer.sequence;
     }
-    while (!events.empty() && events.front().sequence <= *highest_[shard]) events = events.subspan(1);
+    events = events.subspan(stored);
+    size_t old = 0;
+    while (old < events.size() && events[old].sequence <= *highest_[shard]) ++old;
+    if (old > 0 && !reported_) ASPEN_CO_CHECK(co_await compare(cx, shard, events.first(old)));
+    ASPEN_CO_CHECK(accepting());
+    events = events.subspan(old);
     if (events.empty()) co_return stored;
     ASPEN_CO_TRY(const uint64_t others, co_await send(cx, shard, events));
     co_return stored + others;
@@ -85,25 +93,53 @@ class LogBackend final : public Backend {
     co_return Result<>();
   }
 
-  rt::Task<Result<uint64_t>> send(rt::Cx& cx, uint32_t shard, std::span<const Outgoing> events) {
+  Result<> accepting() const { return refusal_ ? Result<>(std::unexpected(*refusal_)) : Result<>(); }
+
+  // Sends duplicates, so that the log looks for their originals.
+  rt::Task<Result<>> compare(rt::Cx& cx, uint32_t shard, std::span<const Outgoing> events) {
+    const Result<uint64_t> sent = co_await send(cx, shard, events, "refuse");
+    if (sent) co_return Result<>();
+    const bool differ = sent.error().code == Code::ALREADY_EXISTS;
+    if (!differ && sent.error().code != Code::COMPACTED && sent.error().code != Code::QUOTA_EXCEEDED)
+      co_return std::unexpected(sent.error());
+    const std::string finding = fmt::format(
+        "events with old sequence numbers, from {}, that {} the originals; new events need higher numbers or "
+        "a "
+        "new nonce file",
+        events.front().sequence, differ ? "differ from" : "it cannot compare with");
+    if (differ && refuses_changes_) {
+      refusal_ = Error(Code::ALREADY_EXISTS, fmt::format("the bus {} refuses {}", settings_.name, finding));
+    } else if (!std::exchange(reported_, true)) {
+      report_loss("the bus {} skips {}", settings_.name, finding);
+    }
+    co_return Result<>();
+  }
+
+  rt::Task<Result<uint64_t>> send(rt::Cx& cx, uint32_t shard, std::span<const Outgoing> events,
+                                  const char* changed_resend = "") {
     std::vector<Bytes> records;
     for (const Outgoing& event : events) records.push_back(event.data);
-    auto sent =
-        logs_.append(log_name(shard), std::move(records),
-                     {.producer = settings_.nonce, .sequence = events.back().sequence + 1 - events.size()});
+    auto sent = logs_.append(log_name(shard), std::move(records),
+                             {.producer = settings_.nonce,
+                              .sequence = events.back().sequence + 1 - events.size(),
+                              .changed_resend = changed_resend,
+                              .renumbered = true});
     ASPEN_CO_TRY(const eventlog::Appended appended, co_await sent(cx));
     co_return appended.records;
   }
 
   eventlog::EventLogs& logs_;
+  const bool refuses_changes_;
+  std::optional<Error> refusal_;
+  bool reported_ = false;  // then it stops comparing, because each failed search reads much of the log
   Settings settings_;
   std::vector<std::optional<uint64_t>> highest_;  // that each shard had from earlier runs
 };
 
 }  // namespace
 
-std::unique_ptr<Backend> make_log_backend(eventlog::EventLogs& logs) {
-  return std::make_unique<LogBackend>(logs);
+std::unique_ptr<Backend> make_log_backend(eventlog::EventLogs& logs, bool refuses_changes) {
+  return std::make_unique<LogBackend>(logs, refuses_changes);
 }
 
 }  // namespace aspen::bus

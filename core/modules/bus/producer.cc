@@ -3,6 +3,7 @@
 #include "core/base/codes.h"
 #include "core/base/crc32c.h"
 #include "core/base/json_field.h"
+#include "core/base/loss.h"
 #include "core/base/utf8.h"
 #include "core/modules/bus/filter.h"
 #include "core/modules/bus/limits.h"
@@ -11,9 +12,12 @@
 
 namespace aspen::bus {
 
-Producer::Producer(const OpenOptions& options, Layout layout, std::function<void()> on_stored)
-    : overflow_(options.overflow),
+Producer::Producer(std::string name, const OpenOptions& options, Layout layout,
+                   std::function<void()> on_stored)
+    : name_(std::move(name)),
+      overflow_(options.overflow),
       persistent_(!options.nonce_file.empty()),
+      reports_duplicates_(persistent_ && !layout.compares),
       event_bytes_max_(std::min(layout.event_bytes_max, kEventBytesMax)),
       on_stored_(std::move(on_stored)),
       outbox_(layout.shards, options.buffer_bytes != 0 ? options.buffer_bytes : kBufferBytesDefault),
@@ -112,10 +116,10 @@ Result<> Producer::admit(Emit& emit) {
   last_sequence_ = sequence + emit.events.size() - 1;
   counts_.emitted += emit.events.size();
   if (full && overflow_ == Overflow::drop_newest) {
-    counts_.dropped += emit.events.size();
+    note_dropped(emit.events.size());
     return {};
   }
-  if (full) counts_.dropped += outbox_.make_space(emit.bytes);
+  if (full) note_dropped(outbox_.make_space(emit.bytes));
   // The shard depends only on the key or the sequence number, so a replayed event meets its original.
   const uint32_t key_hash = crc32c(emit.options.key);
   for (Bytes& event : emit.events) {
@@ -125,6 +129,26 @@ Result<> Producer::admit(Emit& emit) {
     writers_[shard].work.notify_one();
   }
   return {};
+}
+
+void Producer::note_dropped(uint64_t count) {
+  counts_.dropped += count;
+  if (count == 0) return;
+  report_loss(
+      "the bus {} has dropped {} events so far, because its buffer was full; emit more slowly, or enlarge "
+      "the buffer",
+      name_, counts_.dropped);
+}
+
+void Producer::note_duplicates(uint64_t count) {
+  // A correct replay would raise the same doubt with each batch.
+  if (reports_duplicates_ && count > 0 && counts_.duplicates == 0) {
+    report_loss(
+        "the bus {} skips events with old sequence numbers, {} so far, and cannot compare them with the "
+        "originals; new events need higher numbers or a new nonce file",
+        name_, count);
+  }
+  counts_.duplicates += count;
 }
 
 void Producer::admit_waiting() {
@@ -156,7 +180,7 @@ rt::Task<Result<>> Producer::write(rt::Cx& cx, Backend& backend, uint32_t shard)
     }
     writer.error.reset();
     counts_.stored += *stored;
-    counts_.duplicates += batch->size() - *stored;
+    note_duplicates(batch->size() - *stored);
     outbox_.finish(shard);
     ASPEN_TEST_ASSERT(counts_.emitted ==
                       counts_.stored + counts_.duplicates + counts_.dropped + outbox_.events());

@@ -15,7 +15,7 @@ namespace aspen::bus {
 class Producer : public std::enable_shared_from_this<Producer> {
  public:
   // `on_stored` is called after each acknowledged batch.
-  Producer(const OpenOptions& options, Layout layout, std::function<void()> on_stored);
+  Producer(std::string name, const OpenOptions& options, Layout layout, std::function<void()> on_stored);
 
   // After close(), returns when the outbox is empty or kDrainTime has passed. What is left is dropped.
   rt::Task<Result<>> run(rt::Cx& cx, Backend& backend);
@@ -46,9 +46,13 @@ class Producer : public std::enable_shared_from_this<Producer> {
   rt::Task<Result<>> wait_until_stored(rt::Cx& cx, uint64_t ticket);
   const Error* last_error() const;
   Error overflow_error() const;
+  void note_dropped(uint64_t count);
+  void note_duplicates(uint64_t count);
 
+  const std::string name_;
   const Overflow overflow_;
   const bool persistent_;
+  const bool reports_duplicates_;
   const size_t event_bytes_max_;
   const std::function<void()> on_stored_;
   Outbox outbox_;

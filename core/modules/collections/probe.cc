@@ -6,6 +6,8 @@
 #include <future>
 #include <system_error>
 
+#include "core/base/blocked_signals.h"
+#include "core/base/no_thread.h"
 #include "core/net/address.h"
 
 namespace aspen::collections {
@@ -37,15 +39,20 @@ rt::Task<Result<bool>> poll_until(rt::Cx& cx, TimeNs due, std::function<bool()> 
 }
 
 // getaddrinfo cannot be cancelled, so a name gets a detached thread.
-std::future<ProbeAddresses> start_look_up(const std::string& name) {
+Result<std::future<ProbeAddresses>> start_look_up(const std::string& name) {
   std::promise<ProbeAddresses> promise;
   std::future<ProbeAddresses> future = promise.get_future();
   if (const Result<net::Address> numeric = net::Address::parse(name)) {
     promise.set_value(std::vector{*numeric});
-  } else {
+    return future;
+  }
+  try {
+    const BlockedSignals blocked;
     std::thread([name, promise = std::move(promise)]() mutable {
       promise.set_value(net::Address::resolve_all(name));
     }).detach();
+  } catch (const std::system_error& error) {
+    return no_thread(error);
   }
   return future;
 }
@@ -119,7 +126,9 @@ Result<Probe> Probe::parse(std::string_view text, std::string_view address) {
 
 rt::Task<Result<std::string>> Probe::check(rt::Cx& cx) const {
   const TimeNs due = cx.after(kTimeMax);
-  std::future<ProbeAddresses> look_up = start_look_up(host_port);
+  Result<std::future<ProbeAddresses>> started = start_look_up(host_port);
+  if (!started) co_return started.error().message;
+  std::future<ProbeAddresses>& look_up = *started;
   const auto is_known = [&] {
     return look_up.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
   };

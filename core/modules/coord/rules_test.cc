@@ -145,7 +145,10 @@ TEST_F(CoordRules, OnlyGrowthIsRefusedAtTheLimitsOfStoredBytes) {
   Header full = codec::decode<Header>(read(header_key("m")), "header").value();
   full.bytes = kObjectBytesMax;
   ASSERT_TRUE(write({{.key = header_key("m"), .value = codec::encode(full)}}));
-  EXPECT_TRUE(refusal(put("m", 3001)).starts_with("map \"m\" is full: one object stores at most 4 GiB"));
+  objects_bytes_max = 4 * kObjectBytesMax;
+  EXPECT_TRUE(run(put("m", 3001))) << "it may have half of the capacity";
+  objects_bytes_max = 2 * kObjectBytesMax;
+  EXPECT_TRUE(refusal(put("m", 3002)).starts_with("map \"m\" is full: one object stores at most 4 GiB"));
   EXPECT_TRUE(run(put("m", 2999)));
   EXPECT_TRUE(run(put("other", 10)));
 

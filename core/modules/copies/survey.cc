@@ -45,7 +45,7 @@ replicas::Object Survey::default_store() const {
     store.entry.nodes.push_back(member.node);
     ++store.entry.replicas;
   }
-  static const Part kAny;
+  static const Part& kAny = *new Part;
   store.quorum.newest = &kAny;
   return store;
 }

@@ -4,6 +4,7 @@
 //   under a shared key   which derives from the network id; for nodes whose known members are all gone
 #include <unistd.h>
 
+#include "core/base/paths.h"
 #include "core/module/shared_library.h"
 #include "core/modules/discovery/announcement.h"
 #include "core/modules/discovery/dht_plugin.h"
@@ -106,10 +107,7 @@ class Dht final : public Source {
 
 // Beside the file that holds this code; else wherever the dynamic linker finds it.
 std::string dht_plugin_path() {
-  Dl_info self{};
-  if (::dladdr(reinterpret_cast<void*>(&dht_plugin_path), &self) == 0) return kDhtPluginFile;
-  const std::string file = self.dli_fname;
-  const std::string beside = file.substr(0, file.rfind('/') + 1) + kDhtPluginFile;
+  const std::string beside = library_directory() + "/" + kDhtPluginFile;
   return ::access(beside.c_str(), F_OK) == 0 ? beside : kDhtPluginFile;
 }
 

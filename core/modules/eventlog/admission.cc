@@ -21,7 +21,7 @@ Result<Admission::Names> Admission::begin_creating(const crypto::Membership& who
 
 bool Admission::surely_fits(const crypto::Membership& who, uint64_t revision, size_t creating) const {
   const module::Mirror& mirror = host_.catalog.mirror();
-  const size_t most = host_.hosting.allow_all_logs(false) ? kLogsMax : kLogsOfVersion3Max;
+  const size_t most = host_.hosting.allow_all_logs(false) ? logs_max() : kLogsOfVersion3Max;
   const uint64_t unknown = revision - std::min(revision, mirror.revision()) + creating;
   const uint64_t used = mirror.rows().size() + unknown;
   if (used >= most) return false;
@@ -46,23 +46,26 @@ rt::Task<Result<>> Admission::check_new_log(rt::Cx& cx, const crypto::Membership
   const std::vector<Bytes> own = who.share_prefixes(crypto::Permission::log_write);
   const auto check = [&](size_t most) -> Result<> {
     if (names.size() >= most) {
-      return fail(Code::LIMIT_EXCEEDED, "cannot create {}: the network has {} logs, its limit; delete one",
+      return fail(Code::LIMIT_EXCEEDED,
+                  "cannot create {}: the network has {} logs, its limit; delete one, or raise logs in the "
+                  "members' ASPEN_LIMITS",
                   title(name), most);
     }
     const size_t held =
         std::ranges::count_if(names, [&](std::string_view one) { return under_any(own, one); });
-    return check_share(who.share, {held, names.size(), most}, "event logs", Code::LIMIT_EXCEEDED);
+    return check_share(who.share, {held, names.size(), most},
+                       "event logs (logs in the members' ASPEN_LIMITS)", Code::LIMIT_EXCEEDED);
   };
   size_t most = kLogsOfVersion3Max;
   const Result<> few = check(most);
   // The cluster version is not raised before that is needed, because there is no way back.
   if (const Result<> allowed = host_.hosting.allow_all_logs(!few)) {
-    most = kLogsMax;
+    most = logs_max();
     ASPEN_CO_CHECK(check(most));
   } else if (!few) {
     if (allowed.error().code == Code::UNAVAILABLE) co_return allowed;
     co_return fail(Code::LIMIT_EXCEEDED, "{}; or upgrade all members, for up to {} logs", few.error().message,
-                   kLogsMax);
+                   logs_max());
   }
   for (const auto& one : creating) {
     if (*one != name) names.insert(*one);

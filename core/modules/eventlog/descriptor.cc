@@ -49,8 +49,17 @@ constexpr module::Metric kMetrics[] = {
 };
 
 constexpr module::Limit kLimits[] = {
-    {"logs", "event logs", "delete some", kLogsMax, {}, module::Area::event_log},
+    {"logs",
+     "event logs",
+     "delete some, or raise logs in the members' ASPEN_LIMITS",
+     0,
+     {},
+     module::Area::event_log,
+     logs_max},
     {"log_cursors", "cursors of a log", "delete those that are not used"},
+    {"log_producers", "producers of a log",
+     "a forgotten producer's resends are stored twice, so use fewer names or more logs, and trim old "
+     "records"},
     {"log_readers", "open readers of logs", "close some", kReadersMax, "readers"},
 };
 

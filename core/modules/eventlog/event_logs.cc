@@ -1,3 +1,5 @@
+#include "core/base/defaults_gen.h"
+#include "core/module/wiring.h"
 #include "core/modules/eventlog/backup.h"
 #include "core/modules/eventlog/host.h"
 #include "core/modules/eventlog/reader.h"
@@ -44,11 +46,20 @@ Result<Append> checked(const std::vector<Bytes>& records, AppendOptions options)
                 "a producer's append needs both its name and a sequence number, from 1 to {}",
                 UINT64_MAX - kBatchRecordsMax);
   }
+  const std::string& rule = options.changed_resend;
+  ASPEN_CHECK(check_value(defaults::kChangedResend, rule));
+  codec::Added<ChangedResend> on_change;
+  if (!options.producer.empty() && !options.renumbered)
+    on_change.emplace(rule == "refuse" ? ChangedResend::refuse : ChangedResend::skip);
+  if (options.renumbered && rule == "refuse") on_change.emplace(ChangedResend::refuse_renumbered);
   wire::Writer packed;
   for (const Bytes& record : records) packed.bytes(record);
-  return Append{static_cast<uint32_t>(records.size()), packed.take(),
+  return Append{static_cast<uint32_t>(records.size()),
+                packed.take(),
                 options.conditional ? std::optional(options.expected_offset) : std::nullopt,
-                std::move(options.producer), options.sequence};
+                std::move(options.producer),
+                options.sequence,
+                on_change};
 }
 
 Info info_of(std::string name, uint64_t id, const Settings& settings, std::vector<NodeId> nodes) {
@@ -69,7 +80,7 @@ class Logs final : public EventLogs {
 
   std::vector<net::Subprotocol> subprotocols() override {
     return {{.id = module::kEventLog,
-             .version_max = kGuardedWriteVersion,
+             .version_max = kGreetVersion,
              .required_roles = crypto::kRoleClient,
              .on_stream = [this](net::Stream& stream) { links_->accept(stream); }}};
   }
@@ -176,6 +187,8 @@ class Logs final : public EventLogs {
   module::Ordered<Appended> append(const std::string& name, std::vector<Bytes> records,
                                    AppendOptions options) override {
     const uint64_t log_id = options.log_id;
+    if (options.changed_resend.empty() && !options.renumbered)
+      options.changed_resend = hosting_.node.options().defaults.value(defaults::kChangedResend);
     Result<Append> item = checked(records, std::move(options));
     if (!item) return module::ready<Appended>(forward_error(std::move(item)));
     return submit(name, *std::move(item), log_id);
@@ -262,9 +275,9 @@ class Logs final : public EventLogs {
     if (!allowed) return module::ready<Appended>(forward_error(std::move(allowed)));
     auto found = writers_.find(name);
     if (found == writers_.end()) {
-      if (writers_.size() >= 2 * kLogsMax)
+      if (writers_.size() >= 2 * logs_max())
         std::erase_if(writers_, [](const auto& one) { return one.second->idle(); });
-      if (writers_.size() >= 2 * kLogsMax) {
+      if (writers_.size() >= 2 * logs_max()) {
         return module::ready<Appended>(
             fail(Code::OVERLOADED, "this node is writing to {} logs; wait for them", writers_.size()));
       }

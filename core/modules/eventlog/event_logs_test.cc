@@ -113,6 +113,59 @@ TEST_F(EventLogsTest, AnEmbeddedLogKeepsRecordsCursorsAndProducers) {
   EXPECT_NE(call(node, &EventLogs::info, "orders").value().id, id);
 }
 
+TEST_F(EventLogsTest, NewDataUnderOldNumbersIsToldFromAResend) {
+  TestNode node = open(options(Mode::embedded, "a"));
+  AppendOptions again{.producer = "p", .sequence = 1, .changed_resend = "refuse"};
+  ASSERT_TRUE(append(node, "log", numbered(100), again));
+  EXPECT_EQ(append(node, "log", numbered(101), again).value().records, 1u);
+  Texts changed = numbered(102);
+  changed[90] = "new";
+  for (const Texts& records : {Texts{"new"}, changed}) {
+    const Result<Appended> refused = append(node, "log", records, again);
+    ASSERT_EQ(code_of(refused), Code::ALREADY_EXISTS);
+    EXPECT_EQ(refused.error().applied, Applied::NO);
+  }
+  EXPECT_EQ(read_all(node, "log").value(), numbered(101));
+  EXPECT_EQ(append(node, "log", {"new"}, {.producer = "p", .sequence = 1, .changed_resend = "skip"})
+                .value()
+                .duplicates,
+            1u);
+  ASSERT_TRUE(call(node, &EventLogs::trim, "log", 100, 0));
+  EXPECT_EQ(code_of(append(node, "log", changed, again)), Code::ALREADY_EXISTS);
+  again.changed_resend = "skip";
+  EXPECT_EQ(append(node, "log", numbered(101), again).value().duplicates, 101u);
+  again.changed_resend = "keep";
+  EXPECT_EQ(code_of(append(node, "log", {"x"}, again)), Code::INVALID_ARGUMENT);
+}
+
+TEST_F(EventLogsTest, NewDataIsRefusedAmongOtherProducers) {
+  TestNode node = open(options(Mode::embedded, "a"));
+  const auto send = [&](const std::string& producer, uint64_t sequence, const Texts& records) {
+    return code_of(append(node, "log", records,
+                          {.producer = producer, .sequence = sequence, .changed_resend = "refuse"}));
+  };
+  for (const std::string_view run : {"old", "new", "old"}) {
+    for (uint64_t sequence = 1; sequence <= 3; ++sequence) {
+      for (const char* producer : {"a", "b"}) {
+        EXPECT_EQ(send(producer, sequence, {fmt::format("{} {}{}", run, producer, sequence)}),
+                  run == "old" ? Code::OK : Code::ALREADY_EXISTS);
+      }
+    }
+  }
+  EXPECT_EQ(send("a", 2, {"new", "old a3", "new"}), Code::ALREADY_EXISTS);
+  EXPECT_EQ(send("a", 2, {"old a2", "new", "new"}), Code::ALREADY_EXISTS);
+  EXPECT_EQ(send("a", 1, {"old a2", "old a1"}), Code::ALREADY_EXISTS);
+  EXPECT_EQ(send("a", 1, {"old a1"}), Code::OK);
+  EXPECT_EQ(send("a", 2, {"old a1"}), Code::ALREADY_EXISTS);
+  EXPECT_EQ(read_all(node, "log").value().size(), 6u);
+
+  // The originals are now beyond the first scan.
+  ASSERT_TRUE(append(node, "log", numbered(6000)));
+  EXPECT_EQ(send("a", 10, {"old a10"}), Code::OK);
+  EXPECT_EQ(send("a", 1, {"old a1", "old a2", "old a3"}), Code::OK);
+  EXPECT_EQ(send("a", 7, {"in a gap"}), Code::ALREADY_EXISTS);
+}
+
 TEST_F(EventLogsTest, RetentionRemovesRecordsAndFilesAndSaysSo) {
   TestNode node = open(options(Mode::embedded, "a"));
   ASSERT_TRUE(append(node, "log", numbered(400)));

@@ -12,7 +12,7 @@ namespace aspen::eventlog {
 inline constexpr size_t kRecordBytesMax = 4u << 20;  // of one record, and of one append
 inline constexpr size_t kBatchRecordsMax = 16'384;   // in one append or one read
 inline constexpr size_t kReadBytes = 1u << 20;       // a read ends with the record that reaches this
-inline constexpr size_t kLogsMax = 4096;             // in one network
+inline constexpr size_t kLogsMax = 4096;             // in one network, unless a setting says otherwise
 inline constexpr size_t kLogsOfVersion3Max = 256;    // earlier releases keep all of them awake
 inline constexpr size_t kCreatingMax = 40;  // at once on one member, for clients; further ones are retried
 inline constexpr uint32_t kReplicasDefault = 3;
@@ -35,6 +35,10 @@ inline constexpr uint64_t kMemoryBytesDefault = 256u << 20;  // the retention of
 inline constexpr size_t kWriteBytes = 1u << 20;  // unless a single append is larger
 inline constexpr size_t kWriteItemsMax = 128;    // appends without options share an item
 inline constexpr size_t kSessionsMax = 1024;  // writing nodes per log; the least recently used is forgotten
+// A writer that has had no reply for so long asks for the log's index first. The second is for a log that
+// has half of kSessionsMax.
+inline constexpr DurationNs kGreetAfter = 60 * kSecond;
+inline constexpr DurationNs kGreetCrowdedAfter = kSecond;
 inline constexpr size_t kListPage = 64;
 
 // Of one peer's stream. Further requests are refused, and retried.
@@ -72,6 +76,12 @@ inline constexpr size_t kUpkeepsMax = 64;
 // A retention limit of this or more means no limit. It fits a JavaScript number.
 inline constexpr uint64_t kUnlimited = (uint64_t{1} << 53) - 1;
 inline constexpr DurationNs kUnlimitedAge = DurationNs{100} * 365 * 86'400 * kSecond;
+
+size_t logs_max();
+
+inline size_t sessions_max() {
+  return lab_limit("eventlog-sessions", kSessionsMax, 2);
+}
 
 inline size_t producers_max() {
   return lab_limit("eventlog-producers", kProducersMax, 2);

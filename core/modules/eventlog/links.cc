@@ -92,6 +92,16 @@ rt::Task<Result<Reply>> Links::ask(rt::Cx& cx, NodeId node, const std::string& n
   const Result<module::Link*> opened = calls_.open(node);
   if (!opened) co_return not_sent(node, opened.error());
   module::Link& link = **opened;
+  if (link.version() < kGreetVersion) {
+    if (std::holds_alternative<Greet>(request)) co_return Greeting();
+    if (const Write* write = write_in(request); write != nullptr && wants_remarks(*write)) {
+      permit.reset();
+      const auto* guarded = std::get_if<GuardedWrite>(&request);
+      const Request older = guarded != nullptr ? Request(GuardedWrite{guarded->id, without_remarks(*write)})
+                                               : Request(without_remarks(*write));
+      co_return co_await ask(cx, node, name, older, patience);
+    }
+  }
   if (link.version() < kGuardedWriteVersion) {
     if (const auto* guarded = std::get_if<GuardedWrite>(&request)) {
       permit.reset();

@@ -22,6 +22,20 @@ const Write* write_in(const Request& request) {
   return guarded != nullptr ? &guarded->write : std::get_if<Write>(&request);
 }
 
+bool wants_remarks(const Write& write) {
+  return std::ranges::any_of(write.items, [](const Item& item) {
+    const auto* append = std::get_if<Append>(&item);
+    return append != nullptr && append->on_change.has_value();
+  });
+}
+
+Write without_remarks(Write write) {
+  for (Item& item : write.items) {
+    if (auto* append = std::get_if<Append>(&item)) append->on_change.reset();
+  }
+  return write;
+}
+
 Result<> authorize(const crypto::Membership& who, const std::string& name, const Item& item) {
   const auto* cursor = std::get_if<SetCursor>(&item);
   if (cursor == nullptr) return require(who, Permission::log_write, name);
@@ -43,6 +57,7 @@ Result<> authorize(const crypto::Membership& who, const std::string& name, const
     if (is_admin) return module::check_name("log name", name);
     return require(who, describe->cursors ? Permission::log_read : either, name);
   }
+  if (std::holds_alternative<Greet>(request)) return require(who, either, name);
   if (std::holds_alternative<Read>(request)) return require(who, Permission::log_read, name);
   if (std::holds_alternative<Erase>(request))
     return is_admin ? module::check_name("log name", name) : require(who, Permission::log_write, name);

@@ -11,6 +11,8 @@ inline constexpr uint64_t kFirstLogGroup = uint64_t{1} << 61;
 
 // The version of the subprotocol that added GuardedWrite.
 inline constexpr uint32_t kGuardedWriteVersion = 2;
+// The one that added Greet and Append::on_change.
+inline constexpr uint32_t kGreetVersion = 3;
 
 inline constexpr codec::Bounds kNodesBounds{.count = 64};
 inline constexpr size_t kChunkBytesMax = kStateBytesMax;
@@ -174,11 +176,20 @@ struct GuardedWrite {
   }
 };
 
-using Request =
-    std::variant<Write, Read, Describe, List, Erase, Export, Probe, Leave, Fetch, Cancel, GuardedWrite>;
+// Asks the leader for a recent Write::seen_index. It costs no Raft entry.
+struct Greet {
+  static constexpr uint64_t kKind = 12;
+  static void fields(auto& /*self*/, auto& /*field*/) {}
+};
+
+using Request = std::variant<Write, Read, Describe, List, Erase, Export, Probe, Leave, Fetch, Cancel,
+                             GuardedWrite, Greet>;
 
 // Null unless the request is a write of either kind.
 const Write* write_in(const Request& request);
+// Whether an item has Append::on_change, and the write without that field.
+bool wants_remarks(const Write& write);
+Write without_remarks(Write write);
 
 struct Failed {
   static constexpr uint64_t kKind = 1;
@@ -273,7 +284,19 @@ struct Standing {
   }
 };
 
-using Reply = std::variant<Failed, Redirect, Written, Events, Description, Entries, Data, Standing>;
+struct Greeting {
+  static constexpr uint64_t kKind = 9;
+  uint64_t id = 0;
+  uint64_t index = 0;
+  bool crowded = false;  // it may soon forget sessions
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("index", self.index);
+    field("crowded", self.crowded);
+  }
+};
+
+using Reply = std::variant<Failed, Redirect, Written, Events, Description, Entries, Data, Standing, Greeting>;
 
 struct Call {
   static constexpr uint64_t kKind = 1;

@@ -158,6 +158,7 @@ rt::Task<Result<>> Replica::close(rt::Cx& cx) {
   if (group() != nullptr) (void)co_await node_.groups()->close(cx, entry_.group);
   machine_ = nullptr;
   storage_ = nullptr;
+  originals_.clear();
   export_pin_ = nullptr;
   sync_due_ = kNever;  // closing the group has synced the journal
   changed_.notify_all();
@@ -308,6 +309,10 @@ void Replica::report(module::Counters& counters) {
   if (open->quiet()) ++counters["replicas_quiet"];
   storage_->inspect([&](const State& state) {
     module::note_use(counters, "log_cursors", state.cursors.size(), kCursorsMax, name());
+    // The table never shrinks, but producers whose records are gone are forgotten first.
+    const auto producers =
+        std::ranges::count_if(state.producers, [&](const ProducerRow& row) { return row.end > state.first; });
+    module::note_use(counters, "log_producers", static_cast<uint64_t>(producers), kProducersMax, name());
     counters[module::series("records", "log", name())] = state.tail.end.offset - state.first;
     counters[module::series("bytes", "log", name())] = state.tail.end.position - state.base.position;
   });

@@ -9,6 +9,7 @@
 #include "core/modules/eventlog/catalog.h"
 #include "core/modules/eventlog/hosting.h"
 #include "core/modules/eventlog/machine.h"
+#include "core/modules/eventlog/originals.h"
 #include "core/modules/eventlog/router.h"
 #include "core/replicas/replica.h"
 
@@ -98,8 +99,14 @@ class Replica final : public replicas::Replica {
   rt::Task<Result<Reply>> hand_over(rt::Cx& cx, NodeId except);
   rt::Task<Result<Reply>> remove(rt::Cx& cx, NodeId node);
 
+  // In replica_resends.cc.
+  rt::Task<Result<Reply>> serve_with_remarks(rt::Cx& cx, const module::Caller& caller, const Write& write);
+  rt::Task<Result<Remark>> compare(rt::Cx& cx, uint64_t session, const Append& append, Appended skipped);
+  void report_forgotten_producers(const Write& write);
+
   Host& host_;
   Entry log_;
+  Originals originals_{[this](rt::Cx& cx, Query query) { return find(cx, query); }};
   uint64_t proposed_bytes_ = 0;
   bool changed_leader_ = false;  // once, after a power cut
 

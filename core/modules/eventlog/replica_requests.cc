@@ -102,7 +102,15 @@ rt::Task<Result<Reply>> Replica::handle(rt::Cx& cx, const module::Caller& caller
     open->wake();
     co_return redirect();
   }
-  if (const Write* write = write_in(request)) co_return co_await serve(cx, caller, *write);
+  if (const Write* write = write_in(request)) {
+    if (wants_remarks(*write)) co_return co_await serve_with_remarks(cx, caller, *write);
+    co_return co_await serve(cx, caller, *write);
+  }
+  if (std::holds_alternative<Greet>(request)) {
+    co_return storage_->inspect([this](const State& state) {
+      return Greeting{id(), state.applied, state.sessions.size() + 1 >= sessions_max() / 2};
+    });
+  }
   if (const auto* read = std::get_if<Read>(&request)) co_return co_await serve(cx, *read);
   if (const auto* describe = std::get_if<Describe>(&request)) co_return co_await serve(cx, *describe);
   if (wanted != nullptr) co_return co_await serve(cx, *wanted);
@@ -183,6 +191,7 @@ rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const module::Caller& caller,
   if (bytes > 0) check_space();
   if (bytes + cursor_bytes > 0)
     ASPEN_CO_CHECK(host_.admission.check_append(caller.ticket, *this, bytes + cursor_bytes));
+  report_forgotten_producers(write);
   using Adds = raft::Driver::Adds;
   proposed_bytes_ += bytes;
   Result<Bytes> proposed = co_await propose(cx, codec::encode(write), bytes > 0 ? Adds::data : Adds::nothing);

@@ -119,7 +119,8 @@ rt::Task<Result<std::optional<Reply>>> Router::attempt(rt::Cx& cx, const std::st
   const auto* read = std::get_if<Read>(&request);
   const DurationNs held = read != nullptr && read->wait ? kFollowTime + kSecond : 0;
   // A node has one write per log under way, which bounds the questions about a successor.
-  auto asking = write_in(request) != nullptr && node != context_.identity.id()
+  const bool of_writer = write_in(request) != nullptr || std::holds_alternative<Greet>(request);
+  auto asking = of_writer && node != context_.identity.id()
                     ? ask_while_leading(cx, node, name, request, search)
                     : links_.ask(cx, node, name, request, search.patience.peek() + held);
   Result<Reply> reply = co_await std::move(asking);
@@ -127,7 +128,7 @@ rt::Task<Result<std::optional<Reply>>> Router::attempt(rt::Cx& cx, const std::st
     reply = fail(Code::CONNECTION_LOST, "the reply was lost");
   const auto* elsewhere = reply ? std::get_if<Redirect>(&*reply) : nullptr;
   if (reply && elsewhere == nullptr) {
-    if (leaders_.size() > 4 * kLogsMax) leaders_.clear();
+    if (leaders_.size() > 4 * logs_max()) leaders_.clear();
     if (!std::holds_alternative<List>(request)) leaders_[name] = node;
     co_return std::optional(*std::move(reply));
   }

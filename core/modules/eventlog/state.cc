@@ -39,15 +39,9 @@ struct Applier {
   Outcome operator()(const Append& append) {
     if (!is_well_formed(append)) return outcome(Verdict::malformed);
     Outcome result = outcome(Verdict::done);
-    const auto [row, known] = find_row(state.producers, append.producer);
-    if (known && append.count > 0 && append.sequence <= row->sequence) {
-      const uint64_t back = row->sequence - append.sequence + 1;
-      result.duplicates = std::min<uint64_t>(back, append.count);
-      result.offset = back <= row->run ? row->end - back : kUnknownOffset;
-      if (result.duplicates == append.count) {
-        result.end = row->end - (back <= row->run ? back - append.count : 0);
-        return result;
-      }
+    if (const Appended skipped = state.duplicates_in(append); skipped.duplicates > 0) {
+      result = {skipped, Verdict::done};
+      if (skipped.duplicates == append.count) return result;
     }
     if (append.expected_offset && *append.expected_offset != end() - result.duplicates) {
       return outcome(Verdict::wrong_offset);
@@ -130,7 +124,7 @@ SessionRow* session_of(State& state, const Write& write) {
   const auto place = [&] { return std::ranges::lower_bound(rows, write.session, {}, &SessionRow::id); };
   if (const auto row = place(); row != rows.end() && row->id == write.session) return &*row;
   if ((write.seen_id == state.geometry.id ? write.seen_index : 0) < state.forgotten_index) return nullptr;
-  if (rows.size() >= lab_limit("eventlog-sessions", kSessionsMax, 2)) {
+  if (rows.size() >= sessions_max()) {
     const auto oldest = std::ranges::min_element(rows, {}, &SessionRow::index);
     ASPEN_TEST_ASSERT(oldest->index >= state.forgotten_index);
     if (!ASPEN_MUTANT("eventlog-forgotten-session-unmarked")) state.forgotten_index = oldest->index;
@@ -206,6 +200,20 @@ Bytes State::apply(BytesView command, WallNs time, std::vector<Page>& sealed_pag
 uint64_t State::sequence_of(const std::string& producer) const {
   const auto [row, known] = find_row(producers, producer);
   return known ? row->sequence : 0;
+}
+
+ProducerRow State::producer_row(const std::string& producer) const {
+  const auto [row, known] = find_row(producers, producer);
+  return known ? *row : ProducerRow();
+}
+
+Appended State::duplicates_in(const Append& append) const {
+  const auto [row, known] = find_row(producers, append.producer);
+  if (!known || append.count == 0 || append.sequence > row->sequence) return {};
+  const uint64_t back = row->sequence - append.sequence + 1;
+  const uint64_t count = std::min<uint64_t>(back, append.count);
+  if (back > row->run) return {.offset = kUnknownOffset, .duplicates = count, .end = row->end};
+  return {.offset = row->end - back, .duplicates = count, .end = row->end - back + count};
 }
 
 std::optional<uint64_t> State::offset_of(const std::string& cursor) const {

@@ -30,6 +30,13 @@ struct Settings : LogOptions {
   }
 };
 
+// What becomes of an append with a duplicate that differs from its original.
+enum class ChangedResend : uint8_t {
+  skip = 0,
+  refuse = 1,
+  refuse_renumbered = 2,  // the originals may have had other numbers
+};
+
 struct Append {
   static constexpr uint64_t kKind = 1;
   uint32_t count = 0;
@@ -37,12 +44,14 @@ struct Append {
   std::optional<uint64_t> expected_offset = {};
   std::string producer = {};
   uint64_t sequence = 0;
+  codec::Added<ChangedResend> on_change = {};  // asks the leader for a Remark; it is not replicated
   static void fields(auto& self, auto& field) {
     field("count", self.count, {.max = kBatchRecordsMax});
     field("records", self.records, {.max = kRecordBytesMax + 4 * kBatchRecordsMax});
     field("expected_offset", self.expected_offset);
     field("producer", self.producer, kNameBounds);
     field("sequence", self.sequence, {.max = UINT64_MAX - kBatchRecordsMax});
+    field("on_change", self.on_change, {.max = 2});
   }
 };
 
@@ -132,16 +141,26 @@ struct Outcome : Appended {
   }
 };
 
+// What the leader has found out about an append with a producer.
+enum class Remark : uint8_t {
+  none = 0,
+  changed = 1,     // a duplicate differs from its original
+  uncompared = 2,  // the originals cannot be found
+  forgotten = 3,   // the log may have forgotten the producer, and so have stored duplicates
+};
+
 struct Written {
   static constexpr uint64_t kKind = 3;
   uint64_t id = 0;
   uint64_t index = 0;
   // Empty if the write was refused: its session may have been forgotten, or has gone on.
   std::vector<Outcome> outcomes = {};
+  codec::Added<std::vector<Remark>> remarks = {};  // one for each item
   static void fields(auto& self, auto& field) {
     field("id", self.id);
     field("index", self.index);
     field("outcomes", self.outcomes, {.count = kWriteItemsMax});
+    field("remarks", self.remarks, {.max = 3, .count = kWriteItemsMax});
   }
 };
 
@@ -202,6 +221,10 @@ struct State {
   uint64_t first_page() const { return geometry.page_of(base.position); }
   uint64_t end_page() const { return geometry.page_of(tail.end.position); }
   uint64_t sequence_of(const std::string& producer) const;
+  // Empty for an unknown producer.
+  ProducerRow producer_row(const std::string& producer) const;
+  // How many of the records are duplicates, and the offset of the first original.
+  Appended duplicates_in(const Append& append) const;
   std::optional<uint64_t> offset_of(const std::string& cursor) const;
   // Whether a decoded state is one that apply() could have made.
   bool is_consistent() const;

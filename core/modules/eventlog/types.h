@@ -37,7 +37,9 @@ struct AppendOptions {
   // number that the log has stored for the producer are duplicates, and are skipped. Gaps are allowed.
   std::string producer = {};
   uint64_t sequence = 0;
-  uint64_t log_id = 0;  // if not 0, append only to that log
+  uint64_t log_id = 0;              // if not 0, append only to that log
+  std::string changed_resend = {};  // "skip" or "refuse": for a duplicate that differs from its original
+  bool renumbered = false;          // the producer gives a record another number when it sends it again
 };
 
 inline constexpr uint64_t kUnknownOffset = UINT64_MAX;

@@ -1,6 +1,8 @@
 #include "core/modules/eventlog/writer.h"
 
 #include "core/base/codes.h"
+#include "core/base/loss.h"
+#include "core/base/mutant.h"
 #include "core/base/utf8.h"
 
 namespace aspen::eventlog {
@@ -20,6 +22,17 @@ template <typename I>
 auto* plain(I& item) {
   auto* append = std::get_if<Append>(&item);
   return append != nullptr && !append->expected_offset && append->producer.empty() ? append : nullptr;
+}
+
+// The leader can compare a duplicate before it stores anything only if the original is in an earlier write.
+bool must_follow(const Item& item, const Write& write) {
+  const auto* append = std::get_if<Append>(&item);
+  if (append == nullptr || !append->on_change || *append->on_change == ChangedResend::skip) return false;
+  return std::ranges::any_of(write.items, [&](const Item& other) {
+    const auto* earlier = std::get_if<Append>(&other);
+    return earlier != nullptr && append->sequence < earlier->sequence + earlier->count &&
+           append->producer == earlier->producer;
+  });
 }
 
 }  // namespace
@@ -75,6 +88,7 @@ Request Writer::take_batch() {
     const Append* append = plain(pending.item);
     bytes += append != nullptr ? append->records.size() : cost_of(pending.item);
     if (!batch_.empty() && (bytes > kWriteBytes || write.items.size() == items_max)) break;
+    if (must_follow(pending.item, write)) break;
     // A full disk refuses every batch that has an append, but a trim has to get through.
     if (search_.overloaded_since && !batch_.empty() &&
         std::holds_alternative<Append>(pending.item) !=
@@ -116,10 +130,34 @@ rt::Task<Result<>> Writer::linger(rt::Cx& cx, size_t count, DurationNs longest) 
   co_return woken;
 }
 
+void Writer::see(uint64_t id, uint64_t index) {
+  seen_id_ = id;
+  seen_index_ = index;
+  greet_at_ = region_.executor().now() + (crowded_ ? kGreetCrowdedAfter : kGreetAfter);
+}
+
+rt::Task<bool> Writer::greet(rt::Cx& cx) {
+  const Request request = Greet();
+  const Result<std::optional<Reply>> reply = co_await router_.attempt(cx, name_, request, search_);
+  search_.maybe_applied = false;
+  if (!reply) co_return true;  // the write creates a missing log, or meets the same error
+  const Greeting* greeting = *reply ? std::get_if<Greeting>(&**reply) : nullptr;
+  if (greeting == nullptr) co_return false;
+  crowded_ = greeting->crowded;
+  if (greeting->id != 0) see(greeting->id, greeting->index);
+  co_return true;
+}
+
 rt::Task<Result<>> Writer::run(rt::Cx& cx) {
   Request request;
   Result<> running;
   while ((!queue_.empty() || !batch_.empty()) && (running = co_await router_.choose(cx, name_, search_))) {
+    if (batch_.empty() && cx.now() >= greet_at_ && !ASPEN_MUTANT("eventlog-writer-never-greets")) {
+      for (; !queue_.empty() && queue_.front()->abandoned; queue_.pop_front())
+        bytes_ -= cost_of(queue_.front()->item);
+      if (queue_.empty()) break;
+      if (!co_await greet(cx)) continue;
+    }
     if (batch_.empty()) request = take_batch();
     if (batch_.empty()) break;
     for (const PendingPtr& pending : batch_) pending->maybe_applied = true;
@@ -154,8 +192,8 @@ rt::Task<Result<>> Writer::run(rt::Cx& cx) {
 
 bool Writer::conclude(const Result<Written>& written) {
   if (written) {
-    seen_id_ = written->id;
-    seen_index_ = written->index;
+    crowded_ |= written->outcomes.empty();
+    see(written->id, written->index);
     if (written->outcomes.empty() && !search_.maybe_applied) return false;
   }
   if (!written && written.error().code == Code::NOT_FOUND && guard_ != 0 && !search_.maybe_applied) {
@@ -171,16 +209,17 @@ bool Writer::conclude(const Result<Written>& written) {
       failure.error().revision = written->id;
       finish(*pending, std::move(failure));
     } else if (pending->place < written->outcomes.size()) {
-      finish(*pending, judge(*pending, written->outcomes[pending->place]));
+      const Result<> accepted = heed(*pending, *written);
+      finish(*pending, accepted ? judge(*pending, written->outcomes[pending->place])
+                                : std::unexpected(accepted.error()));
     } else {
       finish(
           *pending,
           std::unexpected(Error(
               Code::SESSION_EXPIRED, Applied::MAYBE,
-              fmt::format(
-                  "more than {} nodes have written to {} and this write's reply was lost, so its outcome is "
-                  "unknown; a producer id makes an append safe to repeat",
-                  kSessionsMax, title(name_)))));
+              fmt::format("more than {} nodes wrote to {} while this write had no reply, so its outcome is "
+                          "unknown; a producer id makes an append safe to repeat",
+                          kSessionsMax, title(name_)))));
     }
   }
   return true;
@@ -203,6 +242,51 @@ void Writer::finish(Pending& pending, Result<Appended> result) {
   bytes_ -= cost_of(pending.item);
   if (result) appended_ += result->records;
   pending.done.set(std::move(result));
+}
+
+// A correct replay raises the same doubt with each append, so once for each producer is enough.
+bool Writer::is_new_doubt(Remark remark, const Append& append) {
+  if (doubts_reported_.size() >= kProducersMax) doubts_reported_.clear();
+  const bool may_be_new = remark == Remark::forgotten && append.sequence == 1;  // these share one report
+  return doubts_reported_.emplace(remark, may_be_new ? std::string() : append.producer).second;
+}
+
+Result<> Writer::heed(const Pending& pending, const Written& written) {
+  const auto* append = std::get_if<Append>(&pending.item);
+  if (append == nullptr || !append->on_change || !written.remarks || pending.place >= written.remarks->size())
+    return {};
+  const Remark remark = (*written.remarks)[pending.place];
+  const bool skips = *append->on_change == ChangedResend::skip;
+  const bool is_doubt = remark == Remark::forgotten || (remark == Remark::uncompared && skips);
+  if (remark == Remark::none || (is_doubt && !is_new_doubt(remark, *append))) return {};
+  const Outcome& outcome = written.outcomes[pending.place];
+  const std::string records =
+      fmt::format("the records of producer {:?} from sequence {}", append->producer, append->sequence);
+  const Applied applied = outcome.records > 0 ? Applied::MAYBE : Applied::NO;
+  constexpr const char* kRemedy = "number new records from last_sequence + 1, or use a new producer name";
+  if (remark == Remark::forgotten) {
+    report_loss(
+        "{} remembers only {} producers, so it cannot tell whether {} are duplicates; use fewer names",
+        title(name_), producers_max(), records);
+  } else if (is_doubt) {
+    report_loss("{} skipped {} as duplicates, and could not compare them with the originals; {}",
+                title(name_), records, kRemedy);
+  } else if (skips) {
+    report_loss("{} dropped {} of {} as duplicates, although they differ from the originals; {}",
+                title(name_), outcome.duplicates, records, kRemedy);
+  } else if (remark == Remark::uncompared) {
+    // A bus has to tell this from a difference.
+    const Code failure = *append->on_change == ChangedResend::refuse ? Code::ALREADY_EXISTS : Code::COMPACTED;
+    return std::unexpected(Error(
+        failure, applied,
+        fmt::format("{} cannot find the originals of {}; {}, or set changed_resend to skip for a resend",
+                    title(name_), records, kRemedy)));
+  } else {
+    return std::unexpected(
+        Error(Code::ALREADY_EXISTS, applied,
+              fmt::format("{} has other data for {}; {}", title(name_), records, kRemedy)));
+  }
+  return {};
 }
 
 Result<Appended> Writer::judge(const Pending& pending, const Outcome& outcome) const {

@@ -4,6 +4,9 @@
 // share a round trip, a Raft entry and a sync. A batch whose outcome is unknown is sent again unchanged,
 // under the same sequence number, until it is answered or nobody waits for it.
 //
+// A log that has forgotten sessions can judge such a resend only by a recent index from before the first
+// attempt. So a new or idle writer first asks for one.
+//
 // Callers that append again at once would split into two groups that take turns, each with half a batch. So
 // after a shared batch the writer waits for them, for at most that batch's round trip.
 //
@@ -49,6 +52,9 @@ class Writer : public std::enable_shared_from_this<Writer> {
   rt::Task<Result<>> run(rt::Cx& cx);
   // Until `count` items are queued.
   rt::Task<Result<>> linger(rt::Cx& cx, size_t count, DurationNs longest);
+  // False if another member has to be asked.
+  rt::Task<bool> greet(rt::Cx& cx);
+  void see(uint64_t id, uint64_t index);
   Request take_batch();
   // False if the batch has to be sent again.
   bool conclude(const Result<Written>& written);
@@ -56,6 +62,8 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void drop_guarded();
   void finish(Pending& pending, Result<Appended> result);
   Result<Appended> judge(const Pending& pending, const Outcome& outcome) const;
+  Result<> heed(const Pending& pending, const Written& written);
+  bool is_new_doubt(Remark remark, const Append& append);
 
   rt::Region& region_;
   Router& router_;
@@ -65,6 +73,9 @@ class Writer : public std::enable_shared_from_this<Writer> {
   uint64_t sequence_ = 0;
   uint64_t seen_id_ = 0;
   uint64_t seen_index_ = 0;
+  TimeNs greet_at_ = 0;
+  bool crowded_ = true;                                       // until the log says otherwise
+  std::set<std::pair<Remark, std::string>> doubts_reported_;  // by producer; at most kProducersMax
   std::deque<PendingPtr> queue_;
   std::vector<PendingPtr> batch_;
   size_t bytes_ = 0;    // of both

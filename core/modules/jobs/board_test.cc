@@ -252,7 +252,7 @@ TEST_F(BoardTest, KeepsTheFailuresOfTheLastAttemptsUntilAPurge) {
     run(Finish{worker, take(worker).receipt, Ending::failure, {"trace"}, "boom"});
   take(worker);
   cluster_.advance(kSecond);
-  EXPECT_EQ(job_rows(), 4 + kFailuresMax);
+  EXPECT_EQ(job_rows(), 5 + kFailuresMax);
   EXPECT_EQ(failure(1, 3).value().trace, "trace");
   EXPECT_EQ(failure(1, kFailuresMax + 2).value().error, "it timed out after 1 s");
   EXPECT_EQ(run(Purge{{1}, cluster_.now - 1}).first_id, 0U);

@@ -9,6 +9,7 @@
 #include "core/modules/jobs/hooks.h"
 #include "core/modules/jobs/jobs.h"
 #include "core/modules/jobs/large_results.h"
+#include "core/modules/queue/capacity.h"
 
 namespace aspen::jobs {
 namespace {
@@ -67,6 +68,7 @@ using ReleasedSteps =
 using ManagementSteps = coord::Since<4, board::Retry, board::Pause, board::Purge, board::Own>;
 using WorkflowSteps = coord::Since<4, board::Signal, board::Receive, board::Spawn>;
 using RunSteps = coord::Since<5, board::Advance, board::Accuse>;
+using SettingSteps = coord::Since<kv::kClusterVersionKeptWork, board::Configure, board::SetSerialSchedule>;
 
 std::optional<Bytes> outline_job(BytesView key, BytesView value) {
   if (!key.starts_with(board::row_key(kind_in(key), board::Table::job))) return std::nullopt;
@@ -98,7 +100,8 @@ constexpr module::AreaRule kAreas[] = {
 constexpr coord::StepKind kSteps[] = {
     {.kind = coord::Kind::job_board,
      .rules = coord::kJobBoardRules,
-     .versions = coord::versions<board::Request, ReleasedSteps, WorkflowSteps, ManagementSteps, RunSteps>,
+     .versions = coord::versions<board::Request, ReleasedSteps, WorkflowSteps, ManagementSteps, RunSteps,
+                                 SettingSteps>,
      .can_linger = coord::is_idle_worker_step,
      .authorize = coord::authorize_dependencies,
      .with_author = coord::job_step_with_author},
@@ -121,6 +124,7 @@ constexpr module::Metric kMetrics[] = {
     {"jobs_cancelled_total", "Jobs that were cancelled."},
     {"jobs_kind_workers", "Workers of the kind, on all nodes."},
     {"jobs_failed_retained", "Failed jobs that have not been retried or purged, and have not expired."},
+    {"jobs_revoked", "Retained jobs that a revocation has cancelled, up to 200. Absent without any."},
     {"jobs_without_worker", "Ready jobs of a kind that has no worker and is not paused."},
     {"jobs_paused", "1 if the kind is paused."},
     {"jobs_oldest_age_ns", "How long the oldest ready job has waited for a worker. Absent without one."},
@@ -129,7 +133,8 @@ constexpr module::Metric kMetrics[] = {
 };
 
 constexpr module::Limit kLimits[] = {
-    {"job_backlog", "unfinished jobs of a kind and their payloads", "add workers, or cancel jobs"},
+    {"job_backlog", "unfinished jobs of a kind and their payloads",
+     "add workers, cancel jobs, or raise `--object-capacity`"},
     {"job_dedup_ids", "the space for a kind's deduplication ids",
      "shorten `retention`, or enlarge the members' disks and `--object-capacity`"},
     {"job_lanes", "combinations of priority and tags of a kind", "use fewer"},
@@ -142,7 +147,7 @@ module::Made make_jobs_module(const module::Wiring& wiring) {
       wiring.context, wiring.get<coord::Client>(), wiring.get<blob::Blobs>(),
       Jobs::Options{wiring.node.options().tags, wiring.node.holds_default_store(),
                     [&modules = wiring.node.modules()] { return &modules.get<module::RecordedCalls>(); },
-                    wiring.node.options().defaults});
+                    wiring.node.options().defaults, coord::capacity_of(wiring.node)});
 }
 
 std::optional<module::AuditEvent> audit_hook(const kv::Op& change) {

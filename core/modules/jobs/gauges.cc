@@ -1,8 +1,10 @@
 // The gauges of job kinds.
 #include "core/module/object_name.h"
+#include "core/module/steps/limits.h"
 #include "core/module/steps/sampling.h"
 #include "core/modules/jobs/board/retention.h"
 #include "core/modules/jobs/jobs.h"
+#include "core/modules/jobs/limits.h"
 
 namespace aspen::jobs {
 namespace {
@@ -20,22 +22,32 @@ void add_kind_counts(const std::string& kind, const board::State& state, module:
   gauges.add("paused", kind, state.paused() ? 1 : 0);
 }
 
-void add_kind_limits(const std::string& kind, const board::State& state, module::Counters& limits) {
+void add_kind_limits(const std::string& kind, const board::State& state, uint64_t capacity,
+                     module::Counters& limits) {
   uint64_t unfinished = 0;
   for (const board::Lane& lane : state.lanes) unfinished += lane.jobs;
-  module::note_use(limits, "job_backlog", unfinished, board::kUnfinishedJobsMax, kind);
-  module::note_use(limits, "job_backlog", state.unfinished_bytes, board::kUnfinishedBytesMax, kind);
+  module::note_use(limits, "job_backlog", unfinished,
+                   coord::grown_limit(board::kUnfinishedJobsMax, capacity, board::kStoredJobBytes), kind);
+  module::note_use(limits, "job_backlog", state.unfinished_bytes,
+                   coord::grown_limit(board::kUnfinishedBytesMax, capacity), kind);
   module::note_use(limits, "job_lanes", std::ranges::count(state.lanes, false, &board::Lane::ordered),
                    board::kLanesMax, kind);
   module::note_use(limits, "job_workers", 2 * state.workers, board::kClaimsPerKindMax, kind);
   module::note_use(limits, "job_schedules", state.schedules, board::kSchedulesMax, kind);
 }
 
-rt::Task<Result<>> add_kind_gauges(module::SystemStore* store, rt::Cx& cx, std::string kind,
-                                   coord::Header header, module::ObjectGauges& gauges) {
+rt::Task<Result<>> add_kind_gauges(module::SystemStore* store, const std::function<uint64_t()>& capacity,
+                                   rt::Cx& cx, std::string kind, coord::Header header,
+                                   module::ObjectGauges& gauges) {
   ASPEN_CO_TRY(const board::State state, board::State::decode(header.state));
   add_kind_counts(kind, state, gauges);
-  add_kind_limits(kind, state, gauges.limits);
+  add_kind_limits(kind, state, capacity(), gauges.limits);
+  if (state.count(board::Status::cancelled) > 0) {
+    const Bytes table = board::row_key(kind, board::Table::revoked);
+    const kv::RangeRequest first{table, prefix_end(table), kPageRows};
+    ASPEN_CO_TRY(const kv::RangeReply rows, co_await store->range_local(cx, first));
+    if (!rows.entries.empty()) gauges.add("revoked", kind, rows.entries.size());
+  }
   for (const board::Lane& lane : state.lanes) {
     if (lane.ready.size == 0) continue;
     const Bytes table = board::row_key(kind, board::Table::ready);
@@ -61,7 +73,7 @@ rt::Task<Result<>> add_kind_gauges(module::SystemStore* store, rt::Cx& cx, std::
 
 rt::Task<Result<>> Jobs::sample(rt::Cx& cx) {
   return coord::sample_objects(cx, *context_.store, std::string(module::kJobKindMark),
-                               std::bind_front(add_kind_gauges, context_.store), sampled_);
+                               std::bind_front(add_kind_gauges, context_.store, options_.capacity), sampled_);
 }
 
 }  // namespace aspen::jobs

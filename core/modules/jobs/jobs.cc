@@ -1,5 +1,6 @@
 #include "core/modules/jobs/jobs.h"
 
+#include "core/base/log.h"
 #include "core/crypto/tag_rules.h"
 #include "core/kv/limits.h"
 #include "core/module/access.h"
@@ -158,6 +159,25 @@ rt::Task<Result<board::Outcome>> Jobs::run(rt::Cx& cx, std::string kind, board::
   co_return co_await sent(cx);
 }
 
+rt::Task<Result<>> Jobs::run_alone(rt::Cx& cx, std::string kind, board::Operation operation) {
+  ASPEN_CO_CHECK(courier(kind));  // checks the name and the permission
+  board::Batch batch{.atomic = true};
+  batch.operations.push_back(std::move(operation));
+  ASPEN_CO_CHECK(co_await client_.run(cx, board::make_step(kind, std::move(batch))));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Jobs::configure_kind(rt::Cx& cx, std::string kind, board::Configure settings) {
+  ASPEN_CO_CHECK(check_duration("time for retries", settings.retry_for));
+  ASPEN_CO_CHECK(check_duration("retention of failed jobs", settings.failed_retention));
+  if (settings.retry_for == 0 && settings.failed_retention == 0) co_return Result<>();
+  const Result<> stored = co_await run_alone(cx, kind, settings);
+  // An App has `retry_for` by default, and must start during an upgrade too.
+  if (stored || stored.error().code != Code::UNSUPPORTED || settings.failed_retention != 0) co_return stored;
+  aspen::log(LogLevel::warn, "job kind {} ignores retry_for: {}", kind, stored.error().message);
+  co_return Result<>();
+}
+
 module::Ordered<std::vector<Submitted>> Jobs::submit(const std::string& kind, std::vector<Bytes> payloads,
                                                      bool json, const SubmitOptions& options) {
   const size_t count = payloads.size();
@@ -279,6 +299,8 @@ rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOption
   }
   ASPEN_CO_CHECK(check_tags(options.tags, board::kWorkerTagsMax));
   ASPEN_CO_CHECK(crypto::check_claim(rules, std::set<std::string>(options.tags.begin(), options.tags.end())));
+  const board::Configure settings{options.retry_for, options.failed_retention};
+  ASPEN_CO_CHECK(co_await configure_kind(cx, kind, settings));
   if (state_->workers.size() >= kWorkersMax)
     co_return aspen::fail(Code::LIMIT_EXCEEDED, "this node has {} job workers; close some", kWorkersMax);
   ASPEN_CO_TRY(auto line, courier(kind));

@@ -32,6 +32,7 @@ class Jobs final : public module::Module, public module::Belongings, public modu
     bool has_replica = false;                             // then status() has the counts of all kinds
     std::function<module::RecordedCalls*()> actors = {};  // once all modules are made
     Defaults defaults = {};                               // of the node
+    std::function<uint64_t()> capacity = {};              // with a replica
   };
 
   Jobs(const module::Context& context, coord::Client& client, blob::Blobs& blobs, Options options);
@@ -153,6 +154,9 @@ class Jobs final : public module::Module, public module::Belongings, public modu
   Worker* find_worker(uint64_t worker) const;
   // The first rows of `area` from `area + start` on that this node may read. Empty at the end.
   rt::Task<Result<std::vector<kv::KeyRecord>>> page(rt::Cx& cx, Bytes area, Bytes start);
+  // In a step of its own, so that an older cluster refuses nothing else with it.
+  rt::Task<Result<>> run_alone(rt::Cx& cx, std::string kind, board::Operation operation);
+  rt::Task<Result<>> configure_kind(rt::Cx& cx, std::string kind, board::Configure settings);
   rt::Task<Result<>> sample(rt::Cx& cx);
 
   const module::Context context_;

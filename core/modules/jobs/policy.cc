@@ -37,12 +37,16 @@ Result<board::Policy> check_policy(const HookOptions& options) {
   ASPEN_CHECK(check_duration("back-off", options.backoff));
   ASPEN_CHECK(check_duration("attempt's timeout", options.attempt_timeout));
   ASPEN_CHECK(check_duration("retention", options.retention));
-  return board::Policy{static_cast<uint32_t>(options.priority + board::kPriorityMax),
+  board::Policy policy{static_cast<uint32_t>(options.priority + board::kPriorityMax),
                        {options.tags.begin(), options.tags.end()},
                        options.attempts_max != 0 ? options.attempts_max : board::kAttemptsDefault,
                        options.backoff != 0 ? options.backoff : board::kBackoffDefault,
                        options.attempt_timeout,
                        options.retention != 0 ? options.retention : board::kRetentionDefault};
+  if (options.attempts_max != 0 && !policy.states_attempts())
+    policy.backoff = std::min(policy.backoff + 1, board::kDurationMax - 1);
+  if (options.retention != 0 && !policy.states_retention()) ++policy.retention;
+  return policy;
 }
 
 }  // namespace aspen::jobs

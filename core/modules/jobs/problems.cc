@@ -35,13 +35,24 @@ void add_job_problems(const KindInfo& kind, std::vector<module::Diagnosis::Probl
 }
 
 // To a ticket without the permission job, the rows look empty.
-rt::Task<Result<>> add_paused_runs(rt::Cx& cx, module::SystemStore& store, std::string kind,
-                                   std::vector<module::Diagnosis::Problem>& problems) {
-  const Bytes prefix = board::row_key(kind, board::Table::diverged);
+rt::Task<Result<>> add_marked_jobs(rt::Cx& cx, module::SystemStore& store, std::string kind,
+                                   board::Table mark, std::vector<module::Diagnosis::Problem>& problems) {
+  const Bytes prefix = board::row_key(kind, mark);
   const kv::RangeRequest first{prefix, prefix_end(prefix), kPageRows};
   ASPEN_CO_TRY(const kv::RangeReply rows, co_await store.range(cx, first));
   if (rows.entries.empty()) co_return Result<>();
   const board::JobRef job{kind, coord::from_sortable(rows.entries[0].key.substr(prefix.size()))};
+  if (mark == board::Table::revoked) {
+    problems.push_back(
+        {false,
+         fmt::format("job kind {} has {}{} job{} that a revocation has cancelled, such as {}", kind,
+                     rows.more ? "over " : "", rows.entries.size(), rows.entries.size() == 1 ? "" : "s",
+                     job.to_string()),
+         fmt::format(
+             "see `aspen job list {} --state cancelled`; then use `aspen job retry` or `aspen job purge`",
+             kind)});
+    co_return Result<>();
+  }
   problems.push_back(
       {false,
        fmt::format("workflow {} has {}{} paused run{}, whose recorded steps do not fit its code", kind,
@@ -62,7 +73,11 @@ rt::Task<std::vector<module::Diagnosis>> Jobs::find_problems(rt::Cx& cx, Duratio
       for (const KindInfo& kind : next) {
         add_job_problems(kind, found.problems);
         if (kind.delayed > 0)
-          ASPEN_CO_CHECK(co_await add_paused_runs(task, *context_.store, kind.name, found.problems));
+          ASPEN_CO_CHECK(co_await add_marked_jobs(task, *context_.store, kind.name, board::Table::diverged,
+                                                  found.problems));
+        if (kind.cancelled > 0)
+          ASPEN_CO_CHECK(co_await add_marked_jobs(task, *context_.store, kind.name, board::Table::revoked,
+                                                  found.problems));
       }
       for (; found.problems.size() > kJobProblemsNamedMax; ++unnamed) found.problems.pop_back();
       checked += next.size();

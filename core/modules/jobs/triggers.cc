@@ -51,6 +51,10 @@ rt::Task<Result<>> Jobs::set_schedule(rt::Cx& cx, std::string kind, std::string 
     co_return aspen::fail(Code::INVALID_ARGUMENT, "the rule for missed ticks is {}; use once, skip or all",
                           quoted(options.missed, board::kLabelBytesMax));
   }
+  if (!options.overlap.empty() && options.overlap != "allow" && options.overlap != "skip") {
+    co_return aspen::fail(Code::INVALID_ARGUMENT, "the rule for overlapping jobs is {}; use allow or skip",
+                          quoted(options.overlap, board::kLabelBytesMax));
+  }
   board::SetSchedule plan{
       .name = std::move(name),
       .every = options.every,
@@ -62,6 +66,8 @@ rt::Task<Result<>> Jobs::set_schedule(rt::Cx& cx, std::string kind, std::string 
   if (plan.every == 0) {
     ASPEN_CO_TRY(plan.cron, cron_in_zone(options.cron, plan.zone_name, cx.env().wall_now()));
   }
+  if (options.overlap == "skip")
+    co_return co_await run_alone(cx, std::move(kind), board::SetSerialSchedule{std::move(plan)});
   ASPEN_CO_CHECK(co_await run(cx, std::move(kind), std::move(plan)));
   co_return Result<>();
 }

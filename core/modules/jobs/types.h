@@ -53,6 +53,7 @@ struct ScheduleOptions {
   std::string cron = {};
   std::string time_zone = {};
   std::string missed = {};
+  std::string overlap = {};
 };
 
 struct HookOptions {
@@ -75,6 +76,8 @@ struct WorkerOptions {
   bool lenient = false;
   std::string replay_checks = {};
   std::string defaults = {};
+  DurationNs retry_for = 0;
+  DurationNs failed_retention = 0;
 };
 
 struct Submitted {

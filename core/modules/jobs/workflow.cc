@@ -1,5 +1,6 @@
 // Suspends, pauses and parks the attempts of workflows, for both replay engines.
 #include "core/base/log.h"
+#include "core/base/loss.h"
 #include "core/base/printable.h"
 #include "core/base/utf8.h"
 #include "core/modules/jobs/limits.h"
@@ -39,7 +40,7 @@ void Worker::warn_node(uint64_t id, const std::string& text) {
   const TimeNs now = services_.context.executor.now();
   if (now < diverged_warn_at_) return;
   diverged_warn_at_ = now + kDivergedPause;
-  aspen::log(LogLevel::warn, "job {} {}", board::JobRef{kind_, id}.to_string(), printable_message(text));
+  report_loss("job {} {}", board::JobRef{kind_, id}.to_string(), printable_message(text));
 }
 
 void Worker::warn(uint64_t token, const std::string& text) {

@@ -1,6 +1,7 @@
 #include "core/modules/mesh/catalog.h"
 
 #include "core/base/assert.h"
+#include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/modules/mesh/record.h"
 namespace aspen::mesh {
@@ -290,13 +291,21 @@ void Catalog::announce(const Change& change, bool visible) {
   listener_.changed(change, visible);
 }
 
+static bool ignored(const NodeId& node) {
+  report_loss(
+      "the mesh, or the ticket's share of it, is full, so the record of node {} is ignored; raise mesh_nodes "
+      "in ASPEN_LIMITS",
+      node.short_string());
+  return false;
+}
+
 // Only live nodes count: the others are evicted when space is needed.
 bool Catalog::within_share(const Peer& peer, size_t bytes) const {
-  const bool ample = rows_.size() < kPeersMax / 4 && bytes_ < kCatalogBytesMax / 4;
+  const bool ample = rows_.size() < peers_max() / 4 && bytes_ < catalog_bytes_max() / 4;
   if (ample || !peer.live()) return true;
   const Share share = peer.membership.share;
-  ShareUse count{.capacity = kPeersMax};
-  ShareUse size{bytes, bytes, kCatalogBytesMax};
+  ShareUse count{.capacity = peers_max()};
+  ShareUse size{bytes, bytes, catalog_bytes_max()};
   size_t replaced = 0;
   for (const auto& [id, row] : rows_) {
     if (!row.peer.live()) continue;
@@ -311,21 +320,22 @@ bool Catalog::within_share(const Peer& peer, size_t bytes) const {
     size.held += same * row.bytes;
   }
   // A node that is already here can always refute a suspicion.
-  return (replaced > 0 || check_share(share, count, "peers")) &&
-         (bytes <= replaced || check_share(share, size, "bytes of records"));
+  const bool fits = (replaced > 0 || check_share(share, count, "peers")) &&
+                    (bytes <= replaced || check_share(share, size, "bytes of records"));
+  return fits || ignored(peer.id());
 }
 
 bool Catalog::make_space(const NodeId& node, size_t bytes) {
   const auto replaced = rows_.find(node);
   const bool is_new = replaced == rows_.end();
   const size_t freed = is_new ? 0 : replaced->second.bytes;
-  while ((is_new && rows_.size() >= kPeersMax) || bytes_ - freed + bytes > kCatalogBytesMax) {
+  while ((is_new && rows_.size() >= peers_max()) || bytes_ - freed + bytes > catalog_bytes_max()) {
     const Row* oldest = nullptr;
     for (const auto& [id, row] : rows_) {
       if (row.peer.live() || id == node || &row == self_) continue;
       if (oldest == nullptr || row.since < oldest->since) oldest = &row;
     }
-    if (oldest == nullptr) return false;
+    if (oldest == nullptr) return ignored(node);
     forget(oldest->peer.id());
   }
   return true;

@@ -18,7 +18,13 @@ constexpr module::Metric kMetrics[] = {
 };
 
 constexpr module::Limit kLimits[] = {
-    {"peers", "nodes in the mesh", "share one node in each process", kPeersMax, "alive"},
+    {"peers",
+     "nodes in the mesh",
+     "share one node in each process, or raise mesh_nodes in ASPEN_LIMITS",
+     0,
+     "alive",
+     {},
+     peers_max},
 };
 
 module::Made make_module(const module::Wiring& wiring) {

@@ -61,7 +61,7 @@ void Gossip::receive(const NodeId& from, const std::string& address, Frame frame
   arrival.bytes = sizeof arrival;
   for (const Entry& entry : entries) {
     arrival.bytes += sizeof entry + entry_bytes(entry);
-    if (is_new(entry) && fetches_.size() < kPeersMax)
+    if (is_new(entry) && fetches_.size() < peers_max())
       fetches_[entry.status.node] = {self(), entry.status.version, now_};
   }
   backlog_bytes_ += arrival.bytes;
@@ -146,7 +146,7 @@ bool Gossip::should_fetch(const NodeId& from, const Entry& entry) {
     running->second.other = from;
     return false;
   }
-  if (fetches_.size() < kPeersMax) fetches_[node] = {from, version, now_};
+  if (fetches_.size() < peers_max()) fetches_[node] = {from, version, now_};
   return true;
 }
 

@@ -30,6 +30,10 @@ inline constexpr size_t kPredicateDepthMax = 16;
 // The catalog. When it is full, failed and departed nodes are evicted; after that new records are refused.
 inline constexpr size_t kPeersMax = 8192;
 inline constexpr size_t kCatalogBytesMax = 64u << 20;
+// The same two, after the setting mesh_nodes.
+size_t peers_max();
+size_t catalog_bytes_max();
+inline constexpr size_t kListedPeersMax = 65'536;  // in a message; also the highest setting
 inline constexpr DurationNs kKeepFailed = 600 * kSecond;
 inline constexpr DurationNs kKeepLeft = 60 * kSecond;
 inline constexpr size_t kWatchesMax = 256;

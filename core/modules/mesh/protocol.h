@@ -86,14 +86,14 @@ struct Update {
   static constexpr uint64_t kKind = 4;
   std::vector<Entry> entries;
 
-  static void fields(auto& self, auto& field) { field("entries", self.entries, {.count = kPeersMax}); }
+  static void fields(auto& self, auto& field) { field("entries", self.entries, {.count = kListedPeersMax}); }
 };
 
 struct Want {
   static constexpr uint64_t kKind = 5;
   std::vector<Status> nodes;  // version 0: the whole record
 
-  static void fields(auto& self, auto& field) { field("nodes", self.nodes, {.count = kPeersMax}); }
+  static void fields(auto& self, auto& field) { field("nodes", self.nodes, {.count = kListedPeersMax}); }
 };
 
 // Which nodes a SyncReply brings besides those that the Sync lists. `routed`: the live ones, and failed ones
@@ -110,7 +110,7 @@ struct Sync {
   Scope scope() const { return std::min(static_cast<Scope>(id >> kScopeShift), Scope::live); }
   static void fields(auto& self, auto& field) {
     field("id", self.id);
-    field("entries", self.entries, {.count = kPeersMax});
+    field("entries", self.entries, {.count = kListedPeersMax});
   }
 };
 
@@ -125,7 +125,7 @@ struct SyncReply {
   static void fields(auto& self, auto& field) {
     field("id", self.id);
     field("observed", self.observed, {.max = limits::kAddressBytesMax, .text = true});
-    field("entries", self.entries, {.count = kPeersMax});
+    field("entries", self.entries, {.count = kListedPeersMax});
     field("more", self.more);
     field("known", self.known);
   }

@@ -15,9 +15,9 @@ Result<uint64_t> Watches::open() {
 rt::Task<Result<std::vector<PeerInfo>>> Watches::next(rt::Cx& cx, uint64_t id) {
   std::vector<PeerInfo> peers;
   for (auto watch = pending_.find(id); watch != pending_.end(); watch = pending_.find(id)) {
-    if (watch->second.size() > kPeersMax) {
+    if (watch->second.size() > peers_max()) {
       co_return fail(Code::OVERLOADED, "over {} peers changed while the watch was not read; open a new one",
-                     kPeersMax);
+                     peers_max());
     }
     for (auto& [node, peer] : std::exchange(watch->second, {})) peers.push_back(std::move(peer));
     if (!peers.empty()) break;
@@ -33,7 +33,7 @@ void Watches::close(uint64_t id) {
 
 void Watches::changed(const Peer& peer) {
   for (auto& [id, peers] : pending_) {
-    if (peers.size() <= kPeersMax) peers[peer.id()] = describe(peer);
+    if (peers.size() <= peers_max()) peers[peer.id()] = describe(peer);
   }
   news_.notify_all();
 }

@@ -1,4 +1,4 @@
-// Programs' watches of the catalog. Each keeps the latest undelivered state of at most kPeersMax peers.
+// Programs' watches of the catalog. Each keeps the latest undelivered state of at most peers_max() peers.
 //
 // Thread safety: none; the engine thread.
 #pragma once

@@ -54,7 +54,7 @@ constexpr module::Limit kLimits[] = {
     {"disk", "disk space", "delete data, or enlarge the disk"},
     {"groups", "Raft groups", "delete logs or stores, or add members"},
     {"members", "members", "remove those that are gone"},
-    {"connections", "connections", "share one node in each process, or add members"},
+    {"connections", "connections", "share one node in each process, or raise connections in ASPEN_LIMITS"},
 };
 
 module::Made make_module(const module::Wiring& wiring) {

@@ -16,7 +16,7 @@ rt::Task<module::Counters> count_limited_rows(rt::Cx& cx, const module::Schema& 
         if (!limit.area) continue;
         ASPEN_CO_TRY(const kv::RangeReply rows,
                      co_await module::read_span(task, store, module::Span::prefix(*limit.area, {}), true));
-        module::note_use(use, limit.name, rows.entries.size(), limit.most);
+        module::note_use(use, limit.name, rows.entries.size(), limit.value());
       }
     }
     co_return Result<>();
@@ -29,7 +29,7 @@ void gather_limit_use(const module::Schema& schema, std::map<std::string, module
     module::Counters& counters = modules[one->name];
     for (const module::Limit& limit : one->limits) {
       if (const auto gauge = counters.find(std::string(limit.gauge)); gauge != counters.end())
-        module::note_use(counters, limit.name, gauge->second, limit.most);
+        module::note_use(counters, limit.name, gauge->second, limit.value());
     }
   }
   const std::string label = module::series({}, module::kFullestLabel, {});

@@ -2,6 +2,7 @@
 
 #include <ranges>
 
+#include "core/base/limit_settings.h"
 #include "core/base/mutant.h"
 #include "core/base/release.h"
 #include "core/module/peer_table.h"
@@ -111,7 +112,8 @@ std::vector<Sample> Reporter::measure(const std::map<std::string, module::Counte
     node["ticket_expiry_timestamp_ns"] = expiry;
   for (const auto& [name, counters] : further) all[name].insert(counters.begin(), counters.end());
   all["net"]["connections"] = context_.peers.connections().size();
-  module::note_use(all["net"], "connections", all["net"]["connections"], limits::kConnectionsMax);
+  module::note_use(all["net"], "connections", all["net"]["connections"],
+                   limit_setting(LimitSetting::connections, limits::kConnectionsMax));
   if (host_.vitals()) add_client_expiries(context_.peers, all["net"]);
   gather_limit_use(host_.modules().schema(), all);
   if (ask.store && with_names) keep_store(*ask.store, all);

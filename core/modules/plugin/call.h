@@ -49,6 +49,7 @@ class Call : public std::enable_shared_from_this<Call> {
   const std::string subject;
   const Body request;
   const DurationNs timeout;
+  std::string base;  // of relative paths in the request or the settings
 
  private:
   Error named(Error error) const;

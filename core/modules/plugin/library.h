@@ -2,6 +2,7 @@
 // engine and the simulator know neither shared libraries nor aspen.h.
 #pragma once
 
+#include "core/base/paths.h"
 #include "core/module/headers.h"
 #include "core/module/module.h"
 #include "core/modules/plugin/call.h"
@@ -13,6 +14,7 @@ struct LoadOptions {
   std::string version = {};
   std::string path = {};
   std::string alias = {};
+  std::string base = working_directory();  // of relative paths; read on the caller's thread
 };
 
 struct Info {

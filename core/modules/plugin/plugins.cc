@@ -96,6 +96,7 @@ rt::Task<Result<Info>> Plugins::load(rt::Cx& cx, std::string name, LoadOptions o
 rt::Task<Result<Info>> Plugins::start_instance(rt::Cx& cx, Shared instance) {
   const auto call = std::make_shared<Call>(*loop_, fmt::format("cannot load plug-in {}", instance->name),
                                            Body{}, time_left(cx), false);
+  call->base = instance->options.base;
   instances_[instance->name] = instance;
   run(
       instance, call, [&library = *instance->library, &call = *call] { return library.start(call); },
@@ -187,7 +188,7 @@ rt::Task<Result<std::shared_ptr<Call>>> Plugins::begin_call(rt::Cx& cx, std::str
       co_return fail(woken.error().code, "plug-in {} is still starting; try again", name);
   }
   if (!instance && options.load) {
-    ASPEN_CO_CHECK(co_await load(cx, name, {}));
+    ASPEN_CO_CHECK(co_await load(cx, name, {.base = options.base}));
     instance = find(name);
   }
   if (!instance || instance->phase != Phase::running) {
@@ -210,6 +211,7 @@ rt::Task<Result<std::shared_ptr<Call>>> Plugins::begin_call(rt::Cx& cx, std::str
   const auto call =
       std::make_shared<Call>(*loop_, subject, std::move(request),
                              as_stream ? options.duration_max : time_left(cx), info.streams[index]);
+  call->base = std::move(options.base);
   run(instance, call,
       [&library = *instance->library, &call = *call, index] { return library.run(index, call); });
   co_return call;

@@ -16,6 +16,7 @@ namespace aspen::plugin {
 struct CallOptions {
   bool load = false;
   DurationNs duration_max = 0;
+  std::string base = working_directory();  // of relative paths; read on the caller's thread
 };
 
 class Plugins final : public module::Module {

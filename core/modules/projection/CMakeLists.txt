@@ -1,1 +1,1 @@
-aspen_module(projection aspen_eventlog nlohmann_json::nlohmann_json)
+aspen_module(projection aspen_eventlog aspen_mesh nlohmann_json::nlohmann_json)

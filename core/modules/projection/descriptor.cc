@@ -1,4 +1,5 @@
 #include "core/module/wiring.h"
+#include "core/modules/mesh/mesh.h"
 #include "core/modules/projection/folds.h"
 #include "core/modules/projection/limits.h"
 
@@ -27,13 +28,13 @@ constexpr module::Limit kLimits[] = {
 };
 
 module::Made make_module(const module::Wiring& wiring) {
-  return std::make_unique<Folds>(wiring.context, wiring.get<eventlog::EventLogs>());
+  return std::make_unique<Folds>(wiring.context, wiring.get<eventlog::EventLogs>(), wiring.get<mesh::Mesh>());
 }
 
 }  // namespace
 
 extern constexpr module::Descriptor kModule{.name = "folds",
-                                            .needs = "event_logs",
+                                            .needs = "mesh event_logs",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .metrics = kMetrics,

@@ -1,7 +1,7 @@
 #include "core/modules/projection/fold.h"
 
 #include "core/base/codes.h"
-#include "core/base/log.h"
+#include "core/base/loss.h"
 #include "core/base/printable.h"
 #include "core/rt/idle_time.h"
 #include "core/rt/timeout.h"
@@ -81,7 +81,10 @@ void Fold::start(const char* name, rt::Task<Result<>> (Fold::*loop)(rt::Cx&)) {
     Result<> ended = co_await (self.get()->*loop)(cx);
     if (ended || self->stopped_) co_return Result<>();
     self->info_.failure = ended.error().message;
-    aspen::log(LogLevel::warn, "{}", printable_message(ended.error().message));
+    if (!cx.cancelled() && ended.error().code != Code::SHUTDOWN) {
+      self->on_failure();
+      report_loss("a fold of log {:?} has stopped: {}", self->log_, printable_message(ended.error().message));
+    }
     self->stop(std::move(ended).error());
     co_return Result<>();
   };
@@ -171,6 +174,8 @@ rt::Task<Result<>> Fold::apply(rt::Cx& cx, std::span<const eventlog::Record> rec
     if (progress.failure) {
       info_.skip_reason = fmt::format("offset {}: {}", records[done++].offset, *progress.failure);
       ++info_.skipped;
+      report_loss("the fold of log {:?} skipped the record at {}", log_,
+                  printable_message(info_.skip_reason));
     }
     ASPEN_ASSERT(done > 0);
     info_.position += done;
@@ -272,8 +277,8 @@ rt::Task<Result<>> Fold::checkpoint_loop(rt::Cx& cx) {
         co_await rt::timeout(cx, kCheckpointTimeMax, [this](rt::Cx& own) { return save(own); });
     if (saved || stopped_) continue;
     if (info_.checkpoint_error.empty()) {
-      aspen::log(LogLevel::warn, "checkpoint \"{}\" is not saved: {}", options_.checkpoint,
-                 printable_message(saved.error().message));
+      report_loss("checkpoint \"{}\" is not saved: {}", options_.checkpoint,
+                  printable_message(saved.error().message));
     }
     info_.checkpoint_error = saved.error().message;
     ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));

@@ -67,6 +67,8 @@ class Fold : public std::enable_shared_from_this<Fold> {
   // Notified whenever any of the above changes.
   rt::Notify& changed() { return changed_; }
 
+  std::function<void()> on_failure = [] {};  // runs at most once, and not after close()
+
  private:
   // Empty while the log has not been created. Errors: NOT_FOUND once it was deleted.
   rt::Task<Result<eventlog::Info>> describe_log(rt::Cx& cx);

@@ -3,6 +3,7 @@
 #include "core/base/base32.h"
 #include "core/base/codes.h"
 #include "core/module/access.h"
+#include "core/rt/timeout.h"
 
 namespace aspen::projection {
 namespace {
@@ -56,6 +57,12 @@ module::Counters Folds::status() const {
           {"queries_total", queries_}};
 }
 
+rt::Task<std::vector<module::Diagnosis>> Folds::find_problems(rt::Cx& cx, DurationNs patience) {
+  if (patience > 0)
+    (void)co_await rt::timeout(cx, patience, [this](rt::Cx& task) { return mesh_.enter(task); });
+  co_return diagnose_stopped(mesh_, context_.identity.membership);
+}
+
 Result<Folds::Open> Folds::find(uint64_t fold) const {
   if (const auto found = folds_.find(fold); found != folds_.end()) return found->second;
   return std::unexpected(Error(Code::CANCELLED, Applied::NO, "the fold is closed"));
@@ -82,6 +89,9 @@ rt::Task<Result<uint64_t>> Folds::add(rt::Cx& cx, std::string log, FoldOptions o
   open.fold = std::make_shared<Fold>(context_, logs_, std::move(log), std::move(options), std::move(reducer));
   const uint64_t id = ++last_id_;
   folds_[id] = open;
+  open.fold->on_failure = [this, id, name = open.fold->log()] {
+    if (mesh_.offer(stopped_offer(name))) offered_.insert(id);
+  };
   Result<> opened = co_await open.fold->open(cx);
   if (opened) co_return id;
   close(id);
@@ -97,6 +107,7 @@ Result<uint64_t> Folds::add_watch(std::shared_ptr<Watch> watch) {
 }
 
 void Folds::close(uint64_t fold) {
+  if (offered_.erase(fold) > 0) mesh_.withdraw(stopped_offer(folds_.at(fold).fold->log()));
   const auto entry = folds_.extract(fold);
   if (!entry) return;
   entry.mapped().fold->close();

@@ -7,15 +7,18 @@
 
 #include "core/modules/projection/model.h"
 #include "core/modules/projection/program.h"
+#include "core/modules/projection/stopped_folds.h"
 
 namespace aspen::projection {
 
 class Folds final : public module::Module {
  public:
-  Folds(const module::Context& context, eventlog::EventLogs& logs) : context_(context), logs_(logs) {}
+  Folds(const module::Context& context, eventlog::EventLogs& logs, mesh::Mesh& mesh)
+      : context_(context), logs_(logs), mesh_(mesh) {}
 
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
+  rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override;
 
   // Any fold.
   rt::Task<Result<FoldInfo>> wait(rt::Cx& cx, uint64_t fold, uint64_t position, bool local,
@@ -71,6 +74,8 @@ class Folds final : public module::Module {
 
   const module::Context context_;
   eventlog::EventLogs& logs_;
+  mesh::Mesh& mesh_;
+  std::set<uint64_t> offered_;  // the folds that have a stopped_offer()
   std::map<uint64_t, Open> folds_;
   std::map<uint64_t, std::shared_ptr<Watch>> watches_;
   uint64_t last_id_ = 0;

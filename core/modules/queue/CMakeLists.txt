@@ -1,1 +1,1 @@
-aspen_module(queue aspen_coord TEST_LINKS aspen_modules)
+aspen_module(queue aspen_coord aspen_kv_service TEST_LINKS aspen_modules)

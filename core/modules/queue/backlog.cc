@@ -3,7 +3,9 @@
 #include "core/base/assert.h"
 #include "core/base/buggify.h"
 #include "core/base/mutant.h"
+#include "core/module/steps/limits.h"
 #include "core/modules/queue/deleted_ids.h"
+#include "core/modules/queue/retry_time.h"
 #include "core/rt/backoff.h"
 
 namespace aspen::coord::queue {
@@ -27,6 +29,28 @@ void Backlog::configure(const Settings& settings) {
   if (settings.items_max != 0) state_.settings.items_max = settings.items_max;
   if (settings.backoff != 0) state_.settings.backoff = settings.backoff;
   if (settings.dedup_window != 0) state_.settings.dedup_window = settings.dedup_window;
+  if (settings.attempts_max == kAttemptsDefault && object_.cluster_version() >= kv::kClusterVersionKeptWork &&
+      !rows_.get(Table::counted, {}))
+    rows_.put(Table::counted, {}, {});
+}
+
+void Backlog::configure(const Configure& given) {
+  configure(Settings{});
+  Configure stored = configured();
+  if (given.retry_for != 0) stored.retry_for = given.retry_for;
+  if (given.dead_keys != DeadKeys::unchanged) stored.dead_keys = given.dead_keys;
+  rows_.put(Table::configured, {}, codec::encode(stored));
+}
+
+Configure Backlog::configured() {
+  return rows_.read<Configure>(Table::configured, {}).value_or(Configure{});
+}
+
+// A stated number of attempts wins over `retry_for`.
+bool Backlog::has_attempts_left(const ItemRow& item) {
+  if (item.attempt < state_.settings.attempts_max) return true;
+  if (state_.settings.attempts_max != kAttemptsDefault || rows_.get(Table::counted, {})) return false;
+  return item.attempt < attempts_within(configured().retry_for, state_.settings.backoff, kBackoffMax);
 }
 
 Result<> Backlog::check_space(const Put& put) const {
@@ -39,9 +63,10 @@ Result<> Backlog::check_space(const Put& put) const {
         "more; take items or raise items_max",
         object_.name(), items, items_max, state_.dead, put.items.size());
   }
-  if (!put.dedup_id.empty() && state_.seen >= kDedupIdsMax) {
+  const uint64_t ids_max = grown_limit(kDedupIdsMax, object_.capacity(), kDedupIdBytes);
+  if (!put.dedup_id.empty() && state_.seen >= ids_max) {
     return fail(Code::LIMIT_EXCEEDED, "queue {} is full: it has {} deduplication ids; shorten dedup_window",
-                object_.name(), kDedupIdsMax);
+                object_.name(), ids_max);
   }
   return {};
 }
@@ -143,7 +168,7 @@ void Backlog::settle(uint64_t id, const Settle& how) {
   }
   item.reason = how.reason;
   if (how.action == Action::retry && ASPEN_MUTANT("queue-retry-drops-headers")) item.has_headers.reset();
-  if (how.action == Action::retry && item.attempt < state_.settings.attempts_max) {
+  if (how.action == Action::retry && has_attempts_left(item)) {
     const DurationNs delay = how.delay != 0 ? how.delay : backoff(item.attempt);
     item.due = delay == kNoDelay ? 0 : object_.now() + delay;
     schedule(id, true);
@@ -157,6 +182,11 @@ void Backlog::settle(uint64_t id, const Settle& how) {
     ended.has_headers.reset();
     rows_.put(Table::dead, sortable(id), codec::encode(ended));
     ++state_.dead;
+    if (!ended.key.empty() && configured().dead_keys == DeadKeys::hold &&
+        !ASPEN_MUTANT("queue-dead-letter-frees-key")) {
+      rows_.put(Table::blocking, sortable(id), {});
+      return;
+    }
   }
   if (!ended.key.empty()) unblock(ended.key);
 }
@@ -194,7 +224,17 @@ bool Backlog::redrive(uint64_t id, bool discard) {
   --state_.dead;
   item->attempt = 0;
   if (rows_.get(Table::headers, sortable(id))) item->has_headers.emplace(true);
-  discard ? drop_data(id, *item) : admit(id, *std::move(item));
+  const bool holds_key = !item->key.empty() && rows_.get(Table::blocking, sortable(id));
+  if (holds_key) rows_.erase(Table::blocking, sortable(id));
+  if (discard) {
+    drop_data(id, *item);
+    if (holds_key) unblock(item->key);
+  } else if (holds_key) {
+    rows_.add(id, *std::move(item));
+    schedule(id, false);
+  } else {
+    admit(id, *std::move(item));
+  }
   return true;
 }
 

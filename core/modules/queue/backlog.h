@@ -19,6 +19,7 @@ class Backlog {
 
   // Creates the queue if necessary, and stores the settings that are not 0.
   void configure(const Settings& settings);
+  void configure(const Configure& given);
   Outcome put(const Put& put);
   // Unlinks the first ready item and counts the attempt. Requires: there is one.
   Item deliver(ClaimId taker);
@@ -36,6 +37,8 @@ class Backlog {
 
  private:
   Result<> check_space(const Put& put) const;
+  Configure configured();
+  bool has_attempts_left(const ItemRow& item);
   void admit(uint64_t id, ItemRow item);
   void schedule(uint64_t id, bool by_age);
   void unblock(const std::string& key);

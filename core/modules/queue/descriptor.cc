@@ -1,5 +1,6 @@
 #include "core/module/steps/step_kind.h"
 #include "core/module/wiring.h"
+#include "core/modules/queue/capacity.h"
 #include "core/modules/queue/protocol.h"
 #include "core/modules/queue/queues.h"
 #include "core/modules/queue/rules.h"
@@ -13,7 +14,8 @@ constexpr module::AreaRule kAreas[] = {
 
 constexpr coord::StepKind kSteps[] = {
     {Kind::queue, kQueueRules,
-     versions<Request, Since<3, Open, Delete, Batch, Put, Take, Settle, Redrive, Close, Leave>>},
+     versions<Request, Since<3, Open, Delete, Batch, Put, Take, Settle, Redrive, Close, Leave>,
+              Since<kv::kClusterVersionKeptWork, Configure>>},
 };
 
 constexpr module::Metric kMetrics[] = {
@@ -29,12 +31,14 @@ constexpr module::Metric kMetrics[] = {
 constexpr module::Limit kLimits[] = {
     {"queue_items", "items of a queue", "add takers, discard dead letters, or raise `items_max`"},
     {"queue_dedup_ids", "deduplication ids of a queue", "shorten `dedup_window`"},
-    {"object_bytes", "bytes of one queue or collection", "remove items, or divide them among several"},
+    {"object_bytes", "bytes of one queue or collection",
+     "remove items, divide them among several, or raise `--object-capacity`"},
     {"object_claims", "holders and waiters of one object", "divide them among several objects"},
 };
 
 module::Made make_module(const module::Wiring& wiring) {
-  return std::make_unique<Queues>(wiring.context, wiring.get<Client>(), wiring.node.holds_default_store());
+  return std::make_unique<Queues>(wiring.context, wiring.get<Client>(), wiring.node.holds_default_store(),
+                                  capacity_of(wiring.node));
 }
 
 }  // namespace

@@ -7,16 +7,19 @@
 namespace aspen::coord {
 namespace {
 
-rt::Task<Result<>> add_queue_gauges(module::SystemStore* store, rt::Cx& cx, std::string name, Header header,
+rt::Task<Result<>> add_queue_gauges(module::SystemStore* store, const std::function<uint64_t()>& capacity,
+                                    rt::Cx& cx, std::string name, Header header,
                                     module::ObjectGauges& gauges) {
   if (header.kind == Kind::job_board) co_return Result<>();
-  module::note_use(gauges.limits, "object_bytes", header.bytes, kObjectBytesMax, name);
+  module::note_use(gauges.limits, "object_bytes", header.bytes, grown_limit(kObjectBytesMax, capacity()),
+                   name);
   module::note_use(gauges.limits, "object_claims", header.claims, kClaimsMax, name);
   if (header.kind != Kind::queue) co_return Result<>();
   ASPEN_CO_TRY(const queue::State state, queue::decode_state(header.state));
   if (!state.exists) co_return Result<>();
   module::note_use(gauges.limits, "queue_items", state.items(), state.settings.items_max, name);
-  module::note_use(gauges.limits, "queue_dedup_ids", state.seen, queue::kDedupIdsMax, name);
+  module::note_use(gauges.limits, "queue_dedup_ids", state.seen,
+                   grown_limit(queue::kDedupIdsMax, capacity(), queue::kDedupIdBytes), name);
   gauges.add("ready", name, state.ready.size);
   gauges.add("in_flight", name, state.in_flight);
   gauges.add("dead", name, state.dead);
@@ -32,7 +35,8 @@ rt::Task<Result<>> add_queue_gauges(module::SystemStore* store, rt::Cx& cx, std:
 }  // namespace
 
 rt::Task<Result<>> Queues::sample(rt::Cx& cx) {
-  return sample_objects(cx, *context_.store, "", std::bind_front(add_queue_gauges, context_.store), sampled_);
+  return sample_objects(cx, *context_.store, "", std::bind_front(add_queue_gauges, context_.store, capacity_),
+                        sampled_);
 }
 
 }  // namespace aspen::coord

@@ -10,6 +10,8 @@ namespace {
 
 constexpr uint32_t kHeadersPerPage = 1000;
 constexpr size_t kQueuesNamedMax = 10;  // by `aspen doctor`
+constexpr size_t kIdleQueuesCheckedMax = 100;
+constexpr DurationNs kUnservedTime = 600 * kSecond;
 
 queue::Info describe_queue(std::string name, const Header& header, const queue::State& state) {
   return {.name = std::move(name),
@@ -97,9 +99,20 @@ rt::Task<Result<std::vector<queue::Info>>> Queues::list(rt::Cx& cx, std::string 
   co_return queues;
 }
 
+rt::Task<Result<bool>> Queues::is_unserved(rt::Cx& cx, std::string name) {
+  ASPEN_CO_TRY(const Header header, co_await client_.read(cx, Kind::queue, name));
+  ASPEN_CO_TRY(const queue::State state, queue::decode_state(header.state));
+  if (header.claims > 0) co_return false;
+  const Bytes key = queue::row_key(name, state.generation, queue::Table::item, sortable(state.ready.head));
+  ASPEN_CO_TRY(const kv::GetReply next, co_await context_.store->get(cx, {key}));
+  if (!next.record) co_return false;
+  ASPEN_CO_TRY(const auto item, codec::decode<queue::ItemRow>(next.record->value, "queue item"));
+  co_return item.ready_since() != 0 && item.ready_since() < cx.env().wall_now() - kUnservedTime;
+}
+
 rt::Task<std::vector<module::Diagnosis>> Queues::find_problems(rt::Cx& cx, DurationNs patience) {
   module::Diagnosis found{"queues", {}};
-  size_t checked = 0, with_dead = 0;
+  size_t checked = 0, with_dead = 0, idle = 0;
   const auto check_all = [&](rt::Cx& task) -> rt::Task<Result<>> {
     for (std::string after;;) {
       ASPEN_CO_TRY(const std::vector<queue::Info> page, co_await list(task, after));
@@ -107,6 +120,17 @@ rt::Task<std::vector<module::Diagnosis>> Queues::find_problems(rt::Cx& cx, Durat
       after = page.back().name;
       checked += page.size();
       for (const queue::Info& one : page) {
+        if (one.ready > 0 && one.in_flight == 0 && ++idle <= kIdleQueuesCheckedMax &&
+            found.problems.size() < kQueuesNamedMax) {
+          if (const Result<bool> unserved = co_await is_unserved(task, one.name); unserved.value_or(false)) {
+            found.problems.push_back(
+                {false,
+                 fmt::format("queue {} has no taker, and its next item has waited for over 10 minutes",
+                             one.name),
+                 "start a worker for it, check the queue's spelling, or look for hung handlers with `aspen "
+                 "inspect`"});
+          }
+        }
         if (one.dead == 0 || ++with_dead > kQueuesNamedMax) continue;
         found.problems.push_back(
             {false, fmt::format("queue {} has {} dead letter{}", one.name, one.dead, one.dead > 1 ? "s" : ""),

@@ -8,13 +8,6 @@
 namespace aspen::coord::queue {
 namespace {
 
-Result<> check_delay(const char* what, DurationNs delay) {
-  if (delay < 0) return fail(Code::INVALID_ARGUMENT, "the {} must not be negative", what);
-  if (delay > kDelayMax)
-    return fail(Code::LIMIT_EXCEEDED, "the {} is {} s; at most 10 years", what, delay / kSecond);
-  return {};
-}
-
 Result<> check_label(const char* what, const std::string& label) {
   if (label.size() <= kLabelBytesMax) return {};
   return fail(Code::LIMIT_EXCEEDED, "the {} is {} bytes; at most {}", what, label.size(), kLabelBytesMax);
@@ -72,6 +65,13 @@ bool Weight::add(const Operation& operation) {
   }
   items += std::max<size_t>(count, 1);
   return check_weight(*this).has_value();
+}
+
+Result<> check_delay(const char* what, DurationNs delay) {
+  if (delay < 0) return fail(Code::INVALID_ARGUMENT, "the {} must not be negative", what);
+  if (delay > kDelayMax)
+    return fail(Code::LIMIT_EXCEEDED, "the {} is {} s; at most 10 years", what, delay / kSecond);
+  return {};
 }
 
 Result<> check(const Settings& settings) {

@@ -149,7 +149,22 @@ struct Delete {
   static void fields(auto& /*self*/, auto& /*field*/) {}
 };
 
-using Request = std::variant<Batch, Open, Delete>;
+// What a dead letter does to the later items with its key.
+enum class DeadKeys : uint8_t { unchanged = 0, pass = 1, hold = 2 };
+
+// The settings that State cannot have, because older clients decode it. 0 leaves one unchanged.
+struct Configure {
+  static constexpr uint64_t kKind = 18;
+  DurationNs retry_for = 0;
+  DeadKeys dead_keys = DeadKeys::unchanged;
+
+  static void fields(auto& self, auto& field) {
+    field("retry_for", self.retry_for, {.max = kDelayMax});
+    field("dead_keys", self.dead_keys, {.max = 2});
+  }
+};
+
+using Request = std::variant<Batch, Open, Delete, Configure>;
 
 struct Item {
   uint64_t id = 0;
@@ -231,6 +246,7 @@ struct Weight {
 };
 
 // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
+Result<> check_delay(const char* what, DurationNs delay);
 Result<> check(const Put& put);
 Result<> check(const Settings& settings);
 Result<Settle> make_settle(const std::vector<std::string>& receipts, Action action, DurationNs delay = 0,

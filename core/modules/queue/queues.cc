@@ -1,5 +1,7 @@
 #include "core/modules/queue/queues.h"
 
+#include "core/base/log.h"
+#include "core/base/utf8.h"
 #include "core/kv/limits.h"
 #include "core/modules/queue/pipeline.h"
 #include "core/modules/queue/worker.h"
@@ -25,6 +27,11 @@ Result<queue::Take> make_take(queue::TakeOptions& options) {
     return fail(Code::INVALID_ARGUMENT, "the visibility timeout is {} ms; it must be 100 ms to 365 days",
                 options.visibility / kMillisecond);
   ASPEN_CHECK(queue::check(settings_of(options)));
+  ASPEN_CHECK(queue::check_delay("attempt's timeout", options.attempt_timeout));
+  ASPEN_CHECK(queue::check_delay("time for retries", options.retry_for));
+  if (!options.dead_keys.empty() && options.dead_keys != "pass" && options.dead_keys != "hold")
+    return fail(Code::INVALID_ARGUMENT, "dead_keys is {}; use pass or hold",
+                aspen::quoted(options.dead_keys, queue::kLabelBytesMax));
   return queue::Take{options.count_max, settings_of(options)};
 }
 
@@ -129,21 +136,39 @@ module::Ordered<> Queues::nack(const std::string& name, const std::vector<std::s
   };
 }
 
+rt::Task<Result<>> Queues::configure(rt::Cx& cx, std::string name, queue::TakeOptions options) {
+  if (options.retry_for == 0 && options.dead_keys.empty()) co_return Result<>();
+  queue::Configure settings{options.retry_for};
+  if (!options.dead_keys.empty())
+    settings.dead_keys = options.dead_keys == "hold" ? queue::DeadKeys::hold : queue::DeadKeys::pass;
+  const Result<Bytes> stored = co_await client_.run(cx, queue::make_step(name, settings));
+  if (stored) co_return Result<>();
+  // An App has `retry_for` by default, and must start during an upgrade too.
+  if (stored.error().code != Code::UNSUPPORTED || settings.dead_keys == queue::DeadKeys::hold)
+    co_return std::unexpected(stored.error());
+  log(LogLevel::warn, "queue {} ignores retry_for: {}", name, stored.error().message);
+  co_return Result<>();
+}
+
 rt::Task<Result<uint64_t>> Queues::work(rt::Cx& cx, std::string name, queue::TakeOptions options) {
   ASPEN_CO_TRY(queue::Take probe, make_take(options));
   probe.count = 0;  // reports a wrong name now, to the caller
   ASPEN_CO_TRY(const PipelinePtr line, pipeline(name, Side::consumer));
   ASPEN_CO_CHECK(co_await line->submit(probe, options.visibility)(cx));
+  ASPEN_CO_CHECK(co_await configure(cx, name, options));
   if (workers_.size() >= queue::kWorkersMax)
     co_return aspen::fail(Code::LIMIT_EXCEEDED, "this node has {} workers; close some", queue::kWorkersMax);
-  workers_[++last_worker_] = std::make_shared<queue::Worker>(*this, std::move(name), options);
+  workers_[++last_worker_] =
+      std::make_shared<queue::Worker>(*this, context_.executor, std::move(name), options);
   co_return last_worker_;
 }
 
 rt::Task<Result<Queues::Items>> Queues::next_items(rt::Cx& cx, uint64_t worker) {
   if (!workers_.contains(worker)) co_return Items();
   const std::shared_ptr<queue::Worker> kept = workers_[worker];
-  co_return co_await kept->next(cx);
+  Result<Items> items = co_await kept->next(cx);
+  if (kept->ended()) workers_.erase(worker);  // its last handler may have timed out
+  co_return items;
 }
 
 void Queues::answer(uint64_t worker, uint64_t token, queue::Action action, std::string reason) {

@@ -33,6 +33,9 @@ struct TakeOptions {
   uint64_t items_max = 0;
   DurationNs backoff = 0;
   DurationNs dedup_window = 0;
+  DurationNs attempt_timeout = 0;
+  DurationNs retry_for = 0;
+  std::string dead_keys = {};
 };
 
 struct Change {
@@ -54,8 +57,8 @@ class Queues final : public module::Module, public module::Inspected {
   using Items = std::vector<queue::Item>;
 
   // A node with a replica reports the queues' counts in status().
-  Queues(const module::Context& context, Client& client, bool has_replica)
-      : context_(context), client_(client), has_replica_(has_replica) {}
+  Queues(const module::Context& context, Client& client, bool has_replica, std::function<uint64_t()> capacity)
+      : context_(context), client_(client), has_replica_(has_replica), capacity_(std::move(capacity)) {}
 
   rt::Task<Result<>> start(rt::Cx& cx) override;
   rt::Task<Result<>> stop(rt::Cx& cx) override;
@@ -98,10 +101,14 @@ class Queues final : public module::Module, public module::Inspected {
   void answer(uint64_t worker, uint64_t token, queue::Action action, std::string reason);
   rt::Task<Result<queue::Change>> move_dead(rt::Cx& cx, std::string name, uint64_t id, bool discard);
   rt::Task<Result<>> sample(rt::Cx& cx);
+  rt::Task<Result<>> configure(rt::Cx& cx, std::string name, queue::TakeOptions options);
+  // Whether it has no taker, although its next item has been ready for long.
+  rt::Task<Result<bool>> is_unserved(rt::Cx& cx, std::string name);
 
   const module::Context context_;
   Client& client_;
   const bool has_replica_;
+  const std::function<uint64_t()> capacity_;
   bool stopped_ = false;
   std::map<std::pair<std::string, Side>, std::pair<PipelinePtr, rt::Join<>>> pipelines_;
   std::map<uint64_t, std::shared_ptr<queue::Worker>> workers_;

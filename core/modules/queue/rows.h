@@ -12,14 +12,17 @@
 namespace aspen::coord::queue {
 
 enum class Table : char {
-  dead = 'd',     // id: ItemRow
-  headers = 'h',  // id: HeadersRow
-  item = 'i',     // id: ItemRow
-  key = 'k',      // key: the List behind the key's one ready, delayed or held item
-  payload = 'p',  // id: data that is too large to rewrite with its ItemRow
-  seen = 's',     // deduplication id: SeenRow
-  timer = 't',    // time, id, and for an expiry the deduplication id: empty
-  end = 'z',      // one empty row, which stops a scan before the next queue's tombstones
+  counted = 'a',     // one empty row, if a program has stated the default number of attempts
+  blocking = 'b',    // id of a dead letter that holds its key: empty
+  configured = 'c',  // the Configure
+  dead = 'd',        // id: ItemRow
+  headers = 'h',     // id: HeadersRow
+  item = 'i',        // id: ItemRow
+  key = 'k',         // key: the List behind the key's one ready, delayed or held item
+  payload = 'p',     // id: data that is too large to rewrite with its ItemRow
+  seen = 's',        // deduplication id: SeenRow
+  timer = 't',       // time, id, and for an expiry the deduplication id: empty
+  end = 'z',         // one empty row, which stops a scan before the next queue's tombstones
 };
 
 Bytes generation_prefix(std::string_view name, uint64_t generation);

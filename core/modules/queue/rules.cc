@@ -55,6 +55,11 @@ class Update {
     return Bytes();
   }
 
+  Result<Bytes> apply(const Configure& settings, ClaimId /*claim*/) {
+    backlog_.configure(settings);
+    return Bytes();
+  }
+
   void abandon(const Claim& claim) {
     release_handed(claim, kBatchItemsMax);
     if (const std::optional<TakerRow> taker = as_taker(claim)) rows_.append(state_.orphans, taker->held);
@@ -69,7 +74,7 @@ class Update {
     ASPEN_TEST_ASSERT(!rows_.ok() || state_.items() > 0 || state_.bytes == 0);
     // A blocked item waits for an older one with its key.
     ASPEN_TEST_ASSERT(!rows_.ok() || state_.blocked == 0 ||
-                      state_.delayed + state_.ready.size + state_.in_flight > 0);
+                      state_.delayed + state_.ready.size + state_.in_flight + state_.dead > 0);
     ASPEN_TEST_ASSERT(!rows_.ok() || state_.first_timer.empty() == (state_.delayed + state_.seen == 0));
     for (const auto& [id, taker] : takers_) ASPEN_CHECK(object_.grant(id, codec::encode(taker)));
     object_.set_due(can_serve() ? object_.now() : backlog_.next_due());

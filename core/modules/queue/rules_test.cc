@@ -123,6 +123,41 @@ TEST_F(QueueRules, ListsAndTimersHaveEachItemOnce) {
   }
 }
 
+TEST_F(QueueRules, ADeadLetterCanHoldItsKey) {
+  ASSERT_TRUE(send(Configure{.dead_keys = DeadKeys::hold}));
+  one(Put{{"a", "b", "c"}, 0, "key"});
+  EXPECT_EQ(take(), "a");
+  settle(Action::reject);
+  one(Put{{"d"}, 0, "key"});
+  one(Put{{"x"}, 0, "other"});
+  EXPECT_EQ(take(), "x");
+  one(Redrive{{1}});
+  EXPECT_EQ(take(), "a");
+  settle(Action::reject);
+  ASSERT_TRUE(send(Configure{.dead_keys = DeadKeys::pass}));
+  one(Redrive{{1}, true});
+  EXPECT_EQ(take(), "b");
+  settle(Action::reject);
+  EXPECT_EQ(take(), "c");
+}
+
+TEST_F(QueueRules, StatedAttemptsWinOverTheTimeForRetries) {
+  const auto deliveries = [this](uint32_t stated) {
+    one(Put{.items = {"a"}, .settings = {.attempts_max = stated}});
+    uint32_t count = 0;
+    for (; !take().empty(); ++count) {
+      settle(Action::retry);
+      advance(kBackoffMax);
+    }
+    return count;
+  };
+  EXPECT_EQ(deliveries(0), kAttemptsDefault);
+  ASSERT_TRUE(send(Configure{600 * kSecond}));
+  EXPECT_EQ(deliveries(0), 14U);
+  EXPECT_EQ(deliveries(kAttemptsDefault), kAttemptsDefault);
+  EXPECT_EQ(deliveries(1), 1U);
+}
+
 TEST_F(QueueRules, ASecondAckIsRefusedWithItsWholeBatch) {
   one(Put{{"a", "b", "c"}});
   EXPECT_EQ(take(1), "a");

@@ -1,6 +1,7 @@
 #include "core/modules/queue/worker.h"
 
 #include "core/base/log.h"
+#include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/modules/queue/pipeline.h"
 
@@ -8,7 +9,7 @@ namespace aspen::coord::queue {
 
 rt::Task<Result<std::vector<Item>>> Worker::next(rt::Cx& cx) {
   while (!ended()) {
-    if (closed_ || taking_ != nullptr || running() >= options_.count_max) {
+    if (closed_ || taking_ != nullptr || used_slots() >= options_.count_max) {
       ASPEN_CO_CHECK(co_await changed_.wait(cx));
       continue;
     }
@@ -19,6 +20,7 @@ rt::Task<Result<std::vector<Item>>> Worker::next(rt::Cx& cx) {
       receipts_[item.token] = {item.receipt, item.id, cx.now()};
       if (closed_) answer(item.token, Action::release, {});
     }
+    watch_timeout();
     if (closed_) continue;
     if (!items && items.error().code == Code::QUOTA_EXCEEDED) {
       if (!std::exchange(over_quota_, true))
@@ -39,7 +41,7 @@ rt::Task<Result<std::vector<Item>>> Worker::take(rt::Cx& cx) {
   taking_ = &region;
   auto task = region.spawn("worker take", [this](rt::Cx& own) {
     TakeOptions options = options_;
-    options.count_max -= static_cast<uint32_t>(running());
+    options.count_max -= static_cast<uint32_t>(used_slots());
     return queues_.take(own, name_, options);
   });
   auto outcome = co_await task.wait(cx);
@@ -51,11 +53,43 @@ rt::Task<Result<std::vector<Item>>> Worker::take(rt::Cx& cx) {
 
 void Worker::answer(uint64_t token, Action action, std::string reason) {
   const auto item = receipts_.extract(token);
+  overdue_.erase(token);
+  watch_timeout();
   if (draining_ && action == Action::retry && !ASPEN_MUTANT("queue-drain-uses-attempt"))
     action = Action::release;
   // It is sent without being awaited. FENCED would mean that the handler or another worker has dealt with it.
   if (item) std::ignore = queues_.nack(name_, {item.mapped().receipt}, action, std::move(reason), 0);
   changed_.notify_all();
+}
+
+// Tokens rise, so the first item is the oldest.
+void Worker::watch_timeout() {
+  if (options_.attempt_timeout == 0) return;
+  timeout_.disarm();
+  if (!receipts_.empty()) timeout_.arm(receipts_.begin()->second.at + options_.attempt_timeout);
+}
+
+void Worker::return_late_items() {
+  while (!receipts_.empty() && receipts_.begin()->second.at + options_.attempt_timeout <= executor_.now()) {
+    const auto [token, taken] = *receipts_.begin();
+    std::string reason =
+        fmt::format("its handler timed out after {} s", in_seconds(options_.attempt_timeout));
+    report_loss("an attempt of item {} of queue {} has failed: {}; `aspen inspect` shows the handler",
+                taken.id, name_, reason);
+    answer(token, ASPEN_MUTANT("queue-timeout-drops-item") ? Action::ack : Action::retry, std::move(reason));
+    overdue_[token] = taken;
+    if (overdue_.size() >= kOverdueMax + options_.count_max) {
+      report_loss(
+          "a worker of queue {} takes no more items, because {} handlers that timed out are still "
+          "running; find them with `aspen inspect`, and restart the program",
+          name_, overdue_.size());
+    } else if (overdue_.size() > kOverdueMax) {
+      report_loss(
+          "a worker of queue {} has lost {} of its {} slots to handlers that timed out and are still "
+          "running; find them with `aspen inspect`",
+          name_, overdue_.size() - kOverdueMax, options_.count_max);
+    }
+  }
 }
 
 rt::Task<Result<>> Worker::wait(rt::Cx& cx) {
@@ -73,11 +107,13 @@ size_t Worker::hand_back() {
 }
 
 void Worker::list_handlers(module::Activities& into) const {
-  for (const auto& [token, taken] : receipts_)
-    into.push_back({.name = "item",
-                    .object = fmt::format("{} {}", name_, taken.id),
-                    .since = taken.at,
-                    .origin = {numbers_.of(token)}});
+  for (const auto* handlers : {&overdue_, &receipts_}) {
+    for (const auto& [token, taken] : *handlers)
+      into.push_back({.name = "item",
+                      .object = fmt::format("{} {}", name_, taken.id),
+                      .since = taken.at,
+                      .origin = {numbers_.of(token)}});
+  }
 }
 
 void Worker::begin_drain() {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "core/modules/queue/queues.h"
+#include "core/rt/idle_time.h"
 #include "core/rt/notify.h"
 
 namespace aspen::coord::queue {
@@ -12,8 +13,8 @@ namespace aspen::coord::queue {
 class Worker {
  public:
   // `options.count_max` is the concurrency.
-  Worker(Queues& queues, std::string name, const TakeOptions& options)
-      : queues_(queues), name_(std::move(name)), options_(options) {}
+  Worker(Queues& queues, rt::Executor& executor, std::string name, TakeOptions options)
+      : queues_(queues), executor_(executor), name_(std::move(name)), options_(std::move(options)) {}
 
   // Empty once it has ended.
   rt::Task<Result<std::vector<Item>>> next(rt::Cx& cx);
@@ -40,12 +41,18 @@ class Worker {
   };
 
   rt::Task<Result<std::vector<Item>>> take(rt::Cx& cx);
+  size_t used_slots() const { return running() + overdue_.size() - std::min(overdue_.size(), kOverdueMax); }
+  void watch_timeout();
+  void return_late_items();
 
   Queues& queues_;
+  rt::Executor& executor_;
   const std::string name_;
   const TakeOptions options_;
   const module::HandlerNumbers numbers_;
   std::map<uint64_t, Taken> receipts_;  // of unanswered items, by token
+  std::map<uint64_t, Taken> overdue_;   // likewise, of those that were taken from their handlers
+  rt::ProgramTimer timeout_{executor_, [this] { return_late_items(); }};
   rt::Region* taking_ = nullptr;
   rt::Notify changed_;
   bool closed_ = false;

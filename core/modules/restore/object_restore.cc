@@ -128,9 +128,10 @@ rt::Task<Result<>> ObjectRestore::check_names(rt::Cx& cx) {
     ASPEN_CO_CHECK(co_await cx.sleep(kReservePause));
   }
   ASPEN_CO_TRY(const std::vector<replicas::Entry> logs, co_await logs_.list(cx));
-  if (logs.size() + source_.logs.size() > eventlog::kLogsMax)
-    co_return fail(Code::LIMIT_EXCEEDED, "the network would have more than {} logs; delete some",
-                   eventlog::kLogsMax);
+  if (logs.size() + source_.logs.size() > eventlog::logs_max())
+    co_return fail(Code::LIMIT_EXCEEDED,
+                   "the network would have more than {} logs; delete some, or raise logs in ASPEN_LIMITS",
+                   eventlog::logs_max());
   for (const replicas::Entry& log : logs) {
     if (is_store() && crypto::split_store(log.name).store == new_name_)
       co_return fail(Code::ALREADY_EXISTS, "{} exists; delete it first",

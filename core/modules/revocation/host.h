@@ -40,6 +40,7 @@ class Host {
   // Whether the cluster version allows the system keyspace. The second raises it if it can.
   virtual bool has_system_keyspace() const = 0;
   virtual Result<> require_system_keyspace() = 0;
+  virtual Result<> require_version(uint32_t version) = 0;
   // Of the system keyspace, as far as it is applied here.
   virtual Result<kv::GetReply> get(const kv::GetRequest& request) const = 0;
   virtual Result<kv::RangeReply> range(const kv::RangeRequest& request) const = 0;

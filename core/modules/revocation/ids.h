@@ -28,6 +28,15 @@ std::string ticket_id(const crypto::Ticket& ticket);
 bool is_ticket_id(std::string_view text);
 bool is_id(std::string_view text);
 
+// The list of revocations only grows, so it has marks beside the ids. The first says that a revoked ticket's
+// stored work goes on. The second says that a later revocation has stopped that work.
+inline std::string kept_mark(const std::string& ticket_id) {
+  return "kept-" + ticket_id;
+}
+inline std::string stopped_mark(const std::string& ticket_id) {
+  return "stopped-" + ticket_id;
+}
+
 // The id for what a user typed: a ticket, a ticket id or a node id. Errors: INVALID_ARGUMENT, TICKET_INVALID;
 // neither repeats the text.
 Result<std::string> parse_target(std::string_view text, const NetworkId& network);

@@ -1,5 +1,8 @@
 #include "core/modules/revocation/ledger.h"
 
+#include "core/base/mutant.h"
+#include "core/kv/cluster_versions.h"
+
 namespace aspen::revocation {
 
 // A backup is restored into a new network, which has entries of its own.
@@ -28,7 +31,7 @@ Result<> Ledger::refresh() {
       ASPEN_TRY(const StoredEntry entry, codec::decode<StoredEntry>(row.record.value, "stored revocation"));
       ids.insert(entry.id);
       entries_.emplace(entry.id, entry);
-      order_.emplace(row.record.mod_revision, entry.id);
+      if (is_id(entry.id)) order_.emplace(row.record.mod_revision, entry.id);
       return {};
     }));
   }
@@ -174,8 +177,22 @@ Result<std::string> Ledger::spare_ticket(const NodeId& node, const Ids& caller) 
               user, id);
 }
 
-rt::Task<Result<>> Ledger::add(rt::Cx& cx, Caller caller, std::string id) {
-  if (entries_.contains(id)) co_return Result<>();
+rt::Task<Result<>> Ledger::add(rt::Cx& cx, Caller caller, std::string id, bool keeps_work) {
+  Ids added(1, id);
+  if (entries_.contains(id)) {
+    const bool is_kept = entries_.contains(kept_mark(id)) && !entries_.contains(stopped_mark(id));
+    if (is_kept == keeps_work) co_return Result<>();
+    if (keeps_work) {
+      co_return fail(Code::INVALID_ARGUMENT,
+                     "an earlier revocation has stopped the work of {}; `aspen ticket belongings` and `aspen "
+                     "doctor` list what to set again or retry",
+                     id);
+    }
+    added.front() = stopped_mark(id);
+  } else if (keeps_work) {
+    ASPEN_CO_CHECK(host_.require_version(kv::kClusterVersionKeptWork));
+    added.push_back(kept_mark(id));
+  }
   const uint64_t judged_at = revision_;
   for (const std::string& own : ids_of(caller.node, caller.ticket)) {
     if (entries_.contains(own)) co_return fail(Code::PERMISSION_DENIED, "{} was revoked", own);
@@ -191,18 +208,20 @@ rt::Task<Result<>> Ledger::add(rt::Cx& cx, Caller caller, std::string id) {
     co_return fail(Code::PERMISSION_DENIED, "revoking {} cuts off a member, which needs a member's ticket",
                    id);
   }
-  if (entries_.size() + inherited_.value_or(0) >= kEntriesMax) {
+  if (entries_.size() + inherited_.value_or(0) + added.size() > kEntriesMax) {
     co_return fail(Code::LIMIT_EXCEEDED,
                    "the network has {} revocations, which is the limit; restore a backup into a new network",
                    kEntriesMax);
   }
   ASPEN_CO_CHECK(co_await check_quorum(cx, id));
-  const Entry entry{id, caller.node,
-                    static_cast<uint64_t>(std::max<WallNs>(cx.env().wall_now(), 0) / kMillisecond)};
-  kv::Transaction write{
-      .compares = {kv::mod_revision_is(area_key(), judged_at)},
-      .then = {{.key = area_key()}, {.key = area_key(id), .value = codec::encode(StoredEntry{entry})}}};
-  if (is_ticket_id(id)) write.then.push_back({.key = module::revoked_key(id)});
+  const auto time_ms = static_cast<uint64_t>(std::max<WallNs>(cx.env().wall_now(), 0) / kMillisecond);
+  kv::Transaction write{.compares = {kv::mod_revision_is(area_key(), judged_at)},
+                        .then = {{.key = area_key()}}};
+  for (const std::string& one : added)
+    write.then.push_back(
+        {.key = area_key(one), .value = codec::encode(StoredEntry{{one, caller.node, time_ms}})});
+  if (is_ticket_id(id) && (!keeps_work || ASPEN_MUTANT("revocation-stops-kept-work")))
+    write.then.push_back({.key = module::revoked_key(id)});
   ASPEN_CO_CHECK(host_.audit(caller, id, write));
   ASPEN_CO_TRY(const kv::WriteReply reply, co_await host_.propose(cx, std::move(write)));
   if (!reply.succeeded) co_return fail(Code::UNAVAILABLE, "another revocation came first");
@@ -228,7 +247,7 @@ rt::Task<Result<Frame>> Ledger::revoke(rt::Cx& cx, Caller caller, Revoke request
     }
   }
   for (const std::string& id : ids) {
-    ASPEN_CO_CHECK(co_await add(cx, caller, id));
+    ASPEN_CO_CHECK(co_await add(cx, caller, id, is_ticket_id(id) && request.keeps_work.value_or(false)));
     outcome.entries.push_back(entries_.at(id));
   }
   turn.unlock();

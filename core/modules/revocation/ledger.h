@@ -41,7 +41,7 @@ class Ledger {
   // The id of a removed member's ticket, or why that has to stay valid.
   Result<std::string> spare_ticket(const NodeId& node, const Ids& caller) const;
   rt::Task<Result<>> check_quorum(rt::Cx& cx, std::string id);
-  rt::Task<Result<>> add(rt::Cx& cx, Caller caller, std::string id);
+  rt::Task<Result<>> add(rt::Cx& cx, Caller caller, std::string id, bool keeps_work);
   rt::Task<Result<>> save(rt::Cx& cx);
   // The members, this one included, that confirm within kPeerTime that they have saved all revocations.
   rt::Task<std::set<NodeId>> confirm(rt::Cx& cx);

@@ -18,6 +18,12 @@ std::optional<std::string> List::find(const Ids& ids) const {
   return std::nullopt;
 }
 
+bool List::stops_work(const std::string& ticket_id) const {
+  const std::set<std::string>& ids = signed_.ids;
+  return ids.contains(ticket_id) &&
+         (!ids.contains(kept_mark(ticket_id)) || ids.contains(stopped_mark(ticket_id)));
+}
+
 void List::commit(std::set<std::string> ids) {
   signed_.ids.merge(ids);
   signed_.signer = identity_.chain;

@@ -19,6 +19,7 @@ class List {
   const SignedList& message() const { return signed_; }
   // The first of `ids` that is revoked.
   std::optional<std::string> find(const Ids& ids) const;
+  bool stops_work(const std::string& ticket_id) const;
 
   // On a member: adds what its replica holds, and signs.
   void commit(std::set<std::string> ids);

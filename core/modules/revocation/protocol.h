@@ -39,10 +39,12 @@ struct Revoke {
   static constexpr uint64_t kKind = 3;
   std::string id;
   bool with_ticket = false;  // of a removed member, unless another member or the caller needs it
+  codec::Added<bool> keeps_work = {};
 
   static void fields(auto& self, auto& field) {
     field("id", self.id, {.max = NodeId::kTextSize, .text = true});
     field("with_ticket", self.with_ticket);
+    field("keeps_work", self.keeps_work);
   }
 };
 

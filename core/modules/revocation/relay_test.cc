@@ -21,6 +21,7 @@ struct StorelessHost final : Host {
   Roster roster() const override { return {}; }
   uint64_t applied() const override { return 0; }
   bool has_system_keyspace() const override { return false; }
+  Result<> require_version(uint32_t /*version*/) override { return none(); }
   Result<> require_system_keyspace() override { return none(); }
   Result<> audit(const module::Caller&, const std::string&, kv::Transaction&) override { return none(); }
   Result<kv::GetReply> get(const kv::GetRequest&) const override { return none(); }

@@ -61,6 +61,7 @@ class RevocationHost final : public revocation::Host {
   Result<> require_system_keyspace() override {
     return replica().version().require(kv::version_needed(kv::Keyspace::system));
   }
+  Result<> require_version(uint32_t version) override { return replica().version().require(version); }
   Result<> audit(const module::Caller& caller, const std::string& id, kv::Transaction& transaction) override {
     return node_.modules().get<module::Audit>().attach_entry(caller, {"revoke", id}, transaction);
   }

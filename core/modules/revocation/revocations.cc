@@ -1,6 +1,8 @@
 #include "core/modules/revocation/revocations.h"
 
 #include "core/base/reason.h"
+#include "core/kv/cluster_versions.h"
+#include "core/module/tasks.h"
 #include "core/modules/revocation/expiry.h"
 #include "core/modules/revocation/ledger.h"
 #include "core/modules/revocation/list.h"
@@ -51,7 +53,7 @@ class RevocationDriver final : public Revocations {
     return {{"revoked", list_.size()}, {"lists_refused", lists_refused_}};
   }
 
-  rt::Task<Result<Entry>> revoke(rt::Cx& cx, std::string target) override;
+  rt::Task<Result<Entry>> revoke_with(rt::Cx& cx, std::string target, bool keep_work) override;
   rt::Task<Result<RevokedMember>> revoke_member(rt::Cx& cx, std::optional<NodeId> node) override;
   rt::Task<Result<std::vector<Entry>>> list(rt::Cx& cx) override {
     ASPEN_CO_TRY(Outcome outcome, co_await ask_leader(cx, Query{.with_entries = true}));
@@ -66,7 +68,8 @@ class RevocationDriver final : public Revocations {
     return revocation::author_of(ticket);
   }
   bool is_revoked(const module::Author& author) const override {
-    return list_.find(author.tickets).has_value();
+    return std::ranges::any_of(author.tickets,
+                               [this](const std::string& id) { return list_.stops_work(id); });
   }
   size_t revocation_count() const override { return list_.size(); }
 
@@ -97,6 +100,7 @@ class RevocationDriver final : public Revocations {
   }
   bool is_client() const { return !host_->has_replica() && !host_->is_data_member(); }
   rt::Task<Result<>> run(rt::Cx& cx);
+  bool is_resting() const;
   Result<> load_list();
   rt::Task<Result<>> save_list(rt::Cx& cx);
   void enforce();
@@ -120,6 +124,7 @@ class RevocationDriver final : public Revocations {
   uint64_t lists_refused_ = 0;
   std::optional<size_t> saved_;  // the size of the list on a data member's disk
   bool running_ = false;
+  rt::Notify stirred_;  // ends a rest
 };
 
 // A client keeps nothing on disk, so it fetches the list before the other modules accept any peer.
@@ -152,6 +157,14 @@ rt::Task<Result<>> RevocationDriver::save_list(rt::Cx& cx) {
   co_return Result<>();
 }
 
+// A client that has nothing to settle wakes less often.
+bool RevocationDriver::is_resting() const {
+  const WallNs not_after = context_.identity.membership.not_after;
+  return is_client() && !refusal_ && (not_after == 0 || not_after - wall_now() > kSecond) &&
+         std::ranges::all_of(neighbours_,
+                             [this](const auto& one) { return one.second.count == list_.size(); });
+}
+
 rt::Task<Result<>> RevocationDriver::run(rt::Cx& cx) {
   const WallNs not_after = context_.identity.membership.not_after;
   for (int64_t logged = 0;;) {
@@ -165,9 +178,14 @@ rt::Task<Result<>> RevocationDriver::run(rt::Cx& cx) {
     }
     spread();
     judge_access();
-    const TimeNs due = next_multiple(cx.now(), kTickPeriod);
-    ASPEN_CO_CHECK(co_await cx.sleep_until(due));
-    if (cx.now() - due < kSecond) continue;
+    const bool resting = is_resting();
+    const TimeNs due = next_multiple(cx.now(), resting ? kSecond : kTickPeriod);
+    if (resting) {
+      ASPEN_CO_CHECK(co_await module::wait_until(cx, stirred_, due));
+    } else {
+      ASPEN_CO_CHECK(co_await cx.sleep_until(due));
+    }
+    if (cx.now() - due < (resting ? kSecond / 2 : kSecond)) continue;
     // This process was paused, and the members may have given up telling it.
     for (auto& [node, neighbour] : neighbours_) {
       if (is_member(node)) neighbour = {.count = UINT64_MAX};
@@ -192,6 +210,7 @@ void RevocationDriver::enforce() {
 
 // Checked again here, because the list may have grown since the peer's hello.
 void RevocationDriver::connection_began(net::Connection& connection) {
+  stirred_.notify_all();
   if (const Result<> admitted = admit(connection.peer(), connection.membership(), true); !admitted) {
     return connection.close(Code::CONNECTION_LOST, admitted.error().message);
   }
@@ -232,6 +251,7 @@ rt::Task<Result<>> RevocationDriver::compare_lists(rt::Cx& cx, NodeId node, Dura
 }
 
 void RevocationDriver::connection_ended(const NodeId& peer, const Error& why) {
+  stirred_.notify_all();
   neighbours_.erase(peer);
   if (net::Connection* newer = context_.peers.find(peer)) connection_began(*newer);
   const std::optional<Mention> revoked = mention_of(Reason::revoked, why.message);
@@ -287,6 +307,7 @@ rt::Task<Result<Frame>> RevocationDriver::handle(rt::Cx& cx, Caller caller, Fram
   if (const auto* have = std::get_if<Have>(&request)) {
     if (const auto found = neighbours_.find(caller.node); found != neighbours_.end()) {
       found->second.count = have->count;
+      if (have->count > list_.size()) stirred_.notify_all();
       if (have->count > list_.size()) spread();
     }
     co_return have->count < list_.size() ? Frame(list_.message()) : Frame(Have{list_.size()});
@@ -331,9 +352,16 @@ rt::Task<Result<Outcome>> RevocationDriver::ask_leader(rt::Cx& cx, Frame request
   }
 }
 
-rt::Task<Result<Entry>> RevocationDriver::revoke(rt::Cx& cx, std::string target) {
+rt::Task<Result<Entry>> RevocationDriver::revoke_with(rt::Cx& cx, std::string target, bool keep_work) {
   ASPEN_CO_TRY(std::string id, parse_target(target, context_.identity.network));
-  ASPEN_CO_TRY(Outcome outcome, co_await ask_leader(cx, Revoke{std::move(id)}));
+  Revoke request{std::move(id)};
+  if (keep_work) request.keeps_work.emplace(true);
+  Result<Outcome> answer = co_await ask_leader(cx, std::move(request));
+  if (!answer && keep_work && answer.error().code == Code::PROTOCOL) {  // an older leader cannot decode it
+    co_return fail(Code::UNSUPPORTED, "keeping a ticket's work needs cluster version {}; upgrade all members",
+                   kv::kClusterVersionKeptWork);
+  }
+  ASPEN_CO_TRY(Outcome outcome, std::move(answer));
   if (outcome.entries.empty()) co_return fail(Code::PROTOCOL, "the leader's reply names no revocation");
   co_return std::move(outcome.entries.front());
 }

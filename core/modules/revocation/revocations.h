@@ -20,7 +20,11 @@ class Revocations : public module::Module, public module::Gate, public module::A
 
   // For programs; all need the admin permission. `target` is a ticket, a ticket id or a node id. Idempotent.
   // Errors: INVALID_ARGUMENT also when it would cut off a quorum or the caller; LIMIT_EXCEEDED.
-  virtual rt::Task<Result<Entry>> revoke(rt::Cx& cx, std::string target) = 0;
+  rt::Task<Result<Entry>> revoke(rt::Cx& cx, std::string target) {
+    return revoke_with(cx, std::move(target), false);
+  }
+  // With `keep_work`, what a ticket has left in the cluster goes on, until it is revoked again without.
+  virtual rt::Task<Result<Entry>> revoke_with(rt::Cx& cx, std::string target, bool keep_work) = 0;
   // Removes a member and revokes it, and its ticket too unless another member or the caller needs that.
   virtual rt::Task<Result<RevokedMember>> revoke_member(rt::Cx& cx, std::optional<NodeId> node) = 0;
   // Oldest first.

@@ -59,7 +59,8 @@ class Client {
   rt::Task<Result<Body>> call_with_options(rt::Cx& cx, std::string target, Body request, CallOptions options);
   rt::Task<Result<Body>> call_with_attempts(rt::Cx& cx, Plan plan);
   // The parts of call_all(). The first waits until at least `need` providers, and one, match.
-  rt::Task<Result<std::vector<NodeId>>> find_providers(rt::Cx& cx, Plan plan, size_t need);
+  // Sets `unconfirmed` if the members may know more.
+  rt::Task<Result<std::vector<NodeId>>> find_providers(rt::Cx& cx, Plan plan, size_t need, bool& unconfirmed);
   // Errors: NOT_FOUND, not applied, if the provider has closed the service.
   rt::Task<Result<ProviderReply>> ask(rt::Cx& cx, Plan plan, NodeId provider);
   rt::Task<std::vector<ProviderReply>> ask_every(rt::Cx& cx, Plan plan, std::vector<NodeId> providers);

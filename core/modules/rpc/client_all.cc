@@ -1,6 +1,7 @@
 // How a Client calls all providers of a method: one ordinary call each, pinned to its provider.
 #include <algorithm>
 
+#include "core/module/peer_table.h"
 #include "core/modules/rpc/client.h"
 #include "core/rt/all.h"
 #include "core/rt/first_ok.h"
@@ -24,6 +25,14 @@ Result<> check_call_all(Target target, size_t need, const CallOptions& options) 
               target.method, need, kProvidersCalledMax);
 }
 
+bool reaches_no_member(module::PeerTable& peers) {
+  const std::vector<crypto::TicketPeer> members = peers.members();
+  const auto is_connected = [&peers](const crypto::TicketPeer& member) {
+    return peers.find(member.node) != nullptr;
+  };
+  return !members.empty() && std::ranges::none_of(members, is_connected);
+}
+
 bool is_withdrawal(const Error& error) {
   return error.code == Code::NOT_FOUND && error.applied == Applied::NO;
 }
@@ -44,7 +53,8 @@ rt::Task<Result<std::vector<ProviderReply>>> Client::call_all(rt::Cx& cx, std::s
   ASPEN_CO_TRY(const Plan plan, check(target, Shape::unary, request, options));
   ASPEN_CO_CHECK(check_call_all(plan.target, need, options));
   while (true) {
-    ASPEN_CO_TRY(std::vector<NodeId> providers, co_await find_providers(cx, plan, need));
+    bool unconfirmed = false;
+    ASPEN_CO_TRY(std::vector<NodeId> providers, co_await find_providers(cx, plan, need, unconfirmed));
     if (providers.size() > kProvidersCalledMax) {
       co_return fail(Code::LIMIT_EXCEEDED, "{} has {} providers; choose at most {} by tags or a predicate",
                      target, providers.size(), kProvidersCalledMax);
@@ -54,6 +64,7 @@ rt::Task<Result<std::vector<ProviderReply>>> Client::call_all(rt::Cx& cx, std::s
     if (need > 0) co_return co_await ask_until(cx, plan, std::move(providers), need);
     if (providers.size() > 1 && ASPEN_MUTANT("rpc-all-skips-one")) providers.pop_back();
     std::vector<ProviderReply> replies = co_await ask_every(cx, plan, std::move(providers));
+    for (ProviderReply& reply : replies) reply.maybe_incomplete = unconfirmed;
     if (!replies.empty()) co_return replies;
     // All had closed, so nothing has run.
     if (const Result<> slept = co_await cx.sleep(kRetryDelayMin); !slept)
@@ -61,14 +72,16 @@ rt::Task<Result<std::vector<ProviderReply>>> Client::call_all(rt::Cx& cx, std::s
   }
 }
 
-rt::Task<Result<std::vector<NodeId>>> Client::find_providers(rt::Cx& cx, Plan plan, size_t need) {
+rt::Task<Result<std::vector<NodeId>>> Client::find_providers(rt::Cx& cx, Plan plan, size_t need,
+                                                             bool& unconfirmed) {
   if (directory_.find(plan.target) == nullptr) {
     ASPEN_CO_CHECK(co_await discover(cx, plan.target));
   } else if (need == 0 || directory_.matching(plan.target, *plan.options).size() < need) {
     // Gossip may not have brought the newest provider yet. An unreachable member must not use up the time.
     const DurationNs patience = std::clamp<DurationNs>((cx.deadline() - cx.now()) / 4, 1, kCatalogWaitTime);
-    (void)co_await rt::timeout(cx, patience, [this](rt::Cx& task) { return mesh_.sync(task); });
+    unconfirmed = !co_await rt::timeout(cx, patience, [this](rt::Cx& task) { return mesh_.sync(task); });
   }
+  unconfirmed |= reaches_no_member(context_.peers);
   while (true) {
     std::vector<NodeId> providers = directory_.matching(plan.target, *plan.options);
     if (providers.size() >= std::max<size_t>(need, 1)) co_return providers;

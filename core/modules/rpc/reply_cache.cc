@@ -2,11 +2,14 @@
 
 #include "core/base/assert.h"
 #include "core/base/buggify.h"
+#include "core/base/limit_settings.h"
+#include "core/base/loss.h"
 
 namespace aspen::rpc {
 
 size_t ReplyCache::capacity() {
-  return lab_limit("rpc-reply-cache", kReplyCacheBytesMax, 3 * kPartOverheadBytes);
+  const size_t bytes = limit_setting(LimitSetting::replies_mib, kReplyCacheBytesMax >> 20) << 20;
+  return lab_limit("rpc-reply-cache", bytes, 3 * kPartOverheadBytes);
 }
 
 Hash ReplyCache::fingerprint(const NodeId& caller, const frame::Call& call) {
@@ -34,6 +37,13 @@ void ReplyCache::insert(const Hash& fingerprint, Share share, const BodyView& re
   if (!replies_.try_emplace(fingerprint, Body{Bytes(reply.data), reply.encoding}).second) return;
   expiries_[share].emplace_back(now + kReplyCacheTime, fingerprint);
   cost_.add(share, part_cost(reply.data));
+  if (cost_.total() > capacity() && now >= report_after_) {
+    report_after_ = now + 10 * kReplyCacheTime;
+    report_loss(
+        "the kept replies of idempotent calls exceed {} MiB, so a repeat of an older call runs again; raise "
+        "replies_mib in ASPEN_LIMITS",
+        capacity() >> 20);
+  }
   while (cost_.total() > capacity()) drop_oldest(cost_.largest());
 }
 

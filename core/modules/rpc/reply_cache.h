@@ -32,6 +32,7 @@ class ReplyCache {
   std::map<Hash, Body> replies_;
   std::map<Share, std::deque<std::pair<TimeNs, Hash>>> expiries_;
   ShareCounts cost_;
+  TimeNs report_after_ = 0;
 };
 
 }  // namespace aspen::rpc

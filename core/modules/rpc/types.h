@@ -70,6 +70,7 @@ struct ProviderReply {
   bool maybe_applied = false;
   bool retryable = false;
   uint32_t application_status = 0;
+  bool maybe_incomplete = false;  // of the list: the members did not confirm the providers
 };
 
 struct ServeOptions {

@@ -3,6 +3,7 @@
 #include "core/module/belongings.h"
 #include "core/module/exchange.h"
 #include "core/module/tasks.h"
+#include "core/modules/daemon/actors/actor_partition.h"
 #include "core/modules/fleet/fleet.h"
 #include "core/modules/fleet/operator.h"
 #include "core/modules/stores/backup.h"
@@ -22,7 +23,7 @@ std::unexpected<Error> no_such_store(const std::string& name) {
             fmt::format("there is no {}; create it with `aspen store create`", title(name))));
 }
 
-class StoresModule final : public Stores, public module::Belongings {
+class StoresModule final : public Stores, public module::Belongings, public daemon::ActorStores {
  public:
   StoresModule(const module::Context& context, module::Host& node) : ground_{context, node} {}
 
@@ -81,6 +82,13 @@ class StoresModule final : public Stores, public module::Belongings {
   rt::Task<Result<std::vector<module::Belonging>>> made_by(rt::Cx& cx, std::string ticket_id,
                                                            size_t count_max) override {
     return belongings_in_stores(cx, *this, std::move(ticket_id), count_max);
+  }
+  rt::Task<Result<>> use_store(rt::Cx& cx, std::string store, daemon::ActorStores::Use use) override {
+    return visit_store(
+        cx, *this, std::move(store),
+        [use = std::move(use)](rt::Cx& task, const std::string&, const node::StoreClient& client) {
+          return use(task, *client.modules);
+        });
   }
 
  private:

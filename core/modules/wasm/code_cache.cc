@@ -11,6 +11,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/log.h"
+#include "core/base/paths.h"
 #include "core/modules/wasm/limits.h"
 
 namespace aspen::wasm {
@@ -42,7 +43,7 @@ CodeCache::CodeCache(std::string directory) {
   struct stat status = {};
   if (::stat(directory.c_str(), &status) == 0 && S_ISDIR(status.st_mode) && status.st_uid == ::geteuid() &&
       (status.st_mode & (S_IWGRP | S_IWOTH)) == 0) {
-    directory_ = std::move(directory);
+    directory_ = resolve_path(directory);
     return;
   }
   log(LogLevel::warn,

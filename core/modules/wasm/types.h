@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "core/base/bytes.h"
+#include "core/base/paths.h"
 #include "core/modules/wasm/limits.h"
 
 namespace aspen::wasm {
@@ -23,6 +24,7 @@ struct HostOptions {
   std::vector<std::string> directories = {};
   std::string cache = {};
   DurationNs compile_time_limit = 0;
+  std::string base = working_directory();  // of relative paths; read on the caller's thread
 };
 
 struct RunOptions {

@@ -153,6 +153,9 @@ class WasmModule final : public Wasm {
   rt::Task<Result<uint64_t>> host(rt::Cx& cx, HostOptions options) override {
     ASPEN_CO_TRY(Grant ceiling, check_host(options));
     ASPEN_CO_TRY(std::vector<Directory> directories, parse_directories(options.directories));
+    for (Directory& directory : directories) directory.path = resolve_path(directory.path, options.base);
+    if (options.library.contains('/')) options.library = resolve_path(options.library, options.base);
+    if (options.cache != "off") options.cache = resolve_path(options.cache, options.base);
     if (!machine_) machine_.emplace(*loop_, context_.background);
     const auto made = std::make_shared<Host>(context_, modules_, store_, *machine_, options,
                                              std::move(ceiling), std::move(directories));

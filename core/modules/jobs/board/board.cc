@@ -7,6 +7,8 @@
 #include "core/kv_service/named_store.h"
 #include "core/module/access.h"
 #include "core/module/object_name.h"
+#include "core/module/steps/limits.h"
+#include "core/modules/queue/retry_time.h"
 #include "core/rt/backoff.h"
 
 namespace aspen::coord::board {
@@ -75,7 +77,11 @@ Result<> Board::save() {
   object_.set_due(state_.unserved || overfull ? object_.now() : (due == kNever ? 0 : due));
   // Ids are never used twice, so the state of a kind that had a job stays.
   const bool had_job = state_.last_id % node::kNamedRevisionsApart > 0;
-  const bool needed = had_job || state_.workers > 0 || state_.schedules > 0 || state_.paused();
+  bool needed = had_job || state_.workers > 0 || state_.schedules > 0 || state_.paused();
+  if (!needed) {
+    ASPEN_TRY(const std::optional<Bytes> settings, object_.get(key(Table::configured)));
+    needed = settings.has_value();
+  }
   object_.state() = needed ? codec::encode(state_) : Bytes();
   return {};
 }
@@ -152,7 +158,8 @@ Result<> Board::check_space(const Policy& policy, size_t count) {
     jobs += lane.jobs;
     if (!lane.ordered()) ++lanes;
   }
-  if (jobs + count > kUnfinishedJobsMax || state_.unfinished_bytes >= kUnfinishedBytesMax) {
+  if (jobs + count > grown_limit(kUnfinishedJobsMax, object_.capacity(), kStoredJobBytes) ||
+      state_.unfinished_bytes >= grown_limit(kUnfinishedBytesMax, object_.capacity())) {
     return fail(Code::LIMIT_EXCEEDED,
                 "job kind {} is full: it has {} unfinished jobs with {} bytes; add workers or cancel jobs",
                 kind_, jobs, state_.unfinished_bytes);
@@ -176,8 +183,8 @@ Result<Outcome> Board::add_jobs(const Submit& submit, WallNs tick) {
     if (submit.payloads.size() > 1)
       return Outcome{
           Error(Code::INVALID_ARGUMENT, "a deduplication id names one job; submit them one by one")};
-    ASPEN_TRY(const auto seen, object_.get(key(Table::dedup, submit.dedup_id)));
-    if (seen) return Outcome{.first_id = from_sortable(*seen)};
+    ASPEN_TRY(const uint64_t seen, find_duplicate(submit.dedup_id));
+    if (seen != 0) return Outcome{.first_id = seen};
     ASPEN_TRY(const std::optional<Object::Space> space, object_.space());
     if (const Result<> fits = check_id_space(submit.dedup_id, space); !fits) return Outcome{fits.error()};
   }
@@ -284,7 +291,7 @@ Result<> Board::resume(JobRow& job) {
     ASPEN_CHECK(erase_author(row));
     return enqueue(job, job.not_before);
   }
-  job.error = "the ticket that submitted it was revoked";
+  job.error = kRevokedCause;
   ASPEN_CHECK(set_timer(job, 0));
   return end(job, Status::cancelled);
 }
@@ -294,6 +301,11 @@ Result<> Board::fail_attempt(JobRow& job, const std::string& error, bool retries
   if (job.cancelling && !job.compensating) return give_up(job);
   ASPEN_CHECK(add_failure(job, error, trace));
   if (!job.compensating) job.error = error;
+  if (!job.policy.states_attempts()) {
+    ASPEN_TRY(const Configure settings, configured());
+    job.policy.attempts_max =
+        std::max(kAttemptsDefault, attempts_within(settings.retry_for, job.policy.backoff, kBackoffMax));
+  }
   if (++job.failures < job.policy.attempts_max && retries)
     return enqueue(job, object_.now() + (backs_off ? backoff_after(job) : 0));
   if (!job.compensating) return give_up(job);

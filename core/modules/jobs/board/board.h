@@ -63,6 +63,7 @@ class Board {
   Result<Outcome> run(const Retry& retry);
   Result<Outcome> run(const Pause& pause);
   Result<Outcome> run(const Purge& request);
+  Result<Outcome> run(const Configure& given);
 
   // In flows.cc.
   Result<Outcome> run(const Signal& signal);
@@ -75,6 +76,7 @@ class Board {
 
   // In schedules.cc.
   Result<Outcome> run(const SetSchedule& plan);
+  Result<Outcome> run(const SetSerialSchedule& serial);
   Result<Outcome> run(const RemoveSchedule& remove);
 
  private:
@@ -125,6 +127,11 @@ class Board {
 
   // In retention.cc.
   bool keeps_by_space() const;
+  bool keeps_work() const;
+  // The job that has the deduplication id, or 0.
+  Result<uint64_t> find_duplicate(const std::string& dedup_id);
+  // Moves the job's place among those that a lack of space deletes.
+  Result<> move_age(const JobRow& job, WallNs time);
   Result<> start_keeping(JobRow& job);
   // False if what expires next is a whole job, or finished later.
   Result<bool> purge_first_remains(WallNs finished_by);
@@ -156,6 +163,7 @@ class Board {
 
   // In management.cc. Empty if nothing prevents the retry.
   Result<std::string> find_obstacle(const JobRow& job);
+  Result<Configure> configured();
 
   // In authors.cc. `row` is the key of a job or a schedule.
   Result<> record_author(const Bytes& row);
@@ -230,6 +238,7 @@ class Board {
   // In schedules.cc.
   Result<> set_tick(ScheduleRow& schedule, WallNs time);
   Result<> fire_schedule(const std::string& name);
+  Result<bool> would_overlap(const ScheduleRow& schedule);
 
   Object& object_;
   const std::string kind_;

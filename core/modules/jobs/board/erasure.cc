@@ -66,6 +66,7 @@ Result<> Board::erase_jobs() {
 Result<bool> Board::erase() {
   ASPEN_CHECK(erase_schedules());
   ASPEN_CHECK(erase_jobs());
+  if (keeps_work()) ASPEN_CHECK(object_.erase(key(Table::configured)));
   ASPEN_CHECK(save());
   if (state_.schedules > 0 || state_.expiries.size > 0 ||
       std::ranges::any_of(state_.counts, [](uint64_t jobs) { return jobs > 0; }))

@@ -11,6 +11,7 @@ inline constexpr uint32_t kAttemptsDefault = 3;
 inline constexpr DurationNs kBackoffDefault = kSecond;
 inline constexpr DurationNs kBackoffMax = 300 * kSecond;  // where the doubling stops
 inline constexpr DurationNs kRetentionDefault = kSecond * 3600 * 24;
+inline constexpr DurationNs kFailedRetentionDefault = 14 * kRetentionDefault;
 
 // Beyond these, INVALID_ARGUMENT or LIMIT_EXCEEDED.
 inline constexpr size_t kPayloadBytesMax = 1U << 20;  // also of a batch, and of a step's value
@@ -31,9 +32,10 @@ inline constexpr size_t kRunValuesMax = 100;             // that a workflow publ
 inline constexpr size_t kValueNoteBytesMax = 64U << 10;  // that a binding stores with a step's value
 inline constexpr size_t kWaitsShownMax = 64;             // of a workflow; with more, any mail wakes it
 
-// Per kind.
+// Per kind. The first two grow with the capacity (grown_limit), for which a job counts as the third.
 inline constexpr uint64_t kUnfinishedJobsMax = 10'000'000;
 inline constexpr uint64_t kUnfinishedBytesMax = uint64_t{2} << 30;  // of payloads
+inline constexpr uint64_t kStoredJobBytes = 512;                    // beside its data
 inline constexpr size_t kLanesMax = 256;           // combinations of priority and tags among unfinished jobs
 inline constexpr size_t kClaimsPerKindMax = 8192;  // a worker has up to two
 inline constexpr uint64_t kSchedulesMax = 1000;

@@ -1,4 +1,4 @@
-// What an operator does to a kind and its finished jobs: retry, pause and purge.
+// What an operator does to a kind and its finished jobs: retry, pause, configure and purge.
 #include "core/modules/jobs/board/board.h"
 
 namespace aspen::coord::board {
@@ -78,6 +78,19 @@ Result<Outcome> Board::run(const Pause& pause) {
   state_.set_paused(pause.paused);
   state_.unserved = true;
   return Outcome{.changed = changed};
+}
+
+Result<Configure> Board::configured() {
+  ASPEN_TRY(const std::optional<Configure> stored, read<Configure>(key(Table::configured)));
+  return stored.value_or(Configure{});
+}
+
+Result<Outcome> Board::run(const Configure& given) {
+  ASPEN_TRY(Configure stored, configured());
+  if (given.retry_for != 0) stored.retry_for = given.retry_for;
+  if (given.failed_retention != 0) stored.failed_retention = given.failed_retention;
+  ASPEN_CHECK(object_.put(key(Table::configured), codec::encode(stored)));
+  return Outcome();
 }
 
 Result<Outcome> Board::run(const Purge& request) {

@@ -18,6 +18,11 @@ size_t bytes_of(const std::vector<Bytes>& all) {
   return bytes;
 }
 
+const SetSchedule* schedule_in(const Operation& operation) {
+  const auto* serial = std::get_if<SetSerialSchedule>(&operation);
+  return serial != nullptr ? &serial->plan : std::get_if<SetSchedule>(&operation);
+}
+
 }  // namespace
 
 Result<JobRef> JobRef::parse(std::string_view text) {
@@ -111,7 +116,7 @@ bool Weight::add(const Operation& operation) {
     bytes += record->value.data.size();
   } else if (const auto* finish = std::get_if<Finish>(&operation)) {
     bytes += finish->result.data.size();
-  } else if (const auto* schedule = std::get_if<SetSchedule>(&operation)) {
+  } else if (const SetSchedule* schedule = schedule_in(operation)) {
     rows += schedule->cron.zone.size();  // stands for their bytes
     bytes += schedule->payload.data.size();
   } else if (const auto* signal = std::get_if<Signal>(&operation)) {
@@ -138,13 +143,12 @@ bool is_producer(const Operation& operation) {
     });
   }
   if (std::holds_alternative<Signal>(operation) || std::holds_alternative<Spawn>(operation)) return true;
-  return std::holds_alternative<Submit>(operation) || std::holds_alternative<SetSchedule>(operation);
+  return std::holds_alternative<Submit>(operation) || schedule_in(operation) != nullptr;
 }
 
 bool starts_later(const Operation& operation) {
   const auto* submit = std::get_if<Submit>(&operation);
-  return submit != nullptr ? submit->delay > 0 || !submit->after.empty()
-                           : std::holds_alternative<SetSchedule>(operation);
+  return submit != nullptr ? submit->delay > 0 || !submit->after.empty() : schedule_in(operation) != nullptr;
 }
 
 bool is_recent(const Operation& operation) {

@@ -159,6 +159,26 @@ struct SetSchedule {
   }
 };
 
+// Sets a schedule that skips its ticks while its last job is unfinished.
+struct SetSerialSchedule {
+  static constexpr uint64_t kKind = 18;
+  SetSchedule plan = {};
+
+  static void fields(auto& self, auto& field) { SetSchedule::fields(self.plan, field); }
+};
+
+// The kind's settings. 0 leaves one unchanged.
+struct Configure {
+  static constexpr uint64_t kKind = 17;
+  DurationNs retry_for = 0;
+  DurationNs failed_retention = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("retry_for", self.retry_for, kDurationBounds);
+    field("failed_retention", self.failed_retention, kDurationBounds);
+  }
+};
+
 struct RemoveSchedule {
   static constexpr uint64_t kKind = 9;
   std::string name = {};
@@ -267,8 +287,9 @@ struct Continued {
 // From cluster version 4, what the result of a Finish with Ending::sleep may hold. Parked needs version 5.
 using Suspension = std::variant<Awaiting, Diverged, Continued, Parked>;
 
-using Operation = std::variant<Submit, Take, Withdraw, Report, Record, Finish, Cancel, SetSchedule,
-                               RemoveSchedule, Retry, Pause, Purge, Signal, Receive, Spawn, Advance, Accuse>;
+using Operation =
+    std::variant<Submit, Take, Withdraw, Report, Record, Finish, Cancel, SetSchedule, RemoveSchedule, Retry,
+                 Pause, Purge, Signal, Receive, Spawn, Advance, Accuse, Configure, SetSerialSchedule>;
 
 struct Batch {
   static constexpr uint64_t kKind = 10;

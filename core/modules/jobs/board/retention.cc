@@ -2,6 +2,8 @@
 //
 // A kind keeps at most twice what is still free of three quarters of the capacity. So one kind gets half of
 // the capacity, several share it, and a quarter is left for work that has not finished.
+//
+// A failed job is kept for longer: its retention begins later. It also yields its space last.
 #include "core/modules/jobs/board/retention.h"
 
 #include "core/base/assert.h"
@@ -11,11 +13,11 @@
 namespace aspen::coord::board {
 namespace {
 
-constexpr uint64_t kStoredJobBytes = 512;  // beside its data
-constexpr uint64_t kStoredIdBytes = 180;   // beside two copies of the id
+constexpr uint64_t kStoredIdBytes = 180;  // beside two copies of the id
 constexpr uint64_t kIdBytesPerKeptByte = 3;
 constexpr uint64_t kAssuredPart = 64;  // of the capacity, which a kind may keep until 90% are used
 constexpr DurationNs kAssuredTime = 10 * kSecond;  // for which that part stays even then
+constexpr uint64_t kFailedPart = 4;  // of what a kind keeps, within which failed jobs are not deleted early
 constexpr DurationNs kPutOffTime = 60 * kSecond;
 constexpr size_t kPurgedBytesMax = 8U << 20;  // in one entry
 
@@ -30,6 +32,11 @@ uint64_t kept_size(const JobRow& job) {
 
 Bytes kept_row(const JobRow& job) {
   return codec::encode(KeptRow{job.not_before, job.policy.retention, job.dedup_id, job.blob});
+}
+
+bool is_spared(const JobRow& job, const State& state) {
+  return job.needs_operator() && !job.deleting() &&
+         state.count(job.status) * kept_size(job) < state.kept_bytes / kFailedPart;
 }
 
 bool is_nearly_full(const Object::Space& space) {
@@ -69,6 +76,23 @@ bool Board::keeps_by_space() const {
   return object_.cluster_version() >= kv::kClusterVersionAgeing;
 }
 
+bool Board::keeps_work() const {
+  return object_.cluster_version() >= kv::kClusterVersionKeptWork;
+}
+
+Result<uint64_t> Board::find_duplicate(const std::string& dedup_id) {
+  ASPEN_TRY(const std::optional<Bytes> seen, object_.get(key(Table::dedup, dedup_id)));
+  const uint64_t id = seen ? from_sortable(*seen) : 0;
+  if (id == 0 || !keeps_work() || state_.count(Status::failed) + state_.count(Status::cancelled) == 0)
+    return id;
+  ASPEN_TRY(std::optional<JobRow> job, find(id));
+  if (!job || !job->outlasts_retention(object_.now())) return id;
+  job->dedup_id.clear();
+  ASPEN_CHECK(store(*job));
+  ASPEN_CHECK(object_.erase(key(Table::dedup, dedup_id)));
+  return uint64_t{0};
+}
+
 Result<> Board::start_keeping(JobRow& job) {
   state_.kept_bytes += kept_size(job);
   if (keeps_details()) job.not_before = object_.now();
@@ -77,7 +101,18 @@ Result<> Board::start_keeping(JobRow& job) {
     ASPEN_CHECK(object_.put(key(Table::age, age), {}));
     if (!job.blob.empty()) ASPEN_CHECK(object_.put(key(Table::blob, age), kept_row(job)));
   }
-  return push(state_.expiries, Table::expiry, expiry_from(object_.now(), job));
+  if (!keeps_work() || !job.needs_operator() || ASPEN_MUTANT("job-failures-expire-early"))
+    return push(state_.expiries, Table::expiry, expiry_from(object_.now(), job));
+  if (job.is_revoked()) ASPEN_CHECK(object_.put(key(Table::revoked, sortable(job.id)), {}));
+  ASPEN_TRY(const Configure settings, configured());
+  const DurationNs usual = job.policy.states_retention() ? 0 : kFailedRetentionDefault;
+  DurationNs kept = settings.failed_retention != 0 ? settings.failed_retention : usual;
+  if (job.is_revoked()) kept = std::max(kept, kFailedRetentionDefault);  // it has never run
+  if (kept > job.policy.retention) {
+    ASPEN_CHECK(move_age(job, object_.now()));
+    job.not_before += kept - job.policy.retention;
+  }
+  return push(state_.expiries, Table::expiry, expiry_from(job.not_before, job));
 }
 
 // An earlier release did not note when the retention began: with the job's end, or with a tick soon after.
@@ -113,17 +148,21 @@ Result<bool> Board::settle_reader(const JobRow& job, bool early) {
     ASPEN_CHECK(object_.erase(first[0].key));
     return true;
   }
-  const Bytes later = timed(object_.now() + kPutOffTime, job.id);
+  ASPEN_CHECK(move_age(job, object_.now() + kPutOffTime));
+  return true;
+}
+
+Result<> Board::move_age(const JobRow& job, WallNs time) {
   ASPEN_TRY(const Bytes age, age_key(job));
   ASPEN_CHECK(object_.erase(age));
-  ASPEN_CHECK(object_.put(key(Table::age, later), {}));
-  ASPEN_CHECK(object_.put(key(Table::put_off, sortable(job.id)), later));
-  return true;
+  ASPEN_CHECK(object_.put(key(Table::age, timed(time, job.id)), {}));
+  return object_.put(key(Table::put_off, sortable(job.id)), timed(time, job.id));
 }
 
 Result<> Board::stop_keeping(const JobRow& job, const Bytes& expiry) {
   ASPEN_TEST_ASSERT(state_.kept_bytes >= kept_size(job));
   state_.kept_bytes -= kept_size(job);
+  if (keeps_work() && job.is_revoked()) ASPEN_CHECK(object_.erase(key(Table::revoked, sortable(job.id))));
   if (keeps_by_space()) {
     ASPEN_TRY(const Bytes age, age_key(job));
     ASPEN_CHECK(object_.erase(age));
@@ -166,8 +205,11 @@ Result<> Board::purge(const Bytes& expiry, bool early) {
     return job.blob.empty() || !keeps_by_space()
                ? Result<>()
                : object_.erase(key(Table::blob, timed(job.not_before, job.id)));
+  const bool was_extended = keeps_work() && job.needs_operator() && job.blob.empty();
+  if (was_extended) job.not_before = job.finished;  // its id has only the ordinary retention
   if (!job.dedup_id.empty() || !job.blob.empty())
-    ASPEN_CHECK(push(state_.expiries, Table::expiry, expiry, kept_row(job)));
+    ASPEN_CHECK(push(state_.expiries, Table::expiry, was_extended ? expiry_from(job.finished, job) : expiry,
+                     kept_row(job)));
   if (state_.expiries.size == 0) return {};
   return object_.put(key(Table::cut), codec::encode(CutRow{object_.now() - job.finished,
                                                            static_cast<WallNs>(from_sortable(expiry))}));
@@ -215,6 +257,8 @@ Result<> Board::purge_oldest() {
     ASPEN_TRY(const std::optional<Bytes> age, object_.get(place));
     if (table == Table::job && (age || !job.ended()) && !ASPEN_MUTANT("job-first-submitted-goes-first"))
       continue;
+    if (table == Table::age && keeps_work() && is_spared(job, state_))
+      return move_age(job, object_.now() + kPutOffTime);
     ASPEN_TRY(const std::optional<Bytes> expiry, find_expiry(job));
     if (expiry) return purge(*expiry, true);
   }

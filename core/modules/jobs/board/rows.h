@@ -11,26 +11,29 @@
 namespace aspen::coord::board {
 
 enum class Table : char {
-  age = 'a',        // when its retention began, id: empty
-  blob = 'b',       // the same, of a job whose result is a blob: KeptRow
-  cut = 'c',        // the CutRow
-  dependent = 'd',  // id, number: the JobRef that waits for the job
-  expiry = 'e',     // time, id: empty, or a KeptRow if the job was deleted early
-  failure = 'f',    // id, the attempt modulo kFailuresMax: FailureRow
-  put_off = 'g',    // id: its key in `age`, if that was moved because its result is needed
-  history = 'h',    // id, a step's key: HistoryRow (flow_rows.h)
-  input = 'i',      // id: InputRow
-  job = 'j',        // id: JobRow
-  dedup = 'k',      // deduplication id: id
-  log = 'l',        // id, number: LogRow
-  needed = 'n',     // id, a job's name: the JobRef that may read the result until it has ended
-  payload = 'p',    // id: the bytes
-  ready = 'r',      // lane, position: id, and from cluster version 5 the time
-  step = 's',       // id, key: StepRow
-  timer = 't',      // time, id, and for id 0 the name of a schedule: empty
-  diverged = 'u',   // id of a paused workflow: empty
-  flow = 'w',       // id, and what flow_rows.h lists
-  erased = 'x',     // the State that an erased kind continues from, so that no id or token is used twice
+  age = 'a',         // when its retention began, id: empty
+  blob = 'b',        // the same, of a job whose result is a blob: KeptRow
+  cut = 'c',         // the CutRow
+  dependent = 'd',   // id, number: the JobRef that waits for the job
+  expiry = 'e',      // time, id: empty, or a KeptRow if the job was deleted early
+  failure = 'f',     // id, the attempt modulo kFailuresMax: FailureRow
+  put_off = 'g',     // id: its key in `age`, if that is not at JobRow::not_before
+  history = 'h',     // id, a step's key: HistoryRow (flow_rows.h)
+  input = 'i',       // id: InputRow
+  job = 'j',         // id: JobRow
+  dedup = 'k',       // deduplication id: id
+  log = 'l',         // id, number: LogRow
+  configured = 'm',  // the Configure
+  needed = 'n',      // id, a job's name: the JobRef that may read the result until it has ended
+  serial = 'o',      // name of a schedule whose jobs do not overlap: empty
+  payload = 'p',     // id: the bytes
+  ready = 'r',       // lane, position: id, and from cluster version 5 the time
+  step = 's',        // id, key: StepRow
+  timer = 't',       // time, id, and for id 0 the name of a schedule: empty
+  diverged = 'u',    // id of a paused workflow: empty
+  revoked = 'v',     // id of a job that a revocation has cancelled: empty
+  flow = 'w',        // id, and what flow_rows.h lists
+  erased = 'x',      // the State that an erased kind continues from, so that no id or token is used twice
 };
 
 Bytes row_key(std::string_view kind, Table table, BytesView rest = {});
@@ -45,6 +48,7 @@ inline constexpr size_t kStatusCount = std::size(kStatusNames);
 inline constexpr std::string_view kCompensationCause = "; it began because: ";
 // Before the last part of such an error, which names the steps whose effects may remain.
 inline constexpr std::string_view kCaveatMark = "; not compensated: ";
+inline constexpr std::string_view kRevokedCause = "the ticket that submitted it was revoked";
 inline constexpr uint64_t kExtraRowBytes = 128;  // what a row adds to JobRow::extra_bytes, beside its value
 
 struct JobRow {
@@ -60,7 +64,7 @@ struct JobRow {
   WallNs started = 0;
   WallNs finished = 0;
   WallNs tick = 0;
-  WallNs not_before = 0;  // of an ended job, from cluster version 4: when its retention began
+  WallNs not_before = 0;  // of an ended job, from cluster version 4: when its retention begins
   WallNs timer = 0;       // ends a delay or an attempt, or notifies dependents; 0: none
   uint64_t position = 0;  // in its lane, while it is ready
   uint32_t attempt = 0;
@@ -83,6 +87,13 @@ struct JobRow {
   std::string blob = {};
 
   bool ended() const { return status >= Status::succeeded; }
+  bool is_revoked() const { return status == Status::cancelled && error == kRevokedCause; }
+  // Nobody has wanted this end, so the job is kept for an operator.
+  bool needs_operator() const { return status == Status::failed || is_revoked(); }
+  // It is retained only for that operator, and has given up its deduplication id.
+  bool outlasts_retention(WallNs now) const {
+    return needs_operator() && not_before > finished + kSecond && now >= finished + policy.retention;
+  }
   // Some of its steps are gone. An ended job has no other use for a position.
   bool deleting() const { return ended() && position != 0; }
   static void fields(auto& self, auto& field) {

@@ -40,10 +40,17 @@ Result<Outcome> Board::run(const SetSchedule& plan) {
   schedule.plan = plan;
   const bool stopped = author_ && schedule.next == 0;
   ASPEN_CHECK(record_author(row));
+  if (keeps_work()) ASPEN_CHECK(object_.erase(key(Table::serial, plan.name)));
   if (!same || stopped || (plan.every == 0 && schedule.next > object_.now()))
     ASPEN_CHECK(set_tick(schedule, tick_after(plan, object_.now(), object_.now())));
   ASPEN_CHECK(object_.put(row, codec::encode(schedule)));
   return Outcome();
+}
+
+Result<Outcome> Board::run(const SetSerialSchedule& serial) {
+  ASPEN_TRY(Outcome outcome, run(serial.plan));
+  if (!outcome.refusal) ASPEN_CHECK(object_.put(key(Table::serial, serial.plan.name), {}));
+  return outcome;
 }
 
 Result<Outcome> Board::run(const RemoveSchedule& remove) {
@@ -55,7 +62,15 @@ Result<Outcome> Board::run(const RemoveSchedule& remove) {
   ASPEN_CHECK(set_tick(*schedule, 0));
   ASPEN_CHECK(object_.erase(row));
   ASPEN_CHECK(erase_author(row));
+  if (keeps_work()) ASPEN_CHECK(object_.erase(key(Table::serial, remove.name)));
   return Outcome();
+}
+
+Result<bool> Board::would_overlap(const ScheduleRow& schedule) {
+  ASPEN_TRY(const std::optional<Bytes> serial, object_.get(key(Table::serial, schedule.plan.name)));
+  if (!serial || ASPEN_MUTANT("job-serial-ticks-overlap")) return false;
+  ASPEN_TRY(const std::optional<JobRow> last, find(schedule.last_job));
+  return last && !last->ended();
 }
 
 Result<> Board::fire_schedule(const std::string& name) {
@@ -71,9 +86,10 @@ Result<> Board::fire_schedule(const std::string& name) {
     ASPEN_CHECK(set_tick(*schedule, 0));
     return object_.put(row, codec::encode(*schedule));
   }
+  ASPEN_TRY(const bool overlaps, would_overlap(*schedule));
   if (object_.over_quota()) {
     ++schedule->refused;
-  } else if (plan.missed != Missed::skip || (!overtaken && now - tick <= kTickLateness)) {
+  } else if (!overlaps && (plan.missed != Missed::skip || (!overtaken && now - tick <= kTickLateness))) {
     const Submit submit{{plan.payload.data}, plan.payload.json, plan.policy};
     if (overtaken && ASPEN_MUTANT("job-repeats-missed-tick")) ASPEN_CHECK(add_jobs(submit, tick));
     ASPEN_TRY(const Outcome outcome, add_jobs(submit, tick));

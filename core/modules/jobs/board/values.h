@@ -34,6 +34,10 @@ struct Policy {
   DurationNs timeout = 0;  // of an attempt; 0: none
   DurationNs retention = kRetentionDefault;
 
+  // A kind's settings replace only defaults. Older clients decode a Policy, so it can have no flags for that:
+  // an odd number of nanoseconds marks a default value that a program has stated.
+  bool states_attempts() const { return attempts_max != kAttemptsDefault || backoff % 2 != 0; }
+  bool states_retention() const { return retention != kRetentionDefault; }
   static void fields(auto& self, auto& field) {
     field("rank", self.rank, {.max = 2 * kPriorityMax});
     field("tags", self.tags, kTagBounds);

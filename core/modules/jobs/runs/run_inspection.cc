@@ -48,7 +48,12 @@ rt::Task<Result<std::vector<Submitted>>> Jobs::lookup(rt::Cx& cx, std::string ki
   ASPEN_CO_TRY(const kv::GetReply got,
                co_await context_.store->get(cx, {board::row_key(kind, board::Table::dedup, dedup_id)}));
   std::vector<Submitted> found;
-  if (got.record) found.push_back({board::JobRef{kind, coord::from_sortable(got.record->value)}.to_string()});
+  if (!got.record) co_return found;
+  const Bytes key = board::row_key(kind, board::Table::job, got.record->value);
+  ASPEN_CO_TRY(const kv::GetReply row, co_await context_.store->get(cx, {key}));
+  const auto job = codec::decode<board::JobRow>(row.record.value_or(kv::Record{}).value, "job");
+  if (!job || !job->outlasts_retention(cx.env().wall_now()))
+    found.push_back({board::JobRef{kind, coord::from_sortable(got.record->value)}.to_string()});
   co_return found;
 }
 

@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/buggify.h"
+#include "core/base/mutant.h"
 #include "core/modules/jobs/unordered/replay.h"
 
 namespace aspen::jobs {
@@ -216,6 +217,11 @@ board::Advance RunLog::next_write() {
     if (!advance.changes.empty() && (!weight.fits() || advance.changes.size() == changes_max)) break;
     advance.changes.push_back(change);
   }
+  // A replay takes a recorded command as done. So a child or a signal is stored with its command.
+  const size_t count = advance.changes.size();
+  if (count > 1 && count < unwritten_.size() && unwritten_[count].has_answer() &&
+      !ASPEN_MUTANT("run-command-without-effect"))
+    advance.changes.pop_back();
   in_flight_ = advance.changes.size();
   return advance;
 }

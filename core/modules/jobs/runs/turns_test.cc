@@ -366,5 +366,14 @@ TEST_F(TurnsTest, InheritedStepsAreAnsweredAtOnceAndAnOpenWaitKeepsItsDeadline) 
   EXPECT_EQ(turns_->problem(), "");
 }
 
+TEST_F(TurnsTest, NoWriteEndsBetweenAChildAndItsCommand) {
+  begin();
+  for (int i = 0; i < 12; ++i)
+    issue({.kind = child, .name = "part", .value = {Bytes(board::kPayloadBytesMax, 'x')}});
+  turn();
+  ASSERT_GT(rows_.size(), 1U);
+  for (const board::EntriesRow& row : rows_) EXPECT_EQ(row.entries.back().kind, EntryKind::started);
+}
+
 }  // namespace
 }  // namespace aspen::jobs
