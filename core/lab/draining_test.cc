@@ -127,6 +127,39 @@ TEST_F(Draining, ADrainOrAClosedNodeHandsItemsBackWithTheirAttempts) {
   }
 }
 
+TEST_F(Draining, AHungHandlerLosesItsItemAndItsLateAnswerIsIgnored) {
+  start<Queues>(client(), [](Queues& queues, rt::Cx& cx) -> rt::Task<Result<>> {
+    module::Ordered<coord::queue::Change> put = queues.put("q", std::vector<Bytes>(1), {});
+    ASPEN_CO_CHECK(co_await put(cx));
+    const coord::queue::TakeOptions limited{.attempt_timeout = 5 * kSecond};
+    ASPEN_CO_TRY(const uint64_t worker, co_await queues.work(cx, "q", limited));
+    ASPEN_CO_TRY(const Queues::Items hung, co_await queues.next_items(cx, worker));
+    ASPEN_CO_TRY(const Queues::Items again, co_await queues.next_items(cx, worker));
+    EXPECT_EQ(again.at(0).attempt, 2U);
+    queues.finish(worker, hung.at(0).token);
+    ASPEN_CO_CHECK(co_await cx.sleep(kSecond));
+    ASPEN_CO_TRY(const coord::queue::Info info, co_await queues.info(cx, "q"));
+    EXPECT_EQ(info.in_flight, 1U);
+    co_return Result<>();
+  });
+  finish();
+}
+
+TEST_F(Draining, DoctorNamesAQueueWithoutATaker) {
+  Machine& machine = client();
+  start<Queues>(machine, [&machine](Queues& queues, rt::Cx& cx) -> rt::Task<Result<>> {
+    module::Ordered<coord::queue::Change> put = queues.put("q", std::vector<Bytes>(1), {});
+    ASPEN_CO_CHECK(co_await put(cx));
+    for (const size_t expected : {0U, 1U}) {
+      const std::vector<module::Diagnosis> found = co_await queues.find_problems(cx, kSecond);
+      EXPECT_EQ(found.at(0).problems.size(), expected);
+      machine.host()->jump_wall(700 * kSecond);
+    }
+    co_return Result<>();
+  });
+  finish();
+}
+
 TEST_F(Draining, OnlyTheLossOfAllMembersIsALossOfTheConnection) {
   std::string events;
   Machine& watcher = client();

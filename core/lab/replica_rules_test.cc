@@ -2,6 +2,7 @@
 #include "core/base/log.h"
 #include "core/lab/test_replicas.h"
 #include "core/modules/blob/blobs.h"
+#include "core/modules/daemon/daemons.h"
 #include "core/store/reserve.h"
 
 namespace aspen::lab {
@@ -122,6 +123,72 @@ TEST_P(ReplicaRules, ALostMajorityIsReportedAndRecoveredFromTheSurvivor) {
   EXPECT_TRUE(settles_on({0, 3, 4})) << problems();
   stop(3);
   EXPECT_EQ(read(), written);
+}
+
+// A daemon on member 0 has taken 30 records that the log then loses.
+class LogFollowers : public ReplicaRules {
+ protected:
+  void follow() {
+    stop(3);
+    write(30);
+    host();
+    ASSERT_TRUE(call(0, &daemon::Daemons::spawn, "reader", "d", std::nullopt));
+    ASSERT_TRUE(call(0, &daemon::Daemons::follow, "d", kName, 0, 0));
+    expect_all_records();
+  }
+  void host() {
+    registration = call(0, &daemon::Daemons::register_kind, "reader").value();
+    visit(world, cluster, cluster.member(0), Random(1), kNever, "reader",
+          [this, id = registration](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+            auto& daemons = operations::module_at<daemon::Daemons>(at);
+            for (;;) {
+              ASPEN_CO_TRY(const auto batch, co_await daemons.next_work(cx, id));
+              if (batch.empty()) co_return Result<>();
+              for (const daemon::Work& work : batch) {
+                if (work.kind == daemon::WorkKind::process) taken.push_back(std::stoull(work.data));
+                daemons.answer(id, work.id, "");
+              }
+            }
+          });
+  }
+  void lose_records() {
+    stop(1);
+    stop(2);
+    start(3);
+    for (const size_t i : {1, 2}) ASSERT_EQ(text_of(remove(i, true)), "done");
+    ASSERT_EQ(text_of(recover()), "done");
+    ASSERT_EQ(read().size(), written.size() - 30);
+  }
+  void expect_all_records() {
+    eventually([this] { return taken.size() >= written.size(); });
+    EXPECT_EQ(taken, written);
+  }
+
+  uint64_t registration = 0;
+  operations::Items taken;
+};
+INSTANTIATE_TEST_SUITE_P(Kinds, LogFollowers, testing::Values("log"));
+
+TEST_P(LogFollowers, TakeRecordsAtOffsetsThatAreUsedAgain) {
+  follow();
+  lose_records();
+  for (const size_t count : {1, 50}) {
+    write(count);
+    expect_all_records();
+  }
+}
+
+TEST_P(LogFollowers, NoticeFromACheckpointThatTheLogHasOvertakenThem) {
+  follow();
+  ASSERT_TRUE(run(0, [this](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+    operations::module_at<daemon::Daemons>(at).retire(registration);
+    co_return co_await cx.sleep(2 * kSecond);
+  }));
+  lose_records();
+  write(50);
+  EXPECT_EQ(taken.size(), written.size() - 50);
+  host();
+  expect_all_records();
 }
 
 TEST_P(ReplicaRules, AMajorityThatReturnsAfterTheRecoveryIsIgnored) {

@@ -61,7 +61,7 @@ void write_all(int fd, std::string_view text) {
 [[noreturn]] void child_main(const RunOptions& options, pid_t parent, int fd) {
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != parent) ::_exit(1);  // it ended before we asked to be told
-  if (options.verbose) set_log_sink(print_line, nullptr, LogLevel::debug);
+  set_log_sink(options.verbose ? print_line : nullptr, nullptr, LogLevel::debug);
   Result<RunReport> report = run_scenario(options);
   write_all(fd, report ? full_json(*report) : error_json(report.error()));
   ::_exit(0);

@@ -36,6 +36,7 @@
 #include "core/lab/workloads/lease_load.h"
 #include "core/lab/workloads/lock_load.h"
 #include "core/lab/workloads/mesh_load.h"
+#include "core/lab/workloads/payment_load.h"
 #include "core/lab/workloads/queue_load.h"
 #include "core/lab/workloads/quota_load.h"
 #include "core/lab/workloads/replica_load.h"
@@ -103,6 +104,18 @@ std::unique_ptr<Script> writer(uint64_t client) {
 template <typename L>
 std::unique_ptr<Load> load(World& world, Cluster& cluster) {
   return std::make_unique<L>(world, cluster);
+}
+
+template <typename L>
+Scenario with_hosts(ScenarioInfo info, DurationNs pause_mean = 200 * kMillisecond,
+                    DurationNs every = 200 * kMillisecond) {
+  return {.info = std::move(info),
+          .clients = 1,
+          .cluster = {.client_machines = 2, .clients_fail = true},
+          .pause_mean = pause_mean,
+          .script = writer,
+          .every = every,
+          .load = load<L>};
 }
 
 int value_of(Cluster& cluster, const Bytes& key) {
@@ -409,30 +422,15 @@ const std::vector<Scenario>& table() {
        .pause_mean = kSecond,
        .script = writer,
        .load = load<DaemonMatrix>},
-      {.info = {"daemon-deploy", "changed code is deployed during migrations, drains and crashes"},
-       .clients = 1,
-       .duration = 10 * kSecond,
-       .cluster = {.client_machines = 2, .clients_fail = true},
-       .pause_mean = 500 * kMillisecond,
-       .script = writer,
-       .every = 100 * kMillisecond,
-       .load = load<DeployLoad>},
-      {.info = {"supervision", "supervisors and groups of daemons converge through crashes and drains"},
-       .clients = 1,
-       .duration = 10 * kSecond,
-       .cluster = {.client_machines = 2, .clients_fail = true},
-       .pause_mean = 200 * kMillisecond,
-       .script = writer,
-       .every = 200 * kMillisecond,
-       .load = load<FleetLoad>},
-      {.info = {"scopes", "owners finish, drop and lose their scopes; no job or daemon outlives one"},
-       .clients = 1,
-       .duration = 10 * kSecond,
-       .cluster = {.client_machines = 2, .clients_fail = true},
-       .pause_mean = 200 * kMillisecond,
-       .script = writer,
-       .every = 200 * kMillisecond,
-       .load = load<ScopeLoad>},
+      with_hosts<DeployLoad>(
+          {"daemon-deploy", "changed code is deployed during migrations, drains and crashes"},
+          500 * kMillisecond, 100 * kMillisecond),
+      with_hosts<PaymentLoad>({"daemon-payments", "failed events and outputs are kept, and count once"},
+                              500 * kMillisecond, 100 * kMillisecond),
+      with_hosts<FleetLoad>(
+          {"supervision", "supervisors and groups of daemons converge through crashes and drains"}),
+      with_hosts<ScopeLoad>(
+          {"scopes", "owners finish, drop and lose their scopes; no job or daemon outlives one"}),
       {.info = {"lock", "holders crash, pause and give up; only the current one's writes commit"},
        .clients = 1,
        .duration = 12 * kSecond,

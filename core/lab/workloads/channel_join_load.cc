@@ -40,7 +40,10 @@ bool ChannelProcess::known_to(node::Engine& viewer, uint64_t version) const {
 
 void ChannelJoinLoad::start(Random& random, Role role) {
   const std::vector<Machine*> machines = cluster_.machines();
-  Machine& machine = *machines[random.below(machines.size())];
+  start_at(*machines[random.below(machines.size())], random, role);
+}
+
+void ChannelJoinLoad::start_at(Machine& machine, Random& random, Role role) {
   lab::visit(world_, cluster_, machine, Random(random.next()), kNever, "channel user",
              [this, role](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
                if (at.dead()) co_return Result<>();
@@ -71,7 +74,8 @@ rt::Task<Result<>> ChannelJoinLoad::submit(rt::Cx& cx, Visit at) {
 
 rt::Task<Result<>> ChannelJoinLoad::work(rt::Cx& cx, Visit at) {
   channel::Channels& channels = channels_at(at);
-  const channel::SubscribeOptions options{.group = "workers", .delivery = channel::DeliveryClass::reliable};
+  const channel::SubscribeOptions options{
+      .group = "workers", .delivery = channel::DeliveryClass::reliable, .attempts_max = UINT32_MAX};
   ASPEN_CO_TRY(const uint64_t id, co_await channels.subscribe_with(cx, "jobs", options));
   if (at.dead()) co_return Result<>();
   Member& member =
@@ -87,6 +91,11 @@ rt::Task<Result<>> ChannelJoinLoad::work(rt::Cx& cx, Visit at) {
     ASPEN_CO_CHECK(co_await cx.sleep(at.random.between(0, 200) * kMillisecond));
     if (at.dead()) co_return Result<>();
     if (!finishing_ && at.random.chance(0.05)) break;
+    if (!finishing_ && at.random.chance(0.05)) {
+      ASPEN_CO_CHECK(co_await await_ordered(cx, channels.nack(id, false)));
+      if (at.dead()) co_return Result<>();
+      continue;
+    }
     job.handled = true;
   }
   member.version = 0;
@@ -131,8 +140,8 @@ rt::Task<Result<>> ChannelJoinLoad::consume(rt::Cx& cx, Visit at) {
 
 rt::Task<Result<>> ChannelJoinLoad::publish_retained(rt::Cx& cx, Visit at) {
   channel::Channels& channels = channels_at(at);
-  ASPEN_CO_CHECK(co_await channels.set_policy(cx, "kept", {.retain = kJoinRetain}));
-  while (!at.dead() && retained_ < kJoinMessages) {
+  if (rounds_ == 1) ASPEN_CO_CHECK(co_await channels.set_policy(cx, "kept", {.retain = kJoinRetain}));
+  while (!at.dead() && retained_ < rounds_ * kJoinMessages) {
     ASPEN_CO_CHECK(co_await await_ordered(cx, channels.publish("kept", {std::to_string(retained_)})));
     ++retained_;
     ASPEN_CO_CHECK(co_await cx.sleep(at.random.between(0, 6) * kMillisecond));
@@ -143,7 +152,7 @@ rt::Task<Result<>> ChannelJoinLoad::publish_retained(rt::Cx& cx, Visit at) {
 rt::Task<Result<>> ChannelJoinLoad::join_late(rt::Cx& cx, Visit at) {
   channel::Channels& channels = channels_at(at);
   ASPEN_CO_TRY(const uint64_t id, co_await channels.subscribe_with(cx, "kept", {}));
-  for (uint64_t count = 0, expected = 0; !at.dead() && expected < kJoinMessages; ++count) {
+  for (uint64_t count = 0, expected = 0; !at.dead() && expected < rounds_ * kJoinMessages; ++count) {
     ASPEN_CO_TRY(const auto batch, co_await channels.next(cx, id, 1));
     if (at.dead() || batch.empty()) co_return Result<>();
     const uint64_t value = std::stoull(batch.front().data);
@@ -177,6 +186,54 @@ void ChannelJoinLoad::check_retained() {
   if (!world_.run_until([&] { return joined_ == kLateJoiners; }, kJoinTime))
     world_.violate(kLateJoiner,
                    fmt::format("{} subscribers got the last of {} messages", joined_, retained_));
+}
+
+void ChannelJoinLoad::check_rolling_restart() {
+  size_t keepers = 0;
+  for (size_t i = 0; i < cluster_.size(); ++i) keepers += cluster_.is_data_member(i) ? 0 : 1;
+  if (keepers < 3) return;
+  for (size_t i = 0; i < cluster_.size() && !world_.violation(); ++i) {
+    Machine& machine = cluster_.member(i);
+    machine.stop();
+    world_.run_until([&] { return machine.state() == Machine::State::off; }, kJoinTime);
+    cluster_.restart(i);
+    if (!world_.run_until([&] { return machine.engine() != nullptr; }, kJoinTime)) return;
+  }
+  Random random = world_.random("last joiner");
+  start(random, &ChannelJoinLoad::join_late);
+  if (!world_.run_until([&] { return joined_ > kLateJoiners; }, kJoinTime))
+    world_.violate(kLateJoiner, "the retained messages are gone after a rolling restart");
+}
+
+// The member that late joiners ask is away while a publisher comes and goes.
+void ChannelJoinLoad::check_absent_keeper() {
+  std::map<uint64_t, size_t> keepers;  // by age
+  for (size_t i = 0; i < cluster_.size(); ++i) {
+    node::Engine* engine = cluster_.member(i).engine();
+    if (engine != nullptr && !cluster_.is_data_member(i))
+      keepers.emplace(ChannelProcess::record_of(*engine).version, i);
+  }
+  if (keepers.size() < 3) return;
+  Machine& absent = cluster_.member(keepers.begin()->second);
+  Machine& publisher = cluster_.member(keepers.rbegin()->second);
+  Random random = world_.random("absent keeper");
+  for (const Machine* other : cluster_.machines()) {
+    if (other != &absent) world_.network().partition({absent.address()}, {other->address()});
+  }
+  if (random.chance(0.5)) absent.pause();
+  world_.run_for(random.between(0, 8) * kSecond);
+  ++rounds_;
+  start_at(publisher, random, &ChannelJoinLoad::publish_retained);
+  world_.run_until([&] { return retained_ == rounds_ * kJoinMessages; }, kJoinTime);
+  publisher.stop();
+  world_.run_until([&] { return publisher.state() == Machine::State::off; }, kJoinTime);
+  if (absent.paused()) absent.resume();
+  world_.network().heal();
+  cluster_.restart(keepers.rbegin()->second);
+  world_.run_for(10 * kSecond);
+  start_at(absent, random, &ChannelJoinLoad::join_late);
+  if (!world_.run_until([&] { return joined_ > kLateJoiners; }, kJoinTime))
+    world_.violate(kLateJoiner, "a member that was away serves old retained messages");
 }
 
 }  // namespace aspen::lab

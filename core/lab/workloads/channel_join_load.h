@@ -1,9 +1,9 @@
 // The part of the channel scenario in which subscribers come and go. Oracles:
 //
 // - "queue group": a job reaches a second member only as a redelivery, and each job of a running publisher
-//   is handled although members crash and close.
+//   is handled although members crash, close and nack it.
 // - "late joiner": a consumer gets a snapshot and then every later value once. After the faults, a subscriber
-//   gets the retained messages and then every later one once.
+//   gets the retained messages and then every later one once, also after a rolling restart.
 #pragma once
 
 #include <deque>
@@ -35,6 +35,10 @@ class ChannelJoinLoad {
   void finish_jobs();
   // Requires: the mesh has healed.
   void check_retained();
+  // Requires: check_retained() has passed.
+  void check_rolling_restart();
+  // Likewise. Restarts a member.
+  void check_absent_keeper();
 
  private:
   using Role = rt::Task<Result<>> (ChannelJoinLoad::*)(rt::Cx&, Visit);
@@ -50,6 +54,7 @@ class ChannelJoinLoad {
   };
 
   void start(Random& random, Role role);
+  void start_at(Machine& machine, Random& random, Role role);
   rt::Task<Result<>> submit(rt::Cx& cx, Visit at);
   rt::Task<Result<>> work(rt::Cx& cx, Visit at);
   rt::Task<Result<>> produce(rt::Cx& cx, Visit at);
@@ -63,6 +68,7 @@ class ChannelJoinLoad {
   std::deque<Job> jobs_;
   std::set<uint64_t> producers_;  // by session
   uint64_t retained_ = 0;         // published so far
+  uint64_t rounds_ = 1;           // of retained messages
   size_t joined_ = 0;
   bool finishing_ = false;
 };

@@ -241,6 +241,8 @@ void ChannelLoad::finish() {
     if (machine != &home) world_.network().reset(home.address(), machine->address());
   }
   await_delivery(kChannelLossless);
+  if (world_.seed() % 4 == 0 && !world_.violation()) joiners_.check_rolling_restart();
+  if (world_.seed() % 4 == 1 && !world_.violation()) joiners_.check_absent_keeper();
 }
 
 }  // namespace aspen::lab

@@ -50,6 +50,14 @@ bool repeats_an_event(const Bytes& state) {
                               [&](const auto& entry) { return events.insert(entry.first).second; });
 }
 
+// A seed's table of senders may be too small to tell whether it had the call. Reading again is harmless.
+rt::Task<Result<Bytes>> read_deployed(rt::Cx& cx, Daemons& daemons, std::string name) {
+  for (;;) {
+    Result<Bytes> state = co_await daemons.call(name, "")(cx);
+    if (state || state.error().code != Code::SESSION_EXPIRED) co_return state;
+  }
+}
+
 }  // namespace
 
 void DeployLoad::visit(Random& random) {
@@ -245,7 +253,7 @@ rt::Task<Result<>> DeployLoad::audit(rt::Cx& cx, Visit at) {
     if (const std::string wrong = check_events(name, state); !wrong.empty())
       world_.violate("history keeps its meaning", fmt::format("daemon {}: {}", name, wrong));
     for (const TimeNs give_up = cx.after(kReleaseTrialTime);;) {
-      ASPEN_CO_TRY(const Bytes ledger, co_await daemons.call(ledger_of(name), "")(cx));
+      ASPEN_CO_TRY(const Bytes ledger, co_await read_deployed(cx, daemons, ledger_of(name)));
       const bool goes_on = !ledger.empty() && std::to_string(entries_of(ledger).back().first) == last;
       if (name == kKiosk && accepted_ ? goes_on && !repeats_an_event(ledger) : ledger == state) break;
       if (cx.now() > give_up)

@@ -145,7 +145,7 @@ rt::Task<Result<>> EventLogLoad::act(rt::Cx& cx, Visit at, Log& log) {
 rt::Task<Result<>> EventLogLoad::append(rt::Cx& cx, Visit at, Log& log) {
   eventlog::AppendOptions options;
   if (at.random.chance(0.3)) {
-    options = {.producer = std::to_string(appends_.size()), .sequence = 1};
+    options = {.producer = std::to_string(appends_.size()), .sequence = 1, .changed_resend = "refuse"};
   } else if (!settled_ && at.random.chance(0.2)) {
     options = {.conditional = true, .expected_offset = log.end};
   }
@@ -302,11 +302,6 @@ bool EventLogLoad::audit_all() {
       Result<> audited = co_await audit(cx, at, log);
       // A log in memory may begin anew in the midst of it.
       if (!audited && !at.dead() && log.options.durability == Durability::memory)
-        audited = co_await audit(cx, at, log);
-      // The log may have forgotten this node. That refusal renews its session, so it cannot come twice.
-      const auto sessions = world_.buggified().find("eventlog-sessions");
-      const bool forgets = sessions != world_.buggified().end() && sessions->second > 0;
-      if (!audited && !at.dead() && forgets && audited.error().code == Code::SESSION_EXPIRED)
         audited = co_await audit(cx, at, log);
       *outcome = std::move(audited);
       co_return Result<>();

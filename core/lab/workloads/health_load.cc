@@ -47,7 +47,8 @@ void HealthLoad::expect(Machine& machine, monitor::HealthState state, int attemp
 }
 
 void HealthLoad::finish() {
-  for (Machine* machine : cluster_.machines()) expect(*machine, monitor::HealthState::healthy, 10);
+  // An idle member counts as slow for 10 s after its last slow sync has ended.
+  for (Machine* machine : cluster_.machines()) expect(*machine, monitor::HealthState::healthy, 20);
   world_.run_for(2 * kSecond);  // an earlier loss is over
   Machine* leader = cluster_.leader();
   if (leader == nullptr || cluster_.size() < 2 || world_.violation()) return;

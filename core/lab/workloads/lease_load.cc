@@ -64,15 +64,28 @@ class LeaseLoad::Holder : public std::enable_shared_from_this<Holder> {
     while (!stopping_ && !host.dead()) {
       const DurationNs ttl = random_.between(kTtlMin, kTtlMax);
       const TimeNs called = world_.now();
-      auto granted = co_await engine.router().run(cx, {.kind = kv::Command::Kind::lease_grant, .ttl = ttl});
+      auto granted = co_await grant(cx, engine.router(), ttl);
       if (host.dead()) break;
       if (granted) {
-        book_->promised(granted->result, ttl, called);
-        (void)co_await use(cx, host, engine, granted->result, ttl);
+        book_->promised(*granted, ttl, called);
+        (void)co_await use(cx, host, engine, *granted, ttl);
       }
       ASPEN_CO_CHECK(co_await cx.sleep(kMillisecond + random_.exponential(100 * kMillisecond)));
     }
     co_return Result<>();
+  }
+
+  // Every third one is the lease of a put.
+  rt::Task<Result<kv::LeaseId>> grant(rt::Cx& cx, node::Router& router, DurationNs ttl) {
+    if (++grants_ % 3 != 0) {
+      ASPEN_CO_TRY(const kv::DoneReply done,
+                   co_await router.run(cx, {.kind = kv::Command::Kind::lease_grant, .ttl = ttl}));
+      co_return done.result;
+    }
+    kv::Command put{.ttl = ttl, .expires = true};
+    put.transaction.then = {{.key = fmt::format("lease/{}/put/{}", id_, grants_)}};
+    ASPEN_CO_TRY(const kv::WriteReply reply, co_await router.write(cx, std::move(put)));
+    co_return reply.lease;
   }
 
   rt::Task<Result<>> use(rt::Cx& cx, Host& host, node::Engine& engine, kv::LeaseId lease, DurationNs ttl) {
@@ -157,6 +170,7 @@ class LeaseLoad::Holder : public std::enable_shared_from_this<Holder> {
   std::shared_ptr<LeaseBook> book_;
   std::shared_ptr<Activity> activity_;
   Random random_;
+  uint64_t grants_ = 0;
   uint64_t incarnation_ = 0;
   bool stopping_ = false;
 };

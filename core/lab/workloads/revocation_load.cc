@@ -10,6 +10,7 @@ namespace {
 constexpr const char* kStopsOracle = "revoked work stops";
 constexpr const char* kGoesOnOracle = "other work goes on";
 constexpr uint64_t kTeamMachine = 300;
+constexpr size_t kReplacedTeam = 2;
 constexpr DurationNs kTeamPatience = 5 * kSecond;
 constexpr DurationNs kTeamTimeMax = 60 * kSecond;
 constexpr DurationNs kRevocationSettles = 2 * kSecond;  // as docs/operating/revocation.md promises
@@ -63,7 +64,8 @@ bool RevocationLoad::add_team(Machine& issuer) {
 }
 
 void RevocationLoad::start() {
-  if (!add_team(cluster_.member(0)) || !add_team(teams_.front().machine) || !add_team(cluster_.member(0)))
+  if (!add_team(cluster_.member(0)) || !add_team(teams_.front().machine) || !add_team(cluster_.member(0)) ||
+      !add_team(cluster_.member(0)))
     world_.violate("liveness", "a team cannot set its schedule and hook");
   revoke_at_ = world_.now() + world_.random("revocation").exponential(2 * kSecond);
 }
@@ -88,9 +90,10 @@ void RevocationLoad::act_as_member(Random& random, bool revokes) {
       world_, cluster_, random, "administrator", [this, revokes](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
         if (at.dead()) co_return Result<>();
         if (!revokes) co_return co_await put_key(cx, at, watched_key());
-        ASPEN_CO_TRY(
-            const revocation::Entry entry,
-            co_await at.engine->modules().get<revocation::Revocations>().revoke(cx, teams_.front().ticket));
+        auto& revocations = at.engine->modules().get<revocation::Revocations>();
+        ASPEN_CO_CHECK(co_await revocations.revoke_with(cx, teams_[kReplacedTeam].ticket, true));
+        if (at.dead()) co_return Result<>();
+        ASPEN_CO_TRY(const revocation::Entry entry, co_await revocations.revoke(cx, teams_.front().ticket));
         if (!at.dead()) revoked_ = entry.id;
         co_return Result<>();
       });
@@ -173,10 +176,17 @@ void RevocationLoad::finish() {
   };
   if (!act_until(random, goes_on))
     world_.violate(kGoesOnOracle, fmt::format("{}; not all after {}", describe(teams_.back()), settled_at));
+  const Team& replaced = teams_[kReplacedTeam];
+  const auto is_kept = [&] {
+    last = effects_of(replaced);
+    return std::min(last.tick, last.hook) > settled_at;
+  };
+  if (!act_until(random, is_kept))
+    world_.violate(kGoesOnOracle, fmt::format("{}; its work was to be kept", describe(replaced)));
   for (Team& team : teams_) {
     last = effects_of(team);
-    if (&team != &teams_.back() &&
-        (std::max({last.tick, last.hook, last.delayed}) > revoked_at || last.write > settled_at)) {
+    const bool works = &team != &replaced && std::max({last.tick, last.hook, last.delayed}) > revoked_at;
+    if (&team != &teams_.back() && (works || last.write > settled_at)) {
       world_.violate(kStopsOracle, fmt::format("{}; it was revoked at {}, which had settled at {}",
                                                describe(team), revoked_at, settled_at));
     }

@@ -1,10 +1,12 @@
-// Three teams write keys, keep a schedule and a hook, and submit delayed jobs, while their nodes and the
+// Four teams write keys, keep a schedule and a hook, and submit delayed jobs, while their nodes and the
 // members fail. Meanwhile the first team's ticket is revoked, from which the second team's was made.
+// The third team's is revoked as a replaced one, which keeps its work.
 //
 // Oracles:
 //   "revoked work stops"  no schedule, hook or delayed job of those two starts a job after the revocation,
 //                         and once it has settled their nodes write nothing
-//   "other work goes on"  the third team still writes, and its schedule, hook and delayed jobs still run
+//   "other work goes on"  the last team still writes, and its schedule, hook and delayed jobs still run;
+//                         so do the third team's schedule and hook
 #pragma once
 
 #include <deque>

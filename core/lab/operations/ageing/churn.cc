@@ -28,10 +28,8 @@ constexpr size_t kPayloadBytes = 4U << 10;
 constexpr size_t kLargeBytes = 70U << 10;
 
 rt::Task<Result<>> put_expiring(rt::Cx& cx, node::Router& router, Bytes key, DurationNs ttl) {
-  ASPEN_CO_TRY(
-      const kv::DoneReply lease,
-      co_await router.run(cx, {.kind = kv::Command::Kind::lease_grant, .ttl = ttl, .for_put = true}));
-  ASPEN_CO_CHECK(co_await router.write(cx, {.transaction = {.then = {{.key = key, .lease = lease.result}}}}));
+  ASPEN_CO_CHECK(
+      co_await router.write(cx, {.transaction = {.then = {{.key = key}}}, .ttl = ttl, .expires = true}));
   co_return Result<>();
 }
 
