@@ -56,6 +56,11 @@ if(ASPEN_TESTS)
     add_executable(capi_fork_test tests/fork_test.c)
     target_link_libraries(capi_fork_test PRIVATE aspen aspen_options aspen_default_signals)
     add_test(NAME capi_fork COMMAND capi_fork_test)
+    add_executable(capi_host_test tests/host_test.cpp)
+    target_link_libraries(capi_host_test PRIVATE aspen aspen_options aspen_default_signals GTest::gtest_main)
+    target_compile_options(capi_host_test PRIVATE -O0)
+    set_target_properties(capi_host_test PROPERTIES ENABLE_EXPORTS ON)  # it replaces pthread_create
+    add_test(NAME capi_host COMMAND capi_host_test --gtest_brief=1)
   endif()
 
   add_executable(capi_test ${tests})
@@ -68,7 +73,7 @@ if(ASPEN_TESTS)
 
   # aspen.hpp as its users compile it: C++20, without the engine's precompiled headers.
   add_executable(capi_hpp_test tests/hpp_test.cpp tests/hpp_actor_test.cpp tests/hpp_origin_test.cpp
-    tests/hpp_defaults_test.cpp tests/hpp_workflow_test.cpp)
+    tests/hpp_defaults_test.cpp tests/hpp_host_test.cpp tests/hpp_workflow_test.cpp)
   target_link_libraries(capi_hpp_test PRIVATE aspen aspen_options aspen_default_signals GTest::gtest_main Threads::Threads)
   target_compile_options(capi_hpp_test PRIVATE -pedantic -O0)
   set_target_properties(capi_hpp_test PROPERTIES CXX_STANDARD 20)

@@ -75,7 +75,7 @@ int32_t aspen_backup(aspen_node_t* node, const char* dir, const aspen_backup_opt
       arguments.text_list("omit_stores", copy.omit_stores, copy.omit_stores_count);
   if (arguments.error()) return aspen::capi::refuse(*state, *arguments.error());
   auto id = node->handle->node->backup(
-      {.dir = dir != nullptr ? dir : "",
+      {.dir = aspen::capi::given_path(dir),
        .stream = dir != nullptr ? -1 : copy.stream,
        .stale = copy.consistency == ASPEN_READ_STALE,
        .code = copy.code != nullptr ? copy.code : "",
@@ -100,7 +100,7 @@ int32_t aspen_verify(const char* dir, aspen_cq_t* queue, uint64_t tag, aspen_op_
   state->set_cancel([stop] { *stop = true; });
   aspen::BlockedSignals blocked;
   try {
-    state->hold_thread(std::thread([state, stop, path = std::string(dir)] {
+    state->hold_thread(std::thread([state, stop, path = aspen::capi::given_path(dir)] {
       complete(*state, aspen::node::verify_directory(path, [&stop] { return stop->load(); }));
     }));
   } catch (const std::system_error& e) {

@@ -1,5 +1,6 @@
 // What an operator does to a store: compaction (aspen_kv_compact) and quotas (aspen_quota_*).
 #include "capi/kv_call.h"
+#include "core/base/defaults_gen.h"
 
 using aspen::capi::begin;
 using aspen::capi::OpResult;
@@ -21,7 +22,8 @@ int32_t aspen_kv_compact(aspen_node_t* node, uint64_t revision, const aspen_call
 int32_t aspen_quota_set(aspen_node_t* node, const void* prefix, size_t prefix_size, uint64_t bytes_max,
                         uint64_t keys_max, const aspen_call_options_t* options, aspen_cq_t* queue,
                         uint64_t tag, aspen_op_t** op) {
-  return aspen_quota_set_covering(node, prefix, prefix_size, bytes_max, keys_max, 0, options, queue, tag, op);
+  return aspen_quota_set_covering(node, prefix, prefix_size, bytes_max, keys_max, ASPEN_COVERS_DEFAULT,
+                                  options, queue, tag, op);
 }
 
 int32_t aspen_quota_set_covering(aspen_node_t* node, const void* prefix, size_t prefix_size,
@@ -40,11 +42,15 @@ int32_t aspen_quota_set_covering(aspen_node_t* node, const void* prefix, size_t 
                       .prefix = aspen::capi::copy(prefix, prefix_size),
                       .bytes_max = bytes_max,
                       .keys_max = keys_max,
-                      .covers_all = covers_all != 0};
+                      .covers_all = covers_all != 0 && covers_all != ASPEN_COVERS_DEFAULT,
+                      .keeps_covers = covers_all == ASPEN_COVERS_DEFAULT};
   if (command.covers_all && bytes_max == 0 && keys_max != 0) {
     return aspen::capi::refuse(
         *state, {aspen::Code::INVALID_ARGUMENT, "a quota that covers all data needs a limit of bytes"});
   }
+  if (command.keeps_covers && bytes_max != 0)
+    command.covers_all =
+        std::string_view(node->handle->root.defaults.value(aspen::defaults::kCovers)) == "unchanged";
   return aspen::capi::submit_command(node, std::move(command), call, state);
 }
 

@@ -63,12 +63,14 @@ uint64_t take_revision(aspen_index_scan_options_t& options) {
 
 Result<kv::IndexScanRequest> make_scan(const char* name, const aspen_index_scan_options_t& options) {
   kv::IndexScanRequest scan;
-  for (size_t size : {options.value_size, options.start_size, options.end_size, options.continuation_size}) {
-    if (size > limits::kIndexEntryBytesMax) {
+  for (size_t size : {options.value_size, options.start_size, options.end_size}) {
+    if (size > limits::kIndexValueBytesMax) {
       return fail(Code::LIMIT_EXCEEDED, "a bound of the scan is {} bytes; at most {}", size,
-                  limits::kIndexEntryBytesMax);
+                  limits::kIndexValueBytesMax);
     }
   }
+  if (options.continuation_size > limits::kIndexEntryBytesMax)
+    return fail(Code::LIMIT_EXCEEDED, "the continuation is longer than any that a scan gives");
   scan.index = name;
   scan.limit = static_cast<uint32_t>(std::min<uint64_t>(options.limit, limits::kRangeEntriesMax));
   scan.reverse = options.reverse != 0;

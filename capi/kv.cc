@@ -58,20 +58,32 @@ int32_t aspen_kv_get(aspen_node_t* node, const void* key, size_t key_size,
   return ASPEN_OK;
 }
 
-int32_t aspen_kv_put(aspen_node_t* node, const void* key, size_t key_size, const void* value,
-                     size_t value_size, const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
-                     aspen_op_t** op) {
+static int32_t put_key(aspen_node_t* node, const void* key, size_t key_size, const void* value,
+                       size_t value_size, std::optional<int64_t> ttl_ns, const aspen_call_options_t* options,
+                       aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   if (op != nullptr) *op = nullptr;
   if (!readable(key, key_size) || !readable(value, value_size)) return ASPEN_INVALID_ARGUMENT;
   aspen_call_options_t call;
   auto state = begin(node, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
   if (auto sizes = check_sizes(key_size, value_size); !sizes) return refuse(*state, sizes.error());
-  kv::Command command;
+  kv::Command command{.ttl = ttl_ns.value_or(0), .expires = ttl_ns.has_value()};
   command.transaction.then.push_back(make_put(key, key_size, value, value_size));
   command.transaction.then[0].lease = call.lease;
   command.transaction.then[0].previous = call.previous != 0;
   return submit_write(node, std::move(command), call, state);
+}
+
+int32_t aspen_kv_put(aspen_node_t* node, const void* key, size_t key_size, const void* value,
+                     size_t value_size, const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                     aspen_op_t** op) {
+  return put_key(node, key, key_size, value, value_size, std::nullopt, options, queue, tag, op);
+}
+
+int32_t aspen_kv_put_ttl(aspen_node_t* node, const void* key, size_t key_size, const void* value,
+                         size_t value_size, int64_t ttl_ns, const aspen_call_options_t* options,
+                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  return put_key(node, key, key_size, value, value_size, ttl_ns, options, queue, tag, op);
 }
 
 int32_t aspen_kv_delete(aspen_node_t* node, const void* key, size_t key_size,

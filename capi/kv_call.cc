@@ -279,12 +279,14 @@ int32_t submit_write(aspen_node_t* node, kv::Command command, const aspen_call_o
   if (valid) valid = check_store(*node->handle, command.transaction);
   if (!valid) return refuse(*state, valid.error());
   if (Simulated* simulation = simulated) simulation->will_write(command.transaction);
+  const DurationNs ttl = command.ttl;
   auto id = node->handle->node->write(std::move(command), timeout_or_default(options.timeout_ns),
-                                      [state, keys = std::move(keys)](Result<kv::WriteReply> reply) {
+                                      [state, ttl, keys = std::move(keys)](Result<kv::WriteReply> reply) {
                                         if (!reply) return complete_with_error(*state, reply.error());
                                         OpResult result;
                                         result.revision = reply->revision;
                                         result.succeeded = reply->succeeded;
+                                        if (reply->lease != 0) result.leases = {{reply->lease, ttl, ttl, 1}};
                                         if (!reply->succeeded)
                                           result.failed_condition = reply->failed_compare;
                                         if (reply->current)

@@ -3,6 +3,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include <cmath>
 #include <cstring>
 #include <fstream>
 #include <latch>
@@ -12,13 +13,17 @@
 #include "capi/calls/arguments.h"
 #include "capi/node_handle.h"
 #include "capi/options.h"
+#include "capi/process/exit_flush.h"
 #include "capi/process/plugin_library.h"
 #include "capi/process/simulated.h"
 #include "core/base/defaults_gen.h"
+#include "core/base/limit_settings.h"
 #include "core/base/limits.h"
+#include "core/base/paths.h"
 #include "core/journal/limits.h"
 #include "core/modules/fleet/fleet.h"
 #include "core/modules/stores/stores.h"
+#include "core/node/container.h"
 #include "core/node/forming_protocol.h"
 
 using aspen::Code;
@@ -116,10 +121,13 @@ std::string detect_hardware() {
   const bool confined = sched_getaffinity(0, sizeof cpus, &cpus) == 0;
   const double bytes =
       static_cast<double>(sysconf(_SC_PHYS_PAGES)) * static_cast<double>(sysconf(_SC_PAGESIZE));
+  const auto count = static_cast<double>(confined ? CPU_COUNT(&cpus) : sysconf(_SC_NPROCESSORS_ONLN));
+  const aspen::node::ContainerLimits container = aspen::node::read_container_limits();
   utsname system{};
   uname(&system);
-  return fmt::format(R"({{"cpus":{},"memory_gib":{:.1f},"os":"linux","arch":"{}"}})",
-                     confined ? CPU_COUNT(&cpus) : sysconf(_SC_NPROCESSORS_ONLN), bytes / (1u << 30),
+  return fmt::format(R"({{"cpus":{:.0f},"memory_gib":{:.1f},"os":"linux","arch":"{}"}})",
+                     std::min(count, std::ceil(container.cpus)),
+                     std::min(bytes, container.memory_bytes) / (1u << 30),
                      static_cast<const char*>(system.machine));
 }
 
@@ -148,13 +156,13 @@ Result<> convert_mesh_options(const aspen_node_options_t& in, NodeOptions& optio
   network.port_mapping = in.port_mapping != 0;
   network.mdns = in.mdns != 0;
   network.dht_bootstrap = arguments.text_list("dht_bootstrap", in.dht_bootstrap, in.dht_bootstrap_count);
-  network.peers_file = text_or_empty(in.peers_file);
+  network.peers_file = aspen::capi::given_path(in.peers_file);
   network.listen_tcp = text_or_empty(in.listen_tcp);
   network.advertise_tcp = text_or_empty(in.advertise_tcp);
   network.forward = text_or_empty(in.forward);
   network.silence_timeout = in.silence_timeout_ns;
   if (arguments.error()) return std::unexpected(*arguments.error());
-  options.key_file = text_or_empty(in.key_file);
+  options.key_file = aspen::capi::given_path(in.key_file);
   if (options.key_file.empty() || in.mode == ASPEN_MODE_CLIENT) return {};
   return aspen::fail(Code::INVALID_ARGUMENT,
                      "only a client takes `key_file`; other nodes keep their key in `dir`");
@@ -188,11 +196,12 @@ Result<> convert_secret(const aspen_node_options_t& in, NodeOptions& options) {
 Result<NodeOptions> convert(const aspen_node_options_t& in) {
   NodeOptions options;
   options.mode = static_cast<aspen::node::Mode>(in.mode);
-  options.dir = text_or_empty(in.dir);
+  options.dir = aspen::capi::given_path(in.dir);
+  if (aspen::capi::simulated == nullptr) options.dir = aspen::without_links(options.dir);
   options.listen = text_or_empty(in.listen);
   options.advertise = text_or_empty(in.advertise);
   options.ticket = text_or_empty(in.ticket);
-  options.restore_from = text_or_empty(in.restore_from);
+  options.restore_from = aspen::capi::given_path(in.restore_from);
   ASPEN_CHECK(convert_secret(in, options));
   ASPEN_CHECK(check_mode(options, in.mode));
   if (in.open_timeout_ns < 0 || in.heartbeat_ns < 0 || in.election_ns < 0) {
@@ -224,6 +233,8 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
   options.move_bytes_per_second = in.move_bytes_per_second;
   ASPEN_CHECK(convert_store_options(in, options));
   ASPEN_CHECK(convert_mesh_options(in, options));
+  const char* limits = std::getenv("ASPEN_LIMITS");
+  ASPEN_CHECK(aspen::set_limits(limits != nullptr ? limits : ""));
   ASPEN_TRY(options.network.trains, aspen::is_switched_on("ASPEN_PACKET_TRAINS"));
   ASPEN_TRY(const bool polling, aspen::is_switched_on("ASPEN_POLLING"));
   aspen::rt::allow_polling(polling);
@@ -314,8 +325,9 @@ int32_t aspen_node_open(const aspen_node_options_t* options, aspen_cq_t* queue, 
     handle->node = aspen::node::Node::start(std::move(*converted), opened);
     in_place->count_down();
   } catch (const std::system_error& e) {
-    state->complete(
-        failed(Error(Code::IO, fmt::format("the process is out of threads or descriptors: {}", e.what()))));
+    state->complete(failed(
+        Error(Code::IO,
+              fmt::format("the process is out of threads or descriptors: {}; raise its limits", e.what()))));
   }
   return ASPEN_OK;
 }
@@ -323,7 +335,9 @@ int32_t aspen_node_open(const aspen_node_options_t* options, aspen_cq_t* queue, 
 aspen_node_t* aspen_op_take_node(aspen_op_t* op) {
   if (op == nullptr) return nullptr;
   auto node = op->state->take_node();
-  return node != nullptr ? new aspen_node{std::move(node)} : nullptr;
+  if (node == nullptr) return nullptr;
+  aspen::capi::flush_at_exit(node);
+  return new aspen_node{std::move(node)};
 }
 
 int32_t aspen_node_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {

@@ -10,8 +10,9 @@
 namespace aspen::capi {
 namespace {
 
-const OpResult kLeftInParent{.error = Error(Code::INVALID_ARGUMENT, Applied::MAYBE,
-                                            "this operation belongs to the process that was forked")};
+const OpResult& kLeftInParent =
+    *new OpResult{.error = Error(Code::INVALID_ARGUMENT, Applied::MAYBE,
+                                 "this operation belongs to the process that was forked")};
 
 }  // namespace
 

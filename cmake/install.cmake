@@ -11,6 +11,7 @@ endif()
 install(FILES capi/include/aspen.h capi/include/aspen.hpp capi/include/aspen_guest.h capi/include/aspen_plugin.h
   capi/include/aspen_sim.h DESTINATION include)
 install(DIRECTORY capi/include/aspen DESTINATION include)
+install(FILES cmake/tsan.supp DESTINATION share/aspen)
 install(FILES LICENSE DESTINATION share/doc/aspen)
 if(TARGET aspen_command)
   install(TARGETS aspen_command RUNTIME DESTINATION bin)

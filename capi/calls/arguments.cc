@@ -3,6 +3,8 @@
 #include <cstring>
 #include <span>
 
+#include "capi/process/simulated.h"
+#include "core/base/paths.h"
 #include "core/base/utf8.h"
 
 namespace aspen::capi {
@@ -77,6 +79,20 @@ std::string Arguments::text(const char* name, const char* text) {
 
 std::string Arguments::optional_text(const char* name, const char* text) {
   return text != nullptr ? std::string(checked_text(name, text)) : std::string();
+}
+
+// A simulation's disk has no working directory.
+std::string given_path(const char* path) {
+  if (path == nullptr) return {};
+  return simulated != nullptr || *path == '\0' ? path : resolve_path(path);
+}
+
+std::string Arguments::path(const char* name, const char* path) {
+  return given_path(text(name, path).c_str());
+}
+
+std::string Arguments::optional_path(const char* name, const char* path) {
+  return given_path(optional_text(name, path).c_str());
 }
 
 std::string Arguments::error_text(const char* /*name*/, const char* text) {

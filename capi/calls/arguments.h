@@ -23,11 +23,16 @@ inline constexpr size_t kArgumentBytesMax = size_t{1} << 30;  // all arguments t
 // `text` with each NUL and each byte that is not UTF-8 replaced by U+FFFD.
 std::string repaired_text(std::string_view text);
 
+// A path as the engine keeps it (core/base/paths.h). NULL: empty.
+std::string given_path(const char* path);
+
 class Arguments {
  public:
   std::string text(const char* name, const char* text);
   // NULL: empty.
   std::string optional_text(const char* name, const char* text);
+  std::string path(const char* name, const char* path);
+  std::string optional_path(const char* name, const char* path);
   // Never refused, so that a failure is always reported: repaired, and cut if it is too long.
   static std::string error_text(const char* name, const char* text);
   // NULL or empty: none.

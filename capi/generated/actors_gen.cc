@@ -128,7 +128,10 @@ int32_t aspen_actor_register(aspen_node_t* node, const char* kind,
                                   .method_timeouts = in.text_list("method_timeouts", given.method_timeouts,
                                                                   given.method_timeouts_count),
                                   .idle_expiry = in.duration("idle_expiry_ns", given.idle_expiry_ns),
-                                  .overdue_max = given.overdue_max}},
+                                  .overdue_max = given.overdue_max,
+                                  .retry_for = in.duration("retry_for_ns", given.retry_for_ns),
+                                  .partitions = given.partitions,
+                                  .stray_calls = in.optional_text("stray_calls", given.stray_calls)}},
                    &kActorHostKind);
 }
 

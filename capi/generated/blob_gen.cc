@@ -274,7 +274,7 @@ int32_t aspen_blob_serve_files(aspen_node_t* node, const char* store, const char
   capi::ModuleCall in({.name = "blob_serve_files"}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::blob::Blobs::serve_files,
-                   std::tuple{in.text("store", store), in.text("directory", directory)}, &kBlobFilesKind);
+                   std::tuple{in.text("store", store), in.path("directory", directory)}, &kBlobFilesKind);
 }
 
 int32_t aspen_blob_configure(aspen_node_t* node, const aspen_blob_configure_options_t* options,

@@ -114,7 +114,7 @@ int32_t aspen_bus_open(aspen_node_t* node, const char* name, const aspen_bus_ope
                      .overflow = in.enumerator("overflow", given.overflow, aspen::bus::Overflow::block,
                                                aspen::bus::Overflow::drop_newest),
                      .buffer_bytes = given.buffer_bytes,
-                     .nonce_file = in.optional_text("nonce_file", given.nonce_file)}},
+                     .nonce_file = in.optional_path("nonce_file", given.nonce_file)}},
       &kBusKind);
 }
 

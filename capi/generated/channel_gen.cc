@@ -182,6 +182,10 @@ void aspen_subscribe_options_init(aspen_subscribe_options_t* options, size_t str
   capi::init_options(options, struct_size);
 }
 
+void aspen_subscription_nack_options_init(aspen_subscription_nack_options_t* options, size_t struct_size) {
+  capi::init_options(options, struct_size);
+}
+
 void aspen_produce_options_init(aspen_produce_options_t* options, size_t struct_size) {
   capi::init_options(options, struct_size);
 }
@@ -258,7 +262,8 @@ int32_t aspen_channel_subscribe(aspen_node_t* node, const char* pattern,
               .publisher_tags =
                   in.text_list("publisher_tags", given.publisher_tags, given.publisher_tags_count),
               .skip_retained = given.skip_retained != 0,
-              .as_json = given.as_json != 0}},
+              .as_json = given.as_json != 0,
+              .attempts_max = given.attempts_max}},
       &kSubscriptionKind);
 }
 
@@ -276,6 +281,15 @@ int32_t aspen_subscription_ack(aspen_subscription_t* subscription, const aspen_c
   capi::ModuleCall in({.name = "subscription_ack", .essential = true}, subscription, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::channel::Channels::acknowledge, std::tuple{in.handle_id()}, capi::Plain{});
+}
+
+int32_t aspen_subscription_nack(aspen_subscription_t* subscription,
+                                const aspen_subscription_nack_options_t* options, aspen_cq_t* queue,
+                                uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "subscription_nack", .essential = true}, subscription, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(&aspen::channel::Channels::nack, std::tuple{in.handle_id(), given.give_up != 0},
+                   capi::Plain{});
 }
 
 int32_t aspen_subscription_drain(aspen_subscription_t* subscription, const aspen_channel_options_t* options,

@@ -123,6 +123,7 @@ void export_quarantined_event(capi::RecordStore& store, const aspen::daemon::Qua
   store.set(from.time, to.time_ns);
   store.set(from.attempts, to.attempts);
   store.set(from.reason, to.reason);
+  store.set(from.target, to.target);
 }
 
 void export_causal_link(capi::RecordStore& store, const aspen::daemon::CausalLink& from,
@@ -212,6 +213,10 @@ const aspen_signed_link_t* const* aspen_op_signed_link_list(const aspen_op_t* op
 }
 
 void aspen_daemon_options_init(aspen_daemon_options_t* options, size_t struct_size) {
+  capi::init_options(options, struct_size);
+}
+
+void aspen_daemon_follow_options_init(aspen_daemon_follow_options_t* options, size_t struct_size) {
   capi::init_options(options, struct_size);
 }
 
@@ -388,6 +393,17 @@ int32_t aspen_daemon_subscribe(aspen_node_t* node, const char* name, const char*
                    std::tuple{in.text("name", name), in.text("pattern", pattern), given.life}, capi::Plain{});
 }
 
+int32_t aspen_daemon_follow(aspen_node_t* node, const char* name, const char* log_name,
+                            const aspen_daemon_follow_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                            aspen_op_t** op) {
+  capi::ModuleCall in({.name = "daemon_follow"}, node, queue, tag, op);
+  const auto given = in.options(options);
+  in.about({name});
+  return in.submit(&aspen::daemon::Daemons::follow,
+                   std::tuple{in.text("name", name), in.text("log_name", log_name), given.start, given.life},
+                   capi::Plain{});
+}
+
 int32_t aspen_daemon_migrate(aspen_node_t* node, const char* name, const aspen_migrate_options_t* options,
                              aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_migrate", .default_timeout = aspen::module::kWhileProgressing}, node,
@@ -464,6 +480,16 @@ int32_t aspen_daemon_discard(aspen_node_t* node, const char* name, uint64_t id,
   const auto given = in.options(options);
   in.about({name});
   return in.submit(&aspen::daemon::Daemons::discard, std::tuple{in.text("name", name), id, given.life},
+                   capi::Plain{});
+}
+
+int32_t aspen_daemon_retry(aspen_node_t* node, const char* name, uint64_t id,
+                           const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                           aspen_op_t** op) {
+  capi::ModuleCall in({.name = "daemon_retry"}, node, queue, tag, op);
+  const auto given = in.options(options);
+  in.about({name});
+  return in.submit(&aspen::daemon::Daemons::retry, std::tuple{in.text("name", name), id, given.life},
                    capi::Plain{});
 }
 

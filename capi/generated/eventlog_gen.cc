@@ -133,11 +133,13 @@ int32_t aspen_event_log_append(aspen_node_t* node, const char* name, const aspen
       &aspen::eventlog::EventLogs::append,
       std::tuple{in.text("name", name),
                  in.bytes_list("records", records, records_count, aspen::eventlog::kRecordBytesMax),
-                 aspen::eventlog::AppendOptions{.conditional = given.conditional != 0,
-                                                .expected_offset = given.expected_offset,
-                                                .producer = in.optional_text("producer", given.producer),
-                                                .sequence = given.sequence,
-                                                .log_id = given.log_id}},
+                 aspen::eventlog::AppendOptions{
+                     .conditional = given.conditional != 0,
+                     .expected_offset = given.expected_offset,
+                     .producer = in.optional_text("producer", given.producer),
+                     .sequence = given.sequence,
+                     .log_id = given.log_id,
+                     .changed_resend = in.optional_text("changed_resend", given.changed_resend)}},
       &export_log_appended);
 }
 

@@ -562,7 +562,8 @@ int32_t aspen_jobs_schedule_set(aspen_node_t* node, const char* kind, const char
                      .every = in.duration("every_ns", given.every_ns),
                      .cron = in.optional_text("cron", given.cron),
                      .time_zone = in.optional_text("time_zone", given.time_zone),
-                     .missed = in.optional_text("missed", given.missed)}},
+                     .missed = in.optional_text("missed", given.missed),
+                     .overlap = in.optional_text("overlap", given.overlap)}},
       capi::Plain{});
 }
 
@@ -638,20 +639,23 @@ int32_t aspen_jobs_work(aspen_node_t* node, const char* kind, const aspen_jobs_w
   capi::ModuleCall in({.name = "jobs_work"}, node, queue, tag, op);
   const auto given = in.options(options);
   in.about({kind});
-  return in.submit(&aspen::jobs::Jobs::work,
-                   std::tuple{in.text("kind", kind),
-                              aspen::jobs::WorkerOptions{
-                                  .concurrency = given.concurrency,
-                                  .lease = in.duration("lease_ns", given.lease_ns),
-                                  .tags = in.text_list("tags", given.tags, given.tags_count),
-                                  .workflow = given.workflow != 0,
-                                  .strict = given.strict != 0,
-                                  .turns = given.turns != 0,
-                                  .replay_always = given.replay_always != 0,
-                                  .lenient = given.lenient != 0,
-                                  .replay_checks = in.optional_text("replay_checks", given.replay_checks),
-                                  .defaults = in.optional_text("defaults", given.defaults)}},
-                   &kJobsWorkerKind);
+  return in.submit(
+      &aspen::jobs::Jobs::work,
+      std::tuple{in.text("kind", kind),
+                 aspen::jobs::WorkerOptions{
+                     .concurrency = given.concurrency,
+                     .lease = in.duration("lease_ns", given.lease_ns),
+                     .tags = in.text_list("tags", given.tags, given.tags_count),
+                     .workflow = given.workflow != 0,
+                     .strict = given.strict != 0,
+                     .turns = given.turns != 0,
+                     .replay_always = given.replay_always != 0,
+                     .lenient = given.lenient != 0,
+                     .replay_checks = in.optional_text("replay_checks", given.replay_checks),
+                     .defaults = in.optional_text("defaults", given.defaults),
+                     .retry_for = in.duration("retry_for_ns", given.retry_for_ns),
+                     .failed_retention = in.duration("failed_retention_ns", given.failed_retention_ns)}},
+      &kJobsWorkerKind);
 }
 
 int32_t aspen_jobs_worker_next(aspen_jobs_worker_t* jobs_worker, const aspen_jobs_options_t* options,

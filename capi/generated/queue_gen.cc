@@ -259,16 +259,20 @@ int32_t aspen_queue_work(aspen_node_t* node, const char* name, const aspen_queue
   capi::ModuleCall in({.name = "queue_work"}, node, queue, tag, op);
   const auto given = in.options(options);
   in.about({name});
-  return in.submit(&aspen::coord::Queues::work,
-                   std::tuple{in.text("name", name),
-                              aspen::coord::queue::TakeOptions{
-                                  .count_max = given.count_max,
-                                  .visibility = in.duration("visibility_ns", given.visibility_ns),
-                                  .attempts_max = given.attempts_max,
-                                  .items_max = given.items_max,
-                                  .backoff = in.duration("backoff_ns", given.backoff_ns),
-                                  .dedup_window = in.duration("dedup_window_ns", given.dedup_window_ns)}},
-                   &kWorkerKind);
+  return in.submit(
+      &aspen::coord::Queues::work,
+      std::tuple{in.text("name", name),
+                 aspen::coord::queue::TakeOptions{
+                     .count_max = given.count_max,
+                     .visibility = in.duration("visibility_ns", given.visibility_ns),
+                     .attempts_max = given.attempts_max,
+                     .items_max = given.items_max,
+                     .backoff = in.duration("backoff_ns", given.backoff_ns),
+                     .dedup_window = in.duration("dedup_window_ns", given.dedup_window_ns),
+                     .attempt_timeout = in.duration("attempt_timeout_ns", given.attempt_timeout_ns),
+                     .retry_for = in.duration("retry_for_ns", given.retry_for_ns),
+                     .dead_keys = in.optional_text("dead_keys", given.dead_keys)}},
+      &kWorkerKind);
 }
 
 int32_t aspen_worker_next(aspen_worker_t* worker, const aspen_queue_options_t* options, aspen_cq_t* queue,

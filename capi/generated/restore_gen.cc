@@ -30,7 +30,7 @@ int32_t aspen_store_restore(aspen_node_t* node, const char* name, const char* ba
   const auto given = in.options(options);
   in.about({name});
   return in.submit(&aspen::restore::Restores::restore_store,
-                   std::tuple{in.text("name", name), in.text("backup", backup),
+                   std::tuple{in.text("name", name), in.path("backup", backup),
                               in.optional_text("new_name", given.new_name)},
                    &export_restored);
 }
@@ -42,7 +42,7 @@ int32_t aspen_event_log_restore(aspen_node_t* node, const char* name, const char
   const auto given = in.options(options);
   in.about({name});
   return in.submit(&aspen::restore::Restores::restore_log,
-                   std::tuple{in.text("name", name), in.text("backup", backup),
+                   std::tuple{in.text("name", name), in.path("backup", backup),
                               in.optional_text("new_name", given.new_name)},
                    &export_restored);
 }

@@ -50,9 +50,9 @@ void aspen_revocation_options_init(aspen_revocation_options_t* options, size_t s
 int32_t aspen_revoke(aspen_node_t* node, const char* target, const aspen_revocation_options_t* options,
                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "revoke"}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::revocation::Revocations::revoke, std::tuple{in.text("target", target)},
-                   &export_revocation);
+  const auto given = in.options(options);
+  return in.submit(&aspen::revocation::Revocations::revoke_with,
+                   std::tuple{in.text("target", target), given.keep_work != 0}, &export_revocation);
 }
 
 int32_t aspen_revoke_member(aspen_node_t* node, const char* member, const aspen_revocation_options_t* options,

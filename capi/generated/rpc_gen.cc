@@ -39,6 +39,7 @@ void export_rpc_reply(capi::RecordStore& store, const aspen::rpc::ProviderReply&
   store.set(from.maybe_applied, to.maybe_applied);
   store.set(from.retryable, to.retryable);
   store.set(from.application_status, to.application_status);
+  store.set(from.maybe_incomplete, to.maybe_incomplete);
 }
 
 void export_rpc_request(capi::RecordStore& store, const aspen::rpc::Request& from, aspen_rpc_request_t& to) {

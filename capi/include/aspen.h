@@ -69,7 +69,7 @@ ASPEN_API const char* aspen_version(void);
 /* Grows when functions or trailing struct fields are added; never shrinks within a major version. */
 ASPEN_API uint32_t aspen_abi_version(void);
 /* That of this header. */
-enum { ASPEN_ABI_VERSION = 13 };
+enum { ASPEN_ABI_VERSION = 14 };
 
 /* ---- errors ----------------------------------------------------------------------------------------- */
 
@@ -177,7 +177,8 @@ enum { ASPEN_LOG_DEBUG = 0, ASPEN_LOG_INFO = 1, ASPEN_LOG_WARN = 2, ASPEN_LOG_ER
 /* Called from engine threads, one line at a time; must not call back into the library and must not block.
  * `line` is not NUL-terminated. */
 typedef void (*aspen_log_fn)(int32_t level, const char* line, size_t line_size, void* context);
-/* Process-wide. NULL drops all lines (the default). When it returns, the former function is not running. */
+/* Process-wide. NULL drops all lines. Until the first call, lines about lost data go to standard error. When
+ * it returns, the former function is not running. */
 ASPEN_API void aspen_log_set(aspen_log_fn function, void* context, int32_t level);
 /* Logs to a pipe instead, and returns its read end, which the caller closes; -1 when the process is out of
  * descriptors. A line is "LEVEL UNIX_TIME_NS MESSAGE\n", cut to 4 KiB. While the pipe is full (1 MiB), lines
@@ -492,15 +493,21 @@ ASPEN_API int32_t aspen_kv_get(aspen_node_t* node, const void* key, size_t key_s
 ASPEN_API int32_t aspen_kv_put(aspen_node_t* node, const void* key, size_t key_size, const void* value,
                                size_t value_size, const aspen_call_options_t* options, aspen_cq_t* queue,
                                uint64_t tag, aspen_op_t** op);
+/* Puts a key that is deleted after `ttl_ns`. It gets a lease of its own (aspen_op_lease), which ends when the
+ * key is deleted or put again. Such leases do not count against ASPEN_LIMIT_LEASES. */
+ASPEN_API int32_t aspen_kv_put_ttl(aspen_node_t* node, const void* key, size_t key_size, const void* value,
+                                   size_t value_size, int64_t ttl_ns, const aspen_call_options_t* options,
+                                   aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 /* Change 0 of the result says whether the key was there. */
 ASPEN_API int32_t aspen_kv_delete(aspen_node_t* node, const void* key, size_t key_size,
                                   const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                   aspen_op_t** op);
 
-/* Deletes all keys from `start` to `end` (exclusive; size 0: to the last), however many: in as many steps as
- * it takes, so that others see a part of them gone. aspen_op_result 0 has their count. When it fails, the
- * message says how many are deleted; call again to go on. aspen_batch_delete_range is for what has to go in
- * one step. The default timeout applies to each step, an explicit one to the whole call. */
+/* Deletes all keys from `start` to `end` (exclusive; size 0: to the last), however many. What does not fit
+ * one transaction takes several steps, so that others see a part of them gone. aspen_op_result 0 has their
+ * count. When it fails, the message says how many are deleted; call again to go on. aspen_batch_delete_range
+ * is for what has to go in one step. The default timeout applies to each step, an explicit one to the whole
+ * call. */
 ASPEN_API int32_t aspen_kv_delete_range(aspen_node_t* node, const void* start, size_t start_size,
                                         const void* end, size_t end_size, const aspen_call_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
@@ -715,11 +722,12 @@ typedef struct aspen_quota {
 } aspen_quota_t;
 
 /* Sets the quota of the prefix (empty: of all keys), also below what there is; with both limits 0 it has none
- * any more. Errors: LIMIT_EXCEEDED. */
+ * any more. With the 0.4 defaults, it covers what it did before. Errors: LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_quota_set(aspen_node_t* node, const void* prefix, size_t prefix_size,
                                   uint64_t bytes_max, uint64_t keys_max, const aspen_call_options_t* options,
                                   aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
-/* Likewise, but with `covers_all` 1, bytes_max also limits the queues, collections, jobs, daemons, logs,
+enum { ASPEN_COVERS_KEYS = 0, ASPEN_COVERS_ALL = 1, ASPEN_COVERS_DEFAULT = 2 };
+/* Likewise, but with ASPEN_COVERS_ALL, bytes_max also limits the queues, collections, jobs, daemons, logs,
  * blobs and coordination objects whose names have the prefix. Errors: also UNSUPPORTED until all members are
  * upgraded. */
 ASPEN_API int32_t aspen_quota_set_covering(aspen_node_t* node, const void* prefix, size_t prefix_size,
@@ -770,7 +778,7 @@ typedef struct aspen_lease {
  * INVALID_ARGUMENT, LIMIT_EXCEEDED when there are too many leases. */
 ASPEN_API int32_t aspen_lease_grant(aspen_node_t* node, int64_t ttl_ns, const aspen_call_options_t* options,
                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
-/* The same for a key with a TTL: the lease also ends when its last key is deleted, or is put without it. */
+/* The same, but the lease also ends when its last key is deleted, or is put without it. */
 ASPEN_API int32_t aspen_lease_grant_for_put(aspen_node_t* node, int64_t ttl_ns,
                                             const aspen_call_options_t* options, aspen_cq_t* queue,
                                             uint64_t tag, aspen_op_t** op);
@@ -1018,9 +1026,9 @@ ASPEN_API void aspen_watch_free(aspen_watch_t* watch);
  * - value: all of the value, as bytes.
  *
  * Each element of an array there, or of a tuple in the tuple, is an entry of its own. A key whose value is of
- * another form, lacks the place, or is an object there is not in the index, nor are elements after the first
- * ASPEN_LIMIT_INDEX_VALUES, packed values over ASPEN_LIMIT_INDEX_VALUE_BYTES and JSON texts over
- * ASPEN_LIMIT_INDEX_DOCUMENT_BYTES. At most ASPEN_LIMIT_INDEXES. */
+ * another form, lacks the place, or is an object there is not in the index. Each scan reads the keys with
+ * over ASPEN_LIMIT_INDEX_VALUES elements. A scan that comes to a packed value over
+ * ASPEN_LIMIT_INDEX_VALUE_BYTES fails with LIMIT_EXCEEDED. At most ASPEN_LIMIT_INDEXES. */
 
 /* Declares it; keys that are there already are entered in the background, which aspen_index_list tells, and
  * scans wait for it. `name` has 1 to 255 bytes. Errors: ALREADY_EXISTS; INVALID_ARGUMENT;
@@ -1458,11 +1466,11 @@ typedef struct aspen_actor_work {
 } aspen_actor_work_t;
 ASPEN_API const aspen_actor_work_t* const* aspen_op_actor_work_list(const aspen_op_t* op, size_t* count);
 
-/* A told call or a timer that has failed. */
+/* A told call, a timer or an output that has failed. */
 typedef struct aspen_actor_dead_letter {
   const char* name; /* KIND/ID#NUMBER */
   const char* kind;
-  const char* id; /* of the actor that was to run it */
+  const char* id; /* of the actor that was to run or send it */
   const char* method;
   const void* params; /* empty for a ticket that has only `admin` */
   size_t params_size;
@@ -1513,6 +1521,12 @@ typedef struct aspen_actor_register_options {
                              dead letters; 0: never */
   uint32_t overdue_max;   /* for a host whose methods block threads: it takes no calls while this many have
                              timed out and not returned; 0: no limit */
+  int64_t retry_for_ns; /* a told call that fails is tried again until it is this old; 0: it is a dead letter
+                           at once */
+  uint32_t partitions;  /* the count of the partitions over which the kind is spread by id, if this store is
+                           one of them */
+  const char* stray_calls; /* which told calls and workflows' calls go to another partition: `route`,
+                              `same_kind` or `stay`; empty: as the defaults say */
 } aspen_actor_register_options_t;
 ASPEN_API void aspen_actor_register_options_init(aspen_actor_register_options_t* options, size_t struct_size);
 
@@ -2161,7 +2175,7 @@ enum {
   ASPEN_MESSAGE_KIND_LIVE = 0,       /* in the normal course */
   ASPEN_MESSAGE_KIND_RETAINED = 1,   /* a member kept it for late joiners */
   ASPEN_MESSAGE_KIND_SNAPSHOT = 2,   /* a producer's state; its later values follow */
-  ASPEN_MESSAGE_KIND_REDELIVERED = 3 /* another member of the queue group did not acknowledge it */
+  ASPEN_MESSAGE_KIND_REDELIVERED = 3 /* a member of the queue group did not acknowledge it */
 };
 
 /* A message that a subscription received. */
@@ -2313,7 +2327,8 @@ typedef struct aspen_subscribe_options {
   const char* const* publisher_tags; /* that publishers must have; with a leading !, must not */
   size_t publisher_tags_count;
   uint8_t skip_retained;
-  uint8_t as_json; /* check that data is JSON, and convert CBOR */
+  uint8_t as_json;       /* check that data is JSON, and convert CBOR */
+  uint32_t attempts_max; /* how often a member of a reliable queue group gets a message that it nacks; 0: 5 */
 } aspen_subscribe_options_t;
 ASPEN_API void aspen_subscribe_options_init(aspen_subscribe_options_t* options, size_t struct_size);
 
@@ -2347,6 +2362,20 @@ ASPEN_API void aspen_channel_options_init(aspen_channel_options_t* options, size
 ASPEN_API int32_t aspen_subscription_ack(aspen_subscription_t* subscription,
                                          const aspen_channel_options_t* options, aspen_cq_t* queue,
                                          uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_subscription_nack_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint8_t give_up;    /* make this attempt the last */
+} aspen_subscription_nack_options_t;
+ASPEN_API void aspen_subscription_nack_options_init(aspen_subscription_nack_options_t* options,
+                                                    size_t struct_size);
+
+/* In a reliable queue group, has the next read return the last batch again, after a delay. After the last
+ * attempt the batch is dropped, and its publisher's next flush with `handled` fails. */
+ASPEN_API int32_t aspen_subscription_nack(aspen_subscription_t* subscription,
+                                          const aspen_subscription_nack_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
 
 /* Stops new messages, and waits up to 5 s for those in transit. The stream ends after the last one has
  * been read. In a reliable queue group it ends at the next read, and the unread messages of connected
@@ -2747,7 +2776,7 @@ enum {
   ASPEN_LIMIT_DAEMON_MAILBOX = 53,       /* unprocessed events of one daemon */
   ASPEN_LIMIT_DAEMON_EFFECTS = 54,       /* outputs and timer changes of one event */
   ASPEN_LIMIT_DAEMON_TIMERS = 55,        /* timers of one daemon */
-  ASPEN_LIMIT_DAEMON_QUARANTINE = 56     /* quarantined events of one daemon */
+  ASPEN_LIMIT_DAEMON_QUARANTINE = 56     /* quarantined events in one page */
 };
 
 /* What a work item asks of a host. */
@@ -2814,7 +2843,7 @@ typedef struct aspen_daemon_info {
   const char* host;  /* a node id; empty while the daemon waits for a host */
   uint64_t epoch;    /* rises with every migration and restart */
   const char* phase; /* running, recovering, exited, stuck, diverged, failing, or a migration's */
-  const char* const* subscriptions; /* channel patterns */
+  const char* const* subscriptions; /* channel patterns, and `log NAME` for a followed log */
   size_t subscriptions_count;
   const char* target; /* a node id; where it is migrating to, or empty */
   uint8_t is_volatile;
@@ -2876,7 +2905,7 @@ typedef struct aspen_saved_snapshot {
 } aspen_saved_snapshot_t;
 ASPEN_API const aspen_saved_snapshot_t* aspen_op_saved_snapshot(const aspen_op_t* op);
 
-/* An event that was set aside because it crashed its daemon or took too long. */
+/* An event that failed, or an output that was refused. */
 typedef struct aspen_quarantined_event {
   uint64_t id;
   uint64_t position;
@@ -2888,6 +2917,7 @@ typedef struct aspen_quarantined_event {
   int64_t time_ns; /* when the host took it, since 1970 */
   uint32_t attempts;
   const char* reason;
+  const char* target; /* the daemon or channel of an output; empty for an event */
 } aspen_quarantined_event_t;
 ASPEN_API const aspen_quarantined_event_t* const* aspen_op_quarantined_event_list(const aspen_op_t* op,
                                                                                   size_t* count);
@@ -3057,6 +3087,21 @@ ASPEN_API int32_t aspen_daemon_subscribe(aspen_node_t* node, const char* name, c
                                          const aspen_daemon_options_t* options, aspen_cq_t* queue,
                                          uint64_t tag, aspen_op_t** op);
 
+typedef struct aspen_daemon_follow_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint64_t start;     /* the first offset; 0: the oldest record that is kept */
+  uint64_t life;      /* if not 0, NOT_FOUND unless the daemon has this life */
+} aspen_daemon_follow_options_t;
+ASPEN_API void aspen_daemon_follow_options_init(aspen_daemon_follow_options_t* options, size_t struct_size);
+
+/* Delivers each record of an event log to a daemon once, through crashes and migrations. A daemon that
+ * follows the log already keeps its position. Errors: NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED,
+ * UNSUPPORTED. */
+ASPEN_API int32_t aspen_daemon_follow(aspen_node_t* node, const char* name, const char* log_name,
+                                      const aspen_daemon_follow_options_t* options, aspen_cq_t* queue,
+                                      uint64_t tag, aspen_op_t** op);
+
 typedef struct aspen_migrate_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
@@ -3124,6 +3169,12 @@ ASPEN_API int32_t aspen_daemon_quarantined(aspen_node_t* node, const char* name,
 ASPEN_API int32_t aspen_daemon_discard(aspen_node_t* node, const char* name, uint64_t id,
                                        const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                        aspen_op_t** op);
+
+/* Takes an event or an output out of the quarantine, and delivers it again. An event that fails again
+ * gets a new id. Errors: NOT_FOUND, PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_daemon_retry(aspen_node_t* node, const char* name, uint64_t id,
+                                     const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                     aspen_op_t** op);
 
 /* Checks that daemons' outputs, in order of arrival, are unchanged and have no gaps or repetitions.
  * Result: aspen_op_causal_link_list. Errors: CORRUPT. */
@@ -3250,16 +3301,18 @@ typedef struct aspen_event_log_append_options {
   int64_t timeout_ns;  /* 0: the default */
   uint8_t conditional; /* append only if the first record would get `expected_offset` */
   uint64_t expected_offset;
-  const char* producer; /* records that this producer has stored already are skipped */
-  uint64_t sequence;    /* the producer's number for the first record; at least 1 */
-  uint64_t log_id;      /* if not 0, NOT_FOUND unless the log has this id */
+  const char* producer;       /* records that this producer has stored already are skipped */
+  uint64_t sequence;          /* the producer's number for the first record; at least 1 */
+  uint64_t log_id;            /* if not 0, NOT_FOUND unless the log has this id */
+  const char* changed_resend; /* if a skipped record differs from its original: skip reports that, and refuse
+                                 fails with ALREADY_EXISTS; empty: as the defaults say */
 } aspen_event_log_append_options_t;
 ASPEN_API void aspen_event_log_append_options_init(aspen_event_log_append_options_t* options,
                                                    size_t struct_size);
 
 /* Appends records at consecutive offsets, all or none. A node's appends to one log keep their order.
  * `records`: at most ASPEN_LIMIT_EVENT_LOG_RECORD_BYTES each. Result: aspen_op_log_appended. Errors:
- * FENCED, NOT_FOUND, LIMIT_EXCEEDED, OVERLOADED, PERMISSION_DENIED. */
+ * ALREADY_EXISTS, FENCED, NOT_FOUND, LIMIT_EXCEEDED, OVERLOADED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_event_log_append(aspen_node_t* node, const char* name, const aspen_bytes_t* records,
                                          size_t records_count,
                                          const aspen_event_log_append_options_t* options, aspen_cq_t* queue,
@@ -4483,6 +4536,7 @@ typedef struct aspen_jobs_schedule_options {
   const char* cron;           /* five fields, or a name such as @daily */
   const char* time_zone;      /* of `cron`, such as Europe/Berlin; empty: UTC */
   const char* missed;         /* missed ticks fire: once (the default), skip or all */
+  const char* overlap; /* a tick while the last tick's job is unfinished: allow (the default) or skip */
 } aspen_jobs_schedule_options_t;
 ASPEN_API void aspen_jobs_schedule_options_init(aspen_jobs_schedule_options_t* options, size_t struct_size);
 
@@ -4553,6 +4607,10 @@ typedef struct aspen_jobs_work_options {
   uint8_t lenient;           /* not `strict`, whatever the defaults say */
   const char* replay_checks; /* `names` or `all`; empty: as the defaults say */
   const char* defaults;      /* the release whose defaults new runs get; empty: the node's */
+  int64_t retry_for_ns; /* stored with the kind: a job without `attempts_max` is retried until its back-offs
+                           add up to this; 0: unchanged */
+  int64_t
+      failed_retention_ns; /* stored with the kind: how long a failed job is kept at least; 0: unchanged */
 } aspen_jobs_work_options_t;
 ASPEN_API void aspen_jobs_work_options_init(aspen_jobs_work_options_t* options, size_t struct_size);
 
@@ -5476,13 +5534,19 @@ ASPEN_API int32_t aspen_queue_put(aspen_node_t* node, const char* name, const as
 
 typedef struct aspen_queue_take_options {
   uint32_t struct_size;
-  int64_t timeout_ns;      /* 0: the default */
-  uint32_t count_max;      /* the most items in the batch, or unanswered in a worker; 0: one */
-  int64_t visibility_ns;   /* how long a dead node keeps its items; 0: 30 s */
-  uint32_t attempts_max;   /* setting: deliveries before an item is a dead letter */
-  uint64_t items_max;      /* setting: capacity, including dead letters */
-  int64_t backoff_ns;      /* setting: delay after the first nack; it doubles */
-  int64_t dedup_window_ns; /* setting: how long a deduplication id is kept */
+  int64_t timeout_ns;         /* 0: the default */
+  uint32_t count_max;         /* the most items in the batch, or unanswered in a worker; 0: one */
+  int64_t visibility_ns;      /* how long a dead node keeps its items; 0: 30 s */
+  uint32_t attempts_max;      /* setting: deliveries before an item is a dead letter */
+  uint64_t items_max;         /* setting: capacity, including dead letters */
+  int64_t backoff_ns;         /* setting: delay after the first nack; it doubles */
+  int64_t dedup_window_ns;    /* setting: how long a deduplication id is kept */
+  int64_t attempt_timeout_ns; /* after which a worker's unanswered item counts as failed, and frees its slot;
+                                 0: none */
+  int64_t retry_for_ns;  /* a worker's setting: unless the queue has `attempts_max`, retry until the back-offs
+                            add up to this */
+  const char* dead_keys; /* a worker's setting: later items with a dead letter's key `pass` it, or it can
+                            `hold` them */
 } aspen_queue_take_options_t;
 ASPEN_API void aspen_queue_take_options_init(aspen_queue_take_options_t* options, size_t struct_size);
 
@@ -5878,6 +5942,8 @@ ASPEN_API const aspen_belonging_t* const* aspen_op_belonging_list(const aspen_op
 typedef struct aspen_revocation_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
+  uint8_t keep_work;  /* for a replaced ticket: its schedules, timers and other stored work go on, until it is
+                         revoked again without this */
 } aspen_revocation_options_t;
 ASPEN_API void aspen_revocation_options_init(aspen_revocation_options_t* options, size_t struct_size);
 
@@ -5967,6 +6033,7 @@ typedef struct aspen_rpc_reply {
   uint8_t maybe_applied;
   uint8_t retryable;
   uint32_t application_status; /* 0: none */
+  uint8_t maybe_incomplete;    /* the members did not answer in time, so the list may lack new providers */
 } aspen_rpc_reply_t;
 ASPEN_API const aspen_rpc_reply_t* const* aspen_op_rpc_reply_list(const aspen_op_t* op, size_t* count);
 

@@ -58,6 +58,9 @@ struct aspen_plugin_request {
   /* Has `cancelled` called once when the caller gives up, its deadline passes or the plug-in is to stop; at
    * once if that has happened. Call it with NULL before `context` ends: that waits for a running callback. */
   void (*on_cancel)(aspen_plugin_request_t* request, void (*cancelled)(void* context), void* context);
+
+  /* The caller's working directory at the load or the call. Its relative paths begin here. */
+  const char* directory;
 };
 
 /* One run of a plug-in's command, on the main thread of `aspen`. The connection options are taken out. */

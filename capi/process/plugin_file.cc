@@ -10,6 +10,7 @@
 #include <set>
 
 #include "capi/op.h"
+#include "core/base/paths.h"
 #include "core/modules/plugin/library.h"
 
 namespace aspen::capi {
@@ -21,15 +22,12 @@ std::vector<std::string> plugin_directories() {
   std::vector<std::string> directories;
   const char* listed = ::secure_getenv("ASPEN_PLUGIN_PATH");
   for (const auto part : std::views::split(std::string_view(listed != nullptr ? listed : ""), ':')) {
-    if (!part.empty()) directories.emplace_back(part.begin(), part.end());
+    if (part.empty()) continue;
+    const std::string given = directories.emplace_back(part.begin(), part.end());
+    // A plug-in is loaded at its first use, perhaps from another working directory.
+    if (!given.starts_with('/')) directories.push_back(resolve_path(given, initial_directory()));
   }
-  Dl_info self;
-  std::error_code ignored;
-  if (::dladdr(reinterpret_cast<void*>(&plugin_directories), &self) != 0) {
-    const auto beside =
-        std::filesystem::canonical(std::filesystem::path(self.dli_fname).parent_path(), ignored);
-    if (!beside.empty()) directories.push_back(beside);
-  }
+  if (!library_directory().empty()) directories.push_back(library_directory());
   return directories;
 }
 

@@ -48,7 +48,7 @@ class PluginLibrary final : public plugin::Library {
         options_(std::move(options)) {}
 
   Result<> start(plugin::Call& call) override {
-    ASPEN_TRY(const PluginFile file, open_plugin_file(name_, options_.path));
+    ASPEN_TRY(const PluginFile file, open_plugin_file(name_, resolve_path(options_.path, options_.base)));
     manifest_ = file.manifest;
     items_ = {manifest_->items, manifest_->items_count};
     info_ = {options_.alias.empty() ? name_ : options_.alias,
@@ -108,7 +108,7 @@ class PluginLibrary final : public plugin::Library {
     const plugin::Body& body = call.request;
     PluginRequest request{{&node_, state_, settings_.data(), metrics_.data(), item, body.data.data(),
                            body.data.size(), body.json, call.timeout, PluginRequest::send_part,
-                           PluginRequest::set_error, PluginRequest::set_callback},
+                           PluginRequest::set_error, PluginRequest::set_callback, call.base.c_str()},
                           &call};
     try {
       function(&request);

@@ -2,6 +2,7 @@
 
 #include "capi/simulation/run.h"
 #include "core/backup/backups.h"
+#include "core/base/limit_settings.h"
 #include "core/base/limits.h"
 #include "core/kv_service/directories.h"
 #include "core/kv_service/range_eraser.h"
@@ -115,9 +116,10 @@ class HostedNode::Thread final : public node::EngineThread {
     call->intent = Intent::of(name, call->about.object.view(), waits);
     post(
         [&node = *node_, &door, refusable, call = std::move(call)]() mutable {
-          if (refusable && node.in_flight_ >= limits::kOpsInFlightMax) {
+          const uint64_t most = limit_setting(LimitSetting::operations, limits::kOpsInFlightMax);
+          if (refusable && node.in_flight_ >= most) {
             return call->finish(fail(Code::OVERLOADED, "{} operations are in flight; at most {}",
-                                     node.in_flight_.load(), limits::kOpsInFlightMax));
+                                     node.in_flight_.load(), most));
           }
           node.in_flight_ += call->submission.counts;
           call->begin();

@@ -9,6 +9,7 @@
 #include <random>
 #include <set>
 #include <sstream>
+#include <thread>
 #include <unordered_set>
 
 namespace {
@@ -83,6 +84,32 @@ class Generated : public aspen::Actor {
 
   std::vector<Field> fields_;
 };
+
+struct Teller : Generated {
+  Teller() : Generated({}) {}
+  std::string call(const aspen::ActorCall& call) override {
+    if (call.method == "pass") call.tell("teller", call.params, "take");
+    return {};
+  }
+};
+
+TEST(HppActor, AToldCallReachesAnotherPartition) {
+  std::string dir = testing::TempDir() + "aspen-actor-XXXXXX";
+  ASSERT_NE(mkdtemp(dir.data()), nullptr);
+  const aspen::Node node = aspen::open(dir + "/data").get();
+  {
+    const aspen::Partitions bank(node, "bank", 2, {.create = true});
+    const auto hosts = bank.host_actors<Teller>("teller");
+    std::string away = "b";
+    while (&bank.of(away) == &bank.of("a")) away += 'b';
+    bank.of("a").actor_call("teller", "a", "pass", away).get();
+    while (bank.of("a").actor_get("teller", "a").get().outputs_pending > 0) std::this_thread::yield();
+    EXPECT_TRUE(bank.of(away).actor_get("teller", away).result());
+    EXPECT_FALSE(bank.of("a").actor_get("teller", away).result());
+  }
+  node.close().get();
+  std::filesystem::remove_all(dir);
+}
 
 TEST(HppActor, AGeneratedClassBehavesLikeAPlainObjectOrIsRefused) {
   std::string dir = testing::TempDir() + "aspen-actor-XXXXXX";

@@ -15,8 +15,8 @@ def copy_input(field: Field, prefix: str) -> str:
         return values[0]
     if field.type == "bool":
         return f"{values[0]} != 0"
-    if field.type == "text" and prefix:
-        return f'in.optional_text("{field.name}", {values[0]})'
+    if field.type in ("text", "path") and prefix:
+        return f'in.optional_{field.type}("{field.name}", {values[0]})'
     if field.enum:
         values += [field.enum.values[0].engine, field.enum.values[-1].engine]
     if field.limit:

@@ -24,6 +24,8 @@ TYPES = {
 PARAMETER_TYPES = {"std::string": "std::string_view", "Strings": "const Strings&", "Headers": "const Headers&"}
 # Arguments that may be left out at the end of a call.
 OPTIONAL = {"encoding", "json", "after", "after_kind", "after_name"}
+# Qt defines `emit` as a macro, so each method of that name has a second name.
+EMIT_ALIASES = {"actor_host": "emit_effect", "bus": "emit_events", "daemon_host": "emit_effect"}
 
 
 def comment(text: str) -> str:
@@ -122,6 +124,18 @@ def parameters(op: Operation) -> Iterator[str]:
 
 
 def method(op: Operation) -> Iterator[str]:
+    if op.name != f"{op.on}_emit":
+        yield from definition(op)
+        return
+    yield from ('\n#pragma push_macro("emit")\n#undef emit', *definition(op))
+    result = f"Op<{result_type(op)}>" if op.options else "void"
+    arguments = [*map(name_of, op.args), *(["options"] if op.options else [])]
+    yield "// The same, for programs in which `emit` is a macro, as with Qt."
+    yield f"{result} {EMIT_ALIASES[op.on]}({commas(*parameters(op))}) const {{ return emit({commas(*arguments)}); }}"
+    yield '#pragma pop_macro("emit")'
+
+
+def definition(op: Operation) -> Iterator[str]:
     doc = [op.doc, *(f"`{name_of(arg)}`: {arg.doc}." for arg in op.args if arg.doc)]
     yield "\n" + comment(" ".join([*doc, f"Errors: {commas(*op.errors)}." if op.errors else ""]))
     head = f"{op.name.removeprefix(op.on + '_')}({commas(*parameters(op))}) const {{"

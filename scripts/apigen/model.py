@@ -5,6 +5,7 @@ from dataclasses import dataclass
 # Each type of a description, and the form in which it crosses the C ABI. Shims know only the forms.
 FORMS = {
     "text": "text",
+    "path": "text",  # of a local file; made absolute at the call
     "node": "text",  # a node id; empty: none
     "required_node": "text",
     "error_text": "error_text",  # repaired instead of refused, so that a failure is always reported
@@ -21,7 +22,7 @@ FORMS = {
     "duration": "duration",
 }
 INPUT_TYPES = FORMS.keys() - {"node_list"}
-OUTPUT_TYPES = FORMS.keys() - {"required_node", "error_text", "bytes_as_list", "bytes_list"}
+OUTPUT_TYPES = FORMS.keys() - {"path", "required_node", "error_text", "bytes_as_list", "bytes_list"}
 
 BINDINGS = ("python", "node", "go")
 

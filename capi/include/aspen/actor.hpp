@@ -25,22 +25,22 @@ class ActorCall : public ActorWork, public Cancellable {
   // Calls a method of any actor later, without a reply.
   void tell(std::string_view kind, std::string_view to_actor, std::string_view to_method,
             std::string_view arguments = "[]") const {
-    host_.emit(id, ActorEffect::kTell, kind, to_actor, to_method, arguments, {}, {});
+    host_.emit_effect(id, ActorEffect::kTell, kind, to_actor, to_method, arguments, {}, {});
   }
   void publish(std::string_view channel, std::string_view message) const {
-    host_.emit(id, ActorEffect::kPublish, channel, {}, {}, message, {}, {});
+    host_.emit_effect(id, ActorEffect::kPublish, channel, {}, {}, message, {}, {});
   }
   void send(std::string_view daemon, std::string_view message) const {
-    host_.emit(id, ActorEffect::kSend, daemon, {}, {}, message, {}, {});
+    host_.emit_effect(id, ActorEffect::kSend, daemon, {}, {}, message, {}, {});
   }
   // Calls `to_method` after `delay`, and then every `period` unless that is 0.
   void set_timer(std::string_view name, Duration delay, std::string_view to_method,
                  std::string_view arguments = "[]", Duration period = {}) const {
-    host_.emit(id, ActorEffect::kSetTimer, name, {}, to_method, arguments, std::max(delay, Duration()),
-               period);
+    host_.emit_effect(id, ActorEffect::kSetTimer, name, {}, to_method, arguments, std::max(delay, Duration()),
+                      period);
   }
   void cancel_timer(std::string_view name) const {
-    host_.emit(id, ActorEffect::kCancelTimer, name, {}, {}, {}, {}, {});
+    host_.emit_effect(id, ActorEffect::kCancelTimer, name, {}, {}, {}, {}, {});
   }
 
  private:

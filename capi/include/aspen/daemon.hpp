@@ -14,21 +14,23 @@ class Event : public DaemonWork, public Cancellable {
       : DaemonWork(std::move(work)), Cancellable(std::move(token)), host_(host) {}
 
   void publish(std::string_view to_channel, std::string_view message) const {
-    emit(Effect::kPublish, to_channel, message);
+    emit_effect(Effect::kPublish, to_channel, message);
   }
-  void send(std::string_view daemon, std::string_view message) const { emit(Effect::kSend, daemon, message); }
+  void send(std::string_view daemon, std::string_view message) const {
+    emit_effect(Effect::kSend, daemon, message);
+  }
   // Delivers `message` after `delay`, and then every `period` unless that is 0.
   void set_timer(std::string_view timer, Duration delay, std::string_view message = {},
                  Duration period = {}) const {
-    host_.emit(id, Effect::kSetTimer, timer, message, delay, period);
+    host_.emit_effect(id, Effect::kSetTimer, timer, message, delay, period);
   }
-  void cancel_timer(std::string_view timer) const { emit(Effect::kCancelTimer, timer, {}); }
+  void cancel_timer(std::string_view timer) const { emit_effect(Effect::kCancelTimer, timer, {}); }
   // Exits after this event. A reason makes that a failure.
-  void exit(std::string_view reason = {}) const { emit(Effect::kExit, reason, {}); }
+  void exit(std::string_view reason = {}) const { emit_effect(Effect::kExit, reason, {}); }
 
  private:
-  void emit(Effect effect, std::string_view target, std::string_view message) const {
-    host_.emit(id, effect, target, message, {}, {});
+  void emit_effect(Effect effect, std::string_view target, std::string_view message) const {
+    host_.emit_effect(id, effect, target, message, {}, {});
   }
 
   const DaemonHost& host_;

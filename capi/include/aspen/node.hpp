@@ -131,7 +131,7 @@ class Node : public detail::StoreOperations {
                MethodOptions method_options = {}) const {
     Strings names;
     for (const auto& method : methods) names.push_back(method.first);
-    return detail::run_server(rpc_serve(name, names, options).get(),
+    return detail::run_server([&] { return rpc_serve(name, names, options); },
                               detail::ServiceDispatcher{std::move(methods), method_options});
   }
 
@@ -142,7 +142,7 @@ class Node : public detail::StoreOperations {
     const char* by_default = aspen_defaults_get(aspen_node_defaults(handle()), "lossy_values");
     if (options.lossy_values.empty() && by_default != nullptr) options.lossy_values = by_default;
     detail::ActorDispatcher dispatcher(kind, std::move(create), options);
-    return detail::run_server(actor_register(kind, options).get(), std::move(dispatcher));
+    return detail::run_server([&] { return actor_register(kind, options); }, std::move(dispatcher));
   }
   template <class Kind>
   Server host_actors(std::string_view kind, const ActorRegisterOptions& options = {}) const {
@@ -153,7 +153,7 @@ class Node : public detail::StoreOperations {
   // daemons move to other hosts.
   Server host(std::string_view kind, DaemonFactory create, DaemonRegisterOptions options = {}) const {
     options.stream_restore = true;
-    return detail::run_server(daemon_register(kind, options).get(),
+    return detail::run_server([&] { return daemon_register(kind, options); },
                               detail::DaemonDispatcher(std::move(create)));
   }
   template <class Kind>
@@ -168,7 +168,8 @@ class Node : public detail::StoreOperations {
     auto run = [handler = std::move(handler)](Job& job) mutable {
       return detail::returned_body([&] { return handler(job); });
     };
-    return detail::run_server(jobs_work(kind, options).get(), detail::JobDispatcher<Job>{std::move(run)});
+    return detail::run_server([&] { return jobs_work(kind, options); },
+                              detail::JobDispatcher<Job>{std::move(run)});
   }
   // Like work, with `handler(Workflow&)`.
   template <class Handler>
@@ -177,7 +178,7 @@ class Node : public detail::StoreOperations {
     const char* replay_always = std::getenv("ASPEN_REPLAY_ALWAYS");
     if (replay_always != nullptr && std::string_view(replay_always) == "1") options.replay_always = true;
     auto run = [handler = std::move(handler)](Workflow& flow) mutable { return flow.run(handler); };
-    return detail::run_server(jobs_work(kind, options).get(),
+    return detail::run_server([&] { return jobs_work(kind, options); },
                               detail::JobDispatcher<Workflow>{std::move(run)});
   }
 
@@ -197,7 +198,7 @@ class Node : public detail::StoreOperations {
         }
       });
     };
-    return detail::run_server(queue_work(queue, options).get(), std::move(dispatch));
+    return detail::run_server([&] { return queue_work(queue, options); }, std::move(dispatch));
   }
 
   // Takes part in a Raft group, as aspen_group_open does, with a machine that is empty and outlives the

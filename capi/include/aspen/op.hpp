@@ -15,8 +15,18 @@ namespace aspen::inline v1 {
 class Loop {
  public:
   static Loop& current() {
-    static thread_local Loop loop;
-    return loop;
+    // exit() destroys thread-local objects before static ones, which may still hold or run a Task.
+    static thread_local Loop* loop = nullptr;
+    struct Owner {
+      ~Owner() {
+        if (loop->idle()) delete std::exchange(loop, nullptr);
+      }
+    };
+    if (loop == nullptr) {
+      loop = new Loop();
+      static thread_local const Owner owner;
+    }
+    return *loop;
   }
 
   int fd() const { return aspen_cq_fd(queue_.handle()); }

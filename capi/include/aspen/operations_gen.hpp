@@ -81,11 +81,11 @@ struct detail::From<ActorWork> {
   static constexpr auto list = aspen_op_actor_work_list;
 };
 
-// A told call or a timer that has failed.
+// A told call, a timer or an output that has failed.
 struct ActorDeadLetter {
   std::string name{};  // KIND/ID#NUMBER
   std::string kind{};
-  std::string id{};  // of the actor that was to run it
+  std::string id{};  // of the actor that was to run or send it
   std::string method{};
   std::string params{};  // empty for a ticket that has only `admin`
   std::string timer{};   // empty for a told call
@@ -163,6 +163,12 @@ struct ActorRegisterOptions {
                            // or dead letters; 0: never
   uint32_t overdue_max{};  // for a host whose methods block threads: it takes no calls while this many have
                            // timed out and not returned; 0: no limit
+  Duration retry_for{};  // a told call that fails is tried again until it is this old; 0: it is a dead letter
+                         // at once
+  uint32_t partitions{};  // the count of the partitions over which the kind is spread by id, if this store is
+                          // one of them
+  std::string stray_calls{};   // which told calls and workflows' calls go to another partition: `route`,
+                               // `same_kind` or `stay`; empty: as the defaults say
   std::string lossy_values{};  // for Node::host_actors: `warn` or `refuse`; empty: as the defaults say
 };
 template <>
@@ -183,6 +189,9 @@ inline aspen_actor_register_options_t actor_register_options(Arguments& in,
   c.method_timeouts_count = options.method_timeouts.size();
   c.idle_expiry_ns = options.idle_expiry.count();
   c.overdue_max = options.overdue_max;
+  c.retry_for_ns = options.retry_for.count();
+  c.partitions = options.partitions;
+  c.stray_calls = in.optional_text(options.stray_calls);
   return c;
 }
 }  // namespace detail
@@ -722,7 +731,7 @@ enum class MessageKind : int32_t {
   kLive = ASPEN_MESSAGE_KIND_LIVE,                // in the normal course
   kRetained = ASPEN_MESSAGE_KIND_RETAINED,        // a member kept it for late joiners
   kSnapshot = ASPEN_MESSAGE_KIND_SNAPSHOT,        // a producer's state; its later values follow
-  kRedelivered = ASPEN_MESSAGE_KIND_REDELIVERED,  // another member of the queue group did not acknowledge it
+  kRedelivered = ASPEN_MESSAGE_KIND_REDELIVERED,  // a member of the queue group did not acknowledge it
 };
 
 // A message that a subscription received.
@@ -928,7 +937,8 @@ struct SubscribeOptions {
   std::string publisher{};    // only this node's messages
   Strings publisher_tags{};   // that publishers must have; with a leading !, must not
   bool skip_retained{};
-  bool as_json{};  // check that data is JSON, and convert CBOR
+  bool as_json{};           // check that data is JSON, and convert CBOR
+  uint32_t attempts_max{};  // how often a member of a reliable queue group gets a message that it nacks; 0: 5
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<SubscribeOptions> = true;
@@ -948,6 +958,25 @@ inline aspen_subscribe_options_t subscribe_options(Arguments& in, const Subscrib
   c.publisher_tags_count = options.publisher_tags.size();
   c.skip_retained = options.skip_retained;
   c.as_json = options.as_json;
+  c.attempts_max = options.attempts_max;
+  return c;
+}
+}  // namespace detail
+
+struct SubscriptionNackOptions {
+  Duration timeout{};  // 0: the default
+  bool give_up{};      // make this attempt the last
+};
+template <>
+inline constexpr bool detail::kExtendsOptions<SubscriptionNackOptions> = true;
+
+namespace detail {
+inline aspen_subscription_nack_options_t subscription_nack_options(Arguments&,
+                                                                   const SubscriptionNackOptions& options) {
+  aspen_subscription_nack_options_t c;
+  aspen_subscription_nack_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.give_up = options.give_up;
   return c;
 }
 }  // namespace detail
@@ -1389,7 +1418,7 @@ struct DaemonInfo {
   std::string host{};       // empty while the daemon waits for a host
   uint64_t epoch{};         // rises with every migration and restart
   std::string phase{};      // running, recovering, exited, stuck, diverged, failing, or a migration's
-  Strings subscriptions{};  // channel patterns
+  Strings subscriptions{};  // channel patterns, and `log NAME` for a followed log
   std::string target{};     // where it is migrating to, or empty
   bool is_volatile{};
   std::string group{};         // its supervisor or group, or empty
@@ -1504,7 +1533,7 @@ struct detail::From<SavedSnapshot> {
   static SavedSnapshot read(aspen_op_t* op) { return convert(*aspen_op_saved_snapshot(op)); }
 };
 
-// An event that was set aside because it crashed its daemon or took too long.
+// An event that failed, or an output that was refused.
 struct QuarantinedEvent {
   uint64_t id{};
   uint64_t position{};
@@ -1515,6 +1544,7 @@ struct QuarantinedEvent {
   Duration time{};  // when the host took it, since 1970
   uint32_t attempts{};
   std::string reason{};
+  std::string target{};  // the daemon or channel of an output; empty for an event
 };
 
 template <>
@@ -1528,7 +1558,8 @@ struct detail::From<QuarantinedEvent> {
             to_bytes(c.data, c.data_size),
             static_cast<Duration>(c.time_ns),
             c.attempts,
-            c.reason};
+            c.reason,
+            c.target};
   }
   static constexpr auto list = aspen_op_quarantined_event_list;
 };
@@ -1590,6 +1621,25 @@ inline aspen_daemon_options_t daemon_options(Arguments&, const DaemonOptions& op
   aspen_daemon_options_t c;
   aspen_daemon_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
+  c.life = options.life;
+  return c;
+}
+}  // namespace detail
+
+struct DaemonFollowOptions {
+  Duration timeout{};  // 0: the default
+  uint64_t start{};    // the first offset; 0: the oldest record that is kept
+  uint64_t life{};     // if not 0, NOT_FOUND unless the daemon has this life
+};
+template <>
+inline constexpr bool detail::kExtendsOptions<DaemonFollowOptions> = true;
+
+namespace detail {
+inline aspen_daemon_follow_options_t daemon_follow_options(Arguments&, const DaemonFollowOptions& options) {
+  aspen_daemon_follow_options_t c;
+  aspen_daemon_follow_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.start = options.start;
   c.life = options.life;
   return c;
 }
@@ -1915,9 +1965,11 @@ struct EventLogAppendOptions {
   Duration timeout{};  // 0: the default
   bool conditional{};  // append only if the first record would get `expected_offset`
   uint64_t expected_offset{};
-  std::string producer{};  // records that this producer has stored already are skipped
-  uint64_t sequence{};     // the producer's number for the first record; at least 1
-  uint64_t log_id{};       // if not 0, NOT_FOUND unless the log has this id
+  std::string producer{};        // records that this producer has stored already are skipped
+  uint64_t sequence{};           // the producer's number for the first record; at least 1
+  uint64_t log_id{};             // if not 0, NOT_FOUND unless the log has this id
+  std::string changed_resend{};  // if a skipped record differs from its original: skip reports that, and
+                                 // refuse fails with ALREADY_EXISTS; empty: as the defaults say
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<EventLogAppendOptions> = true;
@@ -1933,6 +1985,7 @@ inline aspen_event_log_append_options_t event_log_append_options(Arguments& in,
   c.producer = in.optional_text(options.producer);
   c.sequence = options.sequence;
   c.log_id = options.log_id;
+  c.changed_resend = in.optional_text(options.changed_resend);
   return c;
 }
 }  // namespace detail
@@ -3126,6 +3179,7 @@ struct JobsScheduleOptions {
   std::string cron{};          // five fields, or a name such as @daily
   std::string time_zone{};     // of `cron`, such as Europe/Berlin; empty: UTC
   std::string missed{};        // missed ticks fire: once (the default), skip or all
+  std::string overlap{};       // a tick while the last tick's job is unfinished: allow (the default) or skip
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<JobsScheduleOptions> = true;
@@ -3147,6 +3201,7 @@ inline aspen_jobs_schedule_options_t jobs_schedule_options(Arguments& in,
   c.cron = in.optional_text(options.cron);
   c.time_zone = in.optional_text(options.time_zone);
   c.missed = in.optional_text(options.missed);
+  c.overlap = in.optional_text(options.overlap);
   return c;
 }
 }  // namespace detail
@@ -3219,6 +3274,9 @@ struct JobsWorkOptions {
   bool lenient{};               // not `strict`, whatever the defaults say
   std::string replay_checks{};  // `names` or `all`; empty: as the defaults say
   std::string defaults{};       // the release whose defaults new runs get; empty: the node's
+  Duration retry_for{};  // stored with the kind: a job without `attempts_max` is retried until its back-offs
+                         // add up to this; 0: unchanged
+  Duration failed_retention{};  // stored with the kind: how long a failed job is kept at least; 0: unchanged
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<JobsWorkOptions> = true;
@@ -3239,6 +3297,8 @@ inline aspen_jobs_work_options_t jobs_work_options(Arguments& in, const JobsWork
   c.lenient = options.lenient;
   c.replay_checks = in.optional_text(options.replay_checks);
   c.defaults = in.optional_text(options.defaults);
+  c.retry_for_ns = options.retry_for.count();
+  c.failed_retention_ns = options.failed_retention.count();
   return c;
 }
 }  // namespace detail
@@ -3944,19 +4004,25 @@ inline aspen_worker_drain_options_t worker_drain_options(Arguments&, const Worke
 }  // namespace detail
 
 struct QueueTakeOptions {
-  Duration timeout{};       // 0: the default
-  uint32_t count_max{};     // the most items in the batch, or unanswered in a worker; 0: one
-  Duration visibility{};    // how long a dead node keeps its items; 0: 30 s
-  uint32_t attempts_max{};  // setting: deliveries before an item is a dead letter
-  uint64_t items_max{};     // setting: capacity, including dead letters
-  Duration backoff{};       // setting: delay after the first nack; it doubles
-  Duration dedup_window{};  // setting: how long a deduplication id is kept
+  Duration timeout{};          // 0: the default
+  uint32_t count_max{};        // the most items in the batch, or unanswered in a worker; 0: one
+  Duration visibility{};       // how long a dead node keeps its items; 0: 30 s
+  uint32_t attempts_max{};     // setting: deliveries before an item is a dead letter
+  uint64_t items_max{};        // setting: capacity, including dead letters
+  Duration backoff{};          // setting: delay after the first nack; it doubles
+  Duration dedup_window{};     // setting: how long a deduplication id is kept
+  Duration attempt_timeout{};  // after which a worker's unanswered item counts as failed, and frees its slot;
+                               // 0: none
+  Duration retry_for{};  // a worker's setting: unless the queue has `attempts_max`, retry until the back-offs
+                         // add up to this
+  std::string dead_keys{};  // a worker's setting: later items with a dead letter's key `pass` it, or it can
+                            // `hold` them
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<QueueTakeOptions> = true;
 
 namespace detail {
-inline aspen_queue_take_options_t queue_take_options(Arguments&, const QueueTakeOptions& options) {
+inline aspen_queue_take_options_t queue_take_options(Arguments& in, const QueueTakeOptions& options) {
   aspen_queue_take_options_t c;
   aspen_queue_take_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
@@ -3966,6 +4032,9 @@ inline aspen_queue_take_options_t queue_take_options(Arguments&, const QueueTake
   c.items_max = options.items_max;
   c.backoff_ns = options.backoff.count();
   c.dedup_window_ns = options.dedup_window.count();
+  c.attempt_timeout_ns = options.attempt_timeout.count();
+  c.retry_for_ns = options.retry_for.count();
+  c.dead_keys = in.optional_text(options.dead_keys);
   return c;
 }
 }  // namespace detail
@@ -4259,11 +4328,20 @@ struct detail::From<Belonging> {
   static constexpr auto list = aspen_op_belonging_list;
 };
 
+struct RevocationOptions {
+  Duration timeout{};  // 0: the default
+  bool keep_work{};  // for a replaced ticket: its schedules, timers and other stored work go on, until it is
+                     // revoked again without this
+};
+template <>
+inline constexpr bool detail::kExtendsOptions<RevocationOptions> = true;
+
 namespace detail {
-inline aspen_revocation_options_t revocation_options(Arguments&, const Options& options) {
+inline aspen_revocation_options_t revocation_options(Arguments&, const RevocationOptions& options) {
   aspen_revocation_options_t c;
   aspen_revocation_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
+  c.keep_work = options.keep_work;
   return c;
 }
 }  // namespace detail
@@ -4315,6 +4393,7 @@ struct RpcReply {
   bool maybe_applied{};
   bool retryable{};
   uint32_t application_status{};  // 0: none
+  bool maybe_incomplete{};        // the members did not answer in time, so the list may lack new providers
 };
 
 template <>
@@ -4327,7 +4406,8 @@ struct detail::From<RpcReply> {
             c.message,
             static_cast<bool>(c.maybe_applied),
             static_cast<bool>(c.retryable),
-            c.application_status};
+            c.application_status,
+            static_cast<bool>(c.maybe_incomplete)};
   }
   static constexpr auto list = aspen_op_rpc_reply_list;
 };
@@ -4818,6 +4898,9 @@ class ActorHost : public detail::Handle<aspen_actor_host_t, aspen_actor_host_fre
     detail::check(aspen_actor_host_fail(handle(), work, in.message(message)));
   }
 
+#pragma push_macro("emit")
+#undef emit
+
   // Adds an effect to a call, before its answer. Effects are stored with the state, and take place once. An
   // invalid effect fails the call. Does not wait, and ignores a request that has ended.
   void emit(uint64_t work, ActorEffect effect, std::string_view target, std::string_view id,
@@ -4827,6 +4910,12 @@ class ActorHost : public detail::Handle<aspen_actor_host_t, aspen_actor_host_fre
                                         in.text(id), in.text(method), detail::data(data), data.size(),
                                         delay.count(), period.count()));
   }
+  // The same, for programs in which `emit` is a macro, as with Qt.
+  void emit_effect(uint64_t work, ActorEffect effect, std::string_view target, std::string_view id,
+                   std::string_view method, std::string_view data, Duration delay, Duration period) const {
+    return emit(work, effect, target, id, method, data, delay, period);
+  }
+#pragma pop_macro("emit")
 };
 
 template <>
@@ -4919,6 +5008,9 @@ class Bus : public detail::Handle<aspen_bus_t, aspen_bus_free> {
   // Idempotent, and safe from any thread. The destructor closes too.
   void close() const { aspen_bus_close(handle()); }
 
+#pragma push_macro("emit")
+#undef emit
+
   // Emits JSON events in order, all or none. Completes when they are buffered. Errors: BACKPRESSURE,
   // LIMIT_EXCEEDED.
   Op<> emit(const Strings& events, const BusEmitOptions& options = {}) const {
@@ -4927,6 +5019,11 @@ class Bus : public detail::Handle<aspen_bus_t, aspen_bus_free> {
       return aspen_bus_emit(handle(), in.bytes_list(events), events.size(), &c, nullptr, 0, op);
     });
   }
+  // The same, for programs in which `emit` is a macro, as with Qt.
+  Op<> emit_events(const Strings& events, const BusEmitOptions& options = {}) const {
+    return emit(events, options);
+  }
+#pragma pop_macro("emit")
 
   // Completes when the back end has acknowledged all earlier events. After an error they stay buffered.
   // Errors: UNAVAILABLE, PERMISSION_DENIED.
@@ -5058,6 +5155,15 @@ class Subscription : public detail::Handle<aspen_subscription_t, aspen_subscript
     });
   }
 
+  // In a reliable queue group, has the next read return the last batch again, after a delay. After the last
+  // attempt the batch is dropped, and its publisher's next flush with `handled` fails.
+  Op<> nack(const SubscriptionNackOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::subscription_nack_options(in, options);
+      return aspen_subscription_nack(handle(), &c, nullptr, 0, op);
+    });
+  }
+
   // Stops new messages, and waits up to 5 s for those in transit. The stream ends after the last one has
   // been read. In a reliable queue group it ends at the next read, and the unread messages of connected
   // publishers go to other members.
@@ -5144,6 +5250,9 @@ class DaemonHost : public detail::Handle<aspen_daemon_host_t, aspen_daemon_host_
     detail::check(aspen_daemon_host_fail(handle(), work, in.message(message)));
   }
 
+#pragma push_macro("emit")
+#undef emit
+
   // Adds an effect to an event, before its answer. Effects take place once, however often the event is
   // replayed, and not at all if it fails. An invalid effect fails the event. Does not wait, and ignores a
   // request that has ended.
@@ -5153,6 +5262,12 @@ class DaemonHost : public detail::Handle<aspen_daemon_host_t, aspen_daemon_host_
     detail::check(aspen_daemon_host_emit(handle(), work, static_cast<int32_t>(effect), in.text(name),
                                          detail::data(data), data.size(), delay.count(), period.count()));
   }
+  // The same, for programs in which `emit` is a macro, as with Qt.
+  void emit_effect(uint64_t work, Effect effect, std::string_view name, std::string_view data, Duration delay,
+                   Duration period) const {
+    return emit(work, effect, name, data, delay, period);
+  }
+#pragma pop_macro("emit")
 
   // Adds a part to a snapshot, whose answer is the last part. Wait for each part before the next. Errors:
   // LIMIT_EXCEEDED, NOT_FOUND.
@@ -6714,6 +6829,17 @@ class ModuleOperations {
     });
   }
 
+  // Delivers each record of an event log to a daemon once, through crashes and migrations. A daemon that
+  // follows the log already keeps its position. Errors: NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED,
+  // UNSUPPORTED.
+  Op<> daemon_follow(std::string_view name, std::string_view log_name,
+                     const DaemonFollowOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::daemon_follow_options(in, options);
+      return aspen_daemon_follow(handle(), in.text(name), in.text(log_name), &c, nullptr, 0, op);
+    });
+  }
+
   // Moves a running daemon to another host. After a failed migration it keeps running where it was. By
   // default it may take 10 minutes. Errors: NOT_FOUND, REMOTE_ERROR, PERMISSION_DENIED.
   Op<Migration> daemon_migrate(std::string_view name, const MigrateOptions& options = {}) const {
@@ -6787,6 +6913,15 @@ class ModuleOperations {
     });
   }
 
+  // Takes an event or an output out of the quarantine, and delivers it again. An event that fails again
+  // gets a new id. Errors: NOT_FOUND, PERMISSION_DENIED, UNSUPPORTED.
+  Op<> daemon_retry(std::string_view name, uint64_t id, const DaemonOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::daemon_options(in, options);
+      return aspen_daemon_retry(handle(), in.text(name), id, &c, nullptr, 0, op);
+    });
+  }
+
   // Checks that daemons' outputs, in order of arrival, are unchanged and have no gaps or repetitions.
   // Errors: CORRUPT.
   Op<std::vector<CausalLink>> daemon_verify(const Strings& causes, const Strings& data,
@@ -6822,7 +6957,7 @@ class ModuleOperations {
   }
 
   // Appends records at consecutive offsets, all or none. A node's appends to one log keep their order.
-  // Errors: FENCED, NOT_FOUND, LIMIT_EXCEEDED, OVERLOADED, PERMISSION_DENIED.
+  // Errors: ALREADY_EXISTS, FENCED, NOT_FOUND, LIMIT_EXCEEDED, OVERLOADED, PERMISSION_DENIED.
   Op<LogAppended> event_log_append(std::string_view name, const Strings& records,
                                    const EventLogAppendOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
@@ -8022,7 +8157,7 @@ class ModuleOperations {
   // Revokes a ticket, with all tickets and nodes made from it, or one node. `target` is a ticket, a ticket
   // id or a node id. It may be repeated. Fails with INVALID_ARGUMENT if it would cut off a quorum or the
   // caller. Errors: PERMISSION_DENIED, TICKET_INVALID, LIMIT_EXCEEDED.
-  Op<Revocation> revoke(std::string_view target, const Options& options = {}) const {
+  Op<Revocation> revoke(std::string_view target, const RevocationOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::revocation_options(in, options);
       return aspen_revoke(handle(), in.text(target), &c, nullptr, 0, op);
@@ -8031,7 +8166,7 @@ class ModuleOperations {
 
   // Removes a member and revokes it. Also revokes the ticket it joined with, unless another member or the
   // caller depends on that. Errors: PERMISSION_DENIED, NOT_FOUND, LIMIT_EXCEEDED.
-  Op<RevokedMember> revoke_member(std::string_view member, const Options& options = {}) const {
+  Op<RevokedMember> revoke_member(std::string_view member, const RevocationOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::revocation_options(in, options);
       return aspen_revoke_member(handle(), in.text(member), &c, nullptr, 0, op);
@@ -8039,7 +8174,7 @@ class ModuleOperations {
   }
 
   // Lists the revoked tickets and nodes, oldest first. Errors: PERMISSION_DENIED.
-  Op<std::vector<Revocation>> revocations(const Options& options = {}) const {
+  Op<std::vector<Revocation>> revocations(const RevocationOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::revocation_options(in, options);
       return aspen_revocations(handle(), &c, nullptr, 0, op);
@@ -8049,7 +8184,8 @@ class ModuleOperations {
   // Lists what a ticket, or one made from it, has left in the cluster: at most 1,000 entries for jobs, and
   // as many for daemons. `target` is a ticket or its id, revoked or not. Errors: PERMISSION_DENIED,
   // TICKET_INVALID.
-  Op<std::vector<Belonging>> belongings(std::string_view target, const Options& options = {}) const {
+  Op<std::vector<Belonging>> belongings(std::string_view target,
+                                        const RevocationOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::revocation_options(in, options);
       return aspen_belongings(handle(), in.text(target), &c, nullptr, 0, op);
@@ -8058,7 +8194,7 @@ class ModuleOperations {
 
   // Waits until this node is revoked or a client's ticket expires, and then fails with the reason. Errors:
   // PERMISSION_DENIED, GRANT_EXPIRED.
-  Op<> wait_revoked(const Options& options = {}) const {
+  Op<> wait_revoked(const RevocationOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::revocation_options(in, options);
       return aspen_wait_revoked(handle(), &c, nullptr, 0, op);

@@ -61,8 +61,10 @@ class Partitions {
   template <class Kind>
   [[nodiscard]] std::vector<Server> host_actors(std::string_view kind,
                                                 const ActorRegisterOptions& options = {}) const {
+    ActorRegisterOptions spread = options;
+    spread.partitions = static_cast<uint32_t>(stores_.size());
     std::vector<Server> servers;
-    for (const Node& store : stores_) servers.push_back(store.host_actors<Kind>(kind, options));
+    for (const Node& store : stores_) servers.push_back(store.host_actors<Kind>(kind, spread));
     return servers;
   }
 

@@ -33,7 +33,7 @@ class PluginCall : public Cancellable {
         node(Node::borrow(request.node)),
         data(static_cast<const char*>(request.data), request.size),
         json(request.json != 0),
-        timeout(request.timeout_ns),
+        timeout{request.timeout_ns},  // ncurses has a macro timeout()
         request_(request),
         manifest_(manifest),
         stop_(std::move(stop)) {
@@ -61,6 +61,10 @@ class PluginCall : public Cancellable {
 
   std::string setting(std::string_view name) const {
     return request_.settings[find(ASPEN_PLUGIN_SETTING, name)];
+  }
+  // A path from the request or a setting, made absolute as the caller meant it. An empty one stays empty.
+  std::string path(const std::string& given) const {
+    return given.empty() || given.starts_with('/') ? given : request_.directory + ("/" + given);
   }
   PluginMetric metric(std::string_view name) const {
     return PluginMetric(request_.metrics[find(ASPEN_PLUGIN_METRIC, name)]);
@@ -114,7 +118,7 @@ class PluginCommand {
         argv(command.argv),
         arguments(argv + 1, argv + argc),
         settings(detail::to_header_list(command.settings, command.settings_count)),
-        timeout(command.timeout_ns),
+        timeout{command.timeout_ns},  // ncurses has a macro timeout()
         command_(command),
         plugin_(plugin) {}
 
@@ -147,7 +151,7 @@ class Interrupt : public Cancellable {
  public:
   explicit Interrupt(std::stop_source stop = {}) : Cancellable(stop.get_token()) {
     sem_init(&signalled_, 0, 0);
-    thread_ = std::thread([stop]() mutable {
+    thread_ = detail::start_thread([stop]() mutable {
       while (sem_wait(&signalled_) != 0) continue;
       stop.request_stop();
     });
@@ -246,7 +250,7 @@ class Plugin {
       function();
     } catch (const Error& error) {
       fail(error.code, error.what(), error.status + error.oldest_revision);
-    } catch (const BadRequest& error) {
+    } catch (const BadRequestError& error) {
       fail(Code::kBadRequest, error.what(), 0, error.applied);
     } catch (const StatusError& error) {
       fail(Code::kRemoteError, error.what(), error.status);

@@ -28,12 +28,17 @@ struct StatusError : std::runtime_error {
   uint16_t status;
 };
 
+#pragma push_macro("BadRequest")
+#undef BadRequest
 // Thrown by a method, it reaches the caller as kBadRequest. Pass kNo if the call has had no effect.
 struct BadRequest : std::runtime_error {
   explicit BadRequest(const std::string& message, Applied effect = Applied::kMaybe)
       : std::runtime_error(message), applied(effect) {}
   Applied applied;
 };
+// For programs in which `BadRequest` is a macro, as with X11.
+using BadRequestError = BadRequest;
+#pragma pop_macro("BadRequest")
 
 // The call that a method is running. It is cancelled when the caller gives up or its deadline passes.
 class Call : public RpcRequest, public Cancellable {
@@ -114,7 +119,7 @@ class Method {
               return function(call, parts);
             } else {
               if (call.streams_request())
-                throw BadRequest("the method takes one request, not a stream", Applied::kNo);
+                throw BadRequestError("the method takes one request, not a stream", Applied::kNo);
               if constexpr (std::is_invocable_v<Function&, const std::string&>) {
                 return function(std::as_const(call.data));
               } else {
@@ -138,7 +143,7 @@ class Method {
       service.finish(call.call);
     } catch (const StatusError& error) {
       service.fail_with_status(call.call, error.status, error.what());
-    } catch (const BadRequest& error) {
+    } catch (const BadRequestError& error) {
       service.reject(call.call, error.what(), error.applied == Applied::kMaybe);
     } catch (...) {
       service.fail(call.call, detail::exception_text());

@@ -84,6 +84,13 @@ class StoreOperations : public ModuleOperations {
                           nullptr, 0, op);
     });
   }
+  Op<Outcome> kv_put_ttl(std::string_view key, std::string_view value, Duration ttl,
+                         const KvOptions& options = {}) const {
+    return detail::start(options, [&](Arguments&, CallOptions c, aspen_op_t** op) {
+      return aspen_kv_put_ttl(handle(), detail::data(key), key.size(), detail::data(value), value.size(),
+                              ttl.count(), c, nullptr, 0, op);
+    });
+  }
   Op<Outcome> kv_delete(std::string_view key, const KvOptions& options = {}) const {
     return detail::start(options, [&](Arguments&, CallOptions c, aspen_op_t** op) {
       return aspen_kv_delete(handle(), detail::data(key), key.size(), c, nullptr, 0, op);
@@ -191,7 +198,7 @@ class StoreOperations : public ModuleOperations {
     });
   }
 
-  // Both limits 0 remove the quota.
+  // Both limits 0 remove the quota. With the 0.4 defaults, it covers what it did before.
   Op<> quota_set(std::string_view prefix, uint64_t bytes_max, uint64_t keys_max,
                  const KvOptions& options = {}) const {
     return detail::start(options, [&](Arguments&, CallOptions c, aspen_op_t** op) {

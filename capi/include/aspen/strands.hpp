@@ -46,7 +46,7 @@ class Strands {
 
   // Starts a thread that calls `body` under the lock, when it is the branch's time to run.
   void start(Strand& branch, std::mutex& mutex, std::function<void(Lock&)> body) {
-    branch.thread = std::thread([this, &branch, &mutex, body = std::move(body)] {
+    branch.thread = start_thread([this, &branch, &mutex, body = std::move(body)] {
       const OriginScope scope(handler_);
       Lock lock(mutex);
       while (running_ != &branch) branch.changed.wait(lock);
