@@ -1864,6 +1864,7 @@ def jobs_schedule_set(
     cron: str = "",
     time_zone: str = "",
     missed: str = "",
+    overlap: str = "",
     timeout: float | None = None,
 ) -> Call[None]:
     submit = partial(
@@ -1883,6 +1884,7 @@ def jobs_schedule_set(
         to_name(cron, "cron"),
         to_name(time_zone, "time_zone"),
         to_name(missed, "missed"),
+        to_name(overlap, "overlap"),
         to_nanoseconds(timeout, "timeout"),
     )
     return Call(submit, _nothing)
@@ -2020,6 +2022,8 @@ def jobs_work(
     lenient: bool = False,
     replay_checks: str = "",
     defaults: str = "",
+    retry_for: float | None = None,
+    failed_retention: float | None = None,
     timeout: float | None = None,
 ) -> Call[_native.JobsWorker]:
     submit = partial(
@@ -2036,6 +2040,8 @@ def jobs_work(
         lenient,
         replay_checks,
         defaults,
+        1 if retry_for == 0 else to_nanoseconds(retry_for, "retry_for"),
+        to_nanoseconds(failed_retention, "failed_retention"),
         to_nanoseconds(timeout, "timeout"),
     )
     return Call(submit, _native.take_jobs_worker)

@@ -4,6 +4,7 @@
 from collections import deque
 from collections.abc import Callable
 from contextvars import ContextVar
+from types import ModuleType
 from typing import Any
 
 MODE_EMBEDDED: int
@@ -168,6 +169,7 @@ class Node:
         key: bytes,
         value: bytes,
         lease: int,
+        ttl_ns: int | None,
         previous: bool,
         fence: tuple[str, int] | None,
         timeout_ns: int,
@@ -234,7 +236,6 @@ class Node:
         /,
     ) -> Op: ...
     def lease_grant(self, ttl_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
-    def lease_grant_for_put(self, ttl_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
     def lease_revoke(self, lease: int, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
     def lease_keep_alive(self, lease: int, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
     def lease_attach(
@@ -430,8 +431,16 @@ def error_reason(code: int, message: bytes) -> str: ...
 def errors() -> list[tuple[str, int, str, bool, str]]:
     """(name, number, "no" or "maybe", retryable, text) of each, as the library has them."""
 
+forks: memoryview
+"""Its only item counts the forks that led to this process, also those that ran none of Python's hooks."""
+modules: dict[str, ModuleType]
+"""The package's loaded modules, by name."""
+
+def wait_readable(fd: int, timeout_ns: int, /) -> bool:
+    """For the main thread. Runs signal handlers while it waits. A negative timeout is no limit."""
+
 def begin_exit() -> None:
-    """From an atexit handler: from now on waits of other threads do not return."""
+    """After all exit handlers: from now on waits of other threads do not return."""
 
 def log_to_fd(fd: int, level: int, /) -> None: ...
 def log_pipe(level: int, /) -> int: ...
@@ -499,7 +508,7 @@ def read_actor_dead_letter_list(op: Op, /) -> list[tuple[str, str, str, str, byt
     """(name, kind, id, method, params, timer, sender, reason, failed_at_ms)"""
 
 def actor_register(
-    node: Node, kind: str, version: int, batches: bool, methods: list[str], method_timeout_ns: int, method_timeouts: list[str], idle_expiry_ns: int, overdue_max: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, version: int, batches: bool, methods: list[str], method_timeout_ns: int, method_timeouts: list[str], idle_expiry_ns: int, overdue_max: int, retry_for_ns: int, partitions: int, stray_calls: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Makes this node a host of the actors of `kind`. It needs the permission `daemon` on `KIND/`.
     Result: take_actor_host."""
@@ -911,7 +920,7 @@ def channel_flush(
     """Completes when the subscribers' nodes have everything that this node published before."""
 
 def channel_subscribe(
-    node: Node, pattern: str, group: str, delivery: int, overflow: int, queue_bytes: int, queue_messages: int, publisher: str, publisher_tags: list[str], skip_retained: bool, as_json: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, pattern: str, group: str, delivery: int, overflow: int, queue_bytes: int, queue_messages: int, publisher: str, publisher_tags: list[str], skip_retained: bool, as_json: bool, attempts_max: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Subscribes to the channels that match `pattern`. Completes when the known publishers have the
     subscription. Result: take_subscription."""
@@ -927,6 +936,12 @@ def subscription_ack(
 ) -> Op:
     """In a reliable queue group, acknowledges the messages that were read. In any subscription it counts
     as a read, so a program that works through a large batch is not frozen."""
+
+def subscription_nack(
+    subscription: Subscription, give_up: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """In a reliable queue group, has the next read return the last batch again, after a delay. After the
+    last attempt the batch is dropped, and its publisher's next flush with `handled` fails."""
 
 def subscription_drain(
     subscription: Subscription, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1185,8 +1200,8 @@ def read_saved_snapshot(op: Op, /) -> tuple[bytes, int, int]:
 def read_snapshot_blob(op: Op, /) -> tuple[str, int, int]:
     """(digest, position, size)"""
 
-def read_quarantined_event_list(op: Op, /) -> list[tuple[int, int, int, str, str, bytes, int, int, str]]:
-    """(id, position, event, source, channel, data, time_ns, attempts, reason)"""
+def read_quarantined_event_list(op: Op, /) -> list[tuple[int, int, int, str, str, bytes, int, int, str, str]]:
+    """(id, position, event, source, channel, data, time_ns, attempts, reason, target)"""
 
 def read_causal_link_list(op: Op, /) -> list[tuple[str, int, int, str, str, str, str]]:
     """(daemon, position, index, target, hash, previous, parent)"""
@@ -1267,6 +1282,12 @@ def daemon_subscribe(
 ) -> Op:
     """Delivers the messages of the channels that match `pattern` to a daemon, as events."""
 
+def daemon_follow(
+    node: Node, name: str, log_name: str, start: int, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Delivers each record of an event log to a daemon once, through crashes and migrations. A daemon
+    that follows the log already keeps its position."""
+
 def daemon_migrate(
     node: Node, name: str, to: str, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
@@ -1311,6 +1332,12 @@ def daemon_discard(
     node: Node, name: str, id: int, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Deletes a quarantined event."""
+
+def daemon_retry(
+    node: Node, name: str, id: int, life: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Takes an event or an output out of the quarantine, and delivers it again. An event that fails again
+    gets a new id."""
 
 def daemon_verify(
     node: Node, causes: list[bytes], data: list[bytes], timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1369,7 +1396,7 @@ def read_log_cursor_list(op: Op, /) -> list[tuple[str, int]]:
     """(name, offset)"""
 
 def event_log_append(
-    node: Node, name: str, records: list[bytes], conditional: bool, expected_offset: int, producer: str, sequence: int, log_id: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, records: list[bytes], conditional: bool, expected_offset: int, producer: str, sequence: int, log_id: int, changed_resend: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Appends records at consecutive offsets, all or none. A node's appends to one log keep their order.
     Result: read_log_appended."""
@@ -2015,7 +2042,7 @@ def jobs_kinds(
     received; an empty page is the end. Result: read_jobs_kind_info_list."""
 
 def jobs_schedule_set(
-    node: Node, kind: str, name: str, payload: bytes, json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, every_ns: int, cron: str, time_zone: str, missed: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, name: str, payload: bytes, json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, every_ns: int, cron: str, time_zone: str, missed: str, overlap: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Creates or replaces a schedule. If its times are unchanged, so is its next tick."""
 
@@ -2052,7 +2079,7 @@ def jobs_hooks(
     """Lists all hooks by kind and name. Result: read_jobs_hook_info_list."""
 
 def jobs_work(
-    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, strict: bool, turns: bool, replay_always: bool, lenient: bool, replay_checks: str, defaults: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, strict: bool, turns: bool, replay_always: bool, lenient: bool, replay_checks: str, defaults: str, retry_for_ns: int, failed_retention_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a worker for a kind. Result: take_jobs_worker."""
 
@@ -2656,7 +2683,7 @@ def queue_list(
     empty page is the end. Result: read_queue_info_list."""
 
 def queue_work(
-    node: Node, name: str, count_max: int, visibility_ns: int, attempts_max: int, items_max: int, backoff_ns: int, dedup_window_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, count_max: int, visibility_ns: int, attempts_max: int, items_max: int, backoff_ns: int, dedup_window_ns: int, attempt_timeout_ns: int, retry_for_ns: int, dead_keys: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a worker on a queue. Result: take_worker."""
 
@@ -2806,7 +2833,7 @@ def read_belonging_list(op: Op, /) -> list[tuple[str, str, str]]:
     """(kind, name, fate)"""
 
 def revoke(
-    node: Node, target: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, target: str, keep_work: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Revokes a ticket, with all tickets and nodes made from it, or one node. `target` is a ticket, a
     ticket id or a node id. It may be repeated. Fails with INVALID_ARGUMENT if it would cut off a quorum
@@ -2863,8 +2890,9 @@ def take_service(op: Op, /) -> Service: ...
 def read_rpc_body(op: Op, /) -> tuple[bytes, int]:
     """(data, encoding)"""
 
-def read_rpc_reply_list(op: Op, /) -> list[tuple[str, bytes, int, int, str, bool, bool, int]]:
-    """(node, data, encoding, code, message, maybe_applied, retryable, application_status)"""
+def read_rpc_reply_list(op: Op, /) -> list[tuple[str, bytes, int, int, str, bool, bool, int, bool]]:
+    """(node, data, encoding, code, message, maybe_applied, retryable, application_status,
+    maybe_incomplete)"""
 
 def read_rpc_body_list(op: Op, /) -> list[tuple[bytes, int]]:
     """(data, encoding)"""

@@ -59,6 +59,7 @@ from ._scope._aio_scope import Scope
 from ._stores._aio_partitions import PartitionedHost, PartitionedQueue, PartitionedWorker, Partitions
 from ._stores._aio_stores import Store
 from ._base._aio_run import Items, Range
+from ._base._loading import publish_loaded as _publish_loaded
 from ._base._public import publish as _publish
 from ._daemons._aio_supervision import DaemonExits, DaemonGroup
 from ._kv._aio_transaction import Branch, Transaction
@@ -155,5 +156,6 @@ __all__ = [
     "Workflow",
 ]
 
+_publish_loaded()
 for _class in map(globals().get, __all__):
     _publish(_class, __name__)

@@ -13,18 +13,18 @@ from __future__ import annotations
 
 import re
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, ClassVar, Literal
+from typing import Any, ClassVar, Literal
+
+import aspen
 
 from . import _native
 from ._errors import ERRORS
-
-if TYPE_CHECKING:
-    from ._base._keys import KeyRange
 
 Applied = Literal["no", "maybe"]
 
 _WORD_START = re.compile(r"(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
 _ROWS = {row.name: row for row in ERRORS}
+_PICKLED = ("applied", "retryable", "conflicts", "field", "first", "__notes__")
 _CLASSES: dict[int, type[AspenError]] = {}
 
 
@@ -79,7 +79,7 @@ class AspenError(Exception):
         return self.message
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return type(self), (self.message,), {"applied": self.applied, "retryable": self.retryable}
+        return type(self), (self.message,), {name: getattr(self, name) for name in _PICKLED if name in vars(self)}
 
 
 def make(number: int, message: str, applied: Applied, retryable: bool) -> AspenError:
@@ -243,12 +243,8 @@ class Conflict(AspenError):
     text = "others have changed what this goes by"
     applied = "no"
 
-    conflicts: tuple[KeyRange, ...] = ()
+    conflicts: tuple[aspen.KeyRange, ...] = ()
     """Of a branch: the keys that others changed, of those that it read or changed; see `KeyRange.key`."""
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        state = {"applied": self.applied, "retryable": self.retryable, "conflicts": self.conflicts}
-        return type(self), (self.message,), state
 
 
 __all__ = ["AspenError", "Conflict", *sorted(cls.__name__ for cls in _CLASSES.values())]

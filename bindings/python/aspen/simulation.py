@@ -9,6 +9,7 @@
 Elsewhere, set ASPEN_SIMULATION=1 and call `run`.
 """
 
+from ._base._loading import load_all as _load_all
 from ._base._public import publish as _publish
 from ._simulation._runner import SimulationFailed, run
 from ._simulation._scheduler import NotReplayable
@@ -16,5 +17,6 @@ from ._simulation._simulation import Host, Simulation
 
 __all__ = ["Host", "NotReplayable", "Simulation", "SimulationFailed", "run"]
 
+_load_all()
 for _public in map(globals().__getitem__, __all__):
     _publish(_public, __name__)

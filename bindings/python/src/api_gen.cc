@@ -31,7 +31,8 @@ py::tuple actor_info_tuple(const aspen_actor_info_t& from) {
 Op actor_register(Node& node, const py::str& kind, uint32_t version, bool batches,
                   const std::vector<py::str>& methods, int64_t method_timeout_ns,
                   const std::vector<py::str>& method_timeouts, int64_t idle_expiry_ns, uint32_t overdue_max,
-                  int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                  int64_t retry_for_ns, uint32_t partitions, const py::str& stray_calls, int64_t timeout_ns,
+                  Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_version = version;
   const auto c_batches = static_cast<uint8_t>(batches);
@@ -40,6 +41,9 @@ Op actor_register(Node& node, const py::str& kind, uint32_t version, bool batche
   const auto c_method_timeouts = c_text_list("method_timeouts", method_timeouts);
   const auto c_idle_expiry_ns = idle_expiry_ns;
   const auto c_overdue_max = overdue_max;
+  const auto c_retry_for_ns = retry_for_ns;
+  const auto c_partitions = partitions;
+  const auto c_stray_calls = c_text("stray_calls", stray_calls);
   const auto c_timeout_ns = timeout_ns;
   aspen_actor_register_options_t options;
   aspen_actor_register_options_init(&options, sizeof options);
@@ -53,6 +57,9 @@ Op actor_register(Node& node, const py::str& kind, uint32_t version, bool batche
   options.method_timeouts_count = c_method_timeouts.size();
   options.idle_expiry_ns = c_idle_expiry_ns;
   options.overdue_max = c_overdue_max;
+  options.retry_for_ns = c_retry_for_ns;
+  options.partitions = c_partitions;
+  options.stray_calls = c_stray_calls;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_actor_register(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
@@ -902,7 +909,7 @@ Op channel_flush(Node& node, bool handled, int64_t timeout_ns, Queue* queue, uin
 Op channel_subscribe(Node& node, const py::str& pattern, const py::str& group, int32_t delivery,
                      int32_t overflow, uint32_t queue_bytes, uint32_t queue_messages,
                      const py::str& publisher, const std::vector<py::str>& publisher_tags, bool skip_retained,
-                     bool as_json, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                     bool as_json, uint32_t attempts_max, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_pattern = c_text("pattern", pattern);
   const auto c_group = c_text("group", group);
   const auto c_delivery = delivery;
@@ -913,6 +920,7 @@ Op channel_subscribe(Node& node, const py::str& pattern, const py::str& group, i
   const auto c_publisher_tags = c_text_list("publisher_tags", publisher_tags);
   const auto c_skip_retained = static_cast<uint8_t>(skip_retained);
   const auto c_as_json = static_cast<uint8_t>(as_json);
+  const auto c_attempts_max = attempts_max;
   const auto c_timeout_ns = timeout_ns;
   aspen_subscribe_options_t options;
   aspen_subscribe_options_init(&options, sizeof options);
@@ -927,6 +935,7 @@ Op channel_subscribe(Node& node, const py::str& pattern, const py::str& group, i
   options.publisher_tags_count = c_publisher_tags.size();
   options.skip_retained = c_skip_retained;
   options.as_json = c_as_json;
+  options.attempts_max = c_attempts_max;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_channel_subscribe(node.handle(), c_pattern, &options, queue_of({queue, tag}), tag, &op);
@@ -956,6 +965,20 @@ Op subscription_ack(Subscription& subscription, int64_t timeout_ns, Queue* queue
   const int32_t status =
       aspen_subscription_ack(subscription.get(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_subscription_ack");
+}
+
+Op subscription_nack(Subscription& subscription, bool give_up, int64_t timeout_ns, Queue* queue,
+                     uint64_t tag) {
+  const auto c_give_up = static_cast<uint8_t>(give_up);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_subscription_nack_options_t options;
+  aspen_subscription_nack_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.give_up = c_give_up;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_subscription_nack(subscription.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_subscription_nack");
 }
 
 Op subscription_drain(Subscription& subscription, int64_t timeout_ns, Queue* queue, uint64_t tag) {
@@ -1443,7 +1466,8 @@ py::tuple saved_snapshot_tuple(const aspen_saved_snapshot_t& from) {
 py::tuple quarantined_event_tuple(const aspen_quarantined_event_t& from) {
   return py::make_tuple(to_python(from.id), to_python(from.position), to_python(from.event),
                         to_python(from.source), to_python(from.channel), to_python(from.data, from.data_size),
-                        to_python(from.time_ns), to_python(from.attempts), to_python(from.reason));
+                        to_python(from.time_ns), to_python(from.attempts), to_python(from.reason),
+                        to_python(from.target));
 }
 
 py::tuple causal_link_tuple(const aspen_causal_link_t& from) {
@@ -1681,6 +1705,24 @@ Op daemon_subscribe(Node& node, const py::str& name, const py::str& pattern, uin
   return made(status, op, "aspen_daemon_subscribe");
 }
 
+Op daemon_follow(Node& node, const py::str& name, const py::str& log_name, uint64_t start, uint64_t life,
+                 int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_log_name = c_text("log_name", log_name);
+  const auto c_start = start;
+  const auto c_life = life;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_follow_options_t options;
+  aspen_daemon_follow_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.start = c_start;
+  options.life = c_life;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_follow(node.handle(), c_name, c_log_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_follow");
+}
+
 Op daemon_migrate(Node& node, const py::str& name, const py::str& to, uint64_t life, int64_t timeout_ns,
                   Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
@@ -1812,6 +1854,22 @@ Op daemon_discard(Node& node, const py::str& name, uint64_t id, uint64_t life, i
   return made(status, op, "aspen_daemon_discard");
 }
 
+Op daemon_retry(Node& node, const py::str& name, uint64_t id, uint64_t life, int64_t timeout_ns, Queue* queue,
+                uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_id = id;
+  const auto c_life = life;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_retry(node.handle(), c_name, c_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_retry");
+}
+
 Op daemon_verify(Node& node, const std::vector<py::bytes>& causes, const std::vector<py::bytes>& data,
                  int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_causes = c_bytes_list(causes);
@@ -1893,7 +1951,7 @@ py::tuple log_producer_tuple(const aspen_log_producer_t& from) {
 
 Op event_log_append(Node& node, const py::str& name, const std::vector<py::bytes>& records, bool conditional,
                     uint64_t expected_offset, const py::str& producer, uint64_t sequence, uint64_t log_id,
-                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                    const py::str& changed_resend, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_records = c_bytes_list(records);
   const auto c_conditional = static_cast<uint8_t>(conditional);
@@ -1901,6 +1959,7 @@ Op event_log_append(Node& node, const py::str& name, const std::vector<py::bytes
   const auto c_producer = c_text("producer", producer);
   const auto c_sequence = sequence;
   const auto c_log_id = log_id;
+  const auto c_changed_resend = c_text("changed_resend", changed_resend);
   const auto c_timeout_ns = timeout_ns;
   aspen_event_log_append_options_t options;
   aspen_event_log_append_options_init(&options, sizeof options);
@@ -1910,6 +1969,7 @@ Op event_log_append(Node& node, const py::str& name, const std::vector<py::bytes
   options.producer = c_producer;
   options.sequence = c_sequence;
   options.log_id = c_log_id;
+  options.changed_resend = c_changed_resend;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_event_log_append(node.handle(), c_name, c_records.data(), c_records.size(),
                                                 &options, queue_of({queue, tag}), tag, &op);
@@ -3432,8 +3492,8 @@ Op jobs_kinds(Node& node, const py::str& after, int64_t timeout_ns, Queue* queue
 Op jobs_schedule_set(Node& node, const py::str& kind, const py::str& name, const py::bytes& payload,
                      bool json, int64_t priority, const std::vector<py::str>& tags, uint32_t attempts_max,
                      int64_t backoff_ns, int64_t attempt_timeout_ns, int64_t retention_ns, int64_t every_ns,
-                     const py::str& cron, const py::str& time_zone, const py::str& missed, int64_t timeout_ns,
-                     Queue* queue, uint64_t tag) {
+                     const py::str& cron, const py::str& time_zone, const py::str& missed,
+                     const py::str& overlap, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_name = c_text("name", name);
   const auto c_payload = std::string_view(payload);
@@ -3448,6 +3508,7 @@ Op jobs_schedule_set(Node& node, const py::str& kind, const py::str& name, const
   const auto c_cron = c_text("cron", cron);
   const auto c_time_zone = c_text("time_zone", time_zone);
   const auto c_missed = c_text("missed", missed);
+  const auto c_overlap = c_text("overlap", overlap);
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_schedule_options_t options;
   aspen_jobs_schedule_options_init(&options, sizeof options);
@@ -3463,6 +3524,7 @@ Op jobs_schedule_set(Node& node, const py::str& kind, const py::str& name, const
   options.cron = c_cron;
   options.time_zone = c_time_zone;
   options.missed = c_missed;
+  options.overlap = c_overlap;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_jobs_schedule_set(node.handle(), c_kind, c_name, c_payload.data(), c_payload.size(), c_json,
@@ -3571,8 +3633,8 @@ Op jobs_hooks(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
 
 Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t lease_ns,
              const std::vector<py::str>& tags, bool workflow, bool strict, bool turns, bool replay_always,
-             bool lenient, const py::str& replay_checks, const py::str& defaults, int64_t timeout_ns,
-             Queue* queue, uint64_t tag) {
+             bool lenient, const py::str& replay_checks, const py::str& defaults, int64_t retry_for_ns,
+             int64_t failed_retention_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_concurrency = concurrency;
   const auto c_lease_ns = lease_ns;
@@ -3584,6 +3646,8 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
   const auto c_lenient = static_cast<uint8_t>(lenient);
   const auto c_replay_checks = c_text("replay_checks", replay_checks);
   const auto c_defaults = c_text("defaults", defaults);
+  const auto c_retry_for_ns = retry_for_ns;
+  const auto c_failed_retention_ns = failed_retention_ns;
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_work_options_t options;
   aspen_jobs_work_options_init(&options, sizeof options);
@@ -3599,6 +3663,8 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
   options.lenient = c_lenient;
   options.replay_checks = c_replay_checks;
   options.defaults = c_defaults;
+  options.retry_for_ns = c_retry_for_ns;
+  options.failed_retention_ns = c_failed_retention_ns;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_jobs_work(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_jobs_work");
@@ -4831,7 +4897,8 @@ Op queue_list(Node& node, const py::str& after, int64_t timeout_ns, Queue* queue
 
 Op queue_work(Node& node, const py::str& name, uint32_t count_max, int64_t visibility_ns,
               uint32_t attempts_max, uint64_t items_max, int64_t backoff_ns, int64_t dedup_window_ns,
-              int64_t timeout_ns, Queue* queue, uint64_t tag) {
+              int64_t attempt_timeout_ns, int64_t retry_for_ns, const py::str& dead_keys, int64_t timeout_ns,
+              Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_count_max = count_max;
   const auto c_visibility_ns = visibility_ns;
@@ -4839,6 +4906,9 @@ Op queue_work(Node& node, const py::str& name, uint32_t count_max, int64_t visib
   const auto c_items_max = items_max;
   const auto c_backoff_ns = backoff_ns;
   const auto c_dedup_window_ns = dedup_window_ns;
+  const auto c_attempt_timeout_ns = attempt_timeout_ns;
+  const auto c_retry_for_ns = retry_for_ns;
+  const auto c_dead_keys = c_text("dead_keys", dead_keys);
   const auto c_timeout_ns = timeout_ns;
   aspen_queue_take_options_t options;
   aspen_queue_take_options_init(&options, sizeof options);
@@ -4849,6 +4919,9 @@ Op queue_work(Node& node, const py::str& name, uint32_t count_max, int64_t visib
   options.items_max = c_items_max;
   options.backoff_ns = c_backoff_ns;
   options.dedup_window_ns = c_dedup_window_ns;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.retry_for_ns = c_retry_for_ns;
+  options.dead_keys = c_dead_keys;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_queue_work(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_queue_work");
@@ -5139,12 +5212,14 @@ py::tuple belonging_tuple(const aspen_belonging_t& from) {
   return py::make_tuple(to_python(from.kind), to_python(from.name), to_python(from.fate));
 }
 
-Op revoke(Node& node, const py::str& target, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op revoke(Node& node, const py::str& target, bool keep_work, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_target = c_text("target", target);
+  const auto c_keep_work = static_cast<uint8_t>(keep_work);
   const auto c_timeout_ns = timeout_ns;
   aspen_revocation_options_t options;
   aspen_revocation_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.keep_work = c_keep_work;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_revoke(node.handle(), c_target, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_revoke");
@@ -5205,7 +5280,8 @@ py::tuple rpc_body_tuple(const aspen_rpc_body_t& from) {
 py::tuple rpc_reply_tuple(const aspen_rpc_reply_t& from) {
   return py::make_tuple(to_python(from.node), to_python(from.data, from.data_size), to_python(from.encoding),
                         to_python(from.code), to_python(from.message), to_python(from.maybe_applied),
-                        to_python(from.retryable), to_python(from.application_status));
+                        to_python(from.retryable), to_python(from.application_status),
+                        to_python(from.maybe_incomplete));
 }
 
 py::tuple rpc_request_tuple(const aspen_rpc_request_t& from) {
@@ -6157,6 +6233,7 @@ void bind_api(py::module_& module) {
   module.def("channel_subscribe", &unpacked<channel_subscribe>);
   module.def("subscription_next", &unpacked<subscription_next>);
   module.def("subscription_ack", &unpacked<subscription_ack>);
+  module.def("subscription_nack", &unpacked<subscription_nack>);
   module.def("subscription_drain", &unpacked<subscription_drain>);
   module.def("subscription_statistics", &unpacked<subscription_statistics>);
   module.def("channel_publish_report", &unpacked<channel_publish_report>);
@@ -6259,6 +6336,7 @@ void bind_api(py::module_& module) {
   module.def("daemon_call", &unpacked<daemon_call>);
   module.def("daemon_send", &unpacked<daemon_send>);
   module.def("daemon_subscribe", &unpacked<daemon_subscribe>);
+  module.def("daemon_follow", &unpacked<daemon_follow>);
   module.def("daemon_migrate", &unpacked<daemon_migrate>);
   module.def("daemon_stop", &unpacked<daemon_stop>);
   module.def("daemon_statistics", &unpacked<daemon_statistics>);
@@ -6267,6 +6345,7 @@ void bind_api(py::module_& module) {
   module.def("daemon_snapshot_to_blob", &unpacked<daemon_snapshot_to_blob>);
   module.def("daemon_quarantined", &unpacked<daemon_quarantined>);
   module.def("daemon_discard", &unpacked<daemon_discard>);
+  module.def("daemon_retry", &unpacked<daemon_retry>);
   module.def("daemon_verify", &unpacked<daemon_verify>);
   module.def("daemon_certificate", &unpacked<daemon_certificate>);
   module.def("daemon_verify_history", &unpacked<daemon_verify_history>);

@@ -21,6 +21,7 @@
 #include "machine.h"
 #include "objects.h"
 #include "origin.h"
+#include "signal_wait.h"
 #include "watch.h"
 
 namespace aspen::python {
@@ -122,12 +123,14 @@ void bind_kv(py::class_<Node>& node) {
                                   .revision = revision},
                       {queue, tag}, n, key);
   });
-  node.def("put", [](Node& n, const py::bytes& key, const py::bytes& value, uint64_t lease, bool previous,
-                     const Fence& fence, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
-    return start_with(
-        C_FUNCTION(aspen_kv_put),
-        CallOptions{.timeout_ns = timeout_ns, .lease = lease, .previous = previous, .fence = &fence},
-        {queue, tag}, n, key, value);
+  node.def("put", [](Node& n, const py::bytes& key, const py::bytes& value, uint64_t lease,
+                     std::optional<int64_t> ttl_ns, bool previous, const Fence& fence, int64_t timeout_ns,
+                     OptionalQueue queue, uint64_t tag) {
+    const CallOptions options{
+        .timeout_ns = timeout_ns, .lease = lease, .previous = previous, .fence = &fence};
+    if (ttl_ns)
+      return start_with(C_FUNCTION(aspen_kv_put_ttl), options, {queue, tag}, n, key, value, *ttl_ns);
+    return start_with(C_FUNCTION(aspen_kv_put), options, {queue, tag}, n, key, value);
   });
   node.def("delete", [](Node& n, const py::bytes& key, bool previous, const Fence& fence, int64_t timeout_ns,
                         OptionalQueue queue, uint64_t tag) {
@@ -360,17 +363,32 @@ void bind_constants(py::module_& module) {
   for (const auto& [name, value] : kConstants) module.attr(name) = value;
 }
 
-}  // namespace
+constexpr const char* kOneInterpreter =
+    "aspen cannot be imported in a subinterpreter, or in two interpreters of one process; with mod_wsgi set "
+    "`WSGIApplicationGroup %{GLOBAL}`, and with uWSGI `single-interpreter = true`";
 
-PYBIND11_MODULE(_native, module) {
-  static bool fork_watched = false;  // the module object can be made more than once
-  if (!fork_watched) {
+// What belongs to the process, however often the package is imported.
+void bind_process(py::module_& module) {
+  static const int64_t first_interpreter = [] {
     pthread_atfork(nullptr, nullptr, [] {
       fork_generation.fetch_add(1);
       GilReleased::after_fork();
     });
-    fork_watched = true;
-  }
+    return PyInterpreterState_GetID(PyInterpreterState_Get());
+  }();
+  if (PyInterpreterState_GetID(PyInterpreterState_Get()) != first_interpreter)
+    throw py::import_error(kOneInterpreter);
+  static_assert(sizeof fork_generation == sizeof(unsigned));
+  module.attr("forks") =
+      py::memoryview::from_memory(&fork_generation, sizeof fork_generation, true).attr("cast")("I");
+  module.attr("modules") = py::dict();
+  bind_signal_wait(module);
+}
+
+}  // namespace
+
+PYBIND11_MODULE(aspen_bindings, module) {
+  bind_process(module);
   py::class_<Queue>(module, "Queue")
       .def(py::init<>())
       .def_property_readonly("fd", &Queue::fd)
@@ -408,6 +426,17 @@ PYBIND11_MODULE(_native, module) {
                return aspen_verify_signature(node_id, purpose, data.data(), data.size(), signature.data(),
                                              signature.size()) != 0;
              });
+}
+
+// Before Python 3.12, pybind11's own entry point deadlocks or loses its types when it meets a subinterpreter.
+// NOLINTNEXTLINE(bugprone-reserved-identifier,readability-identifier-naming): Python chooses the name
+PyMODINIT_FUNC PyInit__native() {
+  const bool is_main = PyInterpreterState_Get() == PyInterpreterState_Main();
+  if (PY_VERSION_HEX < 0x030C0000 && (!is_main || PyGILState_GetThisThreadState() != PyThreadState_Get())) {
+    PyErr_SetString(PyExc_ImportError, kOneInterpreter);
+    return nullptr;
+  }
+  return PyInit_aspen_bindings();
 }
 
 }  // namespace aspen::python

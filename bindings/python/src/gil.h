@@ -2,7 +2,7 @@
 //
 // A daemon thread that asks for the GIL after the interpreter began to end is killed by it (Python < 3.14)
 // with pthread_exit, which unwinds through C++ frames that must not throw and so aborts the process. So
-// before the end begins (an atexit handler calls GilReleased::begin_exit) such threads are stopped here
+// before the end begins (GilReleased::begin_exit, after all exit handlers) such threads are stopped here
 // instead: they sleep until the process is gone. `acquiring_` closes the gap between looking at the flag and
 // asking for the GIL.
 //

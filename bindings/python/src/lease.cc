@@ -24,7 +24,6 @@ py::list leases(const Op& op) {
 void bind_lease(py::class_<Node>& node, py::class_<Op>& op) {
   op.def("leases", leases);
   node.def("lease_grant", operation<Node, int64_t>(C_FUNCTION(aspen_lease_grant)));
-  node.def("lease_grant_for_put", operation<Node, int64_t>(C_FUNCTION(aspen_lease_grant_for_put)));
   node.def("lease_revoke", operation<Node, uint64_t>(C_FUNCTION(aspen_lease_revoke)));
   node.def("lease_keep_alive", operation<Node, uint64_t>(C_FUNCTION(aspen_lease_keep_alive)));
   node.def("lease_attach", operation<Node, uint64_t, py::bytes>(C_FUNCTION(aspen_lease_attach)));

@@ -8,12 +8,11 @@
 
 #include "c_call.h"
 #include "gil.h"
+#include "signal_wait.h"
 
 namespace aspen::python {
 namespace {
 
-// How long Ctrl-C can go unnoticed in a blocking wait. A completion ends the wait at once.
-constexpr int64_t kSignalSliceNs = 50'000'000;
 constexpr size_t kEventsPerPoll = 256;
 
 // A data directory opened before a fork leaves RocksDB without its background threads in the child, where the
@@ -24,6 +23,15 @@ std::atomic<int64_t> store_generation{kNoStore};  // the fork generation in whic
 // Also in a forked child, where the thread that forked has become the main one.
 bool is_main_thread() {
   return syscall(SYS_gettid) == getpid();
+}
+
+// Returns nothing if the operation has a queue already, or the process is out of descriptors.
+std::optional<bool> wait_with_signals(aspen_op_t* op, int64_t timeout_ns) {
+  aspen_cq_t* made = nullptr;
+  if (aspen_cq_new(&made) != ASPEN_OK) return std::nullopt;
+  const Handle<aspen_cq_t, aspen_cq_free> queue(made);
+  if (aspen_op_set_queue(op, queue.get(), 0) != ASPEN_OK) return std::nullopt;
+  return wait_readable(aspen_cq_fd(queue.get()), timeout_ns);
 }
 
 void refuse_store_after_fork(int32_t mode) {
@@ -72,9 +80,9 @@ bool Op::wait(int64_t timeout_ns) {
     }
     if (status == ASPEN_OK) return true;
     if (PyErr_CheckSignals() != 0) throw py::error_already_set();
-    if (timeout_ns < 0) continue;
-    timeout_ns -= slice_ns;
-    if (timeout_ns <= 0) return false;
+    if (timeout_ns >= 0) timeout_ns -= slice_ns;
+    if (timeout_ns == 0) return false;
+    if (is_main_thread() && wait_with_signals(get(), timeout_ns) == false) return false;
   }
 }
 

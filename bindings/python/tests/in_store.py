@@ -28,6 +28,7 @@ SKIPPED = {
         "test_ctrl_c_while_writing",
         "test_a_forked_child_cannot_use_the_parents_node",
     ],
+    "it is about the process, and the decoys change its imports and references": ["test_guest.py"],
     "it lists a ticket's permissions or a node's Raft groups": [
         "test_a_ticket_with_permissions",
         "test_what_a_ticket_allows",

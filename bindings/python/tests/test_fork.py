@@ -51,7 +51,7 @@ def test_children_exit_through_open_blocks_while_threads_are_busy(tmp_path):
         with (
             aspen.open("a") as node,
             node.serve("s", {"echo": lambda request: request}),
-            node.daemons.register("echo", Echo),
+            node.daemons.register("echo", Echo, version=1),
             node.subscribe("quiet") as subscription,
             node.subscribe("busy") as unread,
             node.kv.watch("quiet") as watch,

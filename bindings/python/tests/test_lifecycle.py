@@ -325,11 +325,12 @@ def test_ctrl_c_while_writing(tmp_path: Path, mode: str) -> None:
 def test_ctrl_c_ends_a_long_wait(tmp_path: Path) -> None:
     waiter = program(
         """
-        import aspen, sys, time
+        import sys, time
+        from aspen import connect
         print("ready", flush=True)
         started = time.monotonic()
         try:
-            aspen.connect(sys.argv[1], timeout=60)
+            connect(sys.argv[1], timeout=60)
         except KeyboardInterrupt:
             print("interrupted", flush=True)
         """,

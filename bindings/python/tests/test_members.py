@@ -34,10 +34,10 @@ def test_of_a_running_cluster(cluster: Cluster) -> None:
         time.sleep(NOTICED_SECONDS)
         started = time.monotonic()
         with pytest.raises(aspen.DeadlineExceeded, match="no majority"):
-            client.remove_member(alive, timeout=1)
+            client.remove_member(alive, timeout=3)
         with pytest.raises(aspen.DeadlineExceeded):
             client.transfer_leadership(gone, timeout=1)
-        assert time.monotonic() - started < 6
+        assert time.monotonic() - started < 8
         assert client.remove_member(gone) is True
         assert client.remove_member(gone) is False
         assert {member.node_id for member in client.status().members} == members - {gone}

@@ -23,6 +23,8 @@ DAEMON_OPERATIONS = {
     "snapshot_to_blob": lambda old, _: old.snapshot_to_blob(),
     "certificate": lambda old, _: old.certificate(),
     "quarantined": lambda old, _: old.quarantined(),
+    "follow": lambda old, _: old.follow("news"),
+    "retry": lambda old, _: old.retry(1),
     "discard": lambda old, _: old.discard(1),
     "stop": lambda old, _: old.stop(),
     "exits": lambda old, _: old.exits(),

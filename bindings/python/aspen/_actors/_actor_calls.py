@@ -45,7 +45,7 @@ class ActorInfo:
 
 @dataclass(frozen=True, slots=True)
 class ActorDeadLetter:
-    """A told call or a timer that has failed."""
+    """A told call, a timer or an output that has failed."""
 
     name: str
     """KIND/ID#NUMBER"""

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple, TypeVar
 from .._base._arguments import to_name
 from .._base._calls import to_nanoseconds
 from .._base._defaults import to_option
+from .._base._lazy import _state
 from .._coord._coord_calls import to_integer
 from .._payload._annotations import declares_containers, signature
 from .._payload._codec import decoder, parse
@@ -19,7 +20,6 @@ from .._payload._faults import DecodeError
 from .._payload._handlers import _resolve, annotation_error, return_type
 from ._attributes import layout_of
 from ._names import Names
-from ._state import AttributeFormat, StateFormat
 from ._state_record import RecordFormat
 from ._state_rules import StateRules
 
@@ -37,6 +37,8 @@ class Declaration(NamedTuple):
     idle_expiry_ns: int
     lossy_values: str
     actor_state: str
+    retry_for_ns: int | None
+    stray_calls: str
 
 
 def _nanoseconds(time: Seconds | None, what: str) -> int:
@@ -51,6 +53,8 @@ def actor(
     idle_expiry: Seconds | None = None,
     lossy_values: str | None = None,
     actor_state: str | None = None,
+    retry_for: Seconds | None = None,
+    stray_calls: str | None = None,
 ) -> Callable[[C], C]:
     """Declares a class as a kind of actor. Its public methods, plain or async, can be called from any node.
 
@@ -59,7 +63,9 @@ def actor(
     For another format than JSON, define `snapshot(self) -> bytes` and `restore(self, state, version)`.
 
     A method that outlasts `method_timeout`, which can also be a dict by method, fails and changes nothing. An actor
-    without calls for `idle_expiry` is deleted. Both are in seconds.
+    without calls for `idle_expiry` is deleted. A told call that fails is retried for `retry_for`. All are in seconds.
+
+    In partitions, `stray_calls` is "route", "same_kind" or "stay": which told calls go to their receiver's partition.
 
     `lossy_values` is "warn" or "refuse", for a state that would not load again as it was. `actor_state` is "fields",
     or "attributes" to store also private and class-level ones, or "stored" if besides no hook may replace a stored
@@ -76,6 +82,8 @@ def actor(
         _nanoseconds(idle_expiry, "idle_expiry"),
         to_option(lossy_values, "lossy_values"),
         to_option(actor_state, "actor_state"),
+        None if retry_for is None else _nanoseconds(retry_for or None, "retry_for"),
+        to_option(stray_calls, "stray_calls"),
     )
 
     def declare(cls: C) -> C:
@@ -186,12 +194,12 @@ class ActorClass:
             raise AttributeError(f"{self.kind!r} has no method {name!r}; it has {', '.join(self.methods) or 'none'}")
         return self.methods[name]
 
-    def state_format(self, release: str) -> StateFormat:
+    def state_format(self, release: str) -> _state.StateFormat:
         """Errors: TypeError, for a class whose state cannot be stored."""
         rules = StateRules(self.kind, release, self.declared.lossy_values, self.declared.actor_state)
-        json_format = RecordFormat if layout_of(self._cls).is_record else AttributeFormat
+        json_format = RecordFormat if layout_of(self._cls).is_record else _state.AttributeFormat
         try:
-            return (StateFormat if self._has_format else json_format)(self._cls, self.version, rules)
+            return (_state.StateFormat if self._has_format else json_format)(self._cls, self.version, rules)
         except (NameError, TypeError) as error:
             raise annotation_error(f"the state of {self._cls.__name__}", error) from None
 

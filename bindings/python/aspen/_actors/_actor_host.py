@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import inspect
 import os
 import threading
-from contextvars import Context
+from contextvars import Context, copy_context
 from functools import partial
 from typing import NamedTuple
 
@@ -17,7 +16,9 @@ from .._base._calls import Call, to_nanoseconds
 from .._base._dispatcher import Dispatcher, Loop, describe
 from .._base._failure import FailureLog
 from .._base._intake import Intake
+from .._base._lazy import asyncio
 from .._base._lifetime import NodeBase
+from .._base._notebook import replacing
 from .._base._pool import Pool
 from .._payload._encoder import to_json
 from .._tracing import _deferred
@@ -118,7 +119,7 @@ class Host(Dispatcher):
             in_actor.set(context)
             _origin.handler.set(lifetime or work.handler)
             try:
-                reply, after = self._run(work, state, version)
+                reply, after = copy_context().run(self._run, work, state, version)
                 for effect in effects:
                     _native.actor_host_emit(self._handle, work.id, *effect)
                 _native.actor_host_answer(self._handle, work.id, reply, after)
@@ -153,13 +154,22 @@ class Host(Dispatcher):
         return to_json(result, "result", method.returns_containers), self._state.save(loaded)
 
 
-def register(node: NodeBase, cls: type, release: str, loop: Loop, timeout: float | None) -> Call[Host]:
+def register(
+    node: NodeBase, cls: type, release: str, partitions: int, retry_for: float | None, loop: Loop, timeout: float | None
+) -> Call[Host]:
+    """`retry_for` applies if the class states none."""
     declared = actor_class(cls)
     state = declared.state_format(release)
     declared.check_constructor()
     kind, version, method_timeout_ns, method_timeouts, idle_expiry_ns = declared.declared[:5]
     options = version, True, list(declared.methods), method_timeout_ns, method_timeouts, idle_expiry_ns
-    return Call(
-        partial(_native.actor_register, node._native, kind, *options, _THREADS_MAX // 2, to_nanoseconds(timeout)),
+    if (retry_for_ns := declared.declared.retry_for_ns) is None:
+        retry_for_ns = to_nanoseconds(retry_for)
+    told = retry_for_ns, partitions, declared.declared.stray_calls
+    call = Call(
+        partial(
+            _native.actor_register, node._native, kind, *options, _THREADS_MAX // 2, *told, to_nanoseconds(timeout)
+        ),
         lambda op: Host(node, declared, state, _native.take_actor_host(op), loop),
     )
+    return replacing(call, node, ("actors", kind), cls, only_one=True)

@@ -10,11 +10,12 @@ from functools import partial
 from typing import Any, TypeVar, overload
 
 from .._base._dispatcher import Serving
-from .._base._lifetime import NodeBase
+from .._base._lazy import _actor_host
+from .._base._namespace import Namespace
 from .._base._run import handler_loop, run, walk
 from .._channels._channels import Headers
 from .._tracing._interceptors import Sending
-from . import _actor_calls, _actor_host
+from . import _actor_calls
 from ._actor_calls import ActorDeadLetter, ActorInfo, Proxy
 from ._actor_class import Arguments, encode_arguments, kind_of
 
@@ -27,15 +28,11 @@ class ActorRegistration(Serving):
     """Keeps a node hosting a kind of actors until it or the node is closed. Running calls still end."""
 
 
-class Actors:
+class Actors(Namespace):
     """Objects with methods, whose state is stored after each call: `node.actors`.
 
     A `kind` is a class that `aspen.actor` has declared, or its name.
     """
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
-        self._app_release = ""
 
     def register(self, cls: type, *, timeout: float | None = None) -> ActorRegistration:
         # asyncio doc: {} `async def` methods run on this event loop, plain ones on threads.
@@ -43,8 +40,14 @@ class Actors:
 
         Up to 1,024 actors of a kind run at once, each one method at a time.
         """
+        return self._register(cls, timeout)
+
+    def _register(
+        self, cls: type, timeout: float | None, *, partitions: int = 0, retry_for: float | None = None
+    ) -> ActorRegistration:
         release = self._app_release or self._node._root._release
-        return ActorRegistration(run(_actor_host.register(self._node, cls, release, handler_loop(), timeout)))
+        call = _actor_host.register(self._node, cls, release, partitions, retry_for, handler_loop(), timeout)
+        return ActorRegistration(run(call))
 
     @overload
     def get(
@@ -54,7 +57,7 @@ class Actors:
         *,
         idempotency_key: str | None = None,
         timeout: float | None = None,
-        # asyncio: ) -> T | Any: ...
+        # asyncio: ) -> AsyncProxy: ...
     ) -> T: ...
     @overload
     def get(self, kind: str, id: str, *, idempotency_key: str | None = None, timeout: float | None = None) -> Any: ...

@@ -5,13 +5,15 @@ from __future__ import annotations
 from functools import partial
 from typing import Any, TypeVar, overload
 
+from .._actors._proxy_type import AsyncProxy
 from .._base._aio_run import Items, handler_loop, run
 from .._base._dispatcher import AsyncServing
 from .._base._handles import opening
-from .._base._lifetime import NodeBase
+from .._base._lazy import _actor_host
+from .._base._namespace import Namespace
 from .._channels._channels import Headers
 from .._tracing._interceptors import Sending
-from . import _actor_calls, _actor_host
+from . import _actor_calls
 from ._actor_calls import ActorDeadLetter, ActorInfo, Proxy
 from ._actor_class import Arguments, encode_arguments, kind_of
 
@@ -22,23 +24,25 @@ class ActorRegistration(AsyncServing):
     """As `aspen.ActorRegistration`, for asyncio."""
 
 
-class Actors:
+class Actors(Namespace):
     """As `aspen.Actors`, for asyncio."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
-        self._app_release = ""
 
     @opening
     async def register(self, cls: type, *, timeout: float | None = None) -> ActorRegistration:
         """As `aspen.Actors.register`. `async def` methods run on this event loop, plain ones on threads."""
+        return await self._register(cls, timeout)
+
+    async def _register(
+        self, cls: type, timeout: float | None, *, partitions: int = 0, retry_for: float | None = None
+    ) -> ActorRegistration:
         release = self._app_release or self._node._root._release
-        return ActorRegistration(await run(_actor_host.register(self._node, cls, release, handler_loop(), timeout)))
+        call = _actor_host.register(self._node, cls, release, partitions, retry_for, handler_loop(), timeout)
+        return ActorRegistration(await run(call))
 
     @overload
     def get(
         self, kind: type[T], id: str, *, idempotency_key: str | None = None, timeout: float | None = None
-    ) -> T | Any: ...
+    ) -> AsyncProxy: ...
 
     @overload
     def get(self, kind: str, id: str, *, idempotency_key: str | None = None, timeout: float | None = None) -> Any: ...

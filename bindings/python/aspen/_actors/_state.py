@@ -16,6 +16,7 @@ from ._derived import Derivations
 from ._names import Names
 from ._state_rules import StateRules
 from ._state_writer import ABSENT, StateWriter, deleted
+from ._unknown_fields import Sources, UnknownFields
 
 _REFUSAL = "the call changed nothing, because its state cannot be stored: "
 
@@ -31,6 +32,10 @@ class Loaded:
     """Of the state, in the class's spelling."""
     unknown: dict[str, object] = field(default_factory=dict)
     """The fields that only other code of the same version knows."""
+    nested: UnknownFields | None = None
+    """The same, of nested records."""
+    written: tuple[object, Sources] | None = None
+    """With any of those: the JSON of the object as it was loaded."""
     defaults: dict[str, object] = field(default_factory=dict)
     """The mutable class-level values, as the object got them."""
     copies: dict[str, Any] = field(default_factory=dict)

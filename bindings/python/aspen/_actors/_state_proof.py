@@ -11,7 +11,7 @@ from typing import Any, Literal
 
 from .._payload import _annotations, _models
 from .._payload._encoder import _LEAVES, _in_order, _scalar
-from .._payload._scalars import TEXT_SCALARS
+from .._payload._scalars import TEXT_SCALARS, unfrozen
 from ._attributes import attributes, has_hooks, is_json, layout_of, loses_zone
 
 #: From a value, and the levels of records that may follow, to JSON's own types.
@@ -104,7 +104,7 @@ class Provers:
         if origin in _annotations.UNIONS and len(arguments) == 2 and types.NoneType in arguments:
             present = self.compile(arguments[arguments[0] is types.NoneType])
             return lambda value, depth: None if value is None else present(value, depth)
-        if hint is bytes or hint in TEXT_SCALARS:
+        if hint is bytes or unfrozen(hint) in TEXT_SCALARS:
             return partial(_text, hint)
         if origin is Literal or isinstance(hint, enum.EnumType):
             options = {(type(one), one): one.value if isinstance(one, enum.Enum) else one for one in arguments or hint}

@@ -17,6 +17,7 @@ from .._payload._scalars import exactly, unchanged
 from ._attributes import attributes, class_defaults, has_hooks, layout_of, put
 from ._names import Names, fold
 from ._state_restorer import ConstructedValues, Constructor
+from ._unknown_fields import note_unknown
 
 _SPECIAL_MAPS = (defaultdict, Counter, OrderedDict)
 
@@ -59,7 +60,14 @@ class StateReader(Compiler):
 
     def _typed_dict(self, declared: Any) -> Decoder:
         decode, names = super()._typed_dict(declared), Names(_annotations.field_hints(declared))
-        return lambda value: decode(names.respell(exactly(dict, value)))
+
+        def read(value: Any) -> Any:
+            built = decode(value := names.respell(exactly(dict, value)))
+            if not names.exact.issuperset(value):
+                note_unknown(built, value, names.exact)
+            return built
+
+        return read
 
     def _lenient(self, hint: Any) -> Decoder:
         """For what the constructor does not take. Its type need not be one of the payload rule."""
@@ -102,6 +110,7 @@ class StateReader(Compiler):
                 others = attributes(built, layout_of(record)).keys() - layout_of(record).declared | set(defaults)
                 value = Names(names.exact | others).respell(value)
                 self._restorer.restore(built, dict.fromkeys(others, unchanged), value, constructor)
+                note_unknown(built, value, names.exact | others)
             if late:
                 self._restorer.restore(built, late, value, constructor)
             return _with_maps(built, maps) if maps else built
@@ -119,14 +128,24 @@ class StateReader(Compiler):
             return decode
         private = {name: self._lenient(_private_hint(model, name)) for name in model.__private_attributes__}
         names = Names((*written_keys(model).values(), *private))
+        computed = (one.alias or name for name, one in model.model_computed_fields.items())
+        known = {*names.exact, *read_keys(model), *computed}
+        # A model that converts itself may have read any key.
+        keeps_unknown = _models.model_fields(model) is not None
         renamed = _validation_keys(model) if _models.model_fields(model) is None else {}
         maps = _special_maps((name, one.annotation, one.default_factory) for name, one in model.model_fields.items())
 
         def read(value: Any) -> Any:
             if type(value) is not dict:  # a model may convert itself to anything
                 return decode(value)
-            if not names.exact.issuperset(value):
-                value = names.respell(value)
+            if names.exact.issuperset(value):
+                return build(value)
+            built = build(value := names.respell(value))
+            if keeps_unknown:
+                note_unknown(built, value, {*known, *(getattr(built, "model_extra", None) or ())})
+            return built
+
+        def build(value: dict[str, Any]) -> Any:
             if not (private or renamed or maps):
                 return decode(value)
             built = decode({renamed.get(key, key): item for key, item in value.items() if key not in private})

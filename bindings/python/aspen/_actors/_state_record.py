@@ -18,6 +18,7 @@ from ._state_reader import StateReader, read_keys, written_keys
 from ._state_restorer import ConstructedValues, DerivedValues, StoredValues
 from ._state_rules import StateRules
 from ._state_writer import ABSENT, Attribute, StateWriter
+from ._unknown_fields import Graft, UnknownFields, collecting
 
 _NO_NAMES: Set[str] = frozenset()
 
@@ -52,7 +53,7 @@ class RecordFormat(JsonFormat):
 
     def load(self, state: bytes | None, version: int) -> Loaded:
         try:
-            loaded = self._new() if state is None else self._build(self._read, self._parse(state, version), version)
+            loaded = self._new() if state is None else self._load_stored(state, version)
         except DecodeError as error:
             remedy = "raise the kind's version and define upgrade()"
             raise TypeError(f"the state that version {version} saved does not fit: {error}; {remedy}") from None
@@ -74,6 +75,21 @@ class RecordFormat(JsonFormat):
                 loaded.derived[name] = value
         if self._class_defaults:
             self._own_defaults(loaded)
+        return loaded
+
+    def _load_stored(self, state: bytes, version: int) -> Loaded:
+        nested: UnknownFields = {}
+        token = collecting.set(nested if version == self._version else None)  # a later version may have removed them
+        try:
+            loaded = self._build(self._read, self._parse(state, version), version)
+        finally:
+            collecting.reset(token)
+        nested.pop(id(loaded.instance), None)
+        if nested:
+            writer = StateWriter(self._package, set())
+            loaded.nested, writer.sources = nested, {}
+            with contextlib.suppress(MismatchError):  # the save reports it
+                loaded.written = writer.write(loaded.instance), writer.sources
         return loaded
 
     def _undeclared(self, instance: Any) -> Set[str]:
@@ -119,7 +135,7 @@ class RecordFormat(JsonFormat):
         for name, value in loaded.derived.items():
             if (now := getattr(loaded.instance, name, ABSENT)) is not value and now != value:  # by code that is hidden
                 self._lose(name, f"each load derives {name!r} anew; to keep it, assign it in a method of the class")
-        proven = self._prove(loaded.instance)
+        proven = {} if loaded.nested else self._prove(loaded.instance)
         has_others = self._rules.keeps_attributes and (loaded.constructed or self._undeclared(loaded.instance))
         if self._provers and len(proven) == len(self._provers) and not has_others:
             if self._is_provable:
@@ -142,7 +158,7 @@ class RecordFormat(JsonFormat):
             if key in proven:
                 writer.prove(getattr(loaded.instance, name), proven[key])
         while True:
-            plain = writer.write_storable(loaded.instance)
+            plain = self._write_with_nested(loaded, writer)
             if loaded.unknown:
                 plain |= {key: item for key, item in loaded.unknown.items() if key not in plain}
             state = _encoded(plain)
@@ -157,6 +173,19 @@ class RecordFormat(JsonFormat):
                 return state
             stored |= lost
             stored -= changing
+
+    def _write_with_nested(self, loaded: Loaded, writer: StateWriter) -> Any:
+        if not (loaded.nested and loaded.written):
+            return writer.write_storable(loaded.instance)
+        before, sources = loaded.written
+        writer.sources = {}
+        plain = writer.write_storable(loaded.instance)
+        graft = Graft(loaded.nested, sources, writer.sources)
+        graft.add(before, plain)
+        for outcome, found in ("inherits", graft.guessed), ("does not get", graft.lost()):
+            for record, name in sorted(found):
+                self._rules.warn_of_replacement(record, outcome, name)
+        return plain
 
     def _is_stored_container(self, loaded: Loaded, attribute: Attribute) -> bool:
         """Omitting such an attribute for one item's sake would lose the items of earlier calls."""

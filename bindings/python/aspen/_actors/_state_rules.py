@@ -19,6 +19,12 @@ class StateRules:
         text = f'the actor kind "{self._kind}" does not keep {field} as it is: {problem}'
         warn_once(("lossy_values", self._kind, field), f'{text}. With lossy_values="refuse" this is an error')
 
+    def warn_of_replacement(self, record: str, outcome: str, name: str) -> None:
+        """Never an error: a right program may mean either a changed copy or another record."""
+        text = f'in the actor kind "{self._kind}", a new {record} {outcome} the undeclared field {name!r}'
+        remedy = "declare the field, or raise the kind's version to remove it"
+        warn_once(("replaced", text), f"{text} of the one that it replaces; {remedy}")
+
     def note_derived(self, owner: type, name: str) -> None:
         """For a value that would last with actor_state="stored"."""
         if self._warns_of_hook:

@@ -14,6 +14,7 @@ from .._payload._faults import MismatchError
 from ._attributes import Layout, attributes, layout_of, loses_zone
 from ._state_proof import PROOF_DEPTH_MAX
 from ._state_reader import takes_attributes
+from ._unknown_fields import Sources
 
 #: A record's class, and the name of an attribute.
 Attribute = tuple[Any, str]
@@ -31,6 +32,8 @@ class StateWriter:
 
     def __init__(self, package: str, stored: set[Attribute], allows_loss: bool = False) -> None:
         self.stored = stored
+        #: If set, it collects the records and maps that are written.
+        self.sources: Sources | None = None
         #: With `allows_loss`, the fields and attributes that would load changed, and why.
         self.losses: dict[Attribute, str] = {}
         self._allows_loss = allows_loss
@@ -63,7 +66,7 @@ class StateWriter:
         if id(value) in self._proven and depth_left == DEPTH_MAX - 1:
             return self._proven[id(value)][1]
         if (layout := layout_of(kind)).is_record:
-            return self._record(value, layout, depth_left)
+            return self._note_source(value, self._record(value, layout, depth_left))
         if isinstance(value, (list, tuple, set, frozenset)):
             items = _in_order(value) if isinstance(value, (set, frozenset)) else value
             return list(self._members(dict(enumerate(items)), depth_left).values())
@@ -72,7 +75,12 @@ class StateWriter:
         members = {key if type(key) is str else _key(key, True): item for key, item in value.items()}
         if len(members) < len(value):
             raise MismatchError("two keys have the same text")
-        return self._members(members, depth_left)
+        return self._note_source(value, self._members(members, depth_left))
+
+    def _note_source(self, record: object, members: Any) -> Any:
+        if self.sources is not None and type(members) is dict:
+            self.sources.setdefault(id(members), (members, record))
+        return members
 
     def _members(self, members: dict[Any, Any], depth_left: int) -> dict[Any, Any]:
         if not depth_left:

@@ -8,17 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Unpack
 
-from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
 from .._base._run import run, walk
 from . import _admin_calls
 from ._admin_calls import Action, AuditEntry, ForcedAction, ForceOptions, ObjectInfo, OperatorKey, Operators
 
 
-class Admin:
+class Admin(Namespace):
     """`generate_key`, `inspect` and `sign` need no network. The other methods need the admin permission."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
 
     def force(self, action: Action, target: str = "", **options: Unpack[ForceOptions]) -> ForcedAction:
         """Forces an action on the daemon `target` or, without one, on placement or the operators.

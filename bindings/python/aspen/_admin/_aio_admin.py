@@ -6,16 +6,13 @@ from collections.abc import Iterable
 from typing import Unpack
 
 from .._base._aio_run import Items, run
-from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
 from . import _admin_calls
 from ._admin_calls import Action, AuditEntry, ForcedAction, ForceOptions, ObjectInfo, OperatorKey, Operators
 
 
-class Admin:
+class Admin(Namespace):
     """As `aspen.Admin`, for asyncio."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
 
     async def force(self, action: Action, target: str = "", **options: Unpack[ForceOptions]) -> ForcedAction:
         """As `aspen.Admin.force`."""

@@ -3,22 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-import atexit
 import inspect
 import os
 import threading
-import weakref
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, TypeVar
 
 from .._actors._actor_class import kind_of
-from .._base import _gevent
+from .._base import _exit, _gevent, _notebook
 from .._base._arguments import to_name
 from .._base._calls import to_nanoseconds
 from .._base._defaults import defaults_of, to_release, warn_of_conflict
 from .._base._dispatcher import check_function, log
 from .._base._lifetime import store_title
+from .._base._namespace import namespace
+from .._native import forks
 from .._node._aio_node import Node as AsyncNode
 from .._node._node import Node, connect
 from .._stores._aio_stores import Store as AsyncStore
@@ -31,10 +31,10 @@ from ._running import Plan, RunningApp
 from ._views import Views, views_of
 
 F = TypeVar("F", bound=Callable[..., Any])
+Hook = Callable[[], object]
 
 GRACE_SECONDS = 25.0  # Kubernetes and gunicorn kill a process after 30
 
-_apps: weakref.WeakSet[App] = weakref.WeakSet()
 _in_use: set[App] = set()  # that have started or connected, and have to end with the process
 
 
@@ -73,13 +73,25 @@ class App:
         self._on_start: list[Callable[[], object]] = []
         self._on_stop: list[Callable[[], object]] = []
         self._given: Views | None = None
-        self._reset()
-        _apps.add(self)
-
-    def _reset(self) -> None:
         self._lock = threading.RLock()
         self._own: Views | None = None
         self._running: RunningApp | None = None
+        self._forks = forks[0]
+        self._identity = object()
+        self._places: dict[tuple[str, object], int] = {}  # of hooks and subscribers, by title and function name
+
+    def _leave_parent(self) -> None:
+        """After a fork, the handlers and the connection are the parent's. The child connects and starts for itself."""
+        if self._forks != forks[0]:
+            lock, inherited = threading.RLock(), (self._own, self._running)
+            # No other thread can run between the check and the assignments, because nothing is called or freed.
+            if self._forks != forks[0]:
+                self._lock, self._own, self._running, self._forks = lock, None, None, forks[0]
+            del inherited
+
+    def _current(self) -> RunningApp | None:
+        self._leave_parent()
+        return self._running
 
     def job(self, kind: str, concurrency: int = 1, **options: Any) -> Callable[[F], F]:
         """Declares `function(payload)` for a kind of job. The options are those of `Jobs.worker`."""
@@ -104,22 +116,23 @@ class App:
 
     def service(self, name: str, **options: Any) -> None:
         """Sets options of `Node.serve`, such as `concurrency_max`, for the methods of one service."""
-        self._refuse_running()
+        self._is_redeclared(f"service {name}")
         self._service_options.setdefault(_name(name, "service"), {}).update(options)
 
     def subscriber(self, pattern: str, group: str | None = None, **options: Any) -> Callable[[F], F]:
         """Declares `function(message)`, which gets one message at a time. The options are those of `Node.subscribe`.
 
         A parameter annotated with another type than `Message` gets the decoded data. In a queue group, delivery is
-        reliable by default. An exception is logged, and the message is not delivered again.
+        reliable by default. An exception is logged. With `failed_messages="retry"`, the default from release 0.4 on,
+        a reliable queue group then gets the message again.
         """
         title = f"subscriber {_name(pattern, 'subscriber')}"
 
         def declare(function: F) -> F:
-            self._check(function, title, False)
             others = sum(other == title or other.startswith(f"{title} (") for other in self._handlers)
+            place = self._place(function, title, others)
             start = partial(_handlers.subscriber, pattern, function, {"group": group, **options})
-            self._handlers[f"{title} ({others + 1})" if others else title] = start
+            self._handlers[f"{title} ({place + 1})" if place else title] = start
             return function
 
         return declare
@@ -150,33 +163,31 @@ class App:
 
     def on_start(self, function: F) -> F:
         """Declares `function()`, which runs on the app's event loop before any handler starts."""
-        self._check(function, "the start hook", False)
-        self._on_start.append(function)
+        self._on_start = self._with_hook(self._on_start, function, "the start hook")
         return function
 
     def on_stop(self, function: F) -> F:
         """Declares `function()`, which runs after the handlers have stopped. The last one declared runs first."""
-        self._check(function, "the stop hook", False)
-        self._on_stop.append(function)
+        self._on_stop = self._with_hook(self._on_stop, function, "the stop hook")
         return function
 
-    @property
+    @namespace
     def node(self) -> Node:
         """The node given to `start`, with the blocking API. Without one, each process connects by $ASPEN_TICKET."""
         return self._views().blocking
 
-    @property
+    @namespace
     def aio(self) -> AsyncNode:
         """The same node as `node`, with the asyncio API."""
         return self._views().aio
 
-    @property
+    @namespace
     def store(self) -> Store:
         """The app's store on `node`. A job that is submitted here reaches the app's workers."""
         views = self._views()
         return views.blocking.store(views.store)
 
-    @property
+    @namespace
     def aio_store(self) -> AsyncStore:
         """The same store as `store`, with the asyncio API."""
         views = self._views()
@@ -193,12 +204,20 @@ class App:
         grace = grace or 0.001  # to the engine, zero is the default
         to_nanoseconds(grace, "grace")
         loop = asyncio.get_running_loop() if isinstance(node, AsyncNode) else None
+        self._leave_parent()
+        claim = _notebook.Claim("app", self._identity, frozenset(self._titles()))
+        for old in claim.replaced:
+            old._request_stop()
+            if old._loop is not asyncio._get_running_loop() or loop is None:
+                old._stop()
         with self._lock:
-            self._refuse_running()
+            if self._running not in claim.replaced:
+                self._refuse_running()
             handlers = {**self._services(), **self._handlers}
             self._given = None if node is None else self._intercepted(views_of(node))
-            plan = Plan(self._views(), node is None, grace, handlers, self._on_start, self._on_stop)
-            running = self._running = RunningApp(plan, loop)
+            after = [old._ended for old in claim.replaced if old._loop is loop]
+            plan = Plan(self._views(), node is None, grace, handlers, self._on_start, self._on_stop, after)
+            running = self._running = claim.keep(RunningApp(plan, loop))
             _in_use.add(self)
         return running.__enter__() if loop is None else running
 
@@ -207,12 +226,12 @@ class App:
 
         It does nothing unless the app is running. A node that was given to `start` stays open.
         """
-        if running := self._running:
+        if running := self._current():
             running._stop()
 
     async def stop_async(self) -> None:
         """As `stop`, for asyncio."""
-        if running := self._running:
+        if running := self._current():
             await running._stop_async()
 
     def wait(self, timeout: float | None = None) -> bool:
@@ -220,7 +239,7 @@ class App:
 
         Errors: Unavailable if it stopped because a handler could take no more work, as after a revocation.
         """
-        return self._running is None or self._running._wait(timeout)
+        return (running := self._current()) is None or running._wait(timeout)
 
     def _job(self, kind: str, workflow: bool, options: dict[str, Any]) -> Callable[[F], F]:
         noun = "workflow" if workflow else "job"
@@ -235,16 +254,37 @@ class App:
 
         return declare
 
-    def _check(self, function: object, title: str, taken: bool, streams: bool = False) -> None:
-        self._refuse_running()
+    def _place(self, function: object, title: str, count: int) -> int:
+        """Checks one more of `count` functions with one title. It comes last, unless a notebook declares it again."""
+        name = _name_of(function)
+        if not self._check(function, title, False, name=name):
+            self._places[title, name] = count
+        return self._places.setdefault((title, name), count)
+
+    def _with_hook(self, hooks: list[Hook], function: Hook, title: str) -> list[Hook]:
+        place = self._place(function, title, len(hooks))
+        return [*hooks[:place], function, *hooks[place + 1 :]]
+
+    def _is_redeclared(self, title: str, name: object = None) -> bool:
+        """Whether a notebook declares it again. Only a notebook may declare something while the app runs."""
+        if _notebook.current_run() is None:
+            self._refuse_running()
+        elif (running := self._current()) and not running._ended.done():
+            log.warning("the app is running, so %s takes effect at the next app.start()", title)
+        return _notebook.is_repeated((self._identity, title, name))
+
+    def _check(self, function: object, title: str, taken: bool, streams: bool = False, name: object = None) -> bool:
+        """Returns whether the function replaces an earlier one."""
+        again = self._is_redeclared(title, name)
         check_function(function, title)
-        if taken:
+        if taken and not again:
             raise AlreadyExists(f"{title} is declared twice; an app has one handler for it")
         if not streams and (inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)):
             raise TypeError(f"{title} is a generator, whose body would never run; use a plain or async function")
+        return again
 
     def _refuse_running(self) -> None:
-        if self._running is not None and not self._running._ended.done():
+        if (running := self._current()) and not running._ended.done():
             raise RuntimeError("the app is running; stop it before you declare a handler or start it again")
 
     def _services(self) -> dict[str, Start]:
@@ -263,6 +303,7 @@ class App:
     def _views(self) -> Views:
         if given := self._given:
             return given
+        self._leave_parent()
         with self._lock:
             if self._own is None or self._own.blocking.closed:
                 self._own = self._intercepted(views_of(connect(defaults=self._release)))
@@ -287,11 +328,11 @@ class App:
             return os.environ.get("ASPEN_STORE", "")
         return self._runner_store or ""
 
-    def _end(self) -> None:
-        if self._running is not None and self._running._loop.is_running():
-            self._running._stop()
-        if self._own is not None:
-            self._own.blocking.close()
+
+def _name_of(function: object) -> object:
+    """What a function keeps when a notebook defines it again. Lambdas and closures are told apart by their cell."""
+    name, run = getattr(function, "__qualname__", ""), _notebook.current_run()
+    return name if name.isidentifier() or run is None else (name, run.cell)
 
 
 def _name(name: str, decorator: str) -> str:
@@ -300,17 +341,17 @@ def _name(name: str, decorator: str) -> str:
     return to_name(name, f"the {decorator}'s name")
 
 
-@atexit.register  # after the module of nodes has registered its own, so this runs first
-def _end_all() -> None:
+def _stop_all() -> None:
+    for app in list(_in_use):
+        if (running := app._current()) and running._loop.is_running():
+            running._stop()
+
+
+def _close_all() -> None:
     while _in_use:
-        _in_use.pop()._end()
+        if (own := _in_use.pop()._own) is not None:
+            own.blocking.close()
 
 
-def _forget_after_fork() -> None:
-    """The handlers and the connection are the parent's. The child connects and starts for itself."""
-    _in_use.clear()
-    for app in _apps:
-        app._reset()
-
-
-os.register_at_fork(after_in_child=_forget_after_fork)
+_exit.stoppers.append(_stop_all)
+_exit.closers.append(_close_all)  # after the module of nodes has added its own, so this runs first

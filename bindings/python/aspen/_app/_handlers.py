@@ -6,13 +6,16 @@ import asyncio
 import contextvars
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Future
+from contextlib import suppress
 from functools import partial
 from operator import attrgetter
 from typing import Any, NamedTuple, get_origin
 
 from .._base._callables import awaited, is_async, require_run, wraps_async
+from .._base._context import in_own_context
+from .._base._defaults import defaults_of, to_option, warn_once
 from .._base._failure import FailureLog
-from .._base._pool import Pool
+from .._base._pool import RETRY_SECONDS, Pool
 from .._channels._aio_pubsub import Consumer, Subscription
 from .._channels._channels import Message
 from .._channels._typed_streams import TypedMessage
@@ -21,6 +24,7 @@ from .._payload._codec import body_decoder, decode
 from .._payload._handlers import annotation_error, parameter_type
 from .._queue._queue import QueueItem
 from .._queue._queue_calls import ItemBase
+from ..errors import Cancelled, Shutdown
 from ._views import Views
 
 Handler = Callable[..., Any]
@@ -43,13 +47,17 @@ async def service(name: str, methods: Mapping[str, Handler], options: Options, n
     return Started(served._fetcher, served.drain)
 
 
+def _retry_for(node: Views) -> float | None:
+    return float(defaults_of(node.release or node.blocking._release).retry_for) or None
+
+
 async def job(
     kind: str, handler: Handler, workflow: bool, options: Options, node: Views, grace: float, *, inherit_lifetime: bool
 ) -> Started:
     jobs = node.stored.jobs
     jobs._app_release = node.release
     work = jobs.workflow if workflow else jobs.worker
-    defaults: Options = {"typed": True, "strict": True} if workflow else {"typed": True}
+    defaults: Options = {"typed": True, "strict": True} if workflow else {"typed": True, "retry_for": _retry_for(node)}
     worker = await work(kind, handler, **{**defaults, **options})
     worker._dispatcher.inherit_lifetime = inherit_lifetime and not workflow  # a workflow finishes its step
     return Started(worker._fetcher, partial(worker.drain, grace))
@@ -58,7 +66,7 @@ async def job(
 async def actor(cls: type, inherit_lifetime: bool, node: Views, grace: float) -> Started:
     actors = node.stored.actors
     actors._app_release = node.release
-    host = await actors.register(cls)
+    host = await actors._register(cls, None, retry_for=_retry_for(node))
     host._dispatcher.inherit_lifetime = inherit_lifetime
 
     async def drain() -> None:
@@ -75,7 +83,7 @@ async def consumer(name: str, handler: Handler, options: Options, node: Views, g
         handler = _decoding(handler, declared)
     elif not wraps_async(handler):
         queue._item_type = QueueItem  # whose methods block, as the handler does
-    worker = await queue.work(handler, **options)
+    worker = await queue.work(handler, **{"retry_for": _retry_for(node), **options})
     return Started(worker._fetcher, partial(worker.drain, grace))
 
 
@@ -110,6 +118,10 @@ async def subscriber(pattern: str, handler: Handler, options: Options, node: Vie
     # Only a reliable queue group gives a stopping member's messages to the others.
     defaults: Options = {"delivery": "reliable"} if options.get("group") else {}
     options = {**defaults, **options}
+    chosen, release = options.get("failed_messages"), node.release or node.aio._release
+    options = {name: value for name, value in options.items() if name != "failed_messages"}
+    rule = to_option(chosen, "failed_messages") or defaults_of(release).failed_messages
+    reliable = options["group"] and options["delivery"] == "reliable"
     declared = _declared_type(handler, Message, "the message's type")
     subscription: Subscription | Consumer[Any]
     argument: Callable[[Any], object] | None = None
@@ -121,7 +133,16 @@ async def subscriber(pattern: str, handler: Handler, options: Options, node: Vie
         subscription, argument = await node.aio.subscribe(pattern, **options), attrgetter("data")
     else:
         subscription, argument = await node.aio.consume(pattern, declared, **options), attrgetter("value")
-    listener = _Listener(f"subscriber {pattern}", node.aio, subscription, handler, argument)
+    title = f"subscriber {pattern}"
+
+    async def on_failure(decoded: bool) -> None:
+        if reliable and rule == "retry":
+            with suppress(Cancelled, Shutdown):  # the message stays unacknowledged
+                await subscription.nack(give_up=not decoded)
+        elif reliable and not (chosen or release):
+            warn_once(title, f'{title} drops a message when its handler raises; give it failed_messages="retry"')
+
+    listener = _Listener(title, node.aio, subscription, handler, argument, on_failure)
     return Started(listener.task, partial(listener.drain, grace))
 
 
@@ -135,8 +156,10 @@ class _Listener:
         subscription: Subscription | Consumer[Any],
         handler: Handler,
         argument: Callable[[Any], object] | None,
+        on_failure: Callable[[bool], Awaitable[None]],
     ) -> None:
         self._title = title
+        self._on_failure = on_failure
         self._node = node
         self._subscription = subscription
         self._handler = handler
@@ -159,19 +182,25 @@ class _Listener:
     async def _listen(self) -> None:
         async with self._subscription:
             async for message in self._subscription:
+                decoded = True
                 try:
                     with self._node.processing(message):
+                        decoded = False
                         argument = message if self._argument is None else self._argument(message)
-                        require_run(await awaited(self._call(argument)), "the subscriber")
+                        decoded = True
+                        require_run(await in_own_context(self._call(argument)), "the subscriber")
                 except (KeyboardInterrupt, GeneratorExit):
                     raise
                 except BaseException as error:
                     if self.task.cancelling():
                         raise
                     self._failures.report(self._title, error)
+                    await self._on_failure(decoded)
 
-    def _call(self, argument: object) -> object:
-        return self._handler(argument) if self._pool is None else self._call_on_thread(self._pool, argument)
+    async def _call(self, argument: object) -> object:
+        if self._pool is None:
+            return await awaited(self._handler(argument))
+        return await self._call_on_thread(self._pool, argument)
 
     async def _call_on_thread(self, pool: Pool, argument: object) -> object:
         # A future cannot carry every exception: StopIteration would never arrive.
@@ -185,6 +214,8 @@ class _Listener:
                 done.set_result((None, error))
 
         pool.submit(0, partial(contextvars.copy_context().run, call))
+        while pool.is_starved():
+            await asyncio.sleep(RETRY_SECONDS)
         result, error = await asyncio.wrap_future(done)
         if error is not None:
             raise error

@@ -6,15 +6,17 @@ A single task does all of it, on the caller's event loop or on a thread of its o
 from __future__ import annotations
 
 import asyncio
-import math
+import os
 import threading
-import time
+import weakref
 from collections.abc import Callable, Generator, Mapping
 from concurrent.futures import Future
 from contextlib import suppress
 from typing import Any, NamedTuple, Self
 
+from .. import _native
 from .._base._callables import awaited
+from .._base._calls import to_nanoseconds
 from .._base._dispatcher import log
 from .._base._origin import detached
 from ..errors import AspenError, Shutdown, Unavailable
@@ -22,18 +24,22 @@ from ._handlers import Start, Started
 from ._views import Views
 
 _CLEANUP_SECONDS = 1.0  # for the `finally` blocks of cancelled handlers, before the stop hooks close what they use
-_SIGNAL_SECONDS = 0.1
+
+# For each outcome that the main thread has waited for, a descriptor that is readable once it is done.
+_done_fds: weakref.WeakKeyDictionary[Future[Any], int] = weakref.WeakKeyDictionary()
 
 
 def wait_for(outcome: Future[BaseException | None], timeout: float | None = None) -> BaseException | None:
     """As `outcome.result`. Any thread may receive a signal, and its handler runs only when the main thread wakes."""
     if threading.current_thread() is not threading.main_thread():
         return outcome.result(timeout)
-    end = math.inf if timeout is None else time.monotonic() + timeout
-    while (left := end - time.monotonic()) > _SIGNAL_SECONDS:
-        with suppress(TimeoutError):
-            return outcome.result(_SIGNAL_SECONDS)
-    return outcome.result(max(left, 0))
+    if not outcome.done() and (timeout is None or timeout > 0):
+        if outcome not in _done_fds:
+            fd = _done_fds[outcome] = os.eventfd(0)
+            weakref.finalize(outcome, os.close, fd).atexit = False
+            outcome.add_done_callback(lambda _: os.eventfd_write(fd, 1))
+        _native.wait_readable(_done_fds[outcome], to_nanoseconds(timeout) or -1)
+    return outcome.result(0)
 
 
 class Plan(NamedTuple):
@@ -43,6 +49,7 @@ class Plan(NamedTuple):
     handlers: Mapping[str, Start]  # by title, such as "job resize"
     on_start: list[Callable[[], object]]
     on_stop: list[Callable[[], object]]
+    after: list[Future[BaseException | None]]  # the ends of the runs that it replaces
 
 
 def _pending() -> Future[BaseException | None]:
@@ -64,7 +71,16 @@ class RunningApp:
             self._task = self._loop.create_task(self._run(), name="aspen app")
         self._task.add_done_callback(self._on_done)
         if loop is None:
+            self._start_thread()
+
+    def _start_thread(self) -> None:
+        try:
             threading.Thread(target=self._run_loop, name="aspen app", daemon=True).start()
+        except RuntimeError:
+            if asyncio._get_running_loop() is None:  # ends the task before its first step, and closes the loop
+                self._interrupt()
+                self._run_loop()
+            raise
 
     def __await__(self) -> Generator[Any, None, Self]:
         return self.__aenter__().__await__()
@@ -150,6 +166,8 @@ class RunningApp:
         error = None
         try:
             await asyncio.sleep(0)  # an eager task factory would run the hooks before the App knows of this object
+            for ended in self._plan.after:
+                await asyncio.wrap_future(ended)
             for hook in self._plan.on_start:
                 await awaited(hook())
             on_stop = self._plan.on_stop

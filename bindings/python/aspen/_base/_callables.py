@@ -6,17 +6,21 @@ an awaitable, so whoever calls a function also looks at its result.
 
 from __future__ import annotations
 
-import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from types import CoroutineType
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from ._lazy import asyncio
 
 T = TypeVar("T")
 
-Loop = asyncio.AbstractEventLoop | None  # None on a blocking node
+if TYPE_CHECKING:
+    Loop = asyncio.AbstractEventLoop | None  # None on a blocking node
+else:
+    Loop = Any
 
 
 def is_async(function: object) -> bool:

@@ -443,11 +443,13 @@ def put(
     previous: bool,
     timeout: float | None,
     fence: Fence | None = None,
+    ttl: float | None = None,
 ) -> Call[PutResult]:
     k, v, timeout_ns = to_bytes(key, "key"), to_bytes(value, "value"), to_nanoseconds(timeout)
     id = to_optional_number(lease, "lease")
     f = None if fence is None else to_fence(fence)
-    return Call(lambda queue, tag: node.put(k, v, id, previous, f, timeout_ns, queue, tag), _put_result)
+    ttl_ns = None if ttl is None else to_nanoseconds(ttl, "ttl")
+    return Call(lambda queue, tag: node.put(k, v, id, ttl_ns, previous, f, timeout_ns, queue, tag), _put_result)
 
 
 def delete(

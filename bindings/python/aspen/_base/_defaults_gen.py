@@ -12,8 +12,13 @@ class Defaults(NamedTuple):
     step_values: str
     on_wait: str
     asyncio_sleep: str
+    retry_for: str
+    stray_calls: str
     store: str
     forward: str
+    failed_messages: str
+    changed_resend: str
+    covers: str
 
 
 UNSTATED = "0.3"
@@ -27,8 +32,13 @@ BY_RELEASE = {
         step_values="json",
         on_wait="unwind",
         asyncio_sleep="local",
+        retry_for="0",
+        stray_calls="same_kind",
         store="default",
         forward="members",
+        failed_messages="drop",
+        changed_resend="skip",
+        covers="keys",
     ),
     "0.3": Defaults(
         strict=False,
@@ -39,8 +49,13 @@ BY_RELEASE = {
         step_values="typed",
         on_wait="drop",
         asyncio_sleep="durable",
+        retry_for="0",
+        stray_calls="same_kind",
         store="environment",
         forward="members",
+        failed_messages="drop",
+        changed_resend="skip",
+        covers="keys",
     ),
     "0.4": Defaults(
         strict=True,
@@ -51,8 +66,13 @@ BY_RELEASE = {
         step_values="typed",
         on_wait="drop",
         asyncio_sleep="durable",
+        retry_for="600",
+        stray_calls="route",
         store="environment",
         forward="all",
+        failed_messages="retry",
+        changed_resend="refuse",
+        covers="unchanged",
     ),
 }
 VALUES = {
@@ -63,6 +83,11 @@ VALUES = {
     "step_values": ("json", "typed"),
     "on_wait": ("unwind", "drop"),
     "asyncio_sleep": ("local", "durable"),
+    "retry_for": ("0", "600"),
+    "stray_calls": ("stay", "same_kind", "route"),
     "store": ("default", "environment"),
     "forward": ("none", "members", "all"),
+    "failed_messages": ("drop", "retry"),
+    "changed_resend": ("skip", "refuse"),
+    "covers": ("keys", "unchanged"),
 }

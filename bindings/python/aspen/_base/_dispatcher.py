@@ -6,7 +6,6 @@ the dispatcher and its node alive. Plain functions run in a Pool, and coroutines
 
 from __future__ import annotations
 
-import asyncio
 import logging
 import threading
 import time
@@ -16,13 +15,15 @@ from concurrent.futures import Future
 from typing import Any
 
 from ..errors import AspenError, Overloaded, Shutdown
-from . import _aio_run, _run
+from . import _run
 from ._callables import Loop as Loop
 from ._callables import is_async as is_async
 from ._calls import Call
 from ._handles import AsyncHandle, Closable, Handle
+from ._lazy import _aio_run, asyncio
 from ._lifetime import NodeBase
 from ._origin import detached
+from ._pool import Pool
 
 log = logging.getLogger("aspen")
 
@@ -47,6 +48,7 @@ def check_function(function: object, what: str) -> None:
 
 class Dispatcher(ABC):
     inherit_lifetime = False  # for services, jobs and actors; set it before it runs
+    _pool: Pool  # only where work must not fail for lack of a thread
 
     def __init__(self, node: NodeBase, name: str, handle: Closable, loop: Loop) -> None:
         self.node = node
@@ -94,6 +96,9 @@ class Dispatcher(ABC):
         assert self._loop is not None
         return asyncio.run_coroutine_threadsafe(self._contained(job, fail), self._loop)
 
+    def _is_starved(self) -> bool:
+        return hasattr(self, "_pool") and self._pool.is_starved() and not self.node.closed
+
     def _fetch_blocking(self) -> bool:
         return _run.run(self._fetch())
 
@@ -104,6 +109,8 @@ class Dispatcher(ABC):
                 try:
                     more = self._fetch_blocking()
                 except Overloaded:  # the program has too many operations in flight
+                    time.sleep(_POLL_SECONDS)
+                while more and self._is_starved():
                     time.sleep(_POLL_SECONDS)
         except Shutdown:
             pass
@@ -120,6 +127,8 @@ class Dispatcher(ABC):
                 try:
                     more = await _aio_run.run(self._fetch())
                 except Overloaded:
+                    await asyncio.sleep(_POLL_SECONDS)
+                while more and self._is_starved():
                     await asyncio.sleep(_POLL_SECONDS)
         except Shutdown:
             pass
@@ -143,8 +152,12 @@ class Serving(Handle):
         self._dispatcher = dispatcher
         self.name = dispatcher.name
         thread = _Fetcher(target=dispatcher.run, name=f"aspen {self.name}", daemon=True)
-        with detached():
-            thread.start()
+        try:
+            with detached():
+                thread.start()
+        except RuntimeError:  # or the engine would take work that nobody fetches
+            dispatcher.close()
+            raise
         dispatcher.node._workers.add(thread)
 
     def _close(self) -> None:

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import atexit
-import os
 import time
 import warnings
 import weakref
+from collections import defaultdict
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
-from . import _calls
+from . import _calls, _exit
 from .. import _native
+from .._native import forks
 from ..errors import InvalidArgument, Shutdown
 
 if TYPE_CHECKING:
@@ -22,6 +22,8 @@ _EXIT_CLOSE_NS = 10 * 10**9
 _BURST_SECONDS = 0.001
 
 _open: weakref.WeakSet[NodeBase] = weakref.WeakSet()
+# Others depend on these, so they need no reference from the program. By the id of `_served`, which views share.
+_serving: dict[int, NodeBase] = {}
 
 
 class NodeBase:
@@ -32,10 +34,13 @@ class NodeBase:
     def __init__(self, native: _native.Node, release: str = "") -> None:
         self._release = release  # whose defaults it has; empty if none was named
         self._handle: _native.Node | None = native
-        self._closed = False
+        self._was_closed = False
+        self._embedded = False
         self._hosts_daemons = False
-        self._wasm_hosts: set[_native.WasmHost] = set()  # which the garbage collector would close
-        self._inherited = False  # from the parent of a fork
+        self._served: set[object] = set()
+        self._forks = forks[0]
+        self._namespaces: dict[type, dict[str, Any]] = defaultdict(dict)  # the attributes of each
+        self._store_namespaces = {"": self._namespaces}
         self._burst_end = 0.0
         self._interceptors: tuple[Interceptor, ...] = ()
         #: The node's id, 52 characters: its public key.
@@ -47,15 +52,21 @@ class NodeBase:
         self._store_handles: dict[int, _native.Node] = {}  # by serial
         self._stores: weakref.WeakValueDictionary[tuple[type, int], NodeBase] = weakref.WeakValueDictionary()
         _open.add(self)
+        _exit.watch_child_exit()
 
     def __repr__(self) -> str:
         where = f" at {self.address}" if self.address else ""
-        return f"<{type(self).__module__}.{type(self).__name__} {self.id[:8]}…{where}{' closed' * self._closed}>"
+        return f"<{type(self).__module__}.{type(self).__name__} {self.id[:8]}…{where}{' closed' * self.closed}>"
 
     @property
     def closed(self) -> bool:
         """Whether it is closed, or being closed."""
-        return self._closed
+        return self._was_closed or self._forks != forks[0]
+
+    @property
+    def _inherited(self) -> bool:
+        """Whether it is of the parent of a fork. It is then not this process's to close."""
+        return self._forks != forks[0]
 
     @property
     def _native(self) -> _native.Node:
@@ -70,7 +81,7 @@ class NodeBase:
 
     def _refuse_inherited(self) -> None:
         """Call before taking a lock, which a thread of the parent may have held at the fork."""
-        if self._inherited:
+        if self._forks != forks[0]:
             raise RuntimeError("this node belongs to the process that was forked; open or connect again in this one")
 
     def _in_burst(self) -> bool:
@@ -83,18 +94,32 @@ class NodeBase:
         self._burst_end = now + _BURST_SECONDS
         return False
 
+    def _keep_serving(self, what: object) -> None:
+        """Keeps `what` from the garbage collector, and the node too if others can reach it."""
+        root = self._root
+        root._served.add(what)
+        if not root._embedded and not root.closed:
+            _serving[id(root._served)] = root
+
+    def _stop_serving(self, what: object) -> None:
+        root = self._root
+        root._served.discard(what)
+        if not root._served:
+            _serving.pop(id(root._served), None)
+
     def _mark_closed(self) -> None:
-        self._closed = True
+        self._was_closed = True
+        _serving.pop(id(self._served), None)
         _open.discard(self)
 
     def __del__(self) -> None:
-        if not getattr(self, "_closed", True):
+        if not getattr(self, "closed", True):
             _warn(self)  # the engine's node is closed as its last reference goes
 
-    def _close_at_exit(self) -> None:
-        _warn(self)
-        self._mark_closed()
-        if self._handle is not None:
+    def _close_now(self) -> None:
+        """Flushes and closes without waiting for any handler."""
+        if not self.closed and self._handle is not None:
+            self._mark_closed()
             closing = self._handle.close(None, 0)
             closing.cancel()  # skips moving daemons, whose threads have stopped
             closing.wait(_EXIT_CLOSE_NS)
@@ -123,22 +148,18 @@ def take_back(op: _native.Op) -> _calls.Call[None] | None:
     return None if node is None else _calls.close(node)
 
 
-@atexit.register
 def _end() -> None:
-    _native.begin_exit()  # non-daemon threads have ended by now
-    for node in list(_open):
-        node._close_at_exit()
+    try:
+        for node in list(_open):  # first, because a stopped thread may hold the lock of a log handler
+            if not node.closed:
+                _warn(node)
+    finally:
+        _native.begin_exit()  # non-daemon threads have ended by now
+        for node in list(_open):
+            node._close_now()
 
 
-def _forget_after_fork() -> None:
-    """The parent's nodes are not the child's to close; a call with one raises RuntimeError."""
-    for node in list(_open):
-        node._mark_closed()
-        node._inherited = True
-        node._workers.clear()
-
-
-os.register_at_fork(after_in_child=_forget_after_fork)
+_exit.closers.append(_end)
 
 ExcType = type[BaseException] | None
 Traceback = TracebackType | None

@@ -5,8 +5,8 @@ The extension reads `handler` and `_native.task` whenever an operation starts (s
 
 from __future__ import annotations
 
-import asyncio
 import itertools
+import os
 import sys
 import traceback
 import weakref
@@ -19,6 +19,8 @@ from typing import TYPE_CHECKING
 
 from .. import _native
 from . import _gevent
+from ._lazy import asyncio
+from ._process_pools import clear_worker_context
 
 if TYPE_CHECKING:
     from .._rpc._rpc_nested import Parent
@@ -31,6 +33,8 @@ _numbers: weakref.WeakKeyDictionary[object, int] = weakref.WeakKeyDictionary()
 _GATHERED_MAX = 16
 # The functions that run the jobs of concurrent.futures and of anyio, with the variable that has the job.
 _POOL_JOBS = {"_WorkItem.run": "self", "WorkerThread.run": "future"}
+
+os.register_at_fork(after_in_child=clear_worker_context)
 
 
 @contextmanager
@@ -46,7 +50,7 @@ def detached() -> Iterator[None]:
 
 def number_task() -> None:
     """Gives the running task, greenlet or job of a thread pool a number. Only an acquire pays for that."""
-    loop = asyncio._get_running_loop()
+    loop = asyncio._get_running_loop() if "asyncio" in sys.modules else None
     running: Callable[[], object] = _blocking_task if loop is None else partial(_asyncio_task, loop)
     if (task := running()) is None:
         return

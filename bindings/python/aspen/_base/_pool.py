@@ -8,10 +8,35 @@ from __future__ import annotations
 
 import os
 import threading
+import time
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+
+from ._defaults import warn_once
 
 _IDLE_SECONDS = 5.0
+RETRY_SECONDS = 0.02
+_START_TRIES_MAX = 1500
+
+
+def _warn_of_no_thread() -> None:
+    warn_once("threads", "work waits because the process cannot start a thread; raise `ulimit -u` or its limit of pids")
+
+
+def failed_starts(start: Callable[[], None]) -> Iterator[None]:
+    """Calls what starts a thread until it succeeds, for 30 s at most. Wait RETRY_SECONDS after each item."""
+    for _ in range(_START_TRIES_MAX):
+        with suppress(RuntimeError):
+            return start()
+        _warn_of_no_thread()
+        yield
+    return start()
+
+
+def start_patiently(start: Callable[[], None]) -> None:
+    for _ in failed_starts(start):
+        time.sleep(RETRY_SECONDS)
 
 
 class Pool:
@@ -33,14 +58,25 @@ class Pool:
         self._closed = False
 
     def submit(self, key: int, job: Callable[[], None]) -> None:
-        """Requires: `job` does not raise, and no waiting job has `key`. Raises RuntimeError if no thread can run it."""
+        """Requires: `job` does not raise, and no waiting job has `key`. Then ask `is_starved` until it is false."""
         with self._lock:
             self._jobs[key] = job
-            try:
-                self._wake_one()
-            except RuntimeError:
-                del self._jobs[key]
-                raise
+            self._wake_one()
+
+    def submit_or_raise(self, key: int, job: Callable[[], None]) -> None:
+        """As `submit`, but raises RuntimeError if no thread can run the job."""
+        self.submit(key, job)
+        if not self._threads and self.discard(key):
+            raise RuntimeError("can't start new thread; raise `ulimit -u` or the process's limit of pids")
+
+    def is_starved(self) -> bool:
+        """Whether jobs wait with no thread to run them. Each call tries to start one."""
+        if self._threads or not self._jobs:
+            return False
+        _warn_of_no_thread()
+        with self._lock:
+            self._wake_one()
+            return not self._threads
 
     def discard(self, key: int) -> bool:
         """Drops a job. False if it has started."""
@@ -62,12 +98,8 @@ class Pool:
             self._changed.notify()
             self._waking = True
         elif self._threads < self._threads_max:
-            try:
+            with suppress(RuntimeError):  # the process is out of threads, so the jobs wait
                 threading.Thread(target=self._work, name=self._name, daemon=True).start()
-            except RuntimeError:  # the process is out of threads; the jobs wait for a running one
-                if self._threads == 0:
-                    raise
-            else:
                 self._threads += 1
                 self._waking = True
 

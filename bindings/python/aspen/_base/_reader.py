@@ -5,7 +5,6 @@ A batch is fetched only when the previous one is used up, because the engine pac
 
 from __future__ import annotations
 
-import asyncio
 import math
 import threading
 import time
@@ -16,10 +15,12 @@ from time import monotonic
 from typing import TYPE_CHECKING, Generic, Self, TypeVar
 
 from .. import _native
+from .._native import forks
 from ..errors import Applied, Cancelled, DeadlineExceeded, Shutdown
-from . import _aio_run, _run
+from . import _run
 from ._calls import Call, _nothing, submit_and_keep, to_nanoseconds
 from ._handles import AsyncHandle, Closable, Handle
+from ._lazy import _aio_run, asyncio
 from ._lifetime import NodeBase
 
 T = TypeVar("T")
@@ -175,6 +176,8 @@ class AsyncReader(AsyncHandle, Generic[T]):
         source.node._refuse_inherited()
         if source.items and not source.closed and not self._readers and monotonic() < source.due:
             return source.items.popleft()
+        if not self._readers:  # a lock belongs to one event loop, and this may be a later one
+            self._lock = asyncio.Lock()
         self._readers += 1
         try:
             return await self._next_in_turn(timeout, deadline_ns)
@@ -205,7 +208,8 @@ class AsyncReader(AsyncHandle, Generic[T]):
 
     async def __anext__(self) -> T:
         source = self._source
-        if source.items and not (source.closed or self._readers or source.node._inherited) and monotonic() < source.due:
+        is_own = source.node._forks == forks[0]
+        if source.items and is_own and not (source.closed or self._readers) and monotonic() < source.due:
             return source.items.popleft()
         try:
             return await self.next()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import inspect
 import time
 from collections.abc import Generator, Iterator
@@ -12,7 +11,8 @@ from sys import modules
 from typing import Any, Generic, Self, TypeVar
 
 from . import _calls, _gevent, _lifetime
-from ._gevent import MONKEY
+from ._gevent import GREENLET
+from ._lazy import asyncio
 
 T = TypeVar("T")
 
@@ -20,7 +20,7 @@ T = TypeVar("T")
 def run(call: _calls.Call[T]) -> T:
     op = call.submit(None, 0)
     try:
-        if MONKEY in modules:
+        if GREENLET in modules:
             _gevent.wait(op)
         op.wait(-1)
     except BaseException:  # a signal handler's, such as KeyboardInterrupt

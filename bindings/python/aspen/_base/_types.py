@@ -33,6 +33,10 @@ class Expect(enum.Enum):
     PRESENT = "present"
 
 
+ABSENT = Expect.ABSENT
+PRESENT = Expect.PRESENT
+
+
 class Revision(int):
     """A `mod_revision` to compare with."""
 

@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator
 from .. import _native
 from .._base._aio_run import Items, run
 from .._base._handles import AsyncHandle, opening
+from .._base._lifetime import NodeBase
 from .._base._types import Bytes
 from ._aio_blob_io import BlobReader, Source, async_parts_of
 from ._blob_calls import BlobInfo, BlobsBase, BlobsCollected, Listing, Ranges, WriterBase, parts_of, put_options, whole
@@ -30,7 +31,7 @@ class BlobWriter(WriterBase, AsyncHandle):
 
     async def __aexit__(self, *exception: object) -> None:
         try:
-            if exception[0] is None and (not self._closed):
+            if exception[0] is None and (not self._closed) and (not self._node._inherited):
                 await self.finish()
         finally:
             self._close()
@@ -39,10 +40,12 @@ class BlobWriter(WriterBase, AsyncHandle):
 class BlobFiles(AsyncHandle):
     """As `aspen.BlobFiles`, for asyncio."""
 
-    def __init__(self, owner: object, handle: _native.BlobFiles) -> None:
+    def __init__(self, owner: NodeBase, handle: _native.BlobFiles) -> None:
         self._owner, self._handle = (owner, handle)
+        owner._keep_serving(handle)
 
     def _close(self) -> None:
+        self._owner._stop_serving(self._handle)
         self._handle.close()
 
 

@@ -13,6 +13,7 @@ from .._base._arguments import to_name
 from .._base._calls import Call, Pages, _nothing, to_nanoseconds, to_number, to_text
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
 from .._base._types import Bytes
 from .._queue._queue_calls import _positive
 from ..errors import InvalidArgument
@@ -207,10 +208,7 @@ class ReaderBase:
         return part
 
 
-class BlobsBase:
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
-
+class BlobsBase(Namespace):
     def _submit(
         self, function: Callable[..., _native.Op], timeout: float | None, *arguments: object
     ) -> Callable[[_native.Queue | None, int], _native.Op]:

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 
 from .. import _native
 from .._base._handles import Handle
+from .._base._lifetime import NodeBase
 from .._base._run import run, walk
 from .._base._types import Bytes
 from ._blob_calls import (
@@ -47,7 +48,7 @@ class BlobWriter(WriterBase, Handle):
 
     def __exit__(self, *exception: object) -> None:
         try:
-            if exception[0] is None and not self._closed:
+            if exception[0] is None and not self._closed and not self._node._inherited:
                 self.finish()
         finally:
             self._close()
@@ -56,10 +57,12 @@ class BlobWriter(WriterBase, Handle):
 class BlobFiles(Handle):
     """Provides a directory as outside storage until it is closed."""
 
-    def __init__(self, owner: object, handle: _native.BlobFiles) -> None:
+    def __init__(self, owner: NodeBase, handle: _native.BlobFiles) -> None:
         self._owner, self._handle = owner, handle
+        owner._keep_serving(handle)
 
     def _close(self) -> None:
+        self._owner._stop_serving(self._handle)
         self._handle.close()
 
 
@@ -168,7 +171,7 @@ class Blobs(BlobsBase):
         return run(self._link(location, put_options(None, pin, ttl, channel), timeout))
 
     def serve_files(self, store: str, directory: str | os.PathLike[str], *, timeout: float | None = None) -> BlobFiles:
-        """Provides the outside storage `store` from the files under `directory`. Keep the handle."""
+        """Provides the outside storage `store` from the files under `directory`."""
         return BlobFiles(self._node, run(self._serve_files(store, directory, timeout)))
 
     def configure(

@@ -25,6 +25,10 @@ class _Subscribed(AsyncReader[T]):
         if not self._source.holds_unread():
             await run(_channels.ack(self._source, timeout))
 
+    async def nack(self, *, give_up: bool = False, timeout: float | None = None) -> None:
+        """As `aspen.Subscription.nack`."""
+        await run(_channels.nack(self._source, give_up, timeout))
+
     async def drain(self, *, timeout: float | None = None) -> None:
         """As `aspen.Subscription.drain`."""
         await run(_channels.drain(self._source, timeout))

@@ -12,6 +12,7 @@ from .._base._arguments import require_list, to_headers, to_name, to_tags
 from .._base._calls import Call, _nothing, adopt, to_nanoseconds, to_optional_number
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
+from .._base._notebook import replacing
 from .._base._reader import Source
 from .._base._types import Bytes
 from ..errors import InvalidArgument, LimitExceeded
@@ -89,6 +90,7 @@ class SubscribeOptions(_QueueOptions, total=False):
     publisher: str | None
     publisher_tags: Iterable[str] | None
     retained: bool
+    attempts_max: int | None
 
 
 class PolicyOptions(_QueueOptions, total=False):
@@ -214,13 +216,21 @@ def subscribe(
     given = Options(options, SubscribeOptions)
     names = to_name(pattern, "pattern"), "" if group is None else to_name(group, "group")
     filters = given.text("publisher"), given.tags("publisher_tags"), not options.get("retained", True)
-    arguments = *names, *given.queue(), *filters, typed, to_nanoseconds(timeout)
-    return Call(partial(_native.channel_subscribe, node._native, *arguments), opened)
+    arguments = *names, *given.queue(), *filters, typed, given.count("attempts_max"), to_nanoseconds(timeout)
+    call = Call(partial(_native.channel_subscribe, node._native, *arguments), opened)
+    return replacing(call, node, ("subscription", *names))
 
 
 def ack(source: Source[T], timeout: float | None) -> Call[None]:
     handle = cast(_native.Subscription, source.handle)
     return Call(partial(_native.subscription_ack, handle, to_nanoseconds(timeout)), _nothing)
+
+
+def nack(source: Source[T], give_up: bool, timeout: float | None) -> Call[None]:
+    if source.holds_unread():
+        raise InvalidArgument("nack is for the last message of a reliable queue group, before the next read")
+    handle = cast(_native.Subscription, source.handle)
+    return Call(partial(_native.subscription_nack, handle, bool(give_up), to_nanoseconds(timeout)), _nothing)
 
 
 def drain(source: Source[T], timeout: float | None) -> Call[None]:

@@ -28,6 +28,13 @@ class _Subscribed(Reader[T]):
         if not self._source.holds_unread():  # else its fetch has acknowledged all that the program has seen
             run(_channels.ack(self._source, timeout))
 
+    def nack(self, *, give_up: bool = False, timeout: float | None = None) -> None:
+        """In a reliable queue group, has the last message delivered again after a delay.
+
+        After `attempts_max` attempts, or with `give_up`, it is dropped. Its publisher's `flush(handled=True)` fails.
+        """
+        run(_channels.nack(self._source, give_up, timeout))
+
     def drain(self, *, timeout: float | None = None) -> None:
         """Stops new messages. Unlike after `close`, iteration ends only after those that were sent already.
 
@@ -156,6 +163,7 @@ class PubSub(NodeBase):
         overflow: at those limits, "block", "drop_oldest", "drop_newest" or "disconnect".
         publisher, publisher_tags: only from this node, or from nodes with these tags ("!tag": without).
         retained: False skips the messages that a policy keeps for late joiners.
+        attempts_max: how often it gets a message that it answers with `nack`; 5 by default.
         """
         return Subscription(run(_channels.subscribe(self, pattern, group, options, timeout, Message)))
 

@@ -9,6 +9,7 @@ from .. import _native
 from .._base._aio_run import Items, run
 from .._base._handles import AsyncHandle, opening
 from .._base._lifetime import NodeBase
+from .._base._namespace import namespace
 from .._base._reader import AsyncReader
 from .._base._types import Bytes
 from ._collection_calls import (
@@ -264,7 +265,7 @@ class Registry(RegistryCalls):
 class Collections(NodeBase):
     """The methods of a node that name collections. One exists while it has items, so none of these waits."""
 
-    @property
+    @namespace
     def registry(self) -> Registry:
         """The addresses of services outside the mesh."""
         return Registry(self)

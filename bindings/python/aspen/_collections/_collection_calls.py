@@ -12,6 +12,7 @@ from .._base._arguments import to_headers, to_name
 from .._base._calls import Call, Pages, _nothing, to_nanoseconds, to_optional_number
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
 from .._base._reader import Source
 from .._base._types import Bytes
 from ..errors import InvalidArgument
@@ -194,10 +195,7 @@ class Listing(Pages[T]):
             self._feed.close()
 
 
-class RegistryCalls:
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
-
+class RegistryCalls(Namespace):
     def _register(
         self,
         service: str,

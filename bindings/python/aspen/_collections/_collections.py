@@ -14,6 +14,7 @@ from typing import AnyStr
 from .. import _native
 from .._base._handles import Handle
 from .._base._lifetime import NodeBase
+from .._base._namespace import namespace
 from .._base._reader import Reader
 from .._base._run import Items, run
 from .._base._types import Bytes
@@ -265,7 +266,7 @@ class Registry(RegistryCalls):
 class Collections(NodeBase):
     """The methods of a node that name collections. One exists while it has items, so none of these waits."""
 
-    @property
+    @namespace
     def registry(self) -> Registry:
         """The addresses of services outside the mesh."""
         return Registry(self)

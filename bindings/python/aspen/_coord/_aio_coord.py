@@ -41,6 +41,8 @@ class Held(calls.HeldBase, AsyncHandle):
         self._free()
 
     async def __aexit__(self, *exception: object) -> None:
+        if self._node._inherited:
+            return
         with suppress(AspenError):
             await self.release()
 

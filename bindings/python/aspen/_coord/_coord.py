@@ -47,6 +47,8 @@ class Held(calls.HeldBase, Handle):
     # asyncio:     self._free()
     # asyncio: def __exit__(self, *exception: object) -> None:
     def _close(self) -> None:
+        if self._node._inherited:
+            return
         with suppress(AspenError):
             self.release()
 

@@ -8,10 +8,12 @@ from typing import BinaryIO, Unpack
 from .._base._aio_run import Items, handler_loop, run
 from .._base._dispatcher import AsyncServing
 from .._base._handles import AsyncHandle, opening
-from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
+from .._base._notebook import is_repeated
 from .._base._types import Bytes
 from .._channels._channels import Headers
 from .._tracing._interceptors import Sending
+from ..errors import AlreadyExists
 from . import _daemon_host, _daemons, _signing
 from ._aio_supervision import Supervised, Supervising
 from ._daemon_host import Factory
@@ -39,6 +41,10 @@ class DaemonHandle(Supervised, AsyncHandle):
     async def subscribe(self, pattern: str, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.subscribe`."""
         await run(_daemons.subscribe(self._node, self.name, self._life, pattern, timeout))
+
+    async def follow(self, log: str, *, start: int = 0, timeout: float | None = None) -> None:
+        """As `aspen.DaemonHandle.follow`."""
+        await run(_daemons.follow(self._node, self.name, self._life, log, start, timeout))
 
     async def migrate(self, to: str | None = None, *, timeout: float | None = None) -> Migration:
         """As `aspen.DaemonHandle.migrate`."""
@@ -90,6 +96,10 @@ class DaemonHandle(Supervised, AsyncHandle):
             item async for item in Items(self._node, _daemons.Quarantine(self._node, self.name, self._life, timeout))
         ]
 
+    async def retry(self, id: int, *, timeout: float | None = None) -> None:
+        """As `aspen.DaemonHandle.retry`."""
+        await run(_daemons.retry(self._node, self.name, self._life, id, timeout))
+
     async def discard(self, id: int, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.discard`."""
         await run(_daemons.discard(self._node, self.name, self._life, id, timeout))
@@ -99,11 +109,8 @@ class DaemonHandle(Supervised, AsyncHandle):
         await run(_daemons.stop(self._node, self.name, self._life, timeout))
 
 
-class Daemons(Supervising):
+class Daemons(Namespace, Supervising):
     """As `aspen.Daemons`, for asyncio."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
 
     @opening
     async def register(
@@ -133,7 +140,13 @@ class Daemons(Supervising):
         **options: Unpack[SpawnOptions],
     ) -> DaemonHandle:
         """As `aspen.Daemons.spawn`."""
-        return DaemonHandle(self._node, *await run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
+        again = is_repeated(("spawn", self._node._store_name, kind, name))
+        try:
+            return DaemonHandle(self._node, *await run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
+        except AlreadyExists:
+            if not again:
+                raise
+        return await self.get(name, timeout=timeout)
 
     @opening
     async def get(self, name: str, *, timeout: float | None = None) -> DaemonHandle:

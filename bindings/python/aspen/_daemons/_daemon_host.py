@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Iterable
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
-from contextvars import Context
+from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, BinaryIO, NamedTuple
@@ -26,6 +26,7 @@ from .._base._failure import FailureLog
 from .._base._intake import Intake
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
+from .._base._notebook import replacing
 from .._base._pool import Pool
 from .._base._types import Bytes
 from .._coord._coord_calls import to_integer
@@ -235,15 +236,18 @@ class Host(Dispatcher):
                     return
                 work = instance.queue.popleft()
                 instance.controls -= work.kind == _native.WORK_KIND_CONTROL
-            _origin.handler.set(work.handler)
-            try:
-                result = self._invoke(instance, work)
-                if result is not None and not isinstance(result, (bytes, str)) and inspect.isawaitable(result):
-                    self._answer_from_loop(instance, work, result)
-                else:
-                    self._answer(instance, work, result)
-            except BaseException as error:
-                self._fail(instance, work, error)
+            copy_context().run(self._carry_out, instance, work)
+
+    def _carry_out(self, instance: _Instance, work: _Work) -> None:
+        _origin.handler.set(work.handler)
+        try:
+            result = self._invoke(instance, work)
+            if result is not None and not isinstance(result, (bytes, str)) and inspect.isawaitable(result):
+                self._answer_from_loop(instance, work, result)
+            else:
+                self._answer(instance, work, result)
+        except BaseException as error:
+            self._fail(instance, work, error)
 
     def _invoke(self, instance: _Instance, work: _Work) -> object:
         if work.kind == _native.WORK_KIND_CREATE:
@@ -322,7 +326,10 @@ class Host(Dispatcher):
         _native.daemon_host_answer(self._handle, work.id, answer)
 
     def _fail(self, instance: _Instance, work: _Work, error: BaseException) -> None:
-        instance.end_event()
+        # The engine discards them, but keeps a failed call that had any.
+        for effect in instance.end_event():
+            with suppress(Exception):
+                _native.daemon_host_emit(self._handle, work.id, *effect)
         message = describe(error)
         if not work.replaying and not self.node.closed:
             self._failures.report(f"daemon {work.name!r}", error)
@@ -347,7 +354,8 @@ def register(
         _check_methods(factory, factory.__name__)
     arguments = to_name(kind, "kind"), True, to_integer(version, "version", low=0), to_prefixes(names)
     options = to_nanoseconds(event_timeout, "event_timeout"), bool(signed), to_nanoseconds(timeout)
-    return Call(
+    call = Call(
         partial(_native.daemon_register, node._native, *arguments, *options),
         lambda op: Host(node, kind, _native.take_daemon_host(op), factory, loop),
     )
+    return replacing(call, node, ("daemons", kind), factory, only_one=True)

@@ -10,11 +10,13 @@ from typing import BinaryIO, Unpack
 
 from .._base._dispatcher import Serving
 from .._base._handles import Handle
-from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
+from .._base._notebook import is_repeated
 from .._base._run import handler_loop, run, walk
 from .._base._types import Bytes
 from .._channels._channels import Headers
 from .._tracing._interceptors import Sending
+from ..errors import AlreadyExists
 from . import _daemon_host, _daemons, _signing
 from ._daemon_host import Factory
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
@@ -50,6 +52,14 @@ class DaemonHandle(Supervised, Handle):
     def subscribe(self, pattern: str, *, timeout: float | None = None) -> None:
         """Delivers the messages of the channels that match `pattern` to the daemon, as events."""
         run(_daemons.subscribe(self._node, self.name, self._life, pattern, timeout))
+
+    def follow(self, log: str, *, start: int = 0, timeout: float | None = None) -> None:
+        """Delivers each record of the event log of that name once, through crashes and migrations.
+
+        It begins at the offset `start`, or at the oldest record. A daemon that follows the log already keeps its
+        position. An event's `channel` is the log's name, and its header "log-offset" has the offset.
+        """
+        run(_daemons.follow(self._node, self.name, self._life, log, start, timeout))
 
     def migrate(self, to: str | None = None, *, timeout: float | None = None) -> Migration:
         """Moves the running daemon to the node with id `to`, or to any other host of its kind.
@@ -92,8 +102,12 @@ class DaemonHandle(Supervised, Handle):
         return run(_signing.certificate(self._node, self.name, self._life, timeout))
 
     def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
-        """The events that were set aside because they crashed the daemon or took too long, oldest first."""
+        """The events that failed and the outputs that were refused, oldest first."""
         return list(walk(_daemons.Quarantine(self._node, self.name, self._life, timeout)))
+
+    def retry(self, id: int, *, timeout: float | None = None) -> None:
+        """Delivers a quarantined event or output again. An event that fails again returns with a new id."""
+        run(_daemons.retry(self._node, self.name, self._life, id, timeout))
 
     def discard(self, id: int, *, timeout: float | None = None) -> None:
         """Deletes a quarantined event."""
@@ -104,11 +118,8 @@ class DaemonHandle(Supervised, Handle):
         run(_daemons.stop(self._node, self.name, self._life, timeout))
 
 
-class Daemons(Supervising):
+class Daemons(Namespace, Supervising):
     """Named, stateful event processors that survive their host: `node.daemons`."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
 
     def register(
         self,
@@ -152,7 +163,13 @@ class Daemons(Supervising):
 
         Errors: NotFound (no such host), AlreadyExists (the name), RemoteError (the constructor raised).
         """
-        return DaemonHandle(self._node, *run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
+        again = is_repeated(("spawn", self._node._store_name, kind, name))
+        try:
+            return DaemonHandle(self._node, *run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
+        except AlreadyExists:
+            if not again:
+                raise
+        return self.get(name, timeout=timeout)
 
     def get(self, name: str, *, timeout: float | None = None) -> DaemonHandle:
         """A handle to an existing daemon. Errors: NotFound."""

@@ -115,7 +115,7 @@ class DaemonStatistics:
 
 @dataclass(frozen=True, slots=True)
 class QuarantinedEvent:
-    """An event that was set aside because it crashed its daemon or took too long."""
+    """An event that failed, or an output that was refused."""
 
     id: int
     position: int
@@ -126,6 +126,8 @@ class QuarantinedEvent:
     time: float
     attempts: int
     reason: str
+    target: str | None = None
+    """The daemon or channel of an output; None for an event."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -248,6 +250,11 @@ def subscribe(node: NodeBase, name: str, life: int, pattern: str, timeout: float
     return Call(partial(_native.daemon_subscribe, node._native, *arguments), _nothing)
 
 
+def follow(node: NodeBase, name: str, life: int, log: str, start: int, timeout: float | None) -> Call[None]:
+    arguments = name, to_name(log, "log name"), to_number(start, "start"), life, to_nanoseconds(timeout)
+    return Call(partial(_native.daemon_follow, node._native, *arguments), _nothing)
+
+
 def migrate(node: NodeBase, name: str, life: int, to: str | None, timeout: float | None) -> Call[Migration]:
     arguments = name, _to_host(to, "`to`"), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_migrate, node._native, *arguments), _migration)
@@ -284,6 +291,11 @@ def snapshot_to_blob(
 def discard(node: NodeBase, name: str, life: int, id: int, timeout: float | None) -> Call[None]:
     arguments = name, to_number(id, "id"), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_discard, node._native, *arguments), _nothing)
+
+
+def retry(node: NodeBase, name: str, life: int, id: int, timeout: float | None) -> Call[None]:
+    arguments = name, to_number(id, "id"), life, to_nanoseconds(timeout)
+    return Call(partial(_native.daemon_retry, node._native, *arguments), _nothing)
 
 
 def verify(node: NodeBase, outputs: Iterable[Output], timeout: float | None) -> Call[list[CausalLink]]:
@@ -336,9 +348,9 @@ class Quarantine(Pages[QuarantinedEvent]):
     def _take(self, op: _native.Op) -> list[QuarantinedEvent]:
         page = []
         for row in _native.read_quarantined_event_list(op):
-            self._after, position, kind, source, channel, data, time_ns, attempts, reason = row
+            self._after, position, kind, source, channel, data, time_ns, attempts, reason, target = row
             event = position, EVENT_KINDS[kind], source or None, channel or None, data, time_ns / 1e9
-            page.append(QuarantinedEvent(self._after, *event, attempts, reason))
+            page.append(QuarantinedEvent(self._after, *event, attempts, reason, target or None))
         self._done = not page
         return page
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TypeVar, Unpack, overload
+from typing import Literal, TypeVar, Unpack, overload
 
 from .._base._aio_run import Items, handler_loop, run
 from .._base._handles import AsyncHandle, opening
@@ -52,6 +52,7 @@ class EventLog(EventLogBase, AsyncHandle):
         expected_offset: int | None = None,
         producer: str | None,
         sequence: int | None,
+        changed_resend: Literal["skip", "refuse"] | None = None,
         log_id: int | None = None,
         timeout: float | None = None,
     ) -> int | None: ...
@@ -63,11 +64,14 @@ class EventLog(EventLogBase, AsyncHandle):
         expected_offset: int | None = None,
         producer: str | None = None,
         sequence: int | None = None,
+        changed_resend: Literal["skip", "refuse"] | None = None,
         log_id: int | None = None,
         timeout: float | None = None,
     ) -> int | None:
         """As `aspen.EventLog.append`."""
-        return (await run(self._append([data], expected_offset, producer, sequence, log_id, timeout))).offset
+        return (
+            await run(self._append([data], expected_offset, producer, sequence, changed_resend, log_id, timeout))
+        ).offset
 
     async def append_many(
         self,
@@ -76,11 +80,12 @@ class EventLog(EventLogBase, AsyncHandle):
         expected_offset: int | None = None,
         producer: str | None = None,
         sequence: int | None = None,
+        changed_resend: Literal["skip", "refuse"] | None = None,
         log_id: int | None = None,
         timeout: float | None = None,
     ) -> Appended:
         """As `aspen.EventLog.append_many`."""
-        return await run(self._append(records, expected_offset, producer, sequence, log_id, timeout))
+        return await run(self._append(records, expected_offset, producer, sequence, changed_resend, log_id, timeout))
 
     @opening
     async def read(

@@ -6,7 +6,7 @@ scripts/gen_asyncio writes the asyncio version of this file.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TypeVar, Unpack, overload
+from typing import Literal, TypeVar, Unpack, overload
 
 from .._base._handles import Handle
 from .._base._lifetime import NodeBase
@@ -58,6 +58,7 @@ class EventLog(EventLogBase, Handle):
         expected_offset: int | None = None,
         producer: str | None,
         sequence: int | None,
+        changed_resend: Literal["skip", "refuse"] | None = None,
         log_id: int | None = None,
         timeout: float | None = None,
     ) -> int | None: ...
@@ -69,6 +70,7 @@ class EventLog(EventLogBase, Handle):
         expected_offset: int | None = None,
         producer: str | None = None,
         sequence: int | None = None,
+        changed_resend: Literal["skip", "refuse"] | None = None,
         log_id: int | None = None,
         timeout: float | None = None,
     ) -> int | None:
@@ -77,8 +79,9 @@ class EventLog(EventLogBase, Handle):
         Raises Fenced unless the record would get `expected_offset`. With a `producer`, the record is skipped if the
         log has that producer's `sequence` or a higher one, so that a retry after a restart is stored once. The result
         is then the original's offset, or None if the log has not kept it.
+        A skipped record that differs from its original is reported; `changed_resend="refuse"` raises AlreadyExists.
         """
-        return run(self._append([data], expected_offset, producer, sequence, log_id, timeout)).offset
+        return run(self._append([data], expected_offset, producer, sequence, changed_resend, log_id, timeout)).offset
 
     def append_many(
         self,
@@ -87,11 +90,12 @@ class EventLog(EventLogBase, Handle):
         expected_offset: int | None = None,
         producer: str | None = None,
         sequence: int | None = None,
+        changed_resend: Literal["skip", "refuse"] | None = None,
         log_id: int | None = None,
         timeout: float | None = None,
     ) -> Appended:
         """Appends up to 16,384 records of 4 MiB in total: all of them, or none. `sequence` numbers the first."""
-        return run(self._append(records, expected_offset, producer, sequence, log_id, timeout))
+        return run(self._append(records, expected_offset, producer, sequence, changed_resend, log_id, timeout))
 
     def read(
         self,

@@ -191,6 +191,7 @@ class EventLogBase:
         expected_offset: int | None,
         producer: str | None,
         sequence: int | None,
+        changed_resend: str | None,
         log_id: int | None,
         timeout: float | None,
     ) -> Call[Appended]:
@@ -205,7 +206,8 @@ class EventLogBase:
             offset, *counts = _native.read_log_appended(op)
             return Appended(None if offset == _UNKNOWN_OFFSET else offset, *counts)
 
-        return self._call(_native.event_log_append, appended, timeout, payloads, *condition, *origin, to_log_id(log_id))
+        checks = to_log_id(log_id), to_name(changed_resend or "", "changed_resend")
+        return self._call(_native.event_log_append, appended, timeout, payloads, *condition, *origin, *checks)
 
     def _read(
         self,

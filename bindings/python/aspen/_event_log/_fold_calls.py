@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import copy
 import json
+import math
 import threading
+import time
 from collections.abc import Callable
+from contextvars import copy_context
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Generic, NamedTuple, TypedDict, TypeVar
@@ -14,8 +17,10 @@ from .. import _native
 from .._base._arguments import to_name
 from .._base._callables import require_plain
 from .._base._calls import Call, to_nanoseconds, to_number
+from .._base._defaults import warn_once
 from .._base._dispatcher import Dispatcher, Loop, describe, is_async, log
 from .._base._keys import to_bytes
+from .._base._notebook import replacing
 from .._base._reader import Source
 from .._base._types import Bytes
 from ._event_log_calls import EventLogBase, EventRecord, require_known, to_log_id, to_record
@@ -24,6 +29,8 @@ S = TypeVar("S")
 T = TypeVar("T")
 
 _POSITION_MAX = 2**64 - 1
+_JSON_TYPES = {dict, list, str, int, float, bool, type(None)}
+_CHECK_SECONDS = 1  # between two searches for a hidden loss, because watches encode often
 
 
 class FoldInfo(NamedTuple):
@@ -75,6 +82,22 @@ def _encode_json(state: object) -> str:
     return text
 
 
+def _hidden_loss(state: object) -> str | None:
+    """What JSON changes although the result compares equal. Requires: `state` has no cycle."""
+    seen: set[int] = set()
+    pending = [state]
+    while pending:
+        value = pending.pop()
+        if type(value) not in _JSON_TYPES:
+            return f"a nested {type(value).__name__} would come back as a plain value"
+        if isinstance(value, dict | list):
+            if id(value) in seen:
+                return "an object that is in two places would come back as two copies"
+            seen.add(id(value))
+            pending += value.values() if isinstance(value, dict) else value
+    return None
+
+
 def _info(op: _native.Op) -> FoldInfo:
     position, saved, skipped, skip_reason, failure, save_error = _native.read_fold_info(op)
     return FoldInfo(position, saved, skipped, skip_reason or None, failure or None, save_error or None)
@@ -120,6 +143,7 @@ class Runner(Dispatcher, Progress, Generic[S]):
         self._encode = options.get("encode", _encode_json)
         self._decode: Callable[[bytes], S] = options.get("decode", json.loads)
         self._skips = options.get("skip_errors", False)
+        self._check_at = -math.inf if options.get("checkpoint") and "encode" not in options else math.inf
         self._lock = threading.RLock()  # guards the next two
         self._state = state
         self._damaged = False
@@ -134,12 +158,14 @@ class Runner(Dispatcher, Progress, Generic[S]):
             for work, kind, offset, time_ns, data, log_id in batch:
                 try:
                     if kind == _native.FOLD_STEP_APPLY:
-                        state = self._function(self._state, to_record(offset, time_ns, data, log_id))
+                        record = to_record(offset, time_ns, data, log_id)
+                        state = copy_context().run(self._function, self._state, record)
                         self._state = self._state if state is None else require_plain(state, "the fold's function")
                     elif kind == _native.FOLD_STEP_RESTORE:
                         self._state = require_plain(self._decode(data), "decode")
                     else:
                         answer = to_bytes(self._encode(self._state), "the encoded state")
+                        self._warn_of_hidden_loss()
                 except BaseException as error:
                     self._damaged = kind == _native.FOLD_STEP_APPLY and not self._skips
                     log.info("the fold of log %r failed", self.name, exc_info=error)
@@ -150,6 +176,13 @@ class Runner(Dispatcher, Progress, Generic[S]):
         if batch:
             _native.fold_answer(self._handle, batch[-1][0], answer)
         return bool(batch)
+
+    def _warn_of_hidden_loss(self) -> None:
+        if time.monotonic() < self._check_at:
+            return
+        if loss := _hidden_loss(self._state):
+            warn_once(("fold", self.name), f"the checkpoint of log {self.name!r}: {loss}; pass encode and decode")
+        self._check_at = math.inf if loss else time.monotonic() + _CHECK_SECONDS
 
     def _abandon(self) -> None:
         """No work waits or runs elsewhere."""
@@ -197,4 +230,5 @@ def open_fold(
         to_log_id(options.get("log_id")),
     )
     runner: Callable[[_native.Op], Runner[S]] = partial(Runner, source, function, copy.deepcopy(initial), options, loop)
-    return source._call(_native.fold_open, runner, timeout, *arguments)
+    call = source._call(_native.fold_open, runner, timeout, *arguments)
+    return replacing(call, source._node, ("fold", source.name, options.get("checkpoint")), function)

@@ -48,6 +48,7 @@ class Group(_machine.GroupBase[Worker]):
         if not (self._closed or self._node.closed):
             await run(_machine.close(self._node, self.number, timeout))
             self._closed = True
+            self._node._stop_serving(("group", self.number))
         if not self._node._inherited:
             await ended(self._worker, timeout)
 
@@ -55,6 +56,7 @@ class Group(_machine.GroupBase[Worker]):
         """As `aspen.Group.leave`."""
         await run(_machine.leave(self._node, self.number, timeout))
         self._closed = True
+        self._node._stop_serving(("group", self.number))
         await ended(self._worker, timeout)
 
     async def __aenter__(self) -> Self:
@@ -77,4 +79,5 @@ async def open_group(
             await run(_machine.close(node, opening.number, None))
         await stop(worker)
         raise
+    node._keep_serving(("group", opening.number))
     return Group(node, opening.number, worker)

@@ -65,9 +65,9 @@ class Group(_machine.GroupBase[Worker]):
         if not (self._closed or self._node.closed):
             run(_machine.close(self._node, self.number, timeout))
             self._closed = True
-        # asyncio: if not self._node._inherited:
-        # asyncio:     ended(self._worker, timeout)
-        ended(self._worker, timeout)
+            self._node._stop_serving(("group", self.number))
+        if not self._node._inherited:
+            ended(self._worker, timeout)
 
     def leave(self, *, timeout: float | None = None) -> None:
         """Takes this node out of the group for good, closes it, and forgets its commands and state.
@@ -77,6 +77,7 @@ class Group(_machine.GroupBase[Worker]):
         """
         run(_machine.leave(self._node, self.number, timeout))
         self._closed = True
+        self._node._stop_serving(("group", self.number))
         ended(self._worker, timeout)
 
     def __enter__(self) -> Self:
@@ -99,4 +100,5 @@ def open_group(
             run(_machine.close(node, opening.number, None))
         stop(worker)  # asyncio: await
         raise
+    node._keep_serving(("group", opening.number))
     return Group(node, opening.number, worker)

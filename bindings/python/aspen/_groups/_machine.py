@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from contextvars import copy_context
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Generic, TypeVar, cast
@@ -98,7 +99,7 @@ def carry_out(machine: StateMachine, op: _native.Op) -> None:
     """All jobs of a completed `Machine.next`."""
     for place, (kind, index, time_ns, data) in enumerate(op.jobs()):
         try:
-            answer = _answer(machine, kind, index, time_ns, data)
+            answer = copy_context().run(_answer, machine, kind, index, time_ns, data)
         except Exception as error:
             text = str(error) or type(error).__name__
             op.refuse(place, text.encode(errors="replace"))

@@ -11,16 +11,17 @@ from typing import Any, Literal, TypeVar, Unpack, overload
 from .. import _api_gen as _api
 from .._api_gen import HookInfo, JobEvent, JobFailure, JobInfo, JobKindInfo, JobLogLine, JobWait, ScheduleInfo
 from .._base._aio_run import Items, handler_loop, run
+from .._base._arguments import to_name
 from .._base._defaults import to_option
 from .._base._handles import opening
-from .._base._lifetime import NodeBase
+from .._base._lazy import _flow_base, _job_worker
+from .._base._namespace import Namespace
 from .._base._types import Bytes
-from .._base._values import from_unix_ms
+from .._base._values import from_unix_ms, to_unix_ms
 from .._queue._aio_queue import Worker
 from .._tracing._interceptors import Sending
 from ..errors import InvalidArgument
-from . import _job_calls, _job_worker
-from ._flow_base import FlowOptions
+from . import _job_calls
 from ._job_calls import JobBase, JobListing, JobOptions, decode, encode, known, to_event
 
 T = TypeVar("T")
@@ -77,12 +78,8 @@ class Job(JobBase):
         return await run(_api.jobs_logs(self._node, self.id, after, timeout=timeout))
 
 
-class Jobs:
+class Jobs(Namespace):
     """As `aspen.Jobs`, for asyncio."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
-        self._app_release = ""
 
     async def submit(
         self,
@@ -138,11 +135,11 @@ class Jobs:
         timeout: float | None = None,
     ) -> AsyncIterator[JobInfo]:
         """As `aspen.Jobs.list`."""
-        find = partial(_api.jobs_find, since=since, before=before, order=order or "", timeout=timeout)
-        return Items(
-            self._node,
-            JobListing(lambda after, left: find(self._node, kind or "", state or "", after, limit=left), limit),
-        )
+        wanted = (to_name(kind or "", "job kind"), to_name(state or "", "state"))
+        to_unix_ms(since, "since")
+        to_unix_ms(before, "before")
+        find = partial(_api.jobs_find, since=since, before=before, order=to_name(order or "", "order"), timeout=timeout)
+        return Items(self._node, JobListing(lambda after, left: find(self._node, *wanted, after, limit=left), limit))
 
     async def pause(self, kind: str, *, timeout: float | None = None) -> bool:
         """As `aspen.Jobs.pause`."""
@@ -176,11 +173,13 @@ class Jobs:
         *,
         lease: float | None = None,
         tags: Iterable[str] | None = None,
+        retry_for: float | None = None,
+        failed_retention: float | None = None,
         typed: bool = False,
         timeout: float | None = None,
     ) -> Worker:
         """As `aspen.Jobs.worker`. An `async def` function runs on this event loop, a plain one on threads."""
-        limits = (concurrency, lease, tags)
+        limits = (concurrency, lease, tags, retry_for, failed_retention)
         return Worker(
             await run(_job_worker.work(self._node, kind, function, False, limits, handler_loop(), timeout, typed))
         )
@@ -194,6 +193,8 @@ class Jobs:
         *,
         lease: float | None = None,
         tags: Iterable[str] | None = None,
+        retry_for: float | None = None,
+        failed_retention: float | None = None,
         typed: bool = False,
         strict: bool | None = None,
         replay_checks: str | None = None,
@@ -206,8 +207,8 @@ class Jobs:
         to_option(lossy_values, "lossy_values")
         stated = (to_option(replay_checks, "replay_checks"), to_option(asyncio_sleep, "asyncio_sleep"))
         release = self._app_release or self._node._root._release
-        flow = FlowOptions(strict, *stated, to_option(bad_signals, "bad_signals"), release)
-        limits = (concurrency, lease, tags)
+        flow = _flow_base.FlowOptions(strict, *stated, to_option(bad_signals, "bad_signals"), release)
+        limits = (concurrency, lease, tags, retry_for, failed_retention)
         call = _job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout, typed, flow)
         return Worker(await run(call))
 
@@ -220,6 +221,7 @@ class Jobs:
         cron: str | None = None,
         time_zone: str | None = None,
         missed: Literal["once", "skip", "all"] = "once",
+        overlap: Literal["allow", "skip"] = "allow",
         name: str = "default",
         timeout: float | None = None,
         **options: Unpack[JobOptions],
@@ -234,6 +236,7 @@ class Jobs:
             cron=cron or "",
             time_zone=time_zone or "",
             missed=missed,
+            overlap=overlap,
             timeout=timeout,
             **known(options),
         )

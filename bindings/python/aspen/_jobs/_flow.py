@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import copy
 import inspect
-from collections.abc import Callable, Mapping
-from typing import Any, NoReturn, Unpack, cast
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, NoReturn, Unpack, cast, overload
 
 from .._actors._actor_calls import Proxy
 from .._base._callables import require_plain
 from ._flow_async import AsyncWorkflow
 from ._flow_base import Compensation, FlowBase, Selected, first_ended
 from ._flow_commands import Command, Outcome
-from ._flow_steps import Duration, StepPolicy
+from ._flow_steps import Duration, Plain, StepPolicy, T
 from ._flow_threads import Branch, Threads
 from ._job_attempt import JobAttempt, Suspended
 from ._job_calls import JobBase, JobOptions
@@ -54,6 +54,44 @@ class Workflow(FlowBase):
         """Blocks the thread until `cancelled` (True) or `timeout` seconds pass (False)."""
         return JobAttempt.wait_cancelled(self._root, timeout)
 
+    @overload
+    def step(
+        self,
+        name: str,
+        function: Callable[..., Any],
+        *args: object,
+        compensate: Compensation | None = None,
+        returns: type[T],
+        policy: StepPolicy | None = None,
+    ) -> T: ...
+    @overload
+    def step(
+        self,
+        name: str,
+        function: Callable[..., Awaitable[Plain]],
+        *args: object,
+        compensate: Compensation | None = None,
+        policy: StepPolicy | None = None,
+    ) -> Plain: ...
+    @overload
+    def step(
+        self,
+        name: str,
+        function: Callable[..., Plain],
+        *args: object,
+        compensate: Compensation | None = None,
+        policy: StepPolicy | None = None,
+    ) -> Plain: ...
+    @overload
+    def step(
+        self,
+        name: str,
+        function: Callable[..., Any],
+        *args: object,
+        compensate: Compensation | None = None,
+        returns: Any = ...,
+        policy: StepPolicy | None = None,
+    ) -> Any: ...
     def step(
         self,
         name: str,

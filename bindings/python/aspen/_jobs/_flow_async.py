@@ -10,16 +10,17 @@ import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Any, NoReturn, TypeVar, Unpack
+from typing import Any, NoReturn, TypeVar, Unpack, overload
 
 from .. import _native
 from .._actors._actor_calls import Proxy
 from .._base import _aio_run
 from .._base._callables import awaited, is_async, require_run
+from .._base._pool import RETRY_SECONDS, failed_starts
 from ._flow_base import Compensation, FlowBase, Selected, first_ended
 from ._flow_commands import Action, Command, Outcome
 from ._flow_loop import WrappedLoop, scope
-from ._flow_steps import Duration, Step, StepAttempt, StepPolicy, running_step, start_timed_thread
+from ._flow_steps import Duration, Plain, Step, StepAttempt, StepPolicy, T, running_step, timed_thread
 from ._flow_tasks import Routine
 from ._job_attempt import Suspended
 from ._job_calls import JobBase, JobOptions
@@ -109,7 +110,8 @@ async def _call_on_thread(step: Step) -> Any:
         with suppress(RuntimeError):  # the loop has closed
             loop.call_soon_threadsafe(lambda: None if ended.done() else ended.set_result(outcome))
 
-    start_timed_thread(running_step.get(), run)
+    for _ in failed_starts(timed_thread(running_step.get(), run).start):
+        await asyncio.sleep(RETRY_SECONDS)
     return (await ended).result()
 
 
@@ -128,6 +130,44 @@ class AsyncWorkflow(FlowBase):
     _calls: Iterator[int]
     _tries: dict[int, tuple[StepAttempt, asyncio.Task[None]]]  # by command
 
+    @overload
+    def step(
+        self,
+        name: str,
+        function: Callable[..., Any],
+        *args: object,
+        compensate: Compensation | None = None,
+        returns: type[T],
+        policy: StepPolicy | None = None,
+    ) -> Coroutine[Any, Any, T]: ...
+    @overload
+    def step(
+        self,
+        name: str,
+        function: Callable[..., Awaitable[Plain]],
+        *args: object,
+        compensate: Compensation | None = None,
+        policy: StepPolicy | None = None,
+    ) -> Coroutine[Any, Any, Plain]: ...
+    @overload
+    def step(
+        self,
+        name: str,
+        function: Callable[..., Plain],
+        *args: object,
+        compensate: Compensation | None = None,
+        policy: StepPolicy | None = None,
+    ) -> Coroutine[Any, Any, Plain]: ...
+    @overload
+    def step(
+        self,
+        name: str,
+        function: Callable[..., Any],
+        *args: object,
+        compensate: Compensation | None = None,
+        returns: Any = ...,
+        policy: StepPolicy | None = None,
+    ) -> Coroutine[Any, Any, Any]: ...
     @_as_async
     def step(
         self,

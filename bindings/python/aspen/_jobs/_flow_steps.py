@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextvars import Context, ContextVar, copy_context
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import Any
+from typing import Any, TypeVar
 
 from .. import _api_gen as _api
 from .._base._calls import to_nanoseconds
@@ -15,6 +15,10 @@ from .._payload._handlers import StepType
 from ._job_attempt import JobAttempt
 
 Duration = float | timedelta
+
+T = TypeVar("T")
+# The types that a step's value keeps in every workflow. Without `typed`, a dataclass comes back as a dict.
+Plain = TypeVar("Plain", bound=str | float | list[str] | list[int] | list[float] | dict[str, str] | dict[str, int])
 
 HUNG_THREADS_MAX = 64
 
@@ -106,21 +110,16 @@ class Step:
 _timed: set[StepAttempt] = set()  # that have a thread
 
 
-def start_timed_thread(attempt: StepAttempt, run: Callable[[], None]) -> None:
+def timed_thread(attempt: StepAttempt, run: Callable[[], None]) -> threading.Thread:
     """For a try that has a timeout. A thread cannot be stopped, so those that outlast it are bounded."""
     if len(_timed) >= HUNG_THREADS_MAX and sum(one._stopped for one in list(_timed)) >= HUNG_THREADS_MAX:
         raise RuntimeError(f"{HUNG_THREADS_MAX} steps still run after their timeout; give their calls a timeout too")
 
     def work() -> None:
+        _timed.add(attempt)
         try:
             run()
         finally:
             _timed.discard(attempt)
 
-    thread = threading.Thread(target=copy_context().run, args=(work,), name="aspen step", daemon=True)
-    _timed.add(attempt)
-    try:
-        thread.start()
-    except RuntimeError:
-        _timed.discard(attempt)
-        raise
+    return threading.Thread(target=copy_context().run, args=(work,), name="aspen step", daemon=True)

@@ -16,11 +16,11 @@ from functools import partial
 from .. import _native
 from .._base import _run
 from .._base._callables import Bridge, require_run
-from .._base._pool import Pool
+from .._base._pool import Pool, start_patiently
 from ..errors import LimitExceeded
 from ._flow_base import FlowBase
 from ._flow_commands import Action, Command, Outcome
-from ._flow_steps import Step, StepAttempt, running_step, start_timed_thread
+from ._flow_steps import Step, StepAttempt, running_step, timed_thread
 from ._job_attempt import Suspended
 
 BRANCHES_MAX = 1000  # that have not ended; likewise the threads of their steps
@@ -154,7 +154,7 @@ class Threads:
                 target=branch.context.run, args=(self._run, branch), name=name, daemon=True
             )
             try:
-                branch.thread.start()
+                start_patiently(branch.thread.start)
             except RuntimeError as error:
                 self._end(branch, None, error)
         self._blocked.acquire()
@@ -304,13 +304,13 @@ class Threads:
         run = partial(step.context.copy().run, run)
         try:
             if step.has_timeout:
-                start_timed_thread(attempt, run)
+                start_patiently(timed_thread(attempt, run).start)
                 return
             if step.is_parallel not in self._pools:
                 threads_max = PARALLEL_THREADS_MAX if step.is_parallel else BRANCHES_MAX
                 self._pools[step.is_parallel] = Pool("aspen step", threads_max)
             self._submitted += 1
-            self._pools[step.is_parallel].submit(self._submitted, run)
+            start_patiently(partial(self._pools[step.is_parallel].submit_or_raise, self._submitted, run))
         except RuntimeError as error:
             self._commands.fail(action, step, error)
 

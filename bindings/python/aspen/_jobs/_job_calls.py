@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, TypedDict
 from .. import _api_gen as _api
 from .. import _native
 from .._base._arguments import require_list, to_name
-from .._base._calls import Call
+from .._base._calls import Call, Pages
 from .._base._lifetime import NodeBase
 from .._base._listing import Listing
 from .._base._values import to_count
@@ -38,7 +38,7 @@ class JobOptions(TypedDict, total=False):
     attempt_timeout: float
     """After so long an attempt fails."""
     retention: float
-    """How long the finished job is kept; a day by default."""
+    """How long the finished job is kept; by default a day, or 14 days if it has failed."""
 
 
 def encode(value: object, what: str, declared: bool = False) -> tuple[bytes, bool]:
@@ -63,20 +63,20 @@ def to_event(row: _api.JobsEventRow) -> _api.JobEvent:
     return _api.to_jobs_event(row, value)
 
 
-class JobListing(Listing[_api.JobInfo]):
+class JobListing(Pages[_api.JobInfo]):
     """`find` gets the id of the last job so far, and how many more are wanted."""
 
     def __init__(self, find: Callable[[str, int], Call[list[_api.JobsInfoRow]]], limit: int | None) -> None:
         self._find = find
         self._left = to_count(limit, "limit")  # 0: no limit
-        super().__init__(self._page)
+        self._after = ""
 
-    def _page(self, last: _api.JobInfo | None) -> Call[list[_api.JobInfo]]:
-        call = self._find(last.id if last else "", self._left)
-        return call.then(lambda rows: [_api.to_jobs_info(row, payload=None) for row in rows])
+    def _submit(self, queue: _native.Queue | None, tag: int) -> _native.Op:
+        return self._find(self._after, self._left).submit(queue, tag)
 
     def _take(self, op: _native.Op) -> list[_api.JobInfo]:
-        page = super()._take(op)
+        page = [_api.to_jobs_info(row, payload=None) for row in _api.read_jobs_info_list(op)]
+        self._done, self._after = not page, page[-1].id if page else ""
         if self._left:
             self._left -= len(page)
             self._done = self._done or not self._left

@@ -20,6 +20,7 @@ from .._base._calls import Call
 from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async
 from .._base._failure import FailureLog, stack_of
 from .._base._lifetime import NodeBase
+from .._base._notebook import replacing
 from .._base._pool import Pool
 from .._payload._codec import is_permanent
 from .._payload._handlers import JobTypes
@@ -100,10 +101,7 @@ class JobRunner(Dispatcher):
             task = self._running[attempt._token] = asyncio.create_task(job)
             task.add_done_callback(partial(self._on_task_done, attempt))
             return
-        try:
-            self._pool.submit(attempt._token, partial(contextvars.copy_context().run, self._run, attempt))
-        except RuntimeError as error:
-            self._fail(attempt, error)
+        self._pool.submit(attempt._token, partial(contextvars.copy_context().run, self._run, attempt))
 
     def _on_task_done(self, attempt: JobAttempt, task: asyncio.Task[None]) -> None:
         del self._running[attempt._token]
@@ -177,7 +175,7 @@ def work(
     kind: str,
     handler: Handler,
     workflow: bool,
-    limits: tuple[int, float | None, Iterable[str] | None],
+    limits: tuple[int, float | None, Iterable[str] | None, float | None, float | None],
     loop: Loop,
     timeout: float | None,
     typed: bool,
@@ -186,13 +184,15 @@ def work(
     check_function(handler, "the handler")
     if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
         raise TypeError("the handler is a generator, whose body would never run; use a plain function")
-    concurrency, lease, tags = limits
+    concurrency, lease, tags, retry_for, failed_retention = limits
     call = _api.jobs_work(
         node,
         kind,
         concurrency=concurrency,
         lease=lease,
         tags=tags,
+        retry_for=retry_for,
+        failed_retention=failed_retention,
         workflow=workflow,
         turns=workflow,
         strict=bool(flow.strict),
@@ -203,4 +203,5 @@ def work(
         timeout=timeout,
     )
     types = JobTypes(kind, handler, typed)
-    return call.then(partial(JobRunner, node, kind, handler, types, workflow, flow, concurrency or 1, loop))
+    runner = call.then(partial(JobRunner, node, kind, handler, types, workflow, flow, concurrency or 1, loop))
+    return replacing(runner, node, ("jobs", kind), handler)

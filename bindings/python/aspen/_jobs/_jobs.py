@@ -13,17 +13,17 @@ from typing import Any, Literal, TypeVar, Unpack, overload
 
 from .. import _api_gen as _api
 from .._api_gen import HookInfo, JobEvent, JobFailure, JobInfo, JobKindInfo, JobLogLine, JobWait, ScheduleInfo
+from .._base._arguments import to_name
 from .._base._defaults import to_option
-from .._base._lifetime import NodeBase
+from .._base._lazy import _flow, _flow_base, _job_worker
+from .._base._namespace import Namespace
 from .._base._run import handler_loop, run, walk
 from .._base._types import Bytes
-from .._base._values import from_unix_ms
+from .._base._values import from_unix_ms, to_unix_ms
 from .._queue._queue import Worker
 from .._tracing._interceptors import Sending
 from ..errors import InvalidArgument
-from . import _job_calls, _job_worker
-from ._flow import Workflow
-from ._flow_base import FlowOptions
+from . import _job_calls
 from ._job_calls import JobBase, JobListing, JobOptions, decode, encode, known, to_event
 
 T = TypeVar("T")
@@ -86,12 +86,8 @@ class Job(JobBase):
         return run(_api.jobs_logs(self._node, self.id, after, timeout=timeout))
 
 
-class Jobs:
+class Jobs(Namespace):
     """The jobs of the network: `node.jobs`. Payloads and results are bytes, or values that travel as JSON."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
-        self._app_release = ""
 
     def submit(
         self,
@@ -154,8 +150,11 @@ class Jobs:
 
         With an `order` they are sorted by that time across kinds, and `limit` is 1,000 by default and at most 10,000.
         """
-        find = partial(_api.jobs_find, since=since, before=before, order=order or "", timeout=timeout)
-        return walk(JobListing(lambda after, left: find(self._node, kind or "", state or "", after, limit=left), limit))
+        wanted = to_name(kind or "", "job kind"), to_name(state or "", "state")
+        to_unix_ms(since, "since")  # a wrong filter raises here, and a wrong timeout at the first item
+        to_unix_ms(before, "before")
+        find = partial(_api.jobs_find, since=since, before=before, order=to_name(order or "", "order"), timeout=timeout)
+        return walk(JobListing(lambda after, left: find(self._node, *wanted, after, limit=left), limit))
 
     def pause(self, kind: str, *, timeout: float | None = None) -> bool:
         """Stops handing the kind's jobs to workers. Running ones finish. False if it was paused already."""
@@ -191,6 +190,8 @@ class Jobs:
         *,
         lease: float | None = None,
         tags: Iterable[str] | None = None,
+        retry_for: float | None = None,
+        failed_retention: float | None = None,
         typed: bool = False,
         timeout: float | None = None,
     ) -> Worker:
@@ -199,19 +200,24 @@ class Jobs:
 
         `tags` add to the node's. If this process dies, its jobs are retried after `lease`, 10 s by default.
         With `typed`, the payload is decoded by the parameter's annotation, and one that does not fit fails the job.
+
+        Two settings are stored with the kind. A job without `attempts_max` is retried for `retry_for` seconds. A failed
+        job is kept for at least `failed_retention` seconds.
         """
-        limits = concurrency, lease, tags
+        limits = concurrency, lease, tags, retry_for, failed_retention
         return Worker(run(_job_worker.work(self._node, kind, function, False, limits, handler_loop(), timeout, typed)))
 
     def workflow(
         self,
         kind: str,
         # asyncio: function: Callable[[Any, Any], object],
-        function: Callable[[Any, Workflow], object],
+        function: Callable[[Any, _flow.Workflow], object],
         concurrency: int = 1,
         *,
         lease: float | None = None,
         tags: Iterable[str] | None = None,
+        retry_for: float | None = None,
+        failed_retention: float | None = None,
         typed: bool = False,
         strict: bool | None = None,
         replay_checks: str | None = None,
@@ -231,8 +237,8 @@ class Jobs:
         to_option(lossy_values, "lossy_values")
         stated = to_option(replay_checks, "replay_checks"), to_option(asyncio_sleep, "asyncio_sleep")
         release = self._app_release or self._node._root._release
-        flow = FlowOptions(strict, *stated, to_option(bad_signals, "bad_signals"), release)
-        limits = concurrency, lease, tags
+        flow = _flow_base.FlowOptions(strict, *stated, to_option(bad_signals, "bad_signals"), release)
+        limits = concurrency, lease, tags, retry_for, failed_retention
         call = _job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout, typed, flow)
         return Worker(run(call))
 
@@ -245,11 +251,15 @@ class Jobs:
         cron: str | None = None,
         time_zone: str | None = None,
         missed: Literal["once", "skip", "all"] = "once",
+        overlap: Literal["allow", "skip"] = "allow",
         name: str = "default",
         timeout: float | None = None,
         **options: Unpack[JobOptions],
     ) -> None:
-        """Creates or replaces a schedule, which submits a job at each tick. `cron` is in UTC without a `time_zone`."""
+        """Creates or replaces a schedule, which submits a job at each tick. `cron` is in UTC without a `time_zone`.
+
+        With `overlap="skip"`, a tick submits nothing while the last job is unfinished.
+        """
         call = _api.jobs_schedule_set(
             self._node,
             kind,
@@ -259,6 +269,7 @@ class Jobs:
             cron=cron or "",
             time_zone=time_zone or "",
             missed=missed,
+            overlap=overlap,
             timeout=timeout,
             **known(options),
         )

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
 from typing import TypeVar
 
 from .._base import _calls
 from .._base._aio_run import Items, Range, run, run_read
 from .._base._fence import Fence
-from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
 from .._base._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult
 from .._node import _keeping
 from .._node._keeping import Quota
-from ..errors import AspenError
 from ..tuple import Item
 from . import _batch, _directory, _index, _leases
 from ._aio_lease import Lease
@@ -37,13 +35,8 @@ class Batch(_batch.BatchBuilder):
         return await run(self._call(timeout, fence))
 
 
-class KeyValue:
+class KeyValue(Namespace):
     """The store of a node, as `aspen.KeyValue`: the same calls, results, limits and errors."""
-
-    __slots__ = ("_node",)
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
 
     async def get(
         self,
@@ -70,16 +63,7 @@ class KeyValue:
         timeout: float | None = None,
     ) -> PutResult:
         """As `aspen.KeyValue.put`."""
-        if ttl is None:
-            return await run(_calls.put(self._node._native, key, value, lease, previous, timeout, fence))
-        granted = (await run(_leases.grant_for_put(self._node, key, value, lease, ttl, timeout))).lease
-        try:
-            return await self.put(key, value, lease=granted, previous=previous, fence=fence, timeout=timeout)
-        except AspenError as error:
-            if error.applied == "no":
-                with suppress(AspenError):
-                    await run(_leases.revoke(self._node, granted, timeout))
-            raise
+        return await run(_calls.put(self._node._native, key, value, lease, previous, timeout, fence, ttl))
 
     async def delete(
         self, key: Bytes, *, previous: bool = False, fence: Fence | None = None, timeout: float | None = None
@@ -200,7 +184,7 @@ class KeyValue:
         *,
         bytes_max: int | None = None,
         keys_max: int | None = None,
-        covers: str = "keys",
+        covers: str | None = None,
         timeout: float | None = None,
     ) -> None:
         """As `aspen.KeyValue.set_quota`."""

@@ -96,7 +96,7 @@ class Branch(_Reads):
 
     async def __aexit__(self, type: ExcType, value: BaseException | None, traceback: Traceback) -> None:
         try:
-            if type is None and self._native is not None:
+            if type is None and self._native is not None and (not self._node._inherited):
                 await self.commit()
         finally:
             self._end()

@@ -8,9 +8,9 @@ scripts/gen_asyncio writes the asyncio version of this file.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from typing import TypeVar
 
+from .._base._namespace import Namespace
 from . import _batch
 from .._base import _calls
 from .._node import _keeping
@@ -24,12 +24,10 @@ from ._lease import Lease
 from ._index import IndexEntry, IndexInfo
 from .._node._keeping import Quota
 from ._leases import LeaseInfo
-from .._base._lifetime import NodeBase
 from .._base._run import Items, run, walk
 from ._transaction import Branch, Transaction, open_branch, transact
 from .._base._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult
 from ._watch import Watch
-from ..errors import AspenError
 from ..tuple import Item
 
 T = TypeVar("T")
@@ -47,7 +45,7 @@ class Batch(_batch.BatchBuilder):
         return run(self._call(timeout, fence))
 
 
-class KeyValue:
+class KeyValue(Namespace):
     # asyncio doc: The store of a node, as `aspen.KeyValue`: the same calls, results, limits and errors.
     """The store of a node: `node.kv`.
 
@@ -56,11 +54,6 @@ class KeyValue:
     durable on a majority when it returns, and is applied once however often it was sent. `timeout` is in seconds
     (10 when None). Errors common to all: LimitExceeded, DeadlineExceeded, Unavailable, Overloaded, Shutdown.
     """
-
-    __slots__ = ("_node",)
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node  # keeps it open while only its store is in use
 
     def get(
         self,
@@ -99,21 +92,11 @@ class KeyValue:
         The key goes when its `lease` does; without one it leaves the one it had. With `previous` the result tells
         what was there. Errors: NotFound (the lease), QuotaExceeded.
 
-        `ttl` deletes the key after that many seconds, using a new lease. `timeout` then applies to the grant and
-        to the write.
+        `ttl` deletes the key after that many seconds, using a new lease.
 
         With a held lock as `fence`, this and the other writes raise Fenced once that lock is released or lost.
         """
-        if ttl is None:
-            return run(_calls.put(self._node._native, key, value, lease, previous, timeout, fence))
-        granted = run(_leases.grant_for_put(self._node, key, value, lease, ttl, timeout)).lease
-        try:
-            return self.put(key, value, lease=granted, previous=previous, fence=fence, timeout=timeout)
-        except AspenError as error:
-            if error.applied == "no":
-                with suppress(AspenError):  # it expires anyway
-                    run(_leases.revoke(self._node, granted, timeout))
-            raise
+        return run(_calls.put(self._node._native, key, value, lease, previous, timeout, fence, ttl))
 
     def delete(
         self, key: Bytes, *, previous: bool = False, fence: Fence | None = None, timeout: float | None = None
@@ -279,7 +262,7 @@ class KeyValue:
         *,
         bytes_max: int | None = None,
         keys_max: int | None = None,
-        covers: str = "keys",
+        covers: str | None = None,
         timeout: float | None = None,
     ) -> None:
         """Bounds what all keys with `prefix` may come to: bytes of keys and values, and keys. With neither: no more.
@@ -289,6 +272,7 @@ class KeyValue:
         `quotas` says so. Errors: LimitExceeded (too many quotas), PermissionDenied.
 
         With `covers="all"`, `bytes_max` also limits the prefix's queues, collections, jobs, daemons, logs and blobs.
+        Without `covers` it counts only keys. With the 0.4 defaults, a changed quota counts what it did before.
         """
         run(_keeping.set_quota(self._node, prefix, bytes_max, keys_max, covers, timeout))
 

@@ -9,7 +9,6 @@ from .._base._calls import Call, Pages, to_nanoseconds, to_number, to_optional_n
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
-from ..errors import InvalidArgument
 
 
 class LeaseInfo(NamedTuple):
@@ -104,18 +103,6 @@ def _first(op: _native.Op) -> LeaseInfo:
 def grant(node: NodeBase, ttl: float, timeout: float | None) -> Call[LeaseInfo]:
     native, ttl_ns, timeout_ns = node._native, to_nanoseconds(ttl, "ttl"), to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.lease_grant(ttl_ns, timeout_ns, queue, tag), _first)
-
-
-def grant_for_put(
-    node: NodeBase, key: Bytes, value: Bytes, lease: int | None, ttl: float, timeout: float | None
-) -> Call[LeaseInfo]:
-    """Checks the put's arguments first, so that a mistake leaves no lease behind."""
-    if lease is not None:
-        raise InvalidArgument("put takes lease or ttl, not both")
-    to_bytes(key, "key")
-    to_bytes(value, "value")
-    native, ttl_ns, timeout_ns = node._native, to_nanoseconds(ttl, "ttl"), to_nanoseconds(timeout)
-    return Call(lambda queue, tag: native.lease_grant_for_put(ttl_ns, timeout_ns, queue, tag), _first)
 
 
 def revoke(node: NodeBase, lease: int, timeout: float | None) -> Call[LeaseInfo]:

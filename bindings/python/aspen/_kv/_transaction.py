@@ -129,7 +129,7 @@ class Branch(_Reads):
 
     def __exit__(self, type: ExcType, value: BaseException | None, traceback: Traceback) -> None:
         try:
-            if type is None and self._native is not None:
+            if type is None and self._native is not None and not self._node._inherited:
                 self.commit()
         finally:
             self._end()

@@ -7,7 +7,7 @@ from typing import Unpack
 
 from .._base._aio_run import run
 from .._base._handles import opening
-from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
 from .._base._network import Capabilities
 from .._base._reader import AsyncReader
 from . import _mesh, _paths
@@ -23,11 +23,8 @@ class ConnectionWatch(AsyncReader[ConnectionEvent]):
     """As `aspen.ConnectionWatch`, for asyncio."""
 
 
-class Mesh:
+class Mesh(Namespace):
     """As `aspen.Mesh`, for asyncio."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
 
     async def peers(self, *, timeout: float | None = None) -> list[MeshPeer]:
         """As `aspen.Mesh.peers`."""

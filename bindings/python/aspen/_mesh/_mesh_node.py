@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Unpack
 
-from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
 from .._base._network import Capabilities
 from .._base._reader import Reader
 from .._base._run import run
@@ -25,11 +25,8 @@ class ConnectionWatch(Reader[ConnectionEvent]):
     """Yields losses of the cluster and reconnections in turn, until the watch or its node closes."""
 
 
-class Mesh:
+class Mesh(Namespace):
     """The nodes of the network: `node.mesh`."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
 
     def peers(self, *, timeout: float | None = None) -> list[MeshPeer]:
         """The known peers in every state, including this node."""

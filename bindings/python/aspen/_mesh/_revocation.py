@@ -49,9 +49,9 @@ def _revocation(id: str, by: str, time_ms: int) -> Revocation:
     return Revocation(id, by, time_ms / 1000)
 
 
-def revoke(node: NodeBase, target: str, timeout: float | None) -> Call[Revocation]:
+def revoke(node: NodeBase, target: str, keep_work: bool, timeout: float | None) -> Call[Revocation]:
     refuse_in_daemon()
-    submit = partial(_native.revoke, node._native, to_text(target, "target"), to_nanoseconds(timeout))
+    submit = partial(_native.revoke, node._native, to_text(target, "target"), bool(keep_work), to_nanoseconds(timeout))
     return Call(submit, lambda op: _revocation(*_native.read_revocation(op)))
 
 

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import atexit
 import logging
+import os
 import threading
 import traceback
 from typing import Literal
 
 from .. import _native
-from .._base import _gevent
+from .._base import _exit, _gevent
 from ..errors import InvalidArgument
 
 _NAMES = ("debug", "info", "warn", "error", "off")
@@ -33,7 +33,12 @@ def log_to_logging(
     if reader < 0:
         raise OSError("cannot open the log's pipe: the process is out of file descriptors")
     arguments = reader, logger or logging.getLogger("aspen")
-    threading.Thread(target=_forward, args=arguments, name=_THREAD_NAME, daemon=True).start()
+    try:
+        threading.Thread(target=_forward, args=arguments, name=_THREAD_NAME, daemon=True).start()
+    except RuntimeError:
+        _native.log_to_fd(-1, 0)
+        os.close(reader)
+        raise
 
 
 def _forward(reader: int, logger: logging.Logger) -> None:
@@ -51,9 +56,11 @@ def _forward(reader: int, logger: logging.Logger) -> None:
                 traceback.print_exc()
 
 
-@atexit.register
 def _deliver_last_lines() -> None:
     for thread in threading.enumerate():
         if thread.name == _THREAD_NAME:
             _native.log_to_fd(-1, 0)
             thread.join(1)
+
+
+_exit.stoppers.append(_deliver_last_lines)

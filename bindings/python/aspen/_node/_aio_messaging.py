@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from .._base._aio_run import run
 from .._base._handles import opening
+from .._base._namespace import namespace
 from .._base._types import Bytes
 from .._blobs._aio_blobs import Blobs
 from .._bus._aio_bus import Buses
@@ -23,7 +24,7 @@ from .._wasm._aio_wasm import Wasm
 class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
     """The methods of `aspen.aio.Node` that reach other programs."""
 
-    @property
+    @namespace
     def mesh(self) -> Mesh:
         """The nodes of the network."""
         return Mesh(self)
@@ -33,12 +34,12 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
         """As `aspen.Node.watch_connection`."""
         return ConnectionWatch(await run(_mesh.watch_connection(self, timeout)))
 
-    @property
+    @namespace
     def blobs(self) -> Blobs:
         """As `aspen.Node.blobs`."""
         return Blobs(self)
 
-    @property
+    @namespace
     def wasm(self) -> Wasm:
         """As `aspen.Node.wasm`."""
         return Wasm(self)
@@ -67,9 +68,9 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
         """As `aspen.Node.sign`."""
         return await run(_mesh.sign(self, purpose, data, timeout))
 
-    async def revoke(self, target: str, *, timeout: float | None = None) -> Revocation:
+    async def revoke(self, target: str, *, keep_work: bool = False, timeout: float | None = None) -> Revocation:
         """As `aspen.Node.revoke`."""
-        return await run(_revocation.revoke(self, target, timeout))
+        return await run(_revocation.revoke(self, target, keep_work, timeout))
 
     async def revoke_member(self, node_id: str, *, timeout: float | None = None) -> RevokedMember:
         """As `aspen.Node.revoke_member`."""

@@ -22,6 +22,7 @@ from . import _keeping, _placement
 from ._aio_maintenance import Maintenance
 from ._aio_messaging import Messaging
 from ._keeping import Verification
+from ._opening import as_node, relays
 from ._placement import Placement, Recovery
 
 
@@ -108,13 +109,15 @@ class Node(Maintenance, Partitioning, Messaging):
 
     async def close(self) -> None:
         """As `aspen.Node.close`."""
+        if self._inherited:
+            return
         try:
             await self._drain_services()
             for store in list(self._stores.values()):
                 await hand_over(store)
             await hand_over(self)
         finally:
-            if not self._closed:
+            if not self.closed:
                 self._mark_closed()
                 await run(_calls.close(self._native))
                 self._store_handles.clear()
@@ -153,7 +156,7 @@ async def open(
         release=release,
         timeout=timeout,
     )
-    return Node(await run(call), release)
+    return await run(as_node(Node, call, release, dir, serves=False, embedded=True))
 
 
 async def found(
@@ -188,7 +191,7 @@ async def found(
         network=network,
         timeout=timeout,
     )
-    return Node(await run(call), release)
+    return await run(as_node(Node, call, release, dir, serves=True))
 
 
 async def join(
@@ -231,7 +234,7 @@ async def join(
         network=network,
         timeout=timeout,
     )
-    return Node(await run(call), release)
+    return await run(as_node(Node, call, release, dir, serves=True))
 
 
 async def connect(
@@ -253,7 +256,7 @@ async def connect(
     call = _calls.connect(
         ticket, tags, listen, advertise, key_file, timeout, capabilities, network, secret_file, peers, release
     )
-    return Node(await run(call), release)
+    return await run(as_node(Node, call, release, key_file, serves=relays(network)))
 
 
 async def verify(dir: str | os.PathLike[str]) -> Verification:

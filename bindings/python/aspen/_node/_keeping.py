@@ -84,15 +84,21 @@ def compact(node: NodeBase, revision: int, timeout: float | None) -> Call[int]:
 
 
 def set_quota(
-    node: NodeBase, prefix: Bytes, bytes_max: int | None, keys_max: int | None, covers: str, timeout: float | None
+    node: NodeBase,
+    prefix: Bytes,
+    bytes_max: int | None,
+    keys_max: int | None,
+    covers: str | None,
+    timeout: float | None,
 ) -> Call[None]:
     native, p, timeout_ns = node._native, to_bytes(prefix, "prefix"), to_nanoseconds(timeout)
     limits = to_optional_number(bytes_max, "bytes_max"), to_optional_number(keys_max, "keys_max")
     if 0 in (bytes_max, keys_max):
         raise InvalidArgument("a quota is 0; it must be above that, or None for none")
-    if covers not in ("keys", "all"):
+    known = "keys", "all", None  # as ASPEN_COVERS_*
+    if covers not in known:
         raise InvalidArgument(f'covers is {covers!r}; it must be "keys" or "all"')
-    return Call(lambda queue, tag: native.quota_set(p, *limits, int(covers == "all"), timeout_ns, queue, tag), _nothing)
+    return Call(lambda queue, tag: native.quota_set(p, *limits, known.index(covers), timeout_ns, queue, tag), _nothing)
 
 
 def quotas(node: NodeBase, timeout: float | None) -> Call[tuple[Quota, ...]]:

@@ -5,6 +5,7 @@ scripts/gen_asyncio writes the asyncio version of this file.
 
 from __future__ import annotations
 
+from .._base._namespace import namespace
 from .._base._run import run
 from .._base._types import Bytes
 from .._blobs._blobs import Blobs
@@ -25,7 +26,7 @@ from .._wasm._wasm import Wasm
 class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
     """The methods of `aspen.Node` that reach other programs."""
 
-    @property
+    @namespace
     def mesh(self) -> Mesh:
         """The nodes of the network."""
         return Mesh(self)
@@ -34,13 +35,13 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
         """Starts reporting when no member is reachable, and when one is again. The node reconnects by itself."""
         return ConnectionWatch(run(_mesh.watch_connection(self, timeout)))
 
-    @property
+    @namespace
     def blobs(self) -> Blobs:
         # asyncio doc: As `aspen.Node.blobs`.
         """Large objects, addressed by their content."""
         return Blobs(self)
 
-    @property
+    @namespace
     def wasm(self) -> Wasm:
         # asyncio doc: As `aspen.Node.wasm`.
         """Sandboxed WebAssembly guests."""
@@ -74,13 +75,13 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
         """Signs up to 4 MiB with this node's key, for `aspen.verify_signature` with the same `purpose`."""
         return run(_mesh.sign(self, purpose, data, timeout))
 
-    def revoke(self, target: str, *, timeout: float | None = None) -> Revocation:
+    def revoke(self, target: str, *, keep_work: bool = False, timeout: float | None = None) -> Revocation:
         """Revokes a ticket, with everything made from it, or one node, for good. Needs the admin permission.
 
         `target` is a ticket, a ticket id or a node id. Raises InvalidArgument if it would cut off a quorum or
-        this node.
+        this node. With `keep_work`, the ticket's schedules, timers and other stored work go on.
         """
-        return run(_revocation.revoke(self, target, timeout))
+        return run(_revocation.revoke(self, target, keep_work, timeout))
 
     def revoke_member(self, node_id: str, *, timeout: float | None = None) -> RevokedMember:
         """Removes a member and revokes it, with its ticket unless another member or this node depends on that."""

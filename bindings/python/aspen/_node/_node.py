@@ -24,6 +24,7 @@ from .._groups._group_worker import ended
 from ._keeping import Verification
 from .._groups._machine import StateMachine
 from ._messaging import Messaging
+from ._opening import as_node, relays
 from ._placement import Placement, Recovery
 from .._stores._partitions import Partitioning
 from .._base._run import run, walk
@@ -177,13 +178,15 @@ class Node(Maintenance, Partitioning, Messaging):
 
     def close(self) -> None:
         """Leaves: hands leadership on, ends all operations with Shutdown, flushes. Safe to call again."""
+        if self._inherited:
+            return
         try:
             self._drain_services()  # asyncio: await
             for store in list(self._stores.values()):
                 hand_over(store)
             hand_over(self)
         finally:
-            if not self._closed:
+            if not self.closed:
                 self._mark_closed()
                 run(_calls.close(self._native))
                 self._store_handles.clear()
@@ -230,7 +233,7 @@ def open(
         release=release,
         timeout=timeout,
     )
-    return Node(run(call), release)
+    return run(as_node(Node, call, release, dir, serves=False, embedded=True))
 
 
 def found(
@@ -270,7 +273,7 @@ def found(
         network=network,
         timeout=timeout,
     )
-    return Node(run(call), release)
+    return run(as_node(Node, call, release, dir, serves=True))
 
 
 def join(
@@ -319,7 +322,7 @@ def join(
         network=network,
         timeout=timeout,
     )
-    return Node(run(call), release)
+    return run(as_node(Node, call, release, dir, serves=True))
 
 
 def connect(
@@ -349,7 +352,7 @@ def connect(
     call = _calls.connect(
         ticket, tags, listen, advertise, key_file, timeout, capabilities, network, secret_file, peers, release
     )
-    return Node(run(call), release)
+    return run(as_node(Node, call, release, key_file, serves=relays(network)))
 
 
 

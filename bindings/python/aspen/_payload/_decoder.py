@@ -15,7 +15,7 @@ from typing import Any, Literal, NamedTuple, NewType, TypeVar
 from . import _annotations
 from . import _models
 from ._faults import Decoder, MismatchError, at, expected
-from ._scalars import JSON_SCALARS, TEXT_SCALARS, exactly, unchanged
+from ._scalars import JSON_SCALARS, TEXT_SCALARS, exactly, unchanged, unfrozen
 
 _INTEGER_KEY = re.compile(r"0|-?[1-9][0-9]{0,99}")
 _AS_PARSED = (str, int, float, bool)  # a parsed value of exactly the declared type needs no decoder
@@ -181,8 +181,8 @@ class Compiler:
         return self._compile_extended(declared, origin, arguments)
 
     def _compile_extended(self, declared: Any, origin: Any, arguments: tuple[Any, ...]) -> Decoder:
-        if origin in TEXT_SCALARS:
-            return TEXT_SCALARS[origin]
+        if scalar := TEXT_SCALARS.get(unfrozen(origin)):
+            return scalar
         if origin in _annotations.SETS:
             return partial(_set, frozenset if origin is frozenset else set, self.compile((*arguments, Any)[0]))
         if origin in _annotations.MAPS:

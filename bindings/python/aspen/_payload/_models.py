@@ -14,7 +14,7 @@ from typing import Annotated, Any, Literal, NamedTuple
 
 from . import _annotations
 from ._faults import MismatchError, at
-from ._scalars import JSON_SCALARS, TEXT_SCALARS
+from ._scalars import JSON_SCALARS, TEXT_SCALARS, unfrozen
 
 _MASK = "**********"  # what pydantic writes for a secret
 _CHECKS = ("AfterValidator", "UuidVersion", "Discriminator", "Tag")  # they leave the JSON form alone
@@ -44,6 +44,7 @@ def _is_standard(hint: Any) -> bool:
         return _is_standard(arguments[0]) and not any(map(_converts, arguments[1:]))
     if origin in _CONTAINERS:
         return all(one is ... or _is_standard(one) for one in arguments)
+    origin = unfrozen(origin)
     if origin is Literal or origin in JSON_SCALARS or origin in TEXT_SCALARS or isinstance(origin, enum.EnumType):
         return True
     return _annotations.is_model(origin) or _annotations.is_dataclass(origin) or _annotations.is_typed_dict(origin)

@@ -23,7 +23,12 @@ _DECIMAL = re.compile(r"-?\d+(?:\.\d+)?(?:[eE][+-]?\d{1,9})?", re.ASCII)
 _MICROSECOND_DIGITS = 6
 
 
-class PreciseDatetime(datetime):
+def unfrozen(cls: Any) -> Any:
+    """The real class for freezegun's stand-in of `datetime` or `date`. Anything else stays."""
+    return cls.__base__ if getattr(cls, "__module__", None) == "freezegun.api" else cls
+
+
+class PreciseDatetime(unfrozen(datetime)):  # type: ignore[misc]
     """Keeps the nanoseconds of a received instant, so that it is passed on unchanged. A derived value has none."""
 
     text = ""
@@ -86,7 +91,7 @@ def _bytes(value: Any) -> bytes:
 def _parse_instant(text: str) -> datetime:
     if len(text.partition(".")[2].partition("+")[0].partition("-")[0].rstrip("Z0")) <= _MICROSECOND_DIGITS:
         return datetime.fromisoformat(text)
-    precise = PreciseDatetime.fromisoformat(text)
+    precise: PreciseDatetime = PreciseDatetime.fromisoformat(text)
     precise.text = text
     return precise
 
@@ -111,8 +116,8 @@ JSON_SCALARS: dict[Any, Decoder] = {
     object: unchanged,
 }
 TEXT_SCALARS: dict[Any, Decoder] = {
-    datetime: functools.partial(_from_text, "an RFC 3339 instant", _INSTANT, _parse_instant),
-    date: functools.partial(_from_text, "a date as YYYY-MM-DD", _DATE, date.fromisoformat),
+    unfrozen(datetime): functools.partial(_from_text, "an RFC 3339 instant", _INSTANT, _parse_instant),
+    unfrozen(date): functools.partial(_from_text, "a date as YYYY-MM-DD", _DATE, unfrozen(date).fromisoformat),
     UUID: functools.partial(_from_text, "a UUID", _UUID, UUID),
     Decimal: functools.partial(_from_text, "a decimal as text", _DECIMAL, Decimal),
 }

@@ -8,6 +8,7 @@ from typing import Any
 from .._base._aio_run import run
 from .._base._handles import opening
 from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
 from .._base._reader import AsyncReader
 from .._base._types import Bytes
 from ..errors import LimitExceeded
@@ -91,11 +92,8 @@ class Document:
         return bool((await self._call("delete", timeout))["existed"])
 
 
-class Docs:
+class Docs(Namespace):
     """As `aspen.Docs`, for asyncio."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
 
     def open(self, name: str) -> Document:
         """As `aspen.Docs.open`."""

@@ -6,7 +6,7 @@ from typing import Any
 
 from .._base._aio_run import run
 from .._base._handles import opening
-from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
 from .._base._reader import AsyncReader
 from . import _plugin_calls
 from ._plugin_calls import PluginInfo, PluginPath, Settings
@@ -16,11 +16,8 @@ class PluginStream(AsyncReader[Any]):
     """As `aspen.PluginStream`, for asyncio."""
 
 
-class Plugins:
+class Plugins(Namespace):
     """As `aspen.Plugins`, for asyncio."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
 
     async def load(
         self,
@@ -33,11 +30,14 @@ class Plugins:
         timeout: float | None = None,
     ) -> PluginInfo:
         """As `aspen.Plugins.load`."""
-        return await run(_plugin_calls.load(self._node, name, settings, version, path, alias, timeout))
+        info = await run(_plugin_calls.load(self._node, name, settings, version, path, alias, timeout))
+        self._node._keep_serving(("plugin", self._node._store_name, alias or name))
+        return info
 
     async def unload(self, name: str, *, timeout: float | None = None) -> None:
         """As `aspen.Plugins.unload`."""
         await run(_plugin_calls.unload(self._node, name, timeout))
+        self._node._stop_serving(("plugin", self._node._store_name, name))
 
     async def call(
         self, target: str, request: object = None, *, load: bool = False, timeout: float | None = None

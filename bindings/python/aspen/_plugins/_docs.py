@@ -9,6 +9,7 @@ from base64 import b64decode
 from typing import Any
 
 from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
 from .._base._reader import Reader
 from .._base._run import run
 from .._base._types import Bytes
@@ -95,11 +96,8 @@ class Document:
         return bool(self._call("delete", timeout)["existed"])
 
 
-class Docs:
+class Docs(Namespace):
     """The cluster's Automerge documents: `node.docs`."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
 
     def open(self, name: str) -> Document:
         """A handle for a document, which need not exist yet."""

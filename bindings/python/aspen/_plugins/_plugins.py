@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
 from .._base._reader import Reader
 from .._base._run import run
 from . import _plugin_calls
@@ -18,11 +18,8 @@ class PluginStream(Reader[Any]):
     """Yields the parts of a plug-in's reply, and then raises its error, if any. Closing it cancels the call."""
 
 
-class Plugins:
+class Plugins(Namespace):
     """Shared libraries that run in this process, with this node's ticket: `node.plugins`."""
-
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
 
     def load(
         self,
@@ -39,11 +36,14 @@ class Plugins:
         `version` "1.2" also accepts 1.2.3. `alias` is another name for targets, to load it more than once.
         Errors: Unsupported (missing, or another version), AlreadyExists (loaded with other options).
         """
-        return run(_plugin_calls.load(self._node, name, settings, version, path, alias, timeout))
+        info = run(_plugin_calls.load(self._node, name, settings, version, path, alias, timeout))
+        self._node._keep_serving(("plugin", self._node._store_name, alias or name))
+        return info
 
     def unload(self, name: str, *, timeout: float | None = None) -> None:
         """Cancels a plug-in's calls, waits for them and stops it."""
         run(_plugin_calls.unload(self._node, name, timeout))
+        self._node._stop_serving(("plugin", self._node._store_name, name))
 
     def call(self, target: str, request: object = None, *, load: bool = False, timeout: float | None = None) -> Any:
         """Calls "plugin.method". Bytes travel raw, and anything else as JSON.

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable, Iterable
-from typing import Self
+from typing import TYPE_CHECKING, Literal, Self
 
 from .. import _native
 from .._base._aio_run import Items, handler_loop, run, wait_for
 from .._base._calls import to_nanoseconds
 from .._base._dispatcher import AsyncServing, describe
 from .._base._handles import AsyncHandle, opening
+from .._base._lazy import _job_worker
 from .._base._lifetime import ExcType, NodeBase, Traceback
 from .._base._types import Bytes
-from .._jobs._job_worker import JobRunner
 from .._payload._codec import is_permanent
 from .._tracing._interceptors import Sending
 from . import _queue_calls, _queue_worker
@@ -42,6 +42,8 @@ class QueueItem(ItemBase):
         return self
 
     async def __aexit__(self, type: ExcType, error: BaseException | None, traceback: Traceback) -> None:
+        if self._node._inherited:
+            return
         if error is None and (not self._settled):
             await self.ack()
         elif error is not None and (not self._node.closed):
@@ -54,7 +56,8 @@ class QueueItem(ItemBase):
 class Worker(AsyncServing):
     """As `aspen.Worker`, for asyncio."""
 
-    _dispatcher: _queue_worker.Runner | JobRunner
+    if TYPE_CHECKING:
+        _dispatcher: _queue_worker.Runner | _job_worker.JobRunner
 
     async def wait(self, timeout: float | None = None) -> bool:
         """As `aspen.Worker.wait`."""
@@ -65,6 +68,8 @@ class Worker(AsyncServing):
         return await run(self._dispatcher.drain(to_nanoseconds(grace or None, "grace")))
 
     async def __aexit__(self, *exception: object) -> None:
+        if self._dispatcher.node._inherited:
+            return
         self.close()
         if not isinstance(exception[1], Exception):
             await self.wait(_queue_worker.EXIT_GRACE_SECONDS)
@@ -129,10 +134,14 @@ class Queue(QueueBase[QueueItem], AsyncHandle):
         concurrency: int = 1,
         visibility: float = 30,
         *,
+        attempt_timeout: float | None = None,
+        retry_for: float | None = None,
+        dead_keys: Literal["pass", "hold"] | None = None,
         timeout: float | None = None,
     ) -> Worker:
         """As `aspen.Queue.work`. An `async def` handler runs on this event loop, a plain one on threads."""
-        return Worker(await run(_queue_worker.work(self, handler, concurrency, visibility, handler_loop(), timeout)))
+        options = _queue_worker.WorkOptions(concurrency, visibility, attempt_timeout, retry_for, dead_keys)
+        return Worker(await run(_queue_worker.work(self, handler, options, handler_loop(), timeout)))
 
     async def peek(self, limit: int = 10, *, after: int = 0, timeout: float | None = None) -> list[PeekedItem]:
         """As `aspen.Queue.peek`."""

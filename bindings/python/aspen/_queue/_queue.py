@@ -6,16 +6,16 @@ scripts/gen_asyncio writes the asyncio version of this file.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import Self
+from typing import TYPE_CHECKING, Literal, Self
 
 from .. import _native
 from .._base._calls import to_nanoseconds
 from .._base._dispatcher import Serving, describe
 from .._base._handles import Handle
+from .._base._lazy import _job_worker
 from .._base._lifetime import ExcType, NodeBase, Traceback
 from .._base._run import handler_loop, run, wait_for, walk
 from .._base._types import Bytes
-from .._jobs._job_worker import JobRunner
 from .._payload._codec import is_permanent
 from .._tracing._interceptors import Sending
 from . import _queue_calls, _queue_worker
@@ -50,6 +50,8 @@ class QueueItem(ItemBase):
         return self
 
     def __exit__(self, type: ExcType, error: BaseException | None, traceback: Traceback) -> None:
+        if self._node._inherited:
+            return
         if error is None and not self._settled:
             self.ack()
         elif error is not None and not self._node.closed:  # no wait, so `error` is neither delayed nor replaced
@@ -62,7 +64,8 @@ class QueueItem(ItemBase):
 class Worker(Serving):
     """Takes items or jobs until it or its node is closed. The end of a `with` block waits up to 5 s for handlers."""
 
-    _dispatcher: _queue_worker.Runner | JobRunner
+    if TYPE_CHECKING:
+        _dispatcher: _queue_worker.Runner | _job_worker.JobRunner
 
     def wait(self, timeout: float | None = None) -> bool:
         """Waits until the worker is closed and its handlers have returned, or the node closes. False on timeout."""
@@ -77,6 +80,8 @@ class Worker(Serving):
         return run(self._dispatcher.drain(to_nanoseconds(grace or None, "grace")))
 
     def __exit__(self, *exception: object) -> None:
+        if self._dispatcher.node._inherited:
+            return
         self.close()
         if not isinstance(exception[1], Exception):  # Ctrl-C and sys.exit are orderly stops too
             self.wait(_queue_worker.EXIT_GRACE_SECONDS)
@@ -149,11 +154,20 @@ class Queue(QueueBase[QueueItem], Handle):
         concurrency: int = 1,
         visibility: float = 30,
         *,
+        attempt_timeout: float | None = None,
+        retry_for: float | None = None,
+        dead_keys: Literal["pass", "hold"] | None = None,
         timeout: float | None = None,
     ) -> Worker:
         # asyncio doc: {} An `async def` handler runs on this event loop, a plain one on threads.
-        """Starts calling `handler` on up to `concurrency` threads. A return acks the item and an exception nacks it."""
-        return Worker(run(_queue_worker.work(self, handler, concurrency, visibility, handler_loop(), timeout)))
+        """Starts calling `handler` on up to `concurrency` threads. A return acks the item and an exception nacks it.
+
+        After `attempt_timeout`, the item is taken from its handler and nacked. The other two are stored with the queue.
+        Without `attempts_max`, items are retried for `retry_for` seconds. With `dead_keys="hold"`, the later items
+        with a dead letter's key wait for it.
+        """
+        options = _queue_worker.WorkOptions(concurrency, visibility, attempt_timeout, retry_for, dead_keys)
+        return Worker(run(_queue_worker.work(self, handler, options, handler_loop(), timeout)))
 
     def peek(self, limit: int = 10, *, after: int = 0, timeout: float | None = None) -> list[PeekedItem]:
         """Up to 1,000 items with ids above `after`, without taking them. The list ends once it has 16 MiB of data."""

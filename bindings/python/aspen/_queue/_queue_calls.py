@@ -180,11 +180,17 @@ class QueueBase(Generic[ItemT]):
         return Call(partial(_native.queue_put, self._node._native, self.name, payloads, *arguments), ids)
 
     def _taker(
-        self, function: Callable[..., _native.Op], count: int, what: str, visibility: float, timeout: float | None
+        self,
+        function: Callable[..., _native.Op],
+        count: int,
+        what: str,
+        visibility: float,
+        timeout: float | None,
+        *of_worker: object,
     ) -> Callable[[_native.Queue | None, int], _native.Op]:
         if self._closed:
             raise Cancelled(f"the handle of queue {self.name!r} is closed")
-        options = _positive(count, what), to_nanoseconds(visibility, "visibility"), *self._settings
+        options = _positive(count, what), to_nanoseconds(visibility, "visibility"), *self._settings, *of_worker
         return partial(function, self._node._native, self.name, *options, to_nanoseconds(timeout))
 
     @contextmanager

@@ -5,15 +5,19 @@ from __future__ import annotations
 import inspect
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
+from contextvars import Context, copy_context
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from .. import _native
 from .._base import _origin
+from .._base._arguments import to_name
 from .._base._callables import Bridge, awaited, require_run
-from .._base._calls import Call
+from .._base._calls import Call, to_nanoseconds
 from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async
 from .._base._failure import FailureLog
+from .._base._lazy import asyncio
+from .._base._notebook import replacing
 from .._base._pool import Pool
 from .._payload._codec import is_permanent
 from .._tracing import _deferred
@@ -22,16 +26,30 @@ from ._queue_calls import ItemBase, QueueBase
 Handler = Callable[[Any], Any]
 
 EXIT_GRACE_SECONDS = 5.0
+_OVERDUE_MAX = 64  # handlers that have timed out and whose slots the engine gives to others
+_CANCEL_DELAY_SECONDS = 0.05  # so that the engine's reason is recorded
+
+
+class WorkOptions(NamedTuple):
+    concurrency: int
+    visibility: float
+    attempt_timeout: float | None
+    retry_for: float | None
+    dead_keys: str | None
 
 
 class Runner(Dispatcher):
-    def __init__(self, queue: QueueBase[Any], handler: Handler, concurrency: int, loop: Loop, op: _native.Op) -> None:
+    def __init__(
+        self, queue: QueueBase[Any], handler: Handler, options: WorkOptions, loop: Loop, op: _native.Op
+    ) -> None:
         self._handle = _native.take_worker(op)
         super().__init__(queue._node, queue.name, self._handle, loop)
         self._queue = queue
         self._handler = handler
         self._on_loop = loop is not None and is_async(handler)
-        self._pool = Pool(f"aspen worker {queue.name}", concurrency)
+        self._timeout_ns = to_nanoseconds(options.attempt_timeout)
+        threads = (options.concurrency or 1) + (_OVERDUE_MAX if self._timeout_ns else 0)
+        self._pool = Pool(f"aspen worker {queue.name}", threads)
         self._failures = FailureLog()
         self.ended: Future[None] = Future()
         self.ended.set_running_or_notify_cancel()  # so that a cancelled wait does not cancel it
@@ -46,17 +64,14 @@ class Runner(Dispatcher):
     def _dispatch(self, op: _native.Op) -> bool:
         items = self._queue._items(op)
         for item in items:
-            try:
-                if self._on_loop:
-                    self._run(item)
-                else:
-                    self._pool.submit(item.token, partial(self._run, item))
-            except RuntimeError as error:
-                self._fail(item, error)
+            if self._on_loop:
+                copy_context().run(self._run, item)
+            else:
+                self._pool.submit(item.token, partial(Context().run, self._run, item))
         return bool(items)
 
     def _run(self, item: ItemBase) -> None:
-        entered = _origin.handler.set(item._handler)
+        _origin.handler.set(item._handler)
         try:
             if self.node._interceptors:
                 result = _deferred.handle(self.node, item._operation(), partial(self._handler, item))
@@ -70,10 +85,10 @@ class Runner(Dispatcher):
                 _native.worker_finish(self._handle, item.token)
         except BaseException as error:
             self._fail(item, error)
-        finally:
-            _origin.handler.reset(entered)
 
     async def _await(self, item: ItemBase, result: Awaitable[object]) -> None:
+        if self._timeout_ns:
+            result = asyncio.wait_for(awaited(result), self._timeout_ns / 1e9 + _CANCEL_DELAY_SECONDS)
         try:
             require_run(await awaited(result), "the handler")
         except BaseException as error:  # a cancellation too, which _start_task does not report
@@ -98,10 +113,16 @@ class Runner(Dispatcher):
 
 
 def work(
-    queue: QueueBase[Any], handler: Handler, concurrency: int, visibility: float, loop: Loop, timeout: float | None
+    queue: QueueBase[Any], handler: Handler, options: WorkOptions, loop: Loop, timeout: float | None
 ) -> Call[Runner]:
     check_function(handler, "the handler")
     if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
         raise TypeError("the handler is a generator, whose body would never run; use a plain function")
-    submit = queue._taker(_native.queue_work, concurrency, "concurrency", visibility, timeout)
-    return Call(submit, partial(Runner, queue, handler, concurrency or 1, loop))
+    own = (
+        to_nanoseconds(options.attempt_timeout, "attempt_timeout"),
+        1 if options.retry_for == 0 else to_nanoseconds(options.retry_for, "retry_for"),
+        to_name(options.dead_keys or "", "dead_keys"),
+    )
+    submit = queue._taker(_native.queue_work, options.concurrency, "concurrency", options.visibility, timeout, *own)
+    call = Call(submit, partial(Runner, queue, handler, options, loop))
+    return replacing(call, queue._node, ("queue", queue.name), handler)

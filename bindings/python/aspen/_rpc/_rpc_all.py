@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Literal
 
@@ -29,23 +29,26 @@ class Reply:
     value: Any = None
     error: AspenError | None = None
     """What `call` would have raised."""
+    maybe_incomplete: bool = field(default=False, repr=False, compare=False)
+    """The members did not answer in time, so the list may lack new providers."""
 
 
 def _read_replies(read: Callable[[bytes, bool], Any], op: _native.Op) -> list[Reply]:
     replies = []
-    for node, data, encoding, code, message, maybe_applied, retryable, status in _native.read_rpc_reply_list(op):
+    rows = _native.read_rpc_reply_list(op)
+    for node, data, encoding, code, message, maybe_applied, retryable, status, incomplete in rows:
         if code:
             error = make(code, message, "maybe" if maybe_applied else "no", retryable)
             if isinstance(error, Cancelled):  # the whole call was
                 raise Cancelled(error.message, applied="maybe")
             if isinstance(error, RemoteError):
                 error.status = status
-            replies.append(Reply(node, error=error))
+            replies.append(Reply(node, None, error, incomplete))
             continue
         try:
-            replies.append(Reply(node, read(data, encoding == _native.ENCODING_JSON)))
+            replies.append(Reply(node, read(data, encoding == _native.ENCODING_JSON), None, incomplete))
         except AspenError as undecodable:
-            replies.append(Reply(node, error=undecodable))
+            replies.append(Reply(node, None, undecodable, incomplete))
     return replies
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextvars
 import threading
 import time
@@ -14,6 +13,7 @@ from .._base._arguments import to_name
 from .._base._callables import Bridge
 from .._base._calls import Call
 from .._base._keys import to_bytes
+from .._base._lazy import asyncio
 from .._base._run import run
 from .._base._types import Bytes
 from ._rpc_nested import Parent

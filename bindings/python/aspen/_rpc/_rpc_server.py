@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextvars
 import inspect
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator, Mapping
@@ -11,13 +10,15 @@ from functools import partial
 from typing import Any
 
 from .. import _native
-from .._base import _aio_run, _run
+from .._base import _run
 from .._base._arguments import to_name
 from .._base._callables import Bridge, awaited
 from .._base._calls import Call, _nothing, to_nanoseconds
 from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
 from .._base._failure import FailureLog, stack_of
+from .._base._lazy import _aio_run, asyncio
 from .._base._lifetime import NodeBase
+from .._base._notebook import replacing
 from .._base._origin import handler as running_handler
 from .._base._origin import parent
 from .._base._pool import Pool
@@ -80,7 +81,7 @@ class Server(Dispatcher):
             invoke = partial(self._intercept if self.node._interceptors else self._invoke, call, data, encoding)
             if pool := self._pools.get(method):
                 try:
-                    pool.submit(id, partial(contextvars.copy_context().run, self._answer, call, invoke))
+                    pool.submit_or_raise(id, partial(contextvars.copy_context().run, self._answer, call, invoke))
                 except RuntimeError as error:
                     self._fail(call, error)
             else:  # only an asyncio node has such handlers, and it dispatches on its event loop
@@ -249,10 +250,11 @@ def serve(
         methods[to_name(method, "method name")] = handler, RequestType(method, handler, typed)
     arguments = to_name(name, "service name"), list(methods), *limits, to_nanoseconds(timeout)
     threads_max = max(METHOD_THREADS_MAX, limits[0])
-    return Call(
+    call = Call(
         partial(_native.rpc_serve, node._native, *arguments),
         lambda op: Server(node, name, _native.take_service(op), methods, loop, threads_max),
     )
+    return replacing(call, node, ("service", name), next(iter(handlers.values()), None), only_one=True)
 
 
 def to_limits(concurrency_max: int | None, queue_max: int, grace: float | None) -> Limits:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar, overload
 
 from .._actors._aio_actors import ActorRegistration
+from .._actors._proxy_type import AsyncProxy
 from .._base import _calls
 from .._base._aio_run import Items, run
 from .._base._handles import AsyncHandle, opening
@@ -116,7 +117,7 @@ class Partitions:
         started = PartitionedHost()
         try:
             for store in self.stores:
-                host = await store.actors.register(cls, timeout=timeout)
+                host = await store.actors._register(cls, timeout, partitions=len(self.stores))
                 started.hosts.append(host)
         except BaseException:
             started._close()
@@ -124,7 +125,7 @@ class Partitions:
         return started
 
     @overload
-    def actor(self, kind: type[T], id: str, *, timeout: float | None = None) -> T | Any: ...
+    def actor(self, kind: type[T], id: str, *, timeout: float | None = None) -> AsyncProxy: ...
 
     @overload
     def actor(self, kind: str, id: str, *, timeout: float | None = None) -> Any: ...

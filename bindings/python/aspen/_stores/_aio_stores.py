@@ -7,6 +7,7 @@ import builtins
 from .._actors._aio_actors import Actors
 from .._admin._aio_admin import Admin
 from .._base._aio_run import run
+from .._base._namespace import namespace
 from .._collections._aio_collections import Collections
 from .._coord._aio_coord import Coordination
 from .._daemons._aio_daemon_node import Daemons
@@ -25,17 +26,17 @@ from ._store_calls import StoreBase, StoreInfo
 class Stored(Collections, Coordination, Queues, Scoping, Sql):
     """What every store has. On a node, these are of the default store."""
 
-    @property
+    @namespace
     def kv(self) -> KeyValue:
         """The replicated key-value store."""
         return KeyValue(self)
 
-    @property
+    @namespace
     def plugins(self) -> Plugins:
         """Shared libraries that run in this node."""
         return Plugins(self)
 
-    @property
+    @namespace
     def docs(self) -> Docs:
         """Automerge documents, which the cluster checks and merges."""
         return Docs(self)
@@ -44,22 +45,22 @@ class Stored(Collections, Coordination, Queues, Scoping, Sql):
         """As `aspen.Node.secrets`."""
         return Secrets(self, vault, fingerprint)
 
-    @property
+    @namespace
     def admin(self) -> Admin:
         """Forced actions, operators' signatures and the audit log."""
         return Admin(self)
 
-    @property
+    @namespace
     def jobs(self) -> Jobs:
         """The jobs of the store."""
         return Jobs(self)
 
-    @property
+    @namespace
     def actors(self) -> Actors:
         """The actors of the store."""
         return Actors(self)
 
-    @property
+    @namespace
     def daemons(self) -> Daemons:
         """The daemons of the store."""
         return Daemons(self)

@@ -118,7 +118,7 @@ class Partitions:
         started = PartitionedHost()
         try:
             for store in self.stores:
-                host = store.actors.register(cls, timeout=timeout)  # asyncio: await
+                host = store.actors._register(cls, timeout, partitions=len(self.stores))  # asyncio: await
                 started.hosts.append(host)
         except BaseException:
             started._close()
@@ -126,7 +126,7 @@ class Partitions:
         return started
 
     @overload
-    # asyncio: def actor(self, kind: type[T], id: str, *, timeout: float | None = None) -> T | Any: ...
+    # asyncio: def actor(self, kind: type[T], id: str, *, timeout: float | None = None) -> AsyncProxy: ...
     def actor(self, kind: type[T], id: str, *, timeout: float | None = None) -> T: ...
     @overload
     def actor(self, kind: str, id: str, *, timeout: float | None = None) -> Any: ...

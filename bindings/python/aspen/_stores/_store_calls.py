@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Self
@@ -14,7 +15,7 @@ from .._base._lifetime import NodeBase
 from .._base._types import Bytes
 from ..errors import InvalidArgument
 
-_OF_THE_NODE = frozenset({"_closed", "_inherited", "_interceptors", "_stores", "_store_handles", "_workers"})
+_OF_THE_NODE = frozenset({"_was_closed", "_forks", "_interceptors", "_stores", "_store_handles", "_workers"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +39,7 @@ class StoreBase(NodeBase):
         self._serial = serial
         self._hosts_daemons = False
         self._store_name = name
+        self._namespaces = node._store_namespaces.setdefault(name, defaultdict(dict))
 
     @property
     def name(self) -> str:

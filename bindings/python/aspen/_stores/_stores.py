@@ -9,6 +9,7 @@ import builtins
 
 from .._actors._actors import Actors
 from .._admin._admin import Admin
+from .._base._namespace import namespace
 from .._base._run import run
 from .._collections._collections import Collections
 from .._coord._coord import Coordination
@@ -28,17 +29,17 @@ from ._store_calls import StoreBase, StoreInfo
 class Stored(Collections, Coordination, Queues, Scoping, Sql):
     """What every store has. On a node, these are of the default store."""
 
-    @property
+    @namespace
     def kv(self) -> KeyValue:
         """The replicated key-value store."""
         return KeyValue(self)
 
-    @property
+    @namespace
     def plugins(self) -> Plugins:
         """Shared libraries that run in this node."""
         return Plugins(self)
 
-    @property
+    @namespace
     def docs(self) -> Docs:
         """Automerge documents, which the cluster checks and merges."""
         return Docs(self)
@@ -47,22 +48,22 @@ class Stored(Collections, Coordination, Queues, Scoping, Sql):
         """A vault of secrets, transit keys and CAs. With a `fingerprint`, calls refuse any other vault."""
         return Secrets(self, vault, fingerprint)
 
-    @property
+    @namespace
     def admin(self) -> Admin:
         """Forced actions, operators' signatures and the audit log."""
         return Admin(self)
 
-    @property
+    @namespace
     def jobs(self) -> Jobs:
         """The jobs of the store."""
         return Jobs(self)
 
-    @property
+    @namespace
     def actors(self) -> Actors:
         """The actors of the store."""
         return Actors(self)
 
-    @property
+    @namespace
     def daemons(self) -> Daemons:
         """The daemons of the store."""
         return Daemons(self)

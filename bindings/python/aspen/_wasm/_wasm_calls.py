@@ -6,13 +6,14 @@ import importlib.util
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
-from pathlib import Path
 from typing import Any, Literal, NamedTuple, TypedDict
 
 from .. import _native
 from .._base._arguments import require_list, to_name, to_prefixes
 from .._base._calls import Call, to_nanoseconds, to_number, to_text
+from .._base._lazy import pathlib
 from .._base._lifetime import NodeBase
+from .._base._namespace import Namespace
 from .._coord._coord_calls import to_integer
 from .._jobs._job_calls import decode, encode
 from .._queue._queue_calls import _positive
@@ -119,7 +120,7 @@ def _launch(args: Iterable[str], env: Environment, grant: WasmGrant) -> tuple[li
 
 def _code(code: Code) -> bytes:
     if isinstance(code, os.PathLike):
-        return Path(code).read_bytes()
+        return pathlib.Path(code).read_bytes()
     if isinstance(code, (bytes, bytearray, memoryview)):
         return bytes(code)
     if len(to_name(code, "code")) != 64:
@@ -132,25 +133,22 @@ def _library(library: Library) -> str:
     if library is not None:
         return to_text(library, "library")
     package = None if os.environ.get("ASPEN_WASMTIME") else importlib.util.find_spec("wasmtime")
-    found = Path(package.origin).parent.glob("*/_libwasmtime.so") if package and package.origin else iter(())
+    found = pathlib.Path(package.origin).parent.glob("*/_libwasmtime.so") if package and package.origin else iter(())
     return str(next(found, ""))
 
 
 class HostBase:
     def __init__(self, node: NodeBase, handle: _native.WasmHost) -> None:
         self._node, self._handle = node, handle
-        node._wasm_hosts.add(handle)
+        node._keep_serving(handle)
         node._hosts_daemons = True
 
     def _close(self) -> None:
-        self._node._wasm_hosts.discard(self._handle)
+        self._node._stop_serving(self._handle)
         self._handle.close()
 
 
-class WasmBase:
-    def __init__(self, node: NodeBase) -> None:
-        self._node = node
-
+class WasmBase(Namespace):
     def _host(
         self,
         concurrency: int | None,

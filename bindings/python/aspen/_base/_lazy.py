@@ -1,0 +1,24 @@
+"""The modules that a blocking client does not need. Import them from here, and each is loaded on its first use."""
+
+from typing import TYPE_CHECKING
+
+from ._loading import LazyModule
+
+if TYPE_CHECKING:
+    import asyncio
+    import pathlib
+
+    from .._actors import _actor_host, _state
+    from .._jobs import _flow, _flow_base, _job_worker
+    from . import _aio_run
+else:
+    asyncio = LazyModule("asyncio")
+    pathlib = LazyModule("pathlib")
+    _actor_host = LazyModule("aspen._actors._actor_host")
+    _aio_run = LazyModule("aspen._base._aio_run")
+    _flow = LazyModule("aspen._jobs._flow")
+    _flow_base = LazyModule("aspen._jobs._flow_base")
+    _job_worker = LazyModule("aspen._jobs._job_worker")
+    _state = LazyModule("aspen._actors._state")
+
+__all__ = ["_actor_host", "_aio_run", "_flow", "_flow_base", "_job_worker", "_state", "asyncio", "pathlib"]
