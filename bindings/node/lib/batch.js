@@ -14,6 +14,7 @@ const { bounds, rangeRequest } = require('./keys.js');
 const { QueueItem, enqueueStep } = require('./coordination/queue.js');
 const { outcome } = require('./result.js');
 const { warnUnknown } = require('./base/options.js');
+const { isBytes, isStringObject } = require('./base/realm.js');
 
 // A batch of the addon, and whose turn it is.
 class Assembly {
@@ -158,7 +159,7 @@ class Conditional extends Operations {
 
   check(keys, expect) {
     const batch = this.#assembly.batch(this);
-    const one = typeof keys === 'string' || keys instanceof String || keys instanceof Uint8Array;
+    const one = typeof keys === 'string' || isStringObject(keys) || isBytes(keys);
     const [start, end] = one ? [bytes(keys, 'key'), undefined] : bounds(keys);
     const { target, relation, value, number } = comparison(expect);
     native.batchCompare(batch, target, relation, start, end, value, number);

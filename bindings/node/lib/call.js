@@ -4,7 +4,8 @@
 const { setImmediate } = require('node:timers');  // not the global one, which a program's tests may replace
 const native = require('./native.js');
 const { AspenError, errorClass } = require('./error.js');
-const { applyOrigin } = require('./base/origin.js');
+const { currentOrigin } = require('./base/origin.js');
+const { isBytes, isError, isSignal, isStringObject } = require('./base/realm.js');
 
 const MS_MAX = 9e12;  // as nanoseconds within 63 bits
 
@@ -16,8 +17,6 @@ const UINT64_MAX = 2n ** 64n - 1n;
 
 const LONE_SURROGATE = /\p{Surrogate}/u;  // (isWellFormed() came with Node.js 20)
 
-let nextTag = 1;
-
 // Bytes of a key or value. Strings are UTF-8; one with a lone surrogate has no UTF-8, and taking a
 // replacement character instead would make two different keys one.
 function bytes(value, what) {
@@ -25,14 +24,14 @@ function bytes(value, what) {
     if (LONE_SURROGATE.test(value)) throw new TypeError(`${what} is not well-formed Unicode, so not bytes`);
     return Buffer.from(value);
   }
-  if (value instanceof Uint8Array) return value;
-  if (value instanceof String) return bytes(value.valueOf(), what);  // a step's value can be one
+  if (isBytes(value)) return value;
+  if (isStringObject(value)) return bytes(value.valueOf(), what);  // a step's value can be one
   throw new TypeError(`${what} must be a string, a Buffer or a Uint8Array`);
 }
 
 // Text that crosses as a NUL-terminated string.
 function text(value, what) {
-  if (value instanceof String) return text(value.valueOf(), what);
+  if (isStringObject(value)) return text(value.valueOf(), what);
   if (typeof value !== 'string') throw new TypeError(`${what} must be a string`);
   if (value.includes('\0') || LONE_SURROGATE.test(value)) throw new TypeError(`${what} must be text without NUL`);
   return value;
@@ -107,7 +106,7 @@ function unwatch(signal, tag) {
 }
 
 function checkSignal(signal) {
-  if (signal !== undefined && !(signal instanceof AbortSignal)) {
+  if (signal !== undefined && !isSignal(signal)) {
     throw new TypeError('signal must be an AbortSignal');
   }
   if (signal?.aborted) {
@@ -117,8 +116,8 @@ function checkSignal(signal) {
 
 // For the operation that starts next, whose origin it also sets.
 function newTag() {
-  applyOrigin();
-  return nextTag++;
+  const origin = currentOrigin();
+  return origin === undefined ? native.newTag() : native.newTag(origin.handler, origin.lifetime?.handle);
 }
 
 // Starts an operation and waits for it. `start(tag)` makes it and returns its promise; an abort asks it to
@@ -131,7 +130,7 @@ async function run(start, signal) {
   try {
     return await promise;
   } catch (failure) {
-    if (failure instanceof Error) throw failure;
+    if (isError(failure)) throw failure;
     // Made here, not where the promise was rejected: this stack still shows who called.
     throw new (errorClass(failure.number))(failure, signal?.aborted ? { cause: signal.reason } : undefined);
   } finally {

@@ -2,6 +2,7 @@
 'use strict';
 
 const { bytes, uint64 } = require('./call.js');
+const { isBytes } = require('./base/realm.js');
 
 const IF_ABSENT = 1;
 const IF_PRESENT = 2;
@@ -44,7 +45,7 @@ function expectation(expect) {
 
 // `given` itself, or {not: given}, {less: given} or {greater: given}.
 function relation(given, name) {
-  if (typeof given !== 'object' || given === null || given instanceof Uint8Array) return [EQUAL, given];
+  if (typeof given !== 'object' || given === null || isBytes(given)) return [EQUAL, given];
   const [key, value] = single(given, `the ${name}, {not}, {less} and {greater}`);
   if (!RELATIONS.has(key)) throw new TypeError(`a relation to the ${name} is {not}, {less} or {greater}`);
   return [RELATIONS.get(key), value];

@@ -2,6 +2,7 @@
 
 const table = require('./errors.js');
 const native = require('./native.js');
+const { shareClasses } = require('./base/shared.js');
 
 const STACK_HEADING = '\n\nRemote stack:\n';
 
@@ -61,5 +62,7 @@ class RemoteError extends AspenError {
 Object.defineProperty(RemoteError.prototype, 'name', { value: 'RemoteError', configurable: true, writable: true });
 
 const errorClass = (number) => (names.get(number) === 'REMOTE_ERROR' ? RemoteError : AspenError);
+
+shareClasses({ AspenError, ConflictError, RemoteError });
 
 module.exports = { AspenError, ConflictError, RemoteError, errorClass, errors: table };

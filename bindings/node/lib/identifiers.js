@@ -3,6 +3,7 @@
 const native = require('./native.js');
 const { AspenError } = require('./error.js');
 const { bytes, text } = require('./call.js');
+const { isBytes } = require('./base/realm.js');
 
 function parseNodeId(id) {
   if (typeof id !== 'string') throw new TypeError('a node id is a string');
@@ -14,7 +15,7 @@ function parseNodeId(id) {
 }
 
 function formatNodeId(bytes) {
-  if (!(bytes instanceof Uint8Array)) throw new TypeError('a node id is 32 bytes, as a Buffer or Uint8Array');
+  if (!isBytes(bytes)) throw new TypeError('a node id is 32 bytes, as a Buffer or Uint8Array');
   if (bytes.length !== 32) {
     throw AspenError.local('INVALID_ARGUMENT', `a node id is 32 bytes; this is ${bytes.length}`);
   }

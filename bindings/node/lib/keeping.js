@@ -19,8 +19,9 @@ function compact(handle, revision, options) {
 }
 
 function setQuota(handle, prefix, quota, options) {
-  const { bytesMax, keysMax, covers = 'keys' } = checkOptions(quota);
-  if (covers !== 'keys' && covers !== 'all') throw new TypeError("covers must be 'keys' or 'all'");
+  const { bytesMax, keysMax, covers } = checkOptions(quota);
+  const covered = ['keys', 'all', undefined].indexOf(covers);  // as ASPEN_COVERS_*
+  if (covered < 0) throw new TypeError("covers must be 'keys' or 'all'");
   // A name with a mistake in it, or a variable without a value, must not remove the quota.
   if (bytesMax === undefined && keysMax === undefined) {
     throw new TypeError('a quota has bytesMax or keysMax; null is no limit, and both null remove it');
@@ -28,7 +29,7 @@ function setQuota(handle, prefix, quota, options) {
   const limit = (value, what) => (value === null ? 0 : count(value, what) ?? 0);
   const limits = [limit(bytesMax, 'bytesMax'), limit(keysMax, 'keysMax')];
   const p = bytes(prefix, 'prefix');
-  return runOn(handle, options, (...call) => native.quotaSet(...call, p, ...limits, covers === 'all' ? 1 : 0));
+  return runOn(handle, options, (...call) => native.quotaSet(...call, p, ...limits, covered));
 }
 
 async function quotas(handle, options) {

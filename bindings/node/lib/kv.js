@@ -28,23 +28,12 @@ class KV {
     const k = bytes(key, 'key');
     const v = bytes(value, 'value');
     const { lease, previous, ttlMs } = checkOptions(options);
-    if (ttlMs !== undefined) return this.#putExpiring(Buffer.from(k), Buffer.from(v), options);
-    const rest = [leaseNumber(lease), previous === true];
+    if (ttlMs !== undefined && lease !== undefined) throw new TypeError('put takes lease or ttlMs, not both');
+    const rest = [leaseNumber(lease), previous === true, ttlMs === undefined ? undefined : nanoseconds(ttlMs, 'ttlMs')];
     const done = await this.#write(options, (...call) => native.put(...call, k, v, ...rest));
     if (previous !== true) return done;
     const { revision, results: [change] } = outcome(done);
     return { revision, previous: change.previous };
-  }
-
-  async #putExpiring(key, value, { lease: given, ttlMs, previous, fence, timeoutMs, signal }) {
-    if (given !== undefined) throw new TypeError('put takes lease or ttlMs, not both');
-    const lease = await grant(this.#handle, ttlMs, { timeoutMs, signal }, true);
-    try {
-      return await this.put(key, value, { lease, previous, fence, timeoutMs, signal });
-    } catch (error) {
-      if (error.applied === 'no') await lease.revoke({ timeoutMs, signal }).catch(() => {});  // it expires anyway
-      throw error;
-    }
   }
 
   async get(key, options) {

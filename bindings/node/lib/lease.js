@@ -95,11 +95,10 @@ if (Symbol.asyncDispose) {
   });
 }
 
-async function grant(handle, ttlMs, options, forPut = false) {
+async function grant(handle, ttlMs, options) {
   if (ttlMs === undefined) throw new TypeError('ttlMs must be a number of milliseconds');
   const ttlNs = nanoseconds(ttlMs, 'ttlMs');
-  const start = forPut ? native.leaseGrantForPut : native.leaseGrant;
-  const [flat] = await runOn(handle, options, (...call) => start(...call, ttlNs));
+  const [flat] = await runOn(handle, options, (...call) => native.leaseGrant(...call, ttlNs));
   return new Lease(handle, leaseAt(flat, 0).id);
 }
 

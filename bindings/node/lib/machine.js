@@ -6,6 +6,7 @@ const { format } = require('node:util');
 const native = require('./native.js');
 const { bytes, run } = require('./call.js');
 const { detached } = require('./base/origin.js');
+const { isolator } = require('./base/context.js');
 
 const JOB_SIZE = 4;
 const LOAD = 1;
@@ -58,11 +59,12 @@ class Loop {
   }
 
   async #run() {
+    const isolate = isolator();
     while (!this.over) {
       try {
         const jobs = await run((tag) => native.machineNext(this.handle, tag), this.#over.signal);
         for (let at = 0; at < jobs.length && !this.over; at += JOB_SIZE) {
-          await this.#answer(at / JOB_SIZE, jobs.slice(at, at + JOB_SIZE));
+          await isolate(() => this.#answer(at / JOB_SIZE, jobs.slice(at, at + JOB_SIZE)));
         }
       } catch {
         this.#over.abort();  // the group is closed

@@ -2,6 +2,7 @@
 
 const api = require('./generated/api_gen.js');
 const native = require('./native.js');
+const { exiting } = require('./base/exit.js');
 const { bytes, text, nanoseconds, checkOptions, count, run, runOn } = require('./call.js');
 const { beforeClose } = require('./base/before_close.js');
 const { RELEASE, checkRelease, environmentRelease } = require('./base/defaults.js');
@@ -30,6 +31,8 @@ const { QueueItem, itemDetails } = require('./coordination/queue.js');
 const { Stored, Stores } = require('./storage/store.js');
 const { openPartitions } = require('./storage/partitions.js');
 const { Wasm } = require('./plugins/wasm.js');
+const { isolated } = require('./base/context.js');
+const { forgetNode, retain, stopRetaining } = require('./base/retained.js');
 
 const EMBEDDED = 0;
 const FOUND = 1;
@@ -47,6 +50,10 @@ function roleMask(roles) {
   return Array.from(new Set(roles), (role) => ROLES.get(role)).reduce((sum, number) => sum + number);
 }
 
+// Whether others use a node, even if its program never does again.
+const servesOthers = ({ listen, listenTcp, relay, tags, capabilities }) =>
+  Boolean(listen || listenTcp || relay) || tags.length + capabilities.length > 0;
+
 // An open node. See index.d.ts.
 class Node extends Stored {
   #handle;
@@ -56,7 +63,8 @@ class Node extends Stored {
   #closing;
   #loops = new Set();  // of the state machines of its groups
 
-  constructor(handle, mode, release) {
+  constructor(handle, request) {
+    const { mode, defaults: release } = request;
     const owner = { handle, closed: false, interceptors: undefined, release };
     super(owner);
     this.#handle = handle;
@@ -73,6 +81,7 @@ class Node extends Stored {
     });
     // A member serves others, like a listening server; others have only their own calls to wait for.
     if (mode === FOUND || mode === JOIN) this.ref();
+    if (mode !== EMBEDDED && servesOthers(request)) retain(owner);
   }
 
   store(name) {
@@ -357,7 +366,7 @@ class Node extends Stored {
   async process(message, handle) {
     if (typeof handle !== 'function') throw new TypeError('handle must be a function');
     const details = message instanceof QueueItem ? itemDetails(message) : channels.messageDetails(message);
-    return handling(this.#owner, details, message, () => handle());
+    return isolated(() => handling(this.#owner, details, message, () => handle()));
   }
 
   // Idempotent: every call gets the promise of the first.
@@ -372,6 +381,7 @@ class Node extends Stored {
     if (hosts.length > 0) await Promise.all(hosts.map(handOver));
     for (const step of [...beforeClose(this)]) await step();
     this.#owner.closed = true;
+    forgetNode(this.#handle);
     for (const close of this.#owner.closers ?? []) close();
     try {
       await run((tag) => native.close(this.#handle, tag));
@@ -382,11 +392,13 @@ class Node extends Stored {
 
   ref() {
     native.hold(this.#handle, true);
+    retain(this.#owner, this);
     return this;
   }
 
   unref() {
     native.hold(this.#handle, false);
+    stopRetaining(this.#owner, this);
     return this;
   }
 
@@ -454,7 +466,8 @@ async function openNode(mode, names, options) {
   if (options.advertise !== undefined) request.advertise = text(options.advertise, 'advertise');
   if (options.keyFile !== undefined) request.keyFile = text(options.keyFile, 'keyFile');
   if (mode === CLIENT && options.listen !== undefined) request.listen = text(options.listen, 'listen');
-  return new Node(await run((tag) => native.open(request, tag), options.signal), mode, request.defaults);
+  if (mode !== CLIENT) exiting.closesFirst = true;
+  return new Node(await run((tag) => native.open(request, tag), options.signal), request);
 }
 
 const open = async (dir, options) => openNode(EMBEDDED, ['dir'], { ...checkOptions(options), dir });

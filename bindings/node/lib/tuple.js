@@ -3,6 +3,7 @@
 
 const { AspenError } = require('./error.js');
 const { bytes } = require('./call.js');
+const { isBytes, isStringObject } = require('./base/realm.js');
 
 const BYTES_MAX = 65536;  // with the prefix
 const DEPTH_MAX = 32;
@@ -53,7 +54,7 @@ class Uuid {
   #bytes;
 
   constructor(given) {
-    if (!(given instanceof Uint8Array) || given.length !== 16) throw new TypeError('a UUID is made of 16 bytes');
+    if (!isBytes(given) || given.length !== 16) throw new TypeError('a UUID is made of 16 bytes');
     this.#bytes = Buffer.from(given);
   }
 
@@ -110,12 +111,12 @@ class Packer {
         return this.#text(item, index);
     }
     if (item === null) return this.#null();
-    if (item instanceof Uint8Array) return this.#string(BYTES, item);
+    if (isBytes(item)) return this.#string(BYTES, item);
     if (Array.isArray(item)) return this.#nested(item, index);
     if (item instanceof Float32) return this.#float(FLOAT, item.value);
     if (item instanceof Double) return this.#float(DOUBLE, item.value);
     if (item instanceof Uuid) return this.#coded(UUID, item.bytes);
-    if (item instanceof String) return this.#text(item.valueOf(), index);
+    if (isStringObject(item)) return this.#text(item.valueOf(), index);
     const type = typeof item === 'object' ? `${item.constructor?.name}` : typeof item;
     throw new TypeError(`tuple: item ${index} has a value of type ${type}, which is no type of an item`);
   }
@@ -386,4 +387,4 @@ class Subspace {
   }
 }
 
-module.exports = { tuple: Object.freeze({ pack, unpack, range, Float32, Double, Uuid }), Subspace };
+module.exports = { tuple: { pack, unpack, range, Float32, Double, Uuid }, Subspace };

@@ -30,6 +30,7 @@ function eventAt(flat, index) {
 }
 
 class Watch {
+  #node;          // or the garbage collector would close it
   #watch;
   #signal;
   #told;          // everything up to this revision was told
@@ -38,7 +39,8 @@ class Watch {
   #iterated = false;
   #closed = false;
 
-  constructor([watch, revision], signal) {
+  constructor([watch, revision], signal, node) {
+    this.#node = node;
     this.#watch = watch;
     this.#told = revision;
     this.#signal = signal;
@@ -110,7 +112,7 @@ async function openWatch(handle, options) {
   };
   const { timeoutMs, signal } = given;
   const opened = await runOn(handle, { timeoutMs, signal }, (...call) => native.watch(...call, request));
-  return new Watch(opened, signal);
+  return new Watch(opened, signal, handle);
 }
 
 module.exports = { Watch, eventsOf, openWatch };

@@ -229,8 +229,8 @@ Napi::Value collect(Info info) {
   return info.Env().Undefined();
 }
 
-// put(node, tag, timeoutNs, consistency, key, value, lease, previous): a revision; with `previous` what a
-// delete gives
+// put(node, tag, timeoutNs, consistency, key, value, lease, previous, ttlNs): a revision; with `previous`
+// what a delete gives
 Napi::Value put(Info info) {
   auto call = Call::from(info);
   auto key = get_bytes(info[4]);
@@ -238,8 +238,13 @@ Napi::Value put(Info info) {
   if (!call || !key || !value) return type_error(info.Env(), "put: arguments");
   call->options.lease = get_uint64(info[6]);
   call->options.previous = get_flag(info[7]) ? 1 : 0;
-  return call->start(info.Env(), call->options.previous != 0 ? convert_write : convert_revision, aspen_kv_put,
-                     key->data, key->size, value->data, value->size, &call->options);
+  const auto convert = call->options.previous != 0 ? convert_write : convert_revision;
+  if (!info[8].IsUndefined()) {
+    return call->start(info.Env(), convert, aspen_kv_put_ttl, key->data, key->size, value->data, value->size,
+                       get_integer(info[8]), &call->options);
+  }
+  return call->start(info.Env(), convert, aspen_kv_put, key->data, key->size, value->data, value->size,
+                     &call->options);
 }
 
 // delete(node, tag, timeoutNs, consistency, key, previous)

@@ -55,6 +55,9 @@ Napi::Value actor_register(Info info) {
   const auto c_method_timeouts = in.text_list("methodTimeouts");
   const auto c_idle_expiry_ns = in.number<int64_t>("idleExpiryNs");
   const auto c_overdue_max = in.number<uint32_t>("overdueMax");
+  const auto c_retry_for_ns = in.number<int64_t>("retryForNs");
+  const auto c_partitions = in.number<uint32_t>("partitions");
+  const auto c_stray_calls = in.text("strayCalls");
   if (!in.valid()) return in.throw_error();
   aspen_actor_register_options_t options;
   aspen_actor_register_options_init(&options, sizeof options);
@@ -68,6 +71,9 @@ Napi::Value actor_register(Info info) {
   options.method_timeouts_count = c_method_timeouts.size();
   options.idle_expiry_ns = c_idle_expiry_ns;
   options.overdue_max = c_overdue_max;
+  options.retry_for_ns = c_retry_for_ns;
+  options.partitions = c_partitions;
+  options.stray_calls = c_stray_calls;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_actor_register(node, c_kind, &options, queue, tag, op);
   };
@@ -1182,6 +1188,7 @@ Napi::Value channel_subscribe(Info info) {
   const auto c_publisher_tags = in.text_list("publisherTags");
   const auto c_skip_retained = in.flag("skipRetained");
   const auto c_as_json = in.flag("asJson");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
   if (!in.valid()) return in.throw_error();
   aspen_subscribe_options_t options;
   aspen_subscribe_options_init(&options, sizeof options);
@@ -1196,6 +1203,7 @@ Napi::Value channel_subscribe(Info info) {
   options.publisher_tags_count = c_publisher_tags.size();
   options.skip_retained = c_skip_retained;
   options.as_json = c_as_json;
+  options.attempts_max = c_attempts_max;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_channel_subscribe(node, c_pattern, &options, queue, tag, op);
   };
@@ -1232,6 +1240,23 @@ Napi::Value subscription_ack(Info info) {
   options.timeout_ns = c_timeout_ns;
   const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_subscription_ack(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value subscription_nack(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_subscription_t>("subscription");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_give_up = in.flag("giveUp");
+  if (!in.valid()) return in.throw_error();
+  aspen_subscription_nack_options_t options;
+  aspen_subscription_nack_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.give_up = c_give_up;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_subscription_nack(handle, &options, queue, tag, op);
   };
   return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
 }
@@ -1885,6 +1910,7 @@ void flatten_quarantined_event(FlatArray& to, const aspen_quarantined_event_t& f
   to.add(from.time_ns);
   to.add(from.attempts);
   to.add(from.reason);
+  to.add(from.target);
 }
 
 void flatten_causal_link(FlatArray& to, const aspen_causal_link_t& from) {
@@ -2176,6 +2202,27 @@ Napi::Value daemon_subscribe(Info info) {
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
+Napi::Value daemon_follow(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_log_name = in.text("logName");
+  const auto c_start = in.bigint("start");
+  const auto c_life = in.bigint("life");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_follow_options_t options;
+  aspen_daemon_follow_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.start = c_start;
+  options.life = c_life;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_follow(node, c_name, c_log_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
 Napi::Value daemon_migrate(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -2337,6 +2384,25 @@ Napi::Value daemon_discard(Info info) {
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
+Napi::Value daemon_retry(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_id = in.bigint("id");
+  const auto c_life = in.bigint("life");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.life = c_life;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_retry(node, c_name, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
 Napi::Value daemon_verify(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -2450,6 +2516,7 @@ Napi::Value event_log_append(Info info) {
   const auto c_producer = in.text("producer");
   const auto c_sequence = in.bigint("sequence");
   const auto c_log_id = in.bigint("logId");
+  const auto c_changed_resend = in.text("changedResend");
   if (!in.valid()) return in.throw_error();
   aspen_event_log_append_options_t options;
   aspen_event_log_append_options_init(&options, sizeof options);
@@ -2459,6 +2526,7 @@ Napi::Value event_log_append(Info info) {
   options.producer = c_producer;
   options.sequence = c_sequence;
   options.log_id = c_log_id;
+  options.changed_resend = c_changed_resend;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_event_log_append(node, c_name, c_records.data(), c_records.size(), &options, queue, tag, op);
   };
@@ -4414,6 +4482,7 @@ Napi::Value jobs_schedule_set(Info info) {
   const auto c_cron = in.text("cron");
   const auto c_time_zone = in.text("timeZone");
   const auto c_missed = in.text("missed");
+  const auto c_overlap = in.text("overlap");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_schedule_options_t options;
   aspen_jobs_schedule_options_init(&options, sizeof options);
@@ -4429,6 +4498,7 @@ Napi::Value jobs_schedule_set(Info info) {
   options.cron = c_cron;
   options.time_zone = c_time_zone;
   options.missed = c_missed;
+  options.overlap = c_overlap;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_jobs_schedule_set(node, c_kind, c_name, c_payload.data(), c_payload.size(), c_json, &options,
                                    queue, tag, op);
@@ -4576,6 +4646,8 @@ Napi::Value jobs_work(Info info) {
   const auto c_lenient = in.flag("lenient");
   const auto c_replay_checks = in.text("replayChecks");
   const auto c_defaults = in.text("defaults");
+  const auto c_retry_for_ns = in.number<int64_t>("retryForNs");
+  const auto c_failed_retention_ns = in.number<int64_t>("failedRetentionNs");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_work_options_t options;
   aspen_jobs_work_options_init(&options, sizeof options);
@@ -4591,6 +4663,8 @@ Napi::Value jobs_work(Info info) {
   options.lenient = c_lenient;
   options.replay_checks = c_replay_checks;
   options.defaults = c_defaults;
+  options.retry_for_ns = c_retry_for_ns;
+  options.failed_retention_ns = c_failed_retention_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_jobs_work(node, c_kind, &options, queue, tag, op);
   };
@@ -6201,6 +6275,9 @@ Napi::Value queue_work(Info info) {
   const auto c_items_max = in.bigint("itemsMax");
   const auto c_backoff_ns = in.number<int64_t>("backoffNs");
   const auto c_dedup_window_ns = in.number<int64_t>("dedupWindowNs");
+  const auto c_attempt_timeout_ns = in.number<int64_t>("attemptTimeoutNs");
+  const auto c_retry_for_ns = in.number<int64_t>("retryForNs");
+  const auto c_dead_keys = in.text("deadKeys");
   if (!in.valid()) return in.throw_error();
   aspen_queue_take_options_t options;
   aspen_queue_take_options_init(&options, sizeof options);
@@ -6211,6 +6288,9 @@ Napi::Value queue_work(Info info) {
   options.items_max = c_items_max;
   options.backoff_ns = c_backoff_ns;
   options.dedup_window_ns = c_dedup_window_ns;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.retry_for_ns = c_retry_for_ns;
+  options.dead_keys = c_dead_keys;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_queue_work(node, c_name, &options, queue, tag, op);
   };
@@ -6602,10 +6682,12 @@ Napi::Value revoke(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_target = in.text("target");
+  const auto c_keep_work = in.flag("keepWork");
   if (!in.valid()) return in.throw_error();
   aspen_revocation_options_t options;
   aspen_revocation_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.keep_work = c_keep_work;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_revoke(node, c_target, &options, queue, tag, op);
   };
@@ -6692,6 +6774,7 @@ void flatten_rpc_reply(FlatArray& to, const aspen_rpc_reply_t& from) {
   to.add(from.maybe_applied);
   to.add(from.retryable);
   to.add(from.application_status);
+  to.add(from.maybe_incomplete);
 }
 
 void flatten_rpc_request(FlatArray& to, const aspen_rpc_request_t& from) {
@@ -7757,6 +7840,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "channelSubscribe", channel_subscribe);
   add_function(exports, "subscriptionNext", subscription_next);
   add_function(exports, "subscriptionAck", subscription_ack);
+  add_function(exports, "subscriptionNack", subscription_nack);
   add_function(exports, "subscriptionDrain", subscription_drain);
   add_function(exports, "subscriptionStatistics", subscription_statistics);
   add_function(exports, "channelPublishReport", channel_publish_report);
@@ -7800,6 +7884,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "daemonCall", daemon_call);
   add_function(exports, "daemonSend", daemon_send);
   add_function(exports, "daemonSubscribe", daemon_subscribe);
+  add_function(exports, "daemonFollow", daemon_follow);
   add_function(exports, "daemonMigrate", daemon_migrate);
   add_function(exports, "daemonStop", daemon_stop);
   add_function(exports, "daemonStatistics", daemon_statistics);
@@ -7808,6 +7893,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "daemonSnapshotToBlob", daemon_snapshot_to_blob);
   add_function(exports, "daemonQuarantined", daemon_quarantined);
   add_function(exports, "daemonDiscard", daemon_discard);
+  add_function(exports, "daemonRetry", daemon_retry);
   add_function(exports, "daemonVerify", daemon_verify);
   add_function(exports, "daemonCertificate", daemon_certificate);
   add_function(exports, "daemonVerifyHistory", daemon_verify_history);

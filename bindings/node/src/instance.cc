@@ -4,9 +4,6 @@
 
 namespace {
 
-// JavaScript's tags are safe integers; the addon's own begin above them.
-constexpr uint64_t kOwnTags = uint64_t{1} << 60;
-
 void mark_closing(Handle& handle) {
   handle.closing = true;
   for (const auto& [serial, store] : handle.stores) store->closing = true;
@@ -18,10 +15,18 @@ void free_node(Handle& handle) {
   handle.instance = nullptr;
 }
 
+// A publish that nobody awaited may still wait for the mesh, and freeing its operation would cancel it.
+void finish_publishes(const Handle& handle) {
+  constexpr int64_t kPatienceNs = 2'000'000'000;
+  aspen_op_t* op = nullptr;
+  if (aspen_channel_flush(handle.node, nullptr, nullptr, 0, &op) == ASPEN_OK) aspen_op_wait(op, kPatienceNs);
+  aspen_op_free(op);
+}
+
 }  // namespace
 
 Instance::Instance(Napi::Env env)
-    : env_(env), queue_(env, [this](const aspen_event_t& event) { take(event); }), own_tag_(kOwnTags) {}
+    : env_(env), queue_(env, [this](const aspen_event_t& event) { take(event); }) {}
 
 Napi::Value Instance::promise(uint64_t tag, Convert convert, const Submit& submit) {
   Pending pending;
@@ -205,7 +210,7 @@ void Instance::abandon(const HandlePtr& handle) {
   hold(handle, false);
   Pending pending;
   pending.closing = handle;
-  uint64_t tag = own_tag_++;
+  uint64_t tag = new_tag();
   if (aspen_node_close(handle->node, queue_.get(), tag, &pending.op) != ASPEN_OK) return;
   mark_closing(*handle);
   pending_.emplace(tag, std::move(pending));
@@ -215,6 +220,9 @@ void Instance::shut_down() {
   if (down_) return;
   down_ = true;
   queue_.stop();
+  if (!pending_.empty()) {
+    for (const HandlePtr& handle : nodes_) finish_publishes(*handle);
+  }
   for (auto& [tag, pending] : pending_) aspen_op_free(pending.op);
   pending_.clear();
   // Before the nodes, which stay open while they have transactions.

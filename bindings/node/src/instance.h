@@ -1,7 +1,7 @@
 // What the addon keeps for one JavaScript environment (the main thread or one worker): its completion queue,
 // the operations in flight, and the nodes, transactions and branches that are open.
 //
-// An operation is a tag. JavaScript chooses it, so that it can cancel what it has started; the engine carries
+// An operation is a tag. JavaScript fetches it, so that it can cancel what it has started; the engine carries
 // it to the completion; here it finds the promise to settle. Operations are freed nowhere but here and on
 // this thread, so cancelling can not meet a freed one.
 //
@@ -76,6 +76,8 @@ class Instance {
 
   static Instance& of(Napi::Env env) { return *env.GetInstanceData<Instance>(); }
 
+  uint64_t new_tag() { return ++last_tag_; }
+
   // Starts an operation with the given function of aspen.h and promises its result.
   using Submit = std::function<int32_t(aspen_cq_t*, uint64_t tag, aspen_op_t**)>;
   Napi::Value promise(uint64_t tag, Convert convert, const Submit& submit);
@@ -129,6 +131,6 @@ class Instance {
   std::vector<uint64_t> reads_;  // the tags of operations without a queue
   std::unordered_set<HandlePtr> nodes_;
   std::unordered_set<DraftPtr> drafts_;
-  uint64_t own_tag_;  // of operations JavaScript did not start
+  uint64_t last_tag_ = 0;
   bool down_ = false;
 };

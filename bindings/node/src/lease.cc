@@ -30,10 +30,9 @@ Napi::Value drop_keep(Info info) {
 }  // namespace
 
 void add_lease_functions(Napi::Object exports) {
-  add_call<aspen_lease_grant, convert_leases, get_integer>(exports, "leaseGrant");                // ttlNs
-  add_call<aspen_lease_revoke, convert_leases, get_uint64>(exports, "leaseRevoke");               // lease
-  add_call<aspen_lease_keep_alive, convert_leases, get_uint64>(exports, "leaseKeepAlive");        // lease
-  add_call<aspen_lease_grant_for_put, convert_leases, get_integer>(exports, "leaseGrantForPut");  // ttlNs
+  add_call<aspen_lease_grant, convert_leases, get_integer>(exports, "leaseGrant");          // ttlNs
+  add_call<aspen_lease_revoke, convert_leases, get_uint64>(exports, "leaseRevoke");         // lease
+  add_call<aspen_lease_keep_alive, convert_leases, get_uint64>(exports, "leaseKeepAlive");  // lease
   // (lease, key)
   add_call<aspen_lease_attach, convert_write, get_uint64, get_bytes>(exports, "leaseAttach");
   // (lease, continuation)

@@ -2,6 +2,8 @@
 
 #include <aspen.h>
 
+#include <array>
+
 #include "c_call.h"
 
 namespace {
@@ -24,10 +26,22 @@ Napi::Value end_lifetime(Info info) {
   return info.Env().Undefined();
 }
 
-// setOrigin(handler, lifetime)
-Napi::Value set_origin(Info info) {
-  aspen_set_origin(get_uint64(info[0]), 0, get_lifetime(info[1]));
-  return info.Env().Undefined();
+// newTag(handler?, lifetime?) returns the tag of the next operation, and sets its origin. JavaScript can
+// remember neither, because several loads of the package share the thread. Every operation calls this
+// function, so it uses Node-API directly.
+napi_value new_tag(napi_env env, napi_callback_info info) {
+  std::array<napi_value, 2> given{};
+  size_t count = given.size();
+  void* instance = nullptr;
+  if (napi_get_cb_info(env, info, &count, given.data(), nullptr, &instance) != napi_ok) return nullptr;
+  if (count == 0) {
+    aspen_set_origin(0, 0, nullptr);
+  } else {
+    aspen_set_origin(get_uint64({env, given[0]}), 0, get_lifetime({env, given[1]}));
+  }
+  napi_value tag = nullptr;
+  napi_create_int64(env, static_cast<int64_t>(static_cast<Instance*>(instance)->new_tag()), &tag);
+  return tag;
 }
 
 }  // namespace
@@ -35,5 +49,8 @@ Napi::Value set_origin(Info info) {
 void add_origin_functions(Napi::Object exports) {
   add_function(exports, "newLifetime", new_lifetime);
   add_function(exports, "endLifetime", end_lifetime);
-  add_function(exports, "setOrigin", set_origin);
+  const Napi::Env env = exports.Env();
+  napi_value function = nullptr;
+  napi_create_function(env, "newTag", NAPI_AUTO_LENGTH, new_tag, &Instance::of(env), &function);
+  exports.Set("newTag", function);
 }

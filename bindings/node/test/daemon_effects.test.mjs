@@ -64,3 +64,16 @@ test('a daemon cannot issue operator commands', async (t) => {
   const daemon = await node.daemons.spawn('meddling', 'd');
   while (commands.length > 0) await rejects(daemon.call(''), { code: 'REMOTE_ERROR', message: /operator commands/ });
 });
+
+test('a daemon follows a log, and a failed record is retried', async (t) => {
+  const node = await embedded(t);
+  await node.daemons.register('counter', Counter, { version: 1 });
+  const daemon = await node.daemons.spawn('counter', 'c');
+  for (const record of ['1', '2', 'x']) await node.eventLog('numbers').append(record);
+  await daemon.follow('numbers', { start: 1n });
+  for (const id of [1n, 2n]) {
+    await until(async () => (await daemon.quarantined())[0]?.id === id, 'the failed record');
+    await daemon.retry(id);
+  }
+  assert.equal(String(await daemon.call('0')), '2');
+});

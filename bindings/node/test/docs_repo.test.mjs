@@ -150,6 +150,13 @@ test('peers ignore other messages on their channels, and catch up after a reconn
   assert.deepEqual(ada.peers, [bob.peerId]);
 });
 
+test('a node closes after the calls that a new Repo starts by itself', async (t) => {
+  const node = await embedded(t);
+  const id = new Repo({ storage: new AspenStorageAdapter(await node.createStore('orders')) }).storageId();
+  await node.close();
+  assert.equal((await id).length, 36);
+});
+
 test('the adapters stay in their store', async (t) => {
   const node = await embedded(t);
   const [orders, other] = [await node.createStore('orders'), node.store('')];

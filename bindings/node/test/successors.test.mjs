@@ -16,6 +16,7 @@ everywhere('every operation of an old daemon handle is refused', async (host, { 
   await (await host.daemons.spawn('counter', 'd')).call('5');
   const rows = {
     call: ['1'], send: ['1'], subscribe: ['news'], migrate: [], info: [], statistics: [], snapshot: [],
+    follow: ['news'], retry: [1n],
     snapshotToBlob: [], quarantined: [], discard: [1n], stop: [], exits: [], kill: [], resume: [],
     link: [other], unlink: [other], monitor: [other], demonitor: [other],
   };

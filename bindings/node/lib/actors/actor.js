@@ -9,8 +9,12 @@ const { sending } = require('../monitoring/interceptors.js');
 const { toJson } = require('../payload/json_writer.js');
 const { headerList, invoke, kindVersion, knownOptions } = require('../base/operation.js');
 const { replyReader } = require('../payload/payload.js');
+const { isBytes } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
+
+/** The key under which partitions add their count to the options of a registration. */
+const PARTITIONS = Symbol('partitions');
 
 /** @type {(info: api.ActorInfo) => aspen.ActorInfo} */
 const toInfo = (info) => ({
@@ -59,14 +63,16 @@ class Actors {
 
   /** @type {aspen.Actors['register']} */
   async register(kind, Class, options) {
-    const { version: given, methodTimeoutMs, idleExpiryMs, lossyValues, actorState, ...call } = knownOptions(
-      options, 'version', 'methodTimeoutMs', 'idleExpiryMs', 'lossyValues', 'actorState');
+    const { version: given, methodTimeoutMs, idleExpiryMs, lossyValues, actorState, retryForMs, strayCalls = '', ...call } =
+      knownOptions(options, 'version', 'methodTimeoutMs', 'idleExpiryMs', 'lossyValues', 'actorState', 'retryForMs', 'strayCalls');
     if (typeof Class !== 'function' || !Class.prototype) throw new TypeError('an actor kind needs a class');
     const version = kindVersion(given);
     const rules = new Rules(`actor ${text(kind, 'kind')}`, { lossyValues, actorState }, releaseOf(options) ?? this.#owner.release);
     const declared = declare(Class, version, rules);
     const handle = await invoke(api.actorRegister, this.#owner.handle, call, kind, version, true,
-      [...declared.methods], ...methodTimeouts(methodTimeoutMs), nanoseconds(idleExpiryMs, 'idleExpiryMs'), 0);
+      [...declared.methods], ...methodTimeouts(methodTimeoutMs), nanoseconds(idleExpiryMs, 'idleExpiryMs'), 0,
+      retryForMs === 0 ? 0 : nanoseconds(retryForMs, 'retryForMs'), Reflect.get(options ?? {}, PARTITIONS) ?? 0,
+      text(strayCalls, 'strayCalls'));
     this.#owner.hostsDaemons = true;
     return new ActorHost(this.#owner, handle, kind, declared);
   }
@@ -124,7 +130,7 @@ class Actors {
   /** @type {aspen.Actors['setState']} */
   async setState(kind, id, state, options) {
     const { version, ...call } = knownOptions(options, 'version');
-    const data = bytes(typeof state === 'string' || state instanceof Uint8Array ? state : toJson(state), 'state');
+    const data = bytes(typeof state === 'string' || isBytes(state) ? state : toJson(state), 'state');
     await invoke(api.actorSetState, this.#owner.handle, call, text(kind, 'kind'), text(id, 'id'), data,
       version !== undefined, kindVersion(version));
   }
@@ -154,4 +160,4 @@ class Actors {
   }
 }
 
-module.exports = { Actors, methodProxy };
+module.exports = { Actors, PARTITIONS, methodProxy };

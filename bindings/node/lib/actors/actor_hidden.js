@@ -12,6 +12,7 @@ const {
   OWN_FORMAT, PRIVATE_DECLARATION, PRIVATE_USE,
   copyOf, difference, hasBehaviour, hasPrivateFields, isData, isObject, keepsTypes, privateFieldOf,
 } = require('./actor_value.js');
+const { isObjectPrototype } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Rules } from '../base/defaults.js' */
@@ -40,7 +41,7 @@ const compiledName = (variable, Class) => (variable.startsWith('_')
 /** @type {(Class: aspen.ActorClass) => any[]} the base class first */
 function prototypesOf(Class) {
   const levels = [];
-  for (let level = Class.prototype; level && level !== Object.prototype; level = Object.getPrototypeOf(level)) {
+  for (let level = Class.prototype; level && !isObjectPrototype(level); level = Object.getPrototypeOf(level)) {
     levels.unshift(level);
   }
   return levels;

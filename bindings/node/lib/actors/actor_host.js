@@ -14,6 +14,8 @@ const { toJson } = require('../payload/json_writer.js');
 const native = /** @type {{ limits(): Record<string, number | bigint> }} */ (require('../native.js'));
 const { invoke, knownOptions } = require('../base/operation.js');
 const { Lifetime, currentOrigin, inheriting, under } = require('../base/origin.js');
+const { isolated } = require('../base/context.js');
+const { isObjectPrototype } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -108,7 +110,7 @@ class ActorContext {
 /** @type {(Class: aspen.ActorClass) => Set<string>} */
 function methodsOf(Class) {
   const names = new Set();
-  for (let level = Class.prototype; level && level !== Object.prototype; level = Object.getPrototypeOf(level)) {
+  for (let level = Class.prototype; level && !isObjectPrototype(level); level = Object.getPrototypeOf(level)) {
     for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(level))) {
       if (typeof value === 'function' && name !== 'constructor' && !name.startsWith('_')) names.add(name);
     }
@@ -182,8 +184,8 @@ class ActorHost {
       const context = (running.context = new ActorContext(this.kind, work, running));
       const lifetime = inheriting.has(this) ? new Lifetime(work.timeoutNs) : undefined;
       try {
-        const [reply, after] = await under({ handler: work.handler, lifetime, actor: running },
-          () => this.#run(work, context, this.#format.load(state, version)));
+        const [reply, after] = await isolated(() => under({ handler: work.handler, lifetime, actor: running },
+          () => this.#run(work, context, this.#format.load(state, version))));
         api.actorHostAnswer(this.#handle, work.id, reply, after);
         if (after.length <= STATE_BYTES_MAX) [state, version] = [after, this.#version];
       } catch (error) {

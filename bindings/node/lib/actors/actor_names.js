@@ -60,6 +60,9 @@ function fieldsOf(schema) {
   return Object.entries(schema).map(([key, type]) => [key.replace(/\?$/, ''), type]);
 }
 
+/** @type {(schema: any) => unknown} the schema of a list's or a map's items */
+const itemsOf = (schema) => (isOwnRecord(schema) ? undefined : schema[0] ?? schema['*'] ?? schema.element ?? schema.valueType);
+
 /** @type {(schema: any, name: string) => boolean} true also if the schema does not reveal its fields */
 function mayDeclare(schema, name) {
   if (!isOwnRecord(schema) && schema?.shape === undefined) return schema !== undefined;
@@ -73,7 +76,7 @@ function mayDeclare(schema, name) {
 function respeller(schema, outer = []) {
   if (typeof schema !== 'object' || schema === null || outer.includes(schema)) return undefined;
   const path = [...outer, schema];
-  const itemSchema = isOwnRecord(schema) ? undefined : schema[0] ?? schema['*'] ?? schema.element ?? schema.valueType;
+  const itemSchema = itemsOf(schema);
   if (itemSchema) {
     const respell = respeller(itemSchema, path);
     return respell && ((json) => Object.values(json ?? []).forEach(respell));
@@ -89,4 +92,4 @@ function respeller(schema, outer = []) {
   };
 }
 
-module.exports = { Names, fieldsOf, isOwnRecord, isRecord, mayDeclare, rename, respeller };
+module.exports = { Names, fieldsOf, isOwnRecord, isRecord, itemsOf, mayDeclare, rename, respeller };

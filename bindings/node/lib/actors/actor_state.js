@@ -9,6 +9,7 @@
 
 const { HiddenState, checkPrivateFields, notSaved } = require('./actor_hidden.js');
 const { Names, fieldsOf, isOwnRecord, isRecord, rename, respeller } = require('./actor_names.js');
+const { unknownMarker, withUnknown } = require('./actor_unknown.js');
 const { OWN_FORMAT, copyOf, difference, isObject, isPlain, jsonForm, keepsTypes } = require('./actor_value.js');
 const { bytes } = require('../call.js');
 const { parse } = require('../payload/json_reader.js');
@@ -30,6 +31,7 @@ const { decoder } = require('../payload/schema.js');
  * @property {string[]} present  the fields that had a value, if there is a schema
  * @property {[name: string, spelling: string][]} spellings  of the fields that were stored under another name
  * @property {ReturnType<HiddenState['watch']>} watched
+ * @property {boolean} hasUnknown  whether a nested record has fields that the schema lacks
  */
 
 const UNSET = '$aspenUnset';
@@ -63,6 +65,7 @@ class JsonState {
   #version;
   #decode;
   #respell;
+  #markUnknown;
   #rules;
   /**
    * `unstorable` has the fields whose default each call must replace or remove. That default is never copied or unset.
@@ -83,6 +86,7 @@ class JsonState {
     this.#version = version;
     this.#decode = Class.schema === undefined ? undefined : decoder(Class.schema);
     this.#respell = respeller(Class.schema);
+    this.#markUnknown = unknownMarker(Class.schema);
     let hidden;
     try {
       hidden = new HiddenState(Class, rules);
@@ -131,7 +135,7 @@ class JsonState {
     }
     const cleared = [...unset].filter(([name]) => Object.hasOwn(stored, name) && stored[name] === undefined);
     for (const [name] of cleared) delete stored[name];
-    if (state !== undefined) this.#assign(actor, stored, current);
+    const hasUnknown = state !== undefined && this.#assign(actor, stored, current);
     for (const [name, how] of cleared) {
       defaulted.add(name);
       if (how !== 'deleted' || !Reflect.deleteProperty(actor, name)) actor[name] = undefined;
@@ -139,10 +143,10 @@ class JsonState {
     this.#copyDefaults(actor, stored);
     const watched = hidden.watch(actor, (name) => Object.hasOwn(stored, name) || unset.has(name));
     const present = this.#decode ? Object.keys(actor).filter((name) => actor[name] !== undefined) : [];
-    return { actor, defaulted, present, spellings: current ? spellings : [], watched };
+    return { actor, defaulted, present, spellings: current ? spellings : [], watched, hasUnknown };
   }
 
-  /** @type {(actor: any, stored: Fields, current: boolean) => void} */
+  /** @type {(actor: any, stored: Fields, current: boolean) => boolean} as Loaded.hasUnknown */
   #assign(actor, stored, current) {
     const { sample, names } = this.#inspect().hidden;
     this.#respell?.(stored);
@@ -156,6 +160,7 @@ class JsonState {
       const bare = isObject(sample[name]) && Object.getPrototypeOf(sample[name]) === null;
       if (bare && isRecord(actor[name]) && isPlain(actor[name])) Object.setPrototypeOf(actor[name], null);
     }
+    return current && Boolean(this.#markUnknown?.(stored, decoded));
   }
 
   /**
@@ -208,7 +213,9 @@ class JsonState {
         if (difference(actor[name], next[name])) this.#rules.lose(notSaved(`the accessor ${name}`), name);
       }
     }
-    return state;
+    if (!loaded.hasUnknown) return state;
+    for (const [name, spelling] of loaded.spellings) fields[spelling] ??= fields[name];
+    return Buffer.from(toJson(withUnknown(fields, parse(state))));
   }
 
   /**

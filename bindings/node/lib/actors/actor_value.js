@@ -1,9 +1,11 @@
 // Converts, copies and compares the values in an actor's fields.
 'use strict';
 
+const { isUnknown } = require('./actor_unknown.js');
 const { isAnyArrayBuffer, isBoxedPrimitive, isDate, isMap, isSet, isUint8Array } = require('node:util/types');
 const { DEPTH_MAX, receivedInstants, requireRecord, writeInstant } = require('../payload/json_writer.js');
 const { Mismatch, TooDeep } = require('../payload/payload_errors.js');
+const { hasBaseClass, isPlain } = require('../base/realm.js');
 
 const OWN_FORMAT = 'define snapshot() and restore()';
 // A use of a #private field, its declaration, and its use after TypeScript or esbuild turned it into a WeakMap.
@@ -23,12 +25,9 @@ const isObject = (value) => typeof value === 'object' && value !== null;
 /** @type {(value: unknown) => boolean} */
 const isScalar = (value) => typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';
 
-/** @type {(value: object) => boolean} */
-function isPlain(value) {
-  if (Array.isArray(value)) return value.constructor === Array;
-  const prototype = Object.getPrototypeOf(value);
-  return prototype === Object.prototype || prototype === null;
-}
+/** @type {(one: object, other: object) => boolean} */
+const haveSameClass = (one, other) => Object.getPrototypeOf(one) === Object.getPrototypeOf(other)
+  || ([isDate, isMap, isSet].some((is) => is(one) && is(other)) && hasBaseClass(one) && hasBaseClass(other));
 
 /** @type {(value: unknown) => boolean} whether it is a function, or an instance of a class that is no container */
 const hasBehaviour = (value) => typeof value === 'function'
@@ -101,8 +100,8 @@ function recordForm(record, depthLeft) {
     if (form === record) form = { ...record };
     form[key] = item;
   }
-  if (Object.getOwnPropertyNames(record).length <= count && Object.getOwnPropertySymbols(record).length === 0) return form;
-  const hidden = Reflect.ownKeys(record).find((key) => typeof key === 'symbol' || !Object.keys(record).includes(key));
+  if (Object.getOwnPropertyNames(record).length <= count && Object.getOwnPropertySymbols(record).every(isUnknown)) return form;
+  const hidden = Reflect.ownKeys(record).find((key) => (typeof key === 'symbol' ? !isUnknown(key) : !Object.keys(record).includes(key)));
   throw notSaved(hidden ?? '', 'a symbol or a property that is not enumerable');
 }
 
@@ -195,7 +194,7 @@ function difference(left, loaded, lenient = false, outer = []) {
   if (plain && lenient) return jsonDifference(left, loaded);
   if (!plain) {
     if (isUint8Array(left) && isUint8Array(loaded)) return Buffer.compare(left, loaded) ? changed(left, loaded) : undefined;
-    if (Object.getPrototypeOf(left) !== Object.getPrototypeOf(loaded)) return changed(left, loaded);
+    if (!haveSameClass(left, loaded)) return changed(left, loaded);
     if (isDate(left)) return Object.is(left.getTime(), loaded.getTime()) ? undefined : changed(left, loaded);
     if (lenient && typeof left.toJSON === 'function') return difference(jsonForm(left), jsonForm(loaded), true);
   }

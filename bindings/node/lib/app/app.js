@@ -8,6 +8,7 @@ const { RELEASE, Rules, checkRelease, environmentRelease, releaseOf } = require(
 const { AspenError } = require('../error.js');
 const { Node, connect } = require('../node.js');
 const { storeTitle } = require('../storage/same_store.js');
+const { isSignal } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Declared } from './app_handlers.js' */
@@ -29,7 +30,7 @@ const flags = {};
 /** @type {<T extends object>(options: T | undefined, ...names: string[]) => Partial<T>} */
 function onlyOptions(options, ...names) {
   const name = names.join(', ');
-  if (options instanceof AbortSignal) throw new TypeError('pass the signal as an option: { signal }');
+  if (isSignal(options)) throw new TypeError('pass the signal as an option: { signal }');
   if (options !== undefined && (typeof options !== 'object' || options === null)) {
     throw new TypeError(`options must be an object, such as { ${name} }`);
   }
@@ -72,8 +73,8 @@ class App {
 
   /** @type {aspen.App['job']} */
   job(kind, handler, options) {
-    this.#declare('job', kind, handler, ['job', 'workflow'],
-      handlers.job(kind, handler, { ...options }, this.#inheritLifetime));
+    const chosen = { ...options, [RELEASE]: this.#release };
+    this.#declare('job', kind, handler, ['job', 'workflow'], handlers.job(kind, handler, chosen, this.#inheritLifetime));
   }
 
   /** @type {aspen.App['workflow']} */
@@ -84,7 +85,8 @@ class App {
 
   /** @type {aspen.App['consumer']} */
   consumer(queue, handler, options) {
-    this.#declare('consumer', queue, handler, ['consumer'], handlers.consumer(queue, handler, { ...options }));
+    const chosen = { ...options, [RELEASE]: this.#release };
+    this.#declare('consumer', queue, handler, ['consumer'], handlers.consumer(queue, handler, chosen));
   }
 
   /** @type {aspen.App['actor']} */
@@ -95,7 +97,7 @@ class App {
 
   /** @type {aspen.App['subscriber']} */
   subscriber(pattern, handler, options) {
-    const start = handlers.subscriber(pattern, /** @type {Function} */ (handler), { ...options });
+    const start = handlers.subscriber(pattern, /** @type {Function} */ (handler), { ...options }, this.#release);
     this.#declare('subscriber', pattern, handler, [], start);
   }
 
@@ -181,7 +183,7 @@ class App {
   /** @type {aspen.App['stop']} */
   async stop(options) {
     const { signal } = onlyOptions(options, 'signal');
-    if (signal !== undefined && !(signal instanceof AbortSignal)) throw new TypeError('signal must be an AbortSignal');
+    if (signal !== undefined && !isSignal(signal)) throw new TypeError('signal must be an AbortSignal');
     await this.#state.run?.stop(signal);
   }
 

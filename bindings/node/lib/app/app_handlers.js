@@ -1,9 +1,12 @@
 // How each kind of an App's handlers starts and drains.
 'use strict';
 
+const { Rules, releaseOf } = require('../base/defaults.js');
 const { FailureLog } = require('../base/failure.js');
 const { detached, inheriting } = require('../base/origin.js');
+const { warnOnce } = require('../base/warnings.js');
 const { fromValue, requestTypes } = require('../rpc/rpc_handler.js');
+const { isolator } = require('../base/context.js');
 
 /** @import * as aspen from '../index.js' */
 
@@ -34,12 +37,18 @@ const service = (name, methods, options) => async (node) => {
   return { drain: (graceMs) => served.drain({ graceMs: Math.min(graceMs, options.graceMs ?? SERVICE_GRACE_MS_MAX) }) };
 };
 
+/** @type {<T extends { retryForMs?: number | undefined }>(options: T, node: aspen.Node) => T} */
+function withRetries(options, node) {
+  const seconds = Number(new Rules('the app', {}, releaseOf(options) ?? releaseOf(node)).get('retryFor'));
+  return { ...options, retryForMs: options.retryForMs ?? (seconds * 1000 || undefined) };
+}
+
 /** @type {(worker: aspen.Worker) => Started} */
 const working = (worker) => ({ ended: worker.wait(), drain: (graceMs) => worker.drain({ graceMs }) });
 
 /** @type {(kind: string, handler: aspen.JobHandler, options: aspen.JobWorkerOptions, inherits: boolean) => Start} */
-const job = (kind, handler, options, inherits) => async (_, store) => {
-  const worker = await store.jobs.worker(kind, handler, options);
+const job = (kind, handler, options, inherits) => async (node, store) => {
+  const worker = await store.jobs.worker(kind, handler, withRetries(options, node));
   if (inherits) inheriting.add(worker);
   return working(worker);
 };
@@ -48,11 +57,12 @@ const job = (kind, handler, options, inherits) => async (_, store) => {
 const workflow = (kind, handler, options) => async (_, store) => working(await store.jobs.workflow(kind, handler, options));
 
 /** @type {(queue: string, handler: aspen.ConsumerHandler, options: aspen.ConsumerOptions) => Start} */
-const consumer = (queue, handler, options) => async (_, store) => working(await store.queue(queue).work(handler, options));
+const consumer = (queue, handler, options) => async (node, store) => working(
+  await store.queue(queue).work(handler, withRetries(options, node)));
 
 /** @type {(kind: string, Class: aspen.ActorClass, options: aspen.ActorOptions, inherits: boolean) => Start} */
-const actor = (kind, Class, options, inherits) => async (_, store) => {
-  const host = await store.actors.register(kind, Class, options);
+const actor = (kind, Class, options, inherits) => async (node, store) => {
+  const host = await store.actors.register(kind, Class, withRetries(options, node));
   if (inherits) inheriting.add(host);
   return {
     ended: host.closed,
@@ -63,8 +73,11 @@ const actor = (kind, Class, options, inherits) => async (_, store) => {
   };
 };
 
-/** @type {(pattern: string, handler: Function, options: aspen.SubscribeOptions) => Start} */
-const subscriber = (pattern, handler, options) => async (node) => {
+/** @type {(pattern: string, handler: Function, options: aspen.SubscriberOptions, release?: string) => Start} */
+const subscriber = (pattern, handler, { failedMessages, ...options }, release) => async (node) => {
+  const title = `subscriber ${pattern}`;
+  const stated = release ?? releaseOf(node);
+  const retries = new Rules(title, { failedMessages }, stated).get('failedMessages') === 'retry';
   // Only a reliable queue group gives a stopping member's messages to the others.
   /** @type {aspen.SubscribeOptions} */
   const chosen = options.group ? { delivery: 'reliable', ...options } : options;
@@ -73,13 +86,31 @@ const subscriber = (pattern, handler, options) => async (node) => {
   const subscription = await (type && !type.raw ? node.consume(pattern, 'any', chosen) : node.subscribe(pattern, chosen));
   const failures = new FailureLog();
 
+  /** @param {boolean} giveUp */
+  async function onFailure(giveUp) {
+    if (!chosen.group || chosen.delivery !== 'reliable') return;
+    if (retries) {
+      await subscription.nack({ giveUp }).catch(() => subscription.close());  // a further read would acknowledge it
+    } else if (!failedMessages && !stated) {
+      warnOnce('ASPEN_DEFAULTS', title, 'failed', "a message is dropped when its handler throws; set failedMessages: 'retry'");
+    }
+  }
+
   async function listen() {
+    const isolate = isolator();
     for await (const message of subscription) {
+      let decoding = false;
       try {
-        await node.process(message, async () => (
-          type ? handler(await fromValue(type, type.raw ? message.data : message.value), message) : handler(message)));
+        await isolate(() => node.process(message, async () => {
+          if (!type) return handler(message);
+          decoding = true;
+          const value = await fromValue(type, type.raw ? message.data : message.value);
+          decoding = false;
+          return handler(value, message);
+        }));
       } catch (error) {
-        failures.report(`subscriber ${pattern}`, error);
+        failures.report(title, error);
+        await onFailure(decoding);
       }
     }
   }

@@ -4,6 +4,7 @@
 const { within } = require('./app_handlers.js');
 const { AspenError } = require('../error.js');
 const { FailureLog } = require('../base/failure.js');
+const { isError } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Declared, Started } from './app_handlers.js' */
@@ -82,7 +83,7 @@ class AppRun {
     this.#onStop = this.#plan.onStop;
     for (const { title, start } of this.#plan.handlers) {
       const started = await start(node, node.store(this.#plan.store)).catch((error) => {
-        if (error instanceof Error) error.message += `; while starting ${title}`;
+        if (isError(error)) error.message += `; while starting ${title}`;
         throw error;
       });
       started.ended?.catch(() => {});  // #watch reports it

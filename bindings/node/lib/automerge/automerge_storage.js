@@ -4,6 +4,7 @@
 'use strict';
 
 const { knownOptions } = require('../base/operation.js');
+const { beforeNodeCloses } = require('./automerge_running.js');
 
 /** @import * as aspen from '../index.js' */
 
@@ -40,6 +41,31 @@ class AspenStorageAdapter {
   }
 
   /** @param {string[]} key */
+  load(key) {
+    return beforeNodeCloses(this.#node, this.#load(key));
+  }
+
+  /** @type {(key: string[], data: Uint8Array) => Promise<void>} */
+  save(key, data) {
+    return beforeNodeCloses(this.#node, this.#save(key, data));
+  }
+
+  /** @param {string[]} key */
+  remove(key) {
+    return beforeNodeCloses(this.#node, this.#remove(key));
+  }
+
+  /** @param {string[]} prefix */
+  loadRange(prefix) {
+    return beforeNodeCloses(this.#node, this.#loadRange(prefix));
+  }
+
+  /** @param {string[]} prefix */
+  removeRange(prefix) {
+    return beforeNodeCloses(this.#node, this.#removeRange(prefix));
+  }
+
+  /** @param {string[]} key */
   #path(key) {
     return this.#keyPrefix + key.map((part) => `${encodeURIComponent(part)}/`).join('');
   }
@@ -57,7 +83,7 @@ class AspenStorageAdapter {
   }
 
   /** @param {string[]} key */
-  async load(key) {
+  async #load(key) {
     if (isChunk(key)) return this.#saved(key);
     const entry = await this.#node.kv.get(this.#path(key), this.#options);
     return entry ? new Uint8Array(entry.value) : undefined;
@@ -90,7 +116,7 @@ class AspenStorageAdapter {
   }
 
   /** @type {(key: string[], data: Uint8Array) => Promise<void>} */
-  async save(key, data) {
+  async #save(key, data) {
     if (isChunk(key)) return this.#saveChunk(key, data);
     // The layer cannot claim its prefix once that has other keys, so it must have started first.
     if (!this.#started) {
@@ -101,13 +127,13 @@ class AspenStorageAdapter {
   }
 
   /** @param {string[]} key */
-  async remove(key) {
+  async #remove(key) {
     if (isChunk(key)) this.#chunks.get(key[0])?.delete(this.#path(key));
     else await this.#node.kv.delete(this.#path(key), this.#options);
   }
 
   /** @param {string[]} prefix */
-  async loadRange(prefix) {
+  async #loadRange(prefix) {
     const entries = [];
     for await (const entry of this.#node.kv.range({ prefix: this.#path(prefix), ...this.#options })) entries.push(entry);
     entries.sort((a, b) => Number(a.createRevision - b.createRevision));
@@ -123,7 +149,7 @@ class AspenStorageAdapter {
   }
 
   /** @param {string[]} prefix */
-  async removeRange(prefix) {
+  async #removeRange(prefix) {
     if (coversDocument(prefix)) {
       await this.#document(prefix).delete(this.#options);
       this.#chunks.delete(prefix[0]);

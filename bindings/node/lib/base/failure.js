@@ -1,8 +1,8 @@
 // The stack traces of the program's handlers.
 'use strict';
 
-const { types } = require('node:util');
 const { describe } = require('./inbound.js');
+const { isAggregateError, isError } = require('./realm.js');
 
 const CAUSES_MAX = 8;
 const REPORTS_PER_SECOND_MAX = 10;
@@ -17,9 +17,9 @@ function stackOf(thrown) {
   const stacks = [];
   try {
     for (let next = thrown; stacks.length <= CAUSES_MAX;) {
-      const error = next instanceof Error || types.isNativeError(next) ? next : undefined;
+      const error = isError(next) ? next : undefined;
       stacks.push(typeof error?.stack === 'string' ? error.stack : describe(next));
-      next = error?.cause ?? (error instanceof AggregateError ? error.errors[0] : undefined);
+      next = error?.cause ?? (isAggregateError(error) ? error.errors[0] : undefined);
       if (next === undefined) break;
     }
   } catch {

@@ -2,12 +2,14 @@
 'use strict';
 
 const { checkOptions, nanoseconds, run, text } = require('../call.js');
+const { isSignal } = require('./realm.js');
 
 /** @import { CallOptions, Interceptor } from '../index.js' */
 
 /**
  * The node that a handle belongs to. Holding it keeps the garbage collector from closing the node.
- * @typedef {{ handle: import('../generated/api_gen.js').NodeHandle, closed: boolean, hostsDaemons?: boolean,
+ * Only the owner of a named store has `node`.
+ * @typedef {{ handle: import('../generated/api_gen.js').NodeHandle, closed: boolean, hostsDaemons?: boolean, node?: Owner,
  *   closers?: Set<() => void>, interceptors?: readonly Interceptor[] | undefined, release?: string | undefined }} Owner
  */
 
@@ -20,7 +22,7 @@ const { checkOptions, nanoseconds, run, text } = require('../call.js');
  */
 function knownOptions(options, ...names) {
   const given = checkOptions(options);
-  if (given instanceof AbortSignal) throw new TypeError('pass the signal as an option: { signal }');
+  if (isSignal(given)) throw new TypeError('pass the signal as an option: { signal }');
   for (const name of Object.keys(given)) {
     if (name === 'timeoutMs' || name === 'signal' || names.includes(name)) continue;
     const known = [...names, 'timeoutMs', 'signal'].join(', ');

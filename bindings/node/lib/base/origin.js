@@ -24,8 +24,6 @@ const origins = new AsyncLocalStorage();
 let following = false;
 /** @type {Origin | undefined} of a handler that runs without the storage, until its first `await` */
 let starting;
-/** @type {Origin | undefined} the one that the engine has for this thread */
-let applied;
 
 /** @type {WeakSet<object>} an App's job workers and actor hosts whose handlers get a Lifetime */
 const inheriting = new WeakSet();
@@ -44,14 +42,6 @@ class Lifetime {
 }
 
 const currentOrigin = () => (following ? origins.getStore() : starting);
-
-/** Must precede every operation, because all handlers share the thread. */
-function applyOrigin() {
-  const origin = currentOrigin();
-  if (origin === applied) return;
-  applied = origin;
-  native.setOrigin(origin?.handler ?? 0n, origin?.lifetime?.handle);
-}
 
 /**
  * Runs `work`, and all that it starts, under an origin.
@@ -91,4 +81,4 @@ function detached(work) {
   return startUnder(origin && { actor: origin.actor, job: origin.job }, work);
 }
 
-module.exports = { Lifetime, applyOrigin, currentOrigin, detached, inheriting, keepOrigin, startUnder, under };
+module.exports = { Lifetime, currentOrigin, detached, inheriting, keepOrigin, startUnder, under };

@@ -1,12 +1,14 @@
 // The peers of a node. See types/mesh.d.ts.
 'use strict';
 
+const { isMap, isSet } = require('node:util/types');
 const api = require('../generated/api_gen.js');
 const { text } = require('../call.js');
 const { callOptions, whole } = require('../messaging/channel.js');
 const { invoke, knownOptions, tagList } = require('../base/operation.js');
 const { natStatus, ping } = require('./paths.js');
 const { Reader } = require('../base/reader.js');
+const { retain } = require('../base/retained.js');
 
 /** @import * as aspen from '../index.js' */
 
@@ -45,7 +47,7 @@ function capabilityJson(capabilities) {
   }
   // JSON would turn these into null, which removes a capability, or into an empty object.
   return JSON.stringify(capabilities, (name, value) => {
-    if ((typeof value === 'number' && !Number.isFinite(value)) || value instanceof Set || value instanceof Map) {
+    if ((typeof value === 'number' && !Number.isFinite(value)) || isSet(value) || isMap(value)) {
       throw new TypeError(`capability ${JSON.stringify(name)} must be a boolean, a finite number, a string or an array`);
     }
     return value;
@@ -85,6 +87,7 @@ class Mesh {
   /** @type {aspen.Mesh['setCapabilities']} */
   async setCapabilities(changes, options) {
     await invoke(api.meshSetCapabilities, this.#owner.handle, options, capabilityJson(changes));
+    retain(this.#owner);
   }
 
   /** @type {aspen.Mesh['setSubnetRules']} */

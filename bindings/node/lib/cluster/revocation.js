@@ -4,15 +4,16 @@
 const api = require('../generated/api_gen.js');
 const { text } = require('../call.js');
 const { refuseInDaemon } = require('../daemons/daemon_event.js');
-const { invoke } = require('../base/operation.js');
+const { invoke, knownOptions } = require('../base/operation.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
 
-/** @type {(owner: Owner, target: string, options?: aspen.CallOptions) => Promise<aspen.Revocation>} */
+/** @type {(owner: Owner, target: string, options?: aspen.CallOptions & { keepWork?: boolean }) => Promise<aspen.Revocation>} */
 const revoke = (owner, target, options) => {
   refuseInDaemon();
-  return invoke(api.revoke, owner.handle, options, text(target, 'target'));
+  const { keepWork, ...call } = knownOptions(options, 'keepWork');
+  return invoke(api.revoke, owner.handle, call, text(target, 'target'), Boolean(keepWork));
 };
 
 /** @type {(owner: Owner, nodeId: string, options?: aspen.CallOptions) => Promise<aspen.RevokedMember>} */

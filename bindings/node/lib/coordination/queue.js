@@ -241,9 +241,11 @@ class Queue {
   /** @type {aspen.Queue['work']} */
   async work(handler, options) {
     if (typeof handler !== 'function') throw new TypeError('the handler must be a function');
-    const { concurrency, visibilityMs, ...call } = knownOptions(options, 'concurrency', 'visibilityMs');
+    const { concurrency, visibilityMs, attemptTimeoutMs, retryForMs, deadKeys = '', ...call } = knownOptions(
+      options, 'concurrency', 'visibilityMs', 'attemptTimeoutMs', 'retryForMs', 'deadKeys');
     const handle = await invoke(api.queueWork, this.#owner.handle, call, this.name,
-      count32(concurrency, 'concurrency'), nanoseconds(visibilityMs, 'visibilityMs'), ...this.#settings);
+      count32(concurrency, 'concurrency'), nanoseconds(visibilityMs, 'visibilityMs'), ...this.#settings,
+      nanoseconds(attemptTimeoutMs, 'attemptTimeoutMs'), explicitDelay(retryForMs, 'retryForMs'), text(deadKeys, 'deadKeys'));
     return new Worker(this.#owner, this.name, handle, withDecodedData(handler));
   }
 

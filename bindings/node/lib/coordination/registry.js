@@ -5,6 +5,7 @@ const api = require('../generated/api_gen.js');
 const { nanoseconds, text } = require('../call.js');
 const { headerList, invoke, knownOptions } = require('../base/operation.js');
 const { Reader } = require('../base/reader.js');
+const { retain } = require('../base/retained.js');
 
 /** @import * as aspen from '../index.js' */
 
@@ -27,6 +28,7 @@ class Registry {
     await invoke(api.registryRegister, this.#owner.handle, call, text(service, 'service'), text(address, 'address'),
       headerList(metadata), !healthy, nanoseconds(ttlMs, 'ttlMs'), text(probe, 'probe'),
       nanoseconds(probeIntervalMs, 'probeIntervalMs'));
+    retain(this.#owner);
   }
 
   /** @type {aspen.Registry['deregister']} */

@@ -56,6 +56,7 @@ const toQuarantined = ({ event, timeNs, ...raw }) => ({
   kind: EVENT_KINDS[event] ?? 'message',
   source: raw.source || null,
   channel: raw.channel || null,
+  target: raw.target || null,
   timeMs: timeNs / 1e6,
 });
 
@@ -117,6 +118,13 @@ class DaemonHandle extends Supervised {
   /** @type {aspen.DaemonHandle['subscribe']} */
   async subscribe(pattern, options) {
     await invoke(api.daemonSubscribe, this.#node, options, this.name, text(pattern, 'pattern'), lifeOf(this));
+  }
+
+  /** @type {aspen.DaemonHandle['follow']} */
+  async follow(log, options) {
+    const { start, ...call } = knownOptions(options, 'start');
+    const first = uint64(start, 'start') ?? 0n;
+    await invoke(api.daemonFollow, this.#node, call, this.name, text(log, 'log'), first, lifeOf(this));
   }
 
   /** @type {aspen.DaemonHandle['migrate']} */
@@ -182,6 +190,11 @@ class DaemonHandle extends Supervised {
   /** @type {aspen.DaemonHandle['discard']} */
   async discard(id, options) {
     await invoke(api.daemonDiscard, this.#node, options, this.name, uint64(id, 'id') ?? 0n, lifeOf(this));
+  }
+
+  /** @type {aspen.DaemonHandle['retry']} */
+  async retry(id, options) {
+    await invoke(api.daemonRetry, this.#node, options, this.name, uint64(id, 'id') ?? 0n, lifeOf(this));
   }
 
   /** @type {aspen.DaemonHandle['stop']} */

@@ -9,6 +9,7 @@ const { describe, receive } = require('../base/inbound.js');
 const { handling } = require('../monitoring/interceptors.js');
 const { invoke } = require('../base/operation.js');
 const { under } = require('../base/origin.js');
+const { isolated } = require('../base/context.js');
 
 /** @import * as aspen from '../index.js' */
 
@@ -102,7 +103,8 @@ class DaemonHost {
       if (this.#closed || this.#owner.closed || !this.#instances.has(work.instance)) return;
       instance.replayer = work.replaying ? work.name : '';
       try {
-        const answer = await under({ handler: work.handler }, this.#perform.bind(this, instance, work));
+        const [origin, perform] = [{ handler: work.handler }, this.#perform.bind(this, instance, work)];
+        const answer = await isolated(() => under(origin, perform));
         api.daemonHostAnswer(this.#handle, work.id, answer);
       } catch (error) {
         if (!work.replaying && !this.#owner.closed) failures.report(`daemon ${JSON.stringify(work.name)}`, error);

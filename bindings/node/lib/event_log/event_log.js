@@ -72,13 +72,13 @@ class EventLog {
     if (typeof records === 'string' || ArrayBuffer.isView(records) || !records?.[Symbol.iterator]) {
       throw new TypeError('records must be an array or another iterable; append() takes a single record');
     }
-    const { expectedOffset, producer = '', sequence, logId, ...call } =
-      knownOptions(options, 'expectedOffset', 'producer', 'sequence', 'logId');
+    const { expectedOffset, producer = '', sequence, changedResend = '', logId, ...call } =
+      knownOptions(options, 'expectedOffset', 'producer', 'sequence', 'changedResend', 'logId');
     if ((producer === '') !== (sequence === undefined)) throw new TypeError('give producer and sequence together');
     const done = await invoke(api.eventLogAppend, this.#owner.handle, call, this.name,
       Array.from(records, (data) => bytes(data, 'a record')), expectedOffset !== undefined,
       offset64(expectedOffset ?? 0n, 'expectedOffset'), text(producer, 'producer'),
-      offset64(sequence ?? 0n, 'sequence'), logId64(logId));
+      offset64(sequence ?? 0n, 'sequence'), logId64(logId), text(changedResend, 'changedResend'));
     const offset = done.offset === UNKNOWN_OFFSET ? null : done.offset;
     return { ...done, offset, records: Number(done.records), duplicates: Number(done.duplicates) };
   }

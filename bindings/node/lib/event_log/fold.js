@@ -9,6 +9,8 @@ const { describe, receive } = require('../base/inbound.js');
 const { logId64, offset64, toRecord } = require('./log_values.js');
 const { invoke, knownOptions } = require('../base/operation.js');
 const { Reader } = require('../base/reader.js');
+const { warnOnce } = require('../base/warnings.js');
+const { isExact } = require('../workflows/step_notes.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -22,8 +24,28 @@ const POSITION_MAX = 2n ** 64n - 1n;
 function encodeJson(state) {
   const json = JSON.stringify(state);
   if (json !== undefined && isDeepStrictEqual(JSON.parse(json), state)) return json;
+  // Objects of different realms are never strictly equal, but their clones are.
+  if (isExact(state) && isDeepStrictEqual(structuredClone(JSON.parse(json)), structuredClone(state))) return json;
   throw new TypeError('JSON would change the state; use plain objects and arrays, or pass encode and decode');
 }
+
+/** @type {(value: unknown, seen?: Set<unknown>) => boolean} */
+function sharesObjects(value, seen = new Set()) {
+  if (typeof value !== 'object' || value === null) return false;
+  if (seen.has(value)) return true;
+  seen.add(value);
+  return Object.values(value).some((part) => sharesObjects(part, seen));
+}
+
+/** @type {(checkpoint: string) => (state: unknown) => string} */
+const jsonEncoder = (checkpoint) => (state) => {
+  const json = encodeJson(state);
+  if (checkpoint && sharesObjects(state)) {
+    const loss = 'an object that is in two places would come back as two copies; pass encode and decode';
+    warnOnce('ASPEN_LOSSY_VALUE', `checkpoint ${checkpoint}`, 'shared', loss);
+  }
+  return json;
+};
 
 /** @type {(value: any) => boolean} */
 const isThenable = (value) => typeof value?.then === 'function';
@@ -184,7 +206,7 @@ async function openFold(owner, name, step, initial, options) {
   /** @type {(state: S) => S} */
   const copy = (state) =>
     (encode && decode ? decode(Buffer.from(bytes(encode(state), 'the encoded state'))) : structuredClone(state));
-  const reducer = { step, encode: encode ?? encodeJson, decode: decode ?? decodeJson, copy, skipErrors };
+  const reducer = { step, encode: encode ?? jsonEncoder(checkpoint), decode: decode ?? decodeJson, copy, skipErrors };
   if (checkpoint) reducer.encode(initial);  // fail now, not at the first checkpoint
   const state = copy(initial);
   const handle = await invoke(api.foldOpen, owner.handle, call, name, text(checkpoint, 'checkpoint'),

@@ -1,6 +1,7 @@
 // The conversions that event logs, folds and models share.
 'use strict';
 
+const { isDate } = require('node:util/types');
 const { count, uint64 } = require('../call.js');
 
 /** @import * as aspen from '../index.js' */
@@ -25,7 +26,7 @@ function logId64(logId) {
 
 /** @type {(time: Date | number, what: string) => number} */
 function milliseconds(time, what) {
-  const ms = time instanceof Date ? time.getTime() : time;
+  const ms = isDate(time) ? time.getTime() : time;
   if (typeof ms === 'number' && ms >= 0 && ms <= MS_MAX) return ms;
   throw new RangeError(`${what} must be a Date or milliseconds since 1970`);
 }

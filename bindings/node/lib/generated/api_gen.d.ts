@@ -46,12 +46,12 @@ export interface ActorWork {
   handler: bigint;
 }
 
-/** A told call or a timer that has failed. */
+/** A told call, a timer or an output that has failed. */
 export interface ActorDeadLetter {
   /** KIND/ID#NUMBER */
   name: string;
   kind: string;
-  /** of the actor that was to run it */
+  /** of the actor that was to run or send it */
   id: string;
   method: string;
   /** empty for a ticket that has only `admin` */
@@ -84,7 +84,7 @@ export interface ActorInfo {
 
 /** Makes this node a host of the actors of `kind`. It needs the permission `daemon` on `KIND/`. */
 export function actorRegister(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, version: number, batches: boolean, methods: readonly string[], methodTimeoutNs: number, methodTimeouts: readonly string[], idleExpiryNs: number, overdueMax: number,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, version: number, batches: boolean, methods: readonly string[], methodTimeoutNs: number, methodTimeouts: readonly string[], idleExpiryNs: number, overdueMax: number, retryForNs: number, partitions: number, strayCalls: string,
 ): Promise<ActorHostHandle>;
 
 /** Waits for calls. They can run at the same time, except for one that `follows`. An item that failed, or
@@ -552,7 +552,7 @@ export const MESSAGE_KIND_RETAINED: 1;
 /** a producer's state; its later values follow */
 export const MESSAGE_KIND_SNAPSHOT: 2;
 
-/** another member of the queue group did not acknowledge it */
+/** a member of the queue group did not acknowledge it */
 export const MESSAGE_KIND_REDELIVERED: 3;
 
 /** The sending end of a typed stream. */
@@ -673,7 +673,7 @@ export function channelFlush(
 /** Subscribes to the channels that match `pattern`. Completes when the known publishers have the
  * subscription. */
 export function channelSubscribe(
-  node: NodeHandle, tag: number, timeoutNs: number, pattern: string, group: string, delivery: number, overflow: number, queueBytes: number, queueMessages: number, publisher: string, publisherTags: readonly string[], skipRetained: boolean, asJson: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, pattern: string, group: string, delivery: number, overflow: number, queueBytes: number, queueMessages: number, publisher: string, publisherTags: readonly string[], skipRetained: boolean, asJson: boolean, attemptsMax: number,
 ): Promise<SubscriptionHandle>;
 
 /** Acknowledges the previous batch and waits for messages. An empty batch is the end of the stream. */
@@ -685,6 +685,12 @@ export function subscriptionNext(
  * read, so a program that works through a large batch is not frozen. */
 export function subscriptionAck(
   subscription: SubscriptionHandle, tag: number, timeoutNs: number,
+): Promise<void>;
+
+/** In a reliable queue group, has the next read return the last batch again, after a delay. After the last
+ * attempt the batch is dropped, and its publisher's next flush with `handled` fails. */
+export function subscriptionNack(
+  subscription: SubscriptionHandle, tag: number, timeoutNs: number, giveUp: boolean,
 ): Promise<void>;
 
 /** Stops new messages, and waits up to 5 s for those in transit. The stream ends after the last one has
@@ -1076,7 +1082,7 @@ export interface DaemonInfo {
   epoch: bigint;
   /** running, recovering, exited, stuck, diverged, failing, or a migration's */
   phase: string;
-  /** channel patterns */
+  /** channel patterns, and `log NAME` for a followed log */
   subscriptions: string[];
   /** where it is migrating to, or empty */
   target: string;
@@ -1156,7 +1162,7 @@ export interface SavedSnapshot {
   size: bigint;
 }
 
-/** An event that was set aside because it crashed its daemon or took too long. */
+/** An event that failed, or an output that was refused. */
 export interface QuarantinedEvent {
   id: bigint;
   position: bigint;
@@ -1168,6 +1174,8 @@ export interface QuarantinedEvent {
   timeNs: number;
   attempts: number;
   reason: string;
+  /** the daemon or channel of an output; empty for an event */
+  target: string;
 }
 
 /** Where a verified output came from. */
@@ -1287,6 +1295,12 @@ export function daemonSubscribe(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, pattern: string, life: bigint,
 ): Promise<void>;
 
+/** Delivers each record of an event log to a daemon once, through crashes and migrations. A daemon that
+ * follows the log already keeps its position. */
+export function daemonFollow(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, logName: string, start: bigint, life: bigint,
+): Promise<void>;
+
 /** Moves a running daemon to another host. After a failed migration it keeps running where it was. By
  * default it may take 10 minutes. */
 export function daemonMigrate(
@@ -1325,6 +1339,12 @@ export function daemonQuarantined(
 
 /** Deletes a quarantined event. */
 export function daemonDiscard(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, id: bigint, life: bigint,
+): Promise<void>;
+
+/** Takes an event or an output out of the quarantine, and delivers it again. An event that fails again
+ * gets a new id. */
+export function daemonRetry(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, id: bigint, life: bigint,
 ): Promise<void>;
 
@@ -1439,7 +1459,7 @@ export interface LogProducer {
 
 /** Appends records at consecutive offsets, all or none. A node's appends to one log keep their order. */
 export function eventLogAppend(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, records: readonly Uint8Array[], conditional: boolean, expectedOffset: bigint, producer: string, sequence: bigint, logId: bigint,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, records: readonly Uint8Array[], conditional: boolean, expectedOffset: bigint, producer: string, sequence: bigint, logId: bigint, changedResend: string,
 ): Promise<LogAppended>;
 
 /** Opens a reader. Unless it follows the log, it ends where the log ends now. */
@@ -2398,7 +2418,7 @@ export function jobsKinds(
 
 /** Creates or replaces a schedule. If its times are unchanged, so is its next tick. */
 export function jobsScheduleSet(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, payload: Uint8Array, json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, everyNs: number, cron: string, timeZone: string, missed: string,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, payload: Uint8Array, json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, everyNs: number, cron: string, timeZone: string, missed: string, overlap: string,
 ): Promise<void>;
 
 /** Removes a schedule. Its jobs stay. */
@@ -2434,7 +2454,7 @@ export function jobsHooks(
 
 /** Starts a worker for a kind. */
 export function jobsWork(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean, strict: boolean, turns: boolean, replayAlways: boolean, lenient: boolean, replayChecks: string, defaults: string,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean, strict: boolean, turns: boolean, replayAlways: boolean, lenient: boolean, replayChecks: string, defaults: string, retryForNs: number, failedRetentionNs: number,
 ): Promise<JobsWorkerHandle>;
 
 /** Waits for requests, also through outages. Once closed, waits until all answers are recorded. An empty
@@ -3164,7 +3184,7 @@ export function queueList(
 
 /** Starts a worker on a queue. */
 export function queueWork(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, countMax: number, visibilityNs: number, attemptsMax: number, itemsMax: bigint, backoffNs: number, dedupWindowNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, countMax: number, visibilityNs: number, attemptsMax: number, itemsMax: bigint, backoffNs: number, dedupWindowNs: number, attemptTimeoutNs: number, retryForNs: number, deadKeys: string,
 ): Promise<WorkerHandle>;
 
 /** Waits for a free slot and for items, also through outages. Once closed, waits until all items are
@@ -3382,7 +3402,7 @@ export interface Belonging {
  * id or a node id. It may be repeated. Fails with INVALID_ARGUMENT if it would cut off a quorum or the
  * caller. */
 export function revoke(
-  node: NodeHandle, tag: number, timeoutNs: number, target: string,
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, keepWork: boolean,
 ): Promise<Revocation>;
 
 /** Removes a member and revokes it. Also revokes the ticket it joined with, unless another member or the
@@ -3463,6 +3483,8 @@ export interface RpcReply {
   retryable: boolean;
   /** 0: none */
   applicationStatus: number;
+  /** the members did not answer in time, so the list may lack new providers */
+  maybeIncomplete: boolean;
 }
 
 /** A call that a service received, or its cancellation. */

@@ -490,6 +490,7 @@ exports.channelSubscribe = native.channelSubscribe;
 /** @param {unknown[]} args */
 exports.subscriptionNext = (...args) => native.subscriptionNext(...args).then(readChannelMessageList);
 exports.subscriptionAck = native.subscriptionAck;
+exports.subscriptionNack = native.subscriptionNack;
 exports.subscriptionDrain = native.subscriptionDrain;
 /** @param {unknown[]} args */
 exports.subscriptionStatistics = (...args) => native.subscriptionStatistics(...args).then(readSubscriptionCounters);
@@ -811,7 +812,7 @@ function readSnapshotBlob(flat) {
 /** @param {unknown[]} flat */
 function readQuarantinedEventList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 9) {
+  for (let at = 0; at < flat.length; at += 10) {
     records.push({
       id: flat[at + 0],
       position: flat[at + 1],
@@ -822,6 +823,7 @@ function readQuarantinedEventList(flat) {
       timeNs: flat[at + 6],
       attempts: flat[at + 7],
       reason: flat[at + 8],
+      target: flat[at + 9],
     });
   }
   return records;
@@ -904,6 +906,7 @@ exports.daemonList = (...args) => native.daemonList(...args).then(readDaemonInfo
 exports.daemonCall = native.daemonCall;
 exports.daemonSend = native.daemonSend;
 exports.daemonSubscribe = native.daemonSubscribe;
+exports.daemonFollow = native.daemonFollow;
 /** @param {unknown[]} args */
 exports.daemonMigrate = (...args) => native.daemonMigrate(...args).then(readMigration);
 exports.daemonStop = native.daemonStop;
@@ -917,6 +920,7 @@ exports.daemonSnapshotToBlob = (...args) => native.daemonSnapshotToBlob(...args)
 /** @param {unknown[]} args */
 exports.daemonQuarantined = (...args) => native.daemonQuarantined(...args).then(readQuarantinedEventList);
 exports.daemonDiscard = native.daemonDiscard;
+exports.daemonRetry = native.daemonRetry;
 /** @param {unknown[]} args */
 exports.daemonVerify = (...args) => native.daemonVerify(...args).then(readCausalLinkList);
 exports.daemonCertificate = native.daemonCertificate;
@@ -2426,7 +2430,7 @@ function readRpcBody(flat) {
 /** @param {unknown[]} flat */
 function readRpcReplyList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 8) {
+  for (let at = 0; at < flat.length; at += 9) {
     records.push({
       node: flat[at + 0],
       data: flat[at + 1],
@@ -2436,6 +2440,7 @@ function readRpcReplyList(flat) {
       maybeApplied: flat[at + 5],
       retryable: flat[at + 6],
       applicationStatus: flat[at + 7],
+      maybeIncomplete: flat[at + 8],
     });
   }
   return records;

@@ -45,7 +45,7 @@ export interface ModuleLimits {
   readonly daemonEffects: number;
   /** timers of one daemon */
   readonly daemonTimers: number;
-  /** quarantined events of one daemon */
+  /** quarantined events in one page */
   readonly daemonQuarantine: number;
   /** size of one record, and of one append */
   readonly eventLogRecordBytes: number;

@@ -882,12 +882,12 @@ exports.jobsKinds = async (handle, after, options) => {
  * @param {string} name
  * @param {Bytes} payload
  * @param {boolean} json
- * @param {CallOptions & { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, everyMs?: number | undefined, cron?: string | undefined, timeZone?: string | undefined, missed?: string | undefined }} [options]
+ * @param {CallOptions & { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, everyMs?: number | undefined, cron?: string | undefined, timeZone?: string | undefined, missed?: string | undefined, overlap?: string | undefined }} [options]
  * @param {{ others?: string[] }} [internal]
  */
 exports.jobsScheduleSet = (handle, kind, name, payload, json, options, { others = [] } = {}) => {
-  const { priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, everyMs, cron = '', timeZone = '', missed = '', timeoutMs, signal } =
-    knownOptions(options, 'priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'everyMs', 'cron', 'timeZone', 'missed', ...others);
+  const { priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, everyMs, cron = '', timeZone = '', missed = '', overlap = '', timeoutMs, signal } =
+    knownOptions(options, 'priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'everyMs', 'cron', 'timeZone', 'missed', 'overlap', ...others);
   return invoke(api.jobsScheduleSet, handle, { timeoutMs, signal },
     text(kind, 'kind'),
     text(name, 'name'),
@@ -903,6 +903,7 @@ exports.jobsScheduleSet = (handle, kind, name, payload, json, options, { others 
     text(cron, 'cron'),
     text(timeZone, 'timeZone'),
     text(missed, 'missed'),
+    text(overlap, 'overlap'),
   );
 };
 
@@ -1002,12 +1003,12 @@ exports.jobsHooks = async (handle, options) => {
 /**
  * @param {api.NodeHandle} handle
  * @param {string} kind
- * @param {CallOptions & { concurrency?: number | undefined, leaseMs?: number | undefined, tags?: readonly string[] | undefined }} [options]
+ * @param {CallOptions & { concurrency?: number | undefined, leaseMs?: number | undefined, tags?: readonly string[] | undefined, retryForMs?: number | undefined, failedRetentionMs?: number | undefined }} [options]
  * @param {{ workflow?: boolean | undefined, strict?: boolean | undefined, turns?: boolean | undefined, replayAlways?: boolean | undefined, lenient?: boolean | undefined, replayChecks?: string | undefined, defaults?: string | undefined, others?: string[] }} [internal]
  */
 exports.jobsWork = (handle, kind, options, { workflow = false, strict = false, turns = false, replayAlways = false, lenient = false, replayChecks = '', defaults = '', others = [] } = {}) => {
-  const { concurrency, leaseMs, tags = [], timeoutMs, signal } =
-    knownOptions(options, 'concurrency', 'leaseMs', 'tags', ...others);
+  const { concurrency, leaseMs, tags = [], retryForMs, failedRetentionMs, timeoutMs, signal } =
+    knownOptions(options, 'concurrency', 'leaseMs', 'tags', 'retryForMs', 'failedRetentionMs', ...others);
   return invoke(api.jobsWork, handle, { timeoutMs, signal },
     text(kind, 'kind'),
     values.count32(concurrency, 'concurrency'),
@@ -1020,6 +1021,8 @@ exports.jobsWork = (handle, kind, options, { workflow = false, strict = false, t
     lenient,
     replayChecks,
     defaults,
+    retryForMs === 0 ? 1 : nanoseconds(retryForMs, 'retryForMs'),
+    nanoseconds(failedRetentionMs, 'failedRetentionMs'),
   );
 };
 

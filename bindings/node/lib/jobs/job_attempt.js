@@ -6,6 +6,7 @@ const { AspenError } = require('../error.js');
 const { currentOrigin, under } = require('../base/origin.js');
 const { isPermanent } = require('../payload/payload.js');
 const { decode, encode } = require('../rpc/rpc.js');
+const { shareClasses } = require('../base/shared.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -86,5 +87,7 @@ class Attempt {
     api.jobsWorkerLog(this.#handle, this.#token, String(line));
   }
 }
+
+shareClasses({ PermanentError });
 
 module.exports = { Attempt, PermanentError, currentStep, decodeValue, encodeValue, forbidsRetry, handlers };

@@ -13,6 +13,7 @@ const { fromValue, requestTypes } = require('../rpc/rpc_handler.js');
 const { Workflow } = require('../workflows/workflow.js');
 const { Suspended } = require('../workflows/workflow_routine.js');
 const { WorkflowRun } = require('../workflows/workflow_run.js');
+const { isPromise } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Rules } from '../base/defaults.js' */
@@ -72,7 +73,7 @@ class JobWorker {
     const payload = { data: request.payload, json: request.json };
     const handle = async () => {
       const value = fromValue(requestTypes.get(this.#handler), decodeValue(payload));
-      return Reflect.apply(this.#handler, undefined, [value instanceof Promise ? await value : value, attempt]);
+      return Reflect.apply(this.#handler, undefined, [isPromise(value) ? await value : value, attempt]);
     };
     const lifetime = inheriting.has(this) ? new Lifetime(0) : undefined;
     if (lifetime) controller.signal.addEventListener('abort', () => lifetime.end());

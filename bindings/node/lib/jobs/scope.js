@@ -9,6 +9,7 @@ const { sending } = require('../monitoring/interceptors.js');
 const { encodeValue } = require('./job_attempt.js');
 const { Jobs, internalOptions } = require('./jobs.js');
 const { invoke, knownOptions } = require('../base/operation.js');
+const { retain, stopRetaining } = require('../base/retained.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -27,6 +28,7 @@ class Scope {
   constructor(owner, handle) {
     this.#owner = owner;
     this.#handle = handle;
+    retain(owner, this);
   }
 
   /** @type {aspen.Scope['submit']} */
@@ -58,6 +60,7 @@ class Scope {
       if (!this.#owner.closed) await invoke(api.scopeFinish, this.#handle, options);
     } finally {
       api.scopeClose(this.#handle);
+      stopRetaining(this.#owner, this);
     }
   }
 

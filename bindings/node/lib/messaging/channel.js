@@ -142,6 +142,12 @@ class Subscription extends Reader {
     await invoke(api.subscriptionAck, this.#handle, options);
   }
 
+  /** @param {CallOptions & { giveUp?: boolean }} [options] */
+  async nack(options) {
+    const { giveUp, ...call } = knownOptions(options, 'giveUp');
+    await invoke(api.subscriptionNack, this.#handle, call, Boolean(giveUp));
+  }
+
   /** @param {CallOptions} [options] */
   async drain(options) {
     await invoke(api.subscriptionDrain, this.#handle, options);
@@ -160,11 +166,11 @@ class Subscription extends Reader {
  * @param {typeof toMessage} [toTyped] makes it a consumer
  */
 async function subscribe(owner, pattern, options, toTyped) {
-  const given = knownOptions(options, 'group', ...LIMITS, 'publisher', 'publisherTags', 'retained');
+  const given = knownOptions(options, 'group', ...LIMITS, 'publisher', 'publisherTags', 'retained', 'attemptsMax');
   const handle = await invoke(
     api.channelSubscribe, owner.handle, callOptions(given), text(pattern, 'pattern'), text(given.group ?? '', 'group'),
     ...limits(given), text(given.publisher ?? '', 'publisher'), tagList(given.publisherTags),
-    given.retained === false, toTyped !== undefined);
+    given.retained === false, toTyped !== undefined, whole('attemptsMax', given.attemptsMax));
   return new Subscription(owner, handle, toTyped ?? toMessage, given);
 }
 

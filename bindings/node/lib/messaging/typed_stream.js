@@ -10,6 +10,7 @@ const { toJson } = require('../payload/json_writer.js');
 const { invoke, knownOptions, tagList } = require('../base/operation.js');
 const { Mismatch, decodeError } = require('../payload/payload_errors.js');
 const { decoder } = require('../payload/schema.js');
+const { retain, stopRetaining } = require('../base/retained.js');
 
 /** @import { ProduceOptions, Producer, Schema, SubscribeOptions } from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -42,12 +43,14 @@ async function produce(owner, name, schema, options) {
   // Referring to the owner also keeps the garbage collector from closing the node.
   function close() {
     if (!owner.closed) api.producerClose(handle);
+    stopRetaining(owner, handle);
   }
   return {
     send: (value, publishing) => sendMany([value], publishing),
     sendMany,
     async setSnapshot(state, call) {
       await invoke(api.producerSnapshot, handle, call, encode(state));
+      retain(owner, handle);  // later consumers get the snapshot
     },
     async consumers(call) {
       return (await invoke(api.producerConsumers, handle, call, 0)).map(channels.withNumbers);

@@ -3,6 +3,7 @@
 
 const { checkOptions } = require('../call.js');
 const { headerList } = require('../base/operation.js');
+const { isSignal } = require('../base/realm.js');
 
 /** @import { CallOptions, Interceptor, Operation, OutgoingKind } from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -57,7 +58,7 @@ async function intercept(interceptors, operation, run, index = 0) {
  */
 function sending({ interceptors }, { kind, name, batch }, options, run) {
   // With a bare signal, `run` reports the mistake.
-  if (interceptors === undefined || options instanceof AbortSignal) return run(options, false);
+  if (interceptors === undefined || isSignal(options)) return run(options, false);
   checkOptions(options);
   const optional = headerList(options?.headers).length === 0;
   const headers = { ...options?.headers };

@@ -8,6 +8,7 @@ const api = require('../generated/api_gen.js');
 const { text } = require('../call.js');
 const { LEVELS, logPipe } = require('../log.js');
 const { invoke, knownOptions } = require('../base/operation.js');
+const { isError } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -62,7 +63,9 @@ function logToCallback(callback, level = 'info') {
     try {
       await callback({ time: new Date(Number(timeNs) / 1e6), level: name, message: line.slice(head.length) });
     } catch (error) {
-      process.emitWarning(error instanceof Error ? error : 'the log callback failed');
+      // As text, because Node.js refuses an error of another realm.
+      if (isError(error)) process.emitWarning(String(error.message), String(error.name));
+      else process.emitWarning('the log callback failed');
     }
   });
 }

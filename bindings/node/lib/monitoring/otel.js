@@ -3,6 +3,7 @@
 
 const { AspenError } = require('../error.js');
 const { version } = require('../index.js');
+const { isError } = require('../base/realm.js');
 
 /** @import { Attributes, Context, Span, TextMapPropagator, Tracer, TracerProvider } from '@opentelemetry/api' */
 /** @import { Interceptor, Operation } from '../index.js' */
@@ -76,7 +77,7 @@ function inject(propagator, current, headers) {
 
 /** @type {(span: Span, thrown: unknown) => void} */
 function record(span, thrown) {
-  if (!(thrown instanceof Error)) {
+  if (!isError(thrown)) {
     span.setAttribute('error.type', '_OTHER').setStatus({ code: otel.SpanStatusCode.ERROR });
     return;
   }

@@ -5,6 +5,7 @@
 
 const { isAnyArrayBuffer, isBoxedPrimitive, isDate, isMap, isNativeError, isSet, isUint8Array } = require('node:util/types');
 const { Mismatch, TooDeep, at, encodeError } = require('./payload_errors.js');
+const { isObjectPrototype } = require('../base/realm.js');
 
 const DEPTH_MAX = 256;
 const DIGITS_MAX = 4300;
@@ -25,7 +26,7 @@ function isPlain(value, depthLeft) {
     for (let i = 0; i < value.length; i++) if (!isPlain(value[i], depthLeft - 1)) return false;
     return true;
   }
-  if (Object.getPrototypeOf(value) !== Object.prototype) return false;
+  if (!isObjectPrototype(Object.getPrototypeOf(value))) return false;
   for (const key in value) if (value[key] !== undefined && !isPlain(value[key], depthLeft - 1)) return false;
   return true;
 }

@@ -2,11 +2,12 @@
 'use strict';
 
 const { AspenError } = require('../error.js');
+const { shared } = require('../base/shared.js');
 
 const PATH_CHARACTERS_MAX = 200;
 
 /** @type {WeakSet<object>} */
-const payloadErrors = new WeakSet();
+const payloadErrors = shared('payloadErrors', () => new WeakSet());
 
 /** Collects the path on its way out of the value. */
 class Mismatch extends Error {

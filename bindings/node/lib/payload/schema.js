@@ -3,6 +3,7 @@
 
 const { receivedInstants } = require('./json_writer.js');
 const { Mismatch, at, decodeError } = require('./payload_errors.js');
+const { isError, isPromise } = require('../base/realm.js');
 
 /** @import { StandardResult, StandardSchema } from '../index.js' */
 /** @typedef {(value: any) => any} Decoder */
@@ -101,7 +102,7 @@ function standardValue(result) {
 /** @type {(schema: StandardSchema) => Decoder} */
 const compileStandard = (schema) => (value) => {
   const result = schema['~standard'].validate(value);
-  if (!(result instanceof Promise)) return standardValue(result);
+  if (!isPromise(result)) return standardValue(result);
   result.catch(() => {});
   throw new TypeError('an asynchronous schema works only as the whole schema of a handler or a result');
 };
@@ -125,7 +126,7 @@ function compile(schema) {
     try {
       return schema(value);
     } catch (error) {
-      throw new Mismatch(error instanceof Error ? error.message : String(error));
+      throw new Mismatch(isError(error) ? error.message : String(error));
     }
   };
 }
@@ -158,7 +159,7 @@ function asyncDecoder(schema) {
   if (!isStandard(schema)) return decoder(schema);
   return checked((value) => {
     const result = schema['~standard'].validate(value);
-    return result instanceof Promise ? result.then(standardValue).catch(rethrow) : standardValue(result);
+    return isPromise(result) ? result.then(standardValue).catch(rethrow) : standardValue(result);
   });
 }
 

@@ -5,6 +5,7 @@ const api = require('../generated/api_gen.js');
 const { nanoseconds, text } = require('../call.js');
 const { headerList, invoke, knownOptions } = require('../base/operation.js');
 const { decode, encode, readParts } = require('../rpc/rpc.js');
+const { retain } = require('../base/retained.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -25,6 +26,7 @@ class Plugins {
   async load(name, options) {
     const given = knownOptions(options, 'settings', 'version', 'path', 'alias');
     const { settings, version = '', path = '', alias = '', timeoutMs, signal } = given;
+    retain(this.#owner);
     return invoke(api.pluginLoad, this.#owner.handle, { timeoutMs, signal }, text(name, 'name'), headerList(settings),
       text(version, 'version'), text(path, 'path'), text(alias, 'alias'));
   }

@@ -3,13 +3,14 @@
 
 const { text } = require('../call.js');
 const { knownOptions } = require('../base/operation.js');
+const { isBytes } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
 /** @typedef {{ columns: string[], rows: any[][], tagged?: true, summary?: any }} Part */
 
 /** @type {(value: unknown) => unknown} */
 function tag(value) {
-  if (value instanceof Uint8Array) return { blob: Buffer.from(value).toString('base64') };
+  if (isBytes(value)) return { blob: Buffer.from(value).toString('base64') };
   if (typeof value === 'bigint') return { integer: String(value) };
   if (value === Infinity || value === -Infinity) return { real: value > 0 ? 'inf' : '-inf' };
   return value;

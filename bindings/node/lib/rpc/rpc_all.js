@@ -9,6 +9,7 @@ const { invoke } = require('../base/operation.js');
 const { replyReader } = require('../payload/payload.js');
 const { encode, isStream } = require('./rpc.js');
 const { callOptions } = require('./rpc_options.js');
+const { isSignal } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -29,14 +30,15 @@ async function toReply({ node, data, encoding, code, message, maybeApplied, retr
 /** @type {(owner: Owner, target: string, request: unknown, options?: aspen.CallAllOptions) => Promise<aspen.Reply[]>} */
 async function callAll(owner, target, request, options) {
   if (isStream(request)) throw new TypeError('the request is a stream; callAll sends one value');
-  if (options instanceof AbortSignal) throw new TypeError('pass the signal as an option: { signal }');
+  if (isSignal(options)) throw new TypeError('pass the signal as an option: { signal }');
   const { need = 'all', returns, ...others } = checkOptions(options);
   const needed = need === 'all' ? 0 : count(need, "need, unless it is 'all',");
   const read = replyReader(returns);
   const { common, rest } = callOptions(others);
   const name = text(target, 'target');
   const replies = await invoke(api.rpcCallAll, owner.handle, common, name, ...encode(request), needed, 0, ...rest);
-  return Promise.all(replies.map((reply) => toReply(reply, read)));
+  const all = await Promise.all(replies.map((reply) => toReply(reply, read)));
+  return replies[0]?.maybeIncomplete ? all.map((reply) => ({ ...reply, maybeIncomplete: true })) : all;
 }
 
 module.exports = { callAll: outgoing('call_all', callAll) };

@@ -4,6 +4,8 @@
 const { AspenError } = require('../error.js');
 const { parse } = require('../payload/json_reader.js');
 const { bodyDecoder } = require('../payload/payload.js');
+const { shareClasses, shared } = require('../base/shared.js');
+const { isPromise } = require('../base/realm.js');
 
 /** @import { Handler, Schema } from '../index.js' */
 /** @typedef {{ check: (value: unknown) => unknown, streamed: boolean, raw: boolean, handler: Function }} RequestType */
@@ -27,7 +29,7 @@ class StatusError extends Error {
 }
 
 /** @type {WeakMap<Function, RequestType>} */
-const requestTypes = new WeakMap();
+const requestTypes = shared('requestTypes', () => new WeakMap());
 
 /** @type {(streamed: boolean) => (schema: Schema, handler: Handler) => Handler} */
 const declare = (streamed) => (schema, handler) => {
@@ -50,7 +52,7 @@ function fromValue(type, value) {
   if (type === undefined) return value;
   const checked = type.check(value);
   if (!type.streamed) return checked;
-  return checked instanceof Promise ? checked.then((part) => checkEach([part])) : checkEach([checked]);
+  return isPromise(checked) ? checked.then((part) => checkEach([part])) : checkEach([checked]);
 }
 
 /** @type {(type: RequestType | undefined, parts: AsyncIterable<unknown>) => unknown} */
@@ -69,6 +71,8 @@ function withDecodedData(handler) {
   if (type === undefined) return handler;
   return async (item) => handler(await fromValue(type, type.raw ? item.data : parse(item.data)), item);
 }
+
+shareClasses({ StatusError });
 
 module.exports = {
   StatusError, fromParts, fromValue, requestTypes, typed: declare(false), typedParts: declare(true), withDecodedData,

@@ -6,6 +6,7 @@ const named = require('../generated/named_gen.js');
 const { checkOptions } = require('../call.js');
 const { headerList, knownOptions } = require('../base/operation.js');
 const { underParent } = require('./rpc_nested.js');
+const { isSignal } = require('../base/realm.js');
 
 /** @import { CallOptions, RpcOptions } from '../index.js' */
 
@@ -49,7 +50,7 @@ const PLAIN = convert({}).rest;
 /** @type {typeof convert} */
 function callOptions(options) {
   const common = checkOptions(options);
-  const plain = trace.getStore() === undefined && !(common instanceof AbortSignal)
+  const plain = trace.getStore() === undefined && !isSignal(common)
     && Object.keys(common).every((name) => name === 'timeoutMs' || name === 'signal');
   return plain ? { common: underParent(common), rest: PLAIN } : convert(options);
 }

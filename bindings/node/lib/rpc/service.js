@@ -13,6 +13,7 @@ const { decode, encode, isStream } = require('./rpc.js');
 const { StatusError, fromParts, fromValue, requestTypes } = require('./rpc_handler.js');
 const { Parent } = require('./rpc_nested.js');
 const { traced } = require('./rpc_options.js');
+const { isError, isPromise } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -65,7 +66,7 @@ class CallContext {
  */
 function isCancellation(error, cancelled) {
   if (error instanceof AspenError) return error.code === 'CANCELLED' || error.code === 'SHUTDOWN';
-  return cancelled && error instanceof Error && error.name === 'AbortError';
+  return cancelled && isError(error) && error.name === 'AbortError';
 }
 
 /** @implements {aspen.Service} */
@@ -189,7 +190,7 @@ class Service {
       const argument = kind === api.REQUEST_KIND_CLIENT_STREAM || kind === api.REQUEST_KIND_DUPLEX
         ? fromParts(type, this.#receive(call))
         : fromValue(type, decode(request));
-      const pending = argument instanceof Promise ? argument.then(start) : start(argument);
+      const pending = isPromise(argument) ? argument.then(start) : start(argument);
       return streamsReply ? this.#sendParts(call, pending) : pending;
     };
     try {

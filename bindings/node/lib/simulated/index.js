@@ -9,6 +9,7 @@ const { collect, newTag } = require('../call.js');
 const { outsideWork } = require('./outside_work.js');
 const { Process, Scheduler, processes } = require('./scheduler.js');
 const { Simulation, durationOf } = require('./simulation.js');
+const { forgetNode } = require('../base/retained.js');
 
 /** @import * as types from './index.js' */
 /** @import { World } from './scheduler.js' */
@@ -79,6 +80,7 @@ async function runOnce(world, members, defaults, body) {
     collect();  // its immediate may have ended with the run
     do await new Promise(setImmediate); while (native.drain() > 0);
     native.setManual(false);
+    scheduler.nodes.forEach(forgetNode);
     await Promise.allSettled(scheduler.nodes.map((node) => native.close(node, newTag())));
     for (const [index, event] of UNCAUGHT.entries()) {
       emitter.off(event, fail);

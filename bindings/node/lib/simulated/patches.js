@@ -11,6 +11,7 @@ const timers = require('node:timers');
 const timerPromises = require('node:timers/promises');
 const { types } = require('node:util');
 const { Timer, processes } = require('./scheduler.js');
+const { isPromise } = require('../base/realm.js');
 
 /** @import { Process } from './scheduler.js' */
 
@@ -222,7 +223,7 @@ function replaceOperations(native) {
         scheduler.world.enter(owner.host);
       }
       const result = real(...parameters);
-      if (!(result instanceof Promise)) return result;
+      if (!isPromise(result)) return result;
       return new Promise((resolve, reject) => {
         result.then((value) => {
           if (types.isExternal(value)) (name === 'open' ? scheduler.nodes : scheduler.handles).push(value);

@@ -7,6 +7,7 @@
 const { AsyncLocalStorage, AsyncResource } = require('node:async_hooks');
 const { setImmediate: realImmediate } = require('node:timers');
 const { inspect } = require('node:util');
+const { isError } = require('../base/realm.js');
 
 // A loop that polls with setImmediate would stop the clock, so this many steps without a wait take a millisecond.
 const BUSY_STEPS_MAX = 1000;
@@ -136,8 +137,8 @@ class Scheduler {
     if (this.stopping) return;
     this.stopping = true;
     this.error = error;
-    const place = error instanceof Error ? error.stack?.match(/\n {4}at (?!.*(node:|bindings\/node\/lib)).*/)?.[0] : '';
-    this.world.fail(error instanceof Error ? `${error.name}: ${error.message.trimEnd()}${place ?? ''}` : inspect(error));
+    const place = isError(error) ? error.stack?.match(/\n {4}at (?!.*(node:|bindings\/node\/lib)).*/)?.[0] : '';
+    this.world.fail(isError(error) ? `${error.name}: ${error.message.trimEnd()}${place ?? ''}` : inspect(error));
   }
 
   /** @param {() => number} drain settles the operations that have completed, and counts them */

@@ -4,6 +4,7 @@
 const api = require('../generated/api_gen.js');
 const { bytes, count, nanoseconds, text } = require('../call.js');
 const { invoke, knownOptions } = require('../base/operation.js');
+const { isBytes } = require('../base/realm.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -91,7 +92,7 @@ class Blobs {
   /** @type {aspen.Blobs['put']} */
   async put(data, options) {
     const [call, ...put] = putOptions(options);
-    const whole = typeof data === 'string' || data instanceof Uint8Array ? bytes(data, 'data') : null;
+    const whole = typeof data === 'string' || isBytes(data) ? bytes(data, 'data') : null;
     if (whole !== null && whole.length <= PUT_BYTES) {
       return (await invoke(api.blobPut, this.#owner.handle, call, whole, ...put)).digest;
     }

@@ -3,6 +3,7 @@
 
 const api = require('../generated/api_gen.js');
 const native = /** @type {Record<string, Function>} */ (require('../native.js'));
+const { PARTITIONS } = require('../actors/actor.js');
 const { bytes, count, text } = require('../call.js');
 const { invoke, knownOptions } = require('../base/operation.js');
 const { replicaCount } = require('./store.js');
@@ -105,7 +106,8 @@ class Partitions {
 
   /** @type {aspen.Partitions['registerActors']} */
   registerActors(kind, Class, options) {
-    return startAll(this.stores.map((store) => store.actors.register(kind, Class, options)));
+    const spread = { ...options, [PARTITIONS]: this.stores.length };
+    return startAll(this.stores.map((store) => store.actors.register(kind, Class, spread)));
   }
 
   /** @type {aspen.Partitions['actor']} */

@@ -192,6 +192,7 @@ class Stores {
     if (!this.#known.has(serial)) {
       const owner = serial === 0 ? node : {
         handle,
+        node,
         release: node.release,
         get closed() { return node.closed; },
         get interceptors() { return node.interceptors; },

@@ -35,6 +35,10 @@ export interface ActorOptions extends LossOptions {
   methodTimeoutMs?: number | Readonly<Record<string, number>>;
   /** An actor without calls for this long is deleted. */
   idleExpiryMs?: number;
+  /** A told call that fails is retried until it is this old. */
+  retryForMs?: number | undefined;
+  /** In partitions: which told calls and workflows' calls go to their receiver's partition. */
+  strayCalls?: 'route' | 'same_kind' | 'stay';
 }
 
 export interface ActorCallOptions extends CallOptions {

@@ -4,7 +4,7 @@ import type { Message, SubscribeOptions } from './channel.js';
 import type { Release } from './defaults.js';
 import type { Interceptor } from './interceptors.js';
 import type { JobHandler, JobWorkerOptions, WorkflowHandler, WorkflowOptions } from './jobs.js';
-import type { QueueItem, TakeOptions } from './queue.js';
+import type { QueueItem, WorkOptions } from './queue.js';
 import type { Handler, ServeOptions, TypedHandler } from './rpc.js';
 import type { Store } from './store.js';
 
@@ -23,7 +23,8 @@ export interface AppOptions {
 }
 
 export type ConsumerHandler = ((item: QueueItem) => unknown) | TypedHandler<QueueItem>;
-export type ConsumerOptions = TakeOptions & { concurrency?: number };
+export type SubscriberOptions = SubscribeOptions & { failedMessages?: 'drop' | 'retry' };
+export type ConsumerOptions = WorkOptions;
 
 /**
  * The jobs, workflows, methods, subscribers and queue consumers of a program. `aspen run FILE` or `start` serves them.
@@ -41,11 +42,11 @@ export class App {
   /** Sets options for the methods of one service. */
   service(name: string, options: ServeOptions): void;
   /**
-   * The handler gets one message at a time. In a queue group, delivery is reliable by default. An exception is logged,
-   * and the message is not delivered again.
+   * The handler gets one message at a time. In a queue group, delivery is reliable by default. An exception is logged.
+   * With `failedMessages: 'retry'`, the default from release 0.4 on, a reliable queue group then gets the message again.
    */
   subscriber(
-    pattern: string, handler: ((message: Message) => unknown) | TypedHandler<Message>, options?: SubscribeOptions,
+    pattern: string, handler: ((message: Message) => unknown) | TypedHandler<Message>, options?: SubscriberOptions,
   ): void;
   /** As `Queue.work`: a return acks the item and an exception nacks it. */
   consumer(queue: string, handler: ConsumerHandler, options?: ConsumerOptions): void;

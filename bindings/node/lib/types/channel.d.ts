@@ -59,6 +59,8 @@ export interface SubscribeOptions extends SubscriptionLimits, CallOptions {
   publisherTags?: readonly string[];
   /** False: skip the messages that a policy keeps for late joiners. */
   retained?: boolean;
+  /** How often it gets a message that it answers with `nack`. Default: 5. */
+  attemptsMax?: number;
 }
 
 /** The rules for the channels that match a pattern. `delivery` is a default; the other limits are imposed. */
@@ -93,6 +95,11 @@ export interface SubscriptionStatistics {
 export interface Subscription<M = Message> extends Reader<M> {
   /** In a reliable queue group, acknowledges the last message. Asking for the next one does so too. */
   ack(options?: CallOptions): Promise<void>;
+  /**
+   * In a reliable queue group, has the last message delivered again after a delay. After `attemptsMax` attempts, or
+   * with `giveUp`, it is dropped, and its publisher's `flush({ handled: true })` fails.
+   */
+  nack(options?: CallOptions & { giveUp?: boolean }): Promise<void>;
   /**
    * Stops new messages. Unlike after `close`, iteration ends only after those that were sent already. In a reliable
    * queue group it ends at the next read, and the unread messages go to other members.

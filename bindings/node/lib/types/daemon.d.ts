@@ -151,11 +151,13 @@ export interface DaemonStatistics {
   readonly snapshotError: string;
 }
 
-/** An event that was set aside because it crashed its daemon. */
+/** An event that failed, or an output that was refused. */
 export interface QuarantinedEvent
   extends Pick<DaemonEvent, 'position' | 'kind' | 'source' | 'channel' | 'data' | 'timeMs'> {
   readonly id: bigint;
   readonly attempts: number;
+  /** The daemon or channel of an output; null for an event. */
+  readonly target: string | null;
   readonly reason: string;
 }
 
@@ -248,6 +250,11 @@ export interface DaemonHandle extends Handle, Supervised {
   send(data: Bytes, options?: DaemonEventOptions): Promise<void>;
   /** Delivers the messages of the matching channels to the daemon as events. */
   subscribe(pattern: string, options?: CallOptions): Promise<void>;
+  /**
+   * Delivers each record of an event log once, from the offset `start` or the oldest record. A daemon that follows the
+   * log already keeps its position. An event's `channel` is the log's name, and its header `log-offset` has the offset.
+   */
+  follow(log: string, options?: CallOptions & { start?: bigint | undefined }): Promise<void>;
   /** Moves the daemon to the node `to`, or to any other host. After a failure it keeps running where it was. */
   migrate(options?: CallOptions & { to?: string | undefined }): Promise<Migration>;
   info(options?: CallOptions): Promise<DaemonInfo>;
@@ -261,8 +268,10 @@ export interface DaemonHandle extends Handle, Supervised {
   snapshotToBlob(options?: Omit<BlobPutOptions, 'channel'>): Promise<string>;
   /** Of a signed daemon: names its hosts so far, its parent and its latest outputs. Keep it with the outputs. */
   certificate(options?: CallOptions): Promise<Buffer>;
-  /** The events that were set aside because they crashed the daemon or took too long, oldest first. */
+  /** The events that failed and the outputs that were refused, oldest first. */
   quarantined(options?: CallOptions): Promise<QuarantinedEvent[]>;
+  /** Delivers a quarantined event or output again. An event that fails again returns with a new id. */
+  retry(id: bigint, options?: CallOptions): Promise<void>;
   /** Deletes a quarantined event. */
   discard(id: bigint, options?: CallOptions): Promise<void>;
   /** Ends the daemon and deletes its state. */

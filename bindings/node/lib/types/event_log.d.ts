@@ -44,6 +44,8 @@ export interface AppendOptions extends LogIdOptions {
   producer?: string;
   /** The producer's number for the first record, from 1. */
   sequence?: bigint | number;
+  /** A skipped record that differs from its original is reported, or refused with ALREADY_EXISTS. */
+  changedResend?: 'skip' | 'refuse';
 }
 
 export interface Appended {

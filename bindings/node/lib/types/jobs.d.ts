@@ -67,6 +67,8 @@ export interface ScheduleOptions extends JobOptions {
   timeZone?: string;
   /** How the ticks of an outage fire. Default: once. */
   missed?: 'once' | 'skip' | 'all';
+  /** With 'skip', a tick submits nothing while the last job is unfinished. Default: allow. */
+  overlap?: 'allow' | 'skip';
   /** Among the kind's schedules. Default: "default". */
   name?: string;
 }
@@ -84,6 +86,10 @@ export interface JobWorkerOptions extends CallOptions {
   concurrency?: number;
   /** If this process dies, its jobs are retried after so long. Default: 10 s. */
   leaseMs?: number;
+  /** Stored with the kind. A job without `attemptsMax` is retried for so long. */
+  retryForMs?: number | undefined;
+  /** Stored with the kind. A failed job is kept for at least so long. */
+  failedRetentionMs?: number;
   /** In addition to the node's. */
   tags?: string[];
 }

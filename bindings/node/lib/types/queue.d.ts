@@ -14,6 +14,16 @@ export interface QueueSettings {
   dedupWindowMs?: number;
 }
 
+export interface WorkOptions extends TakeOptions {
+  concurrency?: number;
+  /** After so long, the item is taken from its handler and nacked. */
+  attemptTimeoutMs?: number;
+  /** Stored with the queue. Without `attemptsMax`, an item is retried for so long. */
+  retryForMs?: number | undefined;
+  /** Stored with the queue. With 'hold', the later items with a dead letter's key wait for it. Initially 'pass'. */
+  deadKeys?: 'pass' | 'hold';
+}
+
 export interface EnqueueOptions {
   /** Before the first delivery. */
   delayMs?: number;
@@ -117,7 +127,7 @@ export interface Queue {
   ackMany(items: Iterable<QueueItem>, options?: CallOptions): Promise<void>;
   /** Starts calling `handler`, by default for one item at a time. A return acks the item and an exception nacks it. */
   work(
-    handler: ((item: QueueItem) => unknown) | TypedHandler<QueueItem>, options?: TakeOptions & { concurrency?: number },
+    handler: ((item: QueueItem) => unknown) | TypedHandler<QueueItem>, options?: WorkOptions,
   ): Promise<Worker>;
   /** Items with ids above `after`, without taking them: by default 10, at most 1,000 or 16 MiB. */
   peek(options?: CallOptions & { limit?: number; after?: bigint }): Promise<PeekedItem[]>;

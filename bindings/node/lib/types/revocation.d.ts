@@ -31,9 +31,10 @@ export interface Belonging {
 export interface RevocationMethods {
   /**
    * Revokes a ticket, with everything made from it, or one node, for good. `target` is a ticket, a ticket id or a node
-   * id. Fails with INVALID_ARGUMENT if it would cut off a quorum or this node.
+   * id. Fails with INVALID_ARGUMENT if it would cut off a quorum or this node. With `keepWork`, the ticket's
+   * schedules, timers and other stored work go on.
    */
-  revoke(target: string, options?: CallOptions): Promise<Revocation>;
+  revoke(target: string, options?: CallOptions & { keepWork?: boolean }): Promise<Revocation>;
   /** Removes a member and revokes it, with its ticket unless another member or this node depends on that. */
   revokeMember(nodeId: string, options?: CallOptions): Promise<RevokedMember>;
   /** The revoked tickets and nodes, oldest first. */

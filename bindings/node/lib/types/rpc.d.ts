@@ -37,10 +37,13 @@ export interface CallAllOptions extends Omit<RpcOptions, 'routing' | 'key' | 'pr
   need?: 'all' | number;
 }
 
-/** What one provider answered to `callAll`. `error` is what `call` would have failed with. */
+/**
+ * What one provider answered to `callAll`. `error` is what `call` would have failed with. With `maybeIncomplete`, the
+ * members did not answer in time, so the list may lack new providers.
+ */
 export type Reply<Value = unknown> =
-  | { readonly node: string, readonly value: Value, readonly error: undefined }
-  | { readonly node: string, readonly value: undefined, readonly error: AspenError };
+  | { readonly node: string, readonly value: Value, readonly error: undefined, readonly maybeIncomplete?: boolean }
+  | { readonly node: string, readonly value: undefined, readonly error: AspenError, readonly maybeIncomplete?: boolean };
 
 /** Operations that `work` starts, now or later, do not inherit the handler's deadline, and may outlive its call. */
 export function detached<Result>(work: () => Result): Result;

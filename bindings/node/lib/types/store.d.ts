@@ -1,5 +1,5 @@
 import type { Bytes, CallOptions, Entry, Node, RangeOptions } from '../index.js';
-import type { ActorCallOptions, ActorClass, ActorHost, ActorProxy } from './actor.js';
+import type { ActorCallOptions, ActorClass, ActorHost, ActorOptions, ActorProxy } from './actor.js';
 import type { Handle } from './handle.js';
 import type { Queue, QueueSettings, Worker } from './queue.js';
 
@@ -64,7 +64,7 @@ export interface Partitions {
   queue(name: string, settings?: QueueSettings): PartitionedQueue;
   /** `actors.register` in every partition: in all, or in none. */
   registerActors(
-    kind: string, Class: ActorClass, options?: CallOptions & { version?: number },
+    kind: string, Class: ActorClass, options?: CallOptions & ActorOptions,
   ): Promise<Partitioned<ActorHost>>;
   /** `actors.get` in the partition of `id`. */
   actor<T = Record<string, (...args: any[]) => any>>(kind: string, id: string, options?: ActorCallOptions): ActorProxy<T>;

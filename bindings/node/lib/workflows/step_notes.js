@@ -11,6 +11,7 @@ const { isBoxedPrimitive, isDate, isMap, isProxy, isSet } = require('node:util/t
 const { DEPTH_MAX, receivedInstants, requireRecord } = require('../payload/json_writer.js');
 const { rawBytes } = require('../payload/payload.js');
 const { Mismatch, TooDeep, at } = require('../payload/payload_errors.js');
+const { hasBaseClass, isObjectPrototype } = require('../base/realm.js');
 
 /**
  * `is` names a reviver. `unset` has the places and names of the fields that are undefined, which the JSON leaves out.
@@ -78,7 +79,7 @@ function isExact(value, depthLeft = DEPTH_MAX) {
   if (value === null) return true;
   if (depthLeft === 0 || isProxy(value)) return false;
   const list = Array.isArray(value);
-  if (Object.getPrototypeOf(value) !== (list ? Array.prototype : Object.prototype)) return false;
+  if (!(list ? hasBaseClass(value) : isObjectPrototype(Object.getPrototypeOf(value)))) return false;
   const members = Object.values(value);
   const named = list ? value.length : Object.getOwnPropertyNames(value).length;
   return members.length === named && Object.getOwnPropertySymbols(value).length === 0
@@ -86,8 +87,7 @@ function isExact(value, depthLeft = DEPTH_MAX) {
 }
 
 /** @type {(prototype: object | null) => boolean} whether it is that of all objects or arrays, in any realm */
-const isRoot = (prototype) => prototype === null || Array.isArray(prototype)
-  || (Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype, 'isPrototypeOf'));
+const isRoot = (prototype) => prototype === null || Array.isArray(prototype) || isObjectPrototype(prototype);
 
 /** @type {(value: object) => string} */
 const typeOf = (value) => String(value.constructor?.name || 'object');

@@ -77,6 +77,7 @@ class Command {
   /** @param {unknown} error */
   fail(error) {
     this.#close();
+    this.routine.promises.expect(error);
     this.#reject(error);
   }
 
@@ -88,6 +89,7 @@ class Command {
   /** Something begins to wait for the outcome. */
   join() {
     this.#waiters++;
+    this.routine.promises.awaited(this.handle);
     if (this.done || !this.#withdrawn) return;
     if (this.routine.state !== 'running') return this.routine.refuse(this);
     this.#withdrawn = false;

@@ -7,12 +7,16 @@
 const { promiseHooks } = require('node:v8');
 const { handlers } = require('../jobs/job_attempt.js');
 const { withdrawLosers } = require('./workflow_command.js');
+const { Rejections } = require('./workflow_rejections.js');
+const { hasBaseClass } = require('../base/realm.js');
 
 const { then } = Promise.prototype;
 
 let watches = 0;
-/** @type {Function} */
+/** @type {Function | undefined} */
 let removeHook;
+/** @type {Rejections | undefined} in place of the hook */
+let rejections;
 let adding = false;
 let plainRace = Promise.race;
 
@@ -32,7 +36,7 @@ function onInit(promise, parent) {
   const { promises } = handling.routine;
   if (parent !== undefined) promises.awaited(parent);
   // A handler would call the constructor of a subclass from within itself.
-  if (!handling.inStep && Object.getPrototypeOf(promise) === Promise.prototype) promises.add(promise, parent);
+  if (!handling.inStep && hasBaseClass(promise)) promises.add(promise, parent);
 }
 
 /** The promises of one attempt. */
@@ -49,7 +53,11 @@ class PromiseWatch {
   open() {
     this.#open = true;
     if (watches++ > 0) return;
-    removeHook = promiseHooks.onInit(onInit);
+    try {
+      removeHook = promiseHooks.onInit(onInit);
+    } catch {
+      rejections ??= new Rejections(() => watches > 0);
+    }
     if (Promise.race !== race) plainRace = Promise.race;
     Reflect.set(Promise, 'race', race);  // which does nothing to frozen built-ins
   }
@@ -61,7 +69,7 @@ class PromiseWatch {
   close(report) {
     this.#open = false;
     this.#report = report;
-    if (--watches === 0) removeHook();
+    if (--watches === 0) removeHook?.();
     if (watches === 0 && Promise.race === race) Reflect.set(Promise, 'race', plainRace);
     for (const error of new Set(this.ignored)) report(error);
   }
@@ -85,13 +93,22 @@ class PromiseWatch {
     try {
       then.call(promise, settle, (error) => {
         settle();
-        if (state.waiters > 0) return;
-        if (this.#report) this.#report(error);
-        else this.#ignored.set(promise, error);
+        if (state.waiters <= 0) this.unhandled(promise, error);
       });
     } finally {
       adding = false;
     }
+  }
+
+  /** @type {(promise: Promise<unknown>, error: unknown) => void} */
+  unhandled(promise, error) {
+    if (this.#report) this.#report(error);
+    else this.#ignored.set(promise, error);
+  }
+
+  /** @param {unknown} error with which a command fails */
+  expect(error) {
+    rejections?.expect(error, this);
   }
 
   /** @param {Promise<unknown>} promise */

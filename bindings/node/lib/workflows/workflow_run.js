@@ -17,6 +17,7 @@ const { Command, select } = require('./workflow_command.js');
 const { PromiseWatch } = require('./workflow_promises.js');
 const { Routine, Suspended } = require('./workflow_routine.js');
 const { StepContext, StepError } = require('./workflow_step.js');
+const { isAggregateError, isError } = require('../base/realm.js');
 
 /** @import { Rules } from '../base/defaults.js' */
 /** @import { Handling } from '../jobs/job_attempt.js' */
@@ -265,9 +266,9 @@ class WorkflowRun {
     for (const error of found) {
       const command = this.#causes.get(error);
       if (command !== undefined) return command;
-      if (found.length >= CAUSES_MAX || !(error instanceof Error)) continue;
+      if (found.length >= CAUSES_MAX || !isError(error)) continue;
       if (error.cause !== undefined) found.push(error.cause);
-      if (error instanceof AggregateError) found.push(...error.errors.slice(0, CAUSES_MAX));
+      if (isAggregateError(error)) found.push(...error.errors.slice(0, CAUSES_MAX));
     }
     return 0n;
   }

@@ -1,11 +1,12 @@
 // The tries of a workflow's steps, and their recorded failure.
 'use strict';
 
-const { AsyncResource } = require('node:async_hooks');
 const api = require('../generated/api_gen.js');
 const { stackOf } = require('../base/failure.js');
 const { describe } = require('../base/inbound.js');
 const { forbidsRetry, handlers } = require('../jobs/job_attempt.js');
+const { isolator } = require('../base/context.js');
+const { shareClasses } = require('../base/shared.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Handling } from '../jobs/job_attempt.js' */
@@ -51,7 +52,7 @@ class StepContext {
 class Step {
   /** @type {unknown} what its last try threw */
   error;
-  #issuer = new AsyncResource('aspen.Step');
+  #isolate = isolator();
   /** @type {AbortController | undefined} of the running try */
   #controller;
   #run;
@@ -67,7 +68,7 @@ class Step {
   }
 
   /**
-   * Runs one try in the async context that issued the step, and tells the engine how it ended.
+   * Runs one try in a copy of the async context that issued the step, and tells the engine how it ended.
    * @type {(action: api.JobsAction, handling: Handling) => Promise<void>}
    */
   async try(action, handling) {
@@ -80,7 +81,7 @@ class Step {
     };
     try {
       const run = this.#run;
-      const value = await this.#issuer.runInAsyncScope(() => handlers.run(inStep, async () => run()));
+      const value = await this.#isolate(() => handlers.run(inStep, async () => run()));
       complete(api.JOBS_TRY_RETURNED, ...this.#encode(value));
     } catch (error) {
       this.error = error;
@@ -93,5 +94,7 @@ class Step {
     this.#controller?.abort();
   }
 }
+
+shareClasses({ StepError });
 
 module.exports = { Step, StepContext, StepError };
