@@ -26,6 +26,13 @@ type ActorOptions struct {
 	IdleExpiry time.Duration
 	// LossyValues says what happens to a state that would not load as it is: "warn" or "refuse". Empty: as the defaults say.
 	LossyValues string
+	// RetryFor retries a told call that fails, until it is this old.
+	RetryFor time.Duration
+	// StrayCalls says which told calls and workflows' calls go to their receiver's partition: "route", "same_kind" or
+	// "stay". Empty: as the defaults say.
+	StrayCalls string
+
+	partitions uint32
 }
 
 // An ActorFormat is an actor whose state is not the JSON of its exported fields.
@@ -92,7 +99,7 @@ func (a *Actors) register(ctx context.Context, kind string, create func() any, o
 		return nil, err
 	}
 	host.handle, err = apiActorRegister(ctx, a.node, kind, host.options.Version, true,
-		names, host.options.MethodTimeout, timeouts, host.options.IdleExpiry, 0)
+		names, host.options.MethodTimeout, timeouts, host.options.IdleExpiry, 0, o.RetryFor, o.partitions, o.StrayCalls)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +111,9 @@ func (a *Actors) register(ctx context.Context, kind string, create func() any, o
 // Actor declares a kind of actors as in Actors.Register.
 func (a *App) Actor(kind string, create func() any, options ...ActorOptions) {
 	a.declare("actor", kind, create == nil, func(ctx context.Context, node *Node) (startedHandler, error) {
-		host, err := node.Actors().register(ctx, kind, create, lastOrZero(options), a.release(node))
+		o := lastOrZero(options)
+		o.RetryFor = a.retryFor(node, o.RetryFor)
+		host, err := node.Actors().register(ctx, kind, create, o, a.release(node))
 		if err != nil {
 			return startedHandler{}, err
 		}

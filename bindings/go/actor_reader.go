@@ -16,7 +16,8 @@ import (
 // slice replaces the default instead of being merged with it, and fields are found by memberNames.
 type stateReader struct {
 	jsonCursor
-	locked lockedDefaults
+	locked  lockedDefaults
+	unknown map[string]bool // the names that nested structs lack
 }
 
 // storedFields is what a state had at its top level.
@@ -70,6 +71,11 @@ func (r *stateReader) readStruct(record reflect.Value, layout *stateLayout, stor
 		if i == noMember || !exact && (loaded[i] || r.hasLater(layout.fields[i].name)) {
 			if text := r.skip(); i == noMember && stored != nil {
 				stored.keep(name, text)
+			} else if i == noMember {
+				if r.unknown == nil {
+					r.unknown = map[string]bool{}
+				}
+				r.unknown[name] = true
 			}
 			continue
 		}

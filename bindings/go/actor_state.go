@@ -27,6 +27,7 @@ type actorState struct {
 	class    *actorClass
 	bytes    int    // of the loaded state
 	restored []byte // the loaded state of an ActorFormat
+	nested   *nestedFields
 }
 
 // newActorClass reports a type of which no call could be stored as it is.
@@ -106,7 +107,7 @@ func (c *actorClass) newState() *actorState {
 	return state
 }
 
-// load reads a stored state. With keepUnknown, save also writes the top-level fields that only other code knows.
+// load reads a stored state. With keepUnknown, save also writes the fields that only other code knows.
 func (s *actorState) load(data []byte, keepUnknown bool) error {
 	if format, ok := s.actor.Interface().(ActorFormat); ok {
 		s.restored = data
@@ -117,7 +118,7 @@ func (s *actorState) load(data []byte, keepUnknown bool) error {
 	}
 	var fault *FieldError
 	s.bytes = len(data)
-	reader, value := &stateReader{jsonCursor{data: data}, s.class.locked}, s.actor.Elem()
+	reader, value := &stateReader{jsonCursor: jsonCursor{data: data}, locked: s.class.locked}, s.actor.Elem()
 	layout := stateLayoutOf(value.Type())
 	if value.Kind() == reflect.Struct && !layout.readsItself && reader.peek() == '{' {
 		s.stored.present = make([]bool, len(layout.fields))
@@ -137,6 +138,10 @@ func (s *actorState) load(data []byte, keepUnknown bool) error {
 		s.stored.unknown = nil
 	} else if layout.custom() {
 		s.stored.unknown = unknownToMarshaler(s.actor.Interface(), data)
+	} else if reader.unknown != nil {
+		if known, err := s.saveKnown(); err == nil { // otherwise the call's own save reports it
+			s.nested = &nestedFields{reader.unknown, jsonTree(data), jsonTree(known), s.class.losses.owner}
+		}
 	}
 	return nil
 }
@@ -169,6 +174,14 @@ func (s *actorState) snapshot(format ActorFormat) ([]byte, error) {
 }
 
 func (s *actorState) save() ([]byte, error) {
+	state, err := s.saveKnown()
+	if err != nil || s.nested == nil {
+		return state, err
+	}
+	return s.nested.addTo(state, s.actor.Type().Elem())
+}
+
+func (s *actorState) saveKnown() ([]byte, error) {
 	if format, ok := s.actor.Interface().(ActorFormat); ok {
 		return s.snapshot(format)
 	}
@@ -195,10 +208,16 @@ func (s *actorState) save() ([]byte, error) {
 	if len(s.stored.unknown) == 0 {
 		return writer.out, nil
 	}
-	if err := json.Unmarshal(writer.out, &s.stored.unknown); err != nil {
-		return nil, err
+	var all map[string]json.RawMessage
+	if err := json.Unmarshal(writer.out, &all); err != nil || all == nil {
+		return writer.out, err
 	}
-	return json.Marshal(s.stored.unknown)
+	for name, text := range s.stored.unknown {
+		if _, written := all[name]; !written {
+			all[name] = text
+		}
+	}
+	return json.Marshal(all)
 }
 
 // writePlainly replaces the output of a writer that has failed with that of encoding/json, and reports whether it loads.

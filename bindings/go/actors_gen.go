@@ -55,7 +55,7 @@ func apiCopyActorWork(from *C.aspen_actor_work_t, texts *apiTexts) apiActorWork 
 	}
 }
 
-// A told call or a timer that has failed.
+// A told call, a timer or an output that has failed.
 type apiActorDeadLetter struct {
 	name       string
 	kind       string
@@ -125,7 +125,7 @@ func (h *apiActorHost) free() { C.aspen_actor_host_free(h.pointer) }
 
 // apiActorRegister makes this node a host of the actors of `kind`. It needs the permission `daemon` on
 // `KIND/`.
-func apiActorRegister(ctx context.Context, node *Node, kind string, version uint32, batches bool, methods []string, methodTimeout time.Duration, methodTimeouts []string, idleExpiry time.Duration, overdueMax uint32) (result *apiActorHost, err error) {
+func apiActorRegister(ctx context.Context, node *Node, kind string, version uint32, batches bool, methods []string, methodTimeout time.Duration, methodTimeouts []string, idleExpiry time.Duration, overdueMax uint32, retryFor time.Duration, partitions uint32, strayCalls string) (result *apiActorHost, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -136,6 +136,9 @@ func apiActorRegister(ctx context.Context, node *Node, kind string, version uint
 	cMethodTimeouts := in.textList("methodTimeouts", methodTimeouts)
 	cIdleExpiryNs := C.int64_t(idleExpiry)
 	cOverdueMax := C.uint32_t(overdueMax)
+	cRetryForNs := C.int64_t(retryFor)
+	cPartitions := C.uint32_t(partitions)
+	cStrayCalls := in.optionalText("strayCalls", strayCalls)
 	options := C.aspen_actor_register_options_t{struct_size: C.sizeof_aspen_actor_register_options_t, timeout_ns: timeout(ctx)}
 	options.version = cVersion
 	options.batches = cBatches
@@ -144,6 +147,9 @@ func apiActorRegister(ctx context.Context, node *Node, kind string, version uint
 	options.method_timeouts, options.method_timeouts_count = cMethodTimeouts, C.size_t(len(methodTimeouts))
 	options.idle_expiry_ns = cIdleExpiryNs
 	options.overdue_max = cOverdueMax
+	options.retry_for_ns = cRetryForNs
+	options.partitions = cPartitions
+	options.stray_calls = cStrayCalls
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_actor_register(node.pointer, cKind, &options, queue, tag, op)
 	})

@@ -47,8 +47,10 @@ type App struct {
 
 // Job declares a handler as in Jobs.Worker. TypedJob makes one that gets its payload decoded.
 func (a *App) Job(kind string, handler func(context.Context, *JobAttempt) (any, error), options ...JobWorkerOptions) {
-	a.declare("job", kind, handler == nil, func(ctx context.Context, _ *Node) (startedHandler, error) {
-		return working(a.OwnStore().Jobs().Worker(ctx, kind, lastOrZero(options), handler))
+	a.declare("job", kind, handler == nil, func(ctx context.Context, node *Node) (startedHandler, error) {
+		o := lastOrZero(options)
+		o.RetryFor = a.retryFor(node, o.RetryFor)
+		return working(a.OwnStore().Jobs().Worker(ctx, kind, o, handler))
 	}, "job", "workflow")
 }
 
@@ -75,20 +77,26 @@ func (a *App) Consumer(queue string, handler func(context.Context, *QueueItem) e
 	if o.Concurrency == 0 {
 		o.Concurrency = 1
 	}
-	a.declare("consumer", queue, handler == nil, func(ctx context.Context, _ *Node) (startedHandler, error) {
-		return working(a.OwnStore().Queue(queue, o.Queue).Work(ctx, o.Concurrency, handler))
+	a.declare("consumer", queue, handler == nil, func(ctx context.Context, node *Node) (startedHandler, error) {
+		settings := o.Queue
+		settings.RetryFor = a.retryFor(node, settings.RetryFor)
+		return working(a.OwnStore().Queue(queue, settings).Work(ctx, o.Concurrency, handler))
 	}, "consumer")
 }
 
 // Subscriber declares a handler that gets one message at a time. In a queue group, delivery is reliable by default. An
-// error or a panic is logged, and the message is not delivered again.
+// error or a panic is logged. SubscribeOptions.FailedMessages says whether the message is delivered again.
 func (a *App) Subscriber(pattern string, handler MessageHandler, options ...SubscribeOptions) {
 	o := lastOrZero(options)
 	if o.Group != "" && o.Delivery == 0 {
 		o.Delivery = DeliveryReliable // only then do a stopping member's messages go to the others
 	}
 	a.declare("subscriber", pattern, handler.start == nil, func(ctx context.Context, node *Node) (startedHandler, error) {
-		return handler.start(ctx, node, pattern, o)
+		chosen, err := a.withFailureRule(node, o)
+		if err != nil {
+			return startedHandler{}, err
+		}
+		return handler.start(ctx, node, pattern, chosen)
 	})
 }
 
@@ -239,6 +247,14 @@ func (a *App) use(node *Node, given bool) {
 var storeWarning sync.Once
 
 func (a *App) release(node *Node) string { return statedOr(a.Defaults, node.defaults) }
+
+func (a *App) retryFor(node *Node, stated time.Duration) time.Duration {
+	if stated != 0 {
+		return stated
+	}
+	usual, _ := time.ParseDuration(defaultsOf(a.release(node)).retryFor + "s") // the table has whole numbers
+	return usual
+}
 
 func (a *App) followsStoreVariable(node *Node) bool {
 	return defaultsOf(a.release(node)).store == "environment"

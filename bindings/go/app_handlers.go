@@ -84,7 +84,9 @@ func OnMessage(handle func(ctx context.Context, message Message) error) MessageH
 		if err != nil {
 			return startedHandler{}, err
 		}
-		return listen(pattern, subscription.Stream, subscription.Drain, func(ctx context.Context, message Message) error {
+		onFailure := subscription.onFailure(pattern, o)
+		failed := func(Message) { onFailure(false) }
+		return listen(pattern, subscription.Stream, subscription.Drain, failed, func(ctx context.Context, message Message) error {
 			return node.Process(ctx, &message, func(ctx context.Context) error { return handle(ctx, message) })
 		}), nil
 	}}
@@ -100,7 +102,13 @@ func OnValue[T any](handle func(ctx context.Context, message Message, value T) e
 		if err != nil {
 			return startedHandler{}, err
 		}
-		return listen(pattern, consumer.Stream, consumer.Drain, func(ctx context.Context, typed TypedMessage[T]) error {
+		onFailure := consumer.onFailure(pattern, o)
+		failed := func(typed TypedMessage[T]) {
+			undecodable := false
+			contain(func() error { _, err := typed.Value(); return err }, func(string) { undecodable = true })
+			onFailure(undecodable)
+		}
+		return listen(pattern, consumer.Stream, consumer.Drain, failed, func(ctx context.Context, typed TypedMessage[T]) error {
 			return node.Process(ctx, &typed.Message, func(ctx context.Context) error {
 				value, err := typed.Value()
 				if err != nil {
@@ -113,7 +121,7 @@ func OnValue[T any](handle func(ctx context.Context, message Message, value T) e
 }
 
 // listen calls handle with one message at a time.
-func listen[M any](pattern string, messages *Stream[M], drain func(context.Context) error,
+func listen[M any](pattern string, messages *Stream[M], drain func(context.Context) error, failed func(M),
 	handle func(context.Context, M) error) startedHandler {
 	running, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -133,6 +141,7 @@ func listen[M any](pattern string, messages *Stream[M], drain func(context.Conte
 				containWithStack(func() error { return handle(running, message) }, func(_, stack string) {
 					if running.Err() == nil {
 						failures.report("subscriber "+pattern, stack)
+						failed(message)
 					}
 				})
 			}

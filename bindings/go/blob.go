@@ -256,11 +256,14 @@ func (b *Blobs) Link(ctx context.Context, location string, options BlobOptions) 
 	return info.digest, err
 }
 
-// BlobFiles provides a directory as outside storage until it is closed or garbage-collected.
+// BlobFiles provides a directory as outside storage until it or its node is closed.
 type BlobFiles struct{ handle *apiBlobFiles }
 
 // Close ends the service. It can be repeated.
-func (f *BlobFiles) Close() { f.handle.close() }
+func (f *BlobFiles) Close() {
+	f.handle.close()
+	f.handle.node.releaseHandle(f.handle)
+}
 
 // ServeFiles provides the outside storage store from the files under directory.
 func (b *Blobs) ServeFiles(ctx context.Context, store, directory string) (*BlobFiles, error) {
@@ -268,6 +271,7 @@ func (b *Blobs) ServeFiles(ctx context.Context, store, directory string) (*BlobF
 	if err != nil {
 		return nil, err
 	}
+	b.node.retainHandle(handle)
 	return &BlobFiles{handle}, nil
 }
 

@@ -179,6 +179,17 @@ aspen_go_started_t aspen_go_put(aspen_node_t* node, const uint8_t* key, size_t k
   return started;
 }
 
+aspen_go_started_t aspen_go_put_ttl(aspen_node_t* node, const uint8_t* key, size_t key_size,
+                                    const uint8_t* value, size_t value_size, int64_t ttl_ns,
+                                    const char* fence, uint64_t token, int64_t timeout_ns, aspen_cq_t* queue,
+                                    uint64_t tag) {
+  aspen_call_options_t options = write_options(fence, token, timeout_ns);
+  aspen_go_started_t started = {NULL, 0};
+  started.status =
+      aspen_kv_put_ttl(node, key, key_size, value, value_size, ttl_ns, &options, queue, tag, &started.op);
+  return started;
+}
+
 aspen_go_started_t aspen_go_delete(aspen_node_t* node, const uint8_t* key, size_t key_size, uint8_t previous,
                                    const char* fence, uint64_t token, int64_t timeout_ns, aspen_cq_t* queue,
                                    uint64_t tag) {

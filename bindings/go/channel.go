@@ -34,7 +34,7 @@ const (
 	MessageLive        MessageKind = "live"
 	MessageRetained    MessageKind = "retained"    // kept for late joiners
 	MessageSnapshot    MessageKind = "snapshot"    // a producer's state
-	MessageRedelivered MessageKind = "redelivered" // another member of the queue group did not acknowledge it
+	MessageRedelivered MessageKind = "redelivered" // a member of the queue group did not acknowledge it
 )
 
 var messageKinds = [...]MessageKind{MessageLive, MessageRetained, MessageSnapshot, MessageRedelivered}
@@ -138,6 +138,11 @@ type SubscribeOptions struct {
 	Publisher     string   // only this node's messages
 	PublisherTags []string // only from nodes with these tags; "!tag": without it
 	SkipRetained  bool
+	AttemptsMax   uint32 // how often it gets a message that it answers with Nack; 0: 5
+
+	// Only for App.Subscriber in a reliable queue group: after an error of the handler, "retry" or "drop" the message.
+	// The default is "retry" from release 0.4 on.
+	FailedMessages string
 }
 
 // A Subscription delivers each publisher's messages in order. By default, one that stops reading can lose messages:
@@ -164,7 +169,7 @@ type subscribed struct {
 
 func (n *Node) subscribe(ctx context.Context, pattern string, o SubscribeOptions, asJSON bool) (subscribed, error) {
 	handle, err := apiChannelSubscribe(ctx, n, pattern, o.Group, int32(o.Delivery), int32(o.Overflow), o.QueueBytes,
-		o.QueueMessages, o.Publisher, o.PublisherTags, o.SkipRetained, asJSON)
+		o.QueueMessages, o.Publisher, o.PublisherTags, o.SkipRetained, asJSON, o.AttemptsMax)
 	return subscribed{handle, o.Group == "" && o.Overflow == 0 && o.QueueBytes == 0 && o.QueueMessages == 0}, err
 }
 
@@ -184,6 +189,15 @@ func messageStream[M any](s subscribed, convert func(apiChannelMessage) M) *Stre
 // Ack acknowledges the last message in a reliable queue group. Next does so too, so give each goroutine its own
 // subscription.
 func (s subscribed) Ack(ctx context.Context) error { return apiSubscriptionAck(ctx, s.handle) }
+
+// Nack has the last message of a reliable queue group delivered again after a delay. After AttemptsMax attempts it
+// acts as GiveUp.
+func (s subscribed) Nack(ctx context.Context) error { return apiSubscriptionNack(ctx, s.handle, false) }
+
+// GiveUp drops the last message of a reliable queue group. Its publisher's FlushHandled fails.
+func (s subscribed) GiveUp(ctx context.Context) error {
+	return apiSubscriptionNack(ctx, s.handle, true)
+}
 
 // Drain stops new messages. Unlike after Close, Next returns io.EOF only after those that were sent already. In a
 // reliable queue group the next call does, and the unread messages go to other members.

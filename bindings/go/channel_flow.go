@@ -38,8 +38,10 @@ func (n *Node) publish(ctx context.Context, channel string, data []byte) error {
 		return nil
 	}
 	q, _ := theQueue() // opening the node has made it
-	op, tag := q.expect()
-	C.aspen_op_set_queue(started.op, q.cq, tag)
+	op, cq, tag := q.expect()
+	if cq != nil {
+		C.aspen_op_set_queue(started.op, cq, tag)
+	}
 	op.wait(ctx, started.op)
 	runtime.KeepAlive(n)
 	defer op.free()

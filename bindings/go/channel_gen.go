@@ -43,7 +43,7 @@ const apiMessageKindRetained = 1 // a member kept it for late joiners
 
 const apiMessageKindSnapshot = 2 // a producer's state; its later values follow
 
-const apiMessageKindRedelivered = 3 // another member of the queue group did not acknowledge it
+const apiMessageKindRedelivered = 3 // a member of the queue group did not acknowledge it
 
 // A message that a subscription received.
 type apiChannelMessage struct {
@@ -284,7 +284,7 @@ func apiChannelFlush(ctx context.Context, node *Node, handled bool) error {
 
 // apiChannelSubscribe subscribes to the channels that match `pattern`. Completes when the known
 // publishers have the subscription.
-func apiChannelSubscribe(ctx context.Context, node *Node, pattern string, group string, delivery int32, overflow int32, queueBytes uint32, queueMessages uint32, publisher string, publisherTags []string, skipRetained bool, asJson bool) (result *apiSubscription, err error) {
+func apiChannelSubscribe(ctx context.Context, node *Node, pattern string, group string, delivery int32, overflow int32, queueBytes uint32, queueMessages uint32, publisher string, publisherTags []string, skipRetained bool, asJson bool, attemptsMax uint32) (result *apiSubscription, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cPattern := in.text("pattern", pattern)
@@ -297,6 +297,7 @@ func apiChannelSubscribe(ctx context.Context, node *Node, pattern string, group 
 	cPublisherTags := in.textList("publisherTags", publisherTags)
 	cSkipRetained := apiFlag(skipRetained)
 	cAsJson := apiFlag(asJson)
+	cAttemptsMax := C.uint32_t(attemptsMax)
 	options := C.aspen_subscribe_options_t{struct_size: C.sizeof_aspen_subscribe_options_t, timeout_ns: timeout(ctx)}
 	options.group = cGroup
 	options.delivery = cDelivery
@@ -307,6 +308,7 @@ func apiChannelSubscribe(ctx context.Context, node *Node, pattern string, group 
 	options.publisher_tags, options.publisher_tags_count = cPublisherTags, C.size_t(len(publisherTags))
 	options.skip_retained = cSkipRetained
 	options.as_json = cAsJson
+	options.attempts_max = cAttemptsMax
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_channel_subscribe(node.pointer, cPattern, &options, queue, tag, op)
 	})
@@ -347,6 +349,25 @@ func apiSubscriptionAck(ctx context.Context, handle *apiSubscription) error {
 	options := C.aspen_channel_options_t{struct_size: C.sizeof_aspen_channel_options_t, timeout_ns: timeout(ctx)}
 	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_subscription_ack(handle.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiSubscriptionNack in a reliable queue group, has the next read return the last batch again, after a
+// delay. After the last attempt the batch is dropped, and its publisher's next flush with `handled`
+// fails.
+func apiSubscriptionNack(ctx context.Context, handle *apiSubscription, giveUp bool) error {
+	var in apiInputs
+	defer in.release(handle)
+	cGiveUp := apiFlag(giveUp)
+	options := C.aspen_subscription_nack_options_t{struct_size: C.sizeof_aspen_subscription_nack_options_t, timeout_ns: timeout(ctx)}
+	options.give_up = cGiveUp
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_subscription_nack(handle.pointer, &options, queue, tag, op)
 	})
 	if err != nil {
 		return err

@@ -183,6 +183,13 @@ func (h *DaemonHandle) Subscribe(ctx context.Context, pattern string) error {
 	return apiDaemonSubscribe(ctx, h.node, h.name, pattern, h.life)
 }
 
+// Follow delivers each record of an event log once, from the offset start or, with 0, from the oldest record. A daemon
+// that follows the log already keeps its position. An event's Channel is the log's name, and its header "log-offset"
+// has the offset.
+func (h *DaemonHandle) Follow(ctx context.Context, log string, start uint64) error {
+	return apiDaemonFollow(ctx, h.node, h.name, log, start, h.life)
+}
+
 // A Migration is the result of Migrate.
 type Migration struct {
 	Host  string

@@ -74,3 +74,19 @@ func TestDaemonCannotIssueOperatorCommands(t *testing.T) {
 		wantFailure(t, <-refusals, ErrPermissionDenied, "operator commands")
 	}
 }
+
+func TestADaemonFollowsALogAndAFailedRecordIsRetried(t *testing.T) {
+	ctx := background(t)
+	host, user := memberAndClient(t)
+	must(host.Daemons().Register(ctx, "k", func() Daemon { return &counter{} }))
+	daemon := must(user.Daemons().Spawn(ctx, "k", "c"))
+	must(user.EventLog("numbers").AppendMany(ctx, [][]byte{[]byte("1"), []byte("2"), []byte("x")}))
+	wantEqual(t, daemon.Follow(ctx, "numbers", 1), nil)
+	for id := uint64(1); id <= 2; id++ {
+		for len(must(daemon.Quarantined(ctx))) == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		wantEqual(t, daemon.Retry(ctx, id), nil)
+	}
+	wantTotal(t, daemon, 0, 2)
+}

@@ -220,7 +220,7 @@ func apiCopySavedSnapshot(from *C.aspen_saved_snapshot_t, texts *apiTexts) apiSa
 	}
 }
 
-// An event that was set aside because it crashed its daemon or took too long.
+// An event that failed, or an output that was refused.
 type apiQuarantinedEvent struct {
 	id       uint64
 	position uint64
@@ -231,6 +231,7 @@ type apiQuarantinedEvent struct {
 	time     time.Duration
 	attempts uint32
 	reason   string
+	target   string
 }
 
 func apiCopyQuarantinedEvent(from *C.aspen_quarantined_event_t, texts *apiTexts) apiQuarantinedEvent {
@@ -244,6 +245,7 @@ func apiCopyQuarantinedEvent(from *C.aspen_quarantined_event_t, texts *apiTexts)
 		time.Duration(from.time_ns),
 		uint32(from.attempts),
 		texts.get(2, from.reason),
+		texts.get(3, from.target),
 	}
 }
 
@@ -594,6 +596,28 @@ func apiDaemonSubscribe(ctx context.Context, node *Node, name string, pattern st
 	return nil
 }
 
+// apiDaemonFollow delivers each record of an event log to a daemon once, through crashes and migrations.
+// A daemon that follows the log already keeps its position.
+func apiDaemonFollow(ctx context.Context, node *Node, name string, logName string, start uint64, life uint64) error {
+	var in apiInputs
+	defer in.release(node)
+	cName := in.text("name", name)
+	cLogName := in.text("logName", logName)
+	cStart := C.uint64_t(start)
+	cLife := C.uint64_t(life)
+	options := C.aspen_daemon_follow_options_t{struct_size: C.sizeof_aspen_daemon_follow_options_t, timeout_ns: timeout(ctx)}
+	options.start = cStart
+	options.life = cLife
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_follow(node.pointer, cName, cLogName, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
 // apiDaemonMigrate moves a running daemon to another host. After a failed migration it keeps running
 // where it was. By default it may take 10 minutes.
 func apiDaemonMigrate(ctx context.Context, node *Node, name string, to string, life uint64) (result apiMigration, err error) {
@@ -748,6 +772,26 @@ func apiDaemonDiscard(ctx context.Context, node *Node, name string, id uint64, l
 	options.life = cLife
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_discard(node.pointer, cName, cId, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiDaemonRetry takes an event or an output out of the quarantine, and delivers it again. An event that
+// fails again gets a new id.
+func apiDaemonRetry(ctx context.Context, node *Node, name string, id uint64, life uint64) error {
+	var in apiInputs
+	defer in.release(node)
+	cName := in.text("name", name)
+	cId := C.uint64_t(id)
+	cLife := C.uint64_t(life)
+	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	options.life = cLife
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_retry(node.pointer, cName, cId, &options, queue, tag, op)
 	})
 	if err != nil {
 		return err

@@ -68,7 +68,7 @@ func (d *Daemons) Verify(ctx context.Context, outputs ...DaemonOutput) ([]Causal
 	}), err
 }
 
-// A QuarantinedEvent was set aside because it crashed its daemon or took too long.
+// A QuarantinedEvent is an event that failed, or an output that was refused.
 type QuarantinedEvent struct {
 	ID       uint64
 	Position uint64
@@ -79,6 +79,7 @@ type QuarantinedEvent struct {
 	Time     time.Time
 	Attempts int
 	Reason   string
+	Target   string // the daemon or channel of an output; empty for an event
 }
 
 // Quarantined returns the daemon's quarantined events, oldest first.
@@ -93,9 +94,15 @@ func (h *DaemonHandle) Quarantined(ctx context.Context) ([]QuarantinedEvent, err
 			all = append(all, QuarantinedEvent{
 				ID: e.id, Position: e.position, Kind: daemonEventKinds[e.event], Source: e.source, Channel: e.channel,
 				Data: e.data, Time: time.Unix(0, int64(e.time)), Attempts: int(e.attempts), Reason: e.reason,
+				Target: e.target,
 			})
 		}
 	}
+}
+
+// Retry delivers a quarantined event or output again. An event that fails again returns with a new ID.
+func (h *DaemonHandle) Retry(ctx context.Context, id uint64) error {
+	return apiDaemonRetry(ctx, h.node, h.name, id, h.life)
 }
 
 // Discard deletes a quarantined event.

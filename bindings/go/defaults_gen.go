@@ -5,34 +5,44 @@
 package aspen
 
 type releaseDefaults struct {
-	strict       bool
-	replayChecks string
-	badSignals   string
-	lossyValues  string
-	actorState   string
-	stepValues   string
-	onWait       string
-	asyncioSleep string
-	store        string
-	forward      string
+	strict         bool
+	replayChecks   string
+	badSignals     string
+	lossyValues    string
+	actorState     string
+	stepValues     string
+	onWait         string
+	asyncioSleep   string
+	retryFor       string
+	strayCalls     string
+	store          string
+	forward        string
+	failedMessages string
+	changedResend  string
+	covers         string
 }
 
 const unstatedRelease = "0.3"
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "raise", "warn", "fields", "json", "unwind", "local", "default", "members"},
-	"0.3": {false, "all", "skip", "warn", "attributes", "typed", "drop", "durable", "environment", "members"},
-	"0.4": {true, "all", "skip", "refuse", "attributes", "typed", "drop", "durable", "environment", "all"},
+	"0.2": {false, "names", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "keys"},
+	"0.3": {false, "all", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "keys"},
+	"0.4": {true, "all", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "refuse", "unchanged"},
 }
 
 var optionValues = map[string][]string{
-	"replay_checks": {"names", "all"},
-	"bad_signals":   {"raise", "skip"},
-	"lossy_values":  {"warn", "refuse"},
-	"actor_state":   {"fields", "attributes", "stored"},
-	"step_values":   {"json", "typed"},
-	"on_wait":       {"unwind", "drop"},
-	"asyncio_sleep": {"local", "durable"},
-	"store":         {"default", "environment"},
-	"forward":       {"none", "members", "all"},
+	"replay_checks":   {"names", "all"},
+	"bad_signals":     {"raise", "skip"},
+	"lossy_values":    {"warn", "refuse"},
+	"actor_state":     {"fields", "attributes", "stored"},
+	"step_values":     {"json", "typed"},
+	"on_wait":         {"unwind", "drop"},
+	"asyncio_sleep":   {"local", "durable"},
+	"retry_for":       {"0", "600"},
+	"stray_calls":     {"stay", "same_kind", "route"},
+	"store":           {"default", "environment"},
+	"forward":         {"none", "members", "all"},
+	"failed_messages": {"drop", "retry"},
+	"changed_resend":  {"skip", "refuse"},
+	"covers":          {"keys", "unchanged"},
 }

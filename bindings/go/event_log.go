@@ -34,7 +34,7 @@ type AppendOption func(*appendOptions)
 type appendOptions struct {
 	conditional               bool
 	expected, sequence, logID uint64
-	producer                  string
+	producer, changedResend   string
 }
 
 // ExpectOffset makes an append fail with ErrFenced unless its first record would get this offset.
@@ -51,6 +51,12 @@ func ExpectLog(logID uint64) AppendOption {
 // number are skipped, so a retry after a restart is stored once.
 func AsProducer(producer string, sequence uint64) AppendOption {
 	return func(o *appendOptions) { o.producer, o.sequence = producer, sequence }
+}
+
+// ChangedResend says what happens if a skipped record differs from its original. With "skip" that is reported, and with
+// "refuse" the append fails with ErrAlreadyExists.
+func ChangedResend(rule string) AppendOption {
+	return func(o *appendOptions) { o.changedResend = rule }
 }
 
 // UnknownOffset is the offset of a producer's old duplicate, which the log has not kept.
@@ -77,7 +83,8 @@ func (l *EventLog) AppendMany(ctx context.Context, records [][]byte, options ...
 	for _, option := range options {
 		option(&o)
 	}
-	a, err := apiEventLogAppend(ctx, l.node, l.name, records, o.conditional, o.expected, o.producer, o.sequence, o.logID)
+	a, err := apiEventLogAppend(ctx, l.node, l.name, records, o.conditional, o.expected, o.producer, o.sequence, o.logID,
+		o.changedResend)
 	return Appended{a.offset, a.records, a.duplicates, a.end}, err
 }
 

@@ -139,7 +139,7 @@ func (h *apiLogReader) free() { C.aspen_log_reader_free(h.pointer) }
 
 // apiEventLogAppend appends records at consecutive offsets, all or none. A node's appends to one log keep
 // their order.
-func apiEventLogAppend(ctx context.Context, node *Node, name string, records [][]byte, conditional bool, expectedOffset uint64, producer string, sequence uint64, logId uint64) (result apiLogAppended, err error) {
+func apiEventLogAppend(ctx context.Context, node *Node, name string, records [][]byte, conditional bool, expectedOffset uint64, producer string, sequence uint64, logId uint64, changedResend string) (result apiLogAppended, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -149,12 +149,14 @@ func apiEventLogAppend(ctx context.Context, node *Node, name string, records [][
 	cProducer := in.optionalText("producer", producer)
 	cSequence := C.uint64_t(sequence)
 	cLogId := C.uint64_t(logId)
+	cChangedResend := in.optionalText("changedResend", changedResend)
 	options := C.aspen_event_log_append_options_t{struct_size: C.sizeof_aspen_event_log_append_options_t, timeout_ns: timeout(ctx)}
 	options.conditional = cConditional
 	options.expected_offset = cExpectedOffset
 	options.producer = cProducer
 	options.sequence = cSequence
 	options.log_id = cLogId
+	options.changed_resend = cChangedResend
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_event_log_append(node.pointer, cName, cRecords, C.size_t(len(records)), &options, queue, tag, op)
 	})

@@ -22,6 +22,10 @@ type FoldOptions[S any] struct {
 	Decode func([]byte) (S, error)
 
 	LogID uint64 // if not 0, fail with ErrNotFound unless the log has this id
+
+	// For a checkpoint that JSON would change, as by omitting an unexported field: "refuse" or "warn". The default is
+	// "refuse" from release 0.4 on. After a refusal, the next start folds those records again.
+	LossyValues string
 }
 
 // FoldInfo holds the progress of a fold or a model.
@@ -82,6 +86,7 @@ type Fold[S any] struct {
 	FoldProgress
 	step    func(S, EventRecord) (S, error)
 	options FoldOptions[S]
+	losses  *lossCheck // nil unless it saves checkpoints as JSON
 
 	mutex   sync.RWMutex // guards the next two
 	state   S
@@ -95,6 +100,14 @@ func NewFold[S any](ctx context.Context, log *EventLog, step func(S, EventRecord
 	if step == nil || (o.Encode == nil) != (o.Decode == nil) {
 		return nil, localError(ErrInvalidArgument, "a fold needs a function, and either both or none of Encode and Decode")
 	}
+	if err := checkLossyValues(o.LossyValues); err != nil {
+		return nil, err
+	}
+	var losses *lossCheck
+	if o.Encode == nil && o.Checkpoint != "" {
+		check := newLossCheck("checkpoint "+o.Checkpoint+" of log "+log.name, o.LossyValues, log.node.defaults)
+		losses = &check
+	}
 	if o.Encode == nil {
 		o.Encode = func(state S) ([]byte, error) { return json.Marshal(state) }
 		o.Decode = func(data []byte) (state S, err error) {
@@ -102,7 +115,7 @@ func NewFold[S any](ctx context.Context, log *EventLog, step func(S, EventRecord
 			return state, err
 		}
 	}
-	f := &Fold[S]{step: step, options: o}
+	f := &Fold[S]{step: step, options: o, losses: losses}
 	var err error
 	if f.state, err = f.clone(initial); err != nil {
 		return nil, localError(ErrInvalidArgument, "the initial state cannot be encoded and decoded: "+err.Error())
@@ -149,7 +162,9 @@ func (f *Fold[S]) run(batch []apiFoldWork) {
 			case apiFoldStepRestore:
 				state, err = f.options.Decode(work.data)
 			default:
-				answer, err = f.options.Encode(state)
+				if answer, err = f.options.Encode(state); err == nil && f.losses != nil {
+					err = checkFoldState(state, *f.losses)
+				}
 			}
 			if err != nil {
 				return err

@@ -45,6 +45,7 @@ func (n *Node) OpenNamedGroup(ctx context.Context, name string, key []byte, mach
 	text, k := append([]byte(strings.ReplaceAll(name, "\x00", "\x01")), 0), lend(key)
 	cName := (*C.char)(unsafe.Pointer(&text[0]))
 	number := uint64(C.aspen_group_number(cName))
+	n.retain()
 	return n.openGroup(ctx, number, machine, func(c *directCall, jobs *C.aspen_machine_t) C.int32_t {
 		return C.aspen_group_open_named(n.pointer, cName, unsafe.Pointer(&k[0]), C.size_t(len(key)), jobs, flag(found),
 			c.options(ctx), c.queue, c.tag, &c.op)

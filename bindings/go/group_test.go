@@ -230,6 +230,7 @@ func TestASavedSumIsLoaded(t *testing.T) {
 
 func TestGroupsThatDoNotOpen(t *testing.T) {
 	ctx, node := background(t), embedded(t)
+	put(t, node.KV(), "k", "v") // starts the goroutine that an open node keeps
 	goroutines := runtime.NumGoroutine()
 	for _, number := range []uint64{0, 1, 1 << 62} {
 		_, err := node.OpenGroup(ctx, number, &sum{}, true)

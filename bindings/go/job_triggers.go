@@ -15,6 +15,7 @@ type ScheduleOptions struct {
 	Cron     string
 	TimeZone string // of Cron, such as Europe/Berlin: UTC if empty
 	Missed   string // how the ticks of an outage fire: "once" (the default), "skip" or "all"
+	Overlap  string // a tick while the last job is unfinished: "allow" (the default) or "skip"
 }
 
 // HookOptions describe a hook, which watches the members if Members is set, and otherwise the keys with Prefix.

@@ -36,6 +36,10 @@ type JobWorkerOptions struct {
 	LossyValues string
 	// BadSignals says what a wait does with a signal of another type: "raise" or "skip". Empty: as the defaults say.
 	BadSignals string
+	// RetryFor is stored with the kind. A job without AttemptsMax is retried for so long.
+	RetryFor time.Duration
+	// FailedRetention is stored with the kind. A failed job is kept for at least so long.
+	FailedRetention time.Duration
 }
 
 // A JobAttempt is the attempt that a handler is running.

@@ -882,6 +882,7 @@ func apiJobsScheduleSet(ctx context.Context, node *Node, kind string, name strin
 	cron := string(given.Cron)
 	timeZone := string(given.TimeZone)
 	missed := string(given.Missed)
+	overlap := string(given.Overlap)
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -898,6 +899,7 @@ func apiJobsScheduleSet(ctx context.Context, node *Node, kind string, name strin
 	cCron := in.optionalText("cron", cron)
 	cTimeZone := in.optionalText("timeZone", timeZone)
 	cMissed := in.optionalText("missed", missed)
+	cOverlap := in.optionalText("overlap", overlap)
 	options := C.aspen_jobs_schedule_options_t{struct_size: C.sizeof_aspen_jobs_schedule_options_t, timeout_ns: timeout(ctx)}
 	options.priority = cPriority
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
@@ -909,6 +911,7 @@ func apiJobsScheduleSet(ctx context.Context, node *Node, kind string, name strin
 	options.cron = cCron
 	options.time_zone = cTimeZone
 	options.missed = cMissed
+	options.overlap = cOverlap
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_jobs_schedule_set(node.pointer, cKind, cName, unsafe.Pointer(&cPayload[0]), C.size_t(len(payload)), cJson, &options, queue, tag, op)
 	})
@@ -1060,6 +1063,8 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOp
 	lenient := own.lenient
 	replayChecks := own.replayChecks
 	defaults := own.defaults
+	retryFor := time.Duration(given.RetryFor)
+	failedRetention := time.Duration(given.FailedRetention)
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -1073,6 +1078,8 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOp
 	cLenient := apiFlag(lenient)
 	cReplayChecks := in.optionalText("replayChecks", replayChecks)
 	cDefaults := in.optionalText("defaults", defaults)
+	cRetryForNs := C.int64_t(retryFor)
+	cFailedRetentionNs := C.int64_t(failedRetention)
 	options := C.aspen_jobs_work_options_t{struct_size: C.sizeof_aspen_jobs_work_options_t, timeout_ns: timeout(ctx)}
 	options.concurrency = cConcurrency
 	options.lease_ns = cLeaseNs
@@ -1084,6 +1091,8 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOp
 	options.lenient = cLenient
 	options.replay_checks = cReplayChecks
 	options.defaults = cDefaults
+	options.retry_for_ns = cRetryForNs
+	options.failed_retention_ns = cFailedRetentionNs
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_jobs_work(node.pointer, cKind, &options, queue, tag, op)
 	})

@@ -36,6 +36,8 @@ type Quota struct {
 	// CoversAll makes BytesMax also limit the prefix's queues, collections, jobs, daemons, logs and blobs.
 	CoversAll bool
 	Use       map[string]uint64 // Bytes by kind of data ("keys", "queues", ...), with CoversAll
+	// KeysOnly ends CoversAll. With neither, the 0.4 defaults keep what a quota covers, unless it came from Quotas.
+	KeysOnly bool
 }
 
 // SetQuota sets the quota of its prefix; with both limits 0 it has none any more. Writes that would exceed it give
@@ -44,9 +46,11 @@ type Quota struct {
 // (too many), ErrPermissionDenied.
 func (kv *KV) SetQuota(ctx context.Context, quota Quota) error {
 	p := lend(quota.Prefix)
-	var coversAll C.uint8_t
-	if quota.CoversAll {
-		coversAll = 1
+	var coversAll C.uint8_t = C.ASPEN_COVERS_DEFAULT
+	if quota.CoversAll && !quota.KeysOnly {
+		coversAll = C.ASPEN_COVERS_ALL
+	} else if quota.KeysOnly || quota.Use != nil {
+		coversAll = C.ASPEN_COVERS_KEYS
 	}
 	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
 		return C.aspen_quota_set_covering(kv.node.pointer, unsafe.Pointer(&p[0]), C.size_t(len(quota.Prefix)),

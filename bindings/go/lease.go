@@ -5,7 +5,6 @@ import "C"
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 	"unsafe"
@@ -40,14 +39,7 @@ type LeaseInfo struct {
 
 // Grant makes a lease of this time. Errors: ErrInvalidArgument (the time), ErrLimitExceeded (too many leases).
 func (kv *KV) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
-	return kv.grant(ctx, ttl, false)
-}
-
-func (kv *KV) grant(ctx context.Context, ttl time.Duration, forPut bool) (*Lease, error) {
 	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
-		if forPut {
-			return C.aspen_lease_grant_for_put(kv.node.pointer, C.int64_t(ttl), c.options(ctx), c.queue, c.tag, &c.op)
-		}
 		return C.aspen_lease_grant(kv.node.pointer, C.int64_t(ttl), c.options(ctx), c.queue, c.tag, &c.op)
 	}))
 	if err != nil {
@@ -59,16 +51,17 @@ func (kv *KV) grant(ctx context.Context, ttl time.Duration, forPut bool) (*Lease
 
 // PutWithTTL writes a key that is deleted after ttl, and returns the write's revision. Each call uses a new lease.
 func (kv *KV) PutWithTTL(ctx context.Context, key, value []byte, ttl time.Duration) (uint64, error) {
-	lease, err := kv.grant(ctx, ttl, true)
+	k, v := lend(key), lend(value)
+	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
+		return C.aspen_go_put_ttl(kv.node.pointer, (*C.uint8_t)(unsafe.Pointer(&k[0])), C.size_t(len(key)),
+			(*C.uint8_t)(unsafe.Pointer(&v[0])), C.size_t(len(value)), C.int64_t(ttl),
+			kv.fence.name(), kv.fence.token(), timeout(ctx), queue, tag)
+	})
 	if err != nil {
 		return 0, err
 	}
-	revision, err := kv.Put(ctx, key, value, WithLease(lease.ID()))
-	var failed *Error
-	if errors.As(err, &failed) && failed.Applied == AppliedNo {
-		_, _ = lease.Revoke(ctx) // it expires anyway
-	}
-	return revision, err
+	defer op.free()
+	return uint64(op.result.revision), nil
 }
 
 // Lease is the lease with this number, such as that of an entry; nobody is asked.

@@ -29,7 +29,7 @@ type ModuleLimits struct {
 	DaemonMailbox        uint64 // unprocessed events of one daemon
 	DaemonEffects        uint64 // outputs and timer changes of one event
 	DaemonTimers         uint64 // timers of one daemon
-	DaemonQuarantine     uint64 // quarantined events of one daemon
+	DaemonQuarantine     uint64 // quarantined events in one page
 	EventLogRecordBytes  uint64 // size of one record, and of one append
 	EventLogBatchRecords uint64 // records in one append or one read
 	EventLogUnlimited    uint64 // a `records_max` or `bytes_max` of this or more removes the limit

@@ -117,6 +117,7 @@ func (m *Mesh) Explain(ctx context.Context, o FindOptions) ([]PeerVerdict, error
 
 // SetCapabilities merges changes into this node's capabilities. It waits for the rate limit.
 func (m *Mesh) SetCapabilities(ctx context.Context, changes Capabilities) error {
+	m.node.retain()
 	text, err := changes.encode()
 	if err != nil {
 		return err

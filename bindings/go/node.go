@@ -16,8 +16,9 @@ import (
 	"unsafe"
 )
 
-// A Node is an open node: a store, a member of a network, or a client of one. Close it when done with it; a node
-// that is garbage collected is closed then.
+// A Node is an open node: a store, a member of a network, or a client of one. Close it when done with it: Go runs no
+// code at exit, so messages that are still buffered would be lost. A member, and any node that serves something, runs
+// until it is closed. The garbage collector closes other nodes that the program has dropped.
 type Node struct {
 	*nodeState
 	*storeHandle
@@ -247,7 +248,22 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 		return nil, err
 	}
 	defer op.free()
-	return newNode(C.aspen_op_take_node(op.result.op), namesRelease(options.Defaults)), nil
+	node := newNode(C.aspen_op_take_node(op.result.op), namesRelease(options.Defaults))
+	// A finalizer runs outside the bubble, and so cannot close a node of one.
+	if servesPeers(mode, options) || inBubble() {
+		node.retain()
+	}
+	return node, nil
+}
+
+// servesPeers reports whether other nodes may rely on such a node, even if its program never uses it.
+func servesPeers(mode C.int32_t, options MemberOptions) bool {
+	if mode != C.ASPEN_MODE_CLIENT {
+		return mode != C.ASPEN_MODE_EMBEDDED
+	}
+	mesh := options.Mesh
+	announces := len(mesh.Tags) > 0 || len(mesh.Capabilities) > 0
+	return announces || options.Listen != "" || mesh.Network.Relay || mesh.Network.ListenTCP != ""
 }
 
 func newNode(pointer *C.aspen_node_t, statesDefaults bool) *Node {
@@ -262,6 +278,7 @@ func newNode(pointer *C.aspen_node_t, statesDefaults bool) *Node {
 		defaults:       C.GoString(C.aspen_node_defaults(pointer)),
 		statesDefaults: statesDefaults,
 	}}
+	openNodes.Add(1)
 	// The last resort of a program that forgot Close. It must not wait in the collector's goroutine.
 	runtime.SetFinalizer(node, (*Node).beginClose)
 	if simulated != nil {
@@ -336,10 +353,20 @@ func (n *Node) Status(ctx context.Context) (*Status, error) {
 	return status, nil
 }
 
+// lateCloseWait is how long Close waits if its context is done already.
+const lateCloseWait = time.Second
+
 // Close ends all operations of the node with ErrShutdown, hands leadership on and closes the data; the state machines of
 // its groups are not used any more then. It may be called again. When ctx is done before the node is closed, Close
-// returns and the closing goes on.
+// returns and the closing goes on. If ctx is done from the start, as in a deferred Close after a signal, Close still
+// waits up to a second, so that the last messages are sent before the program exits.
 func (n *Node) Close(ctx context.Context) error {
+	patience := ctx
+	if ctx.Err() != nil {
+		var cancel context.CancelFunc
+		patience, cancel = context.WithTimeout(context.Background(), lateCloseWait)
+		defer cancel()
+	}
 	if n.hasServed.Load() {
 		_ = apiRpcDrain(ctx, n) // the node closes even if this fails
 	}
@@ -352,7 +379,7 @@ func (n *Node) Close(ctx context.Context) error {
 	select {
 	case <-n.closed:
 		return n.closeErr
-	case <-ctx.Done():
+	case <-patience.Done():
 		return contextError(ctx, "while the node was closing; it goes on")
 	}
 }
@@ -364,6 +391,8 @@ func (n *Node) beginClose() {
 		return
 	}
 	n.closing = true
+	openNodes.Add(-1)
+	n.releaseAll()
 	runtime.SetFinalizer(n, nil)
 	n.storesMu.Lock()
 	pointer := n.stores[0].pointer // only the default store's handle closes the node

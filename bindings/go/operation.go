@@ -73,7 +73,7 @@ func (n *Node) runRead(ctx context.Context, begin start) (*operation, error) {
 		}
 		if C.aspen_op_wait(started.op, loneReadWaitNs) == C.ASPEN_OK {
 			started.status = finishedUnqueued
-		} else {
+		} else if queue != nil {
 			C.aspen_op_set_queue(started.op, queue, tag)
 		}
 		return started
@@ -114,11 +114,14 @@ func complete(ctx context.Context, begin start) (*operation, error) {
 	if err != nil {
 		return nil, err
 	}
-	op, tag := q.expect()
-	started := beginWithOrigin(ctx, begin, q.cq, tag)
+	op, cq, tag := q.expect()
+	started := beginWithOrigin(ctx, begin, cq, tag)
 	if started.status != C.ASPEN_OK {
 		q.forget(tag)
 		if started.status == finishedUnqueued {
+			if op.done != nil {
+				doneChannels.Put(op.done)
+			}
 			C.aspen_go_read(started.op, &op.result)
 			return op, nil
 		}
@@ -130,6 +133,10 @@ func complete(ctx context.Context, begin start) (*operation, error) {
 }
 
 func (op *operation) wait(ctx context.Context, started *C.aspen_op_t) {
+	if op.done == nil {
+		op.waitOnThread(ctx, started)
+		return
+	}
 	if cancelled := ctx.Done(); cancelled == nil {
 		<-op.done
 	} else {

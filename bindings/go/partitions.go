@@ -97,7 +97,9 @@ func startInAll[T interface{ Close() }](p *Partitions, start func(*Store) (T, er
 // RegisterActors is Actors.Register in every partition: in all, or in none.
 func (p *Partitions) RegisterActors(ctx context.Context, kind string, create func() any,
 	options ...ActorOptions) (Partitioned[*ActorHost], error) {
-	return startInAll(p, func(s *Store) (*ActorHost, error) { return s.Actors().Register(ctx, kind, create, options...) })
+	o := lastOrZero(options)
+	o.partitions = uint32(len(p.stores))
+	return startInAll(p, func(s *Store) (*ActorHost, error) { return s.Actors().Register(ctx, kind, create, o) })
 }
 
 // CallActor is Actors.Call in the partition of id.

@@ -39,6 +39,9 @@ func (n *Node) Plugins() Plugins { return Plugins{node: n} }
 // other options, and those of its start.
 func (p Plugins) Load(ctx context.Context, name string, o PluginOptions) (PluginInfo, error) {
 	info, err := apiPluginLoad(ctx, p.node, name, o.Settings, o.Version, o.Path, o.Alias)
+	if err == nil {
+		p.node.retain()
+	}
 	return PluginInfo{info.name, info.version, info.summary, info.path, info.methods}, err
 }
 

@@ -372,7 +372,7 @@ func apiQueueList(ctx context.Context, node *Node, after string) (result []apiQu
 }
 
 // apiQueueWork starts a worker on a queue.
-func apiQueueWork(ctx context.Context, node *Node, name string, countMax uint32, visibility time.Duration, attemptsMax uint32, itemsMax uint64, backoff time.Duration, dedupWindow time.Duration) (result *apiWorker, err error) {
+func apiQueueWork(ctx context.Context, node *Node, name string, countMax uint32, visibility time.Duration, attemptsMax uint32, itemsMax uint64, backoff time.Duration, dedupWindow time.Duration, attemptTimeout time.Duration, retryFor time.Duration, deadKeys string) (result *apiWorker, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -382,6 +382,9 @@ func apiQueueWork(ctx context.Context, node *Node, name string, countMax uint32,
 	cItemsMax := C.uint64_t(itemsMax)
 	cBackoffNs := C.int64_t(backoff)
 	cDedupWindowNs := C.int64_t(dedupWindow)
+	cAttemptTimeoutNs := C.int64_t(attemptTimeout)
+	cRetryForNs := C.int64_t(retryFor)
+	cDeadKeys := in.optionalText("deadKeys", deadKeys)
 	options := C.aspen_queue_take_options_t{struct_size: C.sizeof_aspen_queue_take_options_t, timeout_ns: timeout(ctx)}
 	options.count_max = cCountMax
 	options.visibility_ns = cVisibilityNs
@@ -389,6 +392,9 @@ func apiQueueWork(ctx context.Context, node *Node, name string, countMax uint32,
 	options.items_max = cItemsMax
 	options.backoff_ns = cBackoffNs
 	options.dedup_window_ns = cDedupWindowNs
+	options.attempt_timeout_ns = cAttemptTimeoutNs
+	options.retry_for_ns = cRetryForNs
+	options.dead_keys = cDeadKeys
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_queue_work(node.pointer, cName, &options, queue, tag, op)
 	})

@@ -35,6 +35,7 @@ type EndpointOptions struct {
 
 // Register adds or replaces an endpoint, until it is deregistered or this node closes.
 func (r *Registry) Register(ctx context.Context, service, address string, options EndpointOptions) error {
+	r.node.retain()
 	return apiRegistryRegister(ctx, r.node, service, address, options.Metadata, options.Unhealthy, options.TTL, "", 0)
 }
 
@@ -46,6 +47,7 @@ type Probe struct {
 
 // RegisterWithProbe is Register for an endpoint whose health this node checks.
 func (r *Registry) RegisterWithProbe(ctx context.Context, service, address string, probe Probe, options EndpointOptions) error {
+	r.node.retain()
 	return apiRegistryRegister(ctx, r.node, service, address, options.Metadata, options.Unhealthy, options.TTL,
 		probe.Target, probe.Interval)
 }

@@ -34,10 +34,19 @@ func toRevocation(r apiRevocation) Revocation {
 // Revoke revokes a ticket, with everything made from it, or one node, for good. The target is a ticket, a ticket id or
 // a node id. It needs the admin permission, and fails with ErrInvalidArgument if it would cut off a quorum or this node.
 func (n *Node) Revoke(ctx context.Context, target string) (Revocation, error) {
+	return n.revoke(ctx, target, false)
+}
+
+// RevokeKeepingWork is Revoke for a replaced ticket. Its schedules, timers and other stored work go on, until a Revoke.
+func (n *Node) RevokeKeepingWork(ctx context.Context, target string) (Revocation, error) {
+	return n.revoke(ctx, target, true)
+}
+
+func (n *Node) revoke(ctx context.Context, target string, keepWork bool) (Revocation, error) {
 	if err := refuseInDaemon(ctx); err != nil {
 		return Revocation{}, err
 	}
-	entry, err := apiRevoke(ctx, n, target)
+	entry, err := apiRevoke(ctx, n, target, keepWork)
 	if err != nil {
 		return Revocation{}, err
 	}

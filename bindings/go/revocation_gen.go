@@ -55,11 +55,13 @@ func apiCopyBelonging(from *C.aspen_belonging_t, texts *apiTexts) apiBelonging {
 // apiRevoke revokes a ticket, with all tickets and nodes made from it, or one node. `target` is a ticket,
 // a ticket id or a node id. It may be repeated. Fails with INVALID_ARGUMENT if it would cut off a quorum
 // or the caller.
-func apiRevoke(ctx context.Context, node *Node, target string) (result apiRevocation, err error) {
+func apiRevoke(ctx context.Context, node *Node, target string, keepWork bool) (result apiRevocation, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
+	cKeepWork := apiFlag(keepWork)
 	options := C.aspen_revocation_options_t{struct_size: C.sizeof_aspen_revocation_options_t, timeout_ns: timeout(ctx)}
+	options.keep_work = cKeepWork
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_revoke(node.pointer, cTarget, &options, queue, tag, op)
 	})

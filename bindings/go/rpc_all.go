@@ -16,6 +16,8 @@ type Reply struct {
 	Node string
 	Body Body
 	Err  error // what Call would have returned
+
+	MaybeIncomplete bool // the members did not answer in time, so the list may lack new providers
 }
 
 // CallAll calls every provider of "service.method" that matches the options' Tags and Where. With NeedAll it returns each
@@ -41,7 +43,7 @@ func (n *Node) callAll(ctx context.Context, target string, request any, need int
 	}
 	replies := make([]Reply, len(answers))
 	for i, answer := range answers {
-		replies[i].Node = answer.node
+		replies[i].Node, replies[i].MaybeIncomplete = answer.node, answer.maybeIncomplete
 		if answer.code == 0 {
 			replies[i].Body = toBody(apiRpcBody{answer.data, answer.encoding})
 			continue

@@ -55,6 +55,7 @@ type apiRpcReply struct {
 	maybeApplied      bool
 	retryable         bool
 	applicationStatus uint32
+	maybeIncomplete   bool
 }
 
 func apiCopyRpcReply(from *C.aspen_rpc_reply_t, texts *apiTexts) apiRpcReply {
@@ -67,6 +68,7 @@ func apiCopyRpcReply(from *C.aspen_rpc_reply_t, texts *apiTexts) apiRpcReply {
 		apiBool(from.maybe_applied),
 		apiBool(from.retryable),
 		uint32(from.application_status),
+		apiBool(from.maybe_incomplete),
 	}
 }
 

@@ -26,6 +26,7 @@ func (n *Node) Scope(ctx context.Context, o ScopeOptions) (*Scope, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.retainHandle(handle)
 	return &Scope{node: n, handle: handle}, nil
 }
 
@@ -76,5 +77,6 @@ func (s *Scope) Close(ctx context.Context) error {
 		return nil
 	}
 	defer s.handle.close()
+	s.node.releaseHandle(s.handle)
 	return apiScopeFinish(ctx, s.handle)
 }

@@ -4,8 +4,6 @@ package aspen
 
 import (
 	"context"
-	"runtime"
-	"sync"
 	"time"
 )
 
@@ -91,16 +89,12 @@ type Wasm struct{ node *Node }
 func (n *Node) Wasm() *Wasm { return &Wasm{node: n} }
 
 // WasmHost runs a pool's guests until it or its node is closed. Its daemons then move to other hosts.
-type WasmHost struct {
-	handle *apiWasmHost
-	closed chan struct{}
-	once   sync.Once
-}
+type WasmHost struct{ handle *apiWasmHost }
 
 // Close does not wait. It can be repeated.
 func (h *WasmHost) Close() {
 	h.handle.close()
-	h.once.Do(func() { close(h.closed) })
+	h.handle.node.releaseHandle(h.handle)
 }
 
 // Host lets this node run a pool's guests.
@@ -111,15 +105,8 @@ func (w *Wasm) Host(ctx context.Context, o WasmHostOptions) (*WasmHost, error) {
 		return nil, err
 	}
 	w.node.hostsDaemons.Store(true)
-	host := &WasmHost{handle: handle, closed: make(chan struct{})}
-	go func() { // or the garbage collector would close it
-		select {
-		case <-host.closed:
-		case <-w.node.closed:
-		}
-		runtime.KeepAlive(handle)
-	}()
-	return host, nil
+	w.node.retainHandle(handle)
+	return &WasmHost{handle}, nil
 }
 
 // Run runs a module once, as a job of the pool. A []byte input is sent raw, nil as no bytes, and any other value as

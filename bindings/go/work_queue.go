@@ -17,6 +17,12 @@ type QueueOptions struct {
 	ItemsMax    uint64        // capacity, including dead letters; initially 10 million
 	Backoff     time.Duration // the delay after the first nack, which doubles with each attempt; initially 100 ms
 	DedupWindow time.Duration // how long a deduplication id is kept; initially 5 minutes
+
+	// The rest applies to Work, which stores the last two with the queue.
+
+	AttemptTimeout time.Duration // after it the handler's context ends, and its item is nacked; 0: none
+	RetryFor       time.Duration // without AttemptsMax, an item is retried for so long
+	DeadKeys       string        // "hold": the later items with a dead letter's key wait for it; initially "pass"
 }
 
 // A Queue is a durable work queue with at-least-once delivery. It holds no resources and needs no closing.

@@ -64,6 +64,15 @@ type Worker struct {
 	done   <-chan struct{}
 }
 
+// A handler that times out is cancelled this much later, so that its return cannot acknowledge the item.
+const overdueCancelDelay = 50 * time.Millisecond
+
+func (q *Queue) startWorker(ctx context.Context, node *Node, name string, count uint32, visibility time.Duration,
+	attemptsMax uint32, itemsMax uint64, backoff, dedupWindow time.Duration) (*apiWorker, error) {
+	return apiQueueWork(ctx, node, name, count, visibility, attemptsMax, itemsMax, backoff, dedupWindow,
+		q.options.AttemptTimeout, q.options.RetryFor, q.options.DeadKeys)
+}
+
 // Work starts calling handler on up to concurrency goroutines. Returning nil acks the item; an error or a panic nacks
 // it. The worker outlives ctx. A handler's context ends when its item is handed back, or the node closes.
 func (q *Queue) Work(ctx context.Context, concurrency int,
@@ -71,7 +80,7 @@ func (q *Queue) Work(ctx context.Context, concurrency int,
 	if handler == nil {
 		return nil, localError(ErrInvalidArgument, "the handler is nil")
 	}
-	handle, err := takeWith(ctx, q, concurrency, apiQueueWork)
+	handle, err := takeWith(ctx, q, concurrency, q.startWorker)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +93,14 @@ func (q *Queue) Work(ctx context.Context, concurrency int,
 			settle, quiet := apiWorkerFail, false
 			go containWithStack(func() error {
 				taken := q.toItem(item)
-				run := func(ctx context.Context) error { return handler(ctx, taken) }
+				run := func(ctx context.Context) error {
+					if q.options.AttemptTimeout > 0 {
+						var cancel context.CancelFunc
+						ctx, cancel = context.WithTimeout(ctx, q.options.AttemptTimeout+overdueCancelDelay)
+						defer cancel()
+					}
+					return handler(ctx, taken)
+				}
 				if err := q.node.Process(inHandler(running, item.handler), taken, run); err != nil {
 					quiet = errors.Is(err, ErrShutdown)
 					if isPermanentPayload(err) {
