@@ -114,6 +114,15 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "Subscribers on {{ $labels.node_id }} keep losing messages. Read faster or publish less."}
+      - alert: AspenMessagesGivenUp
+        expr: increase(aspen_channels_given_up_total[15m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "A queue group on {{ $labels.node_id }} dropped messages after their last attempt. See its log."}
+      - alert: AspenFoldStopped
+        expr: aspen_folds_failed > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A fold on {{ $labels.node_id }} has stopped. Run aspen doctor."}
       - alert: AspenCallsFailing
         expr: rate(aspen_rpc_calls_failed_total[5m]) / rate(aspen_rpc_calls_started_total[5m]) > 0.05
         for: 10m
@@ -129,6 +138,26 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Jobs of kind {{ $labels.kind }} have failed. See aspen job list; retry or purge them."}
+      - alert: AspenJobsRevoked
+        expr: max without (instance, node_id) (aspen_jobs_revoked or aspen_stores_jobs_revoked) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A revocation has cancelled jobs of kind {{ $labels.kind }}. Retry or purge them."}
+      - alert: AspenTriggersStopped
+        expr: max without (instance, node_id) (aspen_triggers_stopped > 0 or aspen_stores_triggers_stopped) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A revocation has stopped schedules or hooks. Run aspen doctor."}
+      - alert: AspenActorDeadLetters
+        expr: max without (instance, node_id) (aspen_actors_dead > 0 or aspen_stores_actors_dead) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Actors have dead letters. Run aspen doctor."}
+      - alert: AspenActorsBlocked
+        expr: max without (instance, node_id) (aspen_actors_blocked > 0 or aspen_stores_actors_blocked) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Timers or told calls of actors fail, or wait for a host. Run aspen doctor."}
       - alert: AspenJobsWithoutWorker
         expr: max without (instance, node_id) (aspen_jobs_without_worker > 0 or aspen_stores_jobs_without_worker) > 0
         for: 5m
@@ -153,6 +182,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.node_id }} keeps restarting daemons. Check their exit reasons."}
+      - alert: AspenDaemonQuarantine
+        expr: max without (instance, node_id) (aspen_daemon_quarantining > 0 or aspen_stores_daemon_quarantining) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "Daemons keep failed events or outputs. Run aspen doctor, then aspen daemon quarantine."}
       - alert: AspenEventQuarantined
         expr: increase(aspen_daemon_quarantined_total[1h]) > 0
         for: 1m

@@ -14,6 +14,7 @@ tests:
       - {series: 'aspen_daemon_unhosted', values: '0x41'}
       - {series: 'aspen_daemon_differed', values: '0x41'}
       - {series: 'aspen_daemon_quarantined_total', values: '0x20 1x20'}
+      - {series: 'aspen_daemon_quarantining', values: '0x20 1x20'}
       - {series: 'aspen_fleet_restarts_total', values: '0x20 0+3x20'}
       - {series: 'aspen_disk_free_bytes', values: '50x20 10x20'}
       - {series: 'aspen_disk_size_bytes', values: '100x41'}
@@ -43,7 +44,17 @@ tests:
       - {series: 'up{job="aspen",instance="a"}', values: '1x20 0x20'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 20m, exp_samples: []}
-      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 29}]}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 30}]}
+  # Work of actors and of revoked tickets is kept.
+  - interval: 1m
+    input_series:
+      - {series: 'aspen_actors_dead', values: '0x20 1x20'}
+      - {series: 'aspen_stores_actors_blocked{store="a"}', values: '_x21 1x20'}
+      - {series: 'aspen_jobs_revoked{kind="mail"}', values: '_x21 1x20'}
+      - {series: 'aspen_triggers_stopped', values: '0x20 1x20'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 4}]}
   # Only named stores go wrong, each in one way.
   - interval: 1m
     input_series:

@@ -49,7 +49,8 @@ add_dependencies(aspen_sim aspen_command)
 if(ASPEN_TESTS)
   target_link_libraries(aspen_sim PRIVATE aspen_mutant_switch)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
-  foreach(cli stored_data admin_cli aspen_cli blob_cli channel_cli collection_cli data_member_cli erasure_cli find_cli
+  foreach(cli stored_data stored_indexes
+      admin_cli aspen_cli blob_cli channel_cli collection_cli data_member_cli erasure_cli find_cli
       forming_cli in_store_cli input_cli job_cli member_cli node_cli placement_cli plugin_cli process_cli sim_cli worker_cli)
     add_test(NAME ${cli}
       COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/${cli}_test.py $<TARGET_FILE:aspen_command>)

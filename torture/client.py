@@ -112,7 +112,7 @@ def call_of(node, op, timeout_ns):
     if op["op"] == "put":
         _, key, value = (part.encode() for part in changes[0])
         return _calls.Call(
-            lambda queue, tag: native.put(key, value, 0, False, None, timeout_ns, queue, tag), write_reply
+            lambda queue, tag: native.put(key, value, 0, None, False, None, timeout_ns, queue, tag), write_reply
         )
     if op["op"] == "delete":
         key = changes[0][1].encode()

@@ -67,7 +67,10 @@ int main(int argc, char** argv) {
   aspen_node_t* node = open_node(argc, argv);
   aspen_op_t* op = NULL;
 
-  aspen_daemon_register(node, "counter", NULL, NULL, 0, &op);
+  aspen_daemon_register_options_t kind;
+  aspen_daemon_register_options_init(&kind, sizeof kind);
+  kind.version = 1;
+  aspen_daemon_register(node, "counter", &kind, NULL, 0, &op);
   aspen_daemon_host_t* host = aspen_op_take_daemon_host(wait_for(op));
   aspen_op_free(op);
   pthread_t thread;

@@ -23,5 +23,5 @@ class WordCounter {
 }
 
 const node = await aspen.connect(undefined, { defaults: '0.4' });
-await node.daemons.register('word-counter', WordCounter);
+await node.daemons.register('word-counter', WordCounter, { version: 1 });
 console.log(node.id);

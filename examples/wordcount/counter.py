@@ -25,6 +25,6 @@ class WordCounter(aspen.Daemon):
 
 
 with aspen.connect(defaults="0.4") as node:
-    node.daemons.register("word-counter", WordCounter)
+    node.daemons.register("word-counter", WordCounter, version=1)
     print(node.id, flush=True)
     signal.pause()

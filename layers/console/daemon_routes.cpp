@@ -55,6 +55,29 @@ Json resume_daemon(const Request& r) {
   return Json::object();
 }
 
+Json quarantine(const Request& r) {
+  auto events = r.wait(r.node.daemon_quarantined(r.text("name"), r.number("after"), {r.timeout}));
+  if (events.size() > r.limit()) events.resize(r.limit());
+  const bool more = !events.empty() &&
+                    !r.wait(r.node.daemon_quarantined(r.text("name"), events.back().id, {r.timeout})).empty();
+  const auto event_json = [](const aspen::QuarantinedEvent& event) {
+    Json made = CONSOLE_FIELDS(event, id, position, source, channel, target, reason);
+    made["data"] = value_json(event.data, false, kPreviewBytes);
+    return made;
+  };
+  return page_json(json_list(events, event_json), more ? Json(events.back().id) : Json());
+}
+
+Json retry_quarantined(const Request& r) {
+  r.wait(r.node.daemon_retry(r.text("name"), r.number("id"), {r.timeout}));
+  return Json::object();
+}
+
+Json discard_quarantined(const Request& r) {
+  r.wait(r.node.daemon_discard(r.text("name"), r.number("id"), {r.timeout}));
+  return Json::object();
+}
+
 Json actors(const Request& r) {
   const auto fetch = [&r](const std::string& after) {
     return json_list(r.wait(r.node.actor_list(after, {.timeout = r.timeout})), actor_json);
@@ -124,24 +147,28 @@ Json uncordon(const Request& r) {
 }  // namespace
 
 void add_daemon_routes(Routes& routes) {
-  routes.insert(routes.end(), {
-                                  {"daemons/list", kReads, "host? prefix? after? limit:number?", daemons},
-                                  {"daemons/get", kReads, "name", daemon_info},
-                                  {"daemons/statistics", kReads, "name", daemon_statistics},
-                                  {"daemons/migrate", kWrites, "name to?", migrate},
-                                  {"daemons/resume", kWrites, "name", resume_daemon},
-                                  {"actors/list", kReads, "host? prefix? after? limit:number?", actors},
-                                  {"actors/get", kReads, "kind id", actor},
-                                  {"actors/dead", kReads, "kind? after? limit:number?", actor_dead_letters},
-                                  {"actors/retry", kWrites, "name", retry_dead_letter},
-                                  {"actors/discard", kWrites, "name", discard_dead_letter},
-                                  {"groups/list", kReads, "prefix? after? limit:number?", groups},
-                                  {"groups/members", kReads, "name", group_members},
-                                  {"groups/resume", kWrites, "name", resume_group},
-                                  {"hosts/list", kReads, "", hosts},
-                                  {"hosts/drain", kWrites, "id", drain},
-                                  {"hosts/uncordon", kWrites, "id", uncordon},
-                              });
+  routes.insert(routes.end(),
+                {
+                    {"daemons/list", kReads, "host? prefix? after? limit:number?", daemons},
+                    {"daemons/get", kReads, "name", daemon_info},
+                    {"daemons/statistics", kReads, "name", daemon_statistics},
+                    {"daemons/migrate", kWrites, "name to?", migrate},
+                    {"daemons/resume", kWrites, "name", resume_daemon},
+                    {"daemons/quarantine", kReads, "name after:number? limit:number?", quarantine},
+                    {"daemons/retry", kWrites, "name id:number", retry_quarantined},
+                    {"daemons/discard", kWrites, "name id:number", discard_quarantined},
+                    {"actors/list", kReads, "host? prefix? after? limit:number?", actors},
+                    {"actors/get", kReads, "kind id", actor},
+                    {"actors/dead", kReads, "kind? after? limit:number?", actor_dead_letters},
+                    {"actors/retry", kWrites, "name", retry_dead_letter},
+                    {"actors/discard", kWrites, "name", discard_dead_letter},
+                    {"groups/list", kReads, "prefix? after? limit:number?", groups},
+                    {"groups/members", kReads, "name", group_members},
+                    {"groups/resume", kWrites, "name", resume_group},
+                    {"hosts/list", kReads, "", hosts},
+                    {"hosts/drain", kWrites, "id", drain},
+                    {"hosts/uncordon", kWrites, "id", uncordon},
+                });
 }
 
 }  // namespace console

@@ -9,6 +9,7 @@ namespace {
 struct Request {
   Forge forge;
   Json fields;
+  const aspen::PluginCall& call;
 
   string text(const char* name) const { return field<string>(fields, name); }
   string optional(const char* name, const char* by_default = "") const {
@@ -21,14 +22,14 @@ struct Request {
 struct State {
   explicit State(aspen::PluginCall& start)
       : forge{start.node, start.claim_prefix(start.setting("prefix")),
-              cache_directory(start.setting("cache"))} {}
+              cache_directory(start.path(start.setting("cache")))} {}
   Forge forge;
 };
 
 auto answering(Json (*function)(const Request&)) {
   return [function](State& state, aspen::PluginCall& call) {
     const Json fields = call.data == "null" ? Json::object() : layers::request_of(call);
-    Request request{state.forge, fields};
+    Request request{state.forge, fields, call};
     request.forge.stop = call.stop_token();
     return layers::json_reply(function(request));
   };
@@ -152,7 +153,7 @@ Json reviewed_method(const Request& r) {
 Json append_signed(const Request& r, const string& under, const Json& fields) {
   if (r.text("key").empty()) throw Error(Code::kInvalidArgument, "`key` must be the path of an SSH key");
   const string author = r.optional("author");
-  const Signer signer{fs::absolute(r.text("key")), author.empty() ? "unnamed" : author};
+  const Signer signer{r.call.path(r.text("key")), author.empty() ? "unnamed" : author};
   const Update done = change_cluster(r.repository(), [&](Threads& threads) {
     return std::vector{
         extend_thread(threads, signer, threads.load(threads.find(under, r.text("id"))), fields)};

@@ -120,7 +120,9 @@ string error_line(Code code, string message) {
 
 void serve_source(const std::function<Access()>& find) {
   std::optional<Source> source;
-  for (string request; std::getline(std::cin, request);) {
+  constexpr std::streamsize kRequestBytesMax = 65'536;
+  for (string buffer(kRequestBytesMax, '\0'); std::cin.getline(buffer.data(), kRequestBytesMax);) {
+    const string request = buffer.substr(0, buffer.find('\0'));
     string line, body;
     try {
       if (request != "list" && !request.starts_with("get "))
@@ -135,6 +137,7 @@ void serve_source(const std::function<Access()>& find) {
     }
     if (!layers::write_all(STDOUT_FILENO, line + '\n') || !layers::write_all(STDOUT_FILENO, body)) return;
   }
+  if (!std::cin.eof()) fail(Code::kLimitExceeded, "a request is over 64 KiB; it is `list` or `get NAME`");
 }
 
 }  // namespace offsite

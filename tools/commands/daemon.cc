@@ -1,4 +1,4 @@
-// aspen daemon: list, spawn, call, send, subscribe, migrate, stop, info, stats, snapshot, quarantine.
+// aspen daemon: list, spawn, call, send, subscribe, follow, migrate, stop, info, stats, snapshot, quarantine.
 #include "tools/support/mesh_client.h"
 #include "tools/support/node_ids.h"
 
@@ -11,7 +11,7 @@ restarts in another one when that program dies (docs/guides/daemons.md).)";
 
 struct DaemonArguments {
   std::string name;
-  std::string text;  // the command's other argument: a kind, an event or a pattern
+  std::string text;  // the command's other argument: a kind, an event, a pattern or a log
   std::string host;
   bool is_volatile = false;
   bool reject_when_full = false;
@@ -29,6 +29,9 @@ struct DaemonArguments {
   std::string spread;
   std::optional<uint64_t> retry;
   std::optional<uint64_t> discard;
+  bool retry_all = false;
+  bool discard_all = false;
+  uint64_t start = 0;
 };
 
 Json daemon_text(const char* text) {
@@ -139,6 +142,16 @@ Result<int> subscribe_daemon(const Common& common, const DaemonArguments& argume
                        arguments.name + " is subscribed to " + arguments.text);
 }
 
+Result<int> follow_with_daemon(const Common& common, const DaemonArguments& arguments) {
+  MeshClient client(common);
+  auto options = client.options(aspen_daemon_follow_options_init);
+  options.start = arguments.start;
+  TOOLS_CHECK(
+      client.run(Kind::WRITE, aspen_daemon_follow, options, arguments.name.c_str(), arguments.text.c_str()));
+  return daemon_answer(common, {{"name", arguments.name}, {"log", arguments.text}},
+                       arguments.name + " follows " + arguments.text);
+}
+
 Result<int> migrate_daemon(const Common& common, const DaemonArguments& arguments) {
   MeshClient client(common);
   aspen_migrate_options_t options = client.options(aspen_migrate_options_init);
@@ -243,27 +256,48 @@ Result<int> export_daemon(const Common& common, const DaemonArguments& arguments
 
 Result<int> leave_quarantine(const Common& common, const DaemonArguments& arguments, uint64_t id) {
   MeshClient client(common);
-  aspen_daemon_options_t options = client.options(aspen_daemon_options_init);
   const char* name = arguments.name.c_str();
-  if (arguments.retry) {
-    // The event must not reach a later daemon of that name.
-    TOOLS_TRY(const Op found, client.run(Kind::READ, aspen_daemon_get, options, name));
-    aspen_daemon_event_options_t sending = client.options(aspen_daemon_event_options_init);
-    sending.life = options.life = aspen_op_daemon_info(found.get())->life;
-    TOOLS_TRY(const Op op, client.run(Kind::READ, aspen_daemon_quarantined, options, name, id - 1));
-    const auto page = records(aspen_op_quarantined_event_list, op);
-    if (!page.empty() && page[0]->id == id) {
-      TOOLS_CHECK(
-          client.run(Kind::WRITE, aspen_daemon_send, sending, name, page[0]->data, page[0]->data_size));
-    }
-  }
-  TOOLS_CHECK(client.run(Kind::WRITE, aspen_daemon_discard, options, name, id));
+  TOOLS_CHECK(client.run(Kind::WRITE, arguments.retry ? aspen_daemon_retry : aspen_daemon_discard,
+                         client.options(aspen_daemon_options_init), name, id));
   return daemon_answer(
       common, {{"name", name}, {"id", id}},
       fmt::format("quarantined event {} is {}", id, arguments.retry ? "sent again" : "discarded"));
 }
 
+// The ids are listed first, because an event that fails again returns with a new one.
+Result<int> empty_quarantine(const Common& common, const DaemonArguments& arguments) {
+  MeshClient client(common);
+  const aspen_daemon_options_t options = client.options(aspen_daemon_options_init);
+  const char* name = arguments.name.c_str();
+  std::vector<uint64_t> ids;
+  for (uint64_t after = 0;; after = ids.back()) {
+    TOOLS_TRY(const Op op, client.run(Kind::READ, aspen_daemon_quarantined, options, name, after));
+    client.restart_deadline();
+    const auto page = records(aspen_op_quarantined_event_list, op);
+    if (page.empty()) break;
+    for (const aspen_quarantined_event_t* event : page) ids.push_back(event->id);
+  }
+  const char* done = arguments.retry_all ? "sent again" : "discarded";
+  std::optional<Failure> failure;
+  size_t count = 0;
+  for (const uint64_t id : ids) {
+    const Result<Op> left = client.run(
+        Kind::WRITE, arguments.retry_all ? aspen_daemon_retry : aspen_daemon_discard, options, name, id);
+    client.restart_deadline();
+    count += left ? 1 : 0;
+    if (left) continue;
+    failure = left.error();
+    // A refused output must not hold back the others.
+    if (failure->code != ASPEN_NOT_FOUND && failure->code != ASPEN_PERMISSION_DENIED) break;
+  }
+  const std::string text = fmt::format("{} of {} quarantined events are {}", count, ids.size(), done);
+  if (!failure) return daemon_answer(common, {{"name", name}, {"count", count}}, text);
+  failure->message = text + ": " + failure->message;
+  return std::unexpected(*failure);
+}
+
 Result<int> daemon_quarantine(const Common& common, const DaemonArguments& arguments) {
+  if (arguments.retry_all || arguments.discard_all) return empty_quarantine(common, arguments);
   if (const auto id = arguments.retry ? arguments.retry : arguments.discard)
     return leave_quarantine(common, arguments, *id);
   constexpr std::array kKinds{"message", "timer", "exit", "down"};
@@ -283,7 +317,8 @@ Result<int> daemon_quarantine(const Common& common, const DaemonArguments& argum
                       {"channel", daemon_text(event->channel)},
                       {"time_ns", event->time_ns},
                       {"attempts", event->attempts},
-                      {"reason", event->reason}});
+                      {"reason", event->reason},
+                      {"target", daemon_text(event->target)}});
       add_bytes(rows.back(), "data",
                 common.format == Format::JSON ? std::string(data_of(*event)) : display(data_of(*event), 40));
     }
@@ -291,6 +326,22 @@ Result<int> daemon_quarantine(const Common& common, const DaemonArguments& argum
   }
   print_rows(common.format, "events", rows, {"id", "position", "kind", "attempts", "data", "reason"});
   return kExitOk;
+}
+
+void add_quarantine_options(CLI::App* quarantine, DaemonArguments& arguments) {
+  quarantine->add_option("--retry", arguments.retry, "deliver this event or output again")
+      ->transform(Program::whole_number())
+      ->option_text("ID");
+  quarantine->add_option("--discard", arguments.discard, "delete this event")
+      ->transform(Program::whole_number())
+      ->excludes("--retry")
+      ->option_text("ID");
+  quarantine->add_flag("--retry-all", arguments.retry_all, "deliver all again, oldest first")
+      ->excludes("--retry", "--discard")
+      ->option_text(" ");
+  quarantine->add_flag("--discard-all", arguments.discard_all, "delete all")
+      ->excludes("--retry", "--discard", "--retry-all")
+      ->option_text(" ");
 }
 
 void add_snapshot_options(CLI::App* snapshot, DaemonArguments& arguments) {
@@ -367,6 +418,12 @@ void add_daemon(Program& program) {
       ->add_option("PATTERN", arguments->text, "as for `aspen sub`")
       ->option_text(" ")
       ->required();
+  CLI::App* follow = named(add("follow", "deliver each record of an event log to a daemon once",
+                               "index orders", follow_with_daemon));
+  follow->add_option("LOG", arguments->text, "the log's name")->option_text(" ")->required();
+  follow->add_option("--start", arguments->start, "the first offset; default: the oldest record")
+      ->transform(Program::whole_number())
+      ->option_text("OFFSET");
   named(add("migrate", "move a running daemon to another host", "visits", migrate_daemon))
       ->add_option("NODE_ID,--to", arguments->host,
                    "the new host's id or a unique prefix; default: any other host")
@@ -376,15 +433,10 @@ void add_daemon(Program& program) {
   add_snapshot_options(
       named(add("snapshot", "take a checkpoint and print the state", "visits > visits.state", export_daemon)),
       *arguments);
-  CLI::App* quarantine = named(
-      add("quarantine", "list the events that crashed a daemon or timed out", "visits", daemon_quarantine));
-  quarantine->add_option("--retry", arguments->retry, "send this event's data again, and delete it here")
-      ->transform(Program::whole_number())
-      ->option_text("ID");
-  quarantine->add_option("--discard", arguments->discard, "delete this event")
-      ->transform(Program::whole_number())
-      ->excludes("--retry")
-      ->option_text("ID");
+  add_quarantine_options(
+      named(add("quarantine", "list, retry or discard a daemon's failed events and outputs", "visits",
+                daemon_quarantine)),
+      *arguments);
   add_daemon_history(program, group);
   named(add("stop", "stop a daemon and delete its state", "visits", stop_daemon));
 }

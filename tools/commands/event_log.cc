@@ -54,6 +54,7 @@ struct EventLogArguments {
   std::optional<uint64_t> offset;
   uint64_t log_id = 0;
   std::string producer;
+  std::string changed_resend;
   uint64_t sequence = 0;
   std::optional<std::string> from, since, cursor;
   std::optional<uint64_t> count;
@@ -118,6 +119,7 @@ Result<int> event_log_append(const Common& common, const EventLogArguments& argu
   options.conditional = arguments.offset ? 1 : 0;
   options.expected_offset = arguments.offset.value_or(0);
   options.producer = arguments.producer.c_str();
+  options.changed_resend = arguments.changed_resend.c_str();
   options.sequence = arguments.sequence;
   options.log_id = arguments.log_id;
   const auto append = [&](const std::vector<aspen_bytes_t>& records) -> Result<> {
@@ -384,6 +386,11 @@ void add_event_log(Program& program) {
   producer->option_text("NAME")->needs(
       number(append, "--sequence", arguments->sequence, "its number for the first record, from 1")
           ->needs(producer));
+  append
+      ->add_option("--changed-resend", arguments->changed_resend,
+                   "for new data under old numbers: skip or refuse")
+      ->option_text("RULE")
+      ->needs(producer);
 
   CLI::App* read = add("read", "print records", event_log_read, kLogReadHelp);
   CLI::Option* from =

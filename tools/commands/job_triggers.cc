@@ -26,6 +26,7 @@ struct TriggerArguments {
   std::string cron;
   std::string time_zone;
   std::string missed;
+  std::string overlap;
   uint32_t count = 5;
   std::optional<std::string> prefix;
   bool members = false;
@@ -48,6 +49,7 @@ Result<int> schedule_set(const Common& common, TriggerArguments& arguments) {
   options.cron = arguments.cron.c_str();
   options.time_zone = arguments.time_zone.c_str();
   options.missed = arguments.missed.c_str();
+  options.overlap = arguments.overlap.c_str();
   TOOLS_CHECK(client.run(Kind::WRITE, aspen_jobs_schedule_set, options, arguments.kind.c_str(),
                          arguments.name.c_str(), payload.data(), payload.size(), !arguments.payload.raw));
   return print_trigger_change(common, arguments, "set");
@@ -154,6 +156,9 @@ void add_job_triggers(Program& program) {
   set->add_option("--cron", arguments->cron, "five fields, or a name such as @daily")
       ->option_text("EXPRESSION");
   add_zone(set);
+  set->add_option("--overlap", arguments->overlap,
+                  "a tick while the last job is unfinished: allow (default) or skip")
+      ->option_text("RULE");
   set->add_option("--missed", arguments->missed,
                   "how the ticks of an outage fire: once (default), skip or all")
       ->option_text("RULE");

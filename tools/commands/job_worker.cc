@@ -53,6 +53,8 @@ struct WorkerArguments {
   bool shell = false;
   uint32_t concurrency = 1;
   int64_t lease_ns = 0;
+  int64_t retry_for_ns = 0;
+  int64_t failed_retention_ns = 0;
   int64_t grace_ns = INT64_MAX;
   std::vector<std::string> tags;
   std::vector<std::string> environment;
@@ -169,6 +171,8 @@ Result<int> run_shell_worker(const Common& common, WorkerArguments& arguments) {
   aspen_jobs_work_options_t options = client.options(aspen_jobs_work_options_init);
   options.concurrency = arguments.concurrency;
   options.lease_ns = arguments.lease_ns;
+  options.retry_for_ns = arguments.retry_for_ns;
+  options.failed_retention_ns = arguments.failed_retention_ns;
   options.tags = tags.data();
   options.tags_count = tags.size();
   TOOLS_TRY(const Op opened, client.run(Kind::READ, aspen_jobs_work, options, arguments.kind.c_str()));
@@ -222,6 +226,10 @@ void add_job_worker(Program& program) {
       ->transform(Program::whole_number());
   Program::add_time(command, "--lease", arguments->lease_ns,
                     "until its jobs are retried if it dies; default: 10s");
+  Program::add_time(command, "--retry-for", arguments->retry_for_ns,
+                    "set how long the kind retries jobs without --attempts-max");
+  Program::add_time(command, "--failed-retention", arguments->failed_retention_ns,
+                    "set how long the kind keeps failed jobs; initially 14d");
   Program::add_time(command, "--grace", arguments->grace_ns,
                     "how long running jobs may go on after a signal; default: no limit");
   repeated("--tag", arguments->tags, "TAG", "a tag that jobs may require");

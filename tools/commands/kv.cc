@@ -122,39 +122,25 @@ Json change_json(std::string_view key, const Op& op) {
   return document;
 }
 
-Result<uint64_t> lease_for_put(const Node& node, const KeyArguments& arguments, const Deadline& deadline) {
-  if (arguments.ttl_ns == 0) return arguments.lease;
-  const aspen_call_options_t options = call_options(deadline);
-  Result<Op> granted = call(Kind::WRITE, [&](aspen_op_t** out) {
-    return aspen_lease_grant_for_put(node.get(), arguments.ttl_ns, &options, nullptr, 0, out);
-  });
-  if (granted) return aspen_op_lease(granted->get());
-  granted.error().maybe_applied = false;  // the key was not written
-  return std::unexpected(granted.error());
-}
-
 Result<int> put(const Common& common, const KeyArguments& arguments) {
   TOOLS_TRY(const std::string key, decode(arguments.key, arguments.encoding));
   TOOLS_TRY(const std::string value, value_argument(arguments, arguments.value));
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
-  TOOLS_TRY(const uint64_t lease, lease_for_put(node, arguments, deadline));
   aspen_call_options_t options = write_options(common, deadline);
-  options.lease = lease;
+  options.lease = arguments.lease;
   Result<Op> written = with_lease(call(Kind::WRITE, [&](aspen_op_t** out) {
+    if (arguments.ttl_ns > 0) {
+      return aspen_kv_put_ttl(node.get(), key.data(), key.size(), value.data(), value.size(),
+                              arguments.ttl_ns, &options, nullptr, 0, out);
+    }
     return aspen_kv_put(node.get(), key.data(), key.size(), value.data(), value.size(), &options, nullptr, 0,
                         out);
   }));
-  if (!written && arguments.ttl_ns > 0 && written.error().maybe_applied != true) {
-    options = call_options(deadline);
-    (void)call(Kind::WRITE, [&](aspen_op_t** out) {
-      return aspen_lease_revoke(node.get(), lease, &options, nullptr, 0, out);
-    });
-  }
   TOOLS_TRY(const Op op, std::move(written));
   if (common.format == Format::JSON) {
     Json document = change_json(key, op);
-    if (arguments.ttl_ns > 0) document["lease"] = lease;
+    if (arguments.ttl_ns > 0) document["lease"] = aspen_op_lease(op.get());
     print_json(document);
   } else {
     fmt::print("{} at revision {}\n", change_of(op).existed ? "replaced" : "created",

@@ -381,6 +381,8 @@ int Program::run(int argc, char** argv) {
     std::fputs(text.str().c_str(), stdout);
   } catch (const CLI::ParseError& error) {
     result = usage_failure(error);
+  } catch (const std::bad_alloc&) {
+    result = fail(ASPEN_LIMIT_EXCEEDED, "the command ran out of memory; give it less input, or more memory");
   } catch (const std::system_error& error) {  // a failure of stdout is reported below
     if (std::ferror(stdout) == 0) result = fail(ASPEN_IO, "{}", error.what());
   }

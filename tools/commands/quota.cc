@@ -43,7 +43,7 @@ struct QuotaArguments {
   Encoding encoding = Encoding::TEXT;
   uint64_t bytes_max = 0;
   uint64_t keys_max = 0;
-  std::string covers = "keys";
+  std::string covers;
 };
 
 // A bound of 0 would be no bound.
@@ -60,10 +60,11 @@ Result<int> set(const Common& common, const QuotaArguments& arguments) {
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
   const aspen_call_options_t options = call_options(deadline);
+  uint8_t covers = arguments.covers == "all" ? ASPEN_COVERS_ALL : ASPEN_COVERS_KEYS;
+  if (arguments.covers.empty()) covers = ASPEN_COVERS_DEFAULT;
   TOOLS_TRY(Op op, call(Kind::WRITE, [&](aspen_op_t** out) {
               return aspen_quota_set_covering(node.get(), prefix.data(), prefix.size(), arguments.bytes_max,
-                                              arguments.keys_max, arguments.covers == "all" ? 1 : 0, &options,
-                                              nullptr, 0, out);
+                                              arguments.keys_max, covers, &options, nullptr, 0, out);
             }));
   const bool bounded = arguments.bytes_max != 0 || arguments.keys_max != 0;
   if (common.format == Format::JSON) {
@@ -205,7 +206,9 @@ void add_quota(Program& program) {
       ->option_text("N")
       ->transform(Program::whole_number())
       ->check(not_none());
-  set_command->add_option("--covers", arguments->covers, "keys (default), or all kinds of data")
+  set_command
+      ->add_option("--covers", arguments->covers,
+                   "keys (default; as before with ASPEN_DEFAULTS=0.4), or all kinds of data")
       ->option_text("WHAT")
       ->check(CLI::IsMember({"keys", "all"}));
   add_key_encoding(set_command, arguments->encoding);

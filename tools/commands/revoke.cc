@@ -13,10 +13,12 @@ members or the ticket that the command itself uses.
 
 A revoked node's ticket still admits new nodes: to keep a machine out, revoke its ticket.
 
-It lists what the ticket leaves behind, as `aspen ticket belongings` does beforehand.
+It lists what the ticket leaves behind, as `aspen ticket belongings` does beforehand. When you
+replace a ticket, pass --keep-work, so that this work goes on. Revoking it again without that stops the work.
 
 Examples:
   aspen ticket revoke @contractor.ticket
+  aspen ticket revoke --keep-work @last-year.ticket
   aspen ticket revoke ticket-mfrggzdf...     the id from `aspen ticket inspect`
   aspen ticket revoke wv5jlkpq               a node id from `aspen peers`, or a unique prefix)";
 
@@ -66,13 +68,17 @@ Json revocation_row(const aspen_revocation_t& entry) {
   return {{"id", entry.id}, {"time", utc_time(entry.time_unix_ms)}, {"by", entry.by}};
 }
 
-Result<int> revoke_target(const Common& common, const std::string& given) {
+Result<int> revoke_target(const Common& common, const std::string& given, bool keep_work) {
   MeshClient client(common);
   TOOLS_TRY(const std::string target, target_of(client, given));
-  TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_revoke, client.options(aspen_revocation_options_init),
-                                    target.c_str()));
+  auto options = client.options(aspen_revocation_options_init);
+  options.keep_work = keep_work;
+  TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_revoke, options, target.c_str()));
   const aspen_revocation_t& entry = *aspen_op_revocation(op.get());
-  const Result<Json> left = belongings_of(client, entry.id);
+  Result<Json> left = belongings_of(client, entry.id);
+  if (left && keep_work) {
+    for (Json& row : *left) row["fate"] = "goes on";
+  }
   if (common.format == Format::JSON) {
     Json document = revocation_row(entry);
     document["belongings"] = left.value_or(nullptr);
@@ -134,9 +140,11 @@ Result<int> revoke_removed(const Common& common, const Node& node, const Deadlin
 
 void add_revoke(Program& program, CLI::App* ticket_group) {
   auto target = std::make_shared<std::string>();
-  CLI::App* command =
-      program.command(ticket_group, "revoke", "revoke a ticket or a node", kRevokeHelp,
-                      [&program, target] { return revoke_target(program.common(), *target); });
+  auto keep_work = std::make_shared<bool>(false);
+  CLI::App* command = program.command(
+      ticket_group, "revoke", "revoke a ticket or a node", kRevokeHelp,
+      [&program, target, keep_work] { return revoke_target(program.common(), *target, *keep_work); });
+  command->add_flag("--keep-work", *keep_work, "let its schedules, timers and other stored work go on");
   command->add_option("TICKET_OR_ID", *target, "a ticket, @FILE, a ticket id or a node id")
       ->option_text(" ")
       ->required();

@@ -112,7 +112,10 @@ std::string provider_reply_line(const aspen_rpc_reply_t& reply, Format format) {
 
 int print_provider_replies(const Op& op, Format format) {
   int exit_code = kExitOk;
-  for (const aspen_rpc_reply_t* reply : records(aspen_op_rpc_reply_list, op)) {
+  const auto replies = records(aspen_op_rpc_reply_list, op);
+  if (!replies.empty() && replies.front()->maybe_incomplete != 0)
+    fmt::print(stderr, "warning: the members did not answer in time, so new providers may be missing\n");
+  for (const aspen_rpc_reply_t* reply : replies) {
     std::puts(provider_reply_line(*reply, format).c_str());
     if (reply->code != 0) exit_code = kExitFailed;
   }

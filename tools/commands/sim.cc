@@ -12,6 +12,7 @@
 #include "core/lab/exploration/explorations.h"
 #include "core/lab/runner.h"
 #include "core/lab/world/trace.h"
+#include "tools/support/bytes_text.h"
 #include "tools/support/output.h"
 #include "tools/support/program.h"
 
@@ -211,9 +212,9 @@ Result<std::vector<std::string>> chosen_scenarios(const std::string& name) {
 }
 
 Result<std::vector<std::string>> read_trace(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  if (!file) return fail(ASPEN_IO, "cannot open {}: {}", path, std::strerror(errno));
-  auto lines = lab::parse_trace(std::string(std::istreambuf_iterator(file), {}));
+  constexpr size_t kTraceBytesMax = size_t{4} << 30U;
+  TOOLS_TRY(const std::string text, read_file(path, kTraceBytesMax));
+  auto lines = lab::parse_trace(text);
   if (!lines) return fail(ASPEN_INVALID_ARGUMENT, "{}: {}", path, lines.error().message);
   return *std::move(lines);
 }

@@ -1,4 +1,6 @@
 // aspen ticket create and inspect: inviting others, and what a ticket says, without using it.
+#include <unistd.h>
+
 #include <ctime>
 
 #include "tools/commands/revoke.h"
@@ -80,6 +82,12 @@ Result<int> create(const Common& common, const CreateArguments& arguments) {
   TOOLS_TRY(Op op, call(Kind::READ, [&](aspen_op_t** out) {
               return aspen_ticket_new(node.get(), &options, nullptr, 0, out);
             }));
+  // Only for a person: a script may capture both outputs as the ticket.
+  if (client && prefix.empty() && allow.empty() && isatty(STDERR_FILENO) != 0) {
+    fmt::print(stderr,
+               "warning: this ticket has your permissions; with admin it can delete stores. For a program, "
+               "use --prefix or --allow\n");
+  }
   if (common.format == Format::JSON) {
     print_json({{"ticket", aspen_op_text(op.get())}});
   } else {

@@ -97,10 +97,15 @@ Result<std::string> read_all(std::FILE* file, const std::string& name, size_t by
   std::string bytes;
   char buffer[65536];
   while (const size_t n = std::fread(buffer, 1, sizeof buffer, file)) {
-    bytes.append(buffer, n);
-    if (bytes.size() > bytes_max) {
+    if (bytes.size() + n > bytes_max) {
       return fail(ASPEN_LIMIT_EXCEEDED, "{} has more than {} bytes, the most that can be given here", name,
                   bytes_max);
+    }
+    try {
+      bytes.append(buffer, n);
+    } catch (const std::bad_alloc&) {
+      return fail(ASPEN_LIMIT_EXCEEDED, "{} has more than {} bytes, and does not fit into memory", name,
+                  bytes.size());
     }
   }
   if (std::ferror(file)) return fail(ASPEN_IO, "cannot read {}: {}", name, std::strerror(errno));

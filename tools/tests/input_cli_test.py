@@ -21,6 +21,16 @@ class CommandLine(Case):
             self.assertIn(b"Usage", shown)
             self.assertEqual(shown, aspen(*words, "--help").stdout)
 
+    def test_an_endless_file_is_refused_under_a_memory_cap(self) -> None:
+        capped = ["prlimit", "--as=800000000", ASPEN]
+        if subprocess.run([*capped, "version"], capture_output=True, check=False).returncode != 0:
+            self.skipTest("a sanitizer needs more address space")
+        for line in "daemon verify --network 00", "daemon spawn kind name --snapshot":
+            command = [*capped, *line.split(), "/dev/zero"]
+            done = subprocess.run(command, capture_output=True, timeout=SECONDS_MAX, check=False)
+            self.assertGreater(done.returncode, 0)
+            self.assertIn(b"/dev/zero has more than", done.stderr)
+
     def test_suggestions(self):
         for line, meant in [
             ("stauts", "status"),

@@ -8,7 +8,8 @@ import { Store } from './store';
 export const HISTORY_SECONDS = 600;
 const NAMES = `node_uptime_ns store_requests_total disk_sync_ns_sum disk_sync_ns_count disk_free_bytes
   rpc_served_total rpc_failed_total channels_sent_total channels_received_total daemon_running daemon_events_total
-  daemon_migrating jobs_ready jobs_failed_retained jobs_succeeded_total jobs_failed_total queues_dead`.split(/\s+/);
+  daemon_migrating jobs_ready jobs_failed_retained jobs_succeeded_total jobs_failed_total queues_dead
+  actors_dead`.split(/\s+/);
 
 type ByLabel = Map<string, number>;
 export const sum = (values: ByLabel): number => [...values.values()].reduce((all, one) => all + one, 0);
@@ -41,7 +42,7 @@ export class Reading {
     for (const [node, metrics] of Object.entries(this.nodes)) {
       for (const [label, value] of Object.entries(metrics[name] ?? {})) {
         const [old, one] = [all.get(label) ?? 0, measure(node, label, value)];
-        all.set(label, /^(jobs|queues)_/.test(name) ? Math.max(old, one) : old + one);
+        all.set(label, /^(actors|jobs|queues)_/.test(name) ? Math.max(old, one) : old + one);
       }
     }
     return all;

@@ -106,6 +106,7 @@ export interface Replies {
   'jobs/schedules': Page<Schedule>;
   'daemons/list': Page<Daemon>;
   'daemons/get': Daemon;
+  'daemons/quarantine': Page<{ id: number; reason: string; data: Value }>;
   'daemons/statistics': Numbers<'processed' | 'failed' | 'mailbox' | 'state_bytes' | 'timers' | 'quarantined'>;
   'actors/list': Page<Actor>;
   'actors/get': Actor & { state: Value };

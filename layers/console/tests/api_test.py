@@ -255,6 +255,19 @@ class Api(unittest.TestCase):
             self.assertEqual(console.refusal("session", token=last), "429 OVERLOADED")
         until(lambda: console.ask("GET", "session", token=last)[0] == 200)
 
+    def test_a_daemons_quarantine(self) -> None:
+        def ids() -> list[int]:
+            return [event["id"] for event in self.console.all("daemons/quarantine", name="visits", limit=1)]
+
+        for _ in range(2):
+            self.cluster.ok("daemon", "send", "visits", "bad")
+        until(lambda: ids() == [1, 2])
+        self.console.post("daemons/retry", name="visits", id=1)
+        until(lambda: ids() == [2, 3])
+        for id in ids():
+            self.console.post("daemons/discard", name="visits", id=id)
+        self.assertEqual(ids(), [])
+
     def test_queues_hosts_and_blobs(self):
         console = self.console
         self.assertEqual(console.post("queues/put", name="mail", text="x")["id"], 4)

@@ -29,6 +29,8 @@ class Counter(aspen.Daemon):
     total = 0
 
     def process(self, event):
+        if event.data == b"bad":
+            raise ValueError("a bad event")
         self.total += 1
         return str(self.total)
 

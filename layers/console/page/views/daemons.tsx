@@ -4,7 +4,7 @@ import { Action } from '../action';
 import { post } from '../api';
 import { bytes, count, duration, plural, short, visible } from '../format';
 import { metrics } from '../metrics';
-import { Badge, Card, Count, Empty, Facts, Filter, Id, Line, List, Loaded, Name, Table, Time, View } from '../parts';
+import { Badge, Card, Count, Empty, Facts, Filter, Id, Line, List, Loaded, Name, Preview, Table, Time, View } from '../parts';
 import { useQuery } from '../query';
 import type { Daemon as Info, Host } from '../replies';
 import { href, hrefWith, type Search } from '../router';
@@ -160,7 +160,37 @@ export function Daemons({ search: { prefix, after, host } }: { search: Search })
   );
 }
 
-export function Daemon({ search: { name } }: { search: Search }) {
+function QuarantineActions({ name, id }: { name: string; id: number }) {
+  const run = (route: string, done: string) => () => post(route, { name, id }).then(() => `${done} ${id}`);
+  return (
+    <>
+      <Action label="Retry" question={`Retry ${id}?`} effect="It is delivered again. If it fails, it returns here." run={run('daemons/retry', 'Retried')} />
+      <Action label="Discard" danger question={`Discard ${id}?`} effect="This cannot be undone." run={run('daemons/discard', 'Discarded')} />
+    </>
+  );
+}
+
+function Quarantine({ name, after }: { name: string; after: string }) {
+  const query = useQuery('daemons/quarantine', { name, after: Number(after) });
+  if (!after && !query.data?.items.length) return null;
+  return (
+    <Card title="Quarantine">
+      <List
+        query={query}
+        id={({ id }) => String(id)}
+        empty={<Empty title="No more events" hint="Failed events and refused outputs are kept here." />}
+        columns={[
+          ['Id', ({ id }) => String(id)],
+          ['Data', ({ data }) => <Preview value={data} />, 'half extra'],
+          ['Reason', ({ reason }) => <Line text={reason} />, 'half'],
+          ['', ({ id }) => <QuarantineActions name={name} id={id} />, 'tools'],
+        ]}
+      />
+    </Card>
+  );
+}
+
+export function Daemon({ search: { name, after } }: { search: Search }) {
   const query = useQuery('daemons/get', { name }, 1000);
   const hosts = useQuery('hosts/list', {}, 10_000).data?.items;
   const figures = useQuery('daemons/statistics', query.data?.host ? { name } : null).data;
@@ -196,6 +226,7 @@ export function Daemon({ search: { name } }: { search: Search }) {
                 Subscriptions: <Name text={daemon.subscriptions.join(', ')} />,
               }}
             />
+            <Quarantine name={name} after={after} />
             <Migrations daemons={[daemon]} only={name} />
           </>
         )}

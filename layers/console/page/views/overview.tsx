@@ -34,6 +34,7 @@ function Tiles({ members }: { members?: Member[] }) {
       <Tile label="Ready jobs" value={total('jobs_ready')} to={href('/jobs', { state: 'ready' })} />
       <Tile label="Failed jobs" value={total('jobs_failed_retained')} to={href('/jobs', { state: 'failed' })} alarm />
       <Tile label="Dead letters" value={total('queues_dead')} to={href('/queues')} alarm />
+      {!!total('actors_dead') && <Tile label="Actors' dead letters" value={total('actors_dead')} to={href('/actors')} alarm />}
     </div>
   );
 }
