@@ -249,7 +249,11 @@ Json spell(const kv::Command& command) {
   if (command.kind == write) out["transaction"] = spell(command.transaction);
   if (command.kind == raise_version) out["cluster_version"] = number(command.cluster_version);
   if (command.kind == compact) out["revision"] = number(command.revision);
-  if (command.kind == lease_grant)
+  if (command.expires)
+    out.update({{"kind", number(35)},
+                {"time", number(command.checkpoint.time)},
+                {"ends", number(command.lease_ends)}});
+  if (command.kind == lease_grant || command.expires)
     out.update({{"ttl", time_of(command.ttl)}, {"prefix", hex(command.prefix)}});
   if (command.kind == lease_revoke) {
     out.update({{"lease", number(command.leases.at(0))}, {"prefix", hex(command.prefix)}});
@@ -568,11 +572,15 @@ Result<Json> spell_row(BytesView key, BytesView value) {
       });
       return Json{{"changes", number(name.number)}, {"items", items}};
     }
+    case kv::layout::RowKind::lease_end:
+      return Json{{"end_of", number(name.number)}, {"ends", number(name.ends)}};
+    case kv::layout::RowKind::put_lease:
     case kv::layout::RowKind::lease: {
-      ASPEN_TRY(kv::layout::LeaseRow row, kv::layout::decode_lease(value));
+      ASPEN_TRY(kv::layout::LeaseRow row, kv::layout::decode_lease(value, name.kind));
       Json out = {{"lease", number(name.number)},       {"ttl", time_of(row.ttl)},
                   {"granted", time_of(row.granted)},    {"keys", number(row.keys)},
                   {"key_bytes", number(row.key_bytes)}, {"prefix", hex(row.prefix)}};
+      if (row.own_key) out["own_key"] = hex(*row.own_key);
       if (row.value_bytes != 0) out["value_bytes"] = number(row.value_bytes);
       if (row.for_put || row.ends != 0) out.update({{"for_put", row.for_put}, {"ends", number(row.ends)}});
       return out;
@@ -598,6 +606,7 @@ Result<Json> spell_row(BytesView key, BytesView value) {
       ASPEN_TRY(kv::layout::IndexRow row, kv::layout::decode_index(value));
       Json out = spell_index(row);
       out["index"] = number(name.number);
+      if (row.cut_from != Bytes()) out["cut_from"] = hex(row.cut_from.value_or(Bytes()));
       return out;
     }
     case kv::layout::RowKind::index_entry:

@@ -54,13 +54,24 @@ def channel() -> Row:
         "terms": terms,
         "history_request": {"message": 7, "pattern": "a/>", "tags": []},
         "history": {"message": 8, "messages": [retained]},
+        "ack_given_up": ack(receipt) | {"given_up": [{"subscription": 1, "position": 2}]},
+        "pages_request": {"message": 11, "pattern": "a/>", "tags": [], "copy": True},
+        "page": {
+            "message": 12,
+            "messages": [retained | {"share": 3, "stored_at": 2**60}],
+            "cuts": [{"pattern": "a/b", "count": 1}],
+            "replaced": [
+                {"channel": "a", "publisher": retained["publisher"], "session": 6, "sequence": 2, "stored_at": 2**59}
+            ],
+            "last": True,
+        },
         "policy": policy,
         "subnet_rules": {"message": 10, "rules": ["region=eu:1", "site=a:*.2"]},
     }
     bad: list[tuple[str, Row, str]] = [
         ("retain 10,001", policy | {"retain": 10_001}, "out of range"),
         ("visibility 4", policy | {"visibility": 4}, "out of range"),
-        ("kind 11", {"message": 11}, "unknown kind"),
+        ("kind 13", {"message": 13}, "unknown kind"),
         ("sequence 0", batch(delivery | {"sequence": 0}), "out of range"),
         ("position 0", batch(delivery | {"targets": [target | {"position": 0}]}), "out of range"),
         ("a long channel", batch(delivery | {"channel": "n" * 256}), "over the limit"),

@@ -187,6 +187,8 @@ def daemon() -> Row:
         "raised": response({"message": 1, "data": b"", "error": RAISED}),
         "retry": response({"message": 2, "reason": "it has migrated", "maybe_applied": True}),
         "expired": response({"message": 3, "position": 300}),
+        "expired with a bound": response({"message": 3, "position": 9000, "forgotten": 300}),
+        "redo": request({"message": 10, "id": 3, "timeout": 10**9}),
         "moved": response({"message": 4, "epoch": 3, "pause": 2_000_000}),
     }
     rows = {
@@ -201,6 +203,9 @@ def daemon() -> Row:
         "authority": {"message": 11, "principals": [CALLER, HOST]},
         "headers": {"message": 12, "inputs": [{"position": 302, "headers": HEADERS}]},
     }
+    rows["quarantined output"] = rows["quarantined"] | {"to": CHANNEL}
+    rows["tally"] = {"message": 13, "life": 41, "base": 0, "last": 3, "removed": 1, "epoch": 2, "position": 301}
+    rows["tally"]["settled"] = [{"queue": "orders", "sequence": 9}]
     actors: dict[str, Row] = {
         "actor": ACTOR,
         "actor waits": {"message": 31, "actors": [{"actor_kind": "stock", "name": "stock/tea"}]},
@@ -215,6 +220,7 @@ def daemon() -> Row:
         },
         "archived session": {"message": 35, "id": 9, "floor": 2, "stamp": 10**18, "time": 10**18, "receipts": RECEIPTS},
         "dead letter": {"message": 36, "actor_kind": "cart", "sender": "shop/main", "call": TIMER, "writer": HOST},
+        "stopped effect": {"message": 39, **TIMER},
         "keyed reply": {"message": 37, "digest": bytes(32), "time": 10**18, "reply": b"2"},
     }
     forms = {"frame": frames, "row": rows, "actor": actors}

@@ -35,11 +35,15 @@ def eventlog() -> Row:
         "fetch": {"message": 9, "id": 5, "page": 300, "term": 2},
         "cancel": {"message": 10},
         "guarded write": guarded,
+        "compared append": write(append | {"on_change": 1}),
+        "greet": {"message": 12},
     }
     outcome: Row = {"verdict": 0, "offset": 0, "records": 2, "duplicates": 0, "end": 2}
     replies: dict[str, Row] = {
         "redirect": {"message": 2, "nodes": [node], "reason": ""},
         "written": {"message": 3, "id": 5, "index": 3, "outcomes": [outcome]},
+        "remarks": {"message": 3, "id": 5, "index": 3, "outcomes": [outcome], "remarks": [1]},
+        "greeting": {"message": 9, "id": 5, "index": 3, "crowded": True},
         "events": {"message": 4, "id": 5, "offset": 0, "end": 2, "page": 0, "events": [{"time": 1000, "data": b"a"}]},
     }
     geometry: Row = {"id": 5, "page_bytes": 16384, "segment_pages": 512}
@@ -62,7 +66,7 @@ def eventlog() -> Row:
             invalid("call", "sequence 0", call(write(append, sequence=0)), "out of range"),
             invalid("call", "from 5", call(read | {"from": 5}), "out of range"),
             invalid("call", "guard 0", call(guarded | {"id": 0}), "out of range"),
-            invalid("call", "kind 12", call({"message": 12}), "unknown kind"),
+            invalid("call", "kind 13", call({"message": 13}), "unknown kind"),
             invalid("chunk", "pages of 8 bytes", entry | {"geometry": geometry | {"page_bytes": 8}}, "out of range"),
         ],
     }

@@ -70,6 +70,8 @@ def jobs() -> Row:
         "finish": batch(finish),
         "withdraw and cancel": batch({"message": 3, "worker": worker, "waiter": 9}, {"message": 7, "id": 2}),
         "schedule": batch(schedule, {"message": 9, "name": "old"}),
+        "serial schedule": batch(schedule | {"message": 18}),
+        "configure": batch({"message": 17, "retry_for": 600 * second, "failed_retention": 0}),
         "schedule with an author": batch(schedule) | {"author": {"tickets": ["ticket-" + "a" * 32]}},
         "submit with headers": batch(submit | {"headers": headers}),
         "retry, pause and purge": batch(

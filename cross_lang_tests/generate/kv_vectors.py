@@ -58,6 +58,11 @@ def forgets(row):
     return b"\1" if "forgets" in row else b""
 
 
+def expiring_write(row):
+    times = varint(row["time"]) + varint(row["ends"]) + signed(row["ttl"])
+    return transaction(row["transaction"]) + varint(0) + times + text(row["prefix"])
+
+
 COMMAND_BODIES = {
     2: lambda row: transaction(row["transaction"]) + forgets(row),
     4: lambda row: varint(row["revision"]),
@@ -72,6 +77,7 @@ COMMAND_BODIES = {
     32: lambda row: varint(row["cluster_version"]),
     33: lambda row: varint(row["time"]) + listed(row["ends"], lambda one: varint(one["lease"]) + varint(one["ends"])),
     34: lambda row: signed(row["ttl"]) + text(row["prefix"]),
+    35: expiring_write,
 }
 
 
@@ -285,6 +291,7 @@ KV_VALID = [
     ("command", "raise the cluster version", numbered(32, cluster_version=2)),
     ("command", "a checkpoint of leases", numbered(33, time=10**9, ends=[{"lease": 7, "ends": 10**10}])),
     ("command", "a checkpoint of system leases", numbered(97, time=0, ends=[{"lease": 7, "ends": 1}])),
+    ("command", "a put that expires", numbered(35, transaction=txn([PUT]), time=5, ends=300, ttl=10**9, prefix=b"k")),
     ("command", "a lease for a put", numbered(34, ttl=10**9, prefix=b"")),
     ("command", "system write", write([PUT], [ABSENT], 300, 7, 5) | {"kind": 66}),
     ("command", "system lease grant", numbered(69, ttl=10**9, prefix=b"p")),
@@ -360,7 +367,7 @@ KV_VALID = [
     ("range_reply", "a continuation of no bytes", FOUND | {"continuation": b"", "revision": MOST}),
     ("index_scan_request", "some entries", SCAN),
     ("index_scan_request", "names only, from the end", SCAN | {"reverse": True, "keys_only": True}),
-    ("index_scan_request", "the longest", SCAN | {"index": b"i" * 255, "start": b"a" * 9219, "end": b"b" * 9219}),
+    ("index_scan_request", "the longest", SCAN | {"index": b"i" * 255, "start": b"a" * 24_580, "end": b"b" * 24_580}),
     ("index_scan_reply", "nothing", SCANNED | {"entries": []}),
     ("index_scan_reply", "two of a value", SCANNED | {"entries": [FOUND_BY, FOUND_BY | {"key": b"l"}]}),
     ("index_scan_reply", "descending", SCANNED | {"entries": [FOUND_BY | {"value": b"\2w\0"}, FOUND_BY], "continuation": b"x"}),
@@ -458,9 +465,9 @@ KV_INVALID = [
     ("range_reply", "up and down", FOUND | {"entries": [entry(b"a"), entry(b"c"), entry(b"b")]}, "order"),
     ("range_reply", "down and up", FOUND | {"entries": [entry(b"c"), entry(b"a"), entry(b"b")]}, "order"),
     ("range_reply", "more is 2", b"\0\2\0\0", "boolean"),
-    ("index_scan_request", "a start over the limit", SCAN | {"start": b"a" * 9220}, "limit"),
+    ("index_scan_request", "a start over the limit", SCAN | {"start": b"a" * 24_581}, "limit"),
     ("index_scan_request", "bytes after it", index_scan_request(SCAN) + b"\0", "left_over"),
-    ("index_scan_reply", "a value over the limit", SCANNED | {"entries": [FOUND_BY | {"value": b"v" * 1025}]}, "limit"),
+    ("index_scan_reply", "a value over the limit", SCANNED | {"entries": [FOUND_BY | {"value": b"v" * 16385}]}, "limit"),
     ("index_scan_reply", "an entry twice", SCANNED | {"entries": [FOUND_BY, FOUND_BY]}, "order"),
     (
         "index_scan_reply",
@@ -469,7 +476,7 @@ KV_INVALID = [
         "order",
     ),
     ("index_list", "ids descending", {"indexes": [LISTED, LISTED]}, "order"),
-    ("index_list", "65", varint(65) + bytes(70), "limit"),
+    ("index_list", "1001", varint(1001) + bytes(1010), "limit"),
     ("get_reply", "record is 2", b"\2\0", "boolean"),
     ("get_reply", "bytes after it", b"\0\0\0", "left_over"),
 ]
@@ -512,7 +519,11 @@ def snapshot_row(row):
         if "ends" in row:
             value = signed(0) + varint(int(row["for_put"])) + varint(row["ends"]) + value
         values = varint(row["value_bytes"]) if "value_bytes" in row else b""
+        if "own_key" in row:
+            return b"\x0b" + big(row["lease"]), text(row["own_key"]) + value + text(row["prefix"]) + values
         return b"\5" + big(row["lease"]), value + text(row["prefix"]) + values
+    if "end_of" in row:
+        return b"\x0c" + big(row["ends"]) + big(row["end_of"]), b""
     if "lease_time" in row:
         return b"\x0a", varint(row["lease_time"])
     if "attached_to" in row:
@@ -524,7 +535,7 @@ def snapshot_row(row):
             cursor = text(row.get("cursor", b"")) + other_use(row["other"])
         return b"\7" + row["quota"], b"".join(map(varint, numbers)) + cursor
     if "index" in row:
-        return b"\x08" + big(row["index"]), index_row(row)
+        return b"\x08" + big(row["index"]), index_row(row) + (text(row["cut_from"]) if "cut_from" in row else b"")
     if "entry_of" in row:
         return b"\x09" + big(row["entry_of"]) + row["entry"], b""
     if "session" in row:
@@ -610,12 +621,15 @@ def snapshots():
     system = [PROGRESS | {"cluster_version": 2}, RECORDS[0]]
     system += [{"system": row} for row in (*RECORDS, HISTORY[0], CHANGES[0], *LEASES)]
     aged = [PROGRESS | {"cluster_version": 5}, LEASES[1] | {"for_put": True, "ends": 10**10}, {"lease_time": 10**9}]
+    of_put = [PROGRESS | {"cluster_version": 6}, INDEXES[0] | {"cut_from": b""}, INDEXES[1] | {"cut_from": b"k"}]
+    of_put += [aged[1] | {"own_key": b""}, {"end_of": aged[1]["lease"], "ends": 10**10}]
     whole = [
         ("nothing yet", 0, fresh, bodies(pairs(fresh))),
         ("rows of every kind", 300, ROWS, bodies(rows)),
         ("the longest key", 300, long_key, bodies(pairs(long_key))),
         ("the system keyspace", 300, system, bodies(pairs(system))),
         ("a checkpoint of leases", 300, aged, bodies(pairs(aged))),
+        ("a put lease and whole indexes", 300, of_put, bodies(pairs(of_put))),
     ]
     # No engine cuts so early, but every one reads it.
     cut = ("cut into three", 300, ROWS, bodies(rows[:1], rows[1:6], rows[6:]))
@@ -699,7 +713,7 @@ def invalid_snapshots():
         ("an index in state 4", bodies(changed(INDEX, state=4))),
         ("an index of a name over the limit", bodies(changed(INDEX, name=b"n" * 256))),
         ("an empty index entry", bodies(changed(INDEXES[2], entry=b""))),
-        ("an index entry over the limit", bodies(changed(INDEXES[2], entry=b"e" * 9219))),
+        ("an index entry over the limit", bodies(changed(INDEXES[2], entry=b"e" * 24_580))),
         ("an index entry that says something", bodies([rows[0], text(b"\x09" + big(1) + b"k") + text(b"\0")])),
         ("a session id of 7 bytes", bodies([rows[0], text(b"\2" + bytes(9)) + text(session_row(SESSIONS[0]))])),
         ("replies descending", bodies(changed(session(1, 0, REPLIES[:2][::-1])))),

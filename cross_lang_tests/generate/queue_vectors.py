@@ -23,6 +23,7 @@ def queue() -> Row:
         "redrive and close": batch({"message": 4, "ids": [1], "discard": False}, {"message": 5, "taker": taker}),
         "open": {"message": 7},
         "delete": {"message": 9},
+        "configure": {"message": 18, "retry_for": 600 * 10**9, "dead_keys": 2},
     }
     item: Row = {"id": 1, "data": b"a", "key": "k", "attempt": 1, "token": 5120, "reason": ""}
     outcome: Row = {"refusal": None, "first_id": 0, "count": 0, "items": [item], "deferred": False, "position": 0}
@@ -37,6 +38,7 @@ def queue() -> Row:
             invalid("request", "action 4", batch(reject | {"action": 4}), "out of range"),
             invalid("request", "1001 releases", batch(leave | {"releases": 1001}), "out of range"),
             invalid("request", "65 headers", batch(put | {"headers": headers * 65}), "too many"),
+            invalid("request", "dead_keys 3", {"message": 18, "retry_for": 0, "dead_keys": 3}, "out of range"),
             invalid("request", "kind 16", {"message": 16}, "unknown kind"),
         ],
     }

@@ -31,6 +31,7 @@ def revocation() -> Row:
             valid("frame", "have", {"message": 1, "count": 10_000}),
             valid("frame", "list", listed),
             valid("frame", "revoke", {"message": 3, "id": revoked, "with_ticket": False}),
+            valid("frame", "keep work", {"message": 3, "id": revoked, "with_ticket": False, "keeps_work": True}),
             valid("frame", "query", {"message": 4, "with_entries": True}),
             valid("frame", "outcome", {"message": 5, "error": None, "entries": [entry], "warning": ""}),
         ],

@@ -9,6 +9,7 @@ REASONS = {
         actor_delete actor_discard barrier_join barrier_wait blob_configure blob_pin blob_reader_info blob_stat
         blob_unpin
         bus_statistics counter_add counter_delete counter_get counter_set daemon_demonitor daemon_discard
+        daemon_follow daemon_retry
         daemon_exits_open daemon_get daemon_group_get daemon_group_resize daemon_group_resume daemon_group_stop
         daemon_link daemon_monitor daemon_replica_group daemon_resume daemon_statistics daemon_supervise
         daemon_supervisor_add daemon_supervisor_remove daemon_unlink event_log_configure event_log_cursor_delete
@@ -19,7 +20,7 @@ REASONS = {
         mesh_nat mesh_ping model_query_count plugin_unload queue_delete queue_discard queue_get queue_redrive
         rate_limiter_acquire rate_limiter_try registry_deregister rpc_drain scope_finish semaphore_acquire sequence_next
         sequence_reserve service_drain service_drain_within service_finish subscription_ack subscription_drain
-        subscription_statistics wait_revoked worker_drain
+        subscription_nack subscription_statistics wait_revoked worker_drain
     """,
     "carries error messages or notes, which the engine truncates": """
         actor_host_fail daemon_exits_next daemon_host_fail daemon_kill fold_fail jobs_failures jobs_worker_fail

@@ -58,8 +58,8 @@ def test_dead_letters_and_neglected_jobs_are_reported(cluster: Cluster) -> None:
     eventually(lambda: answer(cluster, "top", "--interval", "100ms")["jobs"] == [row])
     deployed = "".join((ROOT / "deploy" / name).read_text() for name in ("alerts.yml", "grafana-dashboard.json"))
     exported = set(re.findall(r"aspen_jobs_\w+", command(cluster, "metrics").stdout))
-    cut_short = {"aspen_jobs_results_kept_seconds"}
-    assert set(re.findall(r"aspen_jobs_\w+", deployed)) <= exported | cut_short
+    only_in_trouble = {"aspen_jobs_results_kept_seconds", "aspen_jobs_revoked"}
+    assert set(re.findall(r"aspen_jobs_\w+", deployed)) <= exported | only_in_trouble
 
 
 def test_a_time_out_blames_a_quorum_that_is_lost(own_cluster: Cluster) -> None:

@@ -19,7 +19,7 @@ ID = {"fixed": 32}
 ADDRESS = {"text": 255}
 KEY = {"bytes": 4096}
 BOUND = {"bytes": 4097}
-ENTRY_BOUND = {"bytes": 9219}
+ENTRY_BOUND = {"bytes": 24_580}
 VALUE = {"bytes": 4_194_304}
 FRAME = {"bytes": 16_777_216}
 
@@ -404,6 +404,14 @@ def lease_end(d: Decoder) -> Row:
     return {"lease": d.u64(), "ends": d.limited(2**62 - 1)}
 
 
+def expiring_write(d: Decoder) -> Row:
+    row: Row = {"transaction": transaction(d)}
+    if most := d.limited(2**63 - 1):
+        row["objects_bytes_max"] = most
+    row.update(time=d.limited(2**62 - 1), ends=d.limited(2**62 - 1))
+    return {**row, **fields(d, ttl="i64", prefix=KEY), **share(d, of_lease=True)}
+
+
 COMMANDS: Dict[int, Callable[[Decoder], Row]] = {
     1: owner,
     2: numbered(lambda d: {"transaction": transaction(d), **write_options(d)}),
@@ -419,6 +427,7 @@ COMMANDS: Dict[int, Callable[[Decoder], Row]] = {
     12: numbered(rows_max),
     32: numbered(lambda d: {"cluster_version": d.limited(6)}),
     33: numbered(lambda d: {"time": d.limited(2**62 - 1), "ends": items(d, 4096, lease_end)}),
+    35: numbered(expiring_write),
 }
 COMMANDS[34] = COMMANDS[5]
 COMMANDS.update({64 + kind: COMMANDS[kind] for kind in (2, 5, 6, 7, 33)})
@@ -500,7 +509,7 @@ def index_scan_request(d: Decoder) -> Row:
 
 
 def index_scan_reply(d: Decoder) -> Row:
-    row: Row = {"entries": items(d, 10_000, lambda d: {"value": d.value({"bytes": 1024}), **range_entry(d)})}
+    row: Row = {"entries": items(d, 10_000, lambda d: {"value": d.value({"bytes": 16_384}), **range_entry(d)})}
     places = [(e["value"], e["key"]) for e in row["entries"]]
     require(ascending(places) or ascending(places[::-1]), "order")
     return {**row, **fields(d, continuation={"optional": ENTRY_BOUND}, revision="u64")}
@@ -521,7 +530,7 @@ def listed_index(d: Decoder) -> Row:
 
 
 def index_list(d: Decoder) -> Row:
-    row: Row = {"indexes": items(d, 64, listed_index)}
+    row: Row = {"indexes": items(d, 1000, listed_index)}
     require(ascending([index["id"] for index in row["indexes"]]), "order")
     return row
 

@@ -77,7 +77,7 @@ def quota_row(rest: bytes, d: Decoder) -> Row:
 
 
 def index_entry_row(rest: bytes) -> Row:
-    require(8 < len(rest) <= 8 + 9218)
+    require(8 < len(rest) <= 8 + 24_579)
     return {"entry_of": number(rest[:8]), "entry": rest[8:]}
 
 
@@ -109,10 +109,17 @@ def snapshot_row(key: bytes, value: bytes, compacted: int) -> Row:
         row = quota_row(key[1:], decoder)
     elif key[:1] == b"\x08":
         row = {"index": number(key[1:]), **index_row(decoder)}
+        if decoder.position != decoder.end:
+            row["cut_from"] = decoder.value(KEY)
     elif key[:1] == b"\x09":
         row = index_entry_row(key[1:])
     elif key == b"\x0a":
         row = {"lease_time": decoder.limited(2**62 - 1)}
+    elif key[:1] == b"\x0b":
+        row = {"own_key": decoder.value(KEY), **lease_row(key[1:], decoder)}
+    elif key[:1] == b"\x0c":
+        row = {"ends": number(key[1:9]), "end_of": number(key[9:])}
+        require(row["ends"] < 2**62)
     elif key[:1] == b"\1" and 1 < len(key) <= 4097:
         row = {"key": key[1:], "record": record(decoder)}
     else:
@@ -135,7 +142,7 @@ def decode_snapshot(chunks: list[bytes], index: int) -> list[Row]:
         count = d.u64()
         require(not ended or count == len(rows))
         for _ in range(0 if ended else count):
-            key, value = d.value({"bytes": 9227}), d.value({"bytes": 13_631_488})
+            key, value = d.value({"bytes": 24_588}), d.value({"bytes": 13_631_488})
             require(not rows or key > last_key, "order")
             last_key = key
             compacted = rows[0].get("progress", {}).get("compacted", 0) if rows else 0

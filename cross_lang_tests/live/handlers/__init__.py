@@ -1,0 +1,1 @@
+"""The kinds of handlers of test_handler_faults.py."""
