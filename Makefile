@@ -14,7 +14,7 @@ ifneq ($(filter-out 2.28 system,$(GLIBC)),)
 $(error cannot build for GLIBC=$(GLIBC); use GLIBC=2.28 or GLIBC=system)
 endif
 PLATFORM := $(or $(CROSS),$(if $(filter 2.28,$(GLIBC)),manylinux))
-.PHONY: install packages test-packages command-arm64 command-manylinux dogfood site
+.PHONY: install packages test-packages test-hosts command-arm64 command-manylinux dogfood site
 .PHONY: help setup configure command build test test-long lint demo demo-kv torture soak proofs mutants asan tsan fuzz bench bench-etcd format clean
 
 help: ## list the targets
@@ -48,6 +48,10 @@ packages: command$(PLATFORM:%=-%) ## write the Python, Node.js, C and Go package
 	@scripts/setup --packages
 	@build/venv/bin/python -B packaging/make_packages.py $${GO_MODULE:+--go-module "$$GO_MODULE"} $${PYTHONS:+--python $$PYTHONS} \
 	  $${PYPI_NAME:+--pypi-name "$$PYPI_NAME"} $${NPM_NAME:+--npm-name "$$NPM_NAME"}
+
+test-hosts: command packages ## run the packages inside real servers, test runners and toolchains; needs root
+	@scripts/setup --long
+	@packaging/hosts/run
 
 test-packages: command packages ## install and run each package in a minimal Debian root; needs root (ARCH=arm64: in qemu)
 ifeq ($(CROSS),)

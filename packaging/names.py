@@ -63,6 +63,9 @@ def rename_npm(file: Path, name: str, work: Path) -> None:
     manifest = json.loads((tree / "package.json").read_text())
     manifest["name"] = manifest["name"].replace("aspen", name)
     del manifest["private"]
+    for peers in (manifest.get("peerDependencies", {}), manifest.get("peerDependenciesMeta", {})):
+        if "aspen" in peers:
+            peers[name] = peers["aspen"]
     (tree / "package.json").write_text(json.dumps(manifest, indent=2) + "\n")
     rename_in(tree, "bindings/node/lib/simulated/*.js", "^const EXTRA = '", name)
     for simulator in tree.glob("libaspen_sim*"):  # the package is installed under its name, or under the alias aspen

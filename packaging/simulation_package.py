@@ -43,7 +43,9 @@ def split_npm(tree: Path, cpu: str) -> None:
     shutil.copytree(tree / "licenses", extra / "licenses")
     manifest = {"name": "aspen-simulation", "version": VERSION, "description": SUMMARY, "license": "Apache-2.0"}
     platform = {"private": True, "main": "simulation.node", "os": ["linux"], "cpu": [cpu], "libc": ["glibc"]}
-    (extra / "package.json").write_text(json.dumps({**manifest, **platform}, indent=2) + "\n")
+    # pnpm puts only a peer beside the extra. It is optional, or npm would fetch another project of that name.
+    peer = {"peerDependencies": {"aspen": "*"}, "peerDependenciesMeta": {"aspen": {"optional": True}}}
+    (extra / "package.json").write_text(json.dumps({**manifest, **platform, **peer}, indent=2) + "\n")
     write_tarball(extra, f"simulation/aspen-simulation-{VERSION}-linux-{cpu}.tgz")
 
 

@@ -1,0 +1,6 @@
+cmake_minimum_required(VERSION 3.25)
+project(servers CXX)
+set(CMAKE_CXX_STANDARD 20)
+find_package(aspen 0.1 REQUIRED)
+add_executable(servers servers.cpp)
+target_link_libraries(servers PRIVATE aspen::aspen)

@@ -1,0 +1,11 @@
+module programs
+
+go 1.25
+
+require (
+	aspen v0.0.0
+	go.uber.org/goleak v1.3.0
+)
+
+// The tests replace it with the package.
+replace aspen => ../../../../bindings/go

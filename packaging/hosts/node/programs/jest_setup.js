@@ -1,0 +1,3 @@
+module.exports = async () => {
+  await (await require('aspen').connect()).serve('stub', { echo: (value) => value });
+};
