@@ -12,9 +12,9 @@ target_link_libraries(bench_link PRIVATE aspen_options)
 add_executable(slow_peers cpp/slow_peers.cc)
 target_link_libraries(slow_peers PRIVATE aspen_group)
 
-# aspen's loads in bench/vs_grpc, vs_nats, scale, distance, frozen, overload, idle_logs, stores and mesh.
+# aspen's loads in bench/vs_grpc, vs_nats, scale, distance, frozen, overload, idle_logs, stores, mesh and expiry.
 foreach(name rpc_load channel_load scale_load distance_load frozen_load overload_load many_logs many_stores
-    mesh_nodes)
+    mesh_nodes expiry_load)
   add_executable(${name} cpp/${name}.cc)
   target_link_libraries(${name} PRIVATE aspen_tools)
   set_target_properties(${name} PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib")

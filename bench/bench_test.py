@@ -157,6 +157,10 @@ class BenchTest(unittest.TestCase):
         self.assertEqual([limit["value"] > 0 for limit in document["limits"]], [True] * 4)
 
     @unittest.skipUnless(os.path.exists(os.path.join(PEERS, "etcd")), "no etcd here (scripts/setup --bench)")
+    def test_expiry(self):
+        document = run("expiry", [0, 1], "--keys", "4000", "--ttl", "5")
+        self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True])
+
     def test_slow_disk(self):
         (row,) = run("slow_disk", [0, 1], "--only", "hung syncs, follower")["rows"].values()
         self.assertEqual([one["figures"]["healthy, per second"] > 0 for one in row.values()], [True] * 2)
