@@ -18,7 +18,9 @@ TEST(RpcFixture, NamesAndBodies) {
     EXPECT_EQ(error_of(check_body("body", {str(row["text"]), Encoding::json})), row["error"]) << row;
   }
   for (const Json& row : all.at("traceparents")) {
-    EXPECT_EQ(error_of(check_call_headers({{"traceparent", str(row["text"])}})), row["error"]) << row;
+    module::Headers headers{{"traceparent", str(row["text"])}, {"tracestate", "a=1"}, {"tenant", "acme"}};
+    drop_malformed_trace(headers);
+    EXPECT_EQ(headers.size(), row["kept"] ? 3u : 1u) << row;
   }
   for (const Json& row : all.at("targets")) {
     const std::string text = str(row["target"]);

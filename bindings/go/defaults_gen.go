@@ -5,29 +5,30 @@
 package aspen
 
 type releaseDefaults struct {
-	strict         bool
-	replayChecks   string
-	badSignals     string
-	lossyValues    string
-	actorState     string
-	stepValues     string
-	onWait         string
-	asyncioSleep   string
-	retryFor       string
-	strayCalls     string
-	store          string
-	forward        string
-	failedMessages string
-	changedResend  string
-	covers         string
+	strict          bool
+	replayChecks    string
+	badSignals      string
+	lossyValues     string
+	actorState      string
+	stepValues      string
+	onWait          string
+	asyncioSleep    string
+	retryFor        string
+	strayCalls      string
+	store           string
+	forward         string
+	failedMessages  string
+	changedResend   string
+	covers          string
+	inheritLifetime bool
 }
 
 const unstatedRelease = "0.3"
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "keys"},
-	"0.3": {false, "all", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "keys"},
-	"0.4": {true, "all", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "refuse", "unchanged"},
+	"0.2": {false, "names", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "keys", false},
+	"0.3": {false, "all", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "keys", false},
+	"0.4": {true, "all", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "refuse", "unchanged", true},
 }
 
 var optionValues = map[string][]string{

@@ -45,6 +45,23 @@ func apiCopyRpcBody(from *C.aspen_rpc_body_t, texts *apiTexts) apiRpcBody {
 	}
 }
 
+// A reply with its metadata. Of a stream, it has only the metadata.
+type apiRpcResponse struct {
+	data     []byte
+	encoding int32
+	headers  map[string]string
+	trailers map[string]string
+}
+
+func apiCopyRpcResponse(from *C.aspen_rpc_response_t, texts *apiTexts) apiRpcResponse {
+	return apiRpcResponse{
+		apiBytes(from.data, from.data_size),
+		int32(from.encoding),
+		apiHeaders(from.headers, from.headers_count),
+		apiHeaders(from.trailers, from.trailers_count),
+	}
+}
+
 // What one provider answered to `aspen_rpc_call_all`.
 type apiRpcReply struct {
 	node              string
@@ -56,6 +73,9 @@ type apiRpcReply struct {
 	retryable         bool
 	applicationStatus uint32
 	maybeIncomplete   bool
+	headers           map[string]string
+	trailers          map[string]string
+	remoteMessage     string
 }
 
 func apiCopyRpcReply(from *C.aspen_rpc_reply_t, texts *apiTexts) apiRpcReply {
@@ -69,6 +89,9 @@ func apiCopyRpcReply(from *C.aspen_rpc_reply_t, texts *apiTexts) apiRpcReply {
 		apiBool(from.retryable),
 		uint32(from.application_status),
 		apiBool(from.maybe_incomplete),
+		apiHeaders(from.headers, from.headers_count),
+		apiHeaders(from.trailers, from.trailers_count),
+		texts.get(2, from.remote_message),
 	}
 }
 
@@ -170,6 +193,7 @@ func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, 
 	breakerFailures := uint32(given.BreakerFailures)
 	breakerCooldown := time.Duration(given.BreakerCooldown)
 	where := string(given.Where)
+	failFast := bool(given.FailFast)
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
@@ -189,6 +213,7 @@ func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, 
 	cBreakerFailures := C.uint32_t(breakerFailures)
 	cBreakerCooldownNs := C.int64_t(breakerCooldown)
 	cWhere := in.optionalText("where", where)
+	cFailFast := apiFlag(failFast)
 	options := C.aspen_rpc_call_options_t{struct_size: C.sizeof_aspen_rpc_call_options_t, timeout_ns: timeout(ctx)}
 	options.duration_max_ns = cDurationMaxNs
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
@@ -204,6 +229,7 @@ func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, 
 	options.breaker_failures = cBreakerFailures
 	options.breaker_cooldown_ns = cBreakerCooldownNs
 	options.where = cWhere
+	options.fail_fast = cFailFast
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_rpc_call(node.pointer, cTarget, unsafe.Pointer(&cRequest[0]), C.size_t(len(request)), cEncoding, &options, queue, tag, op)
 	})
@@ -212,6 +238,68 @@ func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, 
 	}
 	defer op.free()
 	return apiCopyRpcBody(C.aspen_op_rpc_body(op.result.op), nil), nil
+}
+
+// apiRpcCallWithMetadata like `aspen_rpc_call`, and also returns the reply's headers and trailers.
+func apiRpcCallWithMetadata(ctx context.Context, node *Node, target string, request []byte, encoding int32, given CallOptions, durationMax time.Duration) (result apiRpcResponse, err error) {
+	headers := map[string]string(given.Headers)
+	routing := int32(given.Routing)
+	key := string(given.Key)
+	provider := string(given.Provider)
+	tags := []string(given.Tags)
+	idempotencyKey := string(given.IdempotencyKey)
+	attemptsMax := uint32(given.AttemptsMax)
+	attemptTimeout := time.Duration(given.AttemptTimeout)
+	backoff := time.Duration(given.Backoff)
+	hedgeAfter := time.Duration(given.HedgeAfter)
+	breakerFailures := uint32(given.BreakerFailures)
+	breakerCooldown := time.Duration(given.BreakerCooldown)
+	where := string(given.Where)
+	failFast := bool(given.FailFast)
+	var in apiInputs
+	defer in.release(node)
+	cTarget := in.text("target", target)
+	cRequest := lend(request)
+	cEncoding := C.int32_t(encoding)
+	cDurationMaxNs := C.int64_t(durationMax)
+	cHeaders := in.headers("headers", headers)
+	cRouting := C.int32_t(routing)
+	cKey := in.optionalText("key", key)
+	cProvider := in.optionalText("provider", provider)
+	cTags := in.textList("tags", tags)
+	cIdempotencyKey := in.optionalText("idempotencyKey", idempotencyKey)
+	cAttemptsMax := C.uint32_t(attemptsMax)
+	cAttemptTimeoutNs := C.int64_t(attemptTimeout)
+	cBackoffNs := C.int64_t(backoff)
+	cHedgeAfterNs := C.int64_t(hedgeAfter)
+	cBreakerFailures := C.uint32_t(breakerFailures)
+	cBreakerCooldownNs := C.int64_t(breakerCooldown)
+	cWhere := in.optionalText("where", where)
+	cFailFast := apiFlag(failFast)
+	options := C.aspen_rpc_call_options_t{struct_size: C.sizeof_aspen_rpc_call_options_t, timeout_ns: timeout(ctx)}
+	options.duration_max_ns = cDurationMaxNs
+	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
+	options.routing = cRouting
+	options.key = cKey
+	options.provider = cProvider
+	options.tags, options.tags_count = cTags, C.size_t(len(tags))
+	options.idempotency_key = cIdempotencyKey
+	options.attempts_max = cAttemptsMax
+	options.attempt_timeout_ns = cAttemptTimeoutNs
+	options.backoff_ns = cBackoffNs
+	options.hedge_after_ns = cHedgeAfterNs
+	options.breaker_failures = cBreakerFailures
+	options.breaker_cooldown_ns = cBreakerCooldownNs
+	options.where = cWhere
+	options.fail_fast = cFailFast
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_rpc_call_with_metadata(node.pointer, cTarget, unsafe.Pointer(&cRequest[0]), C.size_t(len(request)), cEncoding, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyRpcResponse(C.aspen_op_rpc_response(op.result.op), nil), nil
 }
 
 // apiRpcCallAll calls every provider that matches `tags` and `where`. With `need` 0 the result has each
@@ -231,6 +319,7 @@ func apiRpcCallAll(ctx context.Context, node *Node, target string, request []byt
 	breakerFailures := uint32(given.BreakerFailures)
 	breakerCooldown := time.Duration(given.BreakerCooldown)
 	where := string(given.Where)
+	failFast := bool(given.FailFast)
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
@@ -251,6 +340,7 @@ func apiRpcCallAll(ctx context.Context, node *Node, target string, request []byt
 	cBreakerFailures := C.uint32_t(breakerFailures)
 	cBreakerCooldownNs := C.int64_t(breakerCooldown)
 	cWhere := in.optionalText("where", where)
+	cFailFast := apiFlag(failFast)
 	options := C.aspen_rpc_call_options_t{struct_size: C.sizeof_aspen_rpc_call_options_t, timeout_ns: timeout(ctx)}
 	options.duration_max_ns = cDurationMaxNs
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
@@ -266,6 +356,7 @@ func apiRpcCallAll(ctx context.Context, node *Node, target string, request []byt
 	options.breaker_failures = cBreakerFailures
 	options.breaker_cooldown_ns = cBreakerCooldownNs
 	options.where = cWhere
+	options.fail_fast = cFailFast
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_rpc_call_all(node.pointer, cTarget, unsafe.Pointer(&cRequest[0]), C.size_t(len(request)), cEncoding, cNeed, &options, queue, tag, op)
 	})
@@ -293,6 +384,7 @@ func apiRpcCallStream(ctx context.Context, node *Node, target string, request []
 	breakerFailures := uint32(given.BreakerFailures)
 	breakerCooldown := time.Duration(given.BreakerCooldown)
 	where := string(given.Where)
+	failFast := bool(given.FailFast)
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
@@ -312,6 +404,7 @@ func apiRpcCallStream(ctx context.Context, node *Node, target string, request []
 	cBreakerFailures := C.uint32_t(breakerFailures)
 	cBreakerCooldownNs := C.int64_t(breakerCooldown)
 	cWhere := in.optionalText("where", where)
+	cFailFast := apiFlag(failFast)
 	options := C.aspen_rpc_call_options_t{struct_size: C.sizeof_aspen_rpc_call_options_t, timeout_ns: timeout(ctx)}
 	options.duration_max_ns = cDurationMaxNs
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
@@ -327,6 +420,7 @@ func apiRpcCallStream(ctx context.Context, node *Node, target string, request []
 	options.breaker_failures = cBreakerFailures
 	options.breaker_cooldown_ns = cBreakerCooldownNs
 	options.where = cWhere
+	options.fail_fast = cFailFast
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_rpc_call_stream(node.pointer, cTarget, unsafe.Pointer(&cRequest[0]), C.size_t(len(request)), cEncoding, &options, queue, tag, op)
 	})
@@ -355,6 +449,7 @@ func apiRpcOpen(ctx context.Context, node *Node, target string, duplex bool, giv
 	breakerFailures := uint32(given.BreakerFailures)
 	breakerCooldown := time.Duration(given.BreakerCooldown)
 	where := string(given.Where)
+	failFast := bool(given.FailFast)
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
@@ -373,6 +468,7 @@ func apiRpcOpen(ctx context.Context, node *Node, target string, duplex bool, giv
 	cBreakerFailures := C.uint32_t(breakerFailures)
 	cBreakerCooldownNs := C.int64_t(breakerCooldown)
 	cWhere := in.optionalText("where", where)
+	cFailFast := apiFlag(failFast)
 	options := C.aspen_rpc_call_options_t{struct_size: C.sizeof_aspen_rpc_call_options_t, timeout_ns: timeout(ctx)}
 	options.duration_max_ns = cDurationMaxNs
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
@@ -388,6 +484,7 @@ func apiRpcOpen(ctx context.Context, node *Node, target string, duplex bool, giv
 	options.breaker_failures = cBreakerFailures
 	options.breaker_cooldown_ns = cBreakerCooldownNs
 	options.where = cWhere
+	options.fail_fast = cFailFast
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_rpc_open(node.pointer, cTarget, cDuplex, &options, queue, tag, op)
 	})
@@ -435,7 +532,8 @@ func apiRpcStreamFinish(ctx context.Context, handle *apiRpcStream) error {
 }
 
 // apiRpcStreamNext waits for parts of the reply. A failure of the call is reported after the parts sent
-// before it. An empty batch is the end of the stream.
+// before it. Once another thread has closed the stream, it completes with CANCELLED. An empty batch is
+// the end of the stream.
 func apiRpcStreamNext(ctx context.Context, handle *apiRpcStream) (result []apiRpcBody, err error) {
 	var in apiInputs
 	defer in.release(handle)
@@ -450,6 +548,24 @@ func apiRpcStreamNext(ctx context.Context, handle *apiRpcStream) (result []apiRp
 	var count C.size_t
 	items := C.aspen_op_rpc_body_list(op.result.op, &count)
 	return apiRecords(items, count, apiCopyRpcBody), nil
+}
+
+// apiRpcStreamMetadata waits for the reply's headers, its first part or its end, and returns the metadata
+// so far. It takes no part, and may run beside `aspen_rpc_stream_next`. If the call fails first, it has
+// the call's error.
+func apiRpcStreamMetadata(ctx context.Context, handle *apiRpcStream, untilEnd bool) (result apiRpcResponse, err error) {
+	var in apiInputs
+	defer in.release(handle)
+	cUntilEnd := apiFlag(untilEnd)
+	options := C.aspen_rpc_options_t{struct_size: C.sizeof_aspen_rpc_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_rpc_stream_metadata(handle.pointer, cUntilEnd, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyRpcResponse(C.aspen_op_rpc_response(op.result.op), nil), nil
 }
 
 // apiRpcServices lists the services of the mesh.
@@ -626,6 +742,44 @@ func apiServiceSend(ctx context.Context, handle *apiService, call uint64, part [
 	return nil
 }
 
+// apiServiceSendHeaders gives the reply its headers: once, and before its first part. A streaming call
+// gets them at once, and a unary call with its answer. Invalid headers fail the call. Does not wait, and
+// ignores a request that has ended.
+func apiServiceSendHeaders(handle *apiService, call uint64, headers map[string]string) error {
+	var in apiInputs
+	defer in.release(handle)
+	cCall := C.uint64_t(call)
+	cHeaders := in.headers("headers", headers)
+	return in.answer(func() C.int32_t {
+		return C.aspen_service_send_headers(handle.pointer, cCall, cHeaders, C.size_t(len(headers)))
+	})
+}
+
+// apiServiceSetTrailers replaces the trailers that the caller gets with the reply's end or the error.
+// Invalid trailers fail the call. Does not wait, and ignores a request that has ended.
+func apiServiceSetTrailers(handle *apiService, call uint64, trailers map[string]string) error {
+	var in apiInputs
+	defer in.release(handle)
+	cCall := C.uint64_t(call)
+	cTrailers := in.headers("trailers", trailers)
+	return in.answer(func() C.int32_t {
+		return C.aspen_service_set_trailers(handle.pointer, cCall, cTrailers, C.size_t(len(trailers)))
+	})
+}
+
+// apiServiceDecline answers that the handler has had no effect, so the call moves to another provider. It
+// fails with UNAVAILABLE if none takes it, if its request is streamed, or if its streamed reply has
+// begun. Does not wait, and ignores a request that has ended.
+func apiServiceDecline(handle *apiService, call uint64, message string) error {
+	var in apiInputs
+	defer in.release(handle)
+	cCall := C.uint64_t(call)
+	cMessage := apiErrorText(message)
+	return in.answer(func() C.int32_t {
+		return C.aspen_service_decline(handle.pointer, cCall, cMessage)
+	})
+}
+
 // apiServiceReply answers a call with one reply. An oversized reply fails the call. Does not wait, and
 // ignores a request that has ended.
 func apiServiceReply(handle *apiService, call uint64, reply []byte, encoding int32) error {
@@ -702,7 +856,7 @@ func apiServiceReject(handle *apiService, call uint64, message string, started b
 }
 
 // apiServiceDrain closes the service, and waits until its running calls have ended or its grace period is
-// over.
+// over. A timeout lengthens the default grace period.
 func apiServiceDrain(ctx context.Context, handle *apiService) error {
 	var in apiInputs
 	defer in.release(handle)

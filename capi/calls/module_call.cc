@@ -13,6 +13,20 @@ void post_close(node::Node& node, const HandleKind* kind, uint64_t id) {
   node.post([kind, id](module::ModuleSet& modules) { kind->close(modules, id); });
 }
 
+const ReplyMetadata* metadata_of(const aspen_op_t* op) {
+  const OpResult* result = result_of(op);
+  return result != nullptr && result->error ? result->error->metadata.get() : nullptr;
+}
+
+uint8_t read_header(const aspen_op_t* op, module::Headers ReplyMetadata::* list, size_t index,
+                    aspen_header_t* header) {
+  const ReplyMetadata* metadata = metadata_of(op);
+  if (metadata == nullptr || header == nullptr || index >= (metadata->*list).size()) return 0;
+  const module::Header& found = (metadata->*list)[index];
+  *header = {found.name.c_str(), found.value.c_str()};
+  return 1;
+}
+
 }  // namespace
 
 void ModuleHandle::close() const {
@@ -30,6 +44,7 @@ OpenHandle::OpenHandle(ModuleHandle handle) : handle_(std::move(handle)) {
 
 void OpenHandle::close() {
   if (closed_.exchange(true)) return;
+  if (std::string_view(handle_.kind->name) == "rpc stream") reader_left_ = std::this_thread::get_id();
   if (Simulated* simulation = simulated) simulation->closed(this);
   handle_.close();
 }
@@ -128,6 +143,7 @@ void ModuleCall::enqueue(OpState& state, std::unique_ptr<node::Operation> operat
   const bool one_way = traits_.waits || std::string_view(traits_.name).starts_with("channel_publish");
   if (!one_way) rt::note_exchange();
   operation->essential = traits_.essential;
+  operation->reads_items = traits_.waits;
   if (handle_ != nullptr && object_.view().empty()) object_.append(handle_->get().object);
   operation->about.object = std::move(object_);
   if (Simulated* simulation = simulated; simulation != nullptr && traits_.read_only)
@@ -146,4 +162,17 @@ void ModuleCall::enqueue(OpState& state, std::unique_ptr<node::Operation> operat
 uint32_t aspen_op_application_status(const aspen_op_t* op) {
   const auto* result = aspen::capi::result_of(op);
   return result != nullptr && result->error ? aspen::module::status_of(*result->error) : 0;
+}
+
+const char* aspen_op_remote_message(const aspen_op_t* op) {
+  const aspen::ReplyMetadata* metadata = aspen::capi::metadata_of(op);
+  return metadata != nullptr ? metadata->message.c_str() : "";
+}
+
+uint8_t aspen_op_reply_header(const aspen_op_t* op, size_t index, aspen_header_t* header) {
+  return aspen::capi::read_header(op, &aspen::ReplyMetadata::headers, index, header);
+}
+
+uint8_t aspen_op_reply_trailer(const aspen_op_t* op, size_t index, aspen_header_t* trailer) {
+  return aspen::capi::read_header(op, &aspen::ReplyMetadata::trailers, index, trailer);
 }

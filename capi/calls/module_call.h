@@ -43,6 +43,8 @@ class OpenHandle {
   OpenHandle& operator=(const OpenHandle&) = delete;
 
   const ModuleHandle& get() const { return handle_; }
+  // The engine's number for it. A thread that has closed a call's stream gets rpc::kLeftStream, which is 0.
+  uint64_t id() const { return closed_ && reader_left_ == std::this_thread::get_id() ? 0 : handle_.id; }
   bool forked() const { return process_ != this_process(); }
   void close();
   // Makes `state` the handle's one pending wait; false if there is another that was not cancelled.
@@ -52,6 +54,7 @@ class OpenHandle {
   const ModuleHandle handle_;
   const uint32_t process_ = this_process();
   std::atomic<bool> closed_ = false;
+  std::atomic<std::thread::id> reader_left_;
   std::mutex mutex_;
   std::weak_ptr<OpState> waiting_;  // guarded by mutex_
 };
@@ -97,7 +100,7 @@ class ModuleTarget : public Arguments {
  public:
   explicit ModuleTarget(aspen_node_t* node);
   explicit ModuleTarget(OpenHandle* handle);
-  uint64_t handle_id() const { return handle_ != nullptr ? handle_->get().id : 0; }
+  uint64_t handle_id() const { return handle_ != nullptr ? handle_->id() : 0; }
 
  protected:
   std::shared_ptr<NodeHandle> node_;  // null if the target is unusable or the handle's node was freed

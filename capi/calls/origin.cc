@@ -16,6 +16,11 @@ aspen_lifetime_t* aspen_lifetime_new(int64_t timeout_ns) {
   return new aspen_lifetime{std::make_shared<Lifetime>(aspen::capi::program_env(), timeout_ns)};
 }
 
+aspen_lifetime_t* aspen_lifetime_new_for_reads(void) {
+  return new aspen_lifetime{
+      std::make_shared<Lifetime>(aspen::capi::program_env(), 0, Lifetime::Reach::reads)};
+}
+
 void aspen_lifetime_end(aspen_lifetime_t* lifetime) {
   if (lifetime != nullptr && lifetime->process == aspen::capi::this_process()) lifetime->state->end();
 }

@@ -29,6 +29,14 @@ void export_rpc_body(capi::RecordStore& store, const aspen::rpc::Body& from, asp
   store.set(from.encoding, to.encoding);
 }
 
+void export_rpc_response(capi::RecordStore& store, const aspen::rpc::Response& from,
+                         aspen_rpc_response_t& to) {
+  store.set(from.data, to.data, to.data_size);
+  store.set(from.encoding, to.encoding);
+  store.set(from.headers, to.headers, to.headers_count);
+  store.set(from.trailers, to.trailers, to.trailers_count);
+}
+
 void export_rpc_reply(capi::RecordStore& store, const aspen::rpc::ProviderReply& from,
                       aspen_rpc_reply_t& to) {
   store.set(from.node, to.node);
@@ -40,6 +48,9 @@ void export_rpc_reply(capi::RecordStore& store, const aspen::rpc::ProviderReply&
   store.set(from.retryable, to.retryable);
   store.set(from.application_status, to.application_status);
   store.set(from.maybe_incomplete, to.maybe_incomplete);
+  store.set(from.headers, to.headers, to.headers_count);
+  store.set(from.trailers, to.trailers, to.trailers_count);
+  store.set(from.remote_message, to.remote_message);
 }
 
 void export_rpc_request(capi::RecordStore& store, const aspen::rpc::Request& from, aspen_rpc_request_t& to) {
@@ -105,6 +116,10 @@ const aspen_rpc_body_t* aspen_op_rpc_body(const aspen_op_t* op) {
   return capi::record_of<aspen_rpc_body_t>(op);
 }
 
+const aspen_rpc_response_t* aspen_op_rpc_response(const aspen_op_t* op) {
+  return capi::record_of<aspen_rpc_response_t>(op);
+}
+
 const aspen_rpc_reply_t* const* aspen_op_rpc_reply_list(const aspen_op_t* op, size_t* count) {
   return capi::records_of<aspen_rpc_reply_t>(op, count);
 }
@@ -163,8 +178,41 @@ int32_t aspen_rpc_call(aspen_node_t* node, const char* target, const void* reque
                      .hedge_after = in.duration("hedge_after_ns", given.hedge_after_ns),
                      .breaker_failures = given.breaker_failures,
                      .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns),
-                     .where = in.optional_text("where", given.where)}},
+                     .where = in.optional_text("where", given.where),
+                     .fail_fast = given.fail_fast != 0}},
       &export_rpc_body);
+}
+
+int32_t aspen_rpc_call_with_metadata(aspen_node_t* node, const char* target, const void* request,
+                                     size_t request_size, int32_t encoding,
+                                     const aspen_rpc_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                     aspen_op_t** op) {
+  capi::ModuleCall in({.name = "rpc_call_with_metadata"}, node, queue, tag, op);
+  const auto given = in.options(options);
+  in.about({target});
+  return in.submit(
+      &aspen::rpc::Rpc::call_with_metadata,
+      std::tuple{in.text("target", target),
+                 in.bytes("request", request, request_size, aspen::rpc::kBodyBytesMax),
+                 in.enumerator("encoding", encoding, aspen::rpc::Encoding::raw, aspen::rpc::Encoding::json),
+                 aspen::rpc::CallOptions{
+                     .duration_max = in.duration("duration_max_ns", given.duration_max_ns),
+                     .headers = in.headers("headers", given.headers, given.headers_count),
+                     .routing = in.enumerator("routing", given.routing, aspen::rpc::Routing::round_robin,
+                                              aspen::rpc::Routing::nearest),
+                     .key = in.optional_text("key", given.key),
+                     .provider = in.node("provider", given.provider),
+                     .tags = in.text_list("tags", given.tags, given.tags_count),
+                     .idempotency_key = in.optional_text("idempotency_key", given.idempotency_key),
+                     .attempts_max = given.attempts_max,
+                     .attempt_timeout = in.duration("attempt_timeout_ns", given.attempt_timeout_ns),
+                     .backoff = in.duration("backoff_ns", given.backoff_ns),
+                     .hedge_after = in.duration("hedge_after_ns", given.hedge_after_ns),
+                     .breaker_failures = given.breaker_failures,
+                     .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns),
+                     .where = in.optional_text("where", given.where),
+                     .fail_fast = given.fail_fast != 0}},
+      &export_rpc_response);
 }
 
 int32_t aspen_rpc_call_all(aspen_node_t* node, const char* target, const void* request, size_t request_size,
@@ -193,7 +241,8 @@ int32_t aspen_rpc_call_all(aspen_node_t* node, const char* target, const void* r
               .hedge_after = in.duration("hedge_after_ns", given.hedge_after_ns),
               .breaker_failures = given.breaker_failures,
               .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns),
-              .where = in.optional_text("where", given.where)}},
+              .where = in.optional_text("where", given.where),
+              .fail_fast = given.fail_fast != 0}},
       &export_rpc_reply);
 }
 
@@ -223,7 +272,8 @@ int32_t aspen_rpc_call_stream(aspen_node_t* node, const char* target, const void
                      .hedge_after = in.duration("hedge_after_ns", given.hedge_after_ns),
                      .breaker_failures = given.breaker_failures,
                      .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns),
-                     .where = in.optional_text("where", given.where)}},
+                     .where = in.optional_text("where", given.where),
+                     .fail_fast = given.fail_fast != 0}},
       &kRpcStreamKind);
 }
 
@@ -251,7 +301,8 @@ int32_t aspen_rpc_open(aspen_node_t* node, const char* target, uint8_t duplex,
                      .hedge_after = in.duration("hedge_after_ns", given.hedge_after_ns),
                      .breaker_failures = given.breaker_failures,
                      .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns),
-                     .where = in.optional_text("where", given.where)}},
+                     .where = in.optional_text("where", given.where),
+                     .fail_fast = given.fail_fast != 0}},
       &kRpcStreamKind);
 }
 
@@ -281,6 +332,16 @@ int32_t aspen_rpc_stream_next(aspen_rpc_stream_t* rpc_stream, const aspen_rpc_op
   capi::ModuleCall in({.name = "rpc_stream_next", .waits = true}, rpc_stream, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::rpc::Rpc::next_parts, std::tuple{in.handle_id()}, &export_rpc_body);
+}
+
+int32_t aspen_rpc_stream_metadata(aspen_rpc_stream_t* rpc_stream, uint8_t until_end,
+                                  const aspen_rpc_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                  aspen_op_t** op) {
+  capi::ModuleCall in({.name = "rpc_stream_metadata", .blocks = true, .uncounted = true}, rpc_stream, queue,
+                      tag, op);
+  in.options(options);
+  return in.submit(&aspen::rpc::Rpc::stream_metadata, std::tuple{in.handle_id(), until_end != 0},
+                   &export_rpc_response);
 }
 
 int32_t aspen_rpc_services(aspen_node_t* node, const aspen_rpc_options_t* options, aspen_cq_t* queue,
@@ -365,6 +426,26 @@ int32_t aspen_service_send(aspen_service_t* service, uint64_t call, const void* 
       std::tuple{in.handle_id(), call, in.bytes("part", part, part_size),
                  in.enumerator("encoding", encoding, aspen::rpc::Encoding::raw, aspen::rpc::Encoding::json)},
       capi::Plain{});
+}
+
+int32_t aspen_service_send_headers(aspen_service_t* service, uint64_t call, const aspen_header_t* headers,
+                                   size_t headers_count) {
+  capi::ModuleAnswer in(service);
+  return in.post(&aspen::rpc::Rpc::send_headers,
+                 std::tuple{in.handle_id(), call, in.headers("headers", headers, headers_count)});
+}
+
+int32_t aspen_service_set_trailers(aspen_service_t* service, uint64_t call, const aspen_header_t* trailers,
+                                   size_t trailers_count) {
+  capi::ModuleAnswer in(service);
+  return in.post(&aspen::rpc::Rpc::set_trailers,
+                 std::tuple{in.handle_id(), call, in.headers("trailers", trailers, trailers_count)});
+}
+
+int32_t aspen_service_decline(aspen_service_t* service, uint64_t call, const char* message) {
+  capi::ModuleAnswer in(service);
+  return in.post(&aspen::rpc::Rpc::decline,
+                 std::tuple{in.handle_id(), call, in.error_text("message", message)});
 }
 
 int32_t aspen_service_reply(aspen_service_t* service, uint64_t call, const void* reply, size_t reply_size,

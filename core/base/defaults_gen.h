@@ -28,6 +28,7 @@ inline constexpr Option kForward{"forward", {"members", "members", "all"}, {"non
 inline constexpr Option kFailedMessages{"failed_messages", {"drop", "drop", "retry"}, {"drop", "retry"}};
 inline constexpr Option kChangedResend{"changed_resend", {"skip", "skip", "refuse"}, {"skip", "refuse"}};
 inline constexpr Option kCovers{"covers", {"keys", "keys", "unchanged"}, {"keys", "unchanged"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kChangedResend, kCovers};
+inline constexpr Option kInheritLifetime{"inherit_lifetime", {"false", "false", "true"}, {"false", "true"}};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kChangedResend, kCovers, kInheritLifetime};
 
 }  // namespace aspen::defaults

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <expected>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -51,6 +52,7 @@ enum class Code : int32_t {
 enum class Applied : uint8_t { NO = 0, MAYBE = 1 };
 
 enum class Reason : uint8_t;  // reason.h
+struct ReplyMetadata;         // core/module/status.h
 
 // One row of capi/errors.def.
 struct ErrorInfo {
@@ -68,7 +70,8 @@ struct Error {
   Code code = Code::INTERNAL;
   Applied applied = Applied::MAYBE;
   std::string message;
-  uint64_t revision = 0;  // of COMPACTED: the oldest that is kept
+  uint64_t revision = 0;                          // of COMPACTED: the oldest that is kept
+  std::shared_ptr<const ReplyMetadata> metadata;  // of a call that its handler failed; not encoded
 
   Error(Code code, std::string message);
   Error(Code code, Applied applied, std::string message);

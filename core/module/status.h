@@ -4,6 +4,18 @@
 #pragma once
 
 #include "core/base/codes.h"
+#include "core/module/headers.h"
+
+namespace aspen {
+
+// What a handler sent beside its reply or its error.
+struct ReplyMetadata {
+  module::Headers headers;   // before the reply
+  module::Headers trailers;  // after it
+  std::string message;       // of an error: the handler's own text, without a prefix or a stack trace
+};
+
+}  // namespace aspen
 
 namespace aspen::module {
 

@@ -26,7 +26,7 @@ Lifetime::Tie::~Tie() {
   unlink();
 }
 
-Lifetime::Lifetime(rt::Env& clock, DurationNs timeout) : clock_(clock) {
+Lifetime::Lifetime(rt::Env& clock, DurationNs timeout, Reach reach) : clock_(clock), reach_(reach) {
   if (const TimeNs now = clock.now(); timeout > 0 && timeout < kNever - now) deadline_ = now + timeout;
 }
 

@@ -23,8 +23,15 @@ class Lifetime : public std::enable_shared_from_this<Lifetime> {
     std::function<void()> cancel;
   };
 
+  enum class Reach : uint8_t {
+    all,
+    reads,  // only the operations that wait for a handle's incoming items
+  };
+
   // `timeout` 0: none.
-  Lifetime(rt::Env& clock, DurationNs timeout);
+  Lifetime(rt::Env& clock, DurationNs timeout, Reach reach = Reach::all);
+
+  bool covers(bool is_read) const { return is_read || reach_ == Reach::all; }
 
   // The shorter of `timeout` and the time that is left; 0: none.
   DurationNs limit(DurationNs timeout) const;
@@ -34,6 +41,7 @@ class Lifetime : public std::enable_shared_from_this<Lifetime> {
 
  private:
   rt::Env& clock_;
+  const Reach reach_;
   TimeNs deadline_ = kNever;
   std::mutex mutex_;
   bool ended_ = false;

@@ -78,7 +78,7 @@ Node::OperationId Node::enqueue(const char* name, DurationNs timeout, bool waits
   const Submitter& from = Submitter::here();
   Operation::About& about = operation->about;
   about.origin = {from.origin.handler, from.origin.task == 0 && from.blocks ? from.thread : from.origin.task};
-  if (from.lifetime != nullptr && !operation->essential) {
+  if (from.lifetime != nullptr && !operation->essential && from.lifetime->covers(operation->reads_items)) {
     about.lifetime = from.lifetime;
     about.thread = &thread_;
     timeout = from.lifetime->limit(timeout);
@@ -94,6 +94,7 @@ template <typename T, typename F>
 Node::OperationId Node::submit(const char* name, DurationNs timeout, Done<T> done, F body, bool essential) {
   std::unique_ptr<Operation> operation(new TypedOperation<T, F>(std::move(body), std::move(done)));
   operation->essential = essential;
+  operation->reads_items = std::is_same_v<F, NextBody>;
   return enqueue(name, timeout, kMayWaitForEver<F>, std::move(operation));
 }
 
@@ -103,6 +104,7 @@ Node::OperationId Node::submit_on(const ObjectLabel& key, const char* name, Dura
   std::unique_ptr<Operation> operation(new TypedOperation<T, F>(std::move(body), std::move(done)));
   operation->about.object = key;
   operation->about.on_key = true;
+  operation->reads_items = std::is_same_v<F, NextBody>;
   return enqueue(name, timeout, kMayWaitForEver<F>, std::move(operation));
 }
 

@@ -40,7 +40,8 @@ class Operation : public rt::HandedOver, public rt::ListNode<Operation> {
     DurationNs timeout;
     size_t counts;  // against the limit of operations in flight: 0 or 1
   } submission{};
-  bool essential = false;  // it ends or keeps other work, so that limit never refuses it
+  bool essential = false;    // it ends or keeps other work, so that limit never refuses it
+  bool reads_items = false;  // it waits for those of a subscription, a watch or another stream
 
   // Set before it is submitted.
   struct About {

@@ -1,6 +1,7 @@
 """rpc.json: "RPC" in docs/reference/wire.md.
 
-"services", "targets", "json" and "traceparents" are arguments for serve() and call(), each with its error or null.
+"services", "targets" and "json" are arguments for serve() and call(), each with its error or null.
+"traceparents" says which headers reach the handler. "grpc" is the mapping that the gRPC adapters share.
 """
 
 from messages import Row, invalid, valid
@@ -46,10 +47,33 @@ def json_bodies() -> list[Row]:
 def traceparents() -> list[Row]:
     good = f"00-{'a1' * 16}-{'b2' * 8}-01"
     examples = {
-        None: [good, f"01{good[2:]}-more"],
-        INVALID: ["", good.upper(), good + "-more", "ff" + good[2:], *(good.replace(id, "00") for id in ("a1", "b2"))],
+        True: [good, f"01{good[2:]}-more"],
+        False: ["", good.upper(), good + "-more", "ff" + good[2:], *(good.replace(id, "00") for id in ("a1", "b2"))],
     }
-    return [{"text": text, "error": error} for error, texts in examples.items() for text in texts]
+    return [{"text": text, "kept": kept} for kept, texts in examples.items() for text in texts]
+
+
+def grpc() -> Row:
+    codes = {
+        1: ["CANCELLED"],
+        2: ["REMOTE_ERROR"],  # without a status from 1 to 16
+        4: ["DEADLINE_EXCEEDED"],
+        7: ["PERMISSION_DENIED"],
+        8: ["OVERLOADED", LIMIT],
+        12: ["NOT_FOUND"],
+        13: ["BAD_REQUEST", INVALID, "INTERNAL"],
+        14: ["UNAVAILABLE", "CONNECTION_LOST", "SHUTDOWN"],
+    }
+    # The values of a key that ends with -bin are in hex here.
+    metadata = [
+        ([["tenant", "acme"]], {"tenant": "acme"}),
+        ([["role", "a, b"], ["role", ""], ["role", "c"]], {"role": "a, b\n\nc"}),
+        ([["token-bin", "00ff0a"], ["token-bin", "ab"]], {"token-bin": "AP8K\nqw=="}),
+    ]
+    return {
+        "codes": [{"error": error, "code": code} for code, errors in codes.items() for error in errors],
+        "metadata": [{"pairs": pairs, "headers": headers} for pairs, headers in metadata],
+    }
 
 
 def rpc() -> Row:
@@ -66,6 +90,7 @@ def rpc() -> Row:
         "idempotency_key": "order-7",
     }
     raised = {"code": 27, "maybe_applied": True, "message": "division by zero"}
+    tag = {"name": "etag", "value": "größe\r\n"}
     full = {"code": 18, "maybe_applied": False, "message": "full"}
     return {
         "valid": [
@@ -86,11 +111,12 @@ def rpc() -> Row:
             valid("frame", "queued", {"message": 14, "id": 2, "busy": 8}),
             valid("frame", "started", {"message": 15, "id": 2}),
             valid("frame", "head", {"message": 16, "frame": bytes([6, 3, 2, 0, 0])}),
+            valid("frame", "metadata", {"message": 17, "id": 2, "headers": [tag], "trailers": call["headers"]}),
             valid("frame", "duplex", call | {"shape": 3, "body": {"encoding": 0, "data": b""}, "headers": []}),
         ],
         "invalid": [
             invalid("methods", "unsorted", {"message": 1, "methods": ["b", "a"]}, "not ascending"),
-            invalid("frame", "kind 17", {"message": 17}, "unknown kind"),
+            invalid("frame", "kind 18", {"message": 18}, "unknown kind"),
             invalid("frame", "too many handlers", {"message": 14, "id": 2, "busy": 4097}, "out of range"),
             invalid("frame", "shape 4", call | {"shape": 4}, "out of range"),
             invalid("frame", "status 2^16", {"message": 10, "id": 2, "error": raised, "status": 2**16}, "out of range"),
@@ -104,4 +130,5 @@ def rpc() -> Row:
         "targets": targets(),
         "json": json_bodies(),
         "traceparents": traceparents(),
+        "grpc": grpc(),
     }

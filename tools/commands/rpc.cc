@@ -35,6 +35,7 @@ struct CallArguments {
   bool stream = false;
   bool stream_input = false;
   bool nearest = false;
+  bool fail_fast = false;
   bool all = false;
   uint32_t need = 0;
   std::vector<std::string> headers;
@@ -70,6 +71,7 @@ Result<Op> start_call(MeshClient& client, CallArguments arguments) {
   options.tags = tags.data();
   options.tags_count = tags.size();
   options.routing = arguments.nearest ? ASPEN_ROUTING_NEAREST : ASPEN_ROUTING_ROUND_ROBIN;
+  options.fail_fast = arguments.fail_fast ? 1 : 0;
   options.where = arguments.where.c_str();
   options.key = arguments.key.c_str();
   options.provider = arguments.provider.c_str();
@@ -163,6 +165,7 @@ void add_call_options(CLI::App* command, CallArguments& arguments) {
   add("--where", arguments.where, "PREDICATE", "use only nodes that match; see `aspen find`");
   add("--key", arguments.key, "KEY", "calls with the same key go to the same provider");
   command->add_flag("--nearest", arguments.nearest, "prefer the shortest round-trip time");
+  command->add_flag("--fail-fast", arguments.fail_fast, "fail at once if there is no provider");
   add("--idempotency-key", arguments.idempotency_key, "KEY", "allow repeating a call that may have run");
   add("--attempts", options.attempts_max, "N", "attempts, including the first; default: 1")
       ->transform(Program::whole_number());

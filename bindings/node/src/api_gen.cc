@@ -6765,6 +6765,13 @@ void flatten_rpc_body(FlatArray& to, const aspen_rpc_body_t& from) {
   to.add(from.encoding);
 }
 
+void flatten_rpc_response(FlatArray& to, const aspen_rpc_response_t& from) {
+  to.add(from.data, from.data_size);
+  to.add(from.encoding);
+  to.add(from.headers, from.headers_count);
+  to.add(from.trailers, from.trailers_count);
+}
+
 void flatten_rpc_reply(FlatArray& to, const aspen_rpc_reply_t& from) {
   to.add(from.node);
   to.add(from.data, from.data_size);
@@ -6775,6 +6782,9 @@ void flatten_rpc_reply(FlatArray& to, const aspen_rpc_reply_t& from) {
   to.add(from.retryable);
   to.add(from.application_status);
   to.add(from.maybe_incomplete);
+  to.add(from.headers, from.headers_count);
+  to.add(from.trailers, from.trailers_count);
+  to.add(from.remote_message);
 }
 
 void flatten_rpc_request(FlatArray& to, const aspen_rpc_request_t& from) {
@@ -6822,6 +6832,7 @@ Napi::Value rpc_call(Info info) {
   const auto c_breaker_failures = in.number<uint32_t>("breakerFailures");
   const auto c_breaker_cooldown_ns = in.number<int64_t>("breakerCooldownNs");
   const auto c_where = in.text("where");
+  const auto c_fail_fast = in.flag("failFast");
   if (!in.valid()) return in.throw_error();
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -6842,12 +6853,65 @@ Napi::Value rpc_call(Info info) {
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
   options.where = c_where;
+  options.fail_fast = c_fail_fast;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_rpc_call(node, c_target, c_request.data(), c_request.size(), c_encoding, &options, queue,
                           tag, op);
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_record<aspen_op_rpc_body, flatten_rpc_body>, start);
+}
+
+Napi::Value rpc_call_with_metadata(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_target = in.text("target");
+  const auto c_request = in.bytes("request");
+  const auto c_encoding = in.number<int32_t>("encoding");
+  const auto c_duration_max_ns = in.number<int64_t>("durationMaxNs");
+  const auto c_headers = in.headers("headers");
+  const auto c_routing = in.number<int32_t>("routing");
+  const auto c_key = in.text("key");
+  const auto c_provider = in.text("provider");
+  const auto c_tags = in.text_list("tags");
+  const auto c_idempotency_key = in.text("idempotencyKey");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_attempt_timeout_ns = in.number<int64_t>("attemptTimeoutNs");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_hedge_after_ns = in.number<int64_t>("hedgeAfterNs");
+  const auto c_breaker_failures = in.number<uint32_t>("breakerFailures");
+  const auto c_breaker_cooldown_ns = in.number<int64_t>("breakerCooldownNs");
+  const auto c_where = in.text("where");
+  const auto c_fail_fast = in.flag("failFast");
+  if (!in.valid()) return in.throw_error();
+  aspen_rpc_call_options_t options;
+  aspen_rpc_call_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.duration_max_ns = c_duration_max_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.routing = c_routing;
+  options.key = c_key;
+  options.provider = c_provider;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.idempotency_key = c_idempotency_key;
+  options.attempts_max = c_attempts_max;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.backoff_ns = c_backoff_ns;
+  options.hedge_after_ns = c_hedge_after_ns;
+  options.breaker_failures = c_breaker_failures;
+  options.breaker_cooldown_ns = c_breaker_cooldown_ns;
+  options.where = c_where;
+  options.fail_fast = c_fail_fast;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_rpc_call_with_metadata(node, c_target, c_request.data(), c_request.size(), c_encoding,
+                                        &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_rpc_response, flatten_rpc_response>, start);
 }
 
 Napi::Value rpc_call_all(Info info) {
@@ -6873,6 +6937,7 @@ Napi::Value rpc_call_all(Info info) {
   const auto c_breaker_failures = in.number<uint32_t>("breakerFailures");
   const auto c_breaker_cooldown_ns = in.number<int64_t>("breakerCooldownNs");
   const auto c_where = in.text("where");
+  const auto c_fail_fast = in.flag("failFast");
   if (!in.valid()) return in.throw_error();
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -6893,6 +6958,7 @@ Napi::Value rpc_call_all(Info info) {
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
   options.where = c_where;
+  options.fail_fast = c_fail_fast;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_rpc_call_all(node, c_target, c_request.data(), c_request.size(), c_encoding, c_need,
                               &options, queue, tag, op);
@@ -6923,6 +6989,7 @@ Napi::Value rpc_call_stream(Info info) {
   const auto c_breaker_failures = in.number<uint32_t>("breakerFailures");
   const auto c_breaker_cooldown_ns = in.number<int64_t>("breakerCooldownNs");
   const auto c_where = in.text("where");
+  const auto c_fail_fast = in.flag("failFast");
   if (!in.valid()) return in.throw_error();
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -6943,6 +7010,7 @@ Napi::Value rpc_call_stream(Info info) {
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
   options.where = c_where;
+  options.fail_fast = c_fail_fast;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_rpc_call_stream(node, c_target, c_request.data(), c_request.size(), c_encoding, &options,
                                  queue, tag, op);
@@ -6972,6 +7040,7 @@ Napi::Value rpc_open(Info info) {
   const auto c_breaker_failures = in.number<uint32_t>("breakerFailures");
   const auto c_breaker_cooldown_ns = in.number<int64_t>("breakerCooldownNs");
   const auto c_where = in.text("where");
+  const auto c_fail_fast = in.flag("failFast");
   if (!in.valid()) return in.throw_error();
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -6992,6 +7061,7 @@ Napi::Value rpc_open(Info info) {
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
   options.where = c_where;
+  options.fail_fast = c_fail_fast;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_rpc_open(node, c_target, c_duplex, &options, queue, tag, op);
   };
@@ -7045,6 +7115,23 @@ Napi::Value rpc_stream_next(Info info) {
   };
   return Instance::of(info.Env())
       .promise(c_tag, convert_records<aspen_op_rpc_body_list, flatten_rpc_body>, start);
+}
+
+Napi::Value rpc_stream_metadata(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_rpc_stream_t>("rpcStream");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_until_end = in.flag("untilEnd");
+  if (!in.valid()) return in.throw_error();
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_rpc_stream_metadata(handle, c_until_end, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_rpc_response, flatten_rpc_response>, start);
 }
 
 Napi::Value rpc_services(Info info) {
@@ -7204,6 +7291,35 @@ Napi::Value service_send(Info info) {
                               op);
   };
   return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value service_send_headers(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_service_t>("service");
+  const auto c_call = in.bigint("call");
+  const auto c_headers = in.headers("headers");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(),
+                           aspen_service_send_headers(handle, c_call, c_headers.data(), c_headers.size()));
+}
+
+Napi::Value service_set_trailers(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_service_t>("service");
+  const auto c_call = in.bigint("call");
+  const auto c_trailers = in.headers("trailers");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(),
+                           aspen_service_set_trailers(handle, c_call, c_trailers.data(), c_trailers.size()));
+}
+
+Napi::Value service_decline(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_service_t>("service");
+  const auto c_call = in.bigint("call");
+  const auto c_message = in.error_text("message");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(), aspen_service_decline(handle, c_call, c_message));
 }
 
 Napi::Value service_reply(Info info) {
@@ -8106,12 +8222,14 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "belongings", belongings);
   add_function(exports, "waitRevoked", wait_revoked);
   add_function(exports, "rpcCall", rpc_call);
+  add_function(exports, "rpcCallWithMetadata", rpc_call_with_metadata);
   add_function(exports, "rpcCallAll", rpc_call_all);
   add_function(exports, "rpcCallStream", rpc_call_stream);
   add_function(exports, "rpcOpen", rpc_open);
   add_function(exports, "rpcStreamSend", rpc_stream_send);
   add_function(exports, "rpcStreamFinish", rpc_stream_finish);
   add_function(exports, "rpcStreamNext", rpc_stream_next);
+  add_function(exports, "rpcStreamMetadata", rpc_stream_metadata);
   add_function(exports, "rpcServices", rpc_services);
   add_function(exports, "ticketPrefixes", ticket_prefixes);
   add_function(exports, "ticketOwnId", ticket_own_id);
@@ -8121,6 +8239,9 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "serviceCallerPrefixes", service_caller_prefixes);
   add_function(exports, "serviceCallerTicket", service_caller_ticket);
   add_function(exports, "serviceSend", service_send);
+  add_function(exports, "serviceSendHeaders", service_send_headers);
+  add_function(exports, "serviceSetTrailers", service_set_trailers);
+  add_function(exports, "serviceDecline", service_decline);
   add_function(exports, "serviceReply", service_reply);
   add_function(exports, "serviceFinish", service_finish);
   add_function(exports, "serviceFail", service_fail);

@@ -938,7 +938,7 @@ def jobs_child_options(
     )
 
 
-RpcCallOptions = tuple[dict[str, str], int, str, str, list[str], str, int, int, int, int, int, int, str]
+RpcCallOptions = tuple[dict[str, str], int, str, str, list[str], str, int, int, int, int, int, int, str, bool]
 
 
 def rpc_call_options(
@@ -956,6 +956,7 @@ def rpc_call_options(
     breaker_failures: int | None = None,
     breaker_cooldown: float | None = None,
     where: str | None = None,
+    fail_fast: bool = False,
 ) -> RpcCallOptions:
     return (
         to_headers(headers),
@@ -971,6 +972,7 @@ def rpc_call_options(
         _values.to_count(breaker_failures, "breaker_failures"),
         to_nanoseconds(breaker_cooldown, "breaker_cooldown"),
         "" if where is None else to_name(where, "where"),
+        fail_fast,
     )
 
 

@@ -2890,9 +2890,12 @@ def take_service(op: Op, /) -> Service: ...
 def read_rpc_body(op: Op, /) -> tuple[bytes, int]:
     """(data, encoding)"""
 
-def read_rpc_reply_list(op: Op, /) -> list[tuple[str, bytes, int, int, str, bool, bool, int, bool]]:
+def read_rpc_response(op: Op, /) -> tuple[bytes, int, dict[str, str], dict[str, str]]:
+    """(data, encoding, headers, trailers)"""
+
+def read_rpc_reply_list(op: Op, /) -> list[tuple[str, bytes, int, int, str, bool, bool, int, bool, dict[str, str], dict[str, str], str]]:
     """(node, data, encoding, code, message, maybe_applied, retryable, application_status,
-    maybe_incomplete)"""
+    maybe_incomplete, headers, trailers, remote_message)"""
 
 def read_rpc_body_list(op: Op, /) -> list[tuple[bytes, int]]:
     """(data, encoding)"""
@@ -2907,26 +2910,32 @@ def read_rpc_request_list(op: Op, /) -> list[tuple[int, int, str, bytes, int, st
     """(call, kind, method, data, encoding, caller, timeout_ns, headers, idempotency_key, handler)"""
 
 def rpc_call(
-    node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, fail_fast: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Calls a method and waits for its reply. The timeout and a cancellation reach the handler. Result:
     read_rpc_body."""
 
+def rpc_call_with_metadata(
+    node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, fail_fast: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Like `aspen_rpc_call`, and also returns the reply's headers and trailers. Result:
+    read_rpc_response."""
+
 def rpc_call_all(
-    node: Node, target: str, request: bytes, encoding: int, need: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, target: str, request: bytes, encoding: int, need: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, fail_fast: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Calls every provider that matches `tags` and `where`. With `need` 0 the result has each one's reply
     or error, also after a timeout or a cancellation. Otherwise it has the first `need` replies, and the
     other calls are cancelled. Result: read_rpc_reply_list."""
 
 def rpc_call_stream(
-    node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, fail_fast: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Calls a method that replies in parts. Completes when a provider has accepted the call. Result:
     take_rpc_stream."""
 
 def rpc_open(
-    node: Node, target: str, duplex: bool, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, target: str, duplex: bool, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, fail_fast: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a call whose request follows in parts. Completes when a provider has accepted the call. Read
     the reply with `aspen_rpc_stream_next`. Result: take_rpc_stream."""
@@ -2946,8 +2955,16 @@ def rpc_stream_finish(
 def rpc_stream_next(
     rpc_stream: RpcStream, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Waits for parts of the reply. A failure of the call is reported after the parts sent before it. An
-    empty batch is the end of the stream. Result: read_rpc_body_list."""
+    """Waits for parts of the reply. A failure of the call is reported after the parts sent before it.
+    Once another thread has closed the stream, it completes with CANCELLED. An empty batch is the end of
+    the stream. Result: read_rpc_body_list."""
+
+def rpc_stream_metadata(
+    rpc_stream: RpcStream, until_end: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for the reply's headers, its first part or its end, and returns the metadata so far. It takes
+    no part, and may run beside `aspen_rpc_stream_next`. If the call fails first, it has the call's error.
+    Result: read_rpc_response."""
 
 def rpc_services(
     node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -3002,6 +3019,26 @@ def service_send(
     """Sends one part of a streamed reply. Completes when the caller has credit for more, or with
     CANCELLED once the call has ended."""
 
+def service_send_headers(
+    service: Service, call: int, headers: dict[str, str], /
+) -> int:
+    """Gives the reply its headers: once, and before its first part. A streaming call gets them at once,
+    and a unary call with its answer. Invalid headers fail the call. Does not wait, and ignores a request
+    that has ended."""
+
+def service_set_trailers(
+    service: Service, call: int, trailers: dict[str, str], /
+) -> int:
+    """Replaces the trailers that the caller gets with the reply's end or the error. Invalid trailers fail
+    the call. Does not wait, and ignores a request that has ended."""
+
+def service_decline(
+    service: Service, call: int, message: str, /
+) -> int:
+    """Answers that the handler has had no effect, so the call moves to another provider. It fails with
+    UNAVAILABLE if none takes it, if its request is streamed, or if its streamed reply has begun. Does not
+    wait, and ignores a request that has ended."""
+
 def service_reply(
     service: Service, call: int, reply: bytes, encoding: int, /
 ) -> int:
@@ -3041,7 +3078,8 @@ def service_reject(
 def service_drain(
     service: Service, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Closes the service, and waits until its running calls have ended or its grace period is over."""
+    """Closes the service, and waits until its running calls have ended or its grace period is over. A
+    timeout lengthens the default grace period."""
 
 def service_drain_within(
     service: Service, grace_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /

@@ -5277,11 +5277,18 @@ py::tuple rpc_body_tuple(const aspen_rpc_body_t& from) {
   return py::make_tuple(to_python(from.data, from.data_size), to_python(from.encoding));
 }
 
+py::tuple rpc_response_tuple(const aspen_rpc_response_t& from) {
+  return py::make_tuple(to_python(from.data, from.data_size), to_python(from.encoding),
+                        to_python(from.headers, from.headers_count),
+                        to_python(from.trailers, from.trailers_count));
+}
+
 py::tuple rpc_reply_tuple(const aspen_rpc_reply_t& from) {
   return py::make_tuple(to_python(from.node), to_python(from.data, from.data_size), to_python(from.encoding),
                         to_python(from.code), to_python(from.message), to_python(from.maybe_applied),
                         to_python(from.retryable), to_python(from.application_status),
-                        to_python(from.maybe_incomplete));
+                        to_python(from.maybe_incomplete), to_python(from.headers, from.headers_count),
+                        to_python(from.trailers, from.trailers_count), to_python(from.remote_message));
 }
 
 py::tuple rpc_request_tuple(const aspen_rpc_request_t& from) {
@@ -5305,8 +5312,8 @@ Op rpc_call(Node& node, const py::str& target, const py::bytes& request, int32_t
             int64_t duration_max_ns, const py::dict& headers, int32_t routing, const py::str& key,
             const py::str& provider, const std::vector<py::str>& tags, const py::str& idempotency_key,
             uint32_t attempts_max, int64_t attempt_timeout_ns, int64_t backoff_ns, int64_t hedge_after_ns,
-            uint32_t breaker_failures, int64_t breaker_cooldown_ns, const py::str& where, int64_t timeout_ns,
-            Queue* queue, uint64_t tag) {
+            uint32_t breaker_failures, int64_t breaker_cooldown_ns, const py::str& where, bool fail_fast,
+            int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_target = c_text("target", target);
   const auto c_request = std::string_view(request);
   const auto c_encoding = encoding;
@@ -5324,6 +5331,7 @@ Op rpc_call(Node& node, const py::str& target, const py::bytes& request, int32_t
   const auto c_breaker_failures = breaker_failures;
   const auto c_breaker_cooldown_ns = breaker_cooldown_ns;
   const auto c_where = c_text("where", where);
+  const auto c_fail_fast = static_cast<uint8_t>(fail_fast);
   const auto c_timeout_ns = timeout_ns;
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -5344,17 +5352,71 @@ Op rpc_call(Node& node, const py::str& target, const py::bytes& request, int32_t
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
   options.where = c_where;
+  options.fail_fast = c_fail_fast;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_rpc_call(node.handle(), c_target, c_request.data(), c_request.size(),
                                         c_encoding, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_rpc_call");
 }
 
+Op rpc_call_with_metadata(Node& node, const py::str& target, const py::bytes& request, int32_t encoding,
+                          int64_t duration_max_ns, const py::dict& headers, int32_t routing,
+                          const py::str& key, const py::str& provider, const std::vector<py::str>& tags,
+                          const py::str& idempotency_key, uint32_t attempts_max, int64_t attempt_timeout_ns,
+                          int64_t backoff_ns, int64_t hedge_after_ns, uint32_t breaker_failures,
+                          int64_t breaker_cooldown_ns, const py::str& where, bool fail_fast,
+                          int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_target = c_text("target", target);
+  const auto c_request = std::string_view(request);
+  const auto c_encoding = encoding;
+  const auto c_duration_max_ns = duration_max_ns;
+  const auto c_headers = c_header_list("headers", headers);
+  const auto c_routing = routing;
+  const auto c_key = c_text("key", key);
+  const auto c_provider = c_text("provider", provider);
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_idempotency_key = c_text("idempotency_key", idempotency_key);
+  const auto c_attempts_max = attempts_max;
+  const auto c_attempt_timeout_ns = attempt_timeout_ns;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_hedge_after_ns = hedge_after_ns;
+  const auto c_breaker_failures = breaker_failures;
+  const auto c_breaker_cooldown_ns = breaker_cooldown_ns;
+  const auto c_where = c_text("where", where);
+  const auto c_fail_fast = static_cast<uint8_t>(fail_fast);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rpc_call_options_t options;
+  aspen_rpc_call_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.duration_max_ns = c_duration_max_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.routing = c_routing;
+  options.key = c_key;
+  options.provider = c_provider;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.idempotency_key = c_idempotency_key;
+  options.attempts_max = c_attempts_max;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.backoff_ns = c_backoff_ns;
+  options.hedge_after_ns = c_hedge_after_ns;
+  options.breaker_failures = c_breaker_failures;
+  options.breaker_cooldown_ns = c_breaker_cooldown_ns;
+  options.where = c_where;
+  options.fail_fast = c_fail_fast;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_rpc_call_with_metadata(node.handle(), c_target, c_request.data(), c_request.size(), c_encoding,
+                                   &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_rpc_call_with_metadata");
+}
+
 Op rpc_call_all(Node& node, const py::str& target, const py::bytes& request, int32_t encoding, uint32_t need,
                 int64_t duration_max_ns, const py::dict& headers, int32_t routing, const py::str& key,
                 const py::str& provider, const std::vector<py::str>& tags, const py::str& idempotency_key,
                 uint32_t attempts_max, int64_t attempt_timeout_ns, int64_t backoff_ns, int64_t hedge_after_ns,
-                uint32_t breaker_failures, int64_t breaker_cooldown_ns, const py::str& where,
+                uint32_t breaker_failures, int64_t breaker_cooldown_ns, const py::str& where, bool fail_fast,
                 int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_target = c_text("target", target);
   const auto c_request = std::string_view(request);
@@ -5374,6 +5436,7 @@ Op rpc_call_all(Node& node, const py::str& target, const py::bytes& request, int
   const auto c_breaker_failures = breaker_failures;
   const auto c_breaker_cooldown_ns = breaker_cooldown_ns;
   const auto c_where = c_text("where", where);
+  const auto c_fail_fast = static_cast<uint8_t>(fail_fast);
   const auto c_timeout_ns = timeout_ns;
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -5394,6 +5457,7 @@ Op rpc_call_all(Node& node, const py::str& target, const py::bytes& request, int
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
   options.where = c_where;
+  options.fail_fast = c_fail_fast;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_rpc_call_all(node.handle(), c_target, c_request.data(), c_request.size(),
                                             c_encoding, c_need, &options, queue_of({queue, tag}), tag, &op);
@@ -5405,7 +5469,7 @@ Op rpc_call_stream(Node& node, const py::str& target, const py::bytes& request, 
                    const py::str& provider, const std::vector<py::str>& tags, const py::str& idempotency_key,
                    uint32_t attempts_max, int64_t attempt_timeout_ns, int64_t backoff_ns,
                    int64_t hedge_after_ns, uint32_t breaker_failures, int64_t breaker_cooldown_ns,
-                   const py::str& where, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                   const py::str& where, bool fail_fast, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_target = c_text("target", target);
   const auto c_request = std::string_view(request);
   const auto c_encoding = encoding;
@@ -5423,6 +5487,7 @@ Op rpc_call_stream(Node& node, const py::str& target, const py::bytes& request, 
   const auto c_breaker_failures = breaker_failures;
   const auto c_breaker_cooldown_ns = breaker_cooldown_ns;
   const auto c_where = c_text("where", where);
+  const auto c_fail_fast = static_cast<uint8_t>(fail_fast);
   const auto c_timeout_ns = timeout_ns;
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -5443,6 +5508,7 @@ Op rpc_call_stream(Node& node, const py::str& target, const py::bytes& request, 
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
   options.where = c_where;
+  options.fail_fast = c_fail_fast;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_rpc_call_stream(node.handle(), c_target, c_request.data(), c_request.size(),
                                                c_encoding, &options, queue_of({queue, tag}), tag, &op);
@@ -5453,8 +5519,8 @@ Op rpc_open(Node& node, const py::str& target, bool duplex, int64_t duration_max
             int32_t routing, const py::str& key, const py::str& provider, const std::vector<py::str>& tags,
             const py::str& idempotency_key, uint32_t attempts_max, int64_t attempt_timeout_ns,
             int64_t backoff_ns, int64_t hedge_after_ns, uint32_t breaker_failures,
-            int64_t breaker_cooldown_ns, const py::str& where, int64_t timeout_ns, Queue* queue,
-            uint64_t tag) {
+            int64_t breaker_cooldown_ns, const py::str& where, bool fail_fast, int64_t timeout_ns,
+            Queue* queue, uint64_t tag) {
   const auto c_target = c_text("target", target);
   const auto c_duplex = static_cast<uint8_t>(duplex);
   const auto c_duration_max_ns = duration_max_ns;
@@ -5471,6 +5537,7 @@ Op rpc_open(Node& node, const py::str& target, bool duplex, int64_t duration_max
   const auto c_breaker_failures = breaker_failures;
   const auto c_breaker_cooldown_ns = breaker_cooldown_ns;
   const auto c_where = c_text("where", where);
+  const auto c_fail_fast = static_cast<uint8_t>(fail_fast);
   const auto c_timeout_ns = timeout_ns;
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -5491,6 +5558,7 @@ Op rpc_open(Node& node, const py::str& target, bool duplex, int64_t duration_max
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
   options.where = c_where;
+  options.fail_fast = c_fail_fast;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_rpc_open(node.handle(), c_target, c_duplex, &options, queue_of({queue, tag}), tag, &op);
@@ -5530,6 +5598,19 @@ Op rpc_stream_next(RpcStream& rpc_stream, int64_t timeout_ns, Queue* queue, uint
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_rpc_stream_next(rpc_stream.get(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_rpc_stream_next");
+}
+
+Op rpc_stream_metadata(RpcStream& rpc_stream, bool until_end, int64_t timeout_ns, Queue* queue,
+                       uint64_t tag) {
+  const auto c_until_end = static_cast<uint8_t>(until_end);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_rpc_stream_metadata(rpc_stream.get(), c_until_end, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_rpc_stream_metadata");
 }
 
 Op rpc_services(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
@@ -5645,6 +5726,24 @@ Op service_send(Service& service, uint64_t call, const py::bytes& part, int32_t 
   const int32_t status = aspen_service_send(service.get(), c_call, c_part.data(), c_part.size(), c_encoding,
                                             &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_service_send");
+}
+
+int32_t service_send_headers(Service& service, uint64_t call, const py::dict& headers) {
+  const auto c_call = call;
+  const auto c_headers = c_header_list("headers", headers);
+  return aspen_service_send_headers(service.get(), c_call, c_headers.data(), c_headers.size());
+}
+
+int32_t service_set_trailers(Service& service, uint64_t call, const py::dict& trailers) {
+  const auto c_call = call;
+  const auto c_trailers = c_header_list("trailers", trailers);
+  return aspen_service_set_trailers(service.get(), c_call, c_trailers.data(), c_trailers.size());
+}
+
+int32_t service_decline(Service& service, uint64_t call, const py::str& message) {
+  const auto c_call = call;
+  const auto c_message = ErrorText(message);
+  return aspen_service_decline(service.get(), c_call, c_message);
 }
 
 int32_t service_reply(Service& service, uint64_t call, const py::bytes& reply, int32_t encoding) {
@@ -6729,18 +6828,21 @@ void bind_api(py::module_& module) {
                                                                            "take_rpc_stream");
   bind_handle<Service, aspen_op_take_service, aspen_service_close>(module, "Service", "take_service");
   module.def("read_rpc_body", &read_record<aspen_op_rpc_body, rpc_body_tuple>);
+  module.def("read_rpc_response", &read_record<aspen_op_rpc_response, rpc_response_tuple>);
   module.def("read_rpc_reply_list", &read_records<aspen_op_rpc_reply_list, rpc_reply_tuple>);
   module.def("read_rpc_body_list", &read_records<aspen_op_rpc_body_list, rpc_body_tuple>);
   module.def("read_service_info_list", &read_records<aspen_op_service_info_list, service_info_tuple>);
   module.def("read_allowed_prefix_list", &read_records<aspen_op_allowed_prefix_list, allowed_prefix_tuple>);
   module.def("read_rpc_request_list", &read_records<aspen_op_rpc_request_list, rpc_request_tuple>);
   module.def("rpc_call", &unpacked<rpc_call>);
+  module.def("rpc_call_with_metadata", &unpacked<rpc_call_with_metadata>);
   module.def("rpc_call_all", &unpacked<rpc_call_all>);
   module.def("rpc_call_stream", &unpacked<rpc_call_stream>);
   module.def("rpc_open", &unpacked<rpc_open>);
   module.def("rpc_stream_send", &unpacked<rpc_stream_send>);
   module.def("rpc_stream_finish", &unpacked<rpc_stream_finish>);
   module.def("rpc_stream_next", &unpacked<rpc_stream_next>);
+  module.def("rpc_stream_metadata", &unpacked<rpc_stream_metadata>);
   module.def("rpc_services", &unpacked<rpc_services>);
   module.def("ticket_prefixes", &unpacked<ticket_prefixes>);
   module.def("ticket_own_id", &unpacked<ticket_own_id>);
@@ -6750,6 +6852,9 @@ void bind_api(py::module_& module) {
   module.def("service_caller_prefixes", &unpacked<service_caller_prefixes>);
   module.def("service_caller_ticket", &unpacked<service_caller_ticket>);
   module.def("service_send", &unpacked<service_send>);
+  module.def("service_send_headers", &unpacked<service_send_headers>);
+  module.def("service_set_trailers", &unpacked<service_set_trailers>);
+  module.def("service_decline", &unpacked<service_decline>);
   module.def("service_reply", &unpacked<service_reply>);
   module.def("service_finish", &unpacked<service_finish>);
   module.def("service_fail", &unpacked<service_fail>);

@@ -3,6 +3,7 @@
 
 #include <aspen.h>
 
+#include <map>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -28,7 +29,12 @@ class Error : public std::runtime_error {
         applied(static_cast<Applied>(aspen_op_applied(op))),
         retryable(aspen_op_retryable(op) != 0),
         status(aspen_op_application_status(op)),
-        oldest_revision(code == Code::kCompacted ? aspen_op_revision(op) : 0) {}
+        oldest_revision(code == Code::kCompacted ? aspen_op_revision(op) : 0),
+        remote_message(aspen_op_remote_message(op)) {
+    aspen_header_t one;
+    while (aspen_op_reply_header(op, headers.size(), &one) != 0) headers.emplace(one.name, one.value);
+    while (aspen_op_reply_trailer(op, trailers.size(), &one) != 0) trailers.emplace(one.name, one.value);
+  }
 
   // The code's name, such as "NOT_FOUND".
   const char* name() const { return aspen_error_name(static_cast<int32_t>(code)); }
@@ -40,6 +46,10 @@ class Error : public std::runtime_error {
   bool retryable = false;
   uint32_t status = 0;           // of kRemoteError: what the handler gave its StatusError
   uint64_t oldest_revision = 0;  // of kCompacted: the first that can be read or watched
+  // Of a call that its handler failed or declined: the handler's own text, and the reply's metadata.
+  std::string remote_message;
+  std::map<std::string, std::string> headers;
+  std::map<std::string, std::string> trailers;
 };
 
 // A value or an Error, like std::expected. Every way to reach the value throws the error if there is one.

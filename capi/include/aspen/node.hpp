@@ -131,6 +131,8 @@ class Node : public detail::StoreOperations {
                MethodOptions method_options = {}) const {
     Strings names;
     for (const auto& method : methods) names.push_back(method.first);
+    const char* by_default = aspen_defaults_get(aspen_node_defaults(handle()), "inherit_lifetime");
+    method_options.inherit_lifetime |= by_default != nullptr && std::string_view(by_default) == "true";
     return detail::run_server([&] { return rpc_serve(name, names, options); },
                               detail::ServiceDispatcher{std::move(methods), method_options});
   }

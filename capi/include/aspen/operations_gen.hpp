@@ -4383,6 +4383,23 @@ struct detail::From<RpcBody> {
   static constexpr auto list = aspen_op_rpc_body_list;
 };
 
+// A reply with its metadata. Of a stream, it has only the metadata.
+struct RpcResponse {
+  std::string data{};
+  Encoding encoding{};
+  Headers headers{};
+  Headers trailers{};
+};
+
+template <>
+struct detail::From<RpcResponse> {
+  static RpcResponse convert(const aspen_rpc_response_t& c) {
+    return {to_bytes(c.data, c.data_size), static_cast<Encoding>(c.encoding),
+            to_header_list(c.headers, c.headers_count), to_header_list(c.trailers, c.trailers_count)};
+  }
+  static RpcResponse read(aspen_op_t* op) { return convert(*aspen_op_rpc_response(op)); }
+};
+
 // What one provider answered to `aspen_rpc_call_all`.
 struct RpcReply {
   std::string node{};
@@ -4394,6 +4411,9 @@ struct RpcReply {
   bool retryable{};
   uint32_t application_status{};  // 0: none
   bool maybe_incomplete{};        // the members did not answer in time, so the list may lack new providers
+  Headers headers{};
+  Headers trailers{};
+  std::string remote_message{};  // as aspen_op_remote_message
 };
 
 template <>
@@ -4407,7 +4427,10 @@ struct detail::From<RpcReply> {
             static_cast<bool>(c.maybe_applied),
             static_cast<bool>(c.retryable),
             c.application_status,
-            static_cast<bool>(c.maybe_incomplete)};
+            static_cast<bool>(c.maybe_incomplete),
+            to_header_list(c.headers, c.headers_count),
+            to_header_list(c.trailers, c.trailers_count),
+            c.remote_message};
   }
   static constexpr auto list = aspen_op_rpc_reply_list;
 };
@@ -4496,6 +4519,7 @@ struct RpcCallOptions {
   uint32_t breaker_failures{};    // failures in a row that open the breaker; 0: no breaker
   Duration breaker_cooldown{};    // how long it stays open; 0: 5 s
   std::string where{};            // only nodes that match this predicate
+  bool fail_fast{};               // fails with UNAVAILABLE instead of waiting for a provider
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<RpcCallOptions> = true;
@@ -4521,6 +4545,7 @@ inline aspen_rpc_call_options_t rpc_call_options(Arguments& in, const RpcCallOpt
   c.breaker_failures = options.breaker_failures;
   c.breaker_cooldown_ns = options.breaker_cooldown.count();
   c.where = in.optional_text(options.where);
+  c.fail_fast = options.fail_fast;
   return c;
 }
 }  // namespace detail
@@ -6029,12 +6054,24 @@ class RpcStream : public detail::Handle<aspen_rpc_stream_t, aspen_rpc_stream_fre
     });
   }
 
-  // Waits for parts of the reply. A failure of the call is reported after the parts sent before it. An
-  // empty batch is the end of the stream. Errors: REMOTE_ERROR, CONNECTION_LOST.
+  // Waits for parts of the reply. A failure of the call is reported after the parts sent before it. Once
+  // another thread has closed the stream, it completes with CANCELLED. An empty batch is the end of the
+  // stream. Errors: REMOTE_ERROR, CONNECTION_LOST.
   Op<std::vector<RpcBody>> next(const Options& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::rpc_options(in, options);
       return aspen_rpc_stream_next(handle(), &c, nullptr, 0, op);
+    });
+  }
+
+  // Waits for the reply's headers, its first part or its end, and returns the metadata so far. It takes no
+  // part, and may run beside `aspen_rpc_stream_next`. If the call fails first, it has the call's error.
+  // `until_end`: 1: waits only for the end, which brings the trailers. Errors: REMOTE_ERROR,
+  // CONNECTION_LOST.
+  Op<RpcResponse> metadata(bool until_end, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::rpc_options(in, options);
+      return aspen_rpc_stream_metadata(handle(), until_end, &c, nullptr, 0, op);
     });
   }
 };
@@ -6099,6 +6136,29 @@ class Service : public detail::Handle<aspen_service_t, aspen_service_free>,
     });
   }
 
+  // Gives the reply its headers: once, and before its first part. A streaming call gets them at once, and a
+  // unary call with its answer. Invalid headers fail the call. Does not wait, and ignores a request that
+  // has ended.
+  void send_headers(uint64_t call, const Headers& headers) const {
+    detail::Arguments in;
+    detail::check(aspen_service_send_headers(handle(), call, in.header_list(headers), headers.size()));
+  }
+
+  // Replaces the trailers that the caller gets with the reply's end or the error. Invalid trailers fail the
+  // call. Does not wait, and ignores a request that has ended.
+  void set_trailers(uint64_t call, const Headers& trailers) const {
+    detail::Arguments in;
+    detail::check(aspen_service_set_trailers(handle(), call, in.header_list(trailers), trailers.size()));
+  }
+
+  // Answers that the handler has had no effect, so the call moves to another provider. It fails with
+  // UNAVAILABLE if none takes it, if its request is streamed, or if its streamed reply has begun. Does not
+  // wait, and ignores a request that has ended.
+  void decline(uint64_t call, std::string_view message) const {
+    detail::Arguments in;
+    detail::check(aspen_service_decline(handle(), call, in.message(message)));
+  }
+
   // Answers a call with one reply. An oversized reply fails the call. Does not wait, and ignores a request
   // that has ended.
   void reply(uint64_t call, std::string_view reply, Encoding encoding = {}) const {
@@ -6138,7 +6198,8 @@ class Service : public detail::Handle<aspen_service_t, aspen_service_free>,
     detail::check(aspen_service_reject(handle(), call, in.message(message), started));
   }
 
-  // Closes the service, and waits until its running calls have ended or its grace period is over.
+  // Closes the service, and waits until its running calls have ended or its grace period is over. A timeout
+  // lengthens the default grace period.
   Op<> drain(const Options& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::rpc_options(in, options);
@@ -8210,6 +8271,17 @@ class ModuleOperations {
       const auto c = detail::rpc_call_options(in, options);
       return aspen_rpc_call(handle(), in.text(target), detail::data(request), request.size(),
                             static_cast<int32_t>(encoding), &c, nullptr, 0, op);
+    });
+  }
+
+  // Like `aspen_rpc_call`, and also returns the reply's headers and trailers. Errors: REMOTE_ERROR,
+  // BAD_REQUEST, NOT_FOUND, OVERLOADED, UNAVAILABLE, CONNECTION_LOST, LIMIT_EXCEEDED, PERMISSION_DENIED.
+  Op<RpcResponse> rpc_call_with_metadata(std::string_view target, std::string_view request,
+                                         Encoding encoding = {}, const RpcCallOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::rpc_call_options(in, options);
+      return aspen_rpc_call_with_metadata(handle(), in.text(target), detail::data(request), request.size(),
+                                          static_cast<int32_t>(encoding), &c, nullptr, 0, op);
     });
   }
 

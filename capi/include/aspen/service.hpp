@@ -28,6 +28,11 @@ struct StatusError : std::runtime_error {
   uint16_t status;
 };
 
+// Thrown by a method that has had no effect, it moves the call to another provider.
+struct RetryElsewhere : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
 #pragma push_macro("BadRequest")
 #undef BadRequest
 // Thrown by a method, it reaches the caller as kBadRequest. Pass kNo if the call has had no effect.
@@ -54,6 +59,11 @@ class Call : public RpcRequest, public Cancellable {
     if (!streams_reply()) throw std::runtime_error("the method streams its reply; make a streaming call");
     service_.send(call, part.data, part.encoding).get();
   }
+
+  // Gives the reply its headers: once, and before its first part.
+  void send_headers(const Headers& metadata) const { service_.send_headers(call, metadata); }
+  // Replaces the trailers that the caller gets with the reply's end or the error.
+  void set_trailers(const Headers& metadata) const { service_.set_trailers(call, metadata); }
 
   // The prefixes on which the caller's ticket has a permission, such as kv-read. Throws once the call has
   // ended.
@@ -143,6 +153,8 @@ class Method {
       service.finish(call.call);
     } catch (const StatusError& error) {
       service.fail_with_status(call.call, error.status, error.what());
+    } catch (const RetryElsewhere& error) {
+      service.decline(call.call, error.what());
     } catch (const BadRequestError& error) {
       service.reject(call.call, error.what(), error.applied == Applied::kMaybe);
     } catch (...) {
@@ -158,8 +170,10 @@ using Methods = std::map<std::string, Method>;
 
 struct MethodOptions {
   // Every operation of a method gets its call's deadline, and is cancelled when the call ends. See
-  // detached().
+  // detached(). False leaves it to the node's defaults.
   bool inherit_lifetime = false;
+  // Turns that off, whatever the defaults.
+  bool outlive_call = false;
 };
 
 namespace detail {
@@ -169,8 +183,11 @@ struct ServiceDispatcher {
     const uint64_t id = request.call;
     if (request.kind == RequestKind::kCancel) return pool.cancel(id);
     Origin origin{request.handler};
-    if (options.inherit_lifetime)
+    if (options.inherit_lifetime && !options.outlive_call) {
       origin.lifetime.reset(aspen_lifetime_new(request.timeout.count()), aspen_lifetime_free);
+    } else if (request.kind == RequestKind::kStream || request.kind == RequestKind::kDuplex) {
+      origin.lifetime.reset(aspen_lifetime_new_for_reads(), aspen_lifetime_free);
+    }
     pool.post(id, [this, &service, origin, request = std::move(request)](std::stop_token token) mutable {
       const OriginScope scope(origin);
       const auto end = [&] { aspen_lifetime_end(origin.lifetime.get()); };

@@ -32,6 +32,18 @@ Result<> check_rpc_answer(const rpc::Body& body, const Bytes& request, size_t pa
   return fail(Code::INTERNAL, "answer {} is {}", part, body.data);
 }
 
+module::Headers rpc_metadata(const Bytes& request, const char* name) {
+  if (std::stoull(request) % 3 == 0) return {};
+  return {{name, request}};
+}
+
+template <typename Metadata>
+Result<> check_rpc_metadata(const Metadata& got, const Bytes& request) {
+  if (got.headers == rpc_metadata(request, "header") && got.trailers == rpc_metadata(request, "trailer"))
+    return {};
+  return fail(Code::INTERNAL, "its metadata is wrong");
+}
+
 rt::Task<Result<>> read_rpc_parts(rt::Cx& cx, rpc::Rpc& own, uint64_t stream, Bytes request,
                                   size_t expected) {
   for (size_t count = 0;;) {
@@ -39,7 +51,10 @@ rt::Task<Result<>> read_rpc_parts(rt::Cx& cx, rpc::Rpc& own, uint64_t stream, By
     const bool complete = parts ? parts->empty() : parts.error().code == code::REMOTE_ERROR;
     if (complete && count != expected) co_return fail(Code::INTERNAL, "{} parts", count);
     if (!parts) co_return std::unexpected(parts.error());
-    if (complete) co_return Result<>();
+    if (complete) {
+      ASPEN_CO_TRY(const rpc::Response response, co_await own.stream_metadata(cx, stream, true));
+      co_return check_rpc_metadata(response, request);
+    }
     for (const rpc::Body& part : *parts) {
       ASPEN_CO_CHECK(check_rpc_answer(part, request, count++));
     }
@@ -86,7 +101,9 @@ void RpcLoad::visit(Random& random) {
   for (uint64_t left = 1 + random.below(4); left > 0; --left) {
     const auto plan = static_cast<Plan>(random.below(std::to_underlying(Plan::count)));
     const DurationNs timeout = kRpcTimeoutMax >> (random.chance(0.5) ? 0 : random.below(16));
-    start_call(machine, random, plan, timeout, random_options(random, plan));
+    Call& call = start_call(machine, random, plan, timeout, random_options(random, plan));
+    if (random.chance(0.2)) call.declines_left = 1 + random.below(3);
+    call.closed_early = random.chance(0.1);
   }
 }
 
@@ -129,6 +146,7 @@ void RpcLoad::dispatch(Visit& at, uint64_t service, const rpc::Request& request)
   }
   const size_t number = std::stoull(request.headers.at(0).value);
   Call& call = calls_.at(number);
+  if (decline(at, service, request, call)) return;
   call.last_run = {at.machine->index(), at.machine->incarnation()};
   if (++call.runs > 1 && (call.options.idempotency_key.empty() || call.answered_by == call.last_run)) {
     world_.violate(kCallOracle, fmt::format("call {} ran twice", number));
@@ -151,11 +169,23 @@ void RpcLoad::dispatch(Visit& at, uint64_t service, const rpc::Request& request)
       });
 }
 
+bool RpcLoad::decline(Visit& at, uint64_t service, const rpc::Request& request, Call& call) {
+  if (call.declines_left == 0) return false;
+  --call.declines_left;
+  rpc::Rpc& own = rpc_of(at);
+  if (at.random.chance(0.2)) own.send_headers(service, request.call, {{"declined", "1"}});
+  own.set_trailers(service, request.call, {{"declined", "1"}});
+  own.decline(service, request.call, "not here");
+  return true;
+}
+
 rt::Task<Result<>> RpcLoad::handle(rt::Cx& cx, Visit at, uint64_t service, rpc::Request request, Plan plan) {
   ASPEN_CO_CHECK(co_await cx.sleep(at.random.exponential(20 * kMillisecond)));
   rpc::Rpc& own = rpc_of(at);
+  request.data = request.headers.at(0).value;
+  own.send_headers(service, request.call, rpc_metadata(request.data, "header"));
+  own.set_trailers(service, request.call, rpc_metadata(request.data, "trailer"));
   if (plan >= Plan::upload) {
-    request.data = request.headers.at(0).value;
     ASPEN_CO_CHECK(co_await receive_rpc_parts(cx, own, service, request));
   }
   for (size_t i = 0; request.kind == rpc::RequestKind::stream && i < rpc_part_count(request.data); ++i) {
@@ -177,6 +207,7 @@ rpc::CallOptions RpcLoad::random_options(Random& random, Plan plan) {
   if (plan == Plan::repeat || random.chance(0.4)) options.idempotency_key = std::to_string(random.next());
   if (random.chance(0.3)) return options;
   options.routing = static_cast<rpc::Routing>(random.below(3));
+  options.fail_fast = random.chance(0.2);
   options.attempts_max = static_cast<uint32_t>(random.below(5));
   if (random.chance(0.5)) options.attempt_timeout = kSecond >> random.below(8);
   if (random.chance(0.2)) options.breaker_failures = 3;
@@ -190,33 +221,44 @@ rt::Task<Result<>> RpcLoad::exchange(rt::Cx& cx, rpc::Rpc& own, size_t number) {
   Call& call = calls_[number];
   const Bytes request = std::to_string(number);
   if (call.plan < Plan::stream) {
-    const auto ask = [&] { return own.call(cx, kRpcTarget, request, rpc::Encoding::raw, call.options); };
-    ASPEN_CO_TRY(rpc::Body reply, co_await ask());
+    if (call.plan != Plan::repeat && number % 2 == 0) {
+      ASPEN_CO_TRY(const rpc::Body reply,
+                   co_await own.call(cx, kRpcTarget, request, rpc::Encoding::raw, call.options));
+      co_return check_rpc_answer(reply, request, 0);
+    }
+    const auto ask = [&] {
+      return own.call_with_metadata(cx, kRpcTarget, request, rpc::Encoding::raw, call.options);
+    };
+    ASPEN_CO_TRY(rpc::Response reply, co_await ask());
     if (call.plan == Plan::repeat && call.runs == 1) {
       // A full cache loses its oldest reply, and the call then runs again.
       if (rpc::ReplyCache::capacity() == rpc::kReplyCacheBytesMax) call.answered_by = call.last_run;
       reply = (co_await ask()).value_or(reply);
     }
-    co_return check_rpc_answer(reply, request, 0);
+    ASPEN_CO_CHECK(check_rpc_metadata(reply, request));
+    co_return check_rpc_answer({reply.data, reply.encoding}, request, 0);
   }
   auto opening = call.plan >= Plan::upload
                      ? own.open_call(cx, kRpcTarget, call.plan == Plan::duplex, call.options)
                      : own.call_stream(cx, kRpcTarget, request, rpc::Encoding::raw, call.options);
   ASPEN_CO_TRY(const uint64_t stream, co_await std::move(opening));
   if (call.plan >= Plan::upload) send_rpc_parts(own, stream, request);
+  rt::Timer closer(cx.executor(), [&] { own.close_stream(stream); });
+  if (call.closed_early) closer.arm(cx.after(10 * kMillisecond));
   const size_t expected = call.plan == Plan::upload ? 1 : rpc_part_count(request);
   const Result<> read = co_await read_rpc_parts(cx, own, stream, request, expected);
   own.close_stream(stream);
   co_return read;
 }
 
-void RpcLoad::start_call(Machine& machine, Random& random, Plan plan, DurationNs timeout,
-                         rpc::CallOptions options) {
+RpcLoad::Call& RpcLoad::start_call(Machine& machine, Random& random, Plan plan, DurationNs timeout,
+                                   rpc::CallOptions options) {
   const size_t number = calls_.size();
   options.headers = {{"number", std::to_string(number)}};
   calls_.push_back({plan, std::move(options)});
   lab::visit(world_, cluster_, machine, Random(random.next()), timeout, "rpc caller",
              [this, number](rt::Cx& cx, Visit at) { return call(cx, at, number); });
+  return calls_[number];
 }
 
 rt::Task<Result<>> RpcLoad::call(rt::Cx& cx, Visit at, size_t number) {
@@ -249,7 +291,10 @@ void RpcLoad::check(size_t number) {
   } else if (outcome.error().applied == Applied::NO && call.ran_on) {
     return world_.violate(kCallOracle, fmt::format("call {} ran, but failed as not applied", number));
   } else if (outcome.error().code == code::REMOTE_ERROR) {
-    valid = outcome.error().message == fmt::format("{} failed: {}", kRpcTarget, number);
+    const Error& error = outcome.error();
+    const Bytes request = std::to_string(number);
+    valid = error.message == fmt::format("{} failed: {}", kRpcTarget, number) && error.metadata &&
+            error.metadata->message == request && check_rpc_metadata(*error.metadata, request);
   } else {
     valid = is_circumstance(outcome.error()) && !outcome.error().message.contains("PROTOCOL");
   }

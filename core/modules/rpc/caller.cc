@@ -8,6 +8,17 @@
 namespace aspen::rpc {
 namespace {
 
+Result<> receive_metadata(OutgoingCall& call, const frame::Metadata& frame) {
+  if (!module::check_headers(frame.headers) || !module::check_headers(frame.trailers))
+    return fail(Code::PROTOCOL, "the provider sent invalid metadata");
+  ReplyMetadata& kept = metadata_of(call);
+  if (!frame.headers.empty()) kept.headers = frame.headers;
+  if (!frame.trailers.empty()) kept.trailers = frame.trailers;
+  // The frame with trailers may come before Shed.
+  if (frame.trailers.empty()) call.begun = true;
+  return {};
+}
+
 Result<Body> may_have_run(Target target, const ProviderLink& link) {
   return fail(Code::CONNECTION_LOST, "the call to {}.{} may have run: {}", target.service, target.method,
               link.fault);
@@ -40,18 +51,9 @@ void Caller::route(OutgoingCall& call) {
   detach(call);
   Directory::Route* route = directory_.find(call.target);
   Link* link = route != nullptr ? choose(call, *route) : nullptr;
-  if (link == nullptr && call.shed_) {
-    return end(call, fail(Code::OVERLOADED, "the call to {}.{} was shed: {}; retry later or add providers",
-                          call.target.service, call.target.method, call.obstacle_));
-  }
-  if (link == nullptr && call.pinned && !ASPEN_MUTANT("rpc-all-waits-for-withdrawn")) {
-    const NodeId provider = call.options->provider.value_or(NodeId());
-    if (call.withdrawn_ || route == nullptr || std::ranges::count(route->providers, provider) == 0) {
-      return end(call, fail(Code::NOT_FOUND, "provider {} no longer serves {}.{}", io_.describe(provider),
-                            call.target.service, call.target.method));
-    }
-  }
   if (link == nullptr) {
+    if (std::optional<Error> refusal = refusal_of(call, route))
+      return end(call, std::unexpected(*std::move(refusal)));
     parked_.push_back(call);
     if (!call.refused_by_.empty() && call.retry_at_ == kNever) {
       call.retry_at_ = next_multiple(io_.now() + call.backoff_.next(), kRetryDelayMin);
@@ -71,6 +73,17 @@ void Caller::reroute(Calls& calls) {
   Calls moving;
   moving.append(calls);
   while (OutgoingCall* call = moving.pop_front()) route(*call);
+}
+
+void Caller::review_impatient() {
+  Calls moving;
+  for (OutgoingCall* next = parked_.front(); next != nullptr;) {
+    OutgoingCall& call = *std::exchange(next, parked_.next(*next));
+    if (!call.options->fail_fast) continue;
+    call.unlink();
+    moving.push_back(call);
+  }
+  reroute(moving);
 }
 
 Caller::Link& Caller::link_to(const NodeId& node) {
@@ -122,6 +135,7 @@ void Caller::liveness_changed(const NodeId& node) {
     set_silent(link, Phase::silent, moving);
     reroute(moving);
     release_repeatable(link);
+    review_impatient();
   }
 }
 
@@ -232,7 +246,11 @@ Result<> Caller::answer(OutgoingCall& call, const Frame& frame) {
     end(call, reply->body.take());
   } else if (const auto* part = std::get_if<frame::Part>(&frame); part != nullptr && call.accepted) {
     ASPEN_CHECK(call.parts.push(part->body));
+    call.begun = true;
     note_answer(call);
+    io_.changed(call);
+  } else if (const auto* metadata = std::get_if<frame::Metadata>(&frame)) {
+    ASPEN_CHECK(receive_metadata(call, *metadata));
     io_.changed(call);
   } else if (const auto* credit = std::get_if<frame::Credit>(&frame);
              credit != nullptr && credit->bytes <= call.uncredited_) {
@@ -249,9 +267,8 @@ Result<> Caller::answer(OutgoingCall& call, const Frame& frame) {
   } else if (const auto* refusal = std::get_if<frame::Refused>(&frame);
              refusal != nullptr && !call.accepted) {
     refused(call, refusal->error);
-  } else if (const auto* shed = std::get_if<frame::Shed>(&frame); shed != nullptr && !call.accepted) {
-    call.shed_ = true;
-    refused(call, shed->error);
+  } else if (const auto* full = std::get_if<frame::Shed>(&frame); full != nullptr && call.may_move()) {
+    shed(call, full->error);
   } else if (const auto* queued = std::get_if<frame::Queued>(&frame); queued != nullptr && !call.accepted) {
     call.queued_ = true;
     call.busy_ = static_cast<uint16_t>(queued->busy);
@@ -270,6 +287,16 @@ void Caller::goodbye(Link& link, const Error& why) {
     OutgoingCall& call = *(next++)->second;
     if (!call.accepted) refused(call, why);
   }
+}
+
+void Caller::shed(OutgoingCall& call, const Error& why) {
+  call.shed_ = true;
+  call.accepted = false;
+  if (why.code == Code::UNAVAILABLE) {
+    metadata_of(call).message = why.message;
+    call.declined_ = std::move(call.metadata);
+  }
+  refused(call, why);
 }
 
 void Caller::refused(OutgoingCall& call, const Error& why) {
@@ -301,6 +328,7 @@ void Caller::lost(const NodeId& node, const Error& why) {
   }
   link.held.append(link.late);
   reroute(link.held);
+  review_impatient();
 }
 
 void Caller::tick() {
@@ -379,7 +407,10 @@ void Caller::end(OutgoingCall& call, Result<Body> outcome) {
   detach(call);
   call.unsent_.clear();
   ++ended_;
-  if (!outcome) ++failed_;
+  if (!outcome) {
+    ++failed_;
+    outcome.error().metadata = call.metadata;
+  }
   call.outcome = std::move(outcome);
   io_.changed(call);
 }

@@ -23,8 +23,8 @@ namespace aspen::rpc {
 
 struct ProviderLink;
 
-// Its owner keeps it and the text of `target` from Caller::start() until it has an outcome, and `request`,
-// `options` and `tried` until it has an outcome or is accepted.
+// Its owner keeps it and the text of `target` from Caller::start() until it has an outcome. It keeps
+// `request`, `options` and `tried` while may_move().
 struct OutgoingCall : rt::ListNode<OutgoingCall> {
   Target target;
   Shape shape = Shape::unary;
@@ -37,9 +37,13 @@ struct OutgoingCall : rt::ListNode<OutgoingCall> {
   bool repeatable = false;  // its owner tries again even if it may have run
 
   bool accepted = false;
+  bool begun = false;  // headers or a part of the reply have arrived
   PartQueue parts;
-  std::optional<Result<Body>> outcome;  // a stream ends with an empty body
+  std::optional<Result<Body>> outcome;      // a stream ends with an empty body
+  std::shared_ptr<ReplyMetadata> metadata;  // null until some arrives
 
+  // A handler may decline a streamed reply that it has accepted.
+  bool may_move() const { return !outcome && (!accepted || (shape == Shape::stream && !begun)); }
   // Stays true if the call ends first.
   bool has_unsent_parts() const { return unsent_cost_ > 0; }
 
@@ -58,6 +62,7 @@ struct OutgoingCall : rt::ListNode<OutgoingCall> {
   bool queued_ = false;     // at its provider, as frame::Queued said
   uint16_t busy_ = 0;       // of that frame
   std::vector<NodeId> refused_by_;
+  std::shared_ptr<ReplyMetadata> declined_;  // what the last handler that declined it has said
   TimeNs sent_at_ = 0;
   TimeNs late_at_ = kNever;   // see rt::Triage
   TimeNs retry_at_ = kNever;  // when refusals are forgotten
@@ -168,6 +173,13 @@ class Caller {
 
   void route(OutgoingCall& call);
   void reroute(Calls& calls);
+  // Why a call for which no provider was chosen does not wait for one.
+  std::optional<Error> refusal_of(OutgoingCall& call, const Directory::Route* route);
+  // Whether a provider that cannot take the call now may take it without a new connection.
+  bool awaits_answer(const OutgoingCall& call, const Directory::Route& route);
+  // Looks again at the parked calls that fail fast.
+  void review_impatient();
+  void shed(OutgoingCall& call, const Error& why);
   Link* choose(OutgoingCall& call, Directory::Route& route);
   Link* choose_best(OutgoingCall& call, Directory::Route& route);
   bool eligible(const OutgoingCall& call, const NodeId& node) const;
@@ -190,7 +202,7 @@ class Caller {
   // False when the send buffer is full.
   bool flush_parts(OutgoingCall& call);
   Result<> answer(OutgoingCall& call, const Frame& frame);
-  Error failure_of(const OutgoingCall& call, const frame::Failed& failed);
+  Error failure_of(OutgoingCall& call, const frame::Failed& failed);
   // What a call that was sent is waiting for.
   std::string awaited(const OutgoingCall& call);
   void goodbye(Link& link, const Error& why);
@@ -211,11 +223,18 @@ class Caller {
   uint64_t refusals_ = 0;
 };
 
+inline ReplyMetadata& metadata_of(OutgoingCall& call) {
+  if (!call.metadata) call.metadata = std::make_shared<ReplyMetadata>();
+  return *call.metadata;
+}
+
 // The error of sending a part of a call that has ended.
 Error send_error(const OutgoingCall& call);
 // The error of a call that was cancelled for the reason `why`.
 Error interrupted(Target target, const Error& why, Applied applied, std::string_view detail);
 // The same while its service had no provider.
 Error no_provider(Target target, const Error& why);
+// The error of a call that fails fast.
+Error not_available(Target target, std::string_view detail);
 
 }  // namespace aspen::rpc

@@ -1,10 +1,24 @@
 #include "core/modules/rpc/client.h"
 
+#include "core/module/peer_table.h"
 #include "core/module/tasks.h"
 #include "core/net/limits.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::rpc {
+namespace {
+
+Response response_of(const OutgoingCall& call, Body reply) {
+  if (!call.metadata) return {std::move(reply.data), reply.encoding};
+  return {std::move(reply.data), reply.encoding, call.metadata->headers, call.metadata->trailers};
+}
+
+std::unexpected<Error> stream_was_closed() {
+  return std::unexpected(
+      Error(Code::CANCELLED, Applied::MAYBE, "the stream was closed before its end was read"));
+}
+
+}  // namespace
 
 Client::Client(const module::Context& context, mesh::Mesh& mesh)
     : context_(context),
@@ -23,7 +37,8 @@ Caller& Client::caller_for(const OutgoingCall& call) {
 }
 
 Result<Client::Plan> Client::check(std::string_view target, Shape shape, Body& request,
-                                   const CallOptions& options) const {
+                                   CallOptions& options) const {
+  drop_malformed_trace(options.headers);
   ASPEN_TRY(const Target parts, parse_target(target));
   ASPEN_CHECK(module::authorize(context_.identity.membership, module::Action::call, parts.service));
   const BodyView body = BodyView::share(request.data, request.encoding);
@@ -58,6 +73,26 @@ rt::Task<Result<>> Client::discover(rt::Cx& cx, Target target) {
   co_return Result<>();
 }
 
+rt::Task<Result<>> Client::look_up(rt::Cx& cx, Target target) {
+  const auto may_answer = [this](const crypto::TicketPeer& member) {
+    return context_.peers.find(member.node) != nullptr &&
+           context_.peers.liveness(member.node) != net::Liveness::unreachable;
+  };
+  Result<> synced;
+  do {
+    synced = co_await rt::timeout(cx, kCatalogWaitTime, [this](rt::Cx& task) { return mesh_.sync(task); });
+    if (directory_.find(target) != nullptr) co_return Result<>();
+    if (const Result<> active = cx.checkpoint(); !active)
+      co_return std::unexpected(no_provider(target, active.error()));
+  } while (!synced && synced.error().code == Code::DEADLINE_EXCEEDED &&
+           std::ranges::any_of(context_.peers.members(), may_answer));
+  if (directory_.has(target.service)) co_return std::unexpected(directory_.unknown_method(target));
+  mesh_.recall(mesh::OfferKind::service, std::string(target.service));  // for the next call
+  co_return std::unexpected(not_available(
+      target, synced ? fmt::format("no node serves {}; check the name or start one", shown(target.service))
+                     : "this node knows none, and the members have not answered; check the connection"));
+}
+
 rt::Task<Result<>> Client::run(rt::Cx& cx, const Plan& plan, AwaitedCall& call) {
   call.target = plan.target;
   call.shape = plan.shape;
@@ -66,7 +101,7 @@ rt::Task<Result<>> Client::run(rt::Cx& cx, const Plan& plan, AwaitedCall& call) 
   call.tried = plan.tried;
   call.pinned = plan.pinned;
   if (!plan.pinned && directory_.find(call.target) == nullptr) {
-    ASPEN_CO_CHECK(co_await discover(cx, call.target));
+    ASPEN_CO_CHECK(co_await find_first(cx, plan));
   }
   if (const Result<> active = cx.checkpoint(); !active) {
     co_return std::unexpected(interrupted(call.target, active.error(), Applied::NO, "it was not sent"));
@@ -123,23 +158,36 @@ rt::Task<Result<Body>> Client::call_without_options(rt::Cx& cx, std::string targ
 rt::Task<Result<Body>> Client::call_with_options(rt::Cx& cx, std::string target, Body request,
                                                  CallOptions options) {
   ASPEN_CO_TRY(const Plan plan, check(target, Shape::unary, request, options));
-  if (Attempts::needed(options)) co_return co_await call_with_attempts(cx, plan);
+  if (Attempts::needed(options)) {
+    ASPEN_CO_TRY(Response response, co_await call_with_attempts(cx, plan));
+    co_return Body{std::move(response.data), response.encoding};
+  }
   AwaitedCall call;
   call.deadline = cx.deadline();
   ASPEN_CO_CHECK(co_await run(cx, plan, call));
   co_return *std::move(call.outcome);
 }
 
-rt::Task<Result<Body>> Client::call_with_attempts(rt::Cx& cx, Plan plan) {
+rt::Task<Result<Response>> Client::call_with_metadata(rt::Cx& cx, std::string target, Body request,
+                                                      CallOptions options) {
+  ASPEN_CO_TRY(const Plan plan, check(target, Shape::unary, request, options));
+  if (Attempts::needed(options)) co_return co_await call_with_attempts(cx, plan);
+  AwaitedCall call;
+  call.deadline = cx.deadline();
+  ASPEN_CO_CHECK(co_await run(cx, plan, call));
+  co_return response_of(call, **std::move(call.outcome));
+}
+
+rt::Task<Result<Response>> Client::call_with_attempts(rt::Cx& cx, Plan plan) {
   std::set<NodeId> tried;
   plan.tried = &tried;
-  Body reply;
+  Response reply;
   const auto attempt = [&](rt::Cx& task, bool repeatable) -> rt::Task<Result<>> {
     AwaitedCall call;
     call.repeatable = repeatable;
     call.deadline = task.deadline();
     ASPEN_CO_CHECK(co_await run(task, plan, call));
-    reply = **std::move(call.outcome);
+    reply = response_of(call, **std::move(call.outcome));
     co_return Result<>();
   };
   ASPEN_CO_CHECK(co_await attempts_.run(cx, plan.target, *plan.options, attempt));
@@ -168,7 +216,17 @@ rt::Task<Result<uint64_t>> Client::open_stream(rt::Cx& cx, std::string target, S
     return Attempts::needed(options) ? attempts_.run(task, plan.target, options, attempt)
                                      : attempt(task, false);
   }));
-  call->request = {};
+  call->tried = nullptr;
+  call->repeatable = false;
+  if (call->may_move()) {
+    call->repeat = std::make_unique<StreamCall::Repeat>(
+        Bytes(plan.request.owner ? BytesView() : plan.request.data), std::move(options));
+    if (!plan.request.owner) call->request.data = call->repeat->request;
+    call->options = &call->repeat->options;
+  } else {
+    call->request = {};
+    call->options = &no_options_;
+  }
   call->name = std::move(target);
   call->target = *parse_target(call->name);
   call->expiry.emplace(context_.executor, [this, &open = *call] {
@@ -207,18 +265,39 @@ void Client::finish_parts(uint64_t stream) {
 }
 
 rt::Task<Result<std::vector<Body>>> Client::next_parts(rt::Cx& cx, uint64_t stream) {
+  if (stream == kLeftStream) co_return std::vector<Body>();
   for (auto found = streams_.find(stream); found != streams_.end(); found = streams_.find(stream)) {
     StreamCall& call = *found->second;
+    if (call.repeat && !call.may_move()) {
+      call.request = {};
+      call.options = &no_options_;
+      call.repeat = nullptr;
+    }
     if (!call.parts.empty()) co_return streaming_.caller().take_parts(call);
     if (call.outcome && !*call.outcome) co_return std::unexpected(call.outcome->error());
-    if (call.outcome) break;
+    if (call.outcome) co_return std::vector<Body>();
     const Result<> waited = co_await call.changed.wait(cx);
     if (!waited && streams_.contains(stream)) {
       const std::string detail = "no part arrived from " + streaming_.caller().provider_of(call);
       co_return std::unexpected(interrupted(call.target, waited.error(), Applied::MAYBE, detail));
     }
   }
-  co_return std::vector<Body>();
+  if (ASPEN_MUTANT("rpc-closed-stream-looks-complete")) co_return std::vector<Body>();
+  co_return stream_was_closed();
+}
+
+rt::Task<Result<Response>> Client::stream_metadata(rt::Cx& cx, uint64_t stream, bool until_end) {
+  for (auto found = streams_.find(stream); found != streams_.end(); found = streams_.find(stream)) {
+    StreamCall& call = *found->second;
+    if ((call.begun && !until_end) || (call.outcome && *call.outcome)) co_return response_of(call, {});
+    if (call.outcome) co_return std::unexpected(call.outcome->error());
+    const Result<> waited = co_await call.changed.wait(cx);
+    if (!waited && streams_.contains(stream)) {
+      const std::string detail = "no metadata arrived from " + streaming_.caller().provider_of(call);
+      co_return std::unexpected(interrupted(call.target, waited.error(), Applied::MAYBE, detail));
+    }
+  }
+  co_return stream_was_closed();
 }
 
 void Client::close_stream(uint64_t stream) {

@@ -15,6 +15,8 @@ class Client {
 
   // As in Rpc.
   rt::Task<Result<Body>> call(rt::Cx& cx, std::string&& target, Body&& request, CallOptions&& options);
+  rt::Task<Result<Response>> call_with_metadata(rt::Cx& cx, std::string target, Body request,
+                                                CallOptions options);
   rt::Task<Result<std::vector<ProviderReply>>> call_all(rt::Cx& cx, std::string target, Body request,
                                                         uint32_t need, CallOptions options);
   rt::Task<Result<uint64_t>> open_stream(rt::Cx& cx, std::string target, Shape shape, Body request,
@@ -22,6 +24,7 @@ class Client {
   module::Ordered<> send_part(uint64_t stream, Body part);
   void finish_parts(uint64_t stream);
   rt::Task<Result<std::vector<Body>>> next_parts(rt::Cx& cx, uint64_t stream);
+  rt::Task<Result<Response>> stream_metadata(rt::Cx& cx, uint64_t stream, bool until_end);
   void close_stream(uint64_t stream);
   rt::Task<Result<std::vector<ServiceInfo>>> services(rt::Cx& cx);
 
@@ -37,6 +40,11 @@ class Client {
   struct StreamCall : AwaitedCall {
     std::string name;  // `target` borrows from it
     std::optional<rt::ProgramTimer> expiry;
+    struct Repeat {
+      Bytes request;
+      CallOptions options;
+    };
+    std::unique_ptr<Repeat> repeat;  // `request` and `options` borrow from it, while the call may move
   };
 
   // What all attempts of a call have in common.
@@ -49,15 +57,15 @@ class Client {
     bool pinned = false;  // as in OutgoingCall
   };
 
-  // The result borrows from the arguments.
-  Result<Plan> check(std::string_view target, Shape shape, Body& request, const CallOptions& options) const;
+  // The result borrows from the arguments. Drops a malformed trace context from `options`.
+  Result<Plan> check(std::string_view target, Shape shape, Body& request, CallOptions& options) const;
   // Most calls have no options and a known provider. Their frame is small enough for the FrameCache.
   rt::Task<Result<Body>> call_without_options(rt::Cx& cx, std::string target, Body request);
   // False if the call has to wait for a provider, or would fail.
   bool start_at_once(rt::Cx& cx, std::string_view target, Body& request, AwaitedCall& call);
   rt::Task<Result<Body>> call_with_defaults(rt::Cx& cx, std::string& target, Body& request);
   rt::Task<Result<Body>> call_with_options(rt::Cx& cx, std::string target, Body request, CallOptions options);
-  rt::Task<Result<Body>> call_with_attempts(rt::Cx& cx, Plan plan);
+  rt::Task<Result<Response>> call_with_attempts(rt::Cx& cx, Plan plan);
   // The parts of call_all(). The first waits until at least `need` providers, and one, match.
   // Sets `unconfirmed` if the members may know more.
   rt::Task<Result<std::vector<NodeId>>> find_providers(rt::Cx& cx, Plan plan, size_t need, bool& unconfirmed);
@@ -70,6 +78,11 @@ class Client {
   Caller& caller_for(const OutgoingCall& call);
   // Waits until the method has a provider.
   rt::Task<Result<>> discover(rt::Cx& cx, Target target);
+  // The same for a call that fails fast: it only asks the members, while one of them answers.
+  rt::Task<Result<>> look_up(rt::Cx& cx, Target target);
+  rt::Task<Result<>> find_first(rt::Cx& cx, const Plan& plan) {
+    return plan.options->fail_fast ? look_up(cx, plan.target) : discover(cx, plan.target);
+  }
   // Starts the call and waits for its reply or acceptance.
   rt::Task<Result<>> run(rt::Cx& cx, const Plan& plan, AwaitedCall& call);
 

@@ -38,12 +38,16 @@ bool is_withdrawal(const Error& error) {
 }
 
 ProviderReply failed_reply(const NodeId& node, const Error& error) {
+  const ReplyMetadata metadata = error.metadata ? *error.metadata : ReplyMetadata();
   return {.node = node,
           .code = static_cast<uint32_t>(error.code),
           .message = error.message,
           .maybe_applied = error.applied == Applied::MAYBE,
           .retryable = error.retryable(),
-          .application_status = module::status_of(error)};
+          .application_status = module::status_of(error),
+          .headers = metadata.headers,
+          .trailers = metadata.trailers,
+          .remote_message = metadata.message};
 }
 
 }  // namespace
@@ -75,7 +79,7 @@ rt::Task<Result<std::vector<ProviderReply>>> Client::call_all(rt::Cx& cx, std::s
 rt::Task<Result<std::vector<NodeId>>> Client::find_providers(rt::Cx& cx, Plan plan, size_t need,
                                                              bool& unconfirmed) {
   if (directory_.find(plan.target) == nullptr) {
-    ASPEN_CO_CHECK(co_await discover(cx, plan.target));
+    ASPEN_CO_CHECK(co_await find_first(cx, plan));
   } else if (need == 0 || directory_.matching(plan.target, *plan.options).size() < need) {
     // Gossip may not have brought the newest provider yet. An unreachable member must not use up the time.
     const DurationNs patience = std::clamp<DurationNs>((cx.deadline() - cx.now()) / 4, 1, kCatalogWaitTime);
@@ -85,6 +89,11 @@ rt::Task<Result<std::vector<NodeId>>> Client::find_providers(rt::Cx& cx, Plan pl
   while (true) {
     std::vector<NodeId> providers = directory_.matching(plan.target, *plan.options);
     if (providers.size() >= std::max<size_t>(need, 1)) co_return providers;
+    if (plan.options->fail_fast) {
+      co_return std::unexpected(not_available(
+          plan.target,
+          fmt::format("{} match, of {} needed; start more", providers.size(), std::max<size_t>(need, 1))));
+    }
     const Result<> waited = co_await provider_added_.wait(cx);
     if (waited) continue;
     const Directory::Route* route = directory_.find(plan.target);
@@ -104,8 +113,14 @@ rt::Task<Result<ProviderReply>> Client::ask(rt::Cx& cx, Plan plan, NodeId provid
   options.where.clear();
   plan.options = &options;
   plan.pinned = true;
-  Result<Body> reply = co_await call_with_attempts(cx, plan);
-  if (reply) co_return ProviderReply{provider, std::move(reply->data), reply->encoding};
+  Result<Response> reply = co_await call_with_attempts(cx, plan);
+  if (reply) {
+    co_return ProviderReply{.node = provider,
+                            .data = std::move(reply->data),
+                            .encoding = reply->encoding,
+                            .headers = std::move(reply->headers),
+                            .trailers = std::move(reply->trailers)};
+  }
   const mesh::Peer* peer = mesh_.peer(provider);
   if (reply.error().code == Code::NOT_FOUND && peer != nullptr && peer->state == mesh::State::failed) {
     reply.error().code = Code::UNAVAILABLE;

@@ -55,6 +55,8 @@ inline constexpr DurationNs kRetryDelayMax = 640 * kMillisecond;
 inline constexpr DurationNs kThrottleTime = kSecond;        // after a full service's last refusal
 inline constexpr DurationNs kCloseGraceTime = 5 * kSecond;  // for running calls of a closed service
 inline constexpr DurationNs kExitGraceTime = 2 * kSecond;   // the same when it closes with its node
+inline constexpr DurationNs kDrainMargin =
+    100 * kMillisecond;  // by which calls end before a drain's deadline
 inline constexpr DurationNs kGraceTimeMax = 3600 * kSecond;
 inline constexpr DurationNs kGoodbyeTime = kSecond;  // for callers to confirm a shutdown, or to receive more
 

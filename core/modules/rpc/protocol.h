@@ -14,6 +14,8 @@ namespace aspen::rpc {
 inline constexpr uint32_t kQueuedVersion = 2;
 // The one that added Head.
 inline constexpr uint32_t kHeadVersion = 3;
+// The one that added Metadata, and Shed for a streamed reply that was accepted.
+inline constexpr uint32_t kMetadataVersion = 4;
 
 struct BodyView {
   BytesView data;
@@ -142,7 +144,8 @@ struct Failed {
 };
 using Refused = Failure<11>;  // the call has not run and never will: try another provider
 using Goodbye = Signal<12>;   // refuses every call that has not ended, including those still in transit
-using Shed = Failure<13>;     // as Refused, but the caller does not wait for this provider
+using Shed = Failure<13>;     // as Refused, but the caller does not wait for this provider.
+// With UNAVAILABLE, a handler has declined the call.
 // The call waits for a handler. Only the text of a timeout depends on this frame and the next.
 struct Queued {
   static constexpr uint64_t kKind = 14;
@@ -162,11 +165,26 @@ struct Head {
   static void fields(auto& self, auto& field) { field("frame", self.frame, {.max = kBodyBytesMax}); }
 };
 
+// From the provider: before the first part, and before the frame that ends the call. An empty list changes
+// nothing.
+struct Metadata {
+  static constexpr uint64_t kKind = 17;
+  uint64_t id = 0;
+  module::Headers headers = {};
+  module::Headers trailers = {};
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("headers", self.headers, {.count = module::kHeadersMax});
+    field("trailers", self.trailers, {.count = module::kHeadersMax});
+  }
+};
+
 }  // namespace frame
 
-using Frame = std::variant<frame::Ping, frame::Pong, frame::Call, frame::Cancel, frame::Credit, frame::Reply,
-                           frame::Accepted, frame::Part, frame::Finished, frame::Failed, frame::Refused,
-                           frame::Goodbye, frame::Shed, frame::Queued, frame::Started, frame::Head>;
+using Frame =
+    std::variant<frame::Ping, frame::Pong, frame::Call, frame::Cancel, frame::Credit, frame::Reply,
+                 frame::Accepted, frame::Part, frame::Finished, frame::Failed, frame::Refused, frame::Goodbye,
+                 frame::Shed, frame::Queued, frame::Started, frame::Head, frame::Metadata>;
 
 // 0 for a frame that is not about one call.
 inline uint64_t call_id(const Frame& frame) {

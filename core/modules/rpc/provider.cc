@@ -31,7 +31,8 @@ void Provider::close_service(uint64_t service, DurationNs grace) {
   const auto found = services_.find(service);
   if (found == services_.end() || found->second.closed) return;
   Service& closing = found->second;
-  set_grace(service, closing.options.grace > 0 ? closing.options.grace : grace);
+  closing.grace_chosen = closing.options.grace > 0;
+  limit_running_calls(service, closing.grace_chosen ? closing.options.grace : grace);
   for (auto next = calls_.begin(); next != calls_.end();) {
     Call& call = (next++)->second;
     if (call.service != service || call.running) continue;
@@ -49,6 +50,20 @@ void Provider::close_service(uint64_t service, DurationNs grace) {
 }
 
 void Provider::set_grace(uint64_t service, DurationNs grace) {
+  if (const auto found = services_.find(service); found != services_.end()) found->second.grace_chosen = true;
+  limit_running_calls(service, grace);
+}
+
+void Provider::extend_grace(uint64_t service, DurationNs grace) {
+  const auto found = services_.find(service);
+  if (found == services_.end() || found->second.grace_chosen) return;
+  for (auto& [id, call] : calls_) {
+    if (call.service == service && call.running)
+      set_deadline(call, std::min(call.caller_deadline, std::max(call.deadline, io_.now() + grace)));
+  }
+}
+
+void Provider::limit_running_calls(uint64_t service, DurationNs grace) {
   for (auto& [id, call] : calls_) {
     if (call.service == service && call.running)
       set_deadline(call, std::min(call.caller_deadline, io_.now() + grace));
@@ -131,11 +146,12 @@ void Provider::resume(uint64_t session) {
 
 bool Provider::absorb_repeat(Service& service, Call& call) {
   if (!call.fingerprint) return false;
-  const Body* reply = replies_.find(*call.fingerprint);
+  const ReplyCache::Reply* reply = replies_.find(*call.fingerprint);
   if (reply != nullptr && !ASPEN_MUTANT("rpc-ignores-cached-reply")) {
     ++repeats_;
-    const BodyView body{reply->data, reply->encoding};
+    const BodyView body{reply->body.data, reply->body.encoding};
     const Result<> fits = check_answer(call, "reply", body);
+    if (fits && !ASPEN_MUTANT("rpc-repeat-lacks-metadata")) send_metadata(call, reply->metadata.get());
     fits ? io_.send(call.session, frame::Reply{call.wire_id, body}) : send_error(call, fits.error());
     forget(call);
     return true;
@@ -228,7 +244,7 @@ Result<std::pair<uint64_t, size_t*>> Provider::service_for(const frame::Call& fr
 
 void Provider::admit(uint64_t session_id, Session& session, const frame::Call& frame) {
   Result<> allowed = module::authorize(session.membership, module::Action::call, frame.service);
-  if (allowed) allowed = check_call_headers(frame.headers);
+  if (allowed) allowed = module::check_headers(frame.headers);
   if (!allowed) return io_.send(session_id, frame::Failed{frame.id, allowed.error()});
   const auto found = service_for(frame, session.membership.share);
   if (!found) {
@@ -265,6 +281,7 @@ void Provider::admit(uint64_t session_id, Session& session, const frame::Call& f
                   .caller = session.caller,
                   .headers = frame.headers,
                   .idempotency_key = std::string(frame.idempotency_key)};
+  drop_malformed_trace(call.request.headers);
   if (frame.shape == Shape::unary && !frame.idempotency_key.empty()) {
     call.fingerprint = ReplyCache::fingerprint(session.caller, frame);
   }

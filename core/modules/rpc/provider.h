@@ -1,9 +1,9 @@
 // The serving side of RPC, without I/O: queues calls for each service and passes on the handlers' answers.
 // A session is one caller's stream. A call is queued until take() returns it, and running from then on.
 //
-// Invariants: a running call is never refused. A call is forgotten only after its last frame was sent, its
-// caller cancelled it or its session closed; that is why Goodbye may refuse all others.
-// Thread safety: none.
+// Invariants: only its handler refuses a running call. A call is forgotten only after its last frame was
+// sent, its caller cancelled it or its session closed; that is why Goodbye may refuse all others. Thread
+// safety: none.
 #pragma once
 
 #include "core/module/activity.h"
@@ -52,6 +52,8 @@ class Provider {
   void close_service(uint64_t service, DurationNs grace = kCloseGraceTime);
   // The running calls of a closed service end `grace` from now, or at their own deadlines.
   void set_grace(uint64_t service, DurationNs grace);
+  // The same, but only to lengthen the default: it leaves a grace period that the program chose.
+  void extend_grace(uint64_t service, DurationNs grace);
   // True until the service is closed and its calls have ended.
   bool has_service(uint64_t service) const { return services_.contains(service); }
   bool has_calls_except_from(const NodeId& caller) const;
@@ -63,6 +65,9 @@ class Provider {
   std::vector<Request> take(uint64_t service, size_t untried_max = kRequestBatchMax);
 
   // As in Rpc. An invalid answer fails the call.
+  void send_headers(uint64_t service, uint64_t call, module::Headers headers);
+  void set_trailers(uint64_t service, uint64_t call, module::Headers trailers);
+  void decline(uint64_t service, uint64_t call, std::string message);
   void reply(uint64_t service, uint64_t call, const BodyView& body);
   Result<> send(uint64_t service, uint64_t call, const BodyView& body);
   void finish(uint64_t service, uint64_t call);
@@ -103,6 +108,8 @@ class Provider {
     Shape shape = Shape::unary;
     bool running = false;
     bool reported_queued = false;
+    bool has_headers = false;
+    bool has_parts = false;  // of the reply
     TimeNs taken_at = 0;
     TimeNs caller_deadline = kNever;
     TimeNs deadline = kNever;          // that, or the end of the grace period
@@ -116,13 +123,15 @@ class Provider {
     Request request;    // while it is queued
     PartQueue parts;
     bool request_complete = false;
-    std::optional<Hash> fingerprint;  // of a unary call with an idempotency key
+    std::optional<Hash> fingerprint;        // of a unary call with an idempotency key
+    std::unique_ptr<ReplyMetadata> unsent;  // goes before its last frame
   };
   struct Service {
     std::string name;
     std::map<std::string, size_t, std::less<>> methods;  // with Call::reply_bytes
     ServeOptions options;
     bool closed = false;
+    bool grace_chosen = false;
     rt::List<Call, Call> queued;
     rt::List<Call, Call> late;  // the newest first
     rt::Triage triage;
@@ -166,6 +175,10 @@ class Provider {
   Call* conclude(uint64_t service, uint64_t call);
   Result<> check_answer(const Call& call, const char* what, const BodyView& body);
   Result<> check_part(const Call& call, const BodyView& body);
+  // Null if the call has ended. Invalid metadata ends it.
+  Call* find_for_metadata(uint64_t service, uint64_t call, const char* what, const module::Headers& metadata);
+  void send_metadata(const Call& call, const ReplyMetadata* metadata);
+  void limit_running_calls(uint64_t service, DurationNs grace);
   void set_deadline(Call& call, TimeNs deadline);
   // Reports, one period from now, which of the calls so far are still queued.
   void watch_queues();

@@ -1,4 +1,5 @@
 // What handlers do with a Provider's running calls: read the request's parts, and answer.
+#include "core/base/mutant.h"
 #include "core/crypto/store_name.h"
 #include "core/modules/rpc/provider.h"
 #include "core/modules/rpc/validate.h"
@@ -69,6 +70,66 @@ Result<> Provider::check_part(const Call& call, const BodyView& body) {
                      kUnreadBytesMax);
 }
 
+Provider::Call* Provider::find_for_metadata(uint64_t service, uint64_t call, const char* what,
+                                            const module::Headers& metadata) {
+  Call* running = find_running(service, call);
+  if (running == nullptr) return nullptr;
+  if (const Result<> valid = module::check_headers(metadata); !valid) {
+    send_error(*running,
+               {valid.error().code, fmt::format("its reply's {}: {}", what, valid.error().message)});
+    cancel(*running);
+    return nullptr;
+  }
+  if (!running->unsent) running->unsent = std::make_unique<ReplyMetadata>();
+  return running;
+}
+
+void Provider::send_headers(uint64_t service, uint64_t call, module::Headers headers) {
+  Call* running = find_for_metadata(service, call, "headers", headers);
+  if (running == nullptr) return;
+  if (std::exchange(running->has_headers, true) || running->has_parts) {
+    send_error(*running,
+               {Code::INVALID_ARGUMENT,
+                "a reply has headers once, before its first part; send the later ones as trailers"});
+    cancel(*running);
+  } else if (running->shape == Shape::unary) {
+    running->unsent->headers = std::move(headers);
+  } else if (sessions_.at(running->session).version >= kMetadataVersion) {
+    io_.send(running->session, frame::Metadata{running->wire_id, std::move(headers)});
+  }
+}
+
+void Provider::set_trailers(uint64_t service, uint64_t call, module::Headers trailers) {
+  if (Call* running = find_for_metadata(service, call, "trailers", trailers))
+    running->unsent->trailers = std::move(trailers);
+}
+
+void Provider::send_metadata(const Call& call, const ReplyMetadata* metadata) {
+  if (metadata == nullptr || (metadata->headers.empty() && metadata->trailers.empty())) return;
+  if (sessions_.at(call.session).version < kMetadataVersion) return;
+  io_.send(call.session, frame::Metadata{call.wire_id, metadata->headers, metadata->trailers});
+}
+
+void Provider::decline(uint64_t service, uint64_t call, std::string message) {
+  Call* running = conclude(service, call);
+  if (running == nullptr) return;
+  const bool begun = running->has_parts || running->has_headers;
+  // The caller keeps no parts of a request, and may have read what was sent of the reply.
+  const bool moves =
+      running->shape == Shape::unary ||
+      (running->shape == Shape::stream && sessions_.at(running->session).version >= kMetadataVersion &&
+       (!begun || ASPEN_MUTANT("rpc-begun-stream-moves")));
+  const Error why(Code::UNAVAILABLE, running->has_parts ? Applied::MAYBE : Applied::NO, std::move(message));
+  send_metadata(*running, running->unsent.get());
+  if (moves) {
+    ++refused_;
+    io_.send(running->session, frame::Shed{running->wire_id, why});
+  } else {
+    send_failed(*running, why);
+  }
+  forget(*running);
+}
+
 void Provider::reply(uint64_t service, uint64_t call, const BodyView& body) {
   Call* running = conclude(service, call);
   if (running == nullptr) return;
@@ -81,11 +142,13 @@ void Provider::reply(uint64_t service, uint64_t call, const BodyView& body) {
     send_error(*running, valid.error());
   } else if (running->shape == Shape::client_stream) {
     io_.send(running->session, frame::Part{running->wire_id, body});
+    send_metadata(*running, running->unsent.get());
     io_.send(running->session, frame::Finished{running->wire_id});
   } else {
+    send_metadata(*running, running->unsent.get());
     io_.send_reply(running->session, {running->wire_id, body}, running->caller_deadline);
     if (const std::optional<Hash>& fingerprint = running->fingerprint) {
-      replies_.insert(*fingerprint, share_of(*running), body, io_.now());
+      replies_.insert(*fingerprint, share_of(*running), body, io_.now(), std::move(running->unsent));
       io_.wake_at(io_.now() + kReplyCacheTime);
     }
   }
@@ -98,6 +161,7 @@ Result<> Provider::send(uint64_t service, uint64_t call, const BodyView& body) {
   Result<> valid = check_part(*running, body);
   if (valid) {
     running->unread += part_cost(body.data);
+    running->has_parts = true;
     io_.send(running->session, frame::Part{running->wire_id, body});
   } else {
     send_error(*running, valid.error());
@@ -109,6 +173,7 @@ Result<> Provider::send(uint64_t service, uint64_t call, const BodyView& body) {
 void Provider::finish(uint64_t service, uint64_t call) {
   Call* running = conclude(service, call);
   if (running == nullptr) return;
+  send_metadata(*running, running->unsent.get());
   streams_reply(running->shape) ? io_.send(running->session, frame::Finished{running->wire_id})
                                 : send_error(*running, not_a_stream());
   forget(*running);
@@ -117,6 +182,7 @@ void Provider::finish(uint64_t service, uint64_t call) {
 void Provider::fail(uint64_t service, uint64_t call, const Error& error) {
   Call* running = conclude(service, call);
   if (running == nullptr) return;
+  send_metadata(*running, running->unsent.get());
   send_failed(*running, error);
   forget(*running);
 }

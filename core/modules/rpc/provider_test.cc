@@ -105,6 +105,32 @@ TEST_F(RpcProvider, AGracePeriodCanBeReplacedButExtendsNoDeadline) {
   EXPECT_FALSE(provider_.has_service(service_));
 }
 
+TEST_F(RpcProvider, OnlyTheDefaultGracePeriodIsExtended) {
+  run();
+  provider_.close_service(service_);
+  provider_.extend_grace(service_, 2 * kCloseGraceTime);
+  provider_.extend_grace(service_, 1);
+  pass(kCloseGraceTime);
+  EXPECT_TRUE(sent_.empty());
+  provider_.set_grace(service_, 1);
+  provider_.extend_grace(service_, kCloseGraceTime);
+  pass(1);
+  EXPECT_THAT(sent_, ElementsAre("1 CONNECTION_LOST maybe"));
+}
+
+TEST_F(RpcProvider, ADeclinedCallMovesOnlyIfItsCallerCanSendItAgain) {
+  for (const uint32_t version : {kHeadVersion, kMetadataVersion}) {
+    session_ = *provider_.open_session({}, {crypto::kRoleClient, "app/"}, version);
+    for (const Shape shape : {Shape::unary, Shape::stream, Shape::duplex})
+      provider_.decline(service_, run({.shape = shape}), "");
+  }
+  const uint64_t begun = run({.shape = Shape::stream});
+  EXPECT_TRUE(provider_.send(service_, begun, {}));
+  provider_.decline(service_, begun, "");
+  EXPECT_THAT(sent_, ElementsAre("1 shed", "2 UNAVAILABLE no", "3 UNAVAILABLE no", "4 shed", "5 shed",
+                                 "6 UNAVAILABLE no", "7 UNAVAILABLE maybe"));
+}
+
 TEST_F(RpcProvider, OnlyCallersOfVersion2HearThatACallIsQueued) {
   provider_.close_service(service_);
   service_ = *provider_.add_service("app/math", {"add"}, {.concurrency_max = 1, .queue_max = 2});

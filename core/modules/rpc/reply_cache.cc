@@ -7,6 +7,12 @@
 
 namespace aspen::rpc {
 
+size_t ReplyCache::Reply::cost() const {
+  if (!metadata) return part_cost(body.data);
+  return part_cost(body.data) + module::header_bytes(metadata->headers) +
+         module::header_bytes(metadata->trailers);
+}
+
 size_t ReplyCache::capacity() {
   const size_t bytes = limit_setting(LimitSetting::replies_mib, kReplyCacheBytesMax >> 20) << 20;
   return lab_limit("rpc-reply-cache", bytes, 3 * kPartOverheadBytes);
@@ -28,15 +34,18 @@ Hash ReplyCache::fingerprint(const NodeId& caller, const frame::Call& call) {
                                    call.body.encoding == Encoding::json ? "json" : "raw", call.body.data});
 }
 
-const Body* ReplyCache::find(const Hash& fingerprint) const {
+const ReplyCache::Reply* ReplyCache::find(const Hash& fingerprint) const {
   const auto found = replies_.find(fingerprint);
   return found != replies_.end() ? &found->second : nullptr;
 }
 
-void ReplyCache::insert(const Hash& fingerprint, Share share, const BodyView& reply, TimeNs now) {
-  if (!replies_.try_emplace(fingerprint, Body{Bytes(reply.data), reply.encoding}).second) return;
+void ReplyCache::insert(const Hash& fingerprint, Share share, const BodyView& reply, TimeNs now,
+                        std::unique_ptr<const ReplyMetadata> metadata) {
+  const auto [entry, is_new] =
+      replies_.try_emplace(fingerprint, Reply{{Bytes(reply.data), reply.encoding}, std::move(metadata)});
+  if (!is_new) return;
   expiries_[share].emplace_back(now + kReplyCacheTime, fingerprint);
-  cost_.add(share, part_cost(reply.data));
+  cost_.add(share, entry->second.cost());
   if (cost_.total() > capacity() && now >= report_after_) {
     report_after_ = now + 10 * kReplyCacheTime;
     report_loss(
@@ -60,7 +69,7 @@ TimeNs ReplyCache::expire(TimeNs now) {
 
 void ReplyCache::drop_oldest(Share share) {
   auto& queue = expiries_.at(share);
-  cost_.remove(share, part_cost(replies_.extract(queue.front().second).mapped().data));
+  cost_.remove(share, replies_.extract(queue.front().second).mapped().cost());
   queue.pop_front();
 }
 

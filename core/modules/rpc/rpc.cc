@@ -16,7 +16,7 @@ class RpcModule final : public Rpc, public module::Inspected {
   }
 
   std::vector<net::Subprotocol> subprotocols() override {
-    return {{.id = module::kRpc, .version_max = kHeadVersion, .on_stream = [this](net::Stream& stream) {
+    return {{.id = module::kRpc, .version_max = kMetadataVersion, .on_stream = [this](net::Stream& stream) {
                server_.accept(stream);
              }}};
   }
@@ -47,6 +47,10 @@ class RpcModule final : public Rpc, public module::Inspected {
                               CallOptions options) override {
     return client_.call(cx, std::move(target), {std::move(data), encoding}, std::move(options));
   }
+  rt::Task<Result<Response>> call_with_metadata(rt::Cx& cx, std::string target, Bytes data, Encoding encoding,
+                                                CallOptions options) override {
+    return client_.call_with_metadata(cx, std::move(target), {std::move(data), encoding}, std::move(options));
+  }
   rt::Task<Result<std::vector<ProviderReply>>> call_all(rt::Cx& cx, std::string target, Bytes data,
                                                         Encoding encoding, uint32_t need,
                                                         CallOptions options) override {
@@ -71,6 +75,9 @@ class RpcModule final : public Rpc, public module::Inspected {
   }
   rt::Task<Result<std::vector<Body>>> next_parts(rt::Cx& cx, uint64_t stream) override {
     return client_.next_parts(cx, stream);
+  }
+  rt::Task<Result<Response>> stream_metadata(rt::Cx& cx, uint64_t stream, bool until_end) override {
+    return client_.stream_metadata(cx, stream, until_end);
   }
   void close_stream(uint64_t stream) override { client_.close_stream(stream); }
   rt::Task<Result<std::vector<ServiceInfo>>> services(rt::Cx& cx) override { return client_.services(cx); }
@@ -100,6 +107,15 @@ class RpcModule final : public Rpc, public module::Inspected {
   }
   rt::Task<Result<Bytes>> own_ticket(rt::Cx& /*cx*/) override {
     co_return revocation::ticket_of(identity_.membership);
+  }
+  void send_headers(uint64_t service, uint64_t call, module::Headers headers) override {
+    server_.provider().send_headers(service, call, std::move(headers));
+  }
+  void set_trailers(uint64_t service, uint64_t call, module::Headers trailers) override {
+    server_.provider().set_trailers(service, call, std::move(trailers));
+  }
+  void decline(uint64_t service, uint64_t call, std::string message) override {
+    server_.provider().decline(service, call, std::move(message));
   }
   void reply(uint64_t service, uint64_t call, Bytes data, Encoding encoding) override {
     server_.provider().reply(service, call, BodyView::share(data, encoding));

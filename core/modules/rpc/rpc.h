@@ -12,6 +12,9 @@
 
 namespace aspen::rpc {
 
+// Stands for a stream that its own reader has closed. Reading it gives the end.
+inline constexpr uint64_t kLeftStream = 0;
+
 class Rpc : public module::Module {
  public:
   static std::unique_ptr<Rpc> make(const module::Context& context, mesh::Mesh& mesh);
@@ -20,6 +23,8 @@ class Rpc : public module::Module {
   // (method); DEADLINE_EXCEEDED, which names the service if it had no provider.
   virtual rt::Task<Result<Body>> call(rt::Cx& cx, std::string target, Bytes data, Encoding encoding,
                                       CallOptions options) = 0;
+  virtual rt::Task<Result<Response>> call_with_metadata(rt::Cx& cx, std::string target, Bytes data,
+                                                        Encoding encoding, CallOptions options) = 0;
   // Calls every provider that matches the options. With `need` 0 the result has each one's reply or error,
   // also after a timeout or a cancellation; those that closed before they took the call are left out.
   // Otherwise it has the first `need` replies, and the other calls are cancelled. Errors: as call().
@@ -38,7 +43,11 @@ class Rpc : public module::Module {
   // Ends the request after the parts sent so far.
   virtual module::Ordered<> finish_parts(uint64_t stream) = 0;
   // Waits for a part; empty at the end. A failure comes after the parts before it. Cancelling loses nothing.
+  // Errors: those of the call; CANCELLED once the stream is closed.
   virtual rt::Task<Result<std::vector<Body>>> next_parts(rt::Cx& cx, uint64_t stream) = 0;
+  // Waits for the reply's headers, its first part or its end; or with `until_end`, only for its end. It takes
+  // no part. Errors: as next_parts(), unless what it waits for came first.
+  virtual rt::Task<Result<Response>> stream_metadata(rt::Cx& cx, uint64_t stream, bool until_end) = 0;
   // Cancels the call if it still runs.
   virtual void close_stream(uint64_t stream) = 0;
   virtual rt::Task<Result<std::vector<ServiceInfo>>> services(rt::Cx& cx) = 0;
@@ -57,7 +66,11 @@ class Rpc : public module::Module {
   // A ticket's id (revocation/ids.h); empty for the founder.
   virtual rt::Task<Result<Bytes>> caller_ticket(rt::Cx& cx, uint64_t service, uint64_t call) = 0;
   virtual rt::Task<Result<Bytes>> own_ticket(rt::Cx& cx) = 0;
-  // These six ignore a call that has ended. An oversized reply fails the call with LIMIT_EXCEEDED.
+  // These ignore a call that has ended. An oversized reply or invalid metadata fails the call.
+  virtual void send_headers(uint64_t service, uint64_t call, module::Headers headers) = 0;
+  virtual void set_trailers(uint64_t service, uint64_t call, module::Headers trailers) = 0;
+  // The handler has had no effect. The call moves to another provider, or else fails with UNAVAILABLE.
+  virtual void decline(uint64_t service, uint64_t call, std::string message) = 0;
   virtual void reply(uint64_t service, uint64_t call, Bytes data, Encoding encoding) = 0;
   virtual void finish(uint64_t service, uint64_t call) = 0;
   void fail(uint64_t service, uint64_t call, std::string message) {
@@ -70,7 +83,8 @@ class Rpc : public module::Module {
   virtual module::Ordered<> send(uint64_t service, uint64_t call, Bytes data, Encoding encoding) = 0;
   // Queued calls move to other providers. Calls already returned may be answered during the grace period.
   virtual void close_service(uint64_t service) = 0;
-  // Closes the service and waits until its calls have ended.
+  // Closes the service and waits until its calls have ended. Unless the program has chosen a grace period,
+  // they have until the task's deadline, if that is later than the default.
   rt::Task<Result<>> drain_service(rt::Cx& cx, uint64_t service) { return drain_within(cx, service, 0); }
   // The same. Unless `grace` is 0, it replaces what is left of the grace period.
   virtual rt::Task<Result<>> drain_within(rt::Cx& cx, uint64_t service, DurationNs grace) = 0;

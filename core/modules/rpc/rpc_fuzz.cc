@@ -12,6 +12,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const auto target = rpc::parse_target(bytes);
   if (target && fmt::format("{}.{}", target->service, target->method) != bytes) std::abort();
   if (rpc::check_body("input", {bytes, rpc::Encoding::json}) && !is_utf8(bytes)) std::abort();
-  if (rpc::check_call_headers({{"traceparent", Bytes(bytes)}}) && size < 55) std::abort();
+  module::Headers trace{{"traceparent", Bytes(bytes)}};
+  rpc::drop_malformed_trace(trace);
+  if (!trace.empty() && size < 55) std::abort();
   return 0;
 }

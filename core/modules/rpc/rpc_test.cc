@@ -157,6 +157,104 @@ TEST_F(RpcNodes, AStreamIsPacedAndFailsAfterItsParts) {
   EXPECT_TRUE(parts(node, single).value().empty());
 }
 
+TEST_F(RpcNodes, RepliesAndErrorsCarryMetadata) {
+  TestNode node = open(options(Mode::embedded, "e"));
+  TestService service(node, "s");
+  const module::Headers headers{{"etag", "7"}};
+  const module::Headers trailers{{"cost", "2\r\n"}};
+  const auto describe = [&](uint64_t call) {
+    service.post([&, call](Rpc& rpc) {
+      rpc.set_trailers(service.id, call, trailers);
+      rpc.send_headers(service.id, call, headers);
+    });
+  };
+  Pending failing = call(node, "s.echo");
+  const uint64_t failed = service.take().at(0).call;
+  describe(failed);
+  service.post([&](Rpc& rpc) { rpc.fail_with_stack(service.id, failed, "\tno\r\n", "at main"); });
+  const Error error = error_of(std::move(failing));
+  ASSERT_TRUE(error.metadata);
+  EXPECT_EQ(error.metadata->message, "\tno\r\n");
+  EXPECT_EQ(error.metadata->headers, headers);
+  EXPECT_EQ(error.metadata->trailers, trailers);
+
+  const auto [id, request] = stream(node, service);
+  const auto metadata = [&](bool until_end) {
+    return node
+        .with<Rpc, Response>([&](Rpc& rpc, rt::Cx& cx) { return rpc.stream_metadata(cx, id, until_end); })
+        .value();
+  };
+  describe(request.call);
+  EXPECT_EQ(metadata(false).headers, headers);
+  EXPECT_TRUE(metadata(false).trailers.empty());
+  service.reply(request);
+  EXPECT_EQ(metadata(true).trailers, trailers);
+  EXPECT_EQ(parts(node, id).value().size(), 1u);
+
+  const auto [late, begun] = stream(node, service);
+  EXPECT_TRUE(service.send(begun.call, "first"));
+  describe(begun.call);
+  EXPECT_EQ(parts(node, late).value().size(), 1u);
+  EXPECT_THAT(parts(node, late).error().message, HasSubstr("before its first part"));
+}
+
+TEST_F(RpcNodes, ADeclinedCallMovesUntilNoProviderIsLeft) {
+  auto members = cluster(1);
+  TestNode other = client();
+  TestService first(members[0], "s");
+  const auto decline = [](TestService& service, uint64_t call) {
+    service.post([id = service.id, call](Rpc& rpc) { rpc.decline(id, call, "warming up"); });
+  };
+  Pending unary = call(members[0], "s.echo", {"x"});
+  const uint64_t taken = first.take().at(0).call;
+  const auto [id, request] = stream(members[0], first);
+  TestService second(other, "s");
+  EXPECT_EQ(services(members[0]).at(0).providers.size(), 2u);
+  decline(first, request.call);
+  second.echo();
+  EXPECT_EQ(parts(members[0], id).value().at(0).data, "x");
+
+  decline(first, taken);
+  decline(second, second.take().at(0).call);
+  const Error error = error_of(std::move(unary));
+  EXPECT_EQ(error.code, Code::UNAVAILABLE);
+  EXPECT_EQ(error.applied, Applied::NO);
+  ASSERT_TRUE(error.metadata);
+  EXPECT_EQ(error.metadata->message, "warming up");
+}
+
+TEST_F(RpcNodes, ACallThatFailsFastFindsANewProviderButWaitsForNone) {
+  auto members = cluster(1);
+  TestNode caller = client();
+  const auto ask = [&](CallOptions options = {}) {
+    options.fail_fast = true;
+    return std::async(std::launch::async, [&caller, options] {
+      return caller.with<Rpc, Body>(
+          [&](Rpc& rpc, rt::Cx& cx) { return rpc.call(cx, "s.echo", "", Encoding::raw, options); });
+    });
+  };
+  EXPECT_EQ(error_of(ask()).code, Code::UNAVAILABLE);
+  TestService service(members[0], "s");
+  Pending served = ask();
+  service.echo();
+  EXPECT_TRUE(served.get());
+  EXPECT_EQ(error_of(ask({.tags = {"gpu"}})).code, Code::UNAVAILABLE);
+  members[0].close();
+  const Error gone = error_of(ask());
+  EXPECT_EQ(gone.code, Code::UNAVAILABLE);
+  EXPECT_EQ(gone.applied, Applied::NO);
+}
+
+TEST_F(RpcNodes, AClosedStreamDoesNotLookComplete) {
+  TestNode node = open(options(Mode::embedded, "e"));
+  TestService service(node, "s");
+  const uint64_t id = stream(node, service).first;
+  auto reading = std::async(std::launch::async, [&] { return parts(node, id); });
+  service.post([id](Rpc& rpc) { rpc.close_stream(id); });
+  EXPECT_EQ(reading.get().error().code, Code::CANCELLED);
+  EXPECT_TRUE(parts(node, kLeftStream).value().empty());
+}
+
 TEST_F(RpcNodes, CancelDeadlineAndTheCallersExitReachTheHandler) {
   auto members = cluster(1);
   TestNode caller = client();

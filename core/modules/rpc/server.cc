@@ -97,7 +97,11 @@ void Server::close_service(uint64_t service, DurationNs grace) {
 rt::Task<Result<>> Server::drain_service(rt::Cx& cx, uint64_t service, DurationNs grace) {
   ASPEN_CO_CHECK(check_options(ServeOptions{.grace = grace}));
   close_service(service);
-  if (grace > 0) provider_.set_grace(service, grace);
+  if (grace > 0) {
+    provider_.set_grace(service, grace);
+  } else if (cx.deadline() != kNever) {
+    provider_.extend_grace(service, std::min(cx.deadline() - now() - kDrainMargin, kGraceTimeMax));
+  }
   while (provider_.has_service(service) && !ASPEN_MUTANT("rpc-drain-does-not-wait")) {
     ASPEN_CO_CHECK(co_await draining_.wait(cx));
   }

@@ -25,6 +25,10 @@ std::string without_middle(std::string_view text, size_t bytes_max) {
 
 }  // namespace
 
+std::string without_stack(std::string_view text) {
+  return std::string(text.substr(0, text.find(kStackHeading)));
+}
+
 std::string with_stack(std::string_view message, std::string_view stack) {
   if (stack.empty()) return std::string(message);
   const std::string head = without_middle(message, kMessageBeforeStackBytesMax).append(kStackHeading);

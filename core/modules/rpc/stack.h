@@ -13,4 +13,7 @@ inline constexpr std::string_view kStackHeading = "\n\nRemote stack:\n";
 // first.
 std::string with_stack(std::string_view message, std::string_view stack);
 
+// The message that with_stack() was given.
+std::string without_stack(std::string_view text);
+
 }  // namespace aspen::rpc

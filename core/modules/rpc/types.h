@@ -56,8 +56,17 @@ struct CallOptions {
   DurationNs breaker_cooldown = 0;
 
   std::string where = {};
+  bool fail_fast = false;
 
   bool operator==(const CallOptions&) const = default;
+};
+
+// A reply with its metadata; of a stream, only the metadata.
+struct Response {
+  Bytes data = {};
+  Encoding encoding = Encoding::raw;
+  module::Headers headers = {};
+  module::Headers trailers = {};
 };
 
 // What one provider answered to call_all().
@@ -71,6 +80,9 @@ struct ProviderReply {
   bool retryable = false;
   uint32_t application_status = 0;
   bool maybe_incomplete = false;  // of the list: the members did not confirm the providers
+  module::Headers headers = {};
+  module::Headers trailers = {};
+  std::string remote_message = {};
 };
 
 struct ServeOptions {

@@ -148,18 +148,18 @@ Result<> check_body(const char* what, const BodyView& body) {
               static_cast<int>(body.encoding));
 }
 
-Result<> check_call_headers(const module::Headers& headers) {
-  if (headers.empty()) return {};
-  ASPEN_CHECK(module::check_headers(headers));
-  const auto trace = std::ranges::find(headers, "traceparent", &module::Header::name);
-  if (trace == headers.end() || is_traceparent(trace->value)) return {};
-  return fail(Code::INVALID_ARGUMENT,
-              "traceparent {} is not valid; use 00-TRACE-PARENT-FLAGS with 32, 16 and 2 lowercase hex digits",
-              shown(trace->value));
+void drop_malformed_trace(module::Headers& headers) {
+  const auto is_malformed = [](const module::Header& header) {
+    return header.name == "traceparent" && !is_traceparent(header.value);
+  };
+  if (std::ranges::none_of(headers, is_malformed)) return;
+  std::erase_if(headers, [](const module::Header& header) {
+    return header.name == "traceparent" || header.name == "tracestate";
+  });
 }
 
 Result<> check_options(const CallOptions& options, Shape shape) {
-  ASPEN_CHECK(check_call_headers(options.headers));
+  ASPEN_CHECK(module::check_headers(options.headers));
   ASPEN_CHECK(check_at_most("the key's size", options.key.size(), kCallKeyBytesMax));
   ASPEN_CHECK(check_at_most("the idempotency key's size", options.idempotency_key.size(), kCallKeyBytesMax));
   ASPEN_CHECK(check_at_most("the number of attempts", options.attempts_max, kAttemptsMax));

@@ -17,8 +17,8 @@ Result<> check_method(std::string_view method);
 Result<mesh::Offer> make_offer(const std::string& service, const std::vector<std::string>& methods);
 // Checks the size, and that a JSON body follows RFC 8259. `what` is its noun in the error: "request".
 Result<> check_body(const char* what, const BodyView& body);
-// Also checks that a traceparent header follows W3C Trace Context.
-Result<> check_call_headers(const module::Headers& headers);
+// Removes traceparent and tracestate unless the first follows W3C Trace Context, as its section 4.3 asks.
+void drop_malformed_trace(module::Headers& headers);
 Result<> check_options(const CallOptions& options, Shape shape);
 Result<> check_options(const ServeOptions& options);
 

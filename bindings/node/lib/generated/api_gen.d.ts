@@ -3471,6 +3471,14 @@ export interface RpcBody {
   encoding: number;
 }
 
+/** A reply with its metadata. Of a stream, it has only the metadata. */
+export interface RpcResponse {
+  data: Buffer;
+  encoding: number;
+  headers: Readonly<Record<string, string>>;
+  trailers: Readonly<Record<string, string>>;
+}
+
 /** What one provider answered to `aspen_rpc_call_all`. */
 export interface RpcReply {
   node: string;
@@ -3485,6 +3493,10 @@ export interface RpcReply {
   applicationStatus: number;
   /** the members did not answer in time, so the list may lack new providers */
   maybeIncomplete: boolean;
+  headers: Readonly<Record<string, string>>;
+  trailers: Readonly<Record<string, string>>;
+  /** as aspen_op_remote_message */
+  remoteMessage: string;
 }
 
 /** A call that a service received, or its cancellation. */
@@ -3520,25 +3532,30 @@ export interface ServiceInfo {
 
 /** Calls a method and waits for its reply. The timeout and a cancellation reach the handler. */
 export function rpcCall(
-  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number, where: string,
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number, where: string, failFast: boolean,
 ): Promise<RpcBody>;
+
+/** Like `aspen_rpc_call`, and also returns the reply's headers and trailers. */
+export function rpcCallWithMetadata(
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number, where: string, failFast: boolean,
+): Promise<RpcResponse>;
 
 /** Calls every provider that matches `tags` and `where`. With `need` 0 the result has each one's reply or
  * error, also after a timeout or a cancellation. Otherwise it has the first `need` replies, and the other
  * calls are cancelled. */
 export function rpcCallAll(
-  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, need: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number, where: string,
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, need: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number, where: string, failFast: boolean,
 ): Promise<RpcReply[]>;
 
 /** Calls a method that replies in parts. Completes when a provider has accepted the call. */
 export function rpcCallStream(
-  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number, where: string,
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number, where: string, failFast: boolean,
 ): Promise<RpcStreamHandle>;
 
 /** Starts a call whose request follows in parts. Completes when a provider has accepted the call. Read the
  * reply with `aspen_rpc_stream_next`. */
 export function rpcOpen(
-  node: NodeHandle, tag: number, timeoutNs: number, target: string, duplex: boolean, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number, where: string,
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, duplex: boolean, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number, where: string, failFast: boolean,
 ): Promise<RpcStreamHandle>;
 
 /** Sends one part of the request, and waits while the handler is behind. After a timeout the part stays
@@ -3553,11 +3570,18 @@ export function rpcStreamFinish(
   rpcStream: RpcStreamHandle, tag: number, timeoutNs: number,
 ): Promise<void>;
 
-/** Waits for parts of the reply. A failure of the call is reported after the parts sent before it. An
- * empty batch is the end of the stream. */
+/** Waits for parts of the reply. A failure of the call is reported after the parts sent before it. Once
+ * another thread has closed the stream, it completes with CANCELLED. An empty batch is the end of the
+ * stream. */
 export function rpcStreamNext(
   rpcStream: RpcStreamHandle, tag: number, timeoutNs: number,
 ): Promise<RpcBody[]>;
+
+/** Waits for the reply's headers, its first part or its end, and returns the metadata so far. It takes no
+ * part, and may run beside `aspen_rpc_stream_next`. If the call fails first, it has the call's error. */
+export function rpcStreamMetadata(
+  rpcStream: RpcStreamHandle, tag: number, timeoutNs: number, untilEnd: boolean,
+): Promise<RpcResponse>;
 
 /** Lists the services of the mesh. */
 export function rpcServices(
@@ -3610,6 +3634,26 @@ export function serviceSend(
   service: ServiceHandle, tag: number, timeoutNs: number, call: bigint, part: Uint8Array, encoding: number,
 ): Promise<void>;
 
+/** Gives the reply its headers: once, and before its first part. A streaming call gets them at once, and a
+ * unary call with its answer. Invalid headers fail the call. Does not wait, and ignores a request that
+ * has ended. */
+export function serviceSendHeaders(
+  service: ServiceHandle, call: bigint, headers: readonly string[],
+): number;
+
+/** Replaces the trailers that the caller gets with the reply's end or the error. Invalid trailers fail the
+ * call. Does not wait, and ignores a request that has ended. */
+export function serviceSetTrailers(
+  service: ServiceHandle, call: bigint, trailers: readonly string[],
+): number;
+
+/** Answers that the handler has had no effect, so the call moves to another provider. It fails with
+ * UNAVAILABLE if none takes it, if its request is streamed, or if its streamed reply has begun. Does not
+ * wait, and ignores a request that has ended. */
+export function serviceDecline(
+  service: ServiceHandle, call: bigint, message: string,
+): number;
+
 /** Answers a call with one reply. An oversized reply fails the call. Does not wait, and ignores a request
  * that has ended. */
 export function serviceReply(
@@ -3646,7 +3690,8 @@ export function serviceReject(
   service: ServiceHandle, call: bigint, message: string, started: boolean,
 ): number;
 
-/** Closes the service, and waits until its running calls have ended or its grace period is over. */
+/** Closes the service, and waits until its running calls have ended or its grace period is over. A timeout
+ * lengthens the default grace period. */
 export function serviceDrain(
   service: ServiceHandle, tag: number, timeoutNs: number,
 ): Promise<void>;

@@ -2428,9 +2428,23 @@ function readRpcBody(flat) {
 }
 
 /** @param {unknown[]} flat */
+function readRpcResponse(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      data: flat[at + 0],
+      encoding: flat[at + 1],
+      headers: flat[at + 2] ?? {},
+      trailers: flat[at + 3] ?? {},
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
 function readRpcReplyList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 9) {
+  for (let at = 0; at < flat.length; at += 12) {
     records.push({
       node: flat[at + 0],
       data: flat[at + 1],
@@ -2441,6 +2455,9 @@ function readRpcReplyList(flat) {
       retryable: flat[at + 6],
       applicationStatus: flat[at + 7],
       maybeIncomplete: flat[at + 8],
+      headers: flat[at + 9] ?? {},
+      trailers: flat[at + 10] ?? {},
+      remoteMessage: flat[at + 11],
     });
   }
   return records;
@@ -2517,6 +2534,8 @@ exports.serviceClose = native.serviceClose;
 /** @param {unknown[]} args */
 exports.rpcCall = (...args) => native.rpcCall(...args).then(readRpcBody);
 /** @param {unknown[]} args */
+exports.rpcCallWithMetadata = (...args) => native.rpcCallWithMetadata(...args).then(readRpcResponse);
+/** @param {unknown[]} args */
 exports.rpcCallAll = (...args) => native.rpcCallAll(...args).then(readRpcReplyList);
 exports.rpcCallStream = native.rpcCallStream;
 exports.rpcOpen = native.rpcOpen;
@@ -2524,6 +2543,8 @@ exports.rpcStreamSend = native.rpcStreamSend;
 exports.rpcStreamFinish = native.rpcStreamFinish;
 /** @param {unknown[]} args */
 exports.rpcStreamNext = (...args) => native.rpcStreamNext(...args).then(readRpcBodyList);
+/** @param {unknown[]} args */
+exports.rpcStreamMetadata = (...args) => native.rpcStreamMetadata(...args).then(readRpcResponse);
 /** @param {unknown[]} args */
 exports.rpcServices = (...args) => native.rpcServices(...args).then(readServiceInfoList);
 /** @param {unknown[]} args */
@@ -2538,6 +2559,9 @@ exports.serviceReceive = (...args) => native.serviceReceive(...args).then(readRp
 exports.serviceCallerPrefixes = (...args) => native.serviceCallerPrefixes(...args).then(readAllowedPrefixList);
 exports.serviceCallerTicket = native.serviceCallerTicket;
 exports.serviceSend = native.serviceSend;
+exports.serviceSendHeaders = native.serviceSendHeaders;
+exports.serviceSetTrailers = native.serviceSetTrailers;
+exports.serviceDecline = native.serviceDecline;
 exports.serviceReply = native.serviceReply;
 exports.serviceFinish = native.serviceFinish;
 exports.serviceFail = native.serviceFail;

@@ -19,6 +19,7 @@ exports.BY_RELEASE = {
     failedMessages: 'drop',
     changedResend: 'skip',
     covers: 'keys',
+    inheritLifetime: false,
   },
   '0.3': {
     strict: false,
@@ -36,6 +37,7 @@ exports.BY_RELEASE = {
     failedMessages: 'drop',
     changedResend: 'skip',
     covers: 'keys',
+    inheritLifetime: false,
   },
   '0.4': {
     strict: true,
@@ -53,6 +55,7 @@ exports.BY_RELEASE = {
     failedMessages: 'retry',
     changedResend: 'refuse',
     covers: 'unchanged',
+    inheritLifetime: true,
   },
 };
 exports.VALUES = {

@@ -180,12 +180,12 @@ exports.jobsChildOptions = ({ priority = 0, tags = [], attemptsMax, backoffMs, a
   ];
 };
 
-exports.RPC_CALL_OPTIONS = ['headers', 'routing', 'key', 'provider', 'tags', 'idempotencyKey', 'attemptsMax', 'attemptTimeoutMs', 'backoffMs', 'hedgeAfterMs', 'breakerFailures', 'breakerCooldownMs', 'where'];
+exports.RPC_CALL_OPTIONS = ['headers', 'routing', 'key', 'provider', 'tags', 'idempotencyKey', 'attemptsMax', 'attemptTimeoutMs', 'backoffMs', 'hedgeAfterMs', 'breakerFailures', 'breakerCooldownMs', 'where', 'failFast'];
 
-/** @typedef {[readonly string[], number, string, string, readonly string[], string, number, number, number, number, number, number, string]} RpcCallOptions */
+/** @typedef {[readonly string[], number, string, string, readonly string[], string, number, number, number, number, number, number, string, boolean]} RpcCallOptions */
 
-/** @type {(options: { headers?: Readonly<Record<string, string>> | undefined, routing?: string | undefined, key?: string | undefined, provider?: string | undefined, tags?: readonly string[] | undefined, idempotencyKey?: string | undefined, attemptsMax?: number | undefined, attemptTimeoutMs?: number | undefined, backoffMs?: number | undefined, hedgeAfterMs?: number | undefined, breakerFailures?: number | undefined, breakerCooldownMs?: number | undefined, where?: string | undefined }) => RpcCallOptions} */
-exports.rpcCallOptions = ({ headers, routing = 'round_robin', key = '', provider = '', tags = [], idempotencyKey = '', attemptsMax, attemptTimeoutMs, backoffMs, hedgeAfterMs, breakerFailures, breakerCooldownMs, where = '' }) => {
+/** @type {(options: { headers?: Readonly<Record<string, string>> | undefined, routing?: string | undefined, key?: string | undefined, provider?: string | undefined, tags?: readonly string[] | undefined, idempotencyKey?: string | undefined, attemptsMax?: number | undefined, attemptTimeoutMs?: number | undefined, backoffMs?: number | undefined, hedgeAfterMs?: number | undefined, breakerFailures?: number | undefined, breakerCooldownMs?: number | undefined, where?: string | undefined, failFast?: boolean | undefined }) => RpcCallOptions} */
+exports.rpcCallOptions = ({ headers, routing = 'round_robin', key = '', provider = '', tags = [], idempotencyKey = '', attemptsMax, attemptTimeoutMs, backoffMs, hedgeAfterMs, breakerFailures, breakerCooldownMs, where = '', failFast = false }) => {
   return [
     headerList(headers),
     values.choice(routing ?? 'round_robin', 'routing', ROUTING),
@@ -200,6 +200,7 @@ exports.rpcCallOptions = ({ headers, routing = 'round_robin', key = '', provider
     count(breakerFailures, 'breakerFailures') ?? 0,
     nanoseconds(breakerCooldownMs, 'breakerCooldownMs'),
     text(where ?? '', 'where'),
+    failFast,
   ];
 };
 

@@ -19,6 +19,7 @@ class Defaults(NamedTuple):
     failed_messages: str
     changed_resend: str
     covers: str
+    inherit_lifetime: bool
 
 
 UNSTATED = "0.3"
@@ -39,6 +40,7 @@ BY_RELEASE = {
         failed_messages="drop",
         changed_resend="skip",
         covers="keys",
+        inherit_lifetime=False,
     ),
     "0.3": Defaults(
         strict=False,
@@ -56,6 +58,7 @@ BY_RELEASE = {
         failed_messages="drop",
         changed_resend="skip",
         covers="keys",
+        inherit_lifetime=False,
     ),
     "0.4": Defaults(
         strict=True,
@@ -73,6 +76,7 @@ BY_RELEASE = {
         failed_messages="retry",
         changed_resend="refuse",
         covers="unchanged",
+        inherit_lifetime=True,
     ),
 }
 VALUES = {
