@@ -172,6 +172,7 @@ func decodeActorResult(data []byte, as reflect.Type) (reflect.Value, error) {
 	var failed *Error
 	if errors.As(err, &failed) {
 		failed.Applied = AppliedMaybe // the method has run
+		failed.nested = true
 	}
 	return value, err
 }

@@ -34,7 +34,12 @@ static void read_result(const aspen_event_t* event, aspen_go_result_t* result) {
   result->retryable = aspen_op_retryable(op);
   result->revision = aspen_op_revision(op); /* a watch that fails tells from where it could go on */
   result->text = aspen_op_text(op);         /* so does a verification that has found damage */
-  if (event->status != ASPEN_OK) return;
+  if (event->status != ASPEN_OK) {
+    aspen_header_t first;
+    result->from_handler = aspen_op_remote_message(op)[0] != '\0' || aspen_op_reply_header(op, 0, &first) ||
+                           aspen_op_reply_trailer(op, 0, &first);
+    return;
+  }
   result->continuation = aspen_op_continuation(op, &result->continuation_size);
   result->entry_count = aspen_op_entry_count(op);
   result->result_count = aspen_op_result_count(op);

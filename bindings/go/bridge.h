@@ -41,6 +41,7 @@ typedef struct aspen_go_result {
   uint8_t succeeded;
   uint8_t more;
   uint8_t first_existed; /* of the first change */
+  uint8_t from_handler;  /* the failure has a remote message, headers or trailers */
 } aspen_go_result_t;
 
 // What the engine says, from `level` on, goes to standard error.

@@ -182,7 +182,7 @@ func (d *Document) watch(ctx context.Context, members map[string]any) (*Stream[D
 		}
 		return update, nil
 	}, parts.Close)
-	updates.isCall = true
+	updates.isCall, updates.isEndless = true, true
 	return updates, nil
 }
 

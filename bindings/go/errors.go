@@ -97,8 +97,36 @@ type Error struct {
 	Status    int     // of ErrRemote: the application status that the handler gave; else 0
 	// RemoteStack is, of ErrRemote, the handler's stack trace if its service sends them.
 	RemoteStack string
-	Reason      Reason // the cause, such as ReasonDiskFull; empty if the code says all that is known
-	cause       error
+	// RemoteMessage is, of a call that its handler failed or declined, the handler's exact message. It can contain
+	// control characters.
+	RemoteMessage string
+	Reason        Reason // the cause, such as ReasonDiskFull; empty if the code says all that is known
+
+	cause    error
+	metadata *ReplyMetadata // a pointer, which keeps the type comparable
+	nested   bool           // it is about an operation's request or reply, so no fault of a handler's caller
+}
+
+// Headers returns the headers of a failed call's reply; nil if there are none.
+func (e *Error) Headers() map[string]string {
+	if e.metadata == nil {
+		return nil
+	}
+	return e.metadata.Headers
+}
+
+// Trailers returns the trailers of a failed call's reply; nil if there are none.
+func (e *Error) Trailers() map[string]string {
+	if e.metadata == nil {
+		return nil
+	}
+	return e.metadata.Trailers
+}
+
+func (e *Error) setMetadata(headers, trailers map[string]string) {
+	if headers != nil || trailers != nil {
+		e.metadata = &ReplyMetadata{Headers: headers, Trailers: trailers}
+	}
 }
 
 func (e *Error) Error() string { return "aspen: " + e.Name + ": " + e.Message }

@@ -20,6 +20,7 @@ type typeLayout struct {
 	isKey           bool // of a map
 	opaque          bool // a struct whose contents are all unexported
 	fields          []fieldLayout
+	fragile         []fragileField // of a protobuf message
 }
 
 type fieldLayout struct {
@@ -54,6 +55,7 @@ func layoutOf(declared reflect.Type) *typeLayout {
 			}
 		}
 		layout.opaque = hidden && len(layout.fields) == 0
+		layout.fragile = fragileFields(declared)
 	}
 	typeLayouts.Store(declared, layout)
 	return layout

@@ -106,7 +106,10 @@ func (c *valueCheck) visitValid(value reflect.Value, depthLeft int) *FieldError 
 			return nil
 		}
 	case reflect.Struct:
-		if layout.opaque && (layout.pointerMarshals || !value.IsZero()) {
+		if fault := checkFragile(value, layout.fragile); fault != nil {
+			return fault
+		}
+		if layout.opaque && (layout.pointerMarshals || !value.IsZero()) && layout.fragile == nil {
 			remedy := "convert it, or pass a pointer to a type with MarshalJSON"
 			return &FieldError{Fault: fmt.Sprintf("%s has no exported fields, and would arrive empty; %s", value.Type(), remedy)}
 		}

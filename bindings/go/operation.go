@@ -168,7 +168,31 @@ func (op *operation) err(ctx context.Context) *Error {
 		Applied:   Applied(op.result.applied),
 		Retryable: op.result.retryable != 0,
 	}
+	if op.result.from_handler != 0 {
+		op.readRemote(err)
+	}
 	return completeError(ctx, err, uint64(op.result.revision))
+}
+
+// readRemote copies what the handler of a failed call has sent.
+func (op *operation) readRemote(err *Error) {
+	var header C.aspen_header_t
+	var headers, trailers []C.aspen_header_t
+	for C.aspen_op_reply_header(op.result.op, C.size_t(len(headers)), &header) != 0 {
+		headers = append(headers, header)
+	}
+	for C.aspen_op_reply_trailer(op.result.op, C.size_t(len(trailers)), &header) != 0 {
+		trailers = append(trailers, header)
+	}
+	err.RemoteMessage = C.GoString(C.aspen_op_remote_message(op.result.op))
+	err.setMetadata(headerMap(headers), headerMap(trailers))
+}
+
+func headerMap(list []C.aspen_header_t) map[string]string {
+	if len(list) == 0 {
+		return nil
+	}
+	return apiHeaders(&list[0], C.size_t(len(list)))
 }
 
 // completeError adds to an error of the engine what follows from its code.
@@ -190,6 +214,7 @@ func completeError(ctx context.Context, err *Error, revision uint64) *Error {
 		err.Status = int(revision)
 		err.Message, err.RemoteStack, _ = strings.Cut(err.Message, stackHeading)
 	}
+	err.nested = err.Code == ErrBadRequest
 	err.Name = err.Code.String()
 	err.Reason = reasonOf(err.Code, err.Message)
 	return err

@@ -47,7 +47,17 @@ func CallAs[Reply any](ctx context.Context, node *Node, target string, request a
 	if err := node.CallWith(ctx, target, request, &body, lastOrZero(options)); err != nil {
 		return reply, err
 	}
-	return BodyAs[Reply](body)
+	return replyAs[Reply](body)
+}
+
+// replyAs is BodyAs for a body that cannot be a handler's request.
+func replyAs[T any](body Body) (T, error) {
+	value, err := BodyAs[T](body)
+	var failed *Error
+	if errors.As(err, &failed) {
+		failed.nested = true
+	}
+	return value, err
 }
 
 // ResultAs is Job.Result for a result of type T, which is checked as Decode does.
@@ -56,7 +66,7 @@ func ResultAs[T any](ctx context.Context, job *Job) (result T, err error) {
 	if err := job.Result(ctx, &body); err != nil {
 		return result, err
 	}
-	return BodyAs[T](body)
+	return replyAs[T](body)
 }
 
 // TypedJob makes a handler for Jobs.Worker. A payload that does not fit P fails the job without further attempts.

@@ -37,11 +37,15 @@ func (b Body) Decode(into any) error {
 		}
 	}
 	if !b.JSON {
-		return undecodable(fmt.Errorf("it is raw bytes, but %T needs JSON", into))
+		return undecodable(fmt.Errorf("it is raw bytes, but %T needs JSON%s", into, rawMessageRemedy(into)))
 	}
-	err := unmarshalExact(b.Data, into, false)
+	data, fault := conformMessages(b.Data, into)
+	if fault != nil {
+		return undecodable(fault)
+	}
+	err := unmarshalExact(data, into, false)
 	var mismatch *json.UnmarshalTypeError
-	if err == nil || errors.As(err, &mismatch) && decodeInto(b.Data, into) == nil { // which takes 1.0 for an integer
+	if err == nil || errors.As(err, &mismatch) && decodeInto(data, into) == nil { // which takes 1.0 for an integer
 		return nil
 	}
 	return undecodable(err)

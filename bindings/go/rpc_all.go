@@ -17,6 +17,8 @@ type Reply struct {
 	Body Body
 	Err  error // what Call would have returned
 
+	Headers, Trailers map[string]string // also of a failure; nil if there are none
+
 	MaybeIncomplete bool // the members did not answer in time, so the list may lack new providers
 }
 
@@ -33,6 +35,9 @@ func (n *Node) callAll(ctx context.Context, target string, request any, need int
 	if need < 0 || need > math.MaxInt32 {
 		return nil, localError(ErrInvalidArgument, fmt.Sprintf("need is %d; pass NeedAll or a number of replies", need))
 	}
+	if o.Metadata != nil {
+		return nil, localError(ErrInvalidArgument, "CallAll takes no Metadata; each Reply has its Headers and Trailers")
+	}
 	body, err := encodeBody(request)
 	if err != nil {
 		return nil, err
@@ -44,6 +49,7 @@ func (n *Node) callAll(ctx context.Context, target string, request any, need int
 	replies := make([]Reply, len(answers))
 	for i, answer := range answers {
 		replies[i].Node, replies[i].MaybeIncomplete = answer.node, answer.maybeIncomplete
+		replies[i].Headers, replies[i].Trailers = answer.headers, answer.trailers
 		if answer.code == 0 {
 			replies[i].Body = toBody(apiRpcBody{answer.data, answer.encoding})
 			continue
@@ -60,6 +66,8 @@ func (n *Node) callAll(ctx context.Context, target string, request any, need int
 
 func replyError(ctx context.Context, answer apiRpcReply) *Error {
 	err := &Error{Code: Code(answer.code), Message: answer.message, Retryable: answer.retryable}
+	err.RemoteMessage = answer.remoteMessage
+	err.setMetadata(answer.headers, answer.trailers)
 	if answer.maybeApplied {
 		err.Applied = AppliedMaybe
 	}

@@ -16,6 +16,9 @@ func (n *Node) exchange(ctx context.Context, target string, request apiRpcBody, 
 	if o == nil && (!usual || CallHeaders(ctx) != nil) {
 		o = &CallOptions{}
 	}
+	if o != nil && o.Metadata != nil {
+		return n.exchangeWithMetadata(ctx, target, request, o)
+	}
 	if o != nil {
 		return apiRpcCall(ctx, n, target, request.data, request.encoding, o.withTrace(ctx), 0)
 	}

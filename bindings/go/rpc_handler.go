@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync/atomic"
 )
 
 // A Handler answers the calls of one method. Unary, Streaming, ClientStreaming and Duplex make one.
@@ -45,6 +46,14 @@ type StatusError struct {
 }
 
 func (e *StatusError) Error() string { return e.Message }
+
+// RetryElsewhere returns the error by which a handler that has had no effect moves its call to another provider. The call
+// fails with ErrUnavailable if none takes it, if its request is streamed, or if its streamed reply has begun.
+func RetryElsewhere(why string) error { return declined(why) }
+
+type declined string
+
+func (d declined) Error() string { return string(d) }
 
 // Unary makes a Handler with one request and one reply. A []byte travels raw, anything else as JSON. A request that
 // does not fit the type gets ErrBadRequest with the field's name; a field is required unless it is a pointer or tagged
@@ -152,7 +161,7 @@ func convertRequest[T any](body Body) (request T, err error) {
 		}
 	}
 	if !body.JSON {
-		return request, (&FieldError{Fault: "expected JSON, got raw bytes"}).badRequest()
+		return request, (&FieldError{Fault: "expected JSON, got raw bytes" + rawMessageRemedy((*T)(nil))}).badRequest()
 	}
 	return decodeTyped[T](body.Data)
 }
@@ -168,6 +177,7 @@ type incomingCall struct {
 	unread  []apiRpcBody
 	started bool // the program's function has been entered
 	context handlerContext
+	begun   atomic.Bool // headers or a part of the reply have been sent
 
 	holdsReply bool // then send stores a unary reply
 	reply      apiRpcBody
@@ -182,7 +192,7 @@ func (c *incomingCall) streamsReply() bool {
 }
 
 func (c *incomingCall) receive(ctx context.Context) (body apiRpcBody, err error) {
-	if len(c.unread) == 0 {
+	if len(c.unread) == 0 && c.streamsRequest() {
 		if c.unread, err = apiServiceReceive(ctx, c.service, c.call); err != nil {
 			return body, err
 		}
@@ -204,6 +214,7 @@ func (c *incomingCall) send(ctx context.Context, value any) error {
 
 func (c *incomingCall) sendBody(ctx context.Context, body apiRpcBody) error {
 	if c.streamsReply() {
+		c.begun.Store(true)
 		return apiServiceSend(ctx, c.service, c.call, body.data, body.encoding)
 	}
 	if c.holdsReply {
@@ -214,6 +225,13 @@ func (c *incomingCall) sendBody(ctx context.Context, body apiRpcBody) error {
 }
 
 type incomingCallKey struct{}
+
+func callOf(ctx context.Context) (*incomingCall, error) {
+	if call, ok := ctx.Value(incomingCallKey{}).(*incomingCall); ok {
+		return call, nil
+	}
+	return nil, localError(ErrInvalidArgument, "the context has no caller; pass that of an RPC handler")
+}
 
 func requestOf(ctx context.Context) apiRpcRequest {
 	if call, ok := ctx.Value(incomingCallKey{}).(*incomingCall); ok {
@@ -228,9 +246,9 @@ func Caller(ctx context.Context) string { return requestOf(ctx).caller }
 // CallerPrefixes returns, from a handler's context, the prefixes on which the caller's ticket has a permission such as
 // "kv-read". It fails once the call has ended.
 func CallerPrefixes(ctx context.Context, permission string) ([]string, error) {
-	call, ok := ctx.Value(incomingCallKey{}).(*incomingCall)
-	if !ok {
-		return nil, localError(ErrInvalidArgument, "the context has no caller; pass that of an RPC handler")
+	call, err := callOf(ctx)
+	if err != nil {
+		return nil, err
 	}
 	allowed, err := apiServiceCallerPrefixes(ctx, call.service, call.call, permission)
 	return convertAll(allowed, func(one apiAllowedPrefix) string { return string(one.prefix) }), err

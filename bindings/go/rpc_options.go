@@ -36,6 +36,9 @@ type CallOptions struct {
 	HedgeAfter      time.Duration // when a second provider is asked; needs IdempotencyKey
 	BreakerFailures uint32        // after this many failures in a row, calls fail with ErrUnavailable
 	BreakerCooldown time.Duration // for this long: 5 s by default
+
+	FailFast bool           // fail with ErrUnavailable instead of waiting for a provider
+	Metadata *ReplyMetadata // receives the reply's headers and trailers
 }
 
 func (o CallOptions) withTrace(ctx context.Context) CallOptions {

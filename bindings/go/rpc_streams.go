@@ -31,17 +31,22 @@ func (n *Node) callStream(ctx context.Context, target string, request any, o Cal
 		return nil, err
 	}
 	handle, err := apiRpcCallStream(ctx, n, target, body.data, body.encoding, o.withTrace(ctx), time.Duration(timeout(ctx)))
+	o.Metadata.begin(err)
 	if err != nil {
 		return nil, err
 	}
-	return replyStream(ctx, target, handle), nil
+	return replyStream(ctx, target, handle, o.Metadata), nil
 }
 
-func replyStream(ctx context.Context, target string, handle *apiRpcStream) *Stream[Body] {
-	return callStream(ctx, handle.node, target, func(ctx context.Context) ([]Body, error) {
+func replyStream(ctx context.Context, target string, handle *apiRpcStream, metadata *ReplyMetadata) *Stream[Body] {
+	fetch := func(ctx context.Context) ([]Body, error) {
 		parts, err := apiRpcStreamNext(ctx, handle)
 		return convertAll(parts, toBody), err
-	}, handle.close)
+	}
+	if metadata != nil {
+		fetch = metadata.follow(handle, fetch)
+	}
+	return callStream(ctx, handle.node, target, fetch, handle.close)
 }
 
 // callStream is a stream that ends with the context of its call.
@@ -53,7 +58,7 @@ func callStream(ctx context.Context, node *Node, target string, fetch func(conte
 		go func() {
 			select {
 			case <-ctx.Done():
-				stream.closeWith(stream.failure(contextError(ctx, "during the call of "+target)))
+				stream.closeWith(stream.failure(contextError(ctx, "during the call of "+target)), 0)
 			case <-stream.closed:
 			case <-node.closed:
 			}
@@ -66,6 +71,7 @@ func callStream(ctx context.Context, node *Node, target string, fetch func(conte
 type DuplexCall struct {
 	*Stream[Body]
 	handle *apiRpcStream
+	whole  context.Context // governs the call
 }
 
 // CallDuplex starts a call that streams in both directions. The context is as for CallStream.
@@ -92,10 +98,11 @@ func (n *Node) openCall(ctx context.Context, target string, duplex bool, o CallO
 
 func (n *Node) openPlainCall(ctx context.Context, target string, duplex bool, o CallOptions) (*DuplexCall, error) {
 	handle, err := apiRpcOpen(ctx, n, target, duplex, o.withTrace(ctx), time.Duration(timeout(ctx)))
+	o.Metadata.begin(err)
 	if err != nil {
 		return nil, err
 	}
-	return &DuplexCall{replyStream(ctx, target, handle), handle}, nil
+	return &DuplexCall{replyStream(ctx, target, handle, o.Metadata), handle, ctx}, nil
 }
 
 // Send sends a part, waiting while the handler is 1 MiB behind. If ctx ends meanwhile, the part stays queued. Once the
@@ -113,11 +120,20 @@ func (c *DuplexCall) Send(ctx context.Context, part any) error {
 
 // Finish ends the request. The rest of the reply can still be read.
 func (c *DuplexCall) Finish(ctx context.Context) error {
+	if c.whole.Err() != nil { // it closes the call in the background, and the request must not look complete before that
+		c.closeWith(c.failure(contextError(c.whole, "before the end of the request")), 0)
+	}
+	if c.isClosed() && c.end != io.EOF {
+		return c.end
+	}
 	return c.failure(apiRpcStreamFinish(ctx, c.handle))
 }
 
 // A ClientStream is a call with a streamed request and one reply. End it with Finish or Close.
-type ClientStream struct{ call *DuplexCall }
+type ClientStream struct {
+	call          *DuplexCall
+	wantsTrailers bool // they follow the reply
+}
 
 // CallClientStream starts a call whose request follows in parts. The context is as for CallStream.
 func (n *Node) CallClientStream(ctx context.Context, target string, options CallOptions) (*ClientStream, error) {
@@ -125,7 +141,7 @@ func (n *Node) CallClientStream(ctx context.Context, target string, options Call
 	if err != nil {
 		return nil, err
 	}
-	return &ClientStream{call}, nil
+	return &ClientStream{call, options.Metadata != nil}, nil
 }
 
 // Send is like DuplexCall.Send. If the handler has answered early, Finish still returns its reply.
@@ -133,13 +149,28 @@ func (s *ClientStream) Send(ctx context.Context, part any) error { return s.call
 
 // Finish ends the request, stores the result in reply as Node.Call does, and closes the call.
 func (s *ClientStream) Finish(ctx context.Context, reply any) error {
-	defer s.Close()
-	if err := s.call.Finish(ctx); err != nil {
+	if err := s.FinishRequest(ctx); err != nil {
+		s.Close()
 		return err
 	}
+	return s.Reply(ctx, reply)
+}
+
+// FinishRequest is the first half of Finish, for a sender beside a goroutine that waits in Reply.
+func (s *ClientStream) FinishRequest(ctx context.Context) error { return s.call.Finish(ctx) }
+
+// Reply is the second half of Finish. Wait in it while another goroutine sends, to learn at once of an early answer or
+// a failure although the source of the parts is waiting.
+func (s *ClientStream) Reply(ctx context.Context, reply any) error {
+	defer s.Close()
 	body, err := s.call.Next(ctx)
 	if errors.Is(err, io.EOF) {
 		return s.call.failure(localError(ErrCancelled, "the call is closed"))
+	}
+	if err == nil && s.wantsTrailers {
+		if _, err = s.call.Next(ctx); err == io.EOF {
+			err = nil
+		}
 	}
 	if err != nil || reply == nil {
 		return err
@@ -148,4 +179,4 @@ func (s *ClientStream) Finish(ctx context.Context, reply any) error {
 }
 
 // Close cancels the call unless it has ended. It may be called again.
-func (s *ClientStream) Close() { s.call.Close() }
+func (s *ClientStream) Close() { s.call.closeWith(io.EOF, 0) }

@@ -63,6 +63,10 @@ func decodeInto(data []byte, into any) *FieldError {
 	if _, fault := scanJSON(data, math.MaxInt); fault != nil {
 		return fault
 	}
+	data, fault := conformMessages(data, into)
+	if fault != nil {
+		return fault
+	}
 	var plain any
 	parser := json.NewDecoder(bytes.NewReader(data))
 	parser.UseNumber()
@@ -70,8 +74,7 @@ func decodeInto(data []byte, into any) *FieldError {
 	if _, rest := parser.Token(); err != nil || rest != io.EOF {
 		return &FieldError{Fault: notValidJSON}
 	}
-	plain, fault := conform(plain, reflect.TypeOf(into).Elem())
-	if fault != nil {
+	if plain, fault = conform(plain, reflect.TypeOf(into).Elem()); fault != nil {
 		return fault
 	}
 	return unmarshalPlain(plain, into)

@@ -32,6 +32,7 @@ type Service struct {
 	methods Methods
 	next    chan *incomingCall // to an idle goroutine
 	idle    atomic.Int32
+	done    chan struct{}
 
 	sendStacks bool
 	failures   failureLog
@@ -50,7 +51,7 @@ func (n *Node) Serve(ctx context.Context, name string, methods Methods) (*Servic
 // ServeWith is Serve with options.
 func (n *Node) ServeWith(ctx context.Context, name string, methods Methods, o ServeOptions) (*Service, error) {
 	s := &Service{name: name, methods: Methods{}, calls: map[uint64]*incomingCall{}, running: map[string]int{}}
-	s.next, s.sendStacks = make(chan *incomingCall), o.SendStacks
+	s.next, s.done, s.sendStacks = make(chan *incomingCall), make(chan struct{}), o.SendStacks
 	var names []string
 	for method, handler := range methods {
 		if handler.run == nil {
@@ -76,7 +77,11 @@ func (s *Service) Name() string { return s.name }
 // Close withdraws the service without waiting. Running handlers have the grace period to answer. It may be called again.
 func (s *Service) Close() { s.handle.close() }
 
-// Drain closes the service, and waits until its running calls have ended or the grace period is over.
+// Done is closed once the service or its node is closed and its calls have ended. Their handlers may still be running.
+func (s *Service) Done() <-chan struct{} { return s.done }
+
+// Drain closes the service, and waits until its running calls have ended or the grace period is over. Unless the program
+// has chosen a grace period, they have until the deadline of ctx, if that is later.
 func (s *Service) Drain(ctx context.Context) error { return apiServiceDrain(ctx, s.handle) }
 
 // DrainWithin is Drain with a grace period that counts from now and replaces an earlier one. 0 ends the calls at once.
@@ -88,6 +93,7 @@ func (s *Service) DrainWithin(ctx context.Context, grace time.Duration) error {
 }
 
 func (s *Service) serve() {
+	defer close(s.done)
 	ctx, cancelAll := context.WithCancel(context.Background())
 	defer cancelAll()
 	defer close(s.next)
@@ -194,7 +200,7 @@ func (s *Service) answer(ctx context.Context, call *incomingCall) (err error) {
 	return apiServiceFinish(s.handle, call.call)
 }
 
-// reportTyped answers with err if it is a status or a bad request, and otherwise returns it.
+// reportTyped answers with err if it is a decline, a status or a bad request, and otherwise returns it.
 func (s *Service) reportTyped(call *incomingCall, err error) error {
 	if err == nil {
 		return nil
@@ -202,10 +208,13 @@ func (s *Service) reportTyped(call *incomingCall, err error) error {
 	var status *StatusError
 	var failed *Error
 	var field *FieldError
+	var why declined
 	switch {
+	case errors.As(err, &why):
+		return apiServiceDecline(s.handle, call.call, err.Error())
 	case errors.As(err, &status):
 		return apiServiceFailWithStatus(s.handle, call.call, uint32(status.Status), err.Error())
-	case errors.As(err, &failed) && failed.Code == ErrBadRequest:
+	case errors.As(err, &failed) && failed.Code == ErrBadRequest && !failed.nested:
 		return apiServiceReject(s.handle, call.call, failed.Message, call.started)
 	case failed == nil && errors.As(err, &field): // not a value that cannot be encoded, which is the handler's fault
 		return apiServiceReject(s.handle, call.call, field.Error(), call.started)

@@ -12,16 +12,18 @@ import (
 // A Stream is a sequence of messages, peers or parts of a reply. Several goroutines may read it; each item goes to one
 // of them. Close it when done.
 type Stream[T any] struct {
-	fetch   func(context.Context) ([]T, error) // an empty batch is the end
-	release func()
-	isCall  bool
+	fetch     func(context.Context) ([]T, error) // an empty batch is the end
+	release   func()
+	isCall    bool
+	isEndless bool // a call that only watches, so closing it cuts nothing short
 
 	reading chan struct{} // guards unread; a channel, so that waiting for it honours the context
 	unread  []T
 
 	once     sync.Once
 	closed   chan struct{}
-	end      error // what Next returns once closed
+	end      error  // what Next returns once closed
+	cutBy    uint64 // the goroutine that closed an unfinished call; only it takes that for the end
 	revision uint64
 }
 
@@ -33,7 +35,8 @@ func newStream[T any](fetch func(context.Context) ([]T, error), release func()) 
 }
 
 // Next waits for an item until ctx is done, which loses nothing. It returns io.EOF at the end of the stream and after
-// Close. Closing the node ends a subscription or a watch with io.EOF, and an unfinished call with ErrShutdown.
+// Close. Closing the node ends a subscription or a watch with io.EOF, and an unfinished call with ErrShutdown. If another
+// goroutine has closed an unfinished call, the error is ErrCancelled.
 func (s *Stream[T]) Next(ctx context.Context) (T, error) {
 	var item T
 	if s.lock(ctx) {
@@ -46,11 +49,14 @@ func (s *Stream[T]) Next(ctx context.Context) (T, error) {
 	if len(s.unread) == 0 && !s.isClosed() {
 		s.unread, err = s.fetch(ctx)
 		if err == nil && len(s.unread) == 0 || !s.isCall && errors.Is(err, ErrShutdown) {
-			s.Close()
+			s.closeWith(io.EOF, 0)
 		}
 	}
 	if s.isClosed() {
 		s.unread = nil
+		if s.cutBy != 0 && s.cutBy != goroutineID() {
+			return item, s.failure(localError(ErrCancelled, "another goroutine closed the stream before its end was read"))
+		}
 		return item, s.end
 	}
 	if err != nil {
@@ -95,11 +101,17 @@ func (s *Stream[T]) All(ctx context.Context) func(yield func(T, error) bool) {
 }
 
 // Close ends the stream and any Next that waits, and cancels an unfinished call. It may be called again.
-func (s *Stream[T]) Close() { s.closeWith(io.EOF) }
+func (s *Stream[T]) Close() {
+	var cutBy uint64
+	if s.isCall && !s.isEndless && !s.isClosed() {
+		cutBy = goroutineID()
+	}
+	s.closeWith(io.EOF, cutBy)
+}
 
-func (s *Stream[T]) closeWith(end error) {
+func (s *Stream[T]) closeWith(end error, cutBy uint64) {
 	s.once.Do(func() {
-		s.end = end
+		s.end, s.cutBy = end, cutBy
 		close(s.closed)
 		s.release()
 	})

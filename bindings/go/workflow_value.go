@@ -79,7 +79,7 @@ func (c *lossCheck) findLostInStruct(record reflect.Value) *FieldError {
 			if fault := c.findLostField(value); fault != nil {
 				return fault.under("." + field.Name)
 			}
-		case hasContent(value) && isPlainData(field.Type, plainDepthMax) && !isProtobuf(declared):
+		case hasContent(value) && isPlainData(field.Type, plainDepthMax) && !isProtobuf(declared): // a message has caches
 			loss := &FieldError{"." + field.Name, `it is unexported, and would come back empty; export it, or tag it with json:"-"`}
 			if fault := c.note(declaredField{declared, field.Name}, loss); fault != nil {
 				return fault
@@ -94,12 +94,6 @@ func hasContent(value reflect.Value) bool {
 		return value.Len() > 0
 	}
 	return !value.IsZero()
-}
-
-// A generated message keeps caches in unexported fields.
-func isProtobuf(declared reflect.Type) bool {
-	_, found := reflect.PointerTo(declared).MethodByName("ProtoReflect")
-	return found
 }
 
 func isOfSync(declared reflect.Type) bool {
