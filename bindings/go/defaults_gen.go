@@ -21,14 +21,15 @@ type releaseDefaults struct {
 	changedResend   string
 	covers          string
 	inheritLifetime bool
+	sourceThread    bool
 }
 
 const unstatedRelease = "0.3"
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "keys", false},
-	"0.3": {false, "all", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "keys", false},
-	"0.4": {true, "all", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "refuse", "unchanged", true},
+	"0.2": {false, "names", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "keys", false, false},
+	"0.3": {false, "all", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "keys", false, false},
+	"0.4": {true, "all", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "refuse", "unchanged", true, true},
 }
 
 var optionValues = map[string][]string{

@@ -29,6 +29,7 @@ inline constexpr Option kFailedMessages{"failed_messages", {"drop", "drop", "ret
 inline constexpr Option kChangedResend{"changed_resend", {"skip", "skip", "refuse"}, {"skip", "refuse"}};
 inline constexpr Option kCovers{"covers", {"keys", "keys", "unchanged"}, {"keys", "unchanged"}};
 inline constexpr Option kInheritLifetime{"inherit_lifetime", {"false", "false", "true"}, {"false", "true"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kChangedResend, kCovers, kInheritLifetime};
+inline constexpr Option kSourceThread{"source_thread", {"false", "false", "true"}, {"false", "true"}};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kChangedResend, kCovers, kInheritLifetime, kSourceThread};
 
 }  // namespace aspen::defaults

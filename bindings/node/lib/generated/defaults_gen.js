@@ -20,6 +20,7 @@ exports.BY_RELEASE = {
     changedResend: 'skip',
     covers: 'keys',
     inheritLifetime: false,
+    sourceThread: false,
   },
   '0.3': {
     strict: false,
@@ -38,6 +39,7 @@ exports.BY_RELEASE = {
     changedResend: 'skip',
     covers: 'keys',
     inheritLifetime: false,
+    sourceThread: false,
   },
   '0.4': {
     strict: true,
@@ -56,6 +58,7 @@ exports.BY_RELEASE = {
     changedResend: 'refuse',
     covers: 'unchanged',
     inheritLifetime: true,
+    sourceThread: true,
   },
 };
 exports.VALUES = {

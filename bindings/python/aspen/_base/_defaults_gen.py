@@ -20,6 +20,7 @@ class Defaults(NamedTuple):
     changed_resend: str
     covers: str
     inherit_lifetime: bool
+    source_thread: bool
 
 
 UNSTATED = "0.3"
@@ -41,6 +42,7 @@ BY_RELEASE = {
         changed_resend="skip",
         covers="keys",
         inherit_lifetime=False,
+        source_thread=False,
     ),
     "0.3": Defaults(
         strict=False,
@@ -59,6 +61,7 @@ BY_RELEASE = {
         changed_resend="skip",
         covers="keys",
         inherit_lifetime=False,
+        source_thread=False,
     ),
     "0.4": Defaults(
         strict=True,
@@ -77,6 +80,7 @@ BY_RELEASE = {
         changed_resend="refuse",
         covers="unchanged",
         inherit_lifetime=True,
+        source_thread=True,
     ),
 }
 VALUES = {
