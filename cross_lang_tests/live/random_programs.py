@@ -183,8 +183,9 @@ class Calls(Writer):
     def call_options(self) -> Step:
         good: list[Step] = [{"key": "é"}, {"routing": "least_loaded"}, {"routing": "nearest"}, {"attemptsMax": 3}]
         good += [{}, {}, {"idempotencyKey": self.pick("k", "ключ")}, {"headers": TRACE}]
+        good += [{"headers": TRACE | {"traceparent": "x"}}]  # the call drops both headers
         bad: list[Step] = [{"attemptsMax": 101}, {"hedgeAfterMs": 5}, {"key": "k" * 1025}, {"provider": "nobody"}]
-        bad += [{"headers": {"traceparent": "x"}}, {"tags": ["a b"]}, {"idempotencyKey": "\0"}]
+        bad += [{"tags": ["a b"]}, {"idempotencyKey": "\0"}]
         return self.headers() | dict(self.mostly(good, bad))
 
     def add_call(self, shape: str, method: str, bodies: list[Any], **more: Any) -> None:

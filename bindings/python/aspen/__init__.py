@@ -172,7 +172,8 @@ if TYPE_CHECKING:
     from ._mesh._revocation import Belonging, Revocation, RevokedMember
     from ._rpc._rpc import ServiceInfo
     from ._rpc._rpc_all import Reply
-    from ._rpc._rpc_context import CallContext, StatusError, current_call
+    from ._rpc._rpc_context import CallContext, RetryElsewhere, StatusError, current_call
+    from ._rpc._rpc_metadata import ReplyMetadata
     from ._rpc._rpc_node import Duplex, Service, Stream
     from ._rpc._rpc_options import CallOptions
     from ._scope._scope import Scope
@@ -472,6 +473,8 @@ __all__ = [
     "RegistryWatch",
     "RemoteError",
     "Reply",
+    "ReplyMetadata",
+    "RetryElsewhere",
     "ReplicatedList",
     "ReplicatedMap",
     "ReplicatedSet",

@@ -12,7 +12,9 @@ the same call may succeed later, and the message which thing, which limit and wh
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from functools import cached_property
+from types import MappingProxyType
 from typing import Any, ClassVar, Literal
 
 import aspen
@@ -24,7 +26,7 @@ Applied = Literal["no", "maybe"]
 
 _WORD_START = re.compile(r"(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
 _ROWS = {row.name: row for row in ERRORS}
-_PICKLED = ("applied", "retryable", "conflicts", "field", "first", "__notes__")
+_PICKLED = ("applied", "retryable", "conflicts", "field", "first", "remote_message", "headers", "trailers", "__notes__")
 _CLASSES: dict[int, type[AspenError]] = {}
 
 
@@ -44,6 +46,13 @@ class AspenError(Exception):
     """What a failed write has done: "no" (certainly nothing, now or later) or "maybe"."""
     retryable: bool = False
     """Whether the same call may succeed later without the caller changing anything."""
+    remote_message: str = ""
+    """Of a call that its handler failed or declined: the handler's exact message."""
+    headers: Mapping[str, str] = MappingProxyType({})
+    """Of a call: the headers of its reply."""
+    trailers: Mapping[str, str] = MappingProxyType({})
+    """Of a call: the trailers of its reply."""
+    _of_own_call = False  # a handler that lets it escape does not blame its caller
 
     def __init_subclass__(cls, **kwargs: Any) -> None:
         super().__init_subclass__(**kwargs)
@@ -80,6 +89,14 @@ class AspenError(Exception):
 
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (self.message,), {name: getattr(self, name) for name in _PICKLED if name in vars(self)}
+
+
+def add_reply(error: AspenError, message: str, headers: dict[str, str], trailers: dict[str, str]) -> None:
+    """Adds what the other side has said, if anything."""
+    if isinstance(error, BadRequest):
+        error._of_own_call = True
+    if message or headers or trailers:
+        error.remote_message, error.headers, error.trailers = message, headers, trailers
 
 
 def make(number: int, message: str, applied: Applied, retryable: bool) -> AspenError:

@@ -78,6 +78,18 @@ py::list errors() {
   return out;
 }
 
+py::dict reply_metadata(const Op& op, decltype(&aspen_op_reply_header) read) {
+  std::vector<aspen_header_t> headers;
+  for (aspen_header_t header; read(op.get(), headers.size(), &header) != 0;) headers.push_back(header);
+  return to_python(headers.data(), headers.size());
+}
+
+py::tuple remote_failure(const Op& op) {
+  return py::make_tuple(to_python(aspen_op_remote_message(op.get())),
+                        reply_metadata(op, aspen_op_reply_header),
+                        reply_metadata(op, aspen_op_reply_trailer));
+}
+
 py::class_<Op> bind_op(py::module_& module) {
   py::class_<Op> op(module, "Op");
   op.def("wait", &Op::wait, py::arg("timeout_ns") = -1)
@@ -90,6 +102,7 @@ py::class_<Op> bind_op(py::module_& module) {
       .def("cancel", [](const Op& op) { aspen_op_cancel(op.get()); })
       .def("status", [](const Op& op) { return aspen_op_status(op.get()); })
       .def("message", [](const Op& op) { return aspen_op_message(op.get()); })
+      .def("remote_failure", &remote_failure)
       .def("applied_maybe", [](const Op& op) { return aspen_op_applied(op.get()) != ASPEN_APPLIED_NO; })
       .def("retryable", [](const Op& op) { return aspen_op_retryable(op.get()) != 0; })
       .def("text", [](const Op& op) { return aspen_op_text(op.get()); })

@@ -45,7 +45,9 @@ def test_only_the_trace_context_is_passed_on(embedded):
     assert embedded.call("s.outer", headers=TRACE | {"secret": "x"}) == TRACE
     assert embedded.call("s.outer") == {}
     for row in rows("rpc", "traceparents"):
-        assert error_code(embedded.call, "s.inner", headers={"traceparent": row["text"]}) == row["error"]
+        headers = TRACE | {"traceparent": row["text"]}
+        for target in "s.inner", "s.outer":
+            assert embedded.call(target, headers=headers) == (headers if row["kept"] else {})
 
 
 def test_bad_options_name_their_cause(embedded):

@@ -50,6 +50,7 @@ class App:
     loop. A handler's first parameter is decoded by its annotation. The decorators return the function unchanged.
     The jobs, workflows, consumers and actors are those of `store`, or else of $ASPEN_STORE; "" is the default store.
     With `inherit_lifetime`, every operation in a method, a job or an actor's method ends with that call or attempt.
+    The defaults of 0.4 turn that on for methods only.
     `defaults` is the release that the program was written for, such as "0.4"; by default it is the node's.
     """
 
@@ -60,7 +61,7 @@ class App:
         *,
         interceptors: Iterable[Interceptor] = (),
         store: str | None = None,
-        inherit_lifetime: bool = False,
+        inherit_lifetime: bool | None = None,
         defaults: str | None = None,
     ) -> None:
         self._release = to_release(defaults)
@@ -158,7 +159,7 @@ class App:
             raise TypeError('app.actor takes a class: write @app.actor above @aspen.actor("KIND")')
         title = f"actor {kind_of(cls)}"
         self._check(cls, title, title in self._handlers)
-        self._handlers[title] = partial(_handlers.actor, cls, self._inherit_lifetime)
+        self._handlers[title] = partial(_handlers.actor, cls, bool(self._inherit_lifetime))
         return cls
 
     def on_start(self, function: F) -> F:
@@ -248,7 +249,7 @@ class App:
         def declare(function: F) -> F:
             self._check(function, title, f"job {kind}" in self._handlers or f"workflow {kind}" in self._handlers)
             self._handlers[title] = partial(
-                _handlers.job, kind, function, workflow, options, inherit_lifetime=self._inherit_lifetime
+                _handlers.job, kind, function, workflow, options, inherit_lifetime=bool(self._inherit_lifetime)
             )
             return function
 

@@ -24,6 +24,7 @@ from .._payload._codec import body_decoder, decode
 from .._payload._handlers import annotation_error, parameter_type
 from .._queue._queue import QueueItem
 from .._queue._queue_calls import ItemBase
+from .._rpc._rpc_server import inherits_lifetime
 from ..errors import Cancelled, Shutdown
 from ._views import Views
 
@@ -42,8 +43,10 @@ Start = Callable[[Views, float], Awaitable[Started]]  # takes the grace period i
 
 
 async def service(name: str, methods: Mapping[str, Handler], options: Options, node: Views, grace: float) -> Started:
-    defaults: Options = {"typed": True, "inherit_deadline": True, "grace": grace}
-    served = await node.aio.serve(name, methods, **{**defaults, **options})
+    chosen: dict[str, Any] = {"typed": True, "inherit_deadline": True, "grace": grace, **options}
+    release = node.release or node.blocking._release
+    chosen["inherit_lifetime"] = inherits_lifetime(release, chosen.get("inherit_lifetime"), chosen["inherit_deadline"])
+    served = await node.aio.serve(name, methods, **chosen)
     return Started(served._fetcher, served.drain)
 
 

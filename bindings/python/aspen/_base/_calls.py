@@ -36,7 +36,7 @@ from ._types import (
     Status,
     TicketInfo,
 )
-from ..errors import Compacted, InvalidArgument, RemoteError, make
+from ..errors import Compacted, InvalidArgument, RemoteError, add_reply, make
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -72,6 +72,7 @@ class Call(Generic[T]):
                 error.first = op.revision()
             elif isinstance(error, RemoteError):
                 error.status = op.revision()
+            add_reply(error, *op.remote_failure())
             raise error
         return self._result(op)
 

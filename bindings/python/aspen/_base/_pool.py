@@ -83,6 +83,13 @@ class Pool:
         with self._lock:
             return self._jobs.pop(key, None) is not None
 
+    def resize(self, change: int) -> None:
+        """Changes the limit of threads."""
+        with self._lock:
+            self._threads_max += change
+            if self._jobs:
+                self._wake_one()
+
     def close(self) -> None:
         """Drops the waiting jobs. Does not wait for running ones."""
         with self._lock:

@@ -75,8 +75,7 @@ class Source(Generic[T]):
 
     def fetch(self, deadline_ns: int | None) -> Call[None]:
         def submit(queue: _native.Queue | None, tag: int) -> _native.Op:
-            timeout_ns = 0 if deadline_ns is None else max(deadline_ns - time.monotonic_ns(), _FETCH_NS_MIN)
-            return submit_and_keep(self, self.submit, timeout_ns or self.fetch_ns, queue, tag)
+            return submit_and_keep(self, self.submit, fetch_timeout_ns(deadline_ns) or self.fetch_ns, queue, tag)
 
         return Call(submit, _nothing)
 
@@ -95,6 +94,10 @@ class Source(Generic[T]):
     def report_end(self, error: Exception | None) -> None:
         if self.on_end is not None:
             self.on_end(None if self.closed or isinstance(error, EOFError) else error)
+
+
+def fetch_timeout_ns(deadline_ns: int | None) -> int:
+    return 0 if deadline_ns is None else max(deadline_ns - time.monotonic_ns(), _FETCH_NS_MIN)
 
 
 def _deadline_ns(timeout: float | None) -> int | None:

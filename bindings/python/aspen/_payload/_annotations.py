@@ -42,6 +42,11 @@ def is_named_tuple(declared: Any) -> bool:
     return isinstance(declared, type) and issubclass(declared, tuple) and hasattr(declared, "_fields")
 
 
+def is_protobuf(kind: object) -> bool:
+    """Whether it is the class of a protobuf message."""
+    return isinstance(kind, type) and hasattr(kind, "DESCRIPTOR") and hasattr(kind, "SerializeToString")
+
+
 def is_model(declared: Any) -> bool:
     return isinstance(declared, type) and hasattr(declared, "__pydantic_root_model__")
 

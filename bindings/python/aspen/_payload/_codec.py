@@ -112,7 +112,7 @@ def reply_reader(returns: Any) -> BodyReader:
         try:
             return check(read_body(data, is_json))
         except DecodeError as error:
-            error.applied = "maybe"
+            error.applied, error._of_own_call = "maybe", True
             raise
 
     return read

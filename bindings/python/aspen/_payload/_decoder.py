@@ -201,6 +201,9 @@ class Compiler:
         ):
             if recognises(origin):
                 return self._once(declared, make)
+        if _annotations.is_protobuf(origin):
+            remedy = "declare bytes and call its FromString(), or use its stubs with aspen.grpc"
+            raise TypeError(f"cannot decode {origin.__name__}, a protobuf message; {remedy}")
         supported = "a dataclass, a TypedDict, a pydantic model or another type of docs/concepts/payloads.md"
         raise TypeError(f"cannot decode {declared!r}; use {supported}")
 

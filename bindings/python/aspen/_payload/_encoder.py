@@ -20,7 +20,7 @@ from typing import Any
 from uuid import UUID
 
 from . import _models
-from ._annotations import declares_containers, field_hints, is_dataclass, is_model
+from ._annotations import declares_containers, field_hints, is_dataclass, is_model, is_protobuf
 from ._faults import EncodeError, MismatchError, TooDeepError
 from ._scalars import decimal_text, instant_text
 from ._unions import check_unions, has_unions
@@ -82,6 +82,9 @@ def _scalar(value: object) -> object:
         return decimal_text(value)
     if isinstance(value, (bytes, bytearray, memoryview)):
         return base64.b64encode(bytes(value)).decode()
+    if is_protobuf(type(value)):
+        remedy = "send its SerializeToString(), or use its stubs with aspen.grpc"
+        raise MismatchError(f"{type(value).__name__} is a protobuf message; {remedy}")
     raise MismatchError(f"{type(value).__name__} has no JSON form; convert it, such as to a dataclass or a dict")
 
 

@@ -19,6 +19,7 @@ from ._aio_rpc_upload import upload
 from ._rpc import ServiceInfo
 from ._rpc_all import Need, Reply
 from ._rpc_options import CallOptions
+from ._rpc_reply_source import ReplySource
 from ._rpc_server import Handlers
 
 T = TypeVar("T")
@@ -26,6 +27,12 @@ T = TypeVar("T")
 
 class Stream(AsyncReader[Any]):
     """As `aspen.Stream`, for asyncio."""
+
+    _source: ReplySource
+
+    def __init__(self, source: ReplySource) -> None:
+        super().__init__(source)
+        source.for_tasks = True
 
 
 class Duplex(Stream):
@@ -63,8 +70,8 @@ class RpcMethods(NodeBase):
         queue_max: int = 0,
         typed: bool = False,
         grace: float | None = None,
-        inherit_deadline: bool = False,
-        inherit_lifetime: bool = False,
+        inherit_deadline: bool | None = None,
+        inherit_lifetime: bool | None = None,
         send_stacks: bool = False,
         timeout: float | None = None,
     ) -> Service:
@@ -77,7 +84,8 @@ class RpcMethods(NodeBase):
         self._has_served = True
         limits = _rpc_server.to_limits(concurrency_max, queue_max, grace)
         server = await run(_rpc_server.serve(self, name, handlers, handler_loop(), limits, timeout, typed))
-        server.inherit_deadline = inherit_deadline or inherit_lifetime
+        inherit_lifetime = _rpc_server.inherits_lifetime(self._release, inherit_lifetime, inherit_deadline)
+        server.inherit_deadline = bool(inherit_deadline or inherit_lifetime)
         server.inherit_lifetime, server.send_stacks = (inherit_lifetime, send_stacks)
         return Service(server)
 

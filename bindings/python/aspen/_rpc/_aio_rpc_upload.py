@@ -20,11 +20,17 @@ async def upload(call: Duplex, parts: Iterator[object] | AsyncIterator[object]) 
             try:
                 await call.send(part)
             except Cancelled:  # the handler has answered early
-                break
+                return
         await call.finish()
 
+    async def read_reply() -> Any:
+        reply = await call.next()
+        if call._source.metadata is not None:
+            await anext(call, None)  # the trailers come with the end
+        return reply
+
     # Two tasks, so that the call ends on time even if `parts` stalls.
-    sending, reply = asyncio.create_task(send_all()), asyncio.create_task(call.next())
+    sending, reply = asyncio.create_task(send_all()), asyncio.create_task(read_reply())
     try:
         await asyncio.wait([sending, reply], return_when=asyncio.FIRST_COMPLETED)
         if not reply.done():

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import io
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, cast
@@ -12,12 +12,13 @@ from .. import _native
 from .._base._arguments import to_name
 from .._base._calls import Call, _nothing, to_nanoseconds
 from .._base._lifetime import NodeBase
-from .._base._reader import Source
 from .._payload._codec import BodyReader, parse, reply_reader
 from .._payload._encoder import to_json
 from .._payload._faults import DecodeError
-from ._rpc_nested import tied, tied_stream, time_limit_ns
-from ._rpc_options import CallOptions, to_native
+from ._rpc_metadata import ReplyMetadata, filling
+from ._rpc_nested import Submit, tied, tied_stream, time_limit_ns
+from ._rpc_options import CallOptions, emptied_metadata, to_native
+from ._rpc_reply_source import ReplySource
 
 _FILE_CHUNK_BYTES = 256 << 10
 
@@ -67,6 +68,11 @@ def _read_typed_reply(read: BodyReader, op: _native.Op) -> Any:
     return read(data, encoding == _native.ENCODING_JSON)
 
 
+def _read_response(read: BodyReader, metadata: ReplyMetadata, op: _native.Op) -> Any:
+    data, encoding, metadata.headers, metadata.trailers = _native.read_rpc_response(op)
+    return read(data, encoding == _native.ENCODING_JSON)
+
+
 class _ReplyParts:
     """Reads a streamed reply. A part of the wrong type fails it after the parts before that one."""
 
@@ -92,16 +98,17 @@ class _ReplyParts:
         return parts
 
 
-def _reply_parts(node: NodeBase, target: str, returns: Any) -> Callable[[_native.Op], Source[Any]]:
-    read = reply_reader(returns)
+def _open(node: NodeBase, target: str, submit: Submit, options: CallOptions, returns: Any) -> Call[ReplySource]:
+    read, metadata = reply_reader(returns), emptied_metadata(options)
 
-    def take(op: _native.Op) -> Source[Any]:
+    def take(op: _native.Op) -> ReplySource:
         handle = _native.take_rpc_stream(op)
         parts = _ReplyParts(handle, read)
         read_batch = tied_stream(target, handle, parts.read)
-        return Source(node, f"the stream from {target!r}", handle, parts.fetch, read_batch, finite=True)
+        description = f"the stream from {target!r}"
+        return ReplySource(node, description, handle, parts.fetch, read_batch, finite=True, metadata=metadata)
 
-    return take
+    return filling(Call(tied(submit), take), metadata)
 
 
 def call(
@@ -110,35 +117,39 @@ def call(
     read = _read_reply if returns is Any else partial(_read_typed_reply, reply_reader(returns))
     limit_ns = time_limit_ns(target, timeout)
     arguments = to_name(target, "target"), *encode(request, "request"), 0, *to_native(options), limit_ns
+    if options and (metadata := emptied_metadata(options)) is not None:
+        submit = tied(partial(_native.rpc_call_with_metadata, node._native, *arguments))
+        return filling(Call(submit, partial(_read_response, reply_reader(returns), metadata)), metadata)
     return Call(tied(partial(_native.rpc_call, node._native, *arguments)), read)
 
 
 def call_stream(
     node: NodeBase, target: str, request: object, timeout: float | None, options: CallOptions, returns: Any = Any
-) -> Call[Source[Any]]:
+) -> Call[ReplySource]:
     if isinstance(request, (Iterator, AsyncIterator)):
         raise TypeError("the request is an iterator; use call_duplex to stream in both directions")
     limit_ns = time_limit_ns(target, timeout)
     arguments = to_name(target, "target"), *encode(request, "request"), limit_ns, *to_native(options), limit_ns
-    return Call(tied(partial(_native.rpc_call_stream, node._native, *arguments)), _reply_parts(node, target, returns))
+    return _open(node, target, partial(_native.rpc_call_stream, node._native, *arguments), options, returns)
 
 
 def open_call(
     node: NodeBase, target: str, timeout: float | None, options: CallOptions, returns: Any = Any, *, duplex: bool
-) -> Call[Source[Any]]:
+) -> Call[ReplySource]:
     limit_ns = time_limit_ns(target, timeout)
     arguments = to_name(target, "target"), duplex, limit_ns, *to_native(options), limit_ns
-    return Call(tied(partial(_native.rpc_open, node._native, *arguments)), _reply_parts(node, target, returns))
+    return _open(node, target, partial(_native.rpc_open, node._native, *arguments), options, returns)
 
 
-def send(call: Source[Any], part: object, timeout: float | None) -> Call[None]:
+def send(call: ReplySource, part: object, timeout: float | None) -> Call[None]:
     handle = cast("_native.RpcStream", call.handle)
-    return Call(partial(_native.rpc_stream_send, handle, *encode(part, "part"), to_nanoseconds(timeout)), _nothing)
+    submit = partial(_native.rpc_stream_send, handle, *encode(part, "part"), to_nanoseconds(timeout))
+    return filling(Call(submit, _nothing), call.metadata)
 
 
-def finish(call: Source[Any], timeout: float | None) -> Call[None]:
+def finish(call: ReplySource, timeout: float | None) -> Call[None]:
     handle = cast("_native.RpcStream", call.handle)
-    return Call(partial(_native.rpc_stream_finish, handle, to_nanoseconds(timeout)), _nothing)
+    return filling(Call(partial(_native.rpc_stream_finish, handle, to_nanoseconds(timeout)), _nothing), call.metadata)
 
 
 def services(node: NodeBase, timeout: float | None) -> Call[list[ServiceInfo]]:

@@ -5,17 +5,19 @@ from __future__ import annotations
 import contextvars
 import threading
 import time
+from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from functools import partial
 
 from .. import _native
-from .._base._arguments import to_name
+from .._base._arguments import to_headers, to_name
 from .._base._callables import Bridge
-from .._base._calls import Call
+from .._base._calls import Call, _nothing
 from .._base._keys import to_bytes
 from .._base._lazy import asyncio
 from .._base._run import run
 from .._base._types import Bytes
+from ..errors import InvalidArgument
 from ._rpc_nested import Parent
 
 _STATUS_MAX = 65535
@@ -36,8 +38,18 @@ class StatusError(Exception):
         return self.message
 
 
+class RetryElsewhere(Exception):
+    """Raise it in a handler that has had no effect: the call moves to another provider.
+
+    The caller gets Unavailable if none takes it, if its request is streamed, or if its streamed reply has begun.
+    """
+
+
 class CallContext:
     """The call that a handler is serving: `aspen.current_call()`."""
+
+    _reply_has_begun = False
+    _on_cancel: tuple[Callable[[], None], ...] = ()
 
     def __init__(
         self, request: tuple[int, int, str, bytes, int, str, int, dict[str, str], str, int], service: _native.Service
@@ -77,6 +89,21 @@ class CallContext:
             self._running.release()
         return self._cancelled
 
+    def send_headers(self, headers: Mapping[str, str]) -> None:
+        """Gives the reply its headers: once, and before its first part. Otherwise it raises InvalidArgument.
+
+        A streaming call gets them at once, and a unary call with its answer. It does not wait.
+        """
+        checked = to_headers(headers)
+        if self._reply_has_begun:
+            raise InvalidArgument("a reply has headers once, before its first part; send the later ones as trailers")
+        self._reply_has_begun = True
+        _native.service_send_headers(self._service, self._id, checked)
+
+    def set_trailers(self, trailers: Mapping[str, str]) -> None:
+        """Replaces the trailers, which the caller gets with the reply's end or the error. It does not wait."""
+        _native.service_set_trailers(self._service, self._id, to_headers(trailers))
+
     def prefixes(self, permission: str) -> list[bytes]:
         """The prefixes on which the caller's ticket has a permission, such as "kv-read".
 
@@ -89,12 +116,24 @@ class CallContext:
         """Whether `name` starts with one of `prefixes(permission)`."""
         return to_bytes(name, "name").startswith(tuple(self.prefixes(permission)))
 
+    def _send(self, data: bytes, encoding: int) -> Call[None]:
+        self._reply_has_begun = True
+        return Call(partial(_native.service_send, self._service, self._id, data, encoding, 0), _nothing)
+
+    def _when_cancelled(self, callback: Callable[[], None]) -> None:
+        """Requires: `callback` does not wait, and may run twice."""
+        self._on_cancel += (callback,)
+        if self._cancelled:
+            callback()
+
     def _cancel(self) -> None:
         """Requires: called once."""
         self._cancelled = True
         self._running.release()
         if self._as_parent is not None:
             self._as_parent.end()
+        for callback in self._on_cancel:
+            callback()
 
 
 current: contextvars.ContextVar[CallContext] = contextvars.ContextVar("aspen.current_call")

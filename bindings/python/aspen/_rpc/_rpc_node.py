@@ -20,6 +20,7 @@ from . import _rpc, _rpc_all, _rpc_server
 from ._rpc import ServiceInfo
 from ._rpc_all import Need, Reply
 from ._rpc_options import CallOptions
+from ._rpc_reply_source import ReplySource
 from ._rpc_server import Handlers
 from ._rpc_upload import upload
 
@@ -30,7 +31,15 @@ class Stream(Reader[Any]):
     """Yields the parts of a streamed reply. Closing or dropping it cancels the call.
 
     An error of the call is raised after the parts sent before it. `next` raises EOFError after the last part.
+    After a close, iteration ends quietly for the thread or task that closed it, and raises Cancelled for any other.
     """
+
+    _source: ReplySource
+
+    def __init__(self, source: ReplySource) -> None:
+        super().__init__(source)
+        # asyncio: source.for_tasks = True
+        source.for_tasks = False
 
 
 class Duplex(Stream):
@@ -56,7 +65,8 @@ class Service(Serving):
     def drain(self, *, grace: float | None = None, timeout: float | None = None) -> None:
         """Closes the service, and waits until its running calls have ended or the grace period is over.
 
-        `grace` counts from now and replaces an earlier grace period; 0 ends the calls at once.
+        `grace` counts from now and replaces an earlier grace period; 0 ends the calls at once. If no grace period was
+        chosen, the calls may run until `timeout`.
         """
         run(self._dispatcher.drain(grace, timeout))
 
@@ -73,8 +83,8 @@ class RpcMethods(NodeBase):
         queue_max: int = 0,
         typed: bool = False,
         grace: float | None = None,
-        inherit_deadline: bool = False,
-        inherit_lifetime: bool = False,
+        inherit_deadline: bool | None = None,
+        inherit_lifetime: bool | None = None,
         send_stacks: bool = False,
         timeout: float | None = None,
     ) -> Service:
@@ -91,7 +101,8 @@ class RpcMethods(NodeBase):
         `grace` is the time that running calls get after a close: by default 5 s, or 2 s when the node closes.
 
         With `inherit_deadline`, a handler's own calls get its deadline and end with its call; see `aspen.detached`.
-        With `inherit_lifetime`, all its operations do, such as reads, writes and waits for locks.
+        With `inherit_lifetime`, all its operations do, such as reads, writes and waits for locks. The defaults of 0.4
+        turn that on, unless `inherit_deadline` is False.
         A handler's traceback goes to the logger "aspen", and with `send_stacks` also to the caller.
 
         Without `typed`, only dataclasses, enums and the types of JSON are decoded. With it, so are pydantic models,
@@ -102,7 +113,8 @@ class RpcMethods(NodeBase):
         self._has_served = True
         limits = _rpc_server.to_limits(concurrency_max, queue_max, grace)
         server = run(_rpc_server.serve(self, name, handlers, handler_loop(), limits, timeout, typed))
-        server.inherit_deadline = inherit_deadline or inherit_lifetime
+        inherit_lifetime = _rpc_server.inherits_lifetime(self._release, inherit_lifetime, inherit_deadline)
+        server.inherit_deadline = bool(inherit_deadline or inherit_lifetime)
         server.inherit_lifetime, server.send_stacks = inherit_lifetime, send_stacks
         return Service(server)
 
@@ -155,7 +167,8 @@ class RpcMethods(NodeBase):
             if not streamed:
                 return run(_rpc.call(self, target, request, timeout, options, returns))
             opened = run(_rpc.open_call(self, target, timeout, options, returns, duplex=False))
-            return upload(Duplex(opened), cast(Any, request))
+            # asyncio: return upload(Duplex(opened), cast(Any, request))
+            return upload(Duplex(opened), cast(Any, request), options.get("source_thread"))
 
     def call_all(
         self,

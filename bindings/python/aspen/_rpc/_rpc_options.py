@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Literal, TypedDict
+from typing import Any, Literal, TypedDict
 
 from .. import _api_gen as _api
 from .._base._arguments import to_headers
 from ._rpc_context import inherited_headers
+from ._rpc_metadata import ReplyMetadata
 
 
 class CallOptions(TypedDict, total=False):
@@ -36,6 +37,15 @@ class CallOptions(TypedDict, total=False):
     breaker_failures: int | None
     """After this many failures in a row, calls raise Unavailable for `breaker_cooldown` (5 by default)."""
     breaker_cooldown: float | None
+    fail_fast: bool
+    """Raise Unavailable instead of waiting for a provider."""
+    metadata: ReplyMetadata | None
+    """Gets the reply's headers and trailers. The replies of `call_all` have their own."""
+    source_thread: bool | None
+    """Whether a blocking `call` reads its iterator on another thread, so that it can end while the iterator waits.
+
+    True with the defaults of 0.4. Pass False for an iterator that belongs to its thread, such as an sqlite3 cursor.
+    """
 
 
 def _convert(options: CallOptions, inherited: dict[str, str]) -> _api.RpcCallOptions:
@@ -44,10 +54,24 @@ def _convert(options: CallOptions, inherited: dict[str, str]) -> _api.RpcCallOpt
         raise TypeError(f"unknown option {min(unknown)!r}; the options are timeout, {known}")
     if inherited and "traceparent" not in (headers := to_headers(options.get("headers"))):
         options = {**options, "headers": inherited | headers}
-    return _api.rpc_call_options(**options)
+    for_engine: dict[str, Any] = {**options}
+    for_engine.pop("metadata", None)
+    for_engine.pop("source_thread", None)
+    return _api.rpc_call_options(**for_engine)
 
 
 _PLAIN = _convert({}, {})
+
+
+def emptied_metadata(options: CallOptions) -> ReplyMetadata | None:
+    """The option `metadata`, without what an earlier call has left in it."""
+    if (metadata := options.get("metadata")) is None:
+        return None
+    if not isinstance(metadata, ReplyMetadata):
+        kind = type(metadata).__name__
+        raise TypeError(f"metadata is {kind}; it must be an aspen.ReplyMetadata, and a request has `headers`")
+    metadata.headers, metadata.trailers = {}, {}
+    return metadata
 
 
 def to_native(options: CallOptions) -> _api.RpcCallOptions:

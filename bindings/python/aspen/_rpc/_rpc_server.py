@@ -14,6 +14,7 @@ from .._base import _run
 from .._base._arguments import to_name
 from .._base._callables import Bridge, awaited
 from .._base._calls import Call, _nothing, to_nanoseconds
+from .._base._defaults import defaults_of
 from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
 from .._base._failure import FailureLog, stack_of
 from .._base._lazy import _aio_run, asyncio
@@ -28,7 +29,8 @@ from .._tracing import _deferred
 from .._tracing._interceptors import Operation
 from ..errors import BadRequest, Cancelled, Shutdown
 from ._rpc import decode, encode, read_parts
-from ._rpc_context import CallContext, StatusError, current
+from ._rpc_abandoned import StreamPlace
+from ._rpc_context import CallContext, RetryElsewhere, StatusError, current
 from ._rpc_nested import Parent
 from ._rpc_requests import RequestType
 
@@ -46,13 +48,14 @@ class Server(Dispatcher):
     send_stacks = False
 
     def __init__(
-        self, node: NodeBase, name: str, handle: _native.Service, handlers: Methods, loop: Loop, threads_max: int
+        self, node: NodeBase, name: str, handle: _native.Service, handlers: Methods, loop: Loop, concurrency_max: int
     ) -> None:
         super().__init__(node, name, handle, loop)
         self._handle = handle
         self._handlers = handlers
+        self._is_limited = concurrency_max != 0
         self._pools = {
-            method: Pool(f"aspen {name}.{method}", threads_max)
+            method: Pool(f"aspen {name}.{method}", max(METHOD_THREADS_MAX, concurrency_max))
             for method, (handler, _) in handlers.items()
             if loop is None or not is_async(handler)
         }
@@ -131,23 +134,32 @@ class Server(Dispatcher):
 
     def _answer(self, call: CallContext, invoke: Callable[[], object]) -> None:
         try:
+            if call._streams_reply and isinstance(call._origin, int):
+                call._origin = reads = _native.Lifetime.for_reads(call._origin)
+                call._when_cancelled(reads.end)
             result = invoke()
             if type(result) in _PLAIN_REPLIES:
                 self._reply(call, result)
             elif inspect.isawaitable(result) or isinstance(result, AsyncIterator):
                 self._move_to_loop(call, lambda: result)
             elif isinstance(result, Iterator):
-                try:
-                    _require_streaming(call)
-                    for part in result:
-                        _run.run(self._send(call, part))
-                finally:
-                    _close_iterator(result)
-                self._finish(call)
+                self._stream(call, result)
             else:
                 self._reply(call, result)
         except BaseException as error:
             self._fail(call, error)
+
+    def _stream(self, call: CallContext, parts: Iterator[object]) -> None:
+        free = partial(_native.service_fail, self._handle, call._id, "CancelledError")
+        with StreamPlace(self._pools[call.method], free, self._is_limited) as place:
+            try:
+                _require_streaming(call)
+                call._when_cancelled(place.abandon)
+                for part in parts:
+                    _run.run(self._send(call, part))
+            finally:
+                _close_iterator(parts)
+        self._finish(call)
 
     def _move_to_loop(self, call: CallContext, invoke: Callable[[], object]) -> None:
         if self._loop is None:
@@ -186,8 +198,7 @@ class Server(Dispatcher):
             self._reply(call, result)
 
     def _send(self, call: CallContext, part: object) -> Call[None]:
-        body = encode(part, "part", self._handlers[call.method][1].returns_containers)
-        return Call(partial(_native.service_send, self._handle, call._id, *body, 0), _nothing)
+        return call._send(*encode(part, "part", self._handlers[call.method][1].returns_containers))
 
     def _reply(self, call: CallContext, reply: object) -> None:
         body = encode(reply, "reply", self._handlers[call.method][1].returns_containers)
@@ -199,15 +210,18 @@ class Server(Dispatcher):
         self._forget(call)
 
     def _fail(self, call: CallContext, error: BaseException) -> None:
-        # A child that a handler has forked leaves through here when it exits.
-        expected = isinstance(error, (StatusError, BadRequest, Cancelled, Shutdown)) or self.node._inherited
+        rejects = isinstance(error, BadRequest) and not error._of_own_call
+        expected = rejects or isinstance(error, (StatusError, RetryElsewhere, Cancelled, Shutdown))
+        expected |= self.node._inherited  # a child that a handler has forked leaves through here when it exits
         if expected:
             log.debug("%s.%s failed", self.name, call.method, exc_info=error)
         else:
             self._failures.report(f"{self.name}.{call.method}", error)
         if isinstance(error, StatusError):
             _native.service_fail_with_status(self._handle, call._id, error.status, error.message)
-        elif isinstance(error, BadRequest):
+        elif isinstance(error, RetryElsewhere):
+            _native.service_decline(self._handle, call._id, str(error))
+        elif isinstance(error, BadRequest) and rejects:
             _native.service_reject(self._handle, call._id, str(error.message), call._started)
         else:
             stack = stack_of(error) if self.send_stacks and not expected else ""
@@ -249,12 +263,18 @@ def serve(
         check_function(handler, f"the handler of {method!r}")
         methods[to_name(method, "method name")] = handler, RequestType(method, handler, typed)
     arguments = to_name(name, "service name"), list(methods), *limits, to_nanoseconds(timeout)
-    threads_max = max(METHOD_THREADS_MAX, limits[0])
     call = Call(
         partial(_native.rpc_serve, node._native, *arguments),
-        lambda op: Server(node, name, _native.take_service(op), methods, loop, threads_max),
+        lambda op: Server(node, name, _native.take_service(op), methods, loop, limits[0]),
     )
     return replacing(call, node, ("service", name), next(iter(handlers.values()), None), only_one=True)
+
+
+def inherits_lifetime(release: str, inherit_lifetime: bool | None, inherit_deadline: bool | None) -> bool:
+    """A handler whose calls must not inherit its deadline inherits nothing by default."""
+    if inherit_lifetime is not None:
+        return inherit_lifetime
+    return defaults_of(release).inherit_lifetime and (inherit_deadline is None or inherit_deadline)
 
 
 def to_limits(concurrency_max: int | None, queue_max: int, grace: float | None) -> Limits:

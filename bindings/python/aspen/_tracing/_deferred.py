@@ -10,7 +10,7 @@ import inspect
 import threading
 import weakref
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator
-from typing import Any, Self
+from typing import Any, Self, TypeVar
 
 from .._base._arguments import to_headers
 from .._base._callables import awaited
@@ -19,6 +19,8 @@ from .._base._reader import Source
 from .._rpc._rpc_options import CallOptions
 from ..errors import Cancelled
 from ._interceptors import Interception, Operation
+
+S = TypeVar("S", bound=Source[Any])
 
 _END = object()
 
@@ -65,7 +67,7 @@ class Streaming:
         if self._run is not None and error is not None:
             self._run.end(error)
 
-    def watch(self, source: Source[Any]) -> Source[Any]:
+    def watch(self, source: S) -> S:
         if self._run is not None:
             source.on_end = self._run.end
             weakref.finalize(source, self._run.end)
