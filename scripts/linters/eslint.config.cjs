@@ -5,6 +5,7 @@ const globals = require('globals');
 const typescript = require('typescript-eslint');
 
 module.exports = [
+  { files: ['**/*_pb.*'], linterOptions: { reportUnusedDisableDirectives: 'off' } },  // protobuf's stubs disable all rules
   js.configs.recommended,
   {
     languageOptions: { globals: globals.node },
