@@ -34,8 +34,9 @@ cat > package.json <<JSON
   "private": true,
   "dependencies": { "aspen": "file:$tarball" },
   "devDependencies": {
+    "@bufbuild/protobuf": "2.17.0", "@connectrpc/connect": "2.1.2", "@connectrpc/connect-node": "2.1.2",
     "@opentelemetry/api": "1.9.1", "@opentelemetry/sdk-trace-node": "2.12.1",
-    "typescript": "$(dev typescript)", "@types/node": "$(dev @types/node)", "zod": "4.6.7"
+    "typescript": "$(dev typescript)", "@types/node": "$(dev @types/node)", "google-protobuf": "4.0.3", "zod": "4.6.7"
   },
   "allowScripts": { "file:$project/$tarball": true }
 }

@@ -5,12 +5,13 @@ const native = require('./native.js');
 const { shareClasses } = require('./base/shared.js');
 
 const STACK_HEADING = '\n\nRemote stack:\n';
+const NO_METADATA = Object.freeze({});
 
 const names = new Map(table.map((row) => [row.number, row.name]));
 
 // What every failed operation rejects with. See index.d.ts.
 class AspenError extends Error {
-  constructor({ number, message, applied, retryable, revision, text }, options) {
+  constructor({ number, message, applied, retryable, revision, text, ...reply }, options) {
     super(message, options);
     this.code = names.get(number) ?? 'UNKNOWN';
     this.number = number;
@@ -19,6 +20,10 @@ class AspenError extends Error {
     this.retryable = retryable;
     // Not for users: what an operation answers although it failed.
     if (text) Object.defineProperty(this, 'report', { value: text });
+    // Not enumerable, so that a logged error does not show what a handler has sent.
+    for (const name of ['remoteMessage', 'headers', 'trailers']) {
+      if (reply[name]) Object.defineProperty(this, name, { value: reply[name], configurable: true, writable: true });
+    }
     if (this.code === 'COMPACTED' && revision) this.firstRevision = revision;
     if (this.code === 'REMOTE_ERROR') this.status = Number(revision ?? 0);
   }
@@ -34,6 +39,9 @@ Object.defineProperty(AspenError.prototype, 'name', {
   configurable: true,
   writable: true,
 });
+Object.defineProperty(AspenError.prototype, 'remoteMessage', { value: '', configurable: true, writable: true });
+Object.defineProperty(AspenError.prototype, 'headers', { value: NO_METADATA, configurable: true, writable: true });
+Object.defineProperty(AspenError.prototype, 'trailers', { value: NO_METADATA, configurable: true, writable: true });
 
 // Others changed what a transaction or branch goes by. Not of the table: the engine gives it as a result.
 class ConflictError extends AspenError {

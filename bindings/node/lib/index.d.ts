@@ -132,6 +132,11 @@ export class AspenError extends Error {
   readonly firstRevision?: bigint;
   /** Of a value that does not match its schema: the path of the field. */
   readonly field?: string;
+  /** Of a call that its handler failed or declined: the handler's exact text, with any control characters. Else ''. */
+  readonly remoteMessage: string;
+  /** Of a failed call: the metadata of its reply. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly trailers: Readonly<Record<string, string>>;
   /** The reason of the signal, when it was aborted. */
   readonly cause?: unknown;
 }

@@ -10,7 +10,7 @@ export const {
   Directory,
   Group,
   verify, verifySignature,
-  StatusError, detached, typed, typedParts,
+  StatusError, RetryElsewhere, ReplyMetadata, detached, typed, typedParts,
   encode, decode,
   PermanentError, StepError, currentStep,
   Daemon, currentActor,

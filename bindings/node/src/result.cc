@@ -66,6 +66,19 @@ Napi::Value convert_results(Napi::Env env, aspen_op_t* op) {
   return flat;
 }
 
+// Sets `name` to the reply's headers or trailers, if there are any.
+void set_metadata(Napi::Object object, const char* name, const aspen_op_t* op,
+                  decltype(aspen_op_reply_header)* read) {
+  aspen_header_t header;
+  if (read(op, 0, &header) == 0) return;
+  const auto metadata = Napi::Object::New(object.Env());
+  for (size_t i = 0; read(op, i, &header) != 0; ++i) {  // defined, because a header may be named __proto__
+    metadata.DefineProperty(Napi::PropertyDescriptor::Value(
+        header.name, Napi::String::New(object.Env(), header.value), napi_default_jsproperty));
+  }
+  object.Set(name, metadata);
+}
+
 }  // namespace
 
 Napi::Object failure(Napi::Env env, const aspen_op_t* op) {
@@ -73,6 +86,9 @@ Napi::Object failure(Napi::Env env, const aspen_op_t* op) {
                                  aspen_op_retryable(op) != 0);
   object.Set("revision", bigint(env, aspen_op_revision(op)));
   object.Set("text", aspen_op_text(op));
+  if (const char* message = aspen_op_remote_message(op); *message != 0) object.Set("remoteMessage", message);
+  set_metadata(object, "headers", op, aspen_op_reply_header);
+  set_metadata(object, "trailers", op, aspen_op_reply_trailer);
   return object;
 }
 

@@ -66,7 +66,7 @@ class App {
     const { interceptors, store, inheritLifetime, defaults } =
       onlyOptions(options, 'interceptors', 'store', 'inheritLifetime', 'defaults');
     this.#release = checkRelease(defaults);
-    this.#inheritLifetime = Boolean(inheritLifetime);
+    this.#inheritLifetime = inheritLifetime;
     this.#interceptors = [...interceptors ?? []];
     this.#store = store === undefined ? undefined : text(store, 'store');
   }
@@ -74,7 +74,7 @@ class App {
   /** @type {aspen.App['job']} */
   job(kind, handler, options) {
     const chosen = { ...options, [RELEASE]: this.#release };
-    this.#declare('job', kind, handler, ['job', 'workflow'], handlers.job(kind, handler, chosen, this.#inheritLifetime));
+    this.#declare('job', kind, handler, ['job', 'workflow'], handlers.job(kind, handler, chosen, !!this.#inheritLifetime));
   }
 
   /** @type {aspen.App['workflow']} */
@@ -92,7 +92,7 @@ class App {
   /** @type {aspen.App['actor']} */
   actor(kind, Class, options) {
     const chosen = { ...options, [RELEASE]: this.#release };
-    this.#declare('actor', kind, Class, ['actor'], handlers.actor(kind, Class, chosen, this.#inheritLifetime));
+    this.#declare('actor', kind, Class, ['actor'], handlers.actor(kind, Class, chosen, !!this.#inheritLifetime));
   }
 
   /** @type {aspen.App['subscriber']} */
@@ -219,9 +219,10 @@ class App {
 
   /** @returns {Declared[]} */
   #declared() {
+    const common = { inheritLifetime: this.#inheritLifetime, [RELEASE]: this.#release };
     const services = Array.from(this.#methods, ([name, methods]) => ({
       title: Object.keys(methods).map((method) => `method ${name}.${method}`).join(', '),
-      start: handlers.service(name, methods, { inheritLifetime: this.#inheritLifetime, ...this.#serviceOptions.get(name) }),
+      start: handlers.service(name, methods, { ...common, ...this.#serviceOptions.get(name) }),
     }));
     return [...services, ...this.#handlers];
   }

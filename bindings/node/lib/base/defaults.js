@@ -62,6 +62,10 @@ class Rules {
     return this.#explicit[option] ?? this.#table[option];
   }
 
+  get inheritsLifetime() {
+    return this.#table.inheritLifetime;
+  }
+
   get refusesLoss() {
     return this.get('lossyValues') === 'refuse';
   }

@@ -5,6 +5,7 @@
 
 const { isAnyArrayBuffer, isBoxedPrimitive, isDate, isMap, isNativeError, isSet, isUint8Array } = require('node:util/types');
 const { Mismatch, TooDeep, at, encodeError } = require('./payload_errors.js');
+const { refuseOpaqueMessage } = require('./protobuf.js');
 const { isObjectPrototype } = require('../base/realm.js');
 
 const DEPTH_MAX = 256;
@@ -97,6 +98,7 @@ function write(given, depthLeft, key) {
   const member = (step, item) => at(step, () => write(item, depthLeft - 1, String(step)), item);
   if (Array.isArray(value)) return `[${Array.from(value, (item, index) => member(index, item)).join(',')}]`;
   const keys = Object.keys(value);
+  refuseOpaqueMessage(value);
   requireRecord(value, keys);
   const present = keys.filter((name) => value[name] !== undefined);
   return `{${present.map((name) => `${writeText(name, 'a key')}:${member(name, value[name])}`).join(',')}}`;

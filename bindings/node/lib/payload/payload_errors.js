@@ -54,10 +54,17 @@ function payloadError(message, field = '') {
   return error;
 }
 
+/** @type {(message: string) => Error} an error of decoding whose message is complete */
+function requestError(message) {
+  const error = AspenError.local('BAD_REQUEST', message);
+  payloadErrors.add(error);
+  return error;
+}
+
 /**
  * Whether another attempt would fail on the same value. Another handler's reply may be different then.
  * @type {(error: any) => boolean}
  */
 const isPermanent = (error) => payloadErrors.has(error) && error.applied !== 'maybe';
 
-module.exports = { Mismatch, TooDeep, at, decodeError, encodeError, isPermanent, payloadError };
+module.exports = { Mismatch, TooDeep, at, decodeError, encodeError, isPermanent, payloadError, requestError };

@@ -3,6 +3,7 @@
 
 const { receivedInstants } = require('./json_writer.js');
 const { Mismatch, at, decodeError } = require('./payload_errors.js');
+const { refuseMessageType } = require('./protobuf.js');
 const { isError, isPromise } = require('../base/realm.js');
 
 /** @import { StandardResult, StandardSchema } from '../index.js' */
@@ -116,6 +117,7 @@ function compile(schema) {
     // Go encodes an empty slice as null.
     return (value) => [...value === null ? [] : expect('a list', value)].map((item, i) => at(i, decode, item));
   }
+  refuseMessageType(schema);
   if (kindOf(schema) === 'an object') return compileObject(schema);
   // String, Number and Boolean would convert any value instead of checking it.
   if (typeof schema !== 'function' || [String, Number, Boolean].includes(schema)) {

@@ -2,9 +2,10 @@
 'use strict';
 
 const api = require('../generated/api_gen.js');
-const { nanoseconds, text } = require('../call.js');
+const { checkSignal, nanoseconds, text } = require('../call.js');
+const { AspenError } = require('../error.js');
 const { headerList, invoke, knownOptions } = require('../base/operation.js');
-const { decode, encode, readParts } = require('../rpc/rpc.js');
+const { decode, encode } = require('../rpc/rpc.js');
 const { retain } = require('../base/retained.js');
 
 /** @import * as aspen from '../index.js' */
@@ -12,6 +13,29 @@ const { retain } = require('../base/retained.js');
 
 /** @type {(body: api.PluginBody) => api.RpcBody} */
 const toBody = ({ data, json }) => ({ data, encoding: json ? api.ENCODING_JSON : api.ENCODING_RAW });
+
+/** @type {(owner: Owner, stream: api.PluginStreamHandle, signal?: AbortSignal) => AsyncGenerator<unknown, void>} */
+async function* readParts(owner, stream, signal) {
+  try {
+    for (;;) {
+      const parts = await invoke(api.pluginStreamNext, stream, { signal });
+      // A reply that was cut short must not look complete.
+      if (owner.closed) throw AspenError.local('SHUTDOWN', 'the node is closed');
+      checkSignal(signal);
+      if (parts.length === 0) return;
+      for (const part of parts) {
+        checkSignal(signal);
+        yield decode(toBody(part));
+      }
+    }
+  } catch (error) {
+    // The plug-in has accepted the call, so only it can say that the call had no effect.
+    if (error instanceof AspenError && error.code !== 'BAD_REQUEST') error.applied = 'maybe';
+    throw error;
+  } finally {
+    api.pluginStreamClose(stream);
+  }
+}
 
 /** @implements {aspen.Plugins} */
 class Plugins {
@@ -54,8 +78,7 @@ class Plugins {
     return (async function* () {
       const stream = await invoke(api.pluginCallStream, owner.handle, common, name, copy,
         encoding === api.ENCODING_JSON, Boolean(load), durationNs);
-      const next = async () => (await invoke(api.pluginStreamNext, stream, { signal: common.signal })).map(toBody);
-      yield* readParts(owner, next, () => api.pluginStreamClose(stream), common.signal);
+      yield* readParts(owner, stream, common.signal);
     })();
   }
 }

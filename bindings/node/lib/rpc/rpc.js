@@ -5,14 +5,15 @@ const { AsyncResource } = require('node:async_hooks');
 const { Readable } = require('node:stream');
 const { isGeneratorObject } = require('node:util/types');
 const api = require('../generated/api_gen.js');
-const { checkSignal, nanoseconds, text } = require('../call.js');
+const { text } = require('../call.js');
 const { AspenError } = require('../error.js');
 const { ending, ignore, outgoing, streaming } = require('../monitoring/interceptors.js');
 const { parse } = require('../payload/json_reader.js');
 const { toJson } = require('../payload/json_writer.js');
 const { invoke } = require('../base/operation.js');
 const { rawBytes, replyReader } = require('../payload/payload.js');
-const { callOptions } = require('./rpc_options.js');
+const { callOptions, durationOf, startCall } = require('./rpc_options.js');
+const { ReplyStream, releaseAtAbort } = require('./rpc_stream.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { CallOptions, ServiceInfo } from '../index.js' */
@@ -46,31 +47,47 @@ const isStream = (value) => typeof value === 'object' && value !== null
 
 /** @type {(owner: Owner, target: string, request: unknown, options?: aspen.RpcOptions) => Promise<unknown>} */
 async function call(owner, target, request, options) {
-  if (isStream(request)) return upload(open(owner, target, false, options), request);
-  const { common, rest } = callOptions(options);
+  if (isStream(request)) return upload(open(owner, target, false, options), request, options);
+  const { common, rest, metadata } = callOptions(options);
   const body = encode(request);
   const read = replyDecoder(options);
-  return read(await invoke(api.rpcCall, owner.handle, common, text(target, 'target'), ...body, 0, ...rest));
+  const name = text(target, 'target');
+  if (metadata === undefined) return read(await startCall(api.rpcCall, owner.handle, common, name, ...body, 0, ...rest));
+  let reply;
+  try {
+    reply = await startCall(api.rpcCallWithMetadata, owner.handle, common, name, ...body, 0, ...rest);
+  } catch (error) {
+    if (error instanceof AspenError) metadata.end(error);
+    throw error;
+  }
+  metadata.end(reply);
+  return read(reply);
 }
 
 /** @type {(owner: Owner, target: string, request: unknown, options?: aspen.RpcOptions) => AsyncGenerator<unknown>} */
 function callStream(owner, target, request, options) {
   if (isStream(request)) throw new TypeError('the request is a stream; use callDuplex to stream in both directions');
-  const { common, rest } = callOptions(options);
+  const { common, rest, metadata } = callOptions(options);
   const [data, encoding] = encode(request);
   const read = replyDecoder(options);
   const copy = Buffer.from(data);  // the call starts only at the first read
   const name = text(target, 'target');
-  const durationNs = nanoseconds(common.timeoutMs, 'timeoutMs');
+  const durationNs = durationOf(common);
+  const stream = new ReplyStream(owner, common.signal, metadata);
   /** @param {typeof rest} final */
   async function* parts(final) {
-    const stream = await invoke(api.rpcCallStream, owner.handle, common, name, copy, encoding, durationNs, ...final);
-    yield* readReply(owner, stream, common.signal, read);
+    await stream.open(api.rpcCallStream, common, name, copy, encoding, durationNs, ...final);
+    const unwatch = releaseAtAbort(stream, common.signal);
+    try {
+      yield* stream.parts(read);
+    } finally {
+      unwatch();
+    }
   }
-  if (owner.interceptors === undefined) return parts(rest);
+  if (owner.interceptors === undefined) return stream.guard(parts(rest));
   const begin = AsyncResource.bind(  // to the caller's context, not the first reader's
     () => streaming(owner, name, options, (final, end) => ending(parts(callOptions(final).rest), end)));
-  return (async function* () { yield* await begin(); })();
+  return stream.guard((async function* () { yield* await begin(); })());
 }
 
 /** @type {(owner: Owner, target: string, options?: aspen.RpcOptions) => Promise<Duplex>} */
@@ -81,55 +98,65 @@ async function callDuplex(owner, target, options) {
 
 /** @type {(owner: Owner, target: string, duplex: boolean, options?: aspen.RpcOptions, end?: End) => Promise<Duplex>} */
 async function open(owner, target, duplex, options, end) {
-  const { common, rest } = callOptions(options);
-  const durationNs = nanoseconds(common.timeoutMs, 'timeoutMs');
+  const { common, rest, metadata } = callOptions(options);
   const read = replyDecoder(options);
-  const stream = await invoke(api.rpcOpen, owner.handle, common, text(target, 'target'), duplex, durationNs, ...rest);
-  return new Duplex(owner, stream, common.signal, read, end);
+  const stream = new ReplyStream(owner, common.signal, metadata);
+  const handle = await stream.open(api.rpcOpen, common, text(target, 'target'), duplex, durationOf(common), ...rest);
+  return new Duplex(stream, handle, common.signal, read, end);
 }
 
 /** @implements {aspen.Duplex} */
 class Duplex {
   #stream;
+  #handle;
   #signal;
   #parts;
   #end;
-  #abort = () => this.close();
+  #release = () => {
+    this.#signal?.removeEventListener('abort', this.#release);
+    this.#stream.release();
+    this.#end?.().catch(ignore);
+  };
 
   /**
-   * @param {Owner} owner
-   * @param {api.RpcStreamHandle} stream
+   * @param {ReplyStream} stream
+   * @param {api.RpcStreamHandle} handle
    * @param {AbortSignal | undefined} signal
    * @param {typeof decode} read
    * @param {End} [end]
    */
-  constructor(owner, stream, signal, read, end) {
+  constructor(stream, handle, signal, read, end) {
     this.#end = end;
     this.#stream = stream;
+    this.#handle = handle;
     this.#signal = signal;
-    this.#parts = this.#read(owner, read);
-    if (signal?.aborted) this.close();
-    else signal?.addEventListener('abort', this.#abort);
+    this.#parts = stream.guard(this.#read(read), this.#release);
+    if (signal?.aborted) this.#release();
+    else signal?.addEventListener('abort', this.#release);
   }
 
-  /** @type {(owner: Owner, read: typeof decode) => AsyncGenerator<unknown, void>} */
-  async *#read(owner, read) {
+  /** @type {(read: typeof decode) => AsyncGenerator<unknown, void>} */
+  async *#read(read) {
     try {
-      const parts = readReply(owner, this.#stream, this.#signal, read);
+      const parts = this.#stream.parts(read);
       yield* this.#end ? ending(parts, this.#end) : parts;
     } finally {
-      this.close();
+      this.#release();
     }
   }
 
   /** @type {(part: unknown, options?: CallOptions) => Promise<void>} */
   async send(part, options) {
-    return invoke(api.rpcStreamSend, this.#stream, options, ...encode(part));
+    try {
+      await invoke(api.rpcStreamSend, this.#handle, options, ...encode(part));
+    } catch (error) {
+      throw this.#stream.noted(error);
+    }
   }
 
   /** @param {CallOptions} [options] */
   async finish(options) {
-    return invoke(api.rpcStreamFinish, this.#stream, options);
+    return invoke(api.rpcStreamFinish, this.#handle, options);
   }
 
   next() {
@@ -141,9 +168,13 @@ class Duplex {
   }
 
   close() {
-    this.#signal?.removeEventListener('abort', this.#abort);
-    api.rpcStreamClose(this.#stream);
-    this.#end?.().catch(ignore);
+    this.#stream.close();
+    this.#release();
+  }
+
+  // Not declared: an upload has no reader to tell, and `close` would inspect the stack.
+  cancel() {
+    this.#release();
   }
 
   [Symbol.dispose]() {
@@ -164,8 +195,11 @@ async function sendAll(duplex, parts) {
   await duplex.finish();
 }
 
-/** @type {(opening: Promise<Duplex>, parts: AsyncIterable<unknown> | Generator) => Promise<unknown>} */
-async function upload(opening, parts) {
+/**
+ * @type {(opening: Promise<Duplex>, parts: AsyncIterable<unknown> | Generator, options?: aspen.RpcOptions)
+ *   => Promise<unknown>}
+ */
+async function upload(opening, parts, options) {
   // Without a listener, an error before the first read would end the process. The read reports it.
   const readable = parts instanceof Readable ? parts.on('error', () => {}) : undefined;
   let duplex;
@@ -173,43 +207,12 @@ async function upload(opening, parts) {
     duplex = await opening;
     const reply = duplex.next();
     await Promise.race([reply, sendAll(duplex, parts)]);  // the call ends on time even if `parts` stalls
-    return (await reply).value;
+    const { value } = await reply;
+    if (options?.metadata) await duplex.next();  // the end brings the trailers
+    return value;
   } finally {
-    duplex?.close();
+    duplex?.cancel();
     readable?.destroy();
-  }
-}
-
-/**
- * @type {(owner: Owner, stream: api.RpcStreamHandle, signal: AbortSignal | undefined, read: typeof decode)
- *   => AsyncGenerator<unknown, void>}
- */
-const readReply = (owner, stream, signal, read) =>
-  readParts(owner, () => invoke(api.rpcStreamNext, stream, { signal }), () => api.rpcStreamClose(stream), signal, read);
-
-/**
- * @type {(owner: Owner, next: () => Promise<api.RpcBody[]>, close: () => void, signal?: AbortSignal,
- *   read?: typeof decode) => AsyncGenerator<unknown, void>}
- */
-async function* readParts(owner, next, close, signal, read = decode) {
-  try {
-    for (;;) {
-      const parts = await next();
-      // A reply that was cut short must not look complete.
-      if (owner.closed) throw AspenError.local('SHUTDOWN', 'the node is closed');
-      checkSignal(signal);
-      if (parts.length === 0) return;
-      for (const part of parts) {
-        checkSignal(signal);
-        yield read(part);
-      }
-    }
-  } catch (error) {
-    // A provider has accepted the call, so only that provider can say that it had no effect.
-    if (error instanceof AspenError && error.code !== 'BAD_REQUEST') error.applied = 'maybe';
-    throw error;
-  } finally {
-    close();
   }
 }
 
@@ -219,5 +222,5 @@ async function services(owner, options) {
 }
 
 module.exports = {
-  call: outgoing('call', call), callDuplex, callStream, decode, encode, isStream, readParts, replyDecoder, services,
+  call: outgoing('call', call), callDuplex, callStream, decode, encode, isStream, replyDecoder, services,
 };

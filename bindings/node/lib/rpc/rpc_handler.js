@@ -1,9 +1,9 @@
 // Typed RPC handlers and application statuses. See types/rpc.d.ts.
 'use strict';
 
-const { AspenError } = require('../error.js');
 const { parse } = require('../payload/json_reader.js');
 const { bodyDecoder } = require('../payload/payload.js');
+const { requestError } = require('../payload/payload_errors.js');
 const { shareClasses, shared } = require('../base/shared.js');
 const { isPromise } = require('../base/realm.js');
 
@@ -26,6 +26,10 @@ class StatusError extends Error {
     super(message);
     this.status = status;
   }
+}
+
+class RetryElsewhere extends Error {
+  name = 'RetryElsewhere';
 }
 
 /** @type {WeakMap<Function, RequestType>} */
@@ -58,7 +62,7 @@ function fromValue(type, value) {
 /** @type {(type: RequestType | undefined, parts: AsyncIterable<unknown>) => unknown} */
 function fromParts(type, parts) {
   if (type === undefined) return parts;
-  if (!type.streamed) throw AspenError.local('BAD_REQUEST', 'the method takes one request, not a stream');
+  if (!type.streamed) throw requestError('the method takes one request, not a stream');
   return checkEach(parts, type.check);
 }
 
@@ -72,8 +76,9 @@ function withDecodedData(handler) {
   return async (item) => handler(await fromValue(type, type.raw ? item.data : parse(item.data)), item);
 }
 
-shareClasses({ StatusError });
+shareClasses({ RetryElsewhere, StatusError });
 
 module.exports = {
-  StatusError, fromParts, fromValue, requestTypes, typed: declare(false), typedParts: declare(true), withDecodedData,
+  RetryElsewhere, StatusError, fromParts, fromValue, requestTypes, typed: declare(false), typedParts: declare(true),
+  withDecodedData,
 };

@@ -38,7 +38,7 @@ class Parent {
 
   /** @type {(options: CallOptions) => CallOptions} */
   limit({ timeoutMs, signal }) {
-    nanoseconds(timeoutMs, 'timeoutMs');
+    if (timeoutMs !== Infinity) nanoseconds(timeoutMs, 'timeoutMs');
     checkSignal(signal);
     const leftMs = this.#deadline - performance.now();
     if (leftMs <= 0 || this.#ended) {
@@ -49,7 +49,7 @@ class Parent {
       );
     }
     const limitMs = Math.min(timeoutMs ?? Infinity, leftMs);
-    return { timeoutMs: limitMs === Infinity ? undefined : limitMs, signal: this.#signalWith(signal) };
+    return { timeoutMs: limitMs === Infinity ? timeoutMs : limitMs, signal: this.#signalWith(signal) };
   }
 
   /**

@@ -3,14 +3,17 @@
 
 const { AsyncLocalStorage } = require('node:async_hooks');
 const named = require('../generated/named_gen.js');
-const { checkOptions } = require('../call.js');
+const { checkOptions, nanoseconds, run } = require('../call.js');
 const { headerList, knownOptions } = require('../base/operation.js');
+const { ReplyMetadata } = require('./rpc_metadata.js');
 const { underParent } = require('./rpc_nested.js');
 const { isSignal } = require('../base/realm.js');
 
+/** @import { NodeHandle } from '../generated/api_gen.js' */
 /** @import { CallOptions, RpcOptions } from '../index.js' */
 
-const NAMES = [...named.RPC_CALL_OPTIONS, 'returns'];
+const NAMES = [...named.RPC_CALL_OPTIONS, 'returns', 'metadata'];
+const NO_DEADLINE_NS = 2 ** 63 - 1024;  // the largest number within 63 bits, which the engine takes for no limit
 
 /** @type {AsyncLocalStorage<Record<string, string> | undefined>} */
 const trace = new AsyncLocalStorage();
@@ -34,12 +37,18 @@ function withTrace(options) {
   return Object.create(options, { headers: { value: { ...inherited, ...options.headers } } });
 }
 
-/** @typedef {{ common: CallOptions, rest: named.RpcCallOptions }} CheckedOptions */
+/** @typedef {{ common: CallOptions, rest: named.RpcCallOptions, metadata?: ReplyMetadata | undefined }} CheckedOptions */
 
 /** @type {(options: RpcOptions | undefined) => CheckedOptions} */
 function convert(options) {
   const given = knownOptions(options, ...NAMES);
+  const { metadata } = given;
+  if (metadata !== undefined && !(metadata instanceof ReplyMetadata)) {
+    throw new TypeError('metadata must be a ReplyMetadata, which the call fills; the option for a request is headers');
+  }
+  metadata?.clear();
   return {
+    metadata,
     common: underParent({ timeoutMs: given.timeoutMs, signal: given.signal }),
     rest: named.rpcCallOptions(withTrace(given)),
   };
@@ -55,4 +64,22 @@ function callOptions(options) {
   return plain ? { common: underParent(common), rest: PLAIN } : convert(options);
 }
 
-module.exports = { callOptions, traced };
+/**
+ * Like `invoke`, for checked options. A call may have `timeoutMs: Infinity`.
+ * @template Result
+ * @template {unknown[]} Args
+ * @param {(handle: NodeHandle, tag: number, timeoutNs: number, ...args: Args) => Promise<Result>} operation
+ * @param {NodeHandle} handle
+ * @param {CallOptions} common
+ * @param {Args} args
+ * @returns {Promise<Result>}
+ */
+function startCall(operation, handle, { timeoutMs, signal }, ...args) {
+  const timeoutNs = timeoutMs === Infinity ? NO_DEADLINE_NS : nanoseconds(timeoutMs, 'timeoutMs');
+  return run((/** @type {number} */ tag) => operation(handle, tag, timeoutNs, ...args), signal);
+}
+
+/** @type {(common: CallOptions) => number} the limit of a whole stream; 0: none */
+const durationOf = ({ timeoutMs }) => (timeoutMs === Infinity ? 0 : nanoseconds(timeoutMs, 'timeoutMs'));
+
+module.exports = { callOptions, durationOf, startCall, traced };

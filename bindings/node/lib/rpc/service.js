@@ -2,15 +2,18 @@
 'use strict';
 
 const api = require('../generated/api_gen.js');
-const { bytes, count, nanoseconds, text } = require('../call.js');
+const { count, nanoseconds, text } = require('../call.js');
 const { AspenError } = require('../error.js');
+const { Rules, releaseOf } = require('../base/defaults.js');
 const { FailureLog, stackOf } = require('../base/failure.js');
 const { describe, receive } = require('../base/inbound.js');
 const { handling } = require('../monitoring/interceptors.js');
 const { invoke, knownOptions } = require('../base/operation.js');
 const { startUnder, under } = require('../base/origin.js');
+const { isPermanent } = require('../payload/payload.js');
 const { decode, encode, isStream } = require('./rpc.js');
-const { StatusError, fromParts, fromValue, requestTypes } = require('./rpc_handler.js');
+const { CallContext, RunningCall } = require('./rpc_context.js');
+const { RetryElsewhere, StatusError, fromParts, fromValue, requestTypes } = require('./rpc_handler.js');
 const { Parent } = require('./rpc_nested.js');
 const { traced } = require('./rpc_options.js');
 const { isError, isPromise } = require('../base/realm.js');
@@ -20,60 +23,20 @@ const { isError, isPromise } = require('../base/realm.js');
 /** @import { RequestType } from './rpc_handler.js' */
 /** @typedef {Record<string, { run: aspen.Handler, type: RequestType | undefined }>} Methods */
 
-/** @implements {aspen.CallContext} */
-class CallContext {
-  #service;
-  #call;
-  #controller;
-  #deadline;
-
-  /**
-   * @param {api.RpcRequest} request
-   * @param {AbortController} controller
-   * @param {api.ServiceHandle} service
-   */
-  constructor({ call, caller, timeoutNs, headers, idempotencyKey }, controller, service) {
-    this.#service = service;
-    this.#call = call;
-    this.caller = caller;
-    this.headers = headers;
-    this.idempotencyKey = idempotencyKey || undefined;
-    this.#controller = controller;
-    this.#deadline = timeoutNs === 0 ? Infinity : performance.now() + timeoutNs / 1e6;
-  }
-
-  // A getter, because Node.js creates the signal on first use and most handlers never look.
-  get signal() {
-    return this.#controller.signal;
-  }
-
-  get timeLeftMs() {
-    return Math.max(0, this.#deadline - performance.now());
-  }
-
-  // Not `allows(permission, name)`, whose promise would count as true if a handler forgot to await it.
-  /** @type {aspen.CallContext['permission']} */
-  async permission(permission) {
-    const rows = await invoke(api.serviceCallerPrefixes, this.#service, {}, this.#call, text(permission, 'permission'));
-    const prefixes = rows.map((row) => row.prefix);
-    return { prefixes, allows: (name) => prefixes.some((one) => one.equals(bytes(name, 'name').subarray(0, one.length))) };
-  }
-}
-
 /**
  * Whether an error only says that the call has ended.
- * @type {(error: unknown, cancelled: boolean) => boolean}
+ * @type {(error: unknown, ended: boolean) => boolean}
  */
-function isCancellation(error, cancelled) {
-  if (error instanceof AspenError) return error.code === 'CANCELLED' || error.code === 'SHUTDOWN';
-  return cancelled && isError(error) && error.name === 'AbortError';
+function isCancellation(error, ended) {
+  if (!(error instanceof AspenError)) return ended && isError(error) && error.name === 'AbortError';
+  return error.code === 'CANCELLED' || error.code === 'SHUTDOWN' || (ended && error.code === 'DEADLINE_EXCEEDED');
 }
 
 /** @implements {aspen.Service} */
 class Service {
   #handle;
   #handlers;
-  /** @type {Map<bigint, AbortController>} the calls that have not ended */
+  /** @type {Map<bigint, RunningCall>} the calls that have not ended */
   #calls = new Map();
   /** @type {Map<bigint, Parent> | undefined} the same, if their handlers' calls inherit their deadlines */
   #parents;
@@ -124,8 +87,18 @@ class Service {
 
   /** @param {bigint} call */
   #cancel(call) {
-    this.#calls.get(call)?.abort();
+    const running = this.#calls.get(call);
+    running?.controller.abort();
+    if (running?.generating) this.#abandon(call);
     this.#forget(call);
+  }
+
+  /**
+   * Frees the place of a cancelled stream. Its generator stops only at its next `yield`, which may never come.
+   * @param {bigint} call
+   */
+  #abandon(call) {
+    api.serviceFail(this.#handle, call, 'the call was cancelled');
   }
 
   /** @type {(request: api.RpcRequest, answer: () => void) => void} */
@@ -152,13 +125,15 @@ class Service {
     }
   }
 
-  /** @type {(request: api.RpcRequest, error: unknown, started: boolean) => void} */
-  #fail({ call, method }, error, started) {
+  /** @type {(request: api.RpcRequest, running: RunningCall, error: unknown, started: boolean) => void} */
+  #fail({ call, method }, running, error, started) {
     if (error instanceof StatusError) {
       api.serviceFailWithStatus(this.#handle, call, error.status, error.message);
-    } else if (error instanceof AspenError && error.code === 'BAD_REQUEST') {
+    } else if (error instanceof RetryElsewhere) {
+      api.serviceDecline(this.#handle, call, error.message);
+    } else if (error instanceof AspenError && error.code === 'BAD_REQUEST' && isPermanent(error)) {  // not of a nested call
       api.serviceReject(this.#handle, call, error.message, started);
-    } else if (isCancellation(error, !this.#calls.has(call))) {
+    } else if (isCancellation(error, !this.#calls.has(call) || running.timeLeftMs < 1)) {
       api.serviceFail(this.#handle, call, describe(error));
     } else {
       this.#failures.report(`${this.name}.${method}`, error);
@@ -166,10 +141,13 @@ class Service {
     }
   }
 
-  /** @type {(call: bigint, pending: unknown) => Promise<void>} */
-  async #sendParts(call, pending) {
+  /** @type {(call: bigint, running: RunningCall, pending: unknown) => Promise<void>} */
+  async #sendParts(call, running, pending) {
     const result = await pending;
+    running.generating = isStream(result);
+    if (running.generating && !this.#calls.has(call)) this.#abandon(call);
     for await (const part of isStream(result) ? result : [result]) {
+      running.begun = true;
       await invoke(api.serviceSend, this.#handle, {}, call, ...encode(part));
     }
   }
@@ -177,27 +155,26 @@ class Service {
   /** @type {(owner: Owner, request: api.RpcRequest) => Promise<void>} */
   async #answer(owner, request) {
     const { call, kind, method } = request;
-    const controller = new AbortController();
-    this.#calls.set(call, controller);
-    const streamsReply = kind === api.REQUEST_KIND_STREAM || kind === api.REQUEST_KIND_DUPLEX;
+    const running = new RunningCall(request, this.#handle);
+    this.#calls.set(call, running);
     const { run, type } = this.#handlers[method];
     let started = false;
     const start = (/** @type {unknown} */ argument) => {
       started = true;
-      return run(argument, new CallContext(request, controller, this.#handle));
+      return run(argument, new CallContext(request, running));
     };
     const handle = () => {
       const argument = kind === api.REQUEST_KIND_CLIENT_STREAM || kind === api.REQUEST_KIND_DUPLEX
         ? fromParts(type, this.#receive(call))
         : fromValue(type, decode(request));
       const pending = isPromise(argument) ? argument.then(start) : start(argument);
-      return streamsReply ? this.#sendParts(call, pending) : pending;
+      return running.streamsReply ? this.#sendParts(call, running, pending) : pending;
     };
     try {
       const result = await (owner.interceptors === undefined
         ? handle()
         : handling(owner, { kind: 'method', name: `${this.name}.${method}`, peer: request.caller }, request, handle));
-      if (streamsReply) {
+      if (running.streamsReply) {
         api.serviceFinish(this.#handle, call);
       } else if (isStream(result)) {
         throw new TypeError('the method streams its reply; make a streaming call');
@@ -205,8 +182,8 @@ class Service {
         api.serviceReply(this.#handle, call, ...encode(result));
       }
     } catch (error) {
-      this.#fail(request, error, started);
-      controller.abort();  // releases what the handler tied to its signal
+      this.#fail(request, running, error, started);
+      running.controller.abort();  // releases what the handler tied to its signal
     } finally {
       this.#forget(call);
     }
@@ -238,7 +215,9 @@ async function serve(owner, name, handlers, options) {
     api.rpcServe, owner.handle, common, text(name, 'name'), methods, count(concurrencyMax, 'concurrencyMax') ?? 0,
     queueMax === 0 ? 0 : count(queueMax, 'queueMax'), nanoseconds(graceMs, 'graceMs'),
   );
-  return new Service(owner, handle, name, bound, { inheritDeadline, inheritLifetime, sendStacks });
+  const rules = new Rules(`service ${name}`, {}, releaseOf(options) ?? owner.release);
+  const inherits = inheritLifetime ?? (inheritDeadline !== false && rules.inheritsLifetime);
+  return new Service(owner, handle, name, bound, { inheritDeadline, inheritLifetime: inherits, sendStacks });
 }
 
 /** @type {(owner: Owner) => Promise<void>} */

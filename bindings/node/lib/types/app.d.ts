@@ -18,7 +18,10 @@ export interface AppOptions {
    * defaults of release 0.2 ignore.
    */
   store?: string | undefined;
-  /** Every operation in a method, a job or an actor's method ends with that call or attempt. See `detached`. */
+  /**
+   * Every operation in a method, a job or an actor's method ends with that call or attempt. See `detached`. With the
+   * defaults of 0.4, methods have that unless it is false.
+   */
   inheritLifetime?: boolean;
 }
 

@@ -2,7 +2,20 @@ import type { AspenError, Bytes, CallOptions } from '../index.js';
 import type { Handle } from './handle.js';
 import type { Infer, Returns, Schema } from './schema.js';
 
-/** The options of an RPC call. For a stream, retries and the breaker apply until a provider accepts it. */
+/** Pass it as a call's option `metadata`. The call fills it, also if it fails. */
+export class ReplyMetadata {
+  /** `onHeaders` is called when a streaming call that is being read gets its headers, its first part or a clean end. */
+  constructor(onHeaders?: () => void);
+  /** A stream has them by its first part. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** They come with the reply's end. */
+  readonly trailers: Readonly<Record<string, string>>;
+}
+
+/**
+ * The options of an RPC call. `timeoutMs` may be Infinity. For a stream, retries and the breaker apply until a provider
+ * accepts it.
+ */
 export interface RpcOptions extends CallOptions {
   /** Passed to the handler. Inside a handler, `traceparent` and `tracestate` default to those of its call. */
   headers?: Readonly<Record<string, string>>;
@@ -27,23 +40,26 @@ export interface RpcOptions extends CallOptions {
   /** After this many failures in a row, calls fail with UNAVAILABLE for `breakerCooldownMs` (5000 by default). */
   breakerFailures?: number;
   breakerCooldownMs?: number;
+  /** Fail with UNAVAILABLE instead of waiting for a provider. */
+  failFast?: boolean;
+  metadata?: ReplyMetadata;
   /** Decodes the reply, or each of its parts. One that does not fit is a BAD_REQUEST error. */
   returns?: Schema;
 }
 
 /** The options of `callAll`. `tags` and `where` choose the providers. */
-export interface CallAllOptions extends Omit<RpcOptions, 'routing' | 'key' | 'provider' | 'hedgeAfterMs'> {
+export interface CallAllOptions extends Omit<RpcOptions, 'routing' | 'key' | 'provider' | 'hedgeAfterMs' | 'metadata'> {
   /** How many replies are enough; by default 'all'. */
   need?: 'all' | number;
 }
 
 /**
  * What one provider answered to `callAll`. `error` is what `call` would have failed with. With `maybeIncomplete`, the
- * members did not answer in time, so the list may lack new providers.
+ * members did not answer in time, so the list may lack new providers. The metadata is not enumerable.
  */
-export type Reply<Value = unknown> =
+export type Reply<Value = unknown> = Pick<AspenError, 'headers' | 'trailers' | 'remoteMessage'> & (
   | { readonly node: string, readonly value: Value, readonly error: undefined, readonly maybeIncomplete?: boolean }
-  | { readonly node: string, readonly value: undefined, readonly error: AspenError, readonly maybeIncomplete?: boolean };
+  | { readonly node: string, readonly value: undefined, readonly error: AspenError, readonly maybeIncomplete?: boolean });
 
 /** Operations that `work` starts, now or later, do not inherit the handler's deadline, and may outlive its call. */
 export function detached<Result>(work: () => Result): Result;
@@ -57,13 +73,19 @@ export interface ServeOptions extends CallOptions {
   graceMs?: number;
   /** A handler's own calls get its deadline, and are cancelled when its call ends. See `detached`. */
   inheritDeadline?: boolean;
-  /** The same for all of a handler's operations, such as reads, writes and waits for locks. */
+  /**
+   * The same for all of a handler's operations, such as reads, writes and waits for locks. It is on with the defaults
+   * of 0.4, unless `inheritDeadline` is false.
+   */
   inheritLifetime?: boolean;
   /** A handler's stack trace goes to the caller, as well as to standard error. */
   sendStacks?: boolean;
 }
 
-/** A call that streams in both directions. Closing it, or leaving a `for await` loop over it, cancels the call. */
+/**
+ * A call that streams in both directions. Closing it, or leaving a `for await` loop over it, cancels the call. A loop ends
+ * quietly if its own body closes the call, and with CANCELLED if a timer, a listener or another task does.
+ */
 export interface Duplex<Sent = unknown, Received = unknown> extends Handle, AsyncIterable<Received> {
   /**
    * Sends a part, waiting while the handler is 1 MiB behind. After a timeout the part stays queued. Once the call has
@@ -81,6 +103,14 @@ export class StatusError extends Error {
   readonly status: number;
 }
 
+/**
+ * Throw it in a handler that has had no effect: the call moves to another provider. The call fails with UNAVAILABLE if
+ * none takes it, if its request is streamed, or if its streamed reply has begun.
+ */
+export class RetryElsewhere extends Error {
+  constructor(message?: string);
+}
+
 /** The call that a handler is answering. */
 export interface CallContext {
   /** The caller's node id. */
@@ -90,8 +120,14 @@ export interface CallContext {
   readonly idempotencyKey: string | undefined;
   /** Aborted when the call is cancelled, times out or fails, and when the node closes. */
   readonly signal: AbortSignal;
-  /** Until the caller's deadline; Infinity for a stream without one. */
+  /** Until the caller's deadline; Infinity for a call without one. */
   readonly timeLeftMs: number;
+  /** Whether the caller takes a reply in parts. */
+  readonly streamsReply: boolean;
+  /** Gives the reply its headers. It throws INVALID_ARGUMENT the second time, and after the first part. */
+  sendHeaders(headers: Readonly<Record<string, string>>): void;
+  /** Replaces the trailers, which the caller gets with the reply's end or the error. */
+  setTrailers(trailers: Readonly<Record<string, string>>): void;
   /** Where the caller's ticket has a permission, such as 'kv-read'. Fails with CANCELLED once the call has ended. */
   permission(permission: string): Promise<{ readonly prefixes: readonly Buffer[], allows(name: Bytes): boolean }>;
 }
