@@ -1,0 +1,174 @@
+"""The server of asyncio servicers. As in grpc.aio, a plain method runs on a thread."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import inspect
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import aclosing, suppress
+from functools import partial
+from typing import Any, NoReturn
+
+import grpc
+from grpc import StatusCode, aio
+
+from .._base._aio_run import run
+from .._base._callables import is_async
+from .._rpc._rpc import as_async
+from .._rpc._rpc_context import current_call
+from ..errors import AspenError, Cancelled, InvalidArgument
+from ._context import BaseContext, Exchange
+from ._mapping import Pairs, to_headers
+from ._rpc import EOF
+from ._server import invoke
+from ._services import Services, behaviour_of, require_handler, to_grace
+
+
+class Context(BaseContext, aio.ServicerContext[Any, Any]):
+    def __init__(self, exchange: Exchange, parts: AsyncIterator[object]) -> None:
+        super().__init__(exchange)
+        self._parts = parts
+
+    async def read(self) -> Any:
+        try:
+            data = await anext(self._parts, EOF)
+        except AspenError as error:
+            raise self._ended() from error
+        return EOF if data is EOF else self._exchange.parse(data)
+
+    async def write(self, message: object) -> None:
+        try:
+            if sending := self._exchange.send(message):
+                await run(sending)
+        except AspenError as error:
+            raise self._ended() from error
+
+    def _ended(self) -> BaseException:
+        """The engine may report the call's end to a read or a write before it cancels the task."""
+        self._exchange.stop(StatusCode.CANCELLED, "the call has ended")
+        return asyncio.CancelledError()
+
+    async def send_initial_metadata(self, initial_metadata: Pairs) -> None:
+        try:
+            self._exchange.call.send_headers(to_headers(initial_metadata))
+        except InvalidArgument:
+            raise aio.UsageError("Send initial metadata failed: already sent") from None
+
+    async def abort(self, code: StatusCode, details: str = "", trailing_metadata: Pairs = ()) -> NoReturn:
+        if trailing_metadata:
+            self.set_trailing_metadata(trailing_metadata)
+        self._abort(code, details or self.details(), aio.AbortError("Locally aborted."))
+
+    async def abort_with_status(self, status: grpc.Status) -> NoReturn:
+        await self.abort(status.code, status.details, status.trailing_metadata)
+
+    def details(self) -> str:
+        return self._exchange.details or ""
+
+    def trailing_metadata(self) -> Any:
+        return self._exchange.trailers or ()
+
+    def add_done_callback(self, callback: Any) -> None:
+        if not self._exchange.add_callback(partial(callback, self)):
+            callback(self)
+
+    def cancelled(self) -> bool:
+        return self._exchange.is_cancelled
+
+    def done(self) -> bool:
+        return self._exchange.is_done
+
+
+class _Requests(AsyncIterator[Any]):
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    async def __anext__(self) -> Any:
+        if (request := await self._context.read()) is EOF:
+            raise StopAsyncIteration
+        return request
+
+
+async def _invoke(exchange: Exchange, request: Any) -> Any:
+    handler, is_streamed = exchange.handler, exchange.call._streams_request
+    context = Context(exchange, request if is_streamed else as_async(iter([request] * handler.request_streaming)))
+    if handler.request_streaming:
+        argument = _Requests(context)
+    elif is_streamed:
+        argument = exchange.only_request([data for _ in range(2) if (data := await anext(request, EOF)) is not EOF])
+    else:
+        argument = exchange.parse(request)
+    result = behaviour_of(handler)(argument, context)
+    if not inspect.isasyncgen(result):
+        return await result
+    async with aclosing(result):
+        async for reply in result:
+            await context.write(reply)
+    return None
+
+
+def _for_thread(parts: AsyncIterator[object], loop: asyncio.AbstractEventLoop) -> Iterator[object]:
+    async def read() -> object:
+        return await anext(parts, EOF)
+
+    return iter(lambda: asyncio.run_coroutine_threadsafe(read(), loop).result(), EOF)
+
+
+class Server(Services, aio.Server):
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self._stopped = asyncio.Event()
+
+    async def start(self) -> None:
+        starts = self._starts(self._handle)
+        try:
+            for serve in starts:
+                self._served.append(await serve())
+        except BaseException:
+            await self.stop(None)
+            raise
+
+    async def stop(self, grace: float | None) -> None:
+        async def drain(start: Callable[..., Any]) -> None:
+            with suppress(AspenError):  # the node has closed
+                await start(grace=to_grace(grace))
+
+        await asyncio.gather(*(drain(service.drain) for service in self._served))
+        self._stopped.set()
+
+    async def wait_for_termination(self, timeout: float | None = None) -> bool:
+        """True if the timeout has passed."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(timeout):
+                await self._stopped.wait()
+        return not self._stopped.is_set()
+
+    async def _handle(self, path: str, request: Any) -> object:
+        exchange = Exchange(current_call(), self._settings)
+        self._admit()
+        try:
+            handler = await self._chain(exchange, path, self._find) if self._interceptors else self._handlers[path]
+            require_handler(exchange, handler)
+            run_method = _invoke if is_async(behaviour_of(handler)) else self._invoke_on_thread
+            return exchange.outcome(await run_method(exchange, request))
+        except Exception as error:
+            raise self._to_answer(exchange, path, error) from None
+        except asyncio.CancelledError:
+            if exchange.is_cancelled and not exchange.call.cancelled:  # the task itself was not cancelled
+                raise Cancelled("the call has ended") from None
+            raise
+        finally:
+            self._dismiss(exchange)
+
+    async def _invoke_on_thread(self, exchange: Exchange, request: Any) -> Any:
+        loop = asyncio.get_running_loop()
+        if exchange.call._streams_request:
+            request = _for_thread(request, loop)
+        reply = await loop.run_in_executor(self._pool, contextvars.copy_context().run, invoke, exchange, request)
+        if exchange.handler.response_streaming and reply is not None:
+            await asyncio.wrap_future(reply)
+        return reply
+
+    async def _find(self, details: Any) -> Any:
+        return self._handlers.get(details.method)

@@ -1,0 +1,142 @@
+"""Carries the calls of one stub method over a node."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import AsyncIterator
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from grpc import StatusCode
+
+from .. import aio
+from .._base._aio_run import run
+from .._base._dispatcher import describe
+from .._rpc._rpc import open_call
+from .._rpc._rpc_metadata import ReplyMetadata
+from .._tracing._deferred import Streaming
+from ..errors import AspenError
+from ._mapping import OK, Failure, Pairs, Status, status_of, to_headers, to_metadata
+from ._options import Convert, Settings, refuse_credentials
+from ._rpc import Driver, Rpc
+
+
+def to_target(path: str | bytes) -> str:
+    text = path.decode() if isinstance(path, bytes) else path
+    return text.removeprefix("/").replace("/", ".")
+
+
+def conclude(rpc: Rpc, metadata: ReplyMetadata, status: Status) -> None:
+    try:
+        rpc.headers, rpc.trailers = to_metadata(metadata.headers), to_metadata(metadata.trailers)
+    except Failure as failure:
+        status = failure.status
+    rpc.end(status)
+
+
+@dataclass(frozen=True)
+class Method:
+    settings: Settings
+    target: str
+    streams_request: bool
+    streams_reply: bool
+    serializer: Convert
+    deserializer: Convert
+
+    def options(
+        self, timeout: float | None, metadata: Pairs | None, credentials: object, wait_for_ready: bool | None
+    ) -> dict[str, Any]:
+        """The keyword arguments of aspen's call, which `encode` completes."""
+        refuse_credentials(credentials, "call")
+        return {
+            **self.settings.call_options,
+            "timeout": math.inf if timeout is None else max(timeout, 1e-9),
+            "headers": metadata,
+            "fail_fast": not wait_for_ready,
+        }
+
+    def to_bytes(self, request: object) -> bytes:
+        return self.settings.serialize(request, self.serializer, "request")
+
+    def from_bytes(self, reply: object) -> Any:
+        return self.settings.deserialize(reply, self.deserializer, "response")
+
+    def encode(self, request: object, options: dict[str, Any]) -> bytes:
+        """Converts the metadata in `options`, and serializes a single request. Errors: Failure."""
+        options["headers"] = to_headers(options["headers"])
+        return b"" if self.streams_request else self.to_bytes(request)
+
+    def driver(self, node: aio.Node, rpc: Rpc, request: object, options: dict[str, Any]) -> Driver:
+        """Encodes the request before the stub returns, because its owner may change it afterwards."""
+        data = b""
+        try:
+            data = self.encode(request, options)
+        except Failure as failure:
+            rpc.end(failure.status)
+        return partial(self._drive, node, rpc, data, options)
+
+    async def _drive(self, node: aio.Node, rpc: Rpc, request: bytes, options: dict[str, Any]) -> None:
+        metadata = options["metadata"] = ReplyMetadata()
+        status = OK
+        try:
+            if self.streams_request:
+                await self._drive_upload(node, rpc, options)
+            elif self.streams_reply:
+                async with node.call_stream(self.target, request, **options) as stream:
+                    await self._receive(stream, rpc, metadata)
+            else:
+                rpc.response = self.from_bytes(await node.call(self.target, request, **options))
+        except (AspenError, Failure) as error:
+            status = status_of(error)
+        except Exception as error:  # such as a bad option of the channel
+            status = Status(StatusCode.INTERNAL, describe(error))
+        conclude(rpc, metadata, status)
+
+    async def _drive_upload(self, node: aio.Node, rpc: Rpc, options: Any) -> None:
+        timeout = options.pop("timeout")
+        with Streaming(node, self.target, options) as intercepted:
+            opened = await run(open_call(node, self.target, timeout, options, duplex=self.streams_reply))
+        async with aio.Duplex(intercepted.watch(opened)) as call:
+            sending = asyncio.create_task(self._send(call, rpc))
+            try:
+                await self._receive(call, rpc, options["metadata"])
+            finally:
+                sending.cancel()
+
+    async def _send(self, call: aio.Duplex, rpc: Rpc) -> None:
+        with suppress(AspenError):  # the call has ended, and its reader learns why
+            async for data in rpc.requests:
+                await call.send(data)
+            await call.finish()
+
+    async def _receive(self, stream: aio.Stream, rpc: Rpc, metadata: ReplyMetadata) -> None:
+        rpc.accepted.set()
+        with suppress(AspenError):  # the read below raises it again
+            await run(stream._source.fetch_metadata(None))
+        rpc.headers = to_metadata(metadata.headers)
+        rpc.has_headers.set()
+        if self.streams_reply:
+            await rpc.deliver(_Replies(self, stream))
+            return
+        replies = [reply async for reply in stream]
+        if len(replies) != 1:
+            raise Failure(StatusCode.INTERNAL, f"{self.target} sent {len(replies)} responses instead of one")
+        rpc.response = self.from_bytes(replies[0])
+
+    async def write(self, rpc: Rpc, request: object) -> None:
+        try:
+            await rpc.requests.put(self.to_bytes(request))
+        except Failure as failure:
+            rpc.end(failure.status)
+
+
+@dataclass
+class _Replies(AsyncIterator[Any]):
+    method: Method
+    stream: aio.Stream
+
+    async def __anext__(self) -> Any:
+        return self.method.from_bytes(await anext(self.stream))
