@@ -57,7 +57,7 @@ def _upload_from_thread(call: Duplex, parts: Iterator[object]) -> Any:
 
 def upload(call: Duplex, parts: Iterator[object], source_thread: bool | None) -> Any:
     if source_thread is None:
-        source_thread = defaults_of(call._source.node._release).inherit_lifetime
+        source_thread = defaults_of(call._source.node._release).source_thread
     with call:
         if source_thread:
             return _upload_from_thread(call, parts)
