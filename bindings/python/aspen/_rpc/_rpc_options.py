@@ -61,6 +61,8 @@ def _convert(options: CallOptions, inherited: dict[str, str]) -> _api.RpcCallOpt
 
 
 _PLAIN = _convert({}, {})
+_ONLY_FAIL_FAST: CallOptions = {"fail_fast": True}  # as in most calls of aspen.grpc
+_FAIL_FAST = _convert(_ONLY_FAIL_FAST, {})
 
 
 def emptied_metadata(options: CallOptions) -> ReplyMetadata | None:
@@ -76,4 +78,6 @@ def emptied_metadata(options: CallOptions) -> ReplyMetadata | None:
 
 def to_native(options: CallOptions) -> _api.RpcCallOptions:
     inherited = inherited_headers()
-    return _convert(options, inherited) if options or inherited else _PLAIN
+    if not options and not inherited:
+        return _PLAIN
+    return _FAIL_FAST if options == _ONLY_FAIL_FAST and not inherited else _convert(options, inherited)

@@ -66,7 +66,8 @@ class Method:
 
     def encode(self, request: object, options: dict[str, Any]) -> bytes:
         """Converts the metadata in `options`, and serializes a single request. Errors: Failure."""
-        options["headers"] = to_headers(options["headers"])
+        if metadata := options.pop("headers"):
+            options["headers"] = to_headers(metadata)
         return b"" if self.streams_request else self.to_bytes(request)
 
     def driver(self, node: aio.Node, rpc: Rpc, request: object, options: dict[str, Any]) -> Driver:
