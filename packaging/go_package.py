@@ -51,4 +51,5 @@ def write(module: str, work: Path) -> None:
     (tree / "link.go").write_text(LINK)
     write_tarball(tree, f"{tree.name}.tar.gz")
     write_proxy(tree, module)
-    write_proxy(tree / "otel", module, "/otel")
+    for optional in "otel", "grpc":
+        write_proxy(tree / optional, module, f"/{optional}")

@@ -100,11 +100,12 @@ aspen_go_started_t aspen_go_publish(aspen_node_t* node, const char* channel, siz
 
 aspen_go_started_t aspen_go_call(aspen_node_t* node, const char* target, size_t target_size,
                                  const uint8_t* request, size_t request_size, int32_t encoding,
-                                 int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
+                                 int64_t timeout_ns, uint8_t fail_fast, aspen_cq_t* queue, uint64_t tag) {
   char name[ASPEN_GO_TARGET_BYTES_MAX + 1];
   memcpy(name, target, target_size);
   name[target_size] = '\0';
-  const aspen_rpc_call_options_t options = {.struct_size = sizeof options, .timeout_ns = timeout_ns};
+  const aspen_rpc_call_options_t options = {
+      .struct_size = sizeof options, .timeout_ns = timeout_ns, .fail_fast = fail_fast};
   aspen_go_started_t started = {NULL, 0};
   started.status =
       aspen_rpc_call(node, name, request, request_size, encoding, &options, queue, tag, &started.op);

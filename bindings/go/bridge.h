@@ -134,12 +134,12 @@ enum { ASPEN_GO_CHANNEL_BYTES_MAX = 255 };
 aspen_go_started_t aspen_go_publish(aspen_node_t* node, const char* channel, size_t channel_size,
                                     const uint8_t* message, size_t message_size, int64_t timeout_ns);
 
-// A call without options. `target` needs no NUL after it. Requires: it has at most ASPEN_GO_TARGET_BYTES_MAX
-// bytes.
+// A call without other options. `target` needs no NUL after it. Requires: it has at most
+// ASPEN_GO_TARGET_BYTES_MAX bytes.
 enum { ASPEN_GO_TARGET_BYTES_MAX = 255 };
 aspen_go_started_t aspen_go_call(aspen_node_t* node, const char* target, size_t target_size,
                                  const uint8_t* request, size_t request_size, int32_t encoding,
-                                 int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
+                                 int64_t timeout_ns, uint8_t fail_fast, aspen_cq_t* queue, uint64_t tag);
 
 // What aspen.h wants as a struct of pointers, which Go may not fill with its own. A negative size is as
 // above.

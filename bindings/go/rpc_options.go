@@ -4,6 +4,7 @@ package aspen
 
 import (
 	"context"
+	"reflect"
 	"time"
 )
 
@@ -39,6 +40,12 @@ type CallOptions struct {
 
 	FailFast bool           // fail with ErrUnavailable instead of waiting for a provider
 	Metadata *ReplyMetadata // receives the reply's headers and trailers
+}
+
+// isPlain reports whether no option other than FailFast is set.
+func (o CallOptions) isPlain() bool {
+	o.FailFast = false
+	return reflect.ValueOf(&o).Elem().IsZero()
 }
 
 func (o CallOptions) withTrace(ctx context.Context) CallOptions {

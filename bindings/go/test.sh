@@ -60,6 +60,7 @@ if [ $# = 0 ] && [ -z "${ASPEN_TEST_STORE:-}" ]; then
   ASPEN_TEST_STORE=tested env --default-signal go test -count=1 -v -race -run "^($sample)\$" .
 fi
 
-echo "go: the OpenTelemetry module"
-cd otel
-env --default-signal go test -count=1 -v -vet=all -race "$@" ./...
+for module in otel grpc; do
+  echo "go: the module aspen/$module"
+  (cd "$module" && env --default-signal go test -count=1 -v -vet=all -race "$@" ./...)
+done

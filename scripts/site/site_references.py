@@ -75,7 +75,7 @@ def go_page(title: str, package: Path) -> str:
 
 
 def go(folder: Path) -> None:
-    packages = {"aspen": ".", "otel": "otel"}
+    packages = {"aspen": ".", "otel": "otel", "grpc": "grpc"}
     pages = {f"{name}.md": go_page(name, ROOT / "bindings/go" / path) for name, path in packages.items()}
     write_section(folder, "# Go API", pages)
 
