@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import aspen
 import pytest
 from aspen import aio
-from aspen._rpc import _rpc_abandoned, _rpc_server
+from aspen._rpc import _rpc_server
 from support import WAIT, error_code, wait_until
 
 
@@ -130,11 +130,9 @@ def test_a_source_can_stay_on_its_thread(embedded, current):
     database.close()
 
 
-@pytest.mark.parametrize("concurrency_max", [None, 1])
-@pytest.mark.parametrize("waits_for", ["subscription", "event"])
+@pytest.mark.parametrize(("waits_for", "concurrency_max"), [("subscription", None), ("subscription", 1), ("event", None)])
 def test_abandoned_streams_do_not_block_their_method(embedded, monkeypatch, release, waits_for, concurrency_max):
     monkeypatch.setattr(_rpc_server, "METHOD_THREADS_MAX", 1)
-    monkeypatch.setattr(_rpc_abandoned, "IDLE_SECONDS", 0.05 if waits_for == "event" else 3600)
 
     def watch(_):
         with embedded.subscribe("quiet") as messages:
@@ -147,8 +145,7 @@ def test_abandoned_streams_do_not_block_their_method(embedded, monkeypatch, rele
             assert stream.next() == 1
 
 
-def test_a_handler_that_has_not_returned_keeps_its_place_under_a_limit(embedded, monkeypatch, release):
-    monkeypatch.setattr(_rpc_abandoned, "IDLE_SECONDS", 3600)
+def test_a_handler_that_has_not_returned_keeps_its_place_under_a_limit(embedded, release):
     cancelled = threading.Event()
 
     def compute(_):

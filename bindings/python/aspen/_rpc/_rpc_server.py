@@ -53,7 +53,6 @@ class Server(Dispatcher):
         super().__init__(node, name, handle, loop)
         self._handle = handle
         self._handlers = handlers
-        self._is_limited = concurrency_max != 0
         self._pools = {
             method: Pool(f"aspen {name}.{method}", max(METHOD_THREADS_MAX, concurrency_max))
             for method, (handler, _) in handlers.items()
@@ -150,8 +149,7 @@ class Server(Dispatcher):
             self._fail(call, error)
 
     def _stream(self, call: CallContext, parts: Iterator[object]) -> None:
-        free = partial(_native.service_fail, self._handle, call._id, "CancelledError")
-        with StreamPlace(self._pools[call.method], free, self._is_limited) as place:
+        with StreamPlace(self._pools[call.method]) as place:
             try:
                 _require_streaming(call)
                 call._when_cancelled(place.abandon)

@@ -33,8 +33,6 @@ def _time_ns(fiber: Fiber) -> int:
 
 
 def _clock_ns(fiber: Fiber, clock: int) -> int:
-    if clock < 0:  # the processor time of one thread
-        return 0
     return _time_ns(fiber) if clock == time.CLOCK_REALTIME else _monotonic_ns(fiber)
 
 
