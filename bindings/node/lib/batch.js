@@ -15,6 +15,7 @@ const { QueueItem, enqueueStep } = require('./coordination/queue.js');
 const { outcome } = require('./result.js');
 const { warnUnknown } = require('./base/options.js');
 const { isBytes, isStringObject } = require('./base/realm.js');
+const { requireRun } = require('./base/generators.js');
 
 // A batch of the addon, and whose turn it is.
 class Assembly {
@@ -58,7 +59,8 @@ class Assembly {
     const outer = this.#turn;
     this.#turn = inner;
     ++this.#inside;
-    if (typeof build(inner)?.then === 'function') throw new TypeError('what adds to a batch must not be async');
+    const result = requireRun(build(inner), 'what adds to a batch');
+    if (typeof result?.then === 'function') throw new TypeError('what adds to a batch must not be async');
     --this.#inside;
     this.#turn = outer;
   }

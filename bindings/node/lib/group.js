@@ -8,6 +8,7 @@ const { AspenError } = require('./error.js');
 const { Loop } = require('./machine.js');
 const { invoke, knownOptions } = require('./base/operation.js');
 const { warnUnknown } = require('./base/options.js');
+const { refuseGenerator } = require('./base/generators.js');
 
 const METHODS = ['apply', 'query', 'save', 'load'];
 const TIMER_MS_MAX = 2 ** 31 - 1;  // a longer one would end at once
@@ -109,6 +110,7 @@ async function openGroup(handle, loops, id, machine, options) {
   if (!METHODS.every((name) => typeof machine?.[name] === 'function')) {
     throw new TypeError(`a state machine has the methods ${METHODS.join(', ')}`);
   }
+  for (const name of METHODS) refuseGenerator(machine[name], `the state machine's ${name}()`);
   if (used.has(machine)) {
     throw AspenError.local('INVALID_ARGUMENT', 'the state machine was given to a group before; make another one');
   }

@@ -6,6 +6,7 @@ const { attachedLease, bytes, nanoseconds, run, runOn, uint64 } = require('./cal
 const { entryAt, entryCount, outcome } = require('./result.js');
 const { warnUnknown } = require('./base/options.js');
 const { detached } = require('./base/origin.js');
+const { refuseGenerator } = require('./base/generators.js');
 
 const LEASE_SIZE = 4;
 
@@ -53,6 +54,7 @@ class Lease {
 
   keep(onLost) {
     if (onLost !== undefined && typeof onLost !== 'function') throw new TypeError('onLost must be a function');
+    refuseGenerator(onLost, 'onLost');
     if (this.#keeping !== null) return this;
     const keeping = {};
     this.#keeping = keeping;

@@ -7,6 +7,7 @@ const native = require('./native.js');
 const { bytes, run } = require('./call.js');
 const { detached } = require('./base/origin.js');
 const { isolator } = require('./base/context.js');
+const { requireRun } = require('./base/generators.js');
 
 const JOB_SIZE = 4;
 const LOAD = 1;
@@ -28,9 +29,9 @@ function replyOf(value) {
 async function carryOut(machine, [kind, index, timeUnixNs, data]) {
   switch (kind) {
     case LOAD:
-      await machine.load(data);
+      requireRun(await machine.load(data), 'load()');
       return NOTHING;
-    case APPLY: return replyOf(await machine.apply({ index, timeUnixNs, data }) ?? NOTHING);
+    case APPLY: return replyOf(requireRun(await machine.apply({ index, timeUnixNs, data }), 'apply()') ?? NOTHING);
     case QUERY: return bytes(await machine.query(data), 'the answer');
     case SAVE: return bytes(await machine.save(), 'the state');
     default: throw new Error(`the engine gave a job of the unknown kind ${kind}`);

@@ -13,6 +13,7 @@ const { QueueItem, enqueueStep } = require('./coordination/queue.js');
 const { firstEntry } = require('./result.js');
 const { eventsOf } = require('./watch.js');
 const { warnUnknown } = require('./base/options.js');
+const { refuseGenerator } = require('./base/generators.js');
 
 const ATTEMPTS = 32;
 const PAUSE_FIRST_MS = 1;
@@ -147,6 +148,7 @@ function pause(attempt) {
 
 async function transact(handle, fn, options) {
   if (typeof fn !== 'function') throw new TypeError('a transaction is a function that reads and changes');
+  refuseGenerator(fn, "a transaction's function");
   const given = checkOptions(options);
   const attempts = count(given.attempts, 'attempts') ?? ATTEMPTS;
   for (let attempt = 0; attempt < attempts; ++attempt) {

@@ -5,7 +5,7 @@ import test from 'node:test';
 import * as aspen from 'aspen';
 import { directory, embedded, network, program } from './help.mjs';
 
-for (const name of ['collection', 'contexts', 'realms', 'second_load']) {
+for (const name of ['collection', 'contexts', 'first_context', 'realms', 'second_load']) {
   test(`guest program: ${name}`, async (t) => {
     const env = { ...process.env, ASPEN_TICKET: (await network(t, 1)).ticket, TMPDIR: directory(t) };
     const ended = await program(`import './guest/${name}.cjs';`, { env, flags: ['--expose-gc'], timeoutMs: 120_000 });

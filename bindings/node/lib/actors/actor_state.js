@@ -12,6 +12,7 @@ const { Names, fieldsOf, isOwnRecord, isRecord, rename, respeller } = require('.
 const { unknownMarker, withUnknown } = require('./actor_unknown.js');
 const { OWN_FORMAT, copyOf, difference, isObject, isPlain, jsonForm, keepsTypes } = require('./actor_value.js');
 const { bytes } = require('../call.js');
+const { requireRun } = require('../base/generators.js');
 const { parse } = require('../payload/json_reader.js');
 const { toJson } = require('../payload/json_writer.js');
 const { Mismatch, encodeError } = require('../payload/payload_errors.js');
@@ -396,7 +397,7 @@ const ownFormat = (Class, ownVersion) => ({
   load(state, version) {
     /** @type {any} */
     const actor = new Class();
-    if (state !== undefined) actor.restore(state, version);
+    if (state !== undefined) requireRun(actor.restore(state, version), 'restore()');
     return { actor, state };
   },
   save(loaded) {

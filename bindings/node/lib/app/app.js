@@ -9,6 +9,7 @@ const { AspenError } = require('../error.js');
 const { Node, connect } = require('../node.js');
 const { storeTitle } = require('../storage/same_store.js');
 const { isSignal } = require('../base/realm.js');
+const { refuseGenerator } = require('../base/generators.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Declared } from './app_handlers.js' */
@@ -119,12 +120,14 @@ class App {
   /** @type {aspen.App['onStart']} */
   onStart(hook) {
     this.#check('the start hook', hook, false);
+    refuseGenerator(hook, 'the start hook');
     this.#onStart.push(hook);
   }
 
   /** @type {aspen.App['onStop']} */
   onStop(hook) {
     this.#check('the stop hook', hook, false);
+    refuseGenerator(hook, 'the stop hook');
     this.#onStop.unshift(hook);
   }
 
@@ -238,6 +241,7 @@ class App {
     const title = `${noun} ${text(name, `a ${noun}'s name`)}`;
     const taken = this.#handlers.some((other) => rivals.some((rival) => other.title === `${rival} ${name}`));
     this.#check(title, handler, taken);
+    refuseGenerator(/** @type {Function} */ (handler), title);
     this.#handlers.push({ title, start });
   }
 

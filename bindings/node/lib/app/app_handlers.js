@@ -7,6 +7,7 @@ const { detached, inheriting } = require('../base/origin.js');
 const { warnOnce } = require('../base/warnings.js');
 const { fromValue, requestTypes } = require('../rpc/rpc_handler.js');
 const { isolator } = require('../base/context.js');
+const { requireRun } = require('../base/generators.js');
 
 /** @import * as aspen from '../index.js' */
 
@@ -101,13 +102,14 @@ const subscriber = (pattern, handler, { failedMessages, ...options }, release) =
     for await (const message of subscription) {
       let decoding = false;
       try {
-        await isolate(() => node.process(message, async () => {
+        const result = await isolate(() => node.process(message, async () => {
           if (!type) return handler(message);
           decoding = true;
           const value = await fromValue(type, type.raw ? message.data : message.value);
           decoding = false;
           return handler(value, message);
         }));
+        requireRun(result, 'the subscriber');
       } catch (error) {
         failures.report(title, error);
         await onFailure(decoding);

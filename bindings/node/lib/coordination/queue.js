@@ -11,6 +11,7 @@ const { startUnder } = require('../base/origin.js');
 const { isPermanent } = require('../payload/payload.js');
 const { withDecodedData } = require('../rpc/rpc_handler.js');
 const { checkStore } = require('../storage/same_store.js');
+const { refuseGenerator, requireRun } = require('../base/generators.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -131,7 +132,8 @@ class Worker {
     this.#ended = receive(owner, `the worker of queue ${queue}`, fetch, async (item) => {
       try {
         const taken = new QueueItem(owner, queue, item);
-        await startUnder({ handler: item.handler }, () => handling(owner, itemDetails(taken), taken, () => handler(taken)));
+        const run = () => handling(owner, itemDetails(taken), taken, () => handler(taken));
+        requireRun(await startUnder({ handler: item.handler }, run), 'the handler');
         api.workerFinish(handle, item.token);
       } catch (error) {
         if (!owner.closed) failures.report(`attempt ${item.attempt} of item ${item.id} of queue ${queue}`, error);
@@ -241,6 +243,7 @@ class Queue {
   /** @type {aspen.Queue['work']} */
   async work(handler, options) {
     if (typeof handler !== 'function') throw new TypeError('the handler must be a function');
+    refuseGenerator(handler, 'the handler');
     const { concurrency, visibilityMs, attemptTimeoutMs, retryForMs, deadKeys = '', ...call } = knownOptions(
       options, 'concurrency', 'visibilityMs', 'attemptTimeoutMs', 'retryForMs', 'deadKeys');
     const handle = await invoke(api.queueWork, this.#owner.handle, call, this.name,

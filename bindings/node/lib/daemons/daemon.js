@@ -10,6 +10,7 @@ const { AspenError } = require('../error.js');
 const { sending } = require('../monitoring/interceptors.js');
 const { headerList, invoke, kindVersion, knownOptions, prefixList, tagList } = require('../base/operation.js');
 const { Supervised, Supervising, lifeOf } = require('./supervision.js');
+const { refuseGenerator } = require('../base/generators.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -255,6 +256,9 @@ class Daemons extends Supervising {
     const missing = REQUIRED_METHODS.filter((choices) => choices.every(lacks)).map(([name]) => name);
     if (missing.length > 0) {
       throw new TypeError(`the daemon class ${Class.name || kind} needs these methods: ${missing.join(', ')}`);
+    }
+    for (const name of ['process', 'onExit', 'onControl', 'restore', 'restoreFrom']) {
+      refuseGenerator(Object.getOwnPropertyDescriptor(Class.prototype, name)?.value, `the daemon's ${name}()`);
     }
     const { version, names, eventTimeoutMs, signed, ...call } =
       knownOptions(options, 'version', 'names', 'eventTimeoutMs', 'signed');

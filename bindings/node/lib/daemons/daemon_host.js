@@ -10,6 +10,7 @@ const { handling } = require('../monitoring/interceptors.js');
 const { invoke } = require('../base/operation.js');
 const { under } = require('../base/origin.js');
 const { isolated } = require('../base/context.js');
+const { requireRun } = require('../base/generators.js');
 
 /** @import * as aspen from '../index.js' */
 
@@ -127,8 +128,10 @@ class DaemonHost {
     if (daemon === undefined) throw new Error("the daemon's constructor failed");
     if (kind === api.WORK_KIND_PROCESS) return this.#process(daemon, work);
     if (kind === api.WORK_KIND_SNAPSHOT) return this.#snapshot(daemon, work);
-    if (kind === api.WORK_KIND_RESTORE) await this.#restore(daemon, work);
-    if (kind === api.WORK_KIND_CONTROL) await daemon.onControl?.(new DaemonEvent(work, { host: null }));
+    if (kind === api.WORK_KIND_RESTORE) requireRun(await this.#restore(daemon, work), "the daemon's restore");
+    if (kind === api.WORK_KIND_CONTROL) {
+      requireRun(await daemon.onControl?.(new DaemonEvent(work, { host: null })), 'onControl()');
+    }
     return EMPTY;
   }
 
@@ -141,7 +144,7 @@ class DaemonHost {
       if (work.event <= api.DAEMON_EVENT_TIMER) {
         return bytes((await this.#intercepted(event, () => daemon.process(event))) ?? EMPTY, 'the result of process()');
       }
-      if (daemon.onExit) await this.#intercepted(event, () => daemon.onExit?.(event));
+      if (daemon.onExit) requireRun(await this.#intercepted(event, () => daemon.onExit?.(event)), 'onExit()');
       return EMPTY;
     } finally {
       open.host = null;

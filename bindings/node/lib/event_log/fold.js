@@ -11,6 +11,7 @@ const { invoke, knownOptions } = require('../base/operation.js');
 const { Reader } = require('../base/reader.js');
 const { warnOnce } = require('../base/warnings.js');
 const { isExact } = require('../workflows/step_notes.js');
+const { refuseGenerator, requireRun } = require('../base/generators.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -146,7 +147,7 @@ class Fold extends Progress {
     for (const work of batch) {
       try {
         if (work.kind === api.FOLD_STEP_APPLY) {
-          const state = step(this.#state, toRecord(work));
+          const state = requireRun(step(this.#state, toRecord(work)), 'the function of a fold');
           if (isThenable(state)) throw new TypeError('the function of a fold must not return a promise');
           if (state !== undefined) this.#state = state;
         } else if (work.kind === api.FOLD_STEP_RESTORE) {
@@ -200,6 +201,7 @@ class Fold extends Progress {
  */
 async function openFold(owner, name, step, initial, options) {
   if (typeof step !== 'function') throw new TypeError('a fold needs a function of the state and a record');
+  refuseGenerator(step, 'the function of a fold');
   const { checkpoint = '', checkpointIntervalMs, start = 0n, logId, skipErrors = false, encode, decode, ...call } =
     knownOptions(options, 'checkpoint', 'checkpointIntervalMs', 'start', 'logId', 'skipErrors', 'encode', 'decode');
   if (!encode !== !decode) throw new TypeError('give encode and decode together');

@@ -10,6 +10,7 @@ const { count32 } = require('../base/values.js');
 const { JobWorker } = require('./job_worker.js');
 const { knownOptions } = require('../base/operation.js');
 const { replyReader } = require('../payload/payload.js');
+const { refuseGenerator } = require('../base/generators.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -216,6 +217,7 @@ class Jobs {
    */
   async #work(kind, handler, workflow, options) {
     if (typeof handler !== 'function') throw new TypeError('the handler must be a function');
+    refuseGenerator(handler, 'the handler');
     const { strict, replayChecks, lossyValues, stepValues, onWait, badSignals } = workflow ? checkOptions(options) : {};
     const stated = { replayChecks, lossyValues, stepValues, onWait, badSignals };
     const rules = new Rules(`workflow ${text(kind, 'kind')}`, stated, releaseOf(options) ?? this.#owner.release);

@@ -9,6 +9,7 @@ const { text } = require('../call.js');
 const { LEVELS, logPipe } = require('../log.js');
 const { invoke, knownOptions } = require('../base/operation.js');
 const { isError } = require('../base/realm.js');
+const { refuseGenerator } = require('../base/generators.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
@@ -55,6 +56,7 @@ async function inspect(owner, options) {
 /** @type {typeof aspen.logToCallback} */
 function logToCallback(callback, level = 'info') {
   if (typeof callback !== 'function') throw new TypeError('callback must be a function');
+  refuseGenerator(callback, 'callback');
   const input = new Socket({ fd: logPipe(level), readable: true, writable: false }).unref();
   createInterface({ input }).on('line', async (line) => {
     const [head, number, timeNs] = /^(\d) (\d+) /.exec(line) ?? [];

@@ -10,6 +10,7 @@ const { outsideWork } = require('./outside_work.js');
 const { Process, Scheduler, processes } = require('./scheduler.js');
 const { Simulation, durationOf } = require('./simulation.js');
 const { forgetNode } = require('../base/retained.js');
+const { refuseGenerator } = require('../base/generators.js');
 
 /** @import * as types from './index.js' */
 /** @import { World } from './scheduler.js' */
@@ -100,6 +101,7 @@ async function simulate(test, body, options = {}) {
   if (typeof test === 'function' || typeof name !== 'string' || typeof body !== 'function') {
     throw new TypeError('simulate takes the test context or a name, and then a function: simulate(t, async (simulation) => {})');
   }
+  refuseGenerator(body, "the simulation's function");
   const unknown = Object.keys(options).find((key) => !OPTIONS.includes(key));
   if (unknown !== undefined) throw new TypeError(`unknown option ${JSON.stringify(unknown)}; the options are ${OPTIONS.join(', ')}`);
   const { seeds = '', members = 3, busyMsMax } = options;

@@ -9,6 +9,7 @@ const { releaseOf } = require('../base/defaults.js');
 const { Node, connect } = require('../node.js');
 const { nodeOf } = require('../storage/same_store.js');
 const { Process, Timer, processes } = require('./scheduler.js');
+const { refuseGenerator } = require('../base/generators.js');
 
 /** @import * as types from './index.js' */
 /** @import { Scheduler } from './scheduler.js' */
@@ -108,6 +109,7 @@ class Simulation {
     if (typeof main !== 'function' && !(main instanceof App)) {
       throw new TypeError('main must be a function, not its result, or an App');
     }
+    refuseGenerator(typeof main === 'function' ? main : undefined, 'main');
     name ??= `${(typeof main === 'function' ? main.name || 'program' : 'app').slice(0, 40)}-${this.#programs.length + 1}`;
     const index = this.#world.addHost(text(name, 'name'));
     this.#check(Math.max(-index, 0));

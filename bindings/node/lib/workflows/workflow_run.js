@@ -18,6 +18,7 @@ const { PromiseWatch } = require('./workflow_promises.js');
 const { Routine, Suspended } = require('./workflow_routine.js');
 const { StepContext, StepError } = require('./workflow_step.js');
 const { isAggregateError, isError } = require('../base/realm.js');
+const { requireRun } = require('../base/generators.js');
 
 /** @import { Rules } from '../base/defaults.js' */
 /** @import { Handling } from '../jobs/job_attempt.js' */
@@ -327,7 +328,7 @@ class WorkflowRun {
     this.#compensating = new AbortController();
     const step = new StepContext(action, this.#compensating);
     const compensate = /** @type {Function} */ (this.#compensations.get(action.command));
-    await this.#turn(() => this.#start(() => compensate(action), step));
+    await this.#turn(() => this.#start(async () => requireRun(await compensate(action), 'the compensation'), step));
   }
 
   /** @param {Routine} main */
