@@ -9,7 +9,9 @@ from pathlib import Path
 FENCE = r"^ *```(?P<language>[^\n]*)\n(?P<code>.*?)^ *```$"
 TAB = re.compile(r"<details(?: open)?><summary>(?P<label>[^<]*)</summary>\n(?P<body>.*?)</details>\n*", re.DOTALL)
 PARTS = re.compile(
-    FENCE + r"|^<!-- prints: (?P<prints>[^\n]*) -->$|^(?P<section>## )|^(?P<indented> {4})(?!make )",
+    r"(?:^<!-- from: (?P<source>\S+) -->\n)?"
+    + FENCE
+    + r"|^<!-- prints: (?P<prints>[^\n]*) -->$|^(?P<section>## )|^(?P<indented> {4})(?!make )",
     re.MULTILINE | re.DOTALL,
 )
 
@@ -20,6 +22,7 @@ class Snippet:
     language: str
     code: str
     output: str | None = None
+    source: str | None = None  # the file of the repository that it is an excerpt of
 
 
 def snippets(text: str) -> list[Snippet]:
@@ -34,8 +37,15 @@ def snippets(text: str) -> list[Snippet]:
                 snippet.output = part["prints"] + "\n" if part["prints"] else part["code"]
             settled = len(found)
         else:
-            found.append(Snippet(text.count("\n", 0, part.start()) + 1, part["language"] or "", part["code"] or ""))
+            line = text.count("\n", 0, part.start()) + 1
+            found.append(Snippet(line, part["language"] or "", part["code"] or "", source=part["source"]))
     return found
+
+
+def missing_line(excerpt: str, source: str) -> str:
+    """The first line of `excerpt` that `source` does not have in the same order, or nothing. Indentation may differ."""
+    rest = (line.strip() for line in source.splitlines())
+    return next((line for line in excerpt.splitlines() if line.strip() and line.strip() not in rest), "")
 
 
 def missing_devices(text: str) -> list[str]:

@@ -4,7 +4,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from doc_pages import broken_links, missing_devices, snippets
+from doc_pages import broken_links, missing_devices, missing_line, snippets
 from doc_tutorial import follow
 
 class PagesTest(unittest.TestCase):
@@ -16,6 +16,12 @@ class PagesTest(unittest.TestCase):
     def test_only_make_commands_are_skipped(self):
         found = snippets("    make test\n    aspen status\n```\nx\n```\n")
         self.assertEqual([(each.line, each.language) for each in found], [(2, ""), (3, "")])
+
+    def test_an_excerpt_has_the_lines_of_its_file_in_order(self):
+        [excerpt] = snippets("<!-- from: a/b.py -->\n```python\none\n\nthree\n```\n")
+        self.assertEqual(excerpt.source, "a/b.py")
+        self.assertEqual(missing_line(excerpt.code, "  one\ntwo\n  three\n"), "")
+        self.assertEqual(missing_line(excerpt.code, "three\none\n"), "three")
 
     def test_only_a_missing_device_skips_a_page(self):
         page = "<!-- needs: /dev/null -->\n<!-- needs: /dev/absent -->\n<!-- needs: /absent -->\n"
