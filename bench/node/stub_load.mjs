@@ -44,7 +44,7 @@ async function measure(stock) {
 const node = protocol === 'aspen' ? await aspen.connect() : undefined;
 if (role === 'serve') {
   await (node ? serve(node, { routes }) : listen());
-  console.log('ready');
+  console.log(JSON.stringify({ ready: true }));
   await once(process.stdin.resume(), 'end');
 } else {
   const stock = createClient(Stock, node

@@ -1,6 +1,6 @@
 """Calls Stock.Get of examples/grpc through generated stubs, over aspen or over gRPC with TLS.
 
-The stubs are found through $PYTHONPATH. `serve` prints "ready" and ends with its standard input.
+The stubs are found through $PYTHONPATH. `serve` prints a line when it is ready, and ends with its standard input.
 """
 
 import argparse
@@ -73,7 +73,7 @@ def with_threads(options: argparse.Namespace, node: aspen.Node | None) -> None:
         server = aspen.grpc.server(node) if node else listening(grpc.server(pool), options)
         stubs.add_StockServicer_to_server(Stock(), server)
         server.start()
-        print("ready", flush=True)
+        print(json.dumps({"ready": True}), flush=True)
         sys.stdin.read()
         server.stop(None)
         return
@@ -96,7 +96,7 @@ async def with_asyncio(options: argparse.Namespace, node: aspen.aio.Node | None)
         server = aspen.grpc.aio.server(node) if node else listening(grpc.aio.server(), options)
         stubs.add_StockServicer_to_server(AioStock(), server)
         await server.start()
-        print("ready", flush=True)
+        print(json.dumps({"ready": True}), flush=True)
         await asyncio.to_thread(sys.stdin.read)
         await server.stop(None)
         return

@@ -64,7 +64,7 @@ func serveGRPC() {
 }
 
 func waitForEndOfInput() {
-	fmt.Println("ready")
+	fmt.Println(`{"ready": true}`)
 	must(io.Copy(io.Discard, os.Stdin))
 }
 
