@@ -70,7 +70,11 @@ void Retained::insert(const Kept& kept) {
   if (channel.size() > policy.retain) evict(*channel.begin());
   if (const auto cut = cuts_.extract(message.channel)) add_cut(cut.key(), cut.mapped());
   while (pool.bytes.total() > bytes_max_) {
-    const Kept lost = evict(pool.arrivals.lower_bound({pool.bytes.largest(), Arrival()})->second);
+    // A message that does not fit alone displaces no other.
+    const auto own = sequences_.find({series_of(message), message.sequence});
+    const bool too_large = own != sequences_.end() && retained_cost(message) > bytes_max_;
+    const Kept lost =
+        evict(too_large ? own->second : pool.arrivals.lower_bound({pool.bytes.largest(), Arrival()})->second);
     if (!ASPEN_MUTANT("channel-cut-not-counted")) add_cut(lost->message.channel, 1);
     report_loss(
         "a retained message on {:?} was dropped, because the policy for {:?} holds {} MiB; raise "

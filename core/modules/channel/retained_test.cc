@@ -51,6 +51,14 @@ TEST_F(RetainedTest, ACutIsKnownUntilNewerMessagesReplaceIt) {
   EXPECT_EQ(found("*"), "");
 }
 
+TEST_F(RetainedTest, AMessageThatExceedsTheLimitDisplacesNoOther) {
+  retained_.add(numbered("a", 1));
+  Message large = numbered("b", 2);
+  large.data = Bytes(3 * retained_cost(large), 'x');
+  retained_.add(std::move(large));
+  EXPECT_EQ(found("*"), "a1 b-1 ");
+}
+
 TEST_F(RetainedTest, ACopyGoesBeforeWhatArrivedDirectlyAndRepeatsNothing) {
   retained_.add(numbered("a", 2));
   for (const Message& one : {numbered("b", 3), numbered("a", 2), numbered("a", 1)}) retained_.adopt({one});
