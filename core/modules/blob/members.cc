@@ -139,6 +139,12 @@ void Members::shun(const NodeId& node) {
   });
 }
 
+void Members::forgive_answering() {
+  std::erase_if(shunned_until_, [this](const auto& one) {
+    return context_.peers.find(one.first) != nullptr && !context_.peers.is_silent(one.first);
+  });
+}
+
 rt::Task<Result<bool>> Members::reach(rt::Cx& cx, NodeId node, DurationNs patience) {
   if (context_.peers.find(node) != nullptr) co_return true;
   const auto connect = [&](rt::Cx& task) { return context_.peers.connect(task, node); };

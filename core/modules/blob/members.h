@@ -42,6 +42,8 @@ class Members {
   std::vector<NodeId> all();
   bool shunned(const NodeId& node) const;
   void shun(const NodeId& node);
+  // The shunned members that answer are tried again.
+  void forgive_answering();
   bool asked_last(const NodeId& node) const { return shunned(node) || context_.peers.is_silent(node); }
   void on_connected(const NodeId& node) { shunned_until_.erase(node); }
   // A member with a slow disk answers all along, and stays shunned.

@@ -138,7 +138,10 @@ rt::Task<Result<>> Writer::await_holders(rt::Cx& cx, size_t unanswered_max) {
       if (lacks_space(last_loss_)) parts_.members.note_full(holder.node);
       holder.pipe.reset();
     }
-    std::erase_if(holders_, [](const Holder& holder) { return holder.pipe == nullptr; });
+    const size_t lost = std::erase_if(holders_, [](const Holder& holder) { return holder.pipe == nullptr; });
+    // A member that was left out may have recovered, and the next attempt needs it.
+    if (lost > 0 && holders_.size() < majority_ && last_loss_.code != Code::CONNECTION_LOST)
+      parts_.members.forgive_answering();
     if (failure_) co_return std::unexpected(*failure_);
     const size_t waiting = std::ranges::count_if(holders_, behind);
     if (waiting == 0) co_return Result<>();
