@@ -72,9 +72,31 @@ def wrong_clock(name: str, role: str, hours: int) -> Fault:
 
     def verify(world: FaultWorld) -> list[str]:
         world.ask("host", "set_timers", "during")
-        return list(world.ask("host", "timer_failures"))
+        failures = list(world.ask("host", "timer_failures"))
+        sick = world.ids[role]
+        if f"clock of member {sick[:8]}" not in world.aspen("client", "health").stdout:
+            failures.append("health does not name the clock")
+        if hours > 0 and sick in world.ask("host", "leaders").values():
+            failures.append("the member whose clock is ahead leads, and would refuse valid tickets")
+        return failures
 
     return Fault(f"{name}-{role}", begin, verify=verify)
+
+
+def cuts_in_turn() -> Fault:
+    """One follower loses the other members, and soon after its return the second one does. Clients reach all."""
+
+    def isolate(world: FaultWorld, role: str) -> None:
+        world.cut([way for other in MEMBERS if other != role for way in both_ways(role, other)], "drop")
+
+    def move_cut(world: FaultWorld) -> list[str]:
+        world.heal()
+        time.sleep(5)
+        isolate(world, "follower2")
+        time.sleep(20)
+        return []
+
+    return Fault("cuts-in-turn", lambda world: isolate(world, "follower"), seconds=21, verify=move_cut)
 
 
 SICK_ROLES = ("leader", "follower")
@@ -91,6 +113,7 @@ FAULTS = [
     cut("reject-leader-and-client", both_ways("leader", "client"), "reject"),
     *(cut(f"cut-{a}-and-{b}", both_ways(a, b)) for a, b in PAIRS),
     *(cut(f"cut-{a}-to-{b}", [(a, b)]) for pair in PAIRS for a, b in both_ways(*pair)),
+    cuts_in_turn(),
     *(sick_disk("slow-disk", role, 1) for role in SICK_ROLES),
     *(sick_disk("hung-disk", role, HUNG) for role in SICK_ROLES),
     Fault("all-disks-slow", slow_all_disks, seconds=20, verify=lambda world: world.ask("host", "changed_terms")),

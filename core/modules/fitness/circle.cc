@@ -9,6 +9,7 @@ namespace {
 
 constexpr DurationNs kBeatLifetime = 3500 * kMillisecond;
 constexpr DurationNs kProbation = 180 * kSecond;
+constexpr DurationNs kClockAheadMax = 60 * kSecond;
 constexpr DurationNs kVerdictTimeMin = 3 * kSecond;
 constexpr DurationNs kVerdictElections = 10;
 
@@ -126,12 +127,20 @@ void Circle::settle_disk() {
   }
   disk_.judge(ground_.journal.take_sync_delay(), beats);
   raft::Standing& standing = ground_.journal.standing();
-  if (disk_.slow()) standing.probation_ends = executor_.now() + kProbation;
-  if (std::exchange(standing.slow, disk_.slow()) == disk_.slow()) return;
-  if (!standing.slow) return log(LogLevel::info, "this node's disk no longer counts as slow");
-  log(LogLevel::warn,
-      "this node's disk takes {} ms for a sync, much longer than its peers'; it hands over what it leads",
-      slowness() / kMillisecond);
+  // Such a member takes tickets for expired that are not, so their holders could not reach it as a leader.
+  const DurationNs ahead = executor_.env().wall_now() - standing.wall_now(executor_.env());
+  const bool unfit = disk_.slow() || (ahead > kClockAheadMax && beats.size() >= 2);
+  if (unfit) standing.probation_ends = executor_.now() + kProbation;
+  if (std::exchange(standing.slow, unfit) == unfit) return;
+  if (!unfit) return log(LogLevel::info, "this node's disk and clock are like its peers' again");
+  if (disk_.slow()) {
+    log(LogLevel::warn,
+        "this node's disk takes {} ms for a sync, much longer than its peers'; it hands over what it leads",
+        slowness() / kMillisecond);
+  } else {
+    log(LogLevel::warn, "this node's clock is {} s ahead of its peers'; it hands over what it leads",
+        ahead / kSecond);
+  }
   for (const node::Group* group : ground_.groups.all()) {
     if (group->leads()) ground_.groups.find(group->id())->wake();
   }

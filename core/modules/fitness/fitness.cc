@@ -17,6 +17,7 @@ constexpr module::Metric kMetrics[] = {
      "Time of a sync while this member's disk is much slower than its peers'; else 0."},
     {"fitness_clock_shift_ns",
      "How far the time of a store that this member leads is ahead of the members' clocks."},
+    {"fitness_clock_error_ns", "How far this member's clock is from the time on which a majority agrees."},
     {"fitness_clock_correcting", "1 while `aspen clock correct` is in effect."},
 };
 
@@ -70,7 +71,8 @@ WallNs Fitness::wall_now() const {
 }
 
 bool Fitness::slow() const {
-  return has_journal() && node_.logs()->writer().standing().slow;
+  const auto members = circles_.find(kMembersCircle);
+  return members != circles_.end() && members->second.slowness() > 0;
 }
 
 DurationNs Fitness::clock_doubt() const {
@@ -202,6 +204,7 @@ module::Counters Fitness::status() const {
   const auto members = circles_.find(kMembersCircle);
   return {{"slow_sync_ns", members != circles_.end() ? members->second.slowness() : 0},
           {"clock_shift_ns", clock_shift(true)},
+          {"clock_error_ns", std::abs(context_.executor.env().wall_now() - wall_now())},
           {"clock_correcting", node_.logs()->writer().standing().correcting}};
 }
 

@@ -55,6 +55,19 @@ std::string describe_clock_shift(const Survey& survey) {
                      correcting ? "it is being corrected" : "run `aspen clock correct`");
 }
 
+std::vector<std::string> describe_wrong_clocks(const Survey& survey) {
+  constexpr uint64_t kReportedErrorMin = 60 * kSecond;
+  std::vector<std::string> lines;
+  for (const auto& [node, answer] : survey.answers) {
+    const uint64_t error = sample_of(answer, "fitness_clock_error_ns");
+    if (error < kReportedErrorMin) continue;
+    lines.push_back(
+        fmt::format("the clock of member {} is off by {}, so it misjudges when tickets expire; set it",
+                    node.short_string(), time_text(static_cast<double>(error))));
+  }
+  return lines;
+}
+
 class Checks {
  public:
   explicit Checks(const Survey& survey) : survey_(survey) {
@@ -439,6 +452,7 @@ Health judge_health(const Survey& survey) {
   }
   // Restarts wait for the state, and must not wait for a program on clients.
   std::ranges::move(problems_of_clients(survey), std::back_inserter(health.problems));
+  std::ranges::move(describe_wrong_clocks(survey), std::back_inserter(health.problems));
   if (std::string shift = describe_clock_shift(survey); !shift.empty())
     health.problems.push_back(std::move(shift));
   return health;
