@@ -16,6 +16,16 @@
 namespace aspen::node {
 namespace {
 
+bool reads_for_program(const Request& request) {
+  if (request.keyspace == kv::Keyspace::user) return true;
+  if (request.kind != RequestKind::range) return false;
+  const auto range = kv::decode_range_request(BytesView(request.body));
+  const auto is_in = [&](module::Area area) {
+    return range->start.starts_with(module::system_key(area, {}));
+  };
+  return range && (is_in(module::Area::collection) || is_in(module::Area::registry));
+}
+
 // The newest lease that the command uses, unless the caller may use all. The state machine checks a
 // revocation against one prefix only, so one by a ticket with several is checked here.
 kv::LeaseId lease_to_check(const Caller& caller, const kv::Command& command) {
@@ -378,8 +388,8 @@ void Service::read(const Caller& caller, Request request, Respond respond, const
   const bool scans = request.kind == RequestKind::index_scan;
   const bool unconfirmed = scans && ASPEN_MUTANT("node-index-scan-not-confirmed");
   // The engine's own stale reads are for what must work without a leader, such as backups.
-  const bool rewound = stale && request.keyspace == kv::Keyspace::user && fresh_as_of_ < 0 &&
-                       replica_.driver().rewound() && !ASPEN_MUTANT("node-stale-read-after-restart");
+  const bool rewound = stale && fresh_as_of_ < 0 && replica_.driver().rewound() &&
+                       reads_for_program(request) && !ASPEN_MUTANT("node-stale-read-after-restart");
   const bool here = unconfirmed || (!rewound && fresh_enough(request.freshness) && has_revision(request));
   if (here) return answer_in_turn(caller, std::move(request), std::move(respond), source);
   if (replica_.driver().behind())

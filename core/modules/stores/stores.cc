@@ -10,11 +10,13 @@
 #include "core/modules/stores/metrics.h"
 #include "core/modules/stores/visit.h"
 #include "core/rt/backoff.h"
+#include "core/rt/timeout.h"
 
 namespace aspen::stores {
 namespace {
 
 constexpr DurationNs kRequestTime = 5 * kSecond;
+constexpr DurationNs kQuorumPatience = 2 * kSecond;  // outlasts an election
 constexpr size_t kRequestsPerPeerMax = 64;
 
 std::unexpected<Error> no_such_store(const std::string& name) {
@@ -102,6 +104,7 @@ class StoresModule final : public Stores, public module::Belongings, public daem
   module::SystemStore& default_store() override { return *ground_.context.store; }
   std::vector<Access*> accesses();
   Result<> direct(net::Stream& stream, BytesView frame);
+  rt::Task<Result<std::optional<Row>>> find_to_open(rt::Cx& cx, std::string name);
   void open_to_attest(uint64_t id, const crypto::Membership& caller);
   void offer_operators();
   void on_catalog_changed();
@@ -331,10 +334,24 @@ rt::Task<Result<std::vector<StoreInfo>>> StoresModule::list(rt::Cx& cx) {
   co_return all;
 }
 
+// Without a quorum, any replica's catalog shows where a store is, so that stale reads work. Only a quorum
+// can say that there is none.
+rt::Task<Result<std::optional<Row>>> StoresModule::find_to_open(rt::Cx& cx, std::string name) {
+  for (;;) {
+    const auto found =
+        co_await rt::timeout(cx, kQuorumPatience, [&](rt::Cx& task) { return catalog_.find(task, name); });
+    if (found || found.error().code != Code::DEADLINE_EXCEEDED || cx.cancelled()) co_return found;
+    const auto stale =
+        co_await rt::timeout(cx, kQuorumPatience, [&](rt::Cx& task) { return catalog_.list(task, true); });
+    const auto row = catalog_.entries().find(name);
+    if (stale && row != catalog_.entries().end() && !row->second.restored) co_return row->second;
+  }
+}
+
 rt::Task<Result<std::shared_ptr<View>>> StoresModule::open(rt::Cx& cx, std::string name) {
   ASPEN_CO_CHECK(check_store_name(name));
   if (!crypto::may_use_store(ticket(), name)) co_return std::unexpected(crypto::store_denial(name));
-  ASPEN_CO_TRY(std::optional<Row> row, co_await catalog_.find(cx, name));
+  ASPEN_CO_TRY(std::optional<Row> row, co_await find_to_open(cx, name));
   // A store from a backup takes a moment to get its group in this network.
   for (const TimeNs until = cx.after(kRequestTime); row && row->restored && cx.now() < until;) {
     ASPEN_CO_CHECK(co_await cx.sleep(20 * kMillisecond));
