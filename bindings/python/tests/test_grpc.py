@@ -1,5 +1,6 @@
 """aspen.grpc. Tests that take `connect` assert the same of grpcio over loopback and of the adapter."""
 
+import base64
 import gc
 import queue
 import subprocess
@@ -12,7 +13,7 @@ import aspen
 import aspen.grpc
 import grpc
 import pytest
-from aspen.grpc import _mapping
+from aspen.grpc import _details, _mapping
 from grpc import StatusCode
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from grpc_status import rpc_status
@@ -256,6 +257,76 @@ def test_interceptors(connect):
     assert order == [(name, "/test.Text/One") for name in (1, 1, 2)]
     assert stub.One.future("a").result() == "a"
     assert list(stub.Both(iter("ab"))) == ["A", "B"]
+    assert failure(list, plain.Both(iter("ab"))).code() == StatusCode.UNAUTHENTICATED
+
+
+def test_a_method_of_one_request_ignores_later_ones(connect):
+    assert connect(One=echo).channel.stream_unary("/test.Text/One")(iter([b"a", b"b"])) == b"a"
+
+
+def test_interceptors_can_read_the_private_state(connect):
+    states = queue.Queue()
+
+    def watched(request, context):
+        def note():
+            state = context._state
+            states.put((state.client == "cancelled", state.code, state.details, state.aborted))
+
+        note()
+        try:
+            context.abort(StatusCode.NOT_FOUND, "no")
+        finally:
+            note()
+
+    assert failure(connect(One=watched).One, "").code() == StatusCode.NOT_FOUND
+    assert list(states.queue) == [(False, None, None, False), (False, StatusCode.NOT_FOUND, b"no", True)]
+
+
+def abort_richly(message, context):
+    status = rich_status()
+    status.message = message
+    context.abort_with_status(rpc_status.to_status(status))
+
+
+def test_a_status_with_details_has_its_whole_message(connect):
+    stub = connect(One=abort_richly, Down=abort_richly)
+    for message in "a\0é", "":
+        for error in failure(stub.One, message), failure(list, stub.Down(message)):
+            assert rpc_status.from_call(error).message == message
+
+
+def test_a_long_message_comes_from_the_details(embedded):
+    """Only on the adapter: grpcio refuses some trailers of this size, at random."""
+    aspen.grpc.server(embedded, handlers=[generic_handler(One=abort_richly)]).start()
+    assert rpc_status.from_call(failure(Stub(aspen.grpc.channel(embedded)).One, "x" * 4200)).message == "x" * 4200
+
+
+def test_other_details_do_not_replace_the_message():
+    whole = rich_status().SerializeToString()
+    for data, code in (whole, 3), (whole[:-1], 5), (whole[:1], 5), (b"\xff" * 20, 5), (b"\x08\x05\x12\x01\xff", 5):
+        assert _details.whole_message({_details.DETAILS_KEY: base64.b64encode(data).decode()}, code) is None
+
+
+def test_a_reply_leaves_out_what_cannot_travel(embedded, caplog):
+    def fail(request, context):
+        metadata = [("role", "José ☺"), ("role", "a\nb"), ("role", "\0"), ("role", b"\xff"), ("A", ""), ("added", "1")]
+        context.send_initial_metadata(metadata)
+        context.set_trailing_metadata([*metadata, (_details.DETAILS_KEY, bytes(13_000))])
+        context.abort(StatusCode.NOT_FOUND, "no")
+
+    def plain(request):
+        aspen.current_call().set_trailers({"token-bin": "!!\nAA=="})
+        return request
+
+    aspen.grpc.server(embedded, handlers=[generic_handler(One=fail, Down=fail)]).start()
+    stub = Stub(aspen.grpc.channel(embedded))
+    for error in failure(stub.One, ""), failure(stub.One, ""), failure(list, stub.Down("")):
+        assert (error.code(), error.details()) == (StatusCode.NOT_FOUND, "no")
+        assert dict(error.initial_metadata()) == dict(error.trailing_metadata()) == {"role": "José ☺", "added": "1"}
+    assert caplog.text.count("One leaves out the details") == 1
+    embedded.serve("plain", {"One": plain})
+    call = Stub(aspen.grpc.channel(embedded), "plain").One.with_call("")[1]
+    assert call.trailing_metadata() == (("token-bin", b"\0"),)
 
 
 def test_a_stop_waits_for_its_grace_period(connect, release):
@@ -323,7 +394,7 @@ def test_a_server_takes_any_shape_with_the_right_number_of_messages(embedded):
         target = f"test.Text.{method}"
         assert embedded.call(target, b"a") == embedded.call(target, iter([b"a"])) == b"a"
         assert list(embedded.call_stream(target, b"a")) == [b"a"]
-    for method, request in ("One", iter([b"a", b"b"])), ("One", iter([])), ("Down", b"ab"), ("Down", b""), ("One", 1):
+    for method, request in ("One", iter([])), ("Down", b"ab"), ("Down", b""), ("One", 1):
         assert error_code(embedded.call, f"test.Text.{method}", request) == "REMOTE_ERROR"
 
 

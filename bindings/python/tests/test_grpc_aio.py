@@ -293,3 +293,35 @@ async def test_health_checking(connect):
     assert await stub.Check(health_pb2.HealthCheckRequest(service="other")).code() == StatusCode.NOT_FOUND
     await servicer.enter_graceful_shutdown()
     assert (await watch.read()).status == states.NOT_SERVING
+
+
+@on_both
+async def test_a_unary_handler_can_refuse_a_stream(connect):
+    async def deny(request, context):
+        await context.abort(StatusCode.UNAUTHENTICATED)
+
+    class Guard(aio.ServerInterceptor):
+        async def intercept_service(self, continuation, details):
+            return grpc.unary_unary_rpc_method_handler(deny)
+
+    call = (await connect(Both=each, interceptors=[Guard()])).Both()
+    await call.write("a")  # the request stays open
+    assert await call.code() == StatusCode.UNAUTHENTICATED
+
+
+def test_waiting_for_the_connection_raises_a_refusal(tmp_path):
+    """Only on the adapter: in grpc.aio the status races with the headers."""
+
+    async def refuse(text, context):
+        for letter in text:
+            yield letter
+        await context.abort(StatusCode.NOT_FOUND)
+
+    async def check(connect):
+        stub = await connect(Down=refuse)
+        assert (await failure(stub.Down("").wait_for_connection())).code() == StatusCode.NOT_FOUND
+        begun = stub.Down("a")
+        await begun.wait_for_connection()
+        assert await begun.read() == "a"
+
+    on_both(check)("aspen", tmp_path)

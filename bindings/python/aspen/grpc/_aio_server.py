@@ -19,7 +19,7 @@ from .._rpc._rpc import as_async
 from .._rpc._rpc_context import current_call
 from ..errors import AspenError, Cancelled, InvalidArgument
 from ._context import BaseContext, Exchange
-from ._mapping import Pairs, to_headers
+from ._mapping import Pairs, to_reply_headers
 from ._rpc import EOF
 from ._server import invoke
 from ._services import Services, behaviour_of, require_handler, to_grace
@@ -51,7 +51,7 @@ class Context(BaseContext, aio.ServicerContext[Any, Any]):
 
     async def send_initial_metadata(self, initial_metadata: Pairs) -> None:
         try:
-            self._exchange.call.send_headers(to_headers(initial_metadata))
+            self._exchange.call.send_headers(to_reply_headers(initial_metadata, self._exchange.call.method))
         except InvalidArgument:
             raise aio.UsageError("Send initial metadata failed: already sent") from None
 
@@ -96,7 +96,7 @@ async def _invoke(exchange: Exchange, request: Any) -> Any:
     if handler.request_streaming:
         argument = _Requests(context)
     elif is_streamed:
-        argument = exchange.only_request([data for _ in range(2) if (data := await anext(request, EOF)) is not EOF])
+        argument = exchange.first_request(await anext(request, EOF))
     else:
         argument = exchange.parse(request)
     result = behaviour_of(handler)(argument, context)

@@ -12,9 +12,9 @@ from grpc import StatusCode
 from .. import _native
 from .._base._calls import Call
 from .._rpc._rpc_context import CallContext, StatusError
-from ._mapping import Failure, Metadatum, Pairs, to_headers, to_metadata
+from ._mapping import Failure, Metadatum, Pairs, to_metadata, to_reply_headers
 from ._options import Settings
-from ._rpc import run_callback
+from ._rpc import EOF, run_callback
 
 _NO_DEADLINE_SECONDS = 1e9  # the callers' "no deadline" is a timeout of centuries
 _IDENTITY_KEY = "aspen_node_id"
@@ -49,10 +49,11 @@ class Exchange:
             self.stop(*failure.status)  # whatever the handler makes of the error
             raise
 
-    def only_request(self, requests: list[object]) -> Any:
-        if len(requests) != 1:
+    def first_request(self, data: object) -> Any:
+        """As in grpcio, a method of one request ignores later ones. An interceptor may refuse any call with it."""
+        if data is EOF:
             raise Failure(StatusCode.UNIMPLEMENTED, f"{self.call.method} takes exactly one request")
-        return self.parse(requests[0])
+        return self.parse(data)
 
     def send(self, reply: object) -> Call[None] | None:
         """The operation that sends it, unless it travels with the call's end."""
@@ -120,7 +121,7 @@ class BaseContext:
 
     def set_trailing_metadata(self, trailing_metadata: Pairs) -> None:
         pairs = tuple(Metadatum(*pair) for pair in trailing_metadata or ())
-        self._exchange.call.set_trailers(to_headers(pairs))
+        self._exchange.call.set_trailers(to_reply_headers(pairs, self._exchange.call.method))
         self._exchange.trailers = pairs
 
     def trailing_metadata(self) -> Any:

@@ -19,7 +19,7 @@ from .._rpc._rpc import open_call
 from .._rpc._rpc_metadata import ReplyMetadata
 from .._tracing._deferred import Streaming
 from ..errors import AspenError
-from ._mapping import OK, Failure, Pairs, Status, status_of, to_headers, to_metadata
+from ._mapping import OK, Failure, Pairs, Status, status_of, to_headers, to_reply_metadata
 from ._options import Convert, Settings, refuse_credentials
 from ._rpc import Driver, Rpc
 
@@ -30,10 +30,7 @@ def to_target(path: str | bytes) -> str:
 
 
 def conclude(rpc: Rpc, metadata: ReplyMetadata, status: Status) -> None:
-    try:
-        rpc.headers, rpc.trailers = to_metadata(metadata.headers), to_metadata(metadata.trailers)
-    except Failure as failure:
-        status = failure.status
+    rpc.headers, rpc.trailers = to_reply_metadata(metadata.headers), to_reply_metadata(metadata.trailers)
     rpc.end(status)
 
 
@@ -114,10 +111,12 @@ class Method:
             await call.finish()
 
     async def _receive(self, stream: aio.Stream, rpc: Rpc, metadata: ReplyMetadata) -> None:
-        rpc.accepted.set()
+        if self.streams_request:  # its handler may send nothing before it has a request
+            rpc.accepted.set()
         with suppress(AspenError):  # the read below raises it again
             await run(stream._source.fetch_metadata(None))
-        rpc.headers = to_metadata(metadata.headers)
+            rpc.accepted.set()
+        rpc.headers = to_reply_metadata(metadata.headers)
         rpc.has_headers.set()
         if self.streams_reply:
             await rpc.deliver(_Replies(self, stream))

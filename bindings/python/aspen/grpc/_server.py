@@ -8,8 +8,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from functools import partial
-from itertools import islice
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 import grpc
 from grpc import StatusCode
@@ -19,13 +18,27 @@ from .._base._run import run
 from .._rpc._rpc_context import current_call
 from ..errors import AspenError, InvalidArgument
 from ._context import BaseContext, Exchange
-from ._mapping import Failure, Pairs, status_of, to_headers
+from ._mapping import Failure, Pairs, status_of, to_reply_headers
+from ._rpc import EOF
 from ._services import Services, behaviour_of, require_handler, to_grace
 
 _FOREVER_SECONDS = 2.0**63  # what grpcio's blocking context reports without a deadline
 
 
+class _State(NamedTuple):
+    client: str
+    code: StatusCode | None
+    details: bytes | None
+    aborted: bool
+
+
 class Context(BaseContext, grpc.ServicerContext):
+    @property
+    def _state(self) -> _State:
+        """What interceptors for metrics and tracing read of grpcio's private state."""
+        client = "cancelled" if self._exchange.is_cancelled else "open"
+        return _State(client, self.code(), self.details(), self._exchange.abort is not None)
+
     def is_active(self) -> bool:
         return not (self._exchange.is_cancelled or self._exchange.is_done)
 
@@ -49,7 +62,7 @@ class Context(BaseContext, grpc.ServicerContext):
 
     def send_initial_metadata(self, initial_metadata: Pairs) -> None:
         try:
-            self._exchange.call.send_headers(to_headers(initial_metadata))
+            self._exchange.call.send_headers(to_reply_headers(initial_metadata, self._exchange.call.method))
         except InvalidArgument:
             raise ValueError("Initial metadata no longer allowed!") from None
 
@@ -121,7 +134,7 @@ def invoke(exchange: Exchange, request: Any) -> Any:
     if exchange.is_cancelled:  # while it waited for a thread
         raise Failure(StatusCode.CANCELLED, "the call has ended")
     parts = request if exchange.call._streams_request else iter([request])
-    argument = _requests(exchange, parts) if handler.request_streaming else exchange.only_request([*islice(parts, 2)])
+    argument = _requests(exchange, parts) if handler.request_streaming else exchange.first_request(next(parts, EOF))
     behaviour = behaviour_of(handler)
     if not handler.response_streaming:
         return behaviour(argument, context)
