@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"log"
 	"os"
 	"strings"
 	"testing"
@@ -50,7 +51,7 @@ func TestTheMappingOfAllLanguages(t *testing.T) {
 			}
 			md.Append(pair[0], pair[1])
 		}
-		wantEqual(t, must(toHeaders(md)), row.Headers)
+		wantEqual(t, must(toHeaders(md, isRequestText)), row.Headers)
 		wantEqual(t, must(toMetadata(row.Headers)), md)
 	}
 }
@@ -119,4 +120,33 @@ func TestServeSaysWhyItEnds(t *testing.T) {
 	wantEqual(t, second.Serve(), grpc.ErrServerStopped)
 	wantEqual(t, node.Close(r.ctx), nil)
 	wantEqual(t, strings.Contains((<-r.served).Error(), "the node has closed"), true)
+}
+
+func TestAReplyLeavesOutWhatCannotTravel(t *testing.T) {
+	var logged strings.Builder
+	log.SetOutput(&logged)
+	defer log.SetOutput(os.Stderr)
+	node := embedded(t)
+	r := setup{handle: func(ctx context.Context, _ string) (string, error) {
+		md := metadata.MD{"user": {"a\nb", "\x00", "\xff", "good"}, "a b": {"c"}}
+		must(0, grpc.SetHeader(ctx, md))
+		must(0, grpc.SetTrailer(ctx, md))
+		return "", must(status.New(codes.NotFound, "no").WithDetails(&pb.Payload{Body: make([]byte, 13000)})).Err()
+	}}.onAspen(t, node)
+	var header, trailer metadata.MD
+	options, good := []grpc.CallOption{grpc.Header(&header), grpc.Trailer(&trailer)}, metadata.Pairs("user", "good")
+	for _, shape := range shapes {
+		for range 2 {
+			_, err := shape(r.ctx, pb.NewTestServiceClient(r.conn), nil, options)
+			wantEqual(t, []any{err.Error(), header, trailer}, []any{status.Error(codes.NotFound, "no").Error(), good, good})
+		}
+	}
+	log.SetOutput(os.Stderr) // takes the logger's lock, after which the text may be read
+	wantEqual(t, strings.Count(logged.String(), "leaves out the details"), len(shapes))
+
+	must(node.Serve(r.ctx, "plain", aspen.Methods{"M": aspen.Unary(func(ctx context.Context, request []byte) ([]byte, error) {
+		return request, aspen.SetTrailers(ctx, map[string]string{"user": "good", "token-bin": "!!"})
+	})}))
+	wantEqual(t, r.conn.Invoke(r.ctx, "/plain/M", &pb.Empty{}, &pb.Empty{}, options...), nil)
+	wantEqual(t, trailer, good)
 }

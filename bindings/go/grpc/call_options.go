@@ -57,7 +57,7 @@ func (p *plan) prepare(ctx context.Context, client *ClientOptions, method string
 		}
 	}
 	md, _ := metadata.FromOutgoingContext(ctx)
-	if p.options.Headers, err = toHeaders(md); err == nil && p.subtype != "" && p.subtype != protocodec.Name {
+	if p.options.Headers, err = toHeaders(md, isRequestText); err == nil && p.subtype != "" && p.subtype != protocodec.Name {
 		if p.options.Headers == nil {
 			p.options.Headers = map[string]string{}
 		}
@@ -122,10 +122,7 @@ func refuse(option, remedy string) error {
 func (p *plan) finish(reply aspen.ReplyMetadata, err error) error {
 	fill := func(targets []*metadata.MD, headers map[string]string) {
 		for _, target := range targets {
-			var invalid error
-			if *target, invalid = toMetadata(headers); err == nil {
-				err = invalid
-			}
+			*target = toReplyMetadata(headers)
 		}
 	}
 	fill(p.headers, reply.Headers)

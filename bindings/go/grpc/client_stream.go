@@ -214,7 +214,7 @@ func (s *clientStream) Header() (metadata.MD, error) {
 				return nil, nil // RecvMsg has the status
 			}
 		}
-		return toMetadata(headers)
+		return toReplyMetadata(headers), nil
 	default:
 		return nil, nil
 	}
@@ -223,8 +223,7 @@ func (s *clientStream) Header() (metadata.MD, error) {
 func (s *clientStream) Trailer() metadata.MD {
 	select {
 	case <-s.ended:
-		md, _ := toMetadata(s.final.Trailers) // there is no way to report a malformed one
-		return md
+		return toReplyMetadata(s.final.Trailers)
 	default:
 		return nil
 	}

@@ -312,3 +312,14 @@ func TestHealthAndReflection(t *testing.T) {
 		wantEqual(t, names, []string{"grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection", "grpc.testing.TestService"})
 	})
 }
+
+func TestAReplysMetadataNeedNotBeASCII(t *testing.T) {
+	setup{handle: func(ctx context.Context, request string) (string, error) {
+		md := metadata.Pairs("user", "José ☺")
+		return request, errors.Join(grpc.SetHeader(ctx, md), grpc.SetTrailer(ctx, md))
+	}}.onEach(t, func(t *testing.T, r rig, call caller) {
+		var header, trailer metadata.MD
+		wantEqual(t, errorOf(call(r.ctx, "", grpc.Header(&header), grpc.Trailer(&trailer))), nil)
+		wantEqual(t, slices.Concat(header["user"], trailer["user"]), []string{"José ☺", "José ☺"})
+	})
+}

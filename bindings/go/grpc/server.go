@@ -36,6 +36,7 @@ type Server struct {
 	node    *aspen.Node
 	options ServerOptions
 	unary   grpc.UnaryServerInterceptor // nil without any
+	warned  sync.Map                    // the methods and faults that have been logged
 
 	mu       sync.Mutex
 	methods  map[string]aspen.Methods // by service

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"log"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +21,7 @@ import (
 // A serverCall is a handler's end of a call, and the grpc.ServerTransportStream behind grpc.SetHeader and the like.
 type serverCall struct {
 	format
+	server *Server
 	method string
 	ctx    context.Context
 	peer   peer.Peer
@@ -86,7 +88,7 @@ func (s *Server) streamHandler(path string, method grpc.StreamDesc, handlers any
 func (s *Server) run(ctx context.Context, path string, handle func(*serverCall) error) error {
 	s.handlers.RLock()
 	defer s.handlers.RUnlock()
-	call := &serverCall{format: s.formatOf(ctx), method: path, peer: peer.Peer{Addr: Addr(aspen.Caller(ctx))}}
+	call := &serverCall{format: s.formatOf(ctx), server: s, method: path, peer: peer.Peer{Addr: Addr(aspen.Caller(ctx))}}
 	md, err := toMetadata(aspen.CallHeaders(ctx))
 	call.ctx = grpc.NewContextWithServerTransportStream(peer.NewContext(metadata.NewIncomingContext(ctx, md), &call.peer), call)
 	if s.stopped.Err() != nil { // the call has ended before its goroutine got here
@@ -137,7 +139,7 @@ func (c *serverCall) conclude(err error) error {
 			c.trailer.Set(detailsKey, string(details))
 		}
 	}
-	if trailers, _ := toHeaders(c.trailer); len(trailers) > 0 { // SetTrailer has checked them
+	if trailers := c.toHeaders(c.trailer); len(trailers) > 0 {
 		return cmp.Or(aspen.SetTrailers(c.ctx, trailers), err)
 	}
 	return err
@@ -149,16 +151,31 @@ func (c *serverCall) flushHeader() error {
 	if c.headerSent = true; sent || c.header == nil {
 		return nil
 	}
-	headers, _ := toHeaders(c.header) // SetHeader has checked them
-	return toStatusError(aspen.SendHeaders(c.ctx, headers))
+	return toStatusError(aspen.SendHeaders(c.ctx, c.toHeaders(c.header)))
+}
+
+// toHeaders leaves out invalid values, and details that do not fit, so that the call keeps its status.
+func (c *serverCall) toHeaders(md metadata.MD) map[string]string {
+	headers, err := toHeaders(md, isReplyText)
+	if err != nil {
+		c.warnOnce("invalid metadata", status.Convert(err).Message())
+	}
+	if _, detailed := headers[detailsKey]; detailed && !fits(headers) {
+		delete(headers, detailsKey)
+		c.warnOnce("the details of its status", "trailers hold at most 64 keys and 16 KiB")
+	}
+	return headers
+}
+
+func (c *serverCall) warnOnce(what, why string) {
+	if _, warned := c.server.warned.LoadOrStore([2]string{c.method, what}, true); !warned {
+		log.Printf("aspen: a reply of %s leaves out %s: %s", c.method, what, why)
+	}
 }
 
 func (c *serverCall) Method() string { return c.method }
 
 func (c *serverCall) SetHeader(md metadata.MD) error {
-	if _, err := toHeaders(md); err != nil {
-		return err
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.headerSent {
@@ -178,9 +195,6 @@ func (c *serverCall) SendHeader(md metadata.MD) error {
 }
 
 func (c *serverCall) SetTrailer(md metadata.MD) error {
-	if _, err := toHeaders(md); err != nil {
-		return err
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.trailer = metadata.Join(c.trailer, md)
@@ -208,7 +222,7 @@ type serverStream struct {
 
 func (s *serverStream) Context() context.Context { return s.ctx }
 
-func (s *serverStream) SetTrailer(md metadata.MD) { _ = s.fail(s.serverCall.SetTrailer(md)) }
+func (s *serverStream) SetTrailer(md metadata.MD) { _ = s.serverCall.SetTrailer(md) } // it never fails
 
 func (s *serverStream) SendMsg(message any) error {
 	data, err := s.encode(message)

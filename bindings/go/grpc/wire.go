@@ -14,6 +14,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"strings"
+	"unicode/utf8"
 
 	"aspen"
 
@@ -24,7 +25,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-const detailsKey = "grpc-status-details-bin"
+const (
+	detailsKey     = "grpc-status-details-bin"
+	headersMax     = 64 // aspen's limits
+	headerBytesMax = 16 << 10
+)
 
 var codeOf = map[aspen.Code]codes.Code{
 	aspen.ErrCancelled:        codes.Canceled,
@@ -58,49 +63,79 @@ func isReserved(key string) bool {
 	return strings.HasPrefix(key, ":")
 }
 
-// toHeaders refuses what gRPC refuses. The result is nil without metadata.
-func toHeaders(md metadata.MD) (map[string]string, error) {
+func isRequestText(value string) bool {
+	return !strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' })
+}
+
+// isReplyText is wider than isRequestText, because gRPC checks only requests.
+func isReplyText(value string) bool {
+	return utf8.ValidString(value) && !strings.ContainsAny(value, "\x00\n")
+}
+
+// toHeaders returns the valid values, and an error if there are others. The result is nil without metadata.
+func toHeaders(md metadata.MD, isText func(string) bool) (headers map[string]string, err error) {
 	if len(md) == 0 {
 		return nil, nil
 	}
-	headers := make(map[string]string, len(md))
+	headers = make(map[string]string, len(md))
 	for key, values := range md {
 		if isReserved(key) || len(values) == 0 {
 			continue
 		}
 		if key == "" || strings.Trim(key, "abcdefghijklmnopqrstuvwxyz0123456789-_.") != "" {
-			return nil, status.Errorf(codes.Internal, "metadata key %q is invalid; use only 0-9, a-z, '-', '_' and '.'", key)
+			err = status.Errorf(codes.Internal, "metadata key %q is invalid; use only 0-9, a-z, '-', '_' and '.'", key)
+			continue
 		}
-		texts := make([]string, len(values))
-		for i, value := range values {
-			if strings.HasSuffix(key, "-bin") {
-				value = base64.StdEncoding.EncodeToString([]byte(value))
-			} else if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
-				return nil, status.Errorf(codes.Internal, "metadata %q is not printable ASCII; use a key that ends in -bin", key)
+		texts := make([]string, 0, len(values))
+		for _, value := range values {
+			switch {
+			case strings.HasSuffix(key, "-bin"):
+				texts = append(texts, base64.StdEncoding.EncodeToString([]byte(value)))
+			case isText(value):
+				texts = append(texts, value)
+			default:
+				err = status.Errorf(codes.Internal, "metadata %q is not printable ASCII; use a key that ends in -bin", key)
 			}
-			texts[i] = value
 		}
-		headers[key] = strings.Join(texts, "\n")
+		if len(texts) > 0 {
+			headers[key] = strings.Join(texts, "\n")
+		}
 	}
-	return headers, nil
+	return headers, err
 }
 
-func toMetadata(headers map[string]string) (metadata.MD, error) {
-	md := make(metadata.MD, len(headers))
+func fits(headers map[string]string) bool {
+	size := 0
+	for key, value := range headers {
+		size += len(key) + len(value)
+	}
+	return len(headers) <= headersMax && size <= headerBytesMax
+}
+
+// toMetadata returns the valid values, and an error if there are others.
+func toMetadata(headers map[string]string) (md metadata.MD, err error) {
+	md = make(metadata.MD, len(headers))
 	for key, joined := range headers {
 		key = strings.ToLower(key)
 		for value := range strings.SplitSeq(joined, "\n") {
 			if strings.HasSuffix(key, "-bin") {
-				data, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(value, "="))
-				if err != nil {
-					return nil, status.Errorf(codes.Internal, "metadata %q is not base64: %v", key, err)
+				data, fault := base64.RawStdEncoding.DecodeString(strings.TrimRight(value, "="))
+				if fault != nil {
+					err = status.Errorf(codes.Internal, "metadata %q is not base64: %v", key, fault)
+					continue
 				}
 				value = string(data)
 			}
 			md[key] = append(md[key], value)
 		}
 	}
-	return md, nil
+	return md, err
+}
+
+// toReplyMetadata leaves out invalid values, so that the call keeps its status.
+func toReplyMetadata(headers map[string]string) metadata.MD {
+	md, _ := toMetadata(headers)
+	return md
 }
 
 func statusOf(err error) *status.Status {
