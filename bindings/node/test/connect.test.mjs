@@ -78,6 +78,45 @@ onBoth('an error keeps its code, message, details and metadata', async (connect)
   }
 });
 
+onBoth('metadata need not be ASCII, and a message with details arrives whole', async (connect) => {
+  const message = `a\0${'x'.repeat(4200)}`;
+  const client = await connect({
+    routes: answering((_, { requestHeader }) => {
+      const metadata = Object.keys(headers).map((key) => [key, requestHeader.get(key)]);
+      throw new ConnectError(message, Code.NotFound, metadata, [{ desc: DurationSchema, value: {} }]);
+    }),
+  });
+  const headers = { user: 'José', 'a!': '1', 'token-bin': '%%' };
+  for (const shape of SHAPES) {
+    const error = await ask(client, shape, '', { headers }).catch((caught) => caught);
+    assert.equal(error.rawMessage, message);
+    assert.deepEqual(Object.keys(headers).map((key) => error.metadata.get(key)), Object.values(headers));
+  }
+});
+
+test('what cannot travel is left out, and the call keeps its status', async (t) => {
+  const logged = t.mock.method(console, 'error', () => {});
+  const routes = answering(() => {
+    throw new ConnectError('no', Code.NotFound, { a: '1' }, [{ desc: StringValueSchema, value: { value: 'd'.repeat(13_000) } }]);
+  });
+  const { client } = await overAspen(t, { routes });
+  for (const shape of [...SHAPES, ...SHAPES]) {
+    const error = await ask(client, shape, '').catch((caught) => caught);
+    assert.deepEqual([error.code, error.rawMessage, error.details, error.metadata.get('a')], [Code.NotFound, 'no', [], '1']);
+  }
+  assert.equal(logged.mock.callCount(), SHAPES.length);
+
+  const node = await embedded(t);
+  await node.serve('test.Echo', {
+    Unary(_, call) {
+      call.setTrailers({ user: 'a\rb\n☺', 'grpc-status-details-bin': '!!' });
+      throw new aspen.StatusError(Code.NotFound, 'no');
+    },
+  });
+  const error = await createClient(Echo, createTransport(node)).unary({}).catch((caught) => caught);
+  assert.deepEqual([error.code, Buffer.from(error.metadata.get('user'), 'latin1').toString()], [Code.NotFound, '☺']);
+});
+
 onBoth('interceptors and context values work on both sides', async (connect) => {
   const [user, region] = [createContextKey('nobody'), createContextKey('nowhere')];
   const paths = [];
@@ -186,9 +225,6 @@ test('metadata and codes follow the fixture', async (t) => {
     let trailer;
     await client.unary({}, { headers: { reply: JSON.stringify(headers) }, onTrailer: (got) => (trailer = got) });
     assert.deepEqual([...trailer], [...sent]);
-  }
-  for (const headers of [{ name: 'größe' }, { 'a!': '1' }, { 'token-bin': '%%' }]) {
-    await assert.rejects(client.unary({}, { headers }), { code: Code.Internal, message: /metadata/ });
   }
   const controller = new AbortController();
   const onHeader = (header) => header.has('early') && controller.abort();

@@ -6,7 +6,7 @@ const { invokeUnaryImplementation, transformInvokeImplementation } = require('@c
 const { isStream } = require('../rpc/rpc.js');
 const { RetryElsewhere } = require('../rpc/rpc_handler.js');
 const { onlyMessage, wireOf } = require('./messages.js');
-const { toConnectError, toHeaders, toMetadata, toStatusError } = require('./metadata.js');
+const { toConnectError, toHeaders, toMetadata, toStatusError, toTrailers } = require('./metadata.js');
 
 /** @import { Message } from '@bufbuild/protobuf' */
 /** @import { ContextKey, HandlerContext, MethodImplSpec } from '@connectrpc/connect' */
@@ -23,6 +23,7 @@ const callKey = createContextKey(undefined, { description: 'the aspen call' });
 /** One call: its Connect context, and the metadata of its reply. */
 class Exchange {
   #call;
+  #target;
   #options;
   #controller = new AbortController();
   #header = new Headers();
@@ -35,10 +36,12 @@ class Exchange {
 
   /**
    * @param {aspen.CallContext} call
+   * @param {string} target
    * @param {Partial<ServerOptions>} options
    */
-  constructor(call, options) {
+  constructor(call, target, options) {
     this.#call = call;
+    this.#target = target;
     this.#options = options;
   }
 
@@ -71,7 +74,7 @@ class Exchange {
 
   finish() {
     this.sendHeaders();
-    const trailers = toHeaders(this.#trailer);
+    const trailers = toTrailers(this.#trailer, this.#target);
     if (trailers) this.#call.setTrailers(trailers);
   }
 
@@ -163,7 +166,7 @@ function toHandler(spec, options) {
     }
   }
 
-  return (request, call) => (streams && call.streamsReply ? replyInParts : reply)(request, new Exchange(call, options));
+  return (request, call) => (streams && call.streamsReply ? replyInParts : reply)(request, new Exchange(call, wire.target, options));
 }
 
 module.exports = { callKey, toHandler };

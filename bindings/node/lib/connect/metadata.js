@@ -14,8 +14,9 @@ const DETAILS = 'grpc-status-details-bin';
 const RESERVED = new Set([
   'content-type', 'te', 'grpc-status', 'grpc-message', 'grpc-timeout', 'grpc-encoding', 'grpc-accept-encoding',
 ]);
-const KEY = /^[0-9a-z_.-]+$/;
-const TEXT = /^[ -~]*$/;
+const HEADERS_MAX = 64;
+const HEADER_BYTES_MAX = 16_384;
+const BEYOND_LATIN1 = /[\u0100-\uffff]/;
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** @type {Record<string, Code>} */
@@ -34,21 +35,14 @@ const CODES = {
   SHUTDOWN: Code.Unavailable,
 };
 
-/** @type {(key: string, problem: string) => ConnectError} */
-const invalid = (key, problem) => new ConnectError(`the metadata ${JSON.stringify(key)} ${problem}`, Code.Internal);
-
 /**
  * `Headers` has joined repeated values with commas. Only binary ones can be told apart again.
  * @type {(key: string, value: string) => string}
  */
-function checkedValue(key, value) {
-  if (!KEY.test(key)) throw invalid(key, 'has an invalid key; use letters, digits, "_", "." and "-"');
-  if (!key.endsWith('-bin')) {
-    if (TEXT.test(value)) return value;
-    throw invalid(key, 'is not printable ASCII; use a key that ends with -bin, and encodeBinaryHeader');
-  }
+function toText(key, value) {
+  if (!key.endsWith('-bin')) return value;
   const values = value.split(',').map((one) => one.trim());
-  if (!values.every((one) => BASE64.test(one))) throw invalid(key, 'is not base64; use encodeBinaryHeader');
+  if (!values.every((one) => BASE64.test(one))) return value;  // Connect leaves it to the receiver
   return values.map((one) => Buffer.from(one, 'base64').toString('base64')).join('\n');
 }
 
@@ -59,22 +53,59 @@ function toHeaders(metadata) {
   for (const [key, value] of metadata) {
     if (RESERVED.has(key)) continue;
     const all = (headers ??= /** @type {Record<string, string>} */ (Object.create(null)));
-    all[key] = (key in all ? `${all[key]}\n` : '') + checkedValue(key, value);  // set-cookie comes once for each value
+    all[key] = (key in all ? `${all[key]}\n` : '') + toText(key, value);  // set-cookie comes once for each value
   }
   return headers;
+}
+
+/** @type {Set<string>} */
+const warned = new Set();
+
+/**
+ * Leaves out details that do not fit, so that the call keeps its status.
+ * @type {(metadata: Headers, method: string) => AspenHeaders | undefined}
+ */
+function toTrailers(metadata, method) {
+  const trailers = toHeaders(metadata);
+  if (trailers?.[DETAILS] === undefined) return trailers;
+  const entries = Object.entries(trailers);
+  if (entries.length <= HEADERS_MAX && Buffer.byteLength(entries.flat().join('')) <= HEADER_BYTES_MAX) return trailers;
+  if (!warned.has(method)) {
+    warned.add(method);
+    console.error('aspen: a reply of %s leaves out the details of its status: trailers hold at most 64 keys and 16 KiB', method);
+  }
+  return Object.fromEntries(entries.filter(([key]) => key !== DETAILS));
+}
+
+/** @type {(key: string, text: string) => string} */
+function fromText(key, text) {
+  if (key.endsWith('-bin')) return text.replace(/==?$/, '');  // without padding, as encodeBinaryHeader writes it
+  // `Headers` holds only Latin-1, so other text arrives as its UTF-8 bytes, as over HTTP/2.
+  return BEYOND_LATIN1.test(text) ? Buffer.from(text).toString('latin1') : text;
 }
 
 /** @type {(headers: AspenHeaders, metadata?: Headers) => Headers} */
 function toMetadata(headers, metadata = new Headers()) {
   for (const [key, values] of Object.entries(headers)) {
-    try {
-      // Without padding, as encodeBinaryHeader writes it.
-      for (const value of values.split('\n')) metadata.append(key, key.endsWith('-bin') ? value.replace(/==?$/, '') : value);
-    } catch {
-      throw invalid(key, 'is not a valid header; send ASCII, or base64 under a key that ends with -bin');
+    for (const text of values.split('\n')) {
+      try {
+        metadata.append(key, fromText(key, text));
+      } catch {
+        // What `Headers` cannot hold is left out, so that the call keeps its status.
+      }
     }
   }
   return metadata;
+}
+
+/** @type {(trailer: Headers, code: Code) => ConnectError | undefined} */
+function detailedStatus(trailer, code) {
+  try {
+    const status = findTrailerError(trailer);
+    return status?.code === code ? status : undefined;
+  } catch {
+    return undefined;  // the details are malformed
+  }
 }
 
 /** @type {(code: number) => Code} */
@@ -89,10 +120,11 @@ function toConnectError(thrown) {
   const error = /** @type {aspen.RemoteError} */ (/** @type {unknown} */ (thrown));
   const hasStatus = thrown instanceof RemoteError && error.status !== 0;
   const code = hasStatus ? knownCode(error.status) : CODES[error.code] ?? Code.Unknown;
-  const message = hasStatus ? error.remoteMessage : error.remoteMessage || error.message;
   const trailer = toMetadata(error.trailers);
+  const detailed = trailer.has(DETAILS) ? detailedStatus(trailer, code) : undefined;  // its message is never cut
+  const message = detailed?.rawMessage || (hasStatus ? error.remoteMessage : error.remoteMessage || error.message);
   const result = new ConnectError(message, code, appendHeaders(trailer, toMetadata(error.headers)), undefined, error);
-  if (trailer.has(DETAILS)) result.details = findTrailerError(trailer)?.details ?? [];
+  result.details = detailed?.details ?? [];
   return result;
 }
 
@@ -107,4 +139,4 @@ function toStatusError(thrown, trailer) {
   return new StatusError(knownCode(thrown.code), thrown.rawMessage);
 }
 
-module.exports = { toConnectError, toHeaders, toMetadata, toStatusError };
+module.exports = { toConnectError, toHeaders, toMetadata, toStatusError, toTrailers };
