@@ -46,6 +46,11 @@ void Caller::start(OutgoingCall& call) {
   route(call);
 }
 
+void Caller::looked_up(OutgoingCall& call) {
+  call.lookup = OutgoingCall::Lookup::done;
+  if (!call.outcome && call.link_ == nullptr) route(call);
+}
+
 void Caller::route(OutgoingCall& call) {
   ASPEN_TEST_ASSERT(!call.outcome && !call.accepted);
   detach(call);
@@ -301,6 +306,7 @@ void Caller::shed(OutgoingCall& call, const Error& why) {
 
 void Caller::refused(OutgoingCall& call, const Error& why) {
   ++refusals_;
+  call.lookup = OutgoingCall::Lookup::none;
   call.withdrawn_ = why.code == Code::UNAVAILABLE || why.code == Code::SHUTDOWN;
   call.refused_by_.push_back(call.link_->node);
   call.obstacle_ =

@@ -36,6 +36,8 @@ struct OutgoingCall : rt::ListNode<OutgoingCall> {
   bool pinned = false;      // to options->provider: it ends with NOT_FOUND when that one no longer serves
   bool repeatable = false;  // its owner tries again even if it may have run
 
+  // Before a call fails fast, its owner asks the members for new providers, and then calls looked_up().
+  enum class Lookup : uint8_t { none, wanted, done } lookup = Lookup::none;
   bool accepted = false;
   bool begun = false;  // headers or a part of the reply have arrived
   PartQueue parts;
@@ -111,7 +113,7 @@ class Caller {
     virtual void wake_at(TimeNs at) = 0;
     // Opens a stream and pings the node. receive() or lost() follows.
     virtual Result<> open(const NodeId& node) = 0;
-    // The call was accepted, has received parts, has sent all of its own or has ended.
+    // The call was accepted, has received parts, has sent all of its own, wants a lookup or has ended.
     virtual void changed(OutgoingCall& call) = 0;
     // kNever without an open stream.
     virtual DurationNs round_trip(const NodeId& node) = 0;
@@ -139,6 +141,7 @@ class Caller {
   }
 
   void start(OutgoingCall& call);
+  void looked_up(OutgoingCall& call);
   // Ends the call with the code of `why`, unless it has ended, and cancels it at its provider.
   void abandon(OutgoingCall& call, const Error& why);
   // For error messages: the provider that has the call.

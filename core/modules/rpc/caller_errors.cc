@@ -39,6 +39,11 @@ std::optional<Error> Caller::refusal_of(OutgoingCall& call, const Directory::Rou
     }
   }
   if (!call.options->fail_fast || (route != nullptr && awaits_answer(call, *route))) return std::nullopt;
+  if (call.lookup != OutgoingCall::Lookup::done) {
+    call.lookup = OutgoingCall::Lookup::wanted;
+    io_.changed(call);
+    return std::nullopt;
+  }
   return not_available(call.target, call.obstacle_.empty() ? "its last one has gone" : call.obstacle_);
 }
 

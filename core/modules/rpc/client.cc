@@ -73,19 +73,25 @@ rt::Task<Result<>> Client::discover(rt::Cx& cx, Target target) {
   co_return Result<>();
 }
 
-rt::Task<Result<>> Client::look_up(rt::Cx& cx, Target target) {
+rt::Task<Result<>> Client::ask_members(rt::Cx& cx) {
   const auto may_answer = [this](const crypto::TicketPeer& member) {
     return context_.peers.find(member.node) != nullptr &&
            context_.peers.liveness(member.node) != net::Liveness::unreachable;
   };
-  Result<> synced;
-  do {
-    synced = co_await rt::timeout(cx, kCatalogWaitTime, [this](rt::Cx& task) { return mesh_.sync(task); });
-    if (directory_.find(target) != nullptr) co_return Result<>();
-    if (const Result<> active = cx.checkpoint(); !active)
-      co_return std::unexpected(no_provider(target, active.error()));
-  } while (!synced && synced.error().code == Code::DEADLINE_EXCEEDED &&
-           std::ranges::any_of(context_.peers.members(), may_answer));
+  for (;;) {
+    const Result<> synced =
+        co_await rt::timeout(cx, kCatalogWaitTime, [this](rt::Cx& task) { return mesh_.sync(task); });
+    if (synced || synced.error().code != Code::DEADLINE_EXCEEDED || !cx.checkpoint() ||
+        std::ranges::none_of(context_.peers.members(), may_answer))
+      co_return synced;
+  }
+}
+
+rt::Task<Result<>> Client::look_up(rt::Cx& cx, Target target) {
+  const Result<> synced = co_await ask_members(cx);
+  if (directory_.find(target) != nullptr) co_return Result<>();
+  if (const Result<> active = cx.checkpoint(); !active)
+    co_return std::unexpected(no_provider(target, active.error()));
   if (directory_.has(target.service)) co_return std::unexpected(directory_.unknown_method(target));
   mesh_.recall(mesh::OfferKind::service, std::string(target.service));  // for the next call
   co_return std::unexpected(not_available(
@@ -109,6 +115,11 @@ rt::Task<Result<>> Client::run(rt::Cx& cx, const Plan& plan, AwaitedCall& call) 
   Caller& caller = caller_for(call);
   caller.start(call);
   while (!call.outcome && !call.accepted) {
+    if (call.lookup == OutgoingCall::Lookup::wanted && cx.checkpoint()) {
+      std::ignore = co_await ask_members(cx);
+      if (cx.checkpoint()) caller.looked_up(call);
+      continue;
+    }
     const Result<> waited = co_await call.changed.wait(cx);
     if (!waited && !call.accepted) caller.abandon(call, waited.error());
   }

@@ -78,8 +78,10 @@ class Client {
   Caller& caller_for(const OutgoingCall& call);
   // Waits until the method has a provider.
   rt::Task<Result<>> discover(rt::Cx& cx, Target target);
-  // The same for a call that fails fast: it only asks the members, while one of them answers.
+  // The same for a call that fails fast: it only asks the members.
   rt::Task<Result<>> look_up(rt::Cx& cx, Target target);
+  // Waits for the members' providers, while one of the members answers.
+  rt::Task<Result<>> ask_members(rt::Cx& cx);
   rt::Task<Result<>> find_first(rt::Cx& cx, const Plan& plan) {
     return plan.options->fail_fast ? look_up(cx, plan.target) : discover(cx, plan.target);
   }

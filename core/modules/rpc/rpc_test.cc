@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 
 #include <csignal>
+#include <deque>
 
 #include "core/modules/rpc/limits.h"
 #include "core/node/test_cluster.h"
@@ -243,6 +244,27 @@ TEST_F(RpcNodes, ACallThatFailsFastFindsANewProviderButWaitsForNone) {
   const Error gone = error_of(ask());
   EXPECT_EQ(gone.code, Code::UNAVAILABLE);
   EXPECT_EQ(gone.applied, Applied::NO);
+}
+
+TEST_F(RpcNodes, ACallThatFailsFastFindsTheReplacementOfItsProvider) {
+  auto members = cluster(1);
+  TestNode caller = client();
+  std::deque<TestNode> hosts;
+  auto old = std::make_unique<TestService>(hosts.emplace_back(client()), "s");
+  for (size_t round = 1; round <= 8; ++round) {
+    auto reply = std::async(std::launch::async, [&] {
+      return caller.with<Rpc, Body>([](Rpc& rpc, rt::Cx& cx) {
+        return rpc.call(cx, "s.echo", "", Encoding::raw, {.fail_fast = true});
+      });
+    });
+    ASSERT_TRUE(eventually([&] { return pending(old->host) == 1; }));
+    auto next = std::make_unique<TestService>(hosts.emplace_back(client()), "s");
+    old->post([id = old->id](Rpc& rpc) { rpc.close_service(id); });
+    ASSERT_TRUE(eventually([&] { return pending(next->host) == 1; })) << round;
+    next->echo();
+    EXPECT_TRUE(reply.get());
+    old = std::move(next);
+  }
 }
 
 TEST_F(RpcNodes, AClosedStreamDoesNotLookComplete) {
