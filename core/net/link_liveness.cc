@@ -45,6 +45,7 @@ void Link::ping() {
   } else if (liveness_.state() != Liveness::answering && !ASPEN_MUTANT("net-silent-link-backs-off")) {
     ping_via(current_route());
   }
+  if (!ASPEN_MUTANT("net-datagrams-block-the-window")) quic_limits_.allow_probe();
   ping_due_ = true;
   mark_dirty();
 }

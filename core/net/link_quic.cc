@@ -267,7 +267,7 @@ Result<> Link::start(const NodeId* peer, const ngtcp2_pkt_hd* initial,
   if (status != 0) {
     return aspen::fail(Code::INTERNAL, "cannot set up a QUIC connection: {}", ngtcp2_strerror(status));
   }
-  if (!mtu_.local()) quic_limits_ = QuicLimits(quic_, QuicMemory::block_at(quic_), settings);
+  quic_limits_ = QuicLimits(quic_, QuicMemory::block_at(quic_), settings, !mtu_.local());
   tls_->set_quic(quic_);
   context_.owner.add_cid(cid_view(scid), *this);
   if (!dialed_) {

@@ -102,6 +102,15 @@ TEST_F(Silence, AFullWindowDoesNotDelayTheReturn) {
   EXPECT_EQ(returns_, 9);
 }
 
+TEST_F(Silence, LostDatagramsThatFillTheWindowDoNotBlockIt) {
+  muted_ = {a_.address};
+  for (int i = 0; i < 200; ++i) ASSERT_TRUE(connection_->send_datagram(kEcho, Bytes(1000, 'x')));
+  pass(kSecond);
+  muted_.clear();
+  pass(2 * kSecond);
+  EXPECT_EQ(connection_->liveness(), Liveness::answering);
+}
+
 TEST_F(Silence, OwnPauseIsNotCounted) {
   connection_->probe();
   env_.advance_to(env_.now() + (60 * kSecond));

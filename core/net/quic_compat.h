@@ -45,6 +45,11 @@ inline bool is_starting(const PathInfo& /*path*/) {
   return false;
 }
 
+// Whether the library will send a probe if the packets in flight are lost.
+inline bool will_probe(const PathInfo& /*path*/) {
+  return true;
+}
+
 inline size_t own_cid_count(ngtcp2_conn* connection) {
   return ngtcp2_conn_get_scid(connection, nullptr);
 }
@@ -100,6 +105,10 @@ inline double pacing_rate(const PathInfo& path) {
 
 inline bool is_starting(const PathInfo& path) {
   return path.pacing_rate * kSecond > 2.5 * static_cast<double>(path.delivery_rate_sec);
+}
+
+inline bool will_probe(const PathInfo& path) {
+  return path.loss_detection_timer != UINT64_MAX;
 }
 
 inline size_t own_cid_count(ngtcp2_conn* connection) {

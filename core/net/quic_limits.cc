@@ -4,8 +4,6 @@
 #include <cstddef>
 #include <cstring>
 
-#include "core/net/quic_compat.h"
-
 namespace aspen::net {
 namespace {
 
@@ -23,8 +21,12 @@ T* find_copy(std::span<char> block, const T& value, size_t bytes) {
 
 }  // namespace
 
-QuicLimits::QuicLimits(ngtcp2_conn* connection, std::span<char> block, const ngtcp2_settings& given)
+QuicLimits::QuicLimits(ngtcp2_conn* connection, std::span<char> block, const ngtcp2_settings& given,
+                       bool may_lift)
     : ordinary_bytes_(given.max_tx_udp_payload_size) {
+  if (quic::kWindowFollowsShortestRoundTrip)
+    path_ = find_copy(block, quic::path_info(connection), sizeof(quic::PathInfo));
+  if (!may_lift) return;
   // The library makes its own copy of the token.
   static_assert(offsetof(ngtcp2_settings, max_tx_udp_payload_size) < offsetof(ngtcp2_settings, token));
   settings_ = find_copy(block, given, offsetof(ngtcp2_settings, token));
@@ -33,10 +35,6 @@ QuicLimits::QuicLimits(ngtcp2_conn* connection, std::span<char> block, const ngt
   const bool confirmed = ngtcp2_conn_get_path_max_tx_udp_payload_size(connection) == 2 * ordinary_bytes_;
   restore_packet_size();
   if (!confirmed) settings_ = nullptr;
-
-  if (!quic::kWindowFollowsShortestRoundTrip) return;
-  if (quic::PathInfo* path = find_copy(block, quic::path_info(connection), sizeof(quic::PathInfo)))
-    shortest_round_trip_ = &path->min_rtt;
 }
 
 void QuicLimits::lift_packet_size(size_t bytes) {
@@ -50,8 +48,12 @@ void QuicLimits::restore_packet_size() {
 }
 
 void QuicLimits::raise_shortest_round_trip(DurationNs least) {
-  if (shortest_round_trip_ != nullptr)
-    *shortest_round_trip_ = std::max(*shortest_round_trip_, static_cast<ngtcp2_duration>(least));
+  if (path_ != nullptr) path_->min_rtt = std::max(path_->min_rtt, static_cast<ngtcp2_duration>(least));
+}
+
+void QuicLimits::allow_probe() {
+  if (path_ != nullptr && !quic::will_probe(*path_))
+    path_->cwnd = std::max(path_->cwnd, path_->bytes_in_flight + 1);
 }
 
 }  // namespace aspen::net
