@@ -275,8 +275,11 @@ rt::Task<Result<>> RaftTransport::take_chunks(rt::Cx& cx, FrameInbox& inbox,
     }
     incoming.chunks = std::max(incoming.chunks + 1, incoming.sink->chunks());  // numbers may have gaps
   }
-  if (!inbox.complete()) co_return fail(Code::CONNECTION_LOST, "the snapshot stream broke");
-  co_return Result<>();
+  if (inbox.complete()) co_return Result<>();
+  // The sender's copy has fewer chunks than have come, so they are of another copy (go_to).
+  if (inbox.why().code == Code::PROTOCOL && !ASPEN_MUTANT("node-snapshot-resumes-past-the-end"))
+    incoming.sink = nullptr;
+  co_return fail(Code::CONNECTION_LOST, "the snapshot stream broke");
 }
 
 }  // namespace aspen::node
