@@ -86,9 +86,12 @@ std::optional<WatchItem> Watch::poll() {
 rt::Task<Result<>> Watch::attach(rt::Cx& cx) {
   rt::Backoff backoff(kBackoffMin, kBackoffMax);
   std::map<NodeId, TimeNs> replaced_since;  // members at whose address another cluster answers
-  for (size_t attempt = 0;; ++attempt) {
+  for (size_t attempt = 0, first = 0;; ++attempt) {
     if (client_ == nullptr) co_return std::unexpected(*end_);
+    // A refusal advances start_ too. Two steps at a time would skip every other member for good.
+    if (attempt > 0 && !ASPEN_MUTANT("node-watch-skips-members")) start_ = first;
     Result<> begun = co_await client_->begin(cx, *this, attempt);
+    first = start_;
     if (!begun) why_lost_ = begun.error();
     if (!begun && !ASPEN_MUTANT("node-watch-waits-without-a-grant")) ASPEN_CO_CHECK(client_->may_ask_());
     if (begun) replaced_since.clear();
