@@ -28,6 +28,8 @@ constexpr DurationNs kReadyPeriod = 2 * kMillisecond;
 constexpr int kStallElections = 10;
 constexpr int kStateStallElections = 20;  // of the state, which catches up more easily than it is copied
 constexpr int kHandOverElections = 10;
+// For so long, a leader that chose a reluctant heir does not take over again.
+constexpr int kYieldElections = 100;
 constexpr DurationNs kLagMax = 3 * kSecond;
 
 bool is_heartbeat(const Message& message) {
@@ -203,6 +205,13 @@ void Driver::step(Message message) {
   if (message.from == core_.leader() && message.commit > machine_.applied())
     lag_.committed(message.commit, awake_);
   if (!message.entries.empty() && !takes(message.entries)) return;
+  // A slow member can still lead, and some changes need that, such as the removal of the other voters.
+  if (message.kind == MessageKind::timeout_now && trouble_.empty() &&
+      !ASPEN_MUTANT("raft-driver-slow-never-leads")) {
+    core_.set_reluctant(false);
+    // It has to hear who else is reluctant before it hands over in its turn.
+    if (standing().slow) hand_over_after_ = executor_.now() + options_.core.election;
+  }
   // A promise must not begin before the heartbeat was sent: the turn's time may be older than the message.
   bool promises = options_.core.lease_reads && is_heartbeat(message);
   core_.step(std::move(message), promises ? executor_.env().now() : executor_.now());
@@ -292,6 +301,10 @@ uint64_t Driver::ask_members() {
 Result<> Driver::transfer_leadership(PeerId to) {
   if (failure_) return std::unexpected(*failure_);
   auto result = core_.transfer_leadership(to, executor_.now());
+  // Such an heir would hand it back at once, as when the only replica moves to a slow member.
+  const auto progress = core_.status().progress;
+  if (const auto heir = progress.find(to); result && heir != progress.end() && heir->second.reluctant)
+    hand_over_after_ = executor_.now() + kYieldElections * options_.core.election;
   wake();
   return result;
 }
@@ -354,7 +367,9 @@ void Driver::look_after_disk() {
   }
   lag_.applied(machine_.applied());
   const bool reluctant = !found.empty() || (standing().slow && !ASPEN_MUTANT("raft-driver-leads-while-slow"));
-  core_.set_reluctant(reluctant);
+  const bool yields = core_.role() != Role::leader &&
+                      hand_over_after_ - executor_.now() > kHandOverElections * options_.core.election;
+  core_.set_reluctant(reluctant || yields);
   if (trouble_.empty()) troubled_at_ = awake_;
   trouble_ = std::move(found);
   const bool leads = core_.role() == Role::leader && !ASPEN_MUTANT("raft-driver-leads-without-a-disk");

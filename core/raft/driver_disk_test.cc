@@ -282,6 +282,19 @@ TEST_F(DriverTest, ALeaderWithANearlyFullDiskLetsAnotherLead) {
   EXPECT_TRUE(run_until([&] { return same_everywhere() && one.driver->trouble().empty(); }));
 }
 
+TEST_F(DriverTest, ASlowMemberLeadsWhenItIsChosen) {
+  group_of_three();
+  TestMember& two = member(2);
+  for (PeerId id : {2, 3}) member(id).writer->standing().slow = true;
+  run_for(100 * kMillisecond);
+  ASSERT_TRUE(leader()->driver->status().progress[2].reluctant);
+  ASSERT_TRUE(leader()->driver->transfer_leadership(2));
+  EXPECT_TRUE(run_until([&] { return leader() == &two; }));
+  put("the former leader does not take over again");
+  run_for(300 * kMillisecond);
+  EXPECT_EQ(leader(), &two);
+}
+
 // It is written when there is room again, and this member is none that failed.
 TEST_F(DriverTest, ABurstThatTheDiskHasNoRoomForWaits) {
   TestMember& one = group_of_three();

@@ -91,7 +91,8 @@ Step next_step(const Leadership& group) {
     if (member.peer == group.status.self) {
       leader_lasts = lasts;
     } else if (is_voter(member) && current && lasts) {
-      step.heir = member.peer;
+      const bool reluctant = group.status.progress.at(member.peer).reluctant;
+      if (!reluctant || step.heir == raft::kNobody) step.heir = member.peer;
     }
     if (swaps && current) member.role = raft::MemberRole::voter;
     voters += is_voter(member) ? 1 : 0;

@@ -33,6 +33,21 @@ Leadership group_numbered(size_t number, Entry& entry) {
   return group;
 }
 
+TEST(Reconciler, ALeaderThatLeavesPrefersAWillingHeir) {
+  Entry entry{.replicas = 2};
+  entry.nodes = {test_node(1), test_node(2)};
+  Leadership group{.entry = entry, .status = {.self = 1}};
+  for (size_t i = 0; i < 3; ++i)
+    group.status.config.members.push_back({i + 1, test_node(i), "", raft::MemberRole::voter});
+  for (const raft::PeerId willing : {2, 3}) {
+    for (const raft::PeerId peer : {2, 3})
+      group.status.progress[peer] = {.active = true, .reluctant = peer != willing};
+    EXPECT_EQ(next_step(group).heir, willing);
+  }
+  group.status.progress[3].reluctant = true;
+  EXPECT_EQ(next_step(group).action, Step::Action::hand_over);
+}
+
 // The guards of proofs/replicas.py.
 TEST(Reconciler, EveryChangeOfEveryGroupOfFourKeepsTheProvedRules) {
   size_t drops = 0, swaps = 0;

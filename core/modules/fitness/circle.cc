@@ -130,7 +130,7 @@ void Circle::settle_disk() {
   // Such a member takes tickets for expired that are not, so their holders could not reach it as a leader.
   const DurationNs ahead = executor_.env().wall_now() - standing.wall_now(executor_.env());
   const bool unfit = disk_.slow() || (ahead > kClockAheadMax && beats.size() >= 2);
-  if (unfit) standing.probation_ends = executor_.now() + kProbation;
+  if (disk_.slow()) standing.probation_ends = executor_.now() + kProbation;
   if (std::exchange(standing.slow, unfit) == unfit) return;
   if (!unfit) return log(LogLevel::info, "this node's disk and clock are like its peers' again");
   if (disk_.slow()) {

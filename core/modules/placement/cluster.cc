@@ -216,7 +216,11 @@ void Cluster::hand_over(const HandOver& request) {
     node::Group* group = node.groups()->find(order.group);
     // Writes wait during a transfer, so none is begun that must fail.
     if (group == nullptr || !group->leads() || context.peers.find(order.to) == nullptr) continue;
-    if (const raft::Member* to = group->driver().core().config().find(order.to))
+    const raft::Member* to = group->driver().core().config().find(order.to);
+    if (to == nullptr) continue;
+    // A reluctant member, such as one with a wrong clock, would pass it on.
+    const auto progress = group->driver().status().progress;
+    if (!progress.contains(to->peer) || !progress.at(to->peer).reluctant)
       std::ignore = group->driver().transfer_leadership(to->peer);
   }
 }
