@@ -60,8 +60,8 @@ rt::Task<Result<Removal>> MemberRemoval::run(rt::Cx& cx) {
     if (slept) continue;
     std::string why = obstacle ? obstacle->message : slept.error().message;
     if (left_ > 0)
-      why = fmt::format("{}; copies still to move: {}; repeat the removal to resume", slept.error().message,
-                        left_);
+      why = fmt::format("{}; copies still to move: {} ({}); repeat the removal to resume",
+                        slept.error().message, left_, lacking_);
     co_return std::unexpected(Error(slept.error().code, applied_, why));
   }
 }
@@ -114,6 +114,7 @@ rt::Task<Result<bool>> MemberRemoval::round(rt::Cx& cx) {
 void MemberRemoval::note_progress(const Report& report, TimeNs now) {
   const uint64_t left_before = std::exchange(left_, 0);
   for (const module::Shortfall& one : report.shortfalls) left_ += one.lacking.count;
+  lacking_ = in_brief(report, &module::Shortfall::lacking, "have to move");
   // The sum falls when a member restarts, or misses a round.
   const uint64_t before = received_bytes_.value_or(report.received_bytes);
   if (left_ < left_before || report.received_bytes > before) progressed_at_ = now;

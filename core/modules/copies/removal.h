@@ -41,6 +41,7 @@ class MemberRemoval {
   bool audited_ = false;
   Applied applied_ = Applied::NO;
   uint64_t left_ = 0;
+  std::string lacking_;  // names some of those
   uint64_t moved_bytes_ = 0;
   std::optional<uint64_t> received_bytes_;
   TimeNs progressed_at_ = 0;
