@@ -155,7 +155,12 @@ rt::Task<Result<>> LedgerLoad::retry_letters(rt::Cx& cx, Visit at, size_t count_
 rt::Task<Result<std::optional<LedgerLoad::Entries>>> LedgerLoad::read_entries(rt::Cx& cx, Visit at) {
   daemon::Actors& actors = accounts_at(at);
   Entries entries;
-  ASPEN_CO_TRY(const std::vector<daemon::ActorInfo> all, co_await actors.list(cx, "", kAccountKind));
+  std::vector<daemon::ActorInfo> all;
+  for (;;) {
+    ASPEN_CO_TRY(const auto page, co_await actors.list(cx, all.empty() ? "" : all.back().name, kAccountKind));
+    if (page.empty()) break;
+    all.insert(all.end(), page.begin(), page.end());
+  }
   for (const daemon::ActorInfo& listed : all) {
     ASPEN_CO_TRY(const daemon::ActorInfo one, co_await actors.info(cx, kAccountKind, listed.id));
     if (!one.timers.empty() || one.outputs_pending > 0) co_return std::nullopt;
