@@ -89,14 +89,16 @@ def cuts_in_turn() -> Fault:
     def isolate(world: FaultWorld, role: str) -> None:
         world.cut([way for other in MEMBERS if other != role for way in both_ways(role, other)], "drop")
 
-    def move_cut(world: FaultWorld) -> list[str]:
+    def take_turns(world: FaultWorld) -> list[str]:
+        isolate(world, "follower")
+        time.sleep(9)
         world.heal()
         time.sleep(5)
         isolate(world, "follower2")
         time.sleep(20)
         return []
 
-    return Fault("cuts-in-turn", lambda world: isolate(world, "follower"), seconds=21, verify=move_cut)
+    return Fault("cuts-in-turn", lambda _: None, seconds=21, verify=take_turns)
 
 
 SICK_ROLES = ("leader", "follower")
