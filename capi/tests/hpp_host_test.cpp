@@ -65,3 +65,10 @@ TEST(HppHost, AHandlerOfAStaticServerExits) {
 }
 
 }  // namespace
+
+// The linter checks several files as one.
+#undef emit
+#undef signals
+#undef slots
+#undef forever
+#undef BadRequest

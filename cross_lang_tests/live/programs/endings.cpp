@@ -11,7 +11,7 @@ using Json = nlohmann::json;
 using namespace std::chrono_literals;
 constexpr aspen::Encoding kJson = aspen::Encoding::kJson;
 
-void print(const std::string& line) {
+void report(const std::string& line) {
   static std::mutex mutex;
   const std::lock_guard lock(mutex);
   std::cout << line << std::endl;
@@ -26,17 +26,17 @@ void hang(const aspen::Node& node, const aspen::Call& call, aspen::Parts& parts)
   const std::string& tag = call.headers.at("tag");
   std::optional<aspen::Subscription> quiet;
   if (!call.streams_request()) quiet = node.channel_subscribe("endings/quiet").get();
-  print("started " + tag);
+  report("started " + tag);
   try {
     quiet ? void(quiet->read()) : void(parts.read());
   } catch (const aspen::Error&) {
-    print("ended " + tag + " error");
+    report("ended " + tag + " error");
     throw;
   }
-  print("ended " + tag + " complete");
+  report("ended " + tag + " complete");
 }
 
-aspen::Body handle(const aspen::Node& node, const aspen::Call& call, aspen::Parts& parts) {
+aspen::Body follow_plan(const aspen::Node& node, const aspen::Call& call, aspen::Parts& parts) {
   const std::string& plan = call.headers.at("plan");
   if (plan == "decline") throw aspen::RetryElsewhere("not here");
   call.send_headers({{"h", call.headers.at("tag")}});
@@ -124,14 +124,14 @@ Json run(const aspen::Node& node, const Command& command) {
 
 int main() {
   const aspen::Node node = aspen::connect({}, {.defaults = "0.4"}).get();
-  const auto method = [&](aspen::Call& call, aspen::Parts& parts) { return handle(node, call, parts); };
+  const auto method = [&](aspen::Call& call, aspen::Parts& parts) { return follow_plan(node, call, parts); };
   const aspen::Server service =
       node.serve("endings", {{"unary", method}, {"stream", method}, {"upload", method}, {"duplex", method}});
-  print(node.id());
+  report(node.id());
   for (std::string line; std::getline(std::cin, line);) {
     Command command;
     std::istringstream(line) >> command.shape >> command.provider >> command.plan >> command.ending >>
         command.tag;
-    print(run(node, command).dump());
+    report(run(node, command).dump());
   }
 }
