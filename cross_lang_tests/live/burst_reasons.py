@@ -25,7 +25,7 @@ REASONS = {
     "carries error messages or notes, which the engine truncates": """
         actor_host_fail daemon_exits_next daemon_host_fail daemon_kill fold_fail jobs_failures jobs_worker_fail
         jobs_worker_fail_traced jobs_worker_progress service_fail service_fail_with_stack service_fail_with_status
-        service_reject worker_fail worker_reject
+        service_decline service_reject worker_fail worker_reject
     """,
     "lists or describes objects, without their data": """
         inspect audit_list belongings blob_list channel_policies daemon_group_list daemon_group_members daemon_list
@@ -55,6 +55,7 @@ REASONS = {
     "one command of a workflow at a time, with the data that jobs_worker_issue carries": """
         jobs_worker_join jobs_worker_record jobs_worker_sleep jobs_worker_start jobs_worker_step jobs_worker_wait
     """,
+    "reads a stream's metadata, which is sent as in the row rpc_replies_with_metadata": "rpc_stream_metadata",
     "jobs_result with a check for deadlock": "jobs_worker_result",
     "a service like that of the row blob_links": "blob_serve_files",
     "stores its module as a blob, and runs it as a job, service or daemon": "wasm_deploy wasm_run",

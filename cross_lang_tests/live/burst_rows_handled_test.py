@@ -36,6 +36,26 @@ async def rpc_replies(burst: Burst) -> None:
         await burst.read(lambda n: burst.node.call(f"{NAME}.give", n, timeout=WAIT))
 
 
+@row("rpc_call_with_metadata service_send_headers service_set_trailers", heavy=True)
+async def rpc_replies_with_metadata(burst: Burst) -> None:
+    def entries(number: int) -> dict[str, str]:
+        return {"number": str(number), "padding": "x" * 15 * KIB}
+
+    async def give(number):
+        aspen.current_call().send_headers(entries(number))
+        aspen.current_call().set_trailers(entries(number))
+        return burst.value(number)
+
+    async def call(n: int) -> bytes:
+        metadata = aspen.ReplyMetadata()
+        reply = await burst.node.call(f"{NAME}.give", n, metadata=metadata, timeout=WAIT)
+        assert metadata.headers == metadata.trailers == entries(n)
+        return reply
+
+    async with burst.peer.serve(NAME, {"give": give}, timeout=WAIT):
+        await burst.read(call)
+
+
 @row("rpc_call_all")
 async def rpc_to_all(burst: Burst) -> None:
     async def call(n: int) -> bytes:
