@@ -1,7 +1,8 @@
 """Each shape of call ends in each way, from every language to every language.
 
 A program `endings` connects with the defaults of 0.4, serves "endings" and prints its node's id. The service has the
-methods unary, stream, upload and duplex. Values are JSON numbers. The request's headers `plan` and `tag` guide a handler:
+methods unary, stream, upload and duplex. Values are JSON numbers. The request's headers `plan` and `tag` guide a
+handler:
 
     decline   asks at once for a retry elsewhere, with the message "not here"
     (others)  sends the headers {"h": tag}, sets the trailers {"t": tag}, and reads the request or its first part;
@@ -10,7 +11,8 @@ methods unary, stream, upload and duplex. Values are JSON numbers. The request's
     status    fails with the status 404 and MESSAGE
     raise     fails with an ordinary error "boom"
     hang      prints "started TAG" and waits: for the next part of a streamed request, else for a message of a
-              subscription that gets none. Then it prints "ended TAG error", or "ended TAG complete" if the wait raised none.
+              subscription that gets none. Then it prints "ended TAG error", or "ended TAG complete" if the wait
+              raised none.
 
 The program also runs one command per line, SHAPE PROVIDER PLAN ENDING TAG. A request is 1, or begins with the part 1.
 
@@ -20,8 +22,8 @@ The program also runs one command per line, SHAPE PROVIDER PLAN ENDING TAG. A re
     leave     at the next line, leaves its loop over the reply on purpose, after the first part
     source    at the next line, the source of the request's parts fails
 
-It prints one JSON object: parts (the reply's values), code (OK, an error's code, or SOURCE for the source's own error), status,
-message (the handler's exact one, or ""), headers and trailers.
+It prints one JSON object: parts (the reply's values), code (OK, an error's code, or SOURCE for the source's own
+error), status, message (the handler's exact one, or ""), headers and trailers.
 """
 
 import itertools

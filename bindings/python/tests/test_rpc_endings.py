@@ -130,7 +130,9 @@ def test_a_source_can_stay_on_its_thread(embedded, current):
     database.close()
 
 
-@pytest.mark.parametrize(("waits_for", "concurrency_max"), [("subscription", None), ("subscription", 1), ("event", None)])
+@pytest.mark.parametrize(
+    ("waits_for", "concurrency_max"), [("subscription", None), ("subscription", 1), ("event", None)]
+)
 def test_abandoned_streams_do_not_block_their_method(embedded, monkeypatch, release, waits_for, concurrency_max):
     monkeypatch.setattr(_rpc_server, "METHOD_THREADS_MAX", 1)
 
