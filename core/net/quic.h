@@ -23,7 +23,7 @@ inline BytesView cid_view(const ngtcp2_cid& cid) {
 }
 
 inline ngtcp2_cid random_cid(rt::Env& env, size_t size = kCidBytes) {
-  ngtcp2_cid cid;
+  ngtcp2_cid cid{};  // QuicLimits reads all bytes of a connection, and Valgrind would report the unused ones
   cid.datalen = size;
   env.random(cid.data, size);
   return cid;
