@@ -12,6 +12,9 @@ CORRECTIONS = {
     # A zone needs an NS record.
     "0.2": [("layers/dns/README.md", "192.0.2.7\nwww.shop.", "192.0.2.7\nshop.test. 300 IN NS shop.test.\nwww.shop.")],
 }
+# A checker fails an example that writes to standard error. These warnings about an old default change no result.
+WARNINGS = ["the daemon kind .* has no version"]
+IGNORED = '.* held the engine up for .*\\n"'
 
 
 @pytest.mark.long
@@ -21,6 +24,8 @@ def test_the_examples_print_what_their_manual_says(release, binding):
     tree = with_own_bindings(release, "python", "node") if binding == "own" else with_todays_bindings(release)
     for page, old, new in CORRECTIONS.get(release, ()):
         (tree / page).write_text((tree / page).read_text().replace(old, new))
+    checker = tree / "scripts/check_docs"
+    checker.write_text(checker.read_text().replace(f'r"{IGNORED}', f'r".*({"|".join(WARNINGS)}).*\\n|{IGNORED}'))
     command = [sys.executable, "scripts/check_docs"]
     done = subprocess.run(command, cwd=tree, env=ENVIRONMENT, capture_output=True, text=True, check=False)
     print(done.stdout, done.stderr)
