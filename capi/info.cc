@@ -129,6 +129,12 @@ const char* aspen_error_reason(int32_t code, const char* message) {
   return message != nullptr ? aspen::reason_name(aspen::find_reason(aspen::Code{code}, message)) : "";
 }
 
+const char* aspen_error_type(const char* message, size_t* size) {
+  const std::string_view type = aspen::exception_type(message != nullptr ? message : "");
+  if (size != nullptr) *size = type.size();
+  return type.empty() ? "" : &type.front();
+}
+
 int32_t aspen_limit_count(void) {
   return static_cast<int32_t>(std::size(kLimits));
 }

@@ -138,6 +138,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Jobs of kind {{ $labels.kind }} have failed. See aspen job list; retry or purge them."}
+      - alert: AspenWorkflowsPaused
+        expr: max without (instance, node_id) (aspen_jobs_paused_runs or aspen_stores_jobs_paused_runs) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "Runs of the workflow {{ $labels.kind }} are paused until other code comes. Run aspen doctor."}
       - alert: AspenJobsRevoked
         expr: max without (instance, node_id) (aspen_jobs_revoked or aspen_stores_jobs_revoked) > 0
         for: 5m

@@ -36,6 +36,7 @@ type apiActorWork struct {
 	headers map[string]string
 	timeout time.Duration
 	handler uint64
+	key     string
 }
 
 func apiCopyActorWork(from *C.aspen_actor_work_t, texts *apiTexts) apiActorWork {
@@ -52,6 +53,7 @@ func apiCopyActorWork(from *C.aspen_actor_work_t, texts *apiTexts) apiActorWork 
 		apiHeaders(from.headers, from.headers_count),
 		time.Duration(from.timeout_ns),
 		uint64(from.handler),
+		texts.get(3, from.key),
 	}
 }
 

@@ -7,6 +7,8 @@ package aspen
 type releaseDefaults struct {
 	strict          bool
 	replayChecks    string
+	stepPolicy      string
+	onError         string
 	badSignals      string
 	lossyValues     string
 	actorState      string
@@ -27,13 +29,15 @@ type releaseDefaults struct {
 const unstatedRelease = "0.3"
 
 var defaultsByRelease = map[string]releaseDefaults{
-	"0.2": {false, "names", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "keys", false, false},
-	"0.3": {false, "all", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "keys", false, false},
-	"0.4": {true, "all", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "refuse", "unchanged", true, true},
+	"0.2": {false, "names", "none", "compensate", "raise", "warn", "fields", "json", "unwind", "local", "0", "same_kind", "default", "members", "drop", "skip", "keys", false, false},
+	"0.3": {false, "all", "none", "compensate", "skip", "warn", "attributes", "typed", "drop", "durable", "0", "same_kind", "environment", "members", "drop", "skip", "keys", false, false},
+	"0.4": {true, "deep", "retry", "pause", "skip", "refuse", "attributes", "typed", "drop", "durable", "600", "route", "environment", "all", "retry", "refuse", "unchanged", true, true},
 }
 
 var optionValues = map[string][]string{
-	"replay_checks":   {"names", "all"},
+	"replay_checks":   {"names", "all", "deep"},
+	"step_policy":     {"none", "retry"},
+	"on_error":        {"compensate", "pause"},
 	"bad_signals":     {"raise", "skip"},
 	"lossy_values":    {"warn", "refuse"},
 	"actor_state":     {"fields", "attributes", "stored"},

@@ -12,9 +12,9 @@ import (
 	"unsafe"
 )
 
-const apiJobsCommandStep = 1 // run the step `name`
+const apiJobsCommandStep = 1 // run the step `name`; `data` stands for its arguments, or is empty
 
-const apiJobsCommandSleep = 2 // wait for `duration_ns`
+const apiJobsCommandSleep = 2 // wait for `duration_ns`; with a `name`, a replay may sleep without a command
 
 const apiJobsCommandDeadline = 3 // like `sleep`, for a timeout around other work; alone it keeps the attempt in memory
 
@@ -38,6 +38,8 @@ const apiJobsCommandSet = 12 // publish `data` as the run's value `name`
 
 const apiJobsCommandContinueAsNew = 13 // end the function, and start it again with the payload `data`
 
+const apiJobsCommandCloseSignals = 14 // refuse further signals; from then on a wait gives DEADLINE_EXCEEDED if none is left
+
 const apiJobsTimingTurn = 0 // as a consequence of its start or of a delivered outcome
 
 const apiJobsTimingStray = 1 // after such a wait, during which no command was open
@@ -53,6 +55,8 @@ const apiJobsChangeCancel = 3 // ask a step or a child to stop, and deliver its 
 const apiJobsChangeRefuse = 4 // the signal just delivered is unusable because of `reason`; wait for the next one
 
 const apiJobsChangeAbandon = 5 // like `withdraw`, and a step without a compensation is stopped if it runs for 5 s more
+
+const apiJobsChangePause = 6 // a strict run pauses because of `reason`, and any other gets a warning; `command` is ignored
 
 const apiJobsTryReturned = 0 // `data` is its value, and `text` is stored with it for the binding
 
@@ -476,16 +480,25 @@ func (h *apiJobsWorker) free() { C.aspen_jobs_worker_free(h.pointer) }
 type apiJobsSubmitOptions struct {
 	after           []string
 	headersOptional bool
+	signalName      string
+	signalValue     []byte
+	signalJson      bool
 }
 
 type apiJobsWorkOptions struct {
-	workflow     bool
-	strict       bool
-	turns        bool
-	replayAlways bool
-	lenient      bool
-	replayChecks string
-	defaults     string
+	workflow        bool
+	strict          bool
+	turns           bool
+	replayAlways    bool
+	lenient         bool
+	replayChecks    string
+	defaults        string
+	onError         string
+	stepPolicy      string
+	stepAttemptsMax uint32
+	stepBackoff     time.Duration
+	stepTimeout     time.Duration
+	stepCancelGrace time.Duration
 }
 
 // apiJobsSubmit submits one job per payload, all or none. Completes when they are durable.
@@ -501,6 +514,10 @@ func apiJobsSubmit(ctx context.Context, node *Node, kind string, payloads [][]by
 	after := own.after
 	headers := map[string]string(given.Headers)
 	headersOptional := own.headersOptional
+	activeId := string(given.ActiveID)
+	signalName := own.signalName
+	signalValue := own.signalValue
+	signalJson := own.signalJson
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -517,6 +534,10 @@ func apiJobsSubmit(ctx context.Context, node *Node, kind string, payloads [][]by
 	cAfter := in.textList("after", after)
 	cHeaders := in.headers("headers", headers)
 	cHeadersOptional := apiFlag(headersOptional)
+	cActiveId := in.optionalText("activeId", activeId)
+	cSignalName := in.optionalText("signalName", signalName)
+	cSignalValue := in.copiedBytes(signalValue)
+	cSignalJson := apiFlag(signalJson)
 	options := C.aspen_jobs_submit_options_t{struct_size: C.sizeof_aspen_jobs_submit_options_t, timeout_ns: timeout(ctx)}
 	options.priority = cPriority
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
@@ -529,6 +550,10 @@ func apiJobsSubmit(ctx context.Context, node *Node, kind string, payloads [][]by
 	options.after, options.after_count = cAfter, C.size_t(len(after))
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
 	options.headers_optional = cHeadersOptional
+	options.active_id = cActiveId
+	options.signal_name = cSignalName
+	options.signal_value, options.signal_value_size = unsafe.Pointer(&cSignalValue[0]), C.size_t(len(signalValue))
+	options.signal_json = cSignalJson
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_jobs_submit(node.pointer, cKind, cPayloads, C.size_t(len(payloads)), cJson, &options, queue, tag, op)
 	})
@@ -566,6 +591,24 @@ func apiJobsCancel(ctx context.Context, node *Node, id string) (result apiJobsCa
 	options := C.aspen_jobs_options_t{struct_size: C.sizeof_aspen_jobs_options_t, timeout_ns: timeout(ctx)}
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_jobs_cancel(node.pointer, cId, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyJobsCancelled(C.aspen_op_jobs_cancelled(op.result.op), nil), nil
+}
+
+// apiJobsTerminate ends a job as cancelled, at once and without a worker. A workflow does not compensate
+// its steps, and its children are cancelled. The job cannot be retried.
+func apiJobsTerminate(ctx context.Context, node *Node, id string, reason string) (result apiJobsCancelled, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cId := in.text("id", id)
+	cReason := in.text("reason", reason)
+	options := C.aspen_jobs_options_t{struct_size: C.sizeof_aspen_jobs_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_jobs_terminate(node.pointer, cId, cReason, &options, queue, tag, op)
 	})
 	if err != nil {
 		return result, err
@@ -1065,6 +1108,12 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOp
 	defaults := own.defaults
 	retryFor := time.Duration(given.RetryFor)
 	failedRetention := time.Duration(given.FailedRetention)
+	onError := own.onError
+	stepPolicy := own.stepPolicy
+	stepAttemptsMax := own.stepAttemptsMax
+	stepBackoff := own.stepBackoff
+	stepTimeout := own.stepTimeout
+	stepCancelGrace := own.stepCancelGrace
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -1080,6 +1129,12 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOp
 	cDefaults := in.optionalText("defaults", defaults)
 	cRetryForNs := C.int64_t(retryFor)
 	cFailedRetentionNs := C.int64_t(failedRetention)
+	cOnError := in.optionalText("onError", onError)
+	cStepPolicy := in.optionalText("stepPolicy", stepPolicy)
+	cStepAttemptsMax := C.uint32_t(stepAttemptsMax)
+	cStepBackoffNs := C.int64_t(stepBackoff)
+	cStepTimeoutNs := C.int64_t(stepTimeout)
+	cStepCancelGraceNs := C.int64_t(stepCancelGrace)
 	options := C.aspen_jobs_work_options_t{struct_size: C.sizeof_aspen_jobs_work_options_t, timeout_ns: timeout(ctx)}
 	options.concurrency = cConcurrency
 	options.lease_ns = cLeaseNs
@@ -1093,6 +1148,12 @@ func apiJobsWork(ctx context.Context, node *Node, kind string, given JobWorkerOp
 	options.defaults = cDefaults
 	options.retry_for_ns = cRetryForNs
 	options.failed_retention_ns = cFailedRetentionNs
+	options.on_error = cOnError
+	options.step_policy = cStepPolicy
+	options.step_attempts_max = cStepAttemptsMax
+	options.step_backoff_ns = cStepBackoffNs
+	options.step_timeout_ns = cStepTimeoutNs
+	options.step_cancel_grace_ns = cStepCancelGraceNs
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_jobs_work(node.pointer, cKind, &options, queue, tag, op)
 	})
@@ -1454,8 +1515,9 @@ func apiJobsWorkerUnwind(ctx context.Context, handle *apiJobsWorker, token uint6
 // attempt's commands from 1. A bad command gets an error as its outcome, or fails the attempt if it has
 // none. `compensable` says that a step or a child has a compensation. `concurrent` says that the command
 // may race others; a run of an earlier release then becomes ordered. `branch` is a number that the
-// issuing task has in every replay, or 0. `place` is the file and line, for errors. Does not wait, and
-// ignores a request that has ended.
+// issuing task has in every replay, or 0. `place` is the file and line, for errors. A `duration_ns` other
+// than 0 limits each try of a step, and the wait for a child or a call. Does not wait, and ignores a
+// request that has ended.
 func apiJobsWorkerIssue(handle *apiJobsWorker, token uint64, command uint64, kind int32, name string, target string, id string, data []byte, json bool, duration time.Duration, compensable bool, concurrent bool, timing int32, branch uint32, place string) error {
 	var in apiInputs
 	defer in.release(handle)
@@ -1497,8 +1559,22 @@ func apiJobsWorkerConfigure(handle *apiJobsWorker, token uint64, command uint64,
 	})
 }
 
-// apiJobsWorkerChange withdraws, resumes or cancels a command, or refuses a signal. Does not wait, and
-// ignores a request that has ended.
+// apiJobsWorkerCancelGrace says for how long the step that is issued next under this number may go on
+// after the job is cancelled. More than 3650 days means no limit. Does not wait, and ignores a request
+// that has ended.
+func apiJobsWorkerCancelGrace(handle *apiJobsWorker, token uint64, command uint64, grace time.Duration) error {
+	var in apiInputs
+	defer in.release(handle)
+	cToken := C.uint64_t(token)
+	cCommand := C.uint64_t(command)
+	cGraceNs := C.int64_t(grace)
+	return in.answer(func() C.int32_t {
+		return C.aspen_jobs_worker_cancel_grace(handle.pointer, cToken, cCommand, cGraceNs)
+	})
+}
+
+// apiJobsWorkerChange withdraws, resumes or cancels a command, refuses a signal, or pauses the run. Does
+// not wait, and ignores a request that has ended.
 func apiJobsWorkerChange(handle *apiJobsWorker, token uint64, command uint64, change int32, reason string) error {
 	var in apiInputs
 	defer in.release(handle)
@@ -1529,7 +1605,8 @@ func apiJobsWorkerComplete(handle *apiJobsWorker, token uint64, command uint64, 
 }
 
 // apiJobsWorkerEnd says that the workflow's function, or the current compensation, has returned or
-// `failed`. `cause` is the command whose error it did not catch, or 0. Go on calling
+// `failed`. `cause` is the command whose error it did not catch, or whose value it could not decode. It
+// is UINT32_MAX for a payload that it could not decode, and otherwise 0. Go on calling
 // aspen_jobs_worker_turn until the action is `leave`. Does not wait, and ignores a request that has
 // ended.
 func apiJobsWorkerEnd(handle *apiJobsWorker, token uint64, failed bool, cause uint64) error {

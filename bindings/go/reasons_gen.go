@@ -43,6 +43,10 @@ const (
 	ReasonNoHost Reason = "no_host"
 	// ReasonNoWorker: no worker can take the job.
 	ReasonNoWorker Reason = "no_worker"
+	// ReasonSignalsClosed: the workflow has ended, or has closed its signals.
+	ReasonSignalsClosed Reason = "signals_closed"
+	// ReasonTimedOut: the last try of a step, or the last attempt of a job, has timed out.
+	ReasonTimedOut Reason = "timed_out"
 	// ReasonNoQuorum: a store or a log has no working leader.
 	ReasonNoQuorum Reason = "no_quorum"
 	// ReasonBusy: the cluster answered, but had too much work.

@@ -70,6 +70,10 @@ func apiScopeSubmit(ctx context.Context, handle *apiScope, kind string, payload 
 	after := own.after
 	headers := map[string]string(given.Headers)
 	headersOptional := own.headersOptional
+	activeId := string(given.ActiveID)
+	signalName := own.signalName
+	signalValue := own.signalValue
+	signalJson := own.signalJson
 	var in apiInputs
 	defer in.release(handle)
 	cKind := in.text("kind", kind)
@@ -86,6 +90,10 @@ func apiScopeSubmit(ctx context.Context, handle *apiScope, kind string, payload 
 	cAfter := in.textList("after", after)
 	cHeaders := in.headers("headers", headers)
 	cHeadersOptional := apiFlag(headersOptional)
+	cActiveId := in.optionalText("activeId", activeId)
+	cSignalName := in.optionalText("signalName", signalName)
+	cSignalValue := in.copiedBytes(signalValue)
+	cSignalJson := apiFlag(signalJson)
 	options := C.aspen_jobs_submit_options_t{struct_size: C.sizeof_aspen_jobs_submit_options_t, timeout_ns: timeout(ctx)}
 	options.priority = cPriority
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
@@ -98,6 +106,10 @@ func apiScopeSubmit(ctx context.Context, handle *apiScope, kind string, payload 
 	options.after, options.after_count = cAfter, C.size_t(len(after))
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
 	options.headers_optional = cHeadersOptional
+	options.active_id = cActiveId
+	options.signal_name = cSignalName
+	options.signal_value, options.signal_value_size = unsafe.Pointer(&cSignalValue[0]), C.size_t(len(signalValue))
+	options.signal_json = cSignalJson
 	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_scope_submit(handle.pointer, cKind, unsafe.Pointer(&cPayload[0]), C.size_t(len(payload)), cJson, &options, queue, tag, op)
 	})

@@ -30,6 +30,7 @@ void export_actor_work(capi::RecordStore& store, const aspen::daemon::ActorWork&
   store.set(from.headers, to.headers, to.headers_count);
   store.set(from.timeout, to.timeout_ns);
   store.set(from.handler, to.handler);
+  store.set(from.key, to.key);
 }
 
 void export_actor_dead_letter(capi::RecordStore& store, const aspen::daemon::ActorDeadLetter& from,

@@ -18,6 +18,7 @@ static_assert(ASPEN_JOBS_COMMAND_VERSION == static_cast<int>(aspen::jobs::Comman
 static_assert(ASPEN_JOBS_COMMAND_SET == static_cast<int>(aspen::jobs::CommandKind::set));
 static_assert(ASPEN_JOBS_COMMAND_CONTINUE_AS_NEW ==
               static_cast<int>(aspen::jobs::CommandKind::continue_as_new));
+static_assert(ASPEN_JOBS_COMMAND_CLOSE_SIGNALS == static_cast<int>(aspen::jobs::CommandKind::close_signals));
 static_assert(ASPEN_JOBS_TIMING_TURN == static_cast<int>(aspen::jobs::Timing::turn));
 static_assert(ASPEN_JOBS_TIMING_STRAY == static_cast<int>(aspen::jobs::Timing::stray));
 static_assert(ASPEN_JOBS_TIMING_RACE == static_cast<int>(aspen::jobs::Timing::race));
@@ -26,6 +27,7 @@ static_assert(ASPEN_JOBS_CHANGE_RESUME == static_cast<int>(aspen::jobs::Change::
 static_assert(ASPEN_JOBS_CHANGE_CANCEL == static_cast<int>(aspen::jobs::Change::cancel));
 static_assert(ASPEN_JOBS_CHANGE_REFUSE == static_cast<int>(aspen::jobs::Change::refuse));
 static_assert(ASPEN_JOBS_CHANGE_ABANDON == static_cast<int>(aspen::jobs::Change::abandon));
+static_assert(ASPEN_JOBS_CHANGE_PAUSE == static_cast<int>(aspen::jobs::Change::pause));
 static_assert(ASPEN_JOBS_TRY_RETURNED == static_cast<int>(aspen::jobs::TryEnd::returned));
 static_assert(ASPEN_JOBS_TRY_FAILED == static_cast<int>(aspen::jobs::TryEnd::failed));
 static_assert(ASPEN_JOBS_TRY_REJECTED == static_cast<int>(aspen::jobs::TryEnd::rejected));
@@ -377,7 +379,11 @@ int32_t aspen_jobs_submit(aspen_node_t* node, const char* kind, const aspen_byte
                      .dedup_id = in.optional_text("dedup_id", given.dedup_id),
                      .after = in.text_list("after", given.after, given.after_count),
                      .headers = in.headers("headers", given.headers, given.headers_count),
-                     .headers_optional = given.headers_optional != 0}},
+                     .headers_optional = given.headers_optional != 0,
+                     .active_id = in.optional_text("active_id", given.active_id),
+                     .signal_name = in.optional_text("signal_name", given.signal_name),
+                     .signal_value = in.bytes("signal_value", given.signal_value, given.signal_value_size),
+                     .signal_json = given.signal_json != 0}},
       &export_jobs_submitted);
 }
 
@@ -396,6 +402,16 @@ int32_t aspen_jobs_cancel(aspen_node_t* node, const char* id, const aspen_jobs_o
   in.options(options);
   in.about({id});
   return in.submit(&aspen::jobs::Jobs::cancel, std::tuple{in.text("id", id)}, &export_jobs_cancelled);
+}
+
+int32_t aspen_jobs_terminate(aspen_node_t* node, const char* id, const char* reason,
+                             const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                             aspen_op_t** op) {
+  capi::ModuleCall in({.name = "jobs_terminate", .essential = true}, node, queue, tag, op);
+  in.options(options);
+  in.about({id});
+  return in.submit(&aspen::jobs::Jobs::terminate, std::tuple{in.text("id", id), in.text("reason", reason)},
+                   &export_jobs_cancelled);
 }
 
 int32_t aspen_jobs_retry(aspen_node_t* node, const char* id, const aspen_jobs_options_t* options,
@@ -654,7 +670,13 @@ int32_t aspen_jobs_work(aspen_node_t* node, const char* kind, const aspen_jobs_w
                      .replay_checks = in.optional_text("replay_checks", given.replay_checks),
                      .defaults = in.optional_text("defaults", given.defaults),
                      .retry_for = in.duration("retry_for_ns", given.retry_for_ns),
-                     .failed_retention = in.duration("failed_retention_ns", given.failed_retention_ns)}},
+                     .failed_retention = in.duration("failed_retention_ns", given.failed_retention_ns),
+                     .on_error = in.optional_text("on_error", given.on_error),
+                     .step_policy = in.optional_text("step_policy", given.step_policy),
+                     .step_attempts_max = given.step_attempts_max,
+                     .step_backoff = in.duration("step_backoff_ns", given.step_backoff_ns),
+                     .step_timeout = in.duration("step_timeout_ns", given.step_timeout_ns),
+                     .step_cancel_grace = in.duration("step_cancel_grace_ns", given.step_cancel_grace_ns)}},
       &kJobsWorkerKind);
 }
 
@@ -865,7 +887,7 @@ int32_t aspen_jobs_worker_issue(aspen_jobs_worker_t* jobs_worker, uint64_t token
       &aspen::jobs::Jobs::issue,
       std::tuple{in.handle_id(), token, command,
                  in.enumerator("kind", kind, aspen::jobs::CommandKind::step,
-                               aspen::jobs::CommandKind::continue_as_new),
+                               aspen::jobs::CommandKind::close_signals),
                  in.text("name", name), in.text("target", target), in.text("id", id),
                  in.bytes("data", data, data_size), json != 0, in.duration("duration_ns", duration_ns),
                  compensable != 0, concurrent != 0,
@@ -885,13 +907,20 @@ int32_t aspen_jobs_worker_configure(aspen_jobs_worker_t* jobs_worker, uint64_t t
                             in.duration("retention_ns", retention_ns)});
 }
 
+int32_t aspen_jobs_worker_cancel_grace(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
+                                       int64_t grace_ns) {
+  capi::ModuleAnswer in(jobs_worker);
+  return in.post(&aspen::jobs::Jobs::set_cancel_grace,
+                 std::tuple{in.handle_id(), token, command, in.duration("grace_ns", grace_ns)});
+}
+
 int32_t aspen_jobs_worker_change(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
                                  int32_t change, const char* reason) {
   capi::ModuleAnswer in(jobs_worker);
   return in.post(
       &aspen::jobs::Jobs::change,
       std::tuple{in.handle_id(), token, command,
-                 in.enumerator("change", change, aspen::jobs::Change::withdraw, aspen::jobs::Change::abandon),
+                 in.enumerator("change", change, aspen::jobs::Change::withdraw, aspen::jobs::Change::pause),
                  in.error_text("reason", reason)});
 }
 

@@ -70,7 +70,11 @@ int32_t aspen_scope_submit(aspen_scope_t* scope, const char* kind, const void* p
                      .dedup_id = in.optional_text("dedup_id", given.dedup_id),
                      .after = in.text_list("after", given.after, given.after_count),
                      .headers = in.headers("headers", given.headers, given.headers_count),
-                     .headers_optional = given.headers_optional != 0}},
+                     .headers_optional = given.headers_optional != 0,
+                     .active_id = in.optional_text("active_id", given.active_id),
+                     .signal_name = in.optional_text("signal_name", given.signal_name),
+                     .signal_value = in.bytes("signal_value", given.signal_value, given.signal_value_size),
+                     .signal_json = given.signal_json != 0}},
       &export_scope_job);
 }
 

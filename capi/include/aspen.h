@@ -69,7 +69,7 @@ ASPEN_API const char* aspen_version(void);
 /* Grows when functions or trailing struct fields are added; never shrinks within a major version. */
 ASPEN_API uint32_t aspen_abi_version(void);
 /* That of this header. */
-enum { ASPEN_ABI_VERSION = 15 };
+enum { ASPEN_ABI_VERSION = 16 };
 
 /* ---- errors ----------------------------------------------------------------------------------------- */
 
@@ -127,6 +127,9 @@ ASPEN_API int32_t aspen_error_applied(int32_t code);
 ASPEN_API int32_t aspen_error_code(const char* name);
 /* As aspen_op_reason, for an error that is a code and a message, such as one reply of aspen_rpc_call_all. */
 ASPEN_API const char* aspen_error_reason(int32_t code, const char* message);
+/* Finds the exception's name, such as KeyError, in the message of a REMOTE_ERROR or of a step's failure.
+ * Returns a pointer into `message`, and stores the name's length, which is 0 if it names none. */
+ASPEN_API const char* aspen_error_type(const char* message, size_t* size);
 
 /* ---- limits ----------------------------------------------------------------------------------------- */
 
@@ -1473,6 +1476,7 @@ typedef struct aspen_actor_work {
   int64_t timeout_ns; /* after this time in its method, the call has failed and the method may be cancelled;
                          or 0 */
   uint64_t handler;   /* for aspen_set_origin */
+  const char* key; /* the same whenever the method runs for this call, and different for every other call */
 } aspen_actor_work_t;
 ASPEN_API const aspen_actor_work_t* const* aspen_op_actor_work_list(const aspen_op_t* op, size_t* count);
 
@@ -4099,8 +4103,9 @@ ASPEN_API int32_t aspen_inspect(aspen_node_t* node, const aspen_inspect_options_
 
 /* What a workflow can ask for. All but `defer`, `set` and `continue_as_new` have an outcome. */
 enum {
-  ASPEN_JOBS_COMMAND_STEP = 1,  /* run the step `name` */
-  ASPEN_JOBS_COMMAND_SLEEP = 2, /* wait for `duration_ns` */
+  ASPEN_JOBS_COMMAND_STEP = 1, /* run the step `name`; `data` stands for its arguments, or is empty */
+  ASPEN_JOBS_COMMAND_SLEEP =
+      2, /* wait for `duration_ns`; with a `name`, a replay may sleep without a command */
   ASPEN_JOBS_COMMAND_DEADLINE =
       3, /* like `sleep`, for a timeout around other work; alone it keeps the attempt in memory */
   ASPEN_JOBS_COMMAND_WAIT =
@@ -4115,8 +4120,10 @@ enum {
   ASPEN_JOBS_COMMAND_DEFER = 10, /* register the compensation `name`, which needs no value */
   ASPEN_JOBS_COMMAND_VERSION =
       11, /* the value is the JSON true if the run takes the new side of the change `name` */
-  ASPEN_JOBS_COMMAND_SET = 12,            /* publish `data` as the run's value `name` */
-  ASPEN_JOBS_COMMAND_CONTINUE_AS_NEW = 13 /* end the function, and start it again with the payload `data` */
+  ASPEN_JOBS_COMMAND_SET = 12,             /* publish `data` as the run's value `name` */
+  ASPEN_JOBS_COMMAND_CONTINUE_AS_NEW = 13, /* end the function, and start it again with the payload `data` */
+  ASPEN_JOBS_COMMAND_CLOSE_SIGNALS =
+      14 /* refuse further signals; from then on a wait gives DEADLINE_EXCEEDED if none is left */
 };
 
 /* When a workflow issued a command. A stray follows a wait for something that is not a command. */
@@ -4137,7 +4144,9 @@ enum {
   ASPEN_JOBS_CHANGE_REFUSE =
       4, /* the signal just delivered is unusable because of `reason`; wait for the next one */
   ASPEN_JOBS_CHANGE_ABANDON =
-      5 /* like `withdraw`, and a step without a compensation is stopped if it runs for 5 s more */
+      5, /* like `withdraw`, and a step without a compensation is stopped if it runs for 5 s more */
+  ASPEN_JOBS_CHANGE_PAUSE =
+      6 /* a strict run pauses because of `reason`, and any other gets a warning; `command` is ignored */
 };
 
 /* How one try of a step ended. */
@@ -4331,7 +4340,8 @@ ASPEN_API const aspen_jobs_hook_info_t* const* aspen_op_jobs_hook_info_list(cons
 /* The start of an attempt, or a request to stop it. Every attempt must be answered, also a stopped one. */
 typedef struct aspen_jobs_request {
   uint64_t token; /* identifies the attempt */
-  uint8_t cancel; /* 1: stop it; the other fields are empty */
+  uint8_t cancel; /* 1: stop it; the other fields are empty. A second one stands for `leave`, if no turn is
+                     pending */
   const char* id;
   const void* payload;
   size_t payload_size;
@@ -4405,6 +4415,11 @@ typedef struct aspen_jobs_submit_options {
   const aspen_header_t* headers; /* passed to the handler; they need cluster version 4 */
   size_t headers_count;
   uint8_t headers_optional; /* leave the headers out, instead of failing, if the cluster cannot store them */
+  const char* active_id;    /* while an unfinished job has this id, it is returned instead */
+  const char* signal_name;  /* the name of a signal that the returned job gets in the same write */
+  const void* signal_value; /* that signal's value */
+  size_t signal_value_size;
+  uint8_t signal_json; /* that value is a JSON document */
 } aspen_jobs_submit_options_t;
 ASPEN_API void aspen_jobs_submit_options_init(aspen_jobs_submit_options_t* options, size_t struct_size);
 
@@ -4430,6 +4445,13 @@ ASPEN_API int32_t aspen_jobs_result(aspen_node_t* node, const char* id, const as
  * aspen_op_jobs_cancelled. Errors: NOT_FOUND, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_jobs_cancel(aspen_node_t* node, const char* id, const aspen_jobs_options_t* options,
                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Ends a job as cancelled, at once and without a worker. A workflow does not compensate its steps, and
+ * its children are cancelled. The job cannot be retried. Result: aspen_op_jobs_cancelled. Errors:
+ * NOT_FOUND, PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_jobs_terminate(aspen_node_t* node, const char* id, const char* reason,
+                                       const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                       aspen_op_t** op);
 
 /* Makes a failed or cancelled job ready again, under the same id and with all its attempts. A workflow
  * keeps its recorded steps, and a paused one tries the code again. Any other job, and a workflow that was
@@ -4615,12 +4637,19 @@ typedef struct aspen_jobs_work_options {
   uint8_t turns; /* the workflow uses aspen_jobs_worker_issue and _turn; only such workers get ordered runs */
   uint8_t replay_always;     /* for tests: with `turns`, leave the function after every new outcome */
   uint8_t lenient;           /* not `strict`, whatever the defaults say */
-  const char* replay_checks; /* `names` or `all`; empty: as the defaults say */
+  const char* replay_checks; /* `names`, `all` or `deep`; empty: as the defaults say */
   const char* defaults;      /* the release whose defaults new runs get; empty: the node's */
   int64_t retry_for_ns; /* stored with the kind: a job without `attempts_max` is retried until its back-offs
                            add up to this; 0: unchanged */
   int64_t
       failed_retention_ns; /* stored with the kind: how long a failed job is kept at least; 0: unchanged */
+  const char* on_error;    /* `compensate` or `pause`; empty: as the defaults say */
+  const char* step_policy; /* `none`, or `retry` with the next four; empty: as the defaults say, unless one of
+                              those is set */
+  uint32_t step_attempts_max;   /* the tries of a step without a policy of its own; 0: 3 */
+  int64_t step_backoff_ns;      /* before its second try; 0: 1 s */
+  int64_t step_timeout_ns;      /* of each try; 0: none */
+  int64_t step_cancel_grace_ns; /* for how long any step may go on after a cancel; 0: as the defaults say */
 } aspen_jobs_work_options_t;
 ASPEN_API void aspen_jobs_work_options_init(aspen_jobs_work_options_t* options, size_t struct_size);
 
@@ -4781,8 +4810,9 @@ ASPEN_API int32_t aspen_jobs_worker_unwind(aspen_jobs_worker_t* jobs_worker, uin
  * 1. A bad command gets an error as its outcome, or fails the attempt if it has none. `compensable` says
  * that a step or a child has a compensation. `concurrent` says that the command may race others; a run of
  * an earlier release then becomes ordered. `branch` is a number that the issuing task has in every
- * replay, or 0. `place` is the file and line, for errors. Does not wait, and ignores a request that has
- * ended. `kind`: ASPEN_JOBS_COMMAND_*. `timing`: ASPEN_JOBS_TIMING_*. */
+ * replay, or 0. `place` is the file and line, for errors. A `duration_ns` other than 0 limits each try of
+ * a step, and the wait for a child or a call. Does not wait, and ignores a request that has ended.
+ * `kind`: ASPEN_JOBS_COMMAND_*. `timing`: ASPEN_JOBS_TIMING_*. */
 ASPEN_API int32_t aspen_jobs_worker_issue(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
                                           int32_t kind, const char* name, const char* target, const char* id,
                                           const void* data, size_t data_size, uint8_t json,
@@ -4797,8 +4827,13 @@ ASPEN_API int32_t aspen_jobs_worker_configure(aspen_jobs_worker_t* jobs_worker, 
                                               size_t tags_count, uint32_t attempts_max, int64_t backoff_ns,
                                               int64_t attempt_timeout_ns, int64_t retention_ns);
 
-/* Withdraws, resumes or cancels a command, or refuses a signal. Does not wait, and ignores a request that
- * has ended. `change`: ASPEN_JOBS_CHANGE_*. */
+/* Says for how long the step that is issued next under this number may go on after the job is cancelled.
+ * More than 3650 days means no limit. Does not wait, and ignores a request that has ended. */
+ASPEN_API int32_t aspen_jobs_worker_cancel_grace(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                                 uint64_t command, int64_t grace_ns);
+
+/* Withdraws, resumes or cancels a command, refuses a signal, or pauses the run. Does not wait, and
+ * ignores a request that has ended. `change`: ASPEN_JOBS_CHANGE_*. */
 ASPEN_API int32_t aspen_jobs_worker_change(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint64_t command,
                                            int32_t change, const char* reason);
 
@@ -4809,8 +4844,9 @@ ASPEN_API int32_t aspen_jobs_worker_complete(aspen_jobs_worker_t* jobs_worker, u
                                              size_t data_size, uint8_t json, const char* text);
 
 /* Says that the workflow's function, or the current compensation, has returned or `failed`. `cause` is
- * the command whose error it did not catch, or 0. Go on calling aspen_jobs_worker_turn until the action
- * is `leave`. Does not wait, and ignores a request that has ended. */
+ * the command whose error it did not catch, or whose value it could not decode. It is UINT32_MAX for a
+ * payload that it could not decode, and otherwise 0. Go on calling aspen_jobs_worker_turn until the
+ * action is `leave`. Does not wait, and ignores a request that has ended. */
 ASPEN_API int32_t aspen_jobs_worker_end(aspen_jobs_worker_t* jobs_worker, uint64_t token, uint8_t failed,
                                         uint64_t cause);
 

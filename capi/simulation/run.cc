@@ -6,6 +6,7 @@
 #include "capi/simulation/backups.h"
 #include "core/base/printable.h"
 #include "core/lab/oracles/kernel_oracles.h"
+#include "core/modules/jobs/pause_observer.h"
 
 namespace aspen::simulation {
 namespace {
@@ -36,6 +37,7 @@ Run::Run(const RunOptions& options, const Trial& trial)
       seed_(trial.seed),
       world_(std::in_place, lab::WorldOptions{.seed = trial.seed}) {
   faults.calm_network();
+  jobs::pause_observer = [this](const std::string& message) { at(now_, [this, message] { stop(message); }); };
   (void)add_host("test");
   form();
   formed_ = world_->now();
@@ -316,6 +318,7 @@ Outcome Run::end() {
   take_inputs();
   for (Host& host : hosts_) host.slots.clear();
   agenda_.clear();
+  jobs::pause_observer = nullptr;
   world_->events().clear();
   world_.reset();
   Idle::end();

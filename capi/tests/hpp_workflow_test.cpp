@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <future>
 #include <latch>
+#include <set>
 
 namespace {
 
@@ -80,6 +81,22 @@ std::string code_of(const std::function<void()>& function) {
     return error.name();
   }
   return "OK";
+}
+
+TEST_P(Flow, TheClockARandomNumberAndAUuidAreRecorded) {
+  std::set<std::tuple<std::chrono::system_clock::time_point, double, std::string>> seen;
+  EXPECT_EQ(run([&](Workflow& flow) {
+              const auto time = flow.now();
+              const double fraction = flow.random();
+              seen.emplace(time, fraction, flow.uuid());
+              flow.close_signals();
+              flow.sleep(20ms);
+              return std::to_string(seen.size());
+            }),
+            "1");
+  const auto& [time, fraction, uuid] = *seen.begin();
+  EXPECT_LT(std::chrono::abs(std::chrono::system_clock::now() - time), 1h);
+  EXPECT_TRUE(fraction > 0 && fraction < 1 && uuid.size() == 36 && uuid[14] == '4') << fraction << uuid;
 }
 
 TEST_P(Flow, BranchesThatShareAStepNameGetTheirOwnValues) {

@@ -14,7 +14,9 @@ struct Option {
 };
 
 inline constexpr Option kStrict{"strict", {"false", "false", "true"}, {"false", "true"}};
-inline constexpr Option kReplayChecks{"replay_checks", {"names", "all", "all"}, {"names", "all"}};
+inline constexpr Option kReplayChecks{"replay_checks", {"names", "all", "deep"}, {"names", "all", "deep"}};
+inline constexpr Option kStepPolicy{"step_policy", {"none", "none", "retry"}, {"none", "retry"}};
+inline constexpr Option kOnError{"on_error", {"compensate", "compensate", "pause"}, {"compensate", "pause"}};
 inline constexpr Option kBadSignals{"bad_signals", {"raise", "skip", "skip"}, {"raise", "skip"}};
 inline constexpr Option kLossyValues{"lossy_values", {"warn", "warn", "refuse"}, {"warn", "refuse"}};
 inline constexpr Option kActorState{"actor_state", {"fields", "attributes", "attributes"}, {"fields", "attributes", "stored"}};
@@ -30,6 +32,6 @@ inline constexpr Option kChangedResend{"changed_resend", {"skip", "skip", "refus
 inline constexpr Option kCovers{"covers", {"keys", "keys", "unchanged"}, {"keys", "unchanged"}};
 inline constexpr Option kInheritLifetime{"inherit_lifetime", {"false", "false", "true"}, {"false", "true"}};
 inline constexpr Option kSourceThread{"source_thread", {"false", "false", "true"}, {"false", "true"}};
-inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kChangedResend, kCovers, kInheritLifetime, kSourceThread};
+inline constexpr Option kOptions[] = {kStrict, kReplayChecks, kStepPolicy, kOnError, kBadSignals, kLossyValues, kActorState, kStepValues, kOnWait, kAsyncioSleep, kRetryFor, kStrayCalls, kStore, kForward, kFailedMessages, kChangedResend, kCovers, kInheritLifetime, kSourceThread};
 
 }  // namespace aspen::defaults

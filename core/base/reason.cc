@@ -98,6 +98,20 @@ std::optional<Mention> mention_of(Reason reason, std::string_view message) {
   return std::nullopt;
 }
 
+std::string_view exception_type(std::string_view message) {
+  const std::optional<Mention> cause = find_phrase(": ", message);
+  if (!cause) return {};
+  const auto is_upper = [](char letter) { return letter >= 'A' && letter <= 'Z'; };
+  const auto is_in_name = [&](char letter) {
+    return is_upper(letter) || (letter >= 'a' && letter <= 'z') || (letter >= '0' && letter <= '9') ||
+           letter == '_' || letter == '.';
+  };
+  const std::string_view name(cause->after.begin(), std::ranges::find_if_not(cause->after, is_in_name));
+  const std::string_view last = name.substr(name.rfind('.') + 1), rest = cause->after.substr(name.size());
+  const bool stands_alone = rest.empty() || std::string_view(":;\n").contains(rest.front());
+  return stands_alone && !last.empty() && is_upper(last.front()) ? name : std::string_view();
+}
+
 bool mentions_errno(const Error& error, int number) {
   return find_phrase(std::strerror(number), error.message).has_value();
 }

@@ -32,6 +32,9 @@ struct Mention {
 // user's, and does not count.
 std::optional<Mention> mention_of(Reason reason, std::string_view message);
 
+// The name of the exception in a handler's failure, such as KeyError; empty if the message names none.
+std::string_view exception_type(std::string_view message);
+
 // Whether the message has the system's words for that `errno`.
 bool mentions_errno(const Error& error, int number);
 

@@ -21,6 +21,7 @@
 #include "core/lab/workloads/blob_load.h"
 #include "core/lab/workloads/branch_load.h"
 #include "core/lab/workloads/burst_load.h"
+#include "core/lab/workloads/cart_load.h"
 #include "core/lab/workloads/channel_load.h"
 #include "core/lab/workloads/daemon_matrix.h"
 #include "core/lab/workloads/deploy_load.h"
@@ -463,6 +464,13 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 120 * kMillisecond,
        .load = load<JobLoad>},
+      {.info = {"carts", "signals that start workflows, and a broken release, under faults; no item is lost"},
+       .clients = 1,
+       .duration = 6 * kSecond,
+       .cluster = {.client_machines = 2, .clients_fail = true},
+       .pause_mean = 300 * kMillisecond,
+       .every = 100 * kMillisecond,
+       .load = load<CartLoad>},
       {.info = {"workflows",
                 "branches, races, signals and changed code under faults; no recorded effect repeats"},
        .clients = 1,

@@ -120,8 +120,11 @@ Result<int> run_doctor(const Common& common, bool strict) {
   }
   if (common.format == Format::JSON) print_json({{"findings", rows}});
   if (problems == 0) return kExitOk;
-  return fail_hint(ASPEN_UNAVAILABLE, fmt::format("found {} problem{}", problems, problems == 1 ? "" : "s"),
-                   "each is listed with its remedy");
+  return std::unexpected(
+      Failure{.code = ASPEN_UNAVAILABLE,
+              .message = fmt::format("found {} problem{}", problems, problems == 1 ? "" : "s"),
+              .hint = "each is listed with its remedy",
+              .is_finding = true});
 }
 
 Result<int> print_metrics(const Common& common, const std::string& node, bool members) {

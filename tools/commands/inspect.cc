@@ -7,7 +7,7 @@ namespace {
 constexpr const char* kInspectHelp =
     R"(Lists pending operations, running handlers and held locks, in all stores. What a handler has started is indented
 below it. It needs no quorum and shows no payloads. Nodes with other teams' tickets need the admin permission.
-`aspen doctor` finds deadlocks in the same listing.
+`aspen doctor` finds deadlocks and hung steps in the same listing.
 
 Examples:
   aspen inspect
@@ -19,7 +19,16 @@ constexpr size_t kIndentsMax = 16;
 struct InspectArguments {
   std::string node;
   bool engine = false;
+  bool idle = false;
 };
+
+// A wait for work, or the keeping of something, that no handler has started.
+bool is_idle(const aspen_activity_t& row) {
+  const std::string_view name = row.name;
+  return row.parent == 0 && row.kind == std::string_view("operation") && row.time_left_ns == 0 &&
+         ((name.ends_with("_next") && !name.ends_with("stream_next") && name != "sequence_next") ||
+          name == "queue_take" || name == "keep_lease" || name == "held_wait_lost");
+}
 
 Json activity_json(const aspen_activity_t& row) {
   const auto known = [](bool is_known, Json value) { return is_known ? std::move(value) : Json(); };
@@ -37,7 +46,8 @@ Json activity_json(const aspen_activity_t& row) {
           {"node_id", row.node},
           {"host", row.host},
           {"program", row.program},
-          {"pid", row.pid}};
+          {"pid", row.pid},
+          {"idle", is_idle(row)}};
 }
 
 std::string short_duration(int64_t time_ns) {
@@ -65,15 +75,22 @@ Result<int> inspect_nodes(const Common& common, const InspectArguments& argument
   options.engine = arguments.engine ? 1 : 0;
   TOOLS_TRY(const Op op, client.run(Kind::READ, aspen_inspect, options));
   Json rows = Json::array();
+  size_t hidden = 0;
   std::vector<size_t> depths{0};  // of a row's children, by its id
   for (const aspen_activity_t* row : records(aspen_op_activity_list, op)) {
     const size_t depth = depths[row->parent];
     depths.push_back(depth + 1);
     if (row->node == client.id()) continue;
+    if (common.format != Format::JSON && !arguments.idle && is_idle(*row)) {
+      ++hidden;
+      continue;
+    }
     rows.push_back(common.format == Format::JSON ? activity_json(*row) : activity_cells(*row, depth));
   }
   print_rows(common.format, "activities", rows,
              {"node", "program", "activity", "object", "age", "left", "awaits"});
+  if (hidden > 0)
+    fmt::print(stderr, "{} idle wait{} hidden; see --idle\n", hidden, hidden == 1 ? " is" : "s are");
   return kExitOk;
 }
 
@@ -88,6 +105,8 @@ void add_inspect(Program& program) {
       ->option_text(" ");
   command->add_flag("--engine", arguments->engine,
                     "list the engine's regions, tasks and obligations instead");
+  command->add_flag("--idle", arguments->idle,
+                    "also list waits for work and for messages; JSON always has them");
   program.add_network(command, "for the listing");
 }
 

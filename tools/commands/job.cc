@@ -1,4 +1,5 @@
-// aspen job: submit, result, list, get, logs, history, signal, cancel, retry, pause, resume, purge, kinds.
+// aspen job: submit, result, list, get, logs, history, signal, cancel, terminate, retry, pause, resume,
+// purge, kinds.
 #include <sstream>
 #include <thread>
 
@@ -43,6 +44,8 @@ struct JobArguments {
   std::string id;
   std::string state;
   std::string signal;
+  std::string reason;
+  std::string active_id;
   JobPayload payload;
   JobPolicy policy;
   int64_t delay_ns = 0;
@@ -91,6 +94,7 @@ Result<int> job_submit(const Common& common, JobArguments& arguments) {
   const std::vector<const char*> after = c_strings(arguments.after);
   options.delay_ns = arguments.delay_ns;
   options.dedup_id = arguments.dedup_id.c_str();
+  options.active_id = arguments.active_id.c_str();
   options.after = after.data();
   options.after_count = after.size();
   TOOLS_TRY(const std::vector<aspen_header_t> headers, split_headers(arguments.headers));
@@ -306,6 +310,17 @@ Result<int> job_cancel(const Common& common, JobArguments& arguments) {
   return changed ? kExitOk : kExitNo;
 }
 
+Result<int> job_terminate(const Common& common, JobArguments& arguments) {
+  MeshClient client(common);
+  TOOLS_TRY(const Op op, jobs_call(client, Kind::WRITE, aspen_jobs_terminate, arguments.id.c_str(),
+                                   arguments.reason.c_str()));
+  const bool changed = aspen_op_jobs_cancelled(op.get())->changed != 0;
+  common.format == Format::JSON
+      ? print_json({{"id", arguments.id}, {"terminated", changed}})
+      : print_reply(arguments.id + (changed ? " is terminated" : " had ended"), true);
+  return changed ? kExitOk : kExitNo;
+}
+
 Result<int> job_retry(const Common& common, JobArguments& arguments) {
   MeshClient client(common);
   TOOLS_CHECK(jobs_call(client, Kind::WRITE, aspen_jobs_retry, arguments.id.c_str()));
@@ -406,6 +421,9 @@ void add_jobs(Program& program) {
   Program::add_time(submit, "--delay", arguments->delay_ns, "before the first attempt");
   submit->add_option("--dedup-id", arguments->dedup_id, "a retained job with the same id is used instead")
       ->option_text("ID");
+  submit
+      ->add_option("--active-id", arguments->active_id, "an unfinished job with the same id is used instead")
+      ->option_text("ID");
   submit->add_option("--after", arguments->after, "a job that must succeed first; may be repeated")
       ->option_text("ID")
       ->allow_extra_args(false);
@@ -438,6 +456,10 @@ void add_jobs(Program& program) {
   signal->add_option("NAME", arguments->signal, "the signal's name")->option_text(" ")->required();
   arguments->payload.add_to(signal);
   add_by_id("cancel", "cancel a job; exit with 3 if it had ended", job_cancel);
+  add_by_id("terminate", "end a job at once, without compensations; exit with 3 if it had ended",
+            job_terminate)
+      ->add_option("REASON", arguments->reason, "for the job's error")
+      ->option_text(" ");
   add_by_id("retry", "run a failed, cancelled or paused job again", job_retry);
   add_by_kind("pause", "stop handing a kind's jobs to workers", job_set_paused<true>,
               "Running jobs finish, and new ones are accepted.\n\nExamples:\n  aspen job pause resize");

@@ -104,7 +104,7 @@ void print_failure(const Failure& failure, Format format) {
       fmt::print(stderr, "    {}\n", safe_message(text));
     }
   }
-  if (failure.code > 0) {
+  if (failure.code > 0 && !failure.is_finding) {
     fmt::print(stderr, "  code     {}, {}{}\n", code_name(failure.code), aspen_error_text(failure.code),
                retryable ? " (a retry may succeed)" : "");
   }

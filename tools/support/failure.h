@@ -38,6 +38,7 @@ struct Failure {
   bool needed = false;                // what was not found was not asked for, but named: a lease
   uint32_t status = 0;                // of REMOTE_ERROR: the application status
   int command_exit = 0;               // of a command that ran in a sandbox
+  bool is_finding = false;            // the command has worked, so its code says nothing to people
 
   std::string_view reason() const { return aspen_error_reason(code, message.c_str()); }
   // It has that code and no reason, so the command knows best what to advise.

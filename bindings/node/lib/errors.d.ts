@@ -55,6 +55,8 @@ declare namespace errors {
     | 'no_provider'
     | 'no_host'
     | 'no_worker'
+    | 'signals_closed'
+    | 'timed_out'
     | 'no_quorum'
     | 'busy'
     | 'unreachable';

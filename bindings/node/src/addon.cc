@@ -393,6 +393,13 @@ Napi::Value error_reason(Info info) {
   return Napi::String::New(info.Env(), aspen_error_reason(info[0].ToNumber(), message.c_str()));
 }
 
+Napi::Value error_type(Info info) {
+  const std::string message = info[0].ToString();
+  size_t size = 0;
+  const char* name = aspen_error_type(message.c_str(), &size);
+  return Napi::String::New(info.Env(), name, size);
+}
+
 Napi::Object init(Napi::Env env, Napi::Object exports) {
   env.SetInstanceData<Instance>(new Instance(env));
   add_function(exports, "open", open);
@@ -433,6 +440,7 @@ Napi::Object init(Napi::Env env, Napi::Object exports) {
   add_function(exports, "logToStderr", log_to_stderr);
   add_function(exports, "limits", limits);
   add_function(exports, "errorReason", error_reason);
+  add_function(exports, "errorType", error_type);
   exports.Set("version", aspen_version());
   return exports;
 }

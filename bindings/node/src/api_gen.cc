@@ -16,6 +16,7 @@ void flatten_actor_work(FlatArray& to, const aspen_actor_work_t& from) {
   to.add(from.headers, from.headers_count);
   to.add(from.timeout_ns);
   to.add(from.handler);
+  to.add(from.key);
 }
 
 void flatten_actor_dead_letter(FlatArray& to, const aspen_actor_dead_letter_t& from) {
@@ -4123,6 +4124,10 @@ Napi::Value jobs_submit(Info info) {
   const auto c_after = in.text_list("after");
   const auto c_headers = in.headers("headers");
   const auto c_headers_optional = in.flag("headersOptional");
+  const auto c_active_id = in.text("activeId");
+  const auto c_signal_name = in.text("signalName");
+  const auto c_signal_value = in.bytes("signalValue");
+  const auto c_signal_json = in.flag("signalJson");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_submit_options_t options;
   aspen_jobs_submit_options_init(&options, sizeof options);
@@ -4141,6 +4146,11 @@ Napi::Value jobs_submit(Info info) {
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
   options.headers_optional = c_headers_optional;
+  options.active_id = c_active_id;
+  options.signal_name = c_signal_name;
+  options.signal_value = c_signal_value.data();
+  options.signal_value_size = c_signal_value.size();
+  options.signal_json = c_signal_json;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_jobs_submit(node, c_kind, c_payloads.data(), c_payloads.size(), c_json, &options, queue, tag,
                              op);
@@ -4179,6 +4189,24 @@ Napi::Value jobs_cancel(Info info) {
   options.timeout_ns = c_timeout_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_jobs_cancel(node, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_jobs_cancelled, flatten_jobs_cancelled>, start);
+}
+
+Napi::Value jobs_terminate(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.text("id");
+  const auto c_reason = in.text("reason");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_terminate(node, c_id, c_reason, &options, queue, tag, op);
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_record<aspen_op_jobs_cancelled, flatten_jobs_cancelled>, start);
@@ -4648,6 +4676,12 @@ Napi::Value jobs_work(Info info) {
   const auto c_defaults = in.text("defaults");
   const auto c_retry_for_ns = in.number<int64_t>("retryForNs");
   const auto c_failed_retention_ns = in.number<int64_t>("failedRetentionNs");
+  const auto c_on_error = in.text("onError");
+  const auto c_step_policy = in.text("stepPolicy");
+  const auto c_step_attempts_max = in.number<uint32_t>("stepAttemptsMax");
+  const auto c_step_backoff_ns = in.number<int64_t>("stepBackoffNs");
+  const auto c_step_timeout_ns = in.number<int64_t>("stepTimeoutNs");
+  const auto c_step_cancel_grace_ns = in.number<int64_t>("stepCancelGraceNs");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_work_options_t options;
   aspen_jobs_work_options_init(&options, sizeof options);
@@ -4665,6 +4699,12 @@ Napi::Value jobs_work(Info info) {
   options.defaults = c_defaults;
   options.retry_for_ns = c_retry_for_ns;
   options.failed_retention_ns = c_failed_retention_ns;
+  options.on_error = c_on_error;
+  options.step_policy = c_step_policy;
+  options.step_attempts_max = c_step_attempts_max;
+  options.step_backoff_ns = c_step_backoff_ns;
+  options.step_timeout_ns = c_step_timeout_ns;
+  options.step_cancel_grace_ns = c_step_cancel_grace_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_jobs_work(node, c_kind, &options, queue, tag, op);
   };
@@ -5036,6 +5076,17 @@ Napi::Value jobs_worker_configure(Info info) {
       info.Env(),
       aspen_jobs_worker_configure(handle, c_token, c_command, c_priority, c_tags.data(), c_tags.size(),
                                   c_attempts_max, c_backoff_ns, c_attempt_timeout_ns, c_retention_ns));
+}
+
+Napi::Value jobs_worker_cancel_grace(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_token = in.bigint("token");
+  const auto c_command = in.bigint("command");
+  const auto c_grace_ns = in.number<int64_t>("graceNs");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(),
+                           aspen_jobs_worker_cancel_grace(handle, c_token, c_command, c_grace_ns));
 }
 
 Napi::Value jobs_worker_change(Info info) {
@@ -7468,6 +7519,10 @@ Napi::Value scope_submit(Info info) {
   const auto c_after = in.text_list("after");
   const auto c_headers = in.headers("headers");
   const auto c_headers_optional = in.flag("headersOptional");
+  const auto c_active_id = in.text("activeId");
+  const auto c_signal_name = in.text("signalName");
+  const auto c_signal_value = in.bytes("signalValue");
+  const auto c_signal_json = in.flag("signalJson");
   if (!in.valid()) return in.throw_error();
   aspen_jobs_submit_options_t options;
   aspen_jobs_submit_options_init(&options, sizeof options);
@@ -7486,6 +7541,11 @@ Napi::Value scope_submit(Info info) {
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
   options.headers_optional = c_headers_optional;
+  options.active_id = c_active_id;
+  options.signal_name = c_signal_name;
+  options.signal_value = c_signal_value.data();
+  options.signal_value_size = c_signal_value.size();
+  options.signal_json = c_signal_json;
   const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_scope_submit(handle, c_kind, c_payload.data(), c_payload.size(), c_json, &options, queue,
                               tag, op);
@@ -8084,6 +8144,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "jobsSubmit", jobs_submit);
   add_function(exports, "jobsResult", jobs_result);
   add_function(exports, "jobsCancel", jobs_cancel);
+  add_function(exports, "jobsTerminate", jobs_terminate);
   add_function(exports, "jobsRetry", jobs_retry);
   add_function(exports, "jobsSignal", jobs_signal);
   add_function(exports, "jobsHistory", jobs_history);
@@ -8129,6 +8190,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "jobsWorkerUnwind", jobs_worker_unwind);
   add_function(exports, "jobsWorkerIssue", jobs_worker_issue);
   add_function(exports, "jobsWorkerConfigure", jobs_worker_configure);
+  add_function(exports, "jobsWorkerCancelGrace", jobs_worker_cancel_grace);
   add_function(exports, "jobsWorkerChange", jobs_worker_change);
   add_function(exports, "jobsWorkerComplete", jobs_worker_complete);
   add_function(exports, "jobsWorkerEnd", jobs_worker_end);

@@ -12,7 +12,8 @@ from typing import Any, NamedTuple
 from . import _native
 from ._base import _values
 from ._base._arguments import to_headers, to_name
-from ._base._calls import Call, _nothing, to_nanoseconds, to_number
+from ._base._calls import Call, _nothing, to_number
+from ._base._durations import Duration, to_nanoseconds, to_wait_ns
 from ._base._keys import to_bytes
 from ._base._lifetime import NodeBase
 from ._base._types import Bytes
@@ -924,15 +925,15 @@ def jobs_child_options(
     priority: int = 0,
     tags: Iterable[str] | None = None,
     attempts_max: int | None = None,
-    backoff: float | None = None,
-    attempt_timeout: float | None = None,
-    retention: float | None = None,
+    backoff: Duration | None = None,
+    attempt_timeout: Duration | None = None,
+    retention: Duration | None = None,
 ) -> JobsChildOptions:
     return (
         _values.to_signed(priority, "priority"),
         _values.to_texts(tags, "tags"),
         _values.to_count(attempts_max, "attempts_max"),
-        1 if backoff == 0 else to_nanoseconds(backoff, "backoff"),
+        to_wait_ns(backoff, "backoff"),
         to_nanoseconds(attempt_timeout, "attempt_timeout"),
         to_nanoseconds(retention, "retention"),
     )
@@ -950,11 +951,11 @@ def rpc_call_options(
     tags: Iterable[str] | None = None,
     idempotency_key: str | None = None,
     attempts_max: int | None = None,
-    attempt_timeout: float | None = None,
-    backoff: float | None = None,
-    hedge_after: float | None = None,
+    attempt_timeout: Duration | None = None,
+    backoff: Duration | None = None,
+    hedge_after: Duration | None = None,
     breaker_failures: int | None = None,
-    breaker_cooldown: float | None = None,
+    breaker_cooldown: Duration | None = None,
     where: str | None = None,
     fail_fast: bool = False,
 ) -> RpcCallOptions:
@@ -984,16 +985,16 @@ def daemon_supervise(
     *,
     strategy: str = "",
     restarts_max: int | None = None,
-    period: float | None = None,
-    backoff: float | None = None,
-    backoff_max: float | None = None,
+    period: Duration | None = None,
+    backoff: Duration | None = None,
+    backoff_max: Duration | None = None,
     restarts: list[str],
     tags: list[str],
     spread: str | None = None,
     volatile: bool = False,
     where: list[str],
     settings: list[str],
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[DaemonGroupRow]:
     submit = partial(
         _native.daemon_supervise,
@@ -1028,7 +1029,7 @@ def daemon_supervisor_add(
     where: list[str],
     settings: list[str],
     life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[DaemonGroupRow]:
     submit = partial(
         _native.daemon_supervisor_add,
@@ -1052,7 +1053,7 @@ def daemon_supervisor_remove(
     child: str,
     *,
     life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.daemon_supervisor_remove,
@@ -1075,7 +1076,7 @@ def daemon_replica_group(
     spread: str | None = None,
     volatile: bool = False,
     where: str = "",
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[DaemonGroupRow]:
     submit = partial(
         _native.daemon_replica_group,
@@ -1103,7 +1104,7 @@ def daemon_fork_group(
     volatile: bool = False,
     where: str = "",
     parent_life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[DaemonGroupRow]:
     submit = partial(
         _native.daemon_fork_group,
@@ -1131,7 +1132,7 @@ def daemon_standby_group(
     spread: str | None = None,
     volatile: bool = False,
     where: str = "",
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[DaemonGroupRow]:
     submit = partial(
         _native.daemon_standby_group,
@@ -1153,7 +1154,7 @@ def daemon_group_get(
     name: str,
     *,
     life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[DaemonGroupRow]:
     submit = partial(
         _native.daemon_group_get,
@@ -1169,7 +1170,7 @@ def daemon_group_list(
     node: NodeBase,
     after: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[DaemonGroupRow]]:
     submit = partial(
         _native.daemon_group_list,
@@ -1185,7 +1186,7 @@ def daemon_group_members(
     name: str,
     *,
     life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[DaemonMember]]:
     submit = partial(
         _native.daemon_group_members,
@@ -1206,7 +1207,7 @@ def daemon_group_call(
     headers: Mapping[str, str] | None = None,
     headers_optional: bool = False,
     life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[bytes]:
     submit = partial(
         _native.daemon_group_call,
@@ -1231,7 +1232,7 @@ def daemon_group_send(
     headers: Mapping[str, str] | None = None,
     headers_optional: bool = False,
     life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.daemon_group_send,
@@ -1253,7 +1254,7 @@ def daemon_group_resize(
     size: int,
     *,
     life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[DaemonGroupRow]:
     submit = partial(
         _native.daemon_group_resize,
@@ -1271,7 +1272,7 @@ def daemon_group_resume(
     name: str,
     *,
     life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.daemon_group_resume,
@@ -1288,7 +1289,7 @@ def daemon_group_stop(
     name: str,
     *,
     life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.daemon_group_stop,
@@ -1308,7 +1309,7 @@ def daemon_link(
     trap: bool = False,
     life: int = 0,
     other_life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.daemon_link,
@@ -1330,7 +1331,7 @@ def daemon_unlink(
     *,
     life: int = 0,
     other_life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.daemon_unlink,
@@ -1351,7 +1352,7 @@ def daemon_monitor(
     *,
     life: int = 0,
     other_life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.daemon_monitor,
@@ -1372,7 +1373,7 @@ def daemon_demonitor(
     *,
     life: int = 0,
     other_life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.daemon_demonitor,
@@ -1392,7 +1393,7 @@ def daemon_kill(
     message: str,
     *,
     life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.daemon_kill,
@@ -1410,7 +1411,7 @@ def daemon_resume(
     name: str,
     *,
     life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.daemon_resume,
@@ -1427,7 +1428,7 @@ def daemon_exits_open(
     name: str,
     *,
     life: int = 0,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[_native.DaemonExits]:
     submit = partial(
         _native.daemon_exits_open,
@@ -1442,7 +1443,7 @@ def daemon_exits_open(
 def daemon_exits_next(
     daemon_exits: _native.DaemonExits,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[DaemonExit]]:
     submit = partial(
         _native.daemon_exits_next,
@@ -1455,7 +1456,7 @@ def daemon_exits_next(
 def daemon_hand_over(
     node: NodeBase,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.daemon_hand_over,
@@ -1468,7 +1469,7 @@ def daemon_hand_over(
 def host_list(
     node: NodeBase,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[HostInfo]]:
     submit = partial(
         _native.host_list,
@@ -1482,7 +1483,7 @@ def host_cordon(
     node: NodeBase,
     node_id: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.host_cordon,
@@ -1497,7 +1498,7 @@ def host_uncordon(
     node: NodeBase,
     node_id: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.host_uncordon,
@@ -1512,7 +1513,7 @@ def host_drain(
     node: NodeBase,
     node_id: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[HostInfo]:
     submit = partial(
         _native.host_drain,
@@ -1528,7 +1529,7 @@ def host_drain_wait(
     id: str,
     daemons: int,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[HostInfo]:
     submit = partial(
         _native.host_drain_wait,
@@ -1549,15 +1550,19 @@ def jobs_submit(
     priority: int = 0,
     tags: Iterable[str] | None = None,
     attempts_max: int | None = None,
-    backoff: float | None = None,
-    attempt_timeout: float | None = None,
-    retention: float | None = None,
-    delay: float | None = None,
+    backoff: Duration | None = None,
+    attempt_timeout: Duration | None = None,
+    retention: Duration | None = None,
+    delay: Duration | None = None,
     dedup_id: str | None = None,
     after: list[str],
     headers: Mapping[str, str] | None = None,
     headers_optional: bool = False,
-    timeout: float | None = None,
+    active_id: str | None = None,
+    signal_name: str = "",
+    signal_value: bytes = b"",
+    signal_json: bool = False,
+    timeout: Duration | None = None,
 ) -> Call[list[str]]:
     submit = partial(
         _native.jobs_submit,
@@ -1568,7 +1573,7 @@ def jobs_submit(
         _values.to_signed(priority, "priority"),
         _values.to_texts(tags, "tags"),
         _values.to_count(attempts_max, "attempts_max"),
-        1 if backoff == 0 else to_nanoseconds(backoff, "backoff"),
+        to_wait_ns(backoff, "backoff"),
         to_nanoseconds(attempt_timeout, "attempt_timeout"),
         to_nanoseconds(retention, "retention"),
         to_nanoseconds(delay or None, "delay"),
@@ -1576,6 +1581,10 @@ def jobs_submit(
         after,
         to_headers(headers),
         headers_optional,
+        "" if active_id is None else to_name(active_id, "active_id"),
+        signal_name,
+        signal_value,
+        signal_json,
         to_nanoseconds(timeout, "timeout"),
     )
     return Call(submit, read_jobs_submitted_list)
@@ -1585,7 +1594,7 @@ def jobs_result(
     node: NodeBase,
     id: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[JobsValueRow]:
     submit = partial(
         _native.jobs_result,
@@ -1600,7 +1609,7 @@ def jobs_cancel(
     node: NodeBase,
     id: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[bool]:
     submit = partial(
         _native.jobs_cancel,
@@ -1611,11 +1620,28 @@ def jobs_cancel(
     return Call(submit, read_jobs_cancelled)
 
 
+def jobs_terminate(
+    node: NodeBase,
+    id: str,
+    reason: str,
+    *,
+    timeout: Duration | None = None,
+) -> Call[bool]:
+    submit = partial(
+        _native.jobs_terminate,
+        node._native,
+        to_name(id, "id"),
+        to_name(reason, "reason"),
+        to_nanoseconds(timeout, "timeout"),
+    )
+    return Call(submit, read_jobs_cancelled)
+
+
 def jobs_retry(
     node: NodeBase,
     id: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.jobs_retry,
@@ -1633,7 +1659,7 @@ def jobs_signal(
     value: Bytes,
     json: bool,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.jobs_signal,
@@ -1651,7 +1677,7 @@ def jobs_history(
     node: NodeBase,
     id: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[JobsEventRow]]:
     submit = partial(
         _native.jobs_history,
@@ -1666,7 +1692,7 @@ def jobs_waits(
     node: NodeBase,
     id: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[JobWait]]:
     submit = partial(
         _native.jobs_waits,
@@ -1682,7 +1708,7 @@ def jobs_values(
     id: str,
     name: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[JobsPublishedRow]]:
     submit = partial(
         _native.jobs_values,
@@ -1699,7 +1725,7 @@ def jobs_lookup(
     kind: str,
     dedup_id: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[str]]:
     submit = partial(
         _native.jobs_lookup,
@@ -1715,7 +1741,7 @@ def jobs_pause(
     node: NodeBase,
     kind: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[bool]:
     submit = partial(
         _native.jobs_pause,
@@ -1730,7 +1756,7 @@ def jobs_resume(
     node: NodeBase,
     kind: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[bool]:
     submit = partial(
         _native.jobs_resume,
@@ -1747,7 +1773,7 @@ def jobs_purge(
     *,
     state: str = "",
     before: datetime | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[int]:
     submit = partial(
         _native.jobs_purge,
@@ -1764,7 +1790,7 @@ def jobs_get(
     node: NodeBase,
     id: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[JobsInfoRow]:
     submit = partial(
         _native.jobs_get,
@@ -1785,7 +1811,7 @@ def jobs_find(
     since: datetime | None = None,
     before: datetime | None = None,
     order: str = "",
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[JobsInfoRow]]:
     submit = partial(
         _native.jobs_find,
@@ -1806,7 +1832,7 @@ def jobs_failures(
     node: NodeBase,
     id: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[JobFailure]]:
     submit = partial(
         _native.jobs_failures,
@@ -1822,7 +1848,7 @@ def jobs_logs(
     id: str,
     after: int,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[JobLogLine]]:
     submit = partial(
         _native.jobs_logs,
@@ -1838,7 +1864,7 @@ def jobs_kinds(
     node: NodeBase,
     after: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[JobKindInfo]]:
     submit = partial(
         _native.jobs_kinds,
@@ -1859,15 +1885,15 @@ def jobs_schedule_set(
     priority: int = 0,
     tags: Iterable[str] | None = None,
     attempts_max: int | None = None,
-    backoff: float | None = None,
-    attempt_timeout: float | None = None,
-    retention: float | None = None,
-    every: float | None = None,
+    backoff: Duration | None = None,
+    attempt_timeout: Duration | None = None,
+    retention: Duration | None = None,
+    every: Duration | None = None,
     cron: str = "",
     time_zone: str = "",
     missed: str = "",
     overlap: str = "",
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.jobs_schedule_set,
@@ -1879,7 +1905,7 @@ def jobs_schedule_set(
         _values.to_signed(priority, "priority"),
         _values.to_texts(tags, "tags"),
         _values.to_count(attempts_max, "attempts_max"),
-        1 if backoff == 0 else to_nanoseconds(backoff, "backoff"),
+        to_wait_ns(backoff, "backoff"),
         to_nanoseconds(attempt_timeout, "attempt_timeout"),
         to_nanoseconds(retention, "retention"),
         to_nanoseconds(every, "every"),
@@ -1897,7 +1923,7 @@ def jobs_schedule_remove(
     kind: str,
     name: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.jobs_schedule_remove,
@@ -1914,7 +1940,7 @@ def jobs_schedules(
     after_kind: str,
     after_name: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[ScheduleInfo]]:
     submit = partial(
         _native.jobs_schedules,
@@ -1933,7 +1959,7 @@ def jobs_cron_ticks(
     after_ms: int,
     count: int | None,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[int]]:
     submit = partial(
         _native.jobs_cron_ticks,
@@ -1957,10 +1983,10 @@ def jobs_hook_set(
     priority: int = 0,
     tags: Iterable[str] | None = None,
     attempts_max: int | None = None,
-    backoff: float | None = None,
-    attempt_timeout: float | None = None,
-    retention: float | None = None,
-    timeout: float | None = None,
+    backoff: Duration | None = None,
+    attempt_timeout: Duration | None = None,
+    retention: Duration | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.jobs_hook_set,
@@ -1972,7 +1998,7 @@ def jobs_hook_set(
         _values.to_signed(priority, "priority"),
         _values.to_texts(tags, "tags"),
         _values.to_count(attempts_max, "attempts_max"),
-        1 if backoff == 0 else to_nanoseconds(backoff, "backoff"),
+        to_wait_ns(backoff, "backoff"),
         to_nanoseconds(attempt_timeout, "attempt_timeout"),
         to_nanoseconds(retention, "retention"),
         to_nanoseconds(timeout, "timeout"),
@@ -1985,7 +2011,7 @@ def jobs_hook_remove(
     kind: str,
     name: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.jobs_hook_remove,
@@ -2000,7 +2026,7 @@ def jobs_hook_remove(
 def jobs_hooks(
     node: NodeBase,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[list[HookInfo]]:
     submit = partial(
         _native.jobs_hooks,
@@ -2015,7 +2041,7 @@ def jobs_work(
     kind: str,
     *,
     concurrency: int | None = None,
-    lease: float | None = None,
+    lease: Duration | None = None,
     tags: Iterable[str] | None = None,
     workflow: bool = False,
     strict: bool = False,
@@ -2024,9 +2050,15 @@ def jobs_work(
     lenient: bool = False,
     replay_checks: str = "",
     defaults: str = "",
-    retry_for: float | None = None,
-    failed_retention: float | None = None,
-    timeout: float | None = None,
+    retry_for: Duration | None = None,
+    failed_retention: Duration | None = None,
+    on_error: str = "",
+    step_policy: str = "",
+    step_attempts_max: int = 0,
+    step_backoff: int = 0,
+    step_timeout: int = 0,
+    step_cancel_grace: int = 0,
+    timeout: Duration | None = None,
 ) -> Call[_native.JobsWorker]:
     submit = partial(
         _native.jobs_work,
@@ -2042,8 +2074,14 @@ def jobs_work(
         lenient,
         replay_checks,
         defaults,
-        1 if retry_for == 0 else to_nanoseconds(retry_for, "retry_for"),
+        to_wait_ns(retry_for, "retry_for"),
         to_nanoseconds(failed_retention, "failed_retention"),
+        on_error,
+        step_policy,
+        step_attempts_max,
+        step_backoff,
+        step_timeout,
+        step_cancel_grace,
         to_nanoseconds(timeout, "timeout"),
     )
     return Call(submit, _native.take_jobs_worker)
@@ -2054,7 +2092,7 @@ def jobs_worker_result(
     token: int,
     id: str,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[JobsValueRow]:
     submit = partial(
         _native.jobs_worker_result,
@@ -2072,7 +2110,7 @@ def store_restore(
     backup: str,
     *,
     new_name: str | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[Restored]:
     submit = partial(
         _native.store_restore,
@@ -2091,7 +2129,7 @@ def event_log_restore(
     backup: str,
     *,
     new_name: str | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[Restored]:
     submit = partial(
         _native.event_log_restore,
@@ -2113,15 +2151,19 @@ def scope_submit(
     priority: int = 0,
     tags: Iterable[str] | None = None,
     attempts_max: int | None = None,
-    backoff: float | None = None,
-    attempt_timeout: float | None = None,
-    retention: float | None = None,
-    delay: float | None = None,
+    backoff: Duration | None = None,
+    attempt_timeout: Duration | None = None,
+    retention: Duration | None = None,
+    delay: Duration | None = None,
     dedup_id: str | None = None,
     after: list[str],
     headers: Mapping[str, str] | None = None,
     headers_optional: bool = False,
-    timeout: float | None = None,
+    active_id: str | None = None,
+    signal_name: str = "",
+    signal_value: bytes = b"",
+    signal_json: bool = False,
+    timeout: Duration | None = None,
 ) -> Call[str]:
     submit = partial(
         _native.scope_submit,
@@ -2132,7 +2174,7 @@ def scope_submit(
         _values.to_signed(priority, "priority"),
         _values.to_texts(tags, "tags"),
         _values.to_count(attempts_max, "attempts_max"),
-        1 if backoff == 0 else to_nanoseconds(backoff, "backoff"),
+        to_wait_ns(backoff, "backoff"),
         to_nanoseconds(attempt_timeout, "attempt_timeout"),
         to_nanoseconds(retention, "retention"),
         to_nanoseconds(delay or None, "delay"),
@@ -2140,6 +2182,10 @@ def scope_submit(
         after,
         to_headers(headers),
         headers_optional,
+        "" if active_id is None else to_name(active_id, "active_id"),
+        signal_name,
+        signal_value,
+        signal_json,
         to_nanoseconds(timeout, "timeout"),
     )
     return Call(submit, read_scope_job)
@@ -2148,7 +2194,7 @@ def scope_submit(
 def upgrade_hold(
     node: NodeBase,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.upgrade_hold,
@@ -2161,7 +2207,7 @@ def upgrade_hold(
 def upgrade_finish(
     node: NodeBase,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[None]:
     submit = partial(
         _native.upgrade_finish,
@@ -2174,7 +2220,7 @@ def upgrade_finish(
 def upgrade_status(
     node: NodeBase,
     *,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Call[UpgradeState]:
     submit = partial(
         _native.upgrade_status,

@@ -430,6 +430,7 @@ def version() -> str: ...
 def abi_version() -> int: ...
 def limits() -> dict[str, int]: ...
 def error_reason(code: int, message: bytes) -> str: ...
+def error_type(message: bytes) -> str: ...
 def errors() -> list[tuple[str, int, str, bool, str]]:
     """(name, number, "no" or "maybe", retryable, text) of each, as the library has them."""
 
@@ -499,9 +500,9 @@ class ActorHost:
 
 def take_actor_host(op: Op, /) -> ActorHost: ...
 
-def read_actor_work_list(op: Op, /) -> list[tuple[int, str, str, bytes, bytes, bool, int, bool, str, dict[str, str], int, int]]:
-    """(id, actor, method, params, state, is_new, version, follows, timer, headers, timeout_ns,
-    handler)"""
+def read_actor_work_list(op: Op, /) -> list[tuple[int, str, str, bytes, bytes, bool, int, bool, str, dict[str, str], int, int, str]]:
+    """(id, actor, method, params, state, is_new, version, follows, timer, headers, timeout_ns, handler,
+    key)"""
 
 def read_actor_info(op: Op, /) -> tuple[str, str, str, str, int, int, bytes, list[str], int]:
     """(name, kind, id, host, version, state_bytes, state, timers, outputs_pending)"""
@@ -1846,6 +1847,7 @@ JOBS_COMMAND_DEFER: int
 JOBS_COMMAND_VERSION: int
 JOBS_COMMAND_SET: int
 JOBS_COMMAND_CONTINUE_AS_NEW: int
+JOBS_COMMAND_CLOSE_SIGNALS: int
 JOBS_TIMING_TURN: int
 JOBS_TIMING_STRAY: int
 JOBS_TIMING_RACE: int
@@ -1854,6 +1856,7 @@ JOBS_CHANGE_RESUME: int
 JOBS_CHANGE_CANCEL: int
 JOBS_CHANGE_REFUSE: int
 JOBS_CHANGE_ABANDON: int
+JOBS_CHANGE_PAUSE: int
 JOBS_TRY_RETURNED: int
 JOBS_TRY_FAILED: int
 JOBS_TRY_REJECTED: int
@@ -1940,7 +1943,7 @@ def read_jobs_action_list(op: Op, /) -> list[tuple[int, int, bytes, bool, str, s
     """(kind, command, data, json, text, key, number, attempt, alone, status, time_ms)"""
 
 def jobs_submit(
-    node: Node, kind: str, payloads: list[bytes], json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, delay_ns: int, dedup_id: str, after: list[str], headers: dict[str, str], headers_optional: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, payloads: list[bytes], json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, delay_ns: int, dedup_id: str, after: list[str], headers: dict[str, str], headers_optional: bool, active_id: str, signal_name: str, signal_value: bytes, signal_json: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Submits one job per payload, all or none. Completes when they are durable. Result:
     read_jobs_submitted_list."""
@@ -1956,6 +1959,12 @@ def jobs_cancel(
 ) -> Op:
     """Cancels a job, and asks a running attempt to stop. A workflow first compensates its steps. Result:
     read_jobs_cancelled."""
+
+def jobs_terminate(
+    node: Node, id: str, reason: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Ends a job as cancelled, at once and without a worker. A workflow does not compensate its steps,
+    and its children are cancelled. The job cannot be retried. Result: read_jobs_cancelled."""
 
 def jobs_retry(
     node: Node, id: str, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -2084,7 +2093,7 @@ def jobs_hooks(
     """Lists all hooks by kind and name. Result: read_jobs_hook_info_list."""
 
 def jobs_work(
-    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, strict: bool, turns: bool, replay_always: bool, lenient: bool, replay_checks: str, defaults: str, retry_for_ns: int, failed_retention_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, strict: bool, turns: bool, replay_always: bool, lenient: bool, replay_checks: str, defaults: str, retry_for_ns: int, failed_retention_ns: int, on_error: str, step_policy: str, step_attempts_max: int, step_backoff_ns: int, step_timeout_ns: int, step_cancel_grace_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a worker for a kind. Result: take_jobs_worker."""
 
@@ -2219,8 +2228,9 @@ def jobs_worker_issue(
     from 1. A bad command gets an error as its outcome, or fails the attempt if it has none. `compensable`
     says that a step or a child has a compensation. `concurrent` says that the command may race others; a
     run of an earlier release then becomes ordered. `branch` is a number that the issuing task has in
-    every replay, or 0. `place` is the file and line, for errors. Does not wait, and ignores a request
-    that has ended."""
+    every replay, or 0. `place` is the file and line, for errors. A `duration_ns` other than 0 limits each
+    try of a step, and the wait for a child or a call. Does not wait, and ignores a request that has
+    ended."""
 
 def jobs_worker_configure(
     jobs_worker: JobsWorker, token: int, command: int, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, /
@@ -2229,11 +2239,17 @@ def jobs_worker_configure(
     step takes `attempts_max`, `backoff_ns` and `attempt_timeout_ns` as its policy, and then its last
     failure is recorded. Does not wait, and ignores a request that has ended."""
 
+def jobs_worker_cancel_grace(
+    jobs_worker: JobsWorker, token: int, command: int, grace_ns: int, /
+) -> int:
+    """Says for how long the step that is issued next under this number may go on after the job is
+    cancelled. More than 3650 days means no limit. Does not wait, and ignores a request that has ended."""
+
 def jobs_worker_change(
     jobs_worker: JobsWorker, token: int, command: int, change: int, reason: str, /
 ) -> int:
-    """Withdraws, resumes or cancels a command, or refuses a signal. Does not wait, and ignores a request
-    that has ended."""
+    """Withdraws, resumes or cancels a command, refuses a signal, or pauses the run. Does not wait, and
+    ignores a request that has ended."""
 
 def jobs_worker_complete(
     jobs_worker: JobsWorker, token: int, command: int, number: int, end: int, data: bytes, json: bool, text: str, /
@@ -2245,7 +2261,8 @@ def jobs_worker_end(
     jobs_worker: JobsWorker, token: int, failed: bool, cause: int, /
 ) -> int:
     """Says that the workflow's function, or the current compensation, has returned or `failed`. `cause`
-    is the command whose error it did not catch, or 0. Go on calling aspen_jobs_worker_turn until the
+    is the command whose error it did not catch, or whose value it could not decode. It is UINT32_MAX for
+    a payload that it could not decode, and otherwise 0. Go on calling aspen_jobs_worker_turn until the
     action is `leave`. Does not wait, and ignores a request that has ended."""
 
 def jobs_worker_turn(
@@ -3114,7 +3131,7 @@ def scope_open(
     """Opens a scope. Result: take_scope."""
 
 def scope_submit(
-    scope: Scope, kind: str, payload: bytes, json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, delay_ns: int, dedup_id: str, after: list[str], headers: dict[str, str], headers_optional: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    scope: Scope, kind: str, payload: bytes, json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, delay_ns: int, dedup_id: str, after: list[str], headers: dict[str, str], headers_optional: bool, active_id: str, signal_name: str, signal_value: bytes, signal_json: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Submits a job that is cancelled when the scope ends. It takes no `dedup_id`, and needs cluster
     version 4. Result: read_scope_job."""

@@ -11,7 +11,7 @@ py::tuple actor_work_tuple(const aspen_actor_work_t& from) {
                         to_python(from.params, from.params_size), to_python(from.state, from.state_size),
                         to_python(from.is_new), to_python(from.version), to_python(from.follows),
                         to_python(from.timer), to_python(from.headers, from.headers_count),
-                        to_python(from.timeout_ns), to_python(from.handler));
+                        to_python(from.timeout_ns), to_python(from.handler), to_python(from.key));
 }
 
 py::tuple actor_dead_letter_tuple(const aspen_actor_dead_letter_t& from) {
@@ -3228,7 +3228,8 @@ Op jobs_submit(Node& node, const py::str& kind, const std::vector<py::bytes>& pa
                int64_t priority, const std::vector<py::str>& tags, uint32_t attempts_max, int64_t backoff_ns,
                int64_t attempt_timeout_ns, int64_t retention_ns, int64_t delay_ns, const py::str& dedup_id,
                const std::vector<py::str>& after, const py::dict& headers, bool headers_optional,
-               int64_t timeout_ns, Queue* queue, uint64_t tag) {
+               const py::str& active_id, const py::str& signal_name, const py::bytes& signal_value,
+               bool signal_json, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_payloads = c_bytes_list(payloads);
   const auto c_json = static_cast<uint8_t>(json);
@@ -3243,6 +3244,10 @@ Op jobs_submit(Node& node, const py::str& kind, const std::vector<py::bytes>& pa
   const auto c_after = c_text_list("after", after);
   const auto c_headers = c_header_list("headers", headers);
   const auto c_headers_optional = static_cast<uint8_t>(headers_optional);
+  const auto c_active_id = c_text("active_id", active_id);
+  const auto c_signal_name = c_text("signal_name", signal_name);
+  const auto c_signal_value = std::string_view(signal_value);
+  const auto c_signal_json = static_cast<uint8_t>(signal_json);
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_submit_options_t options;
   aspen_jobs_submit_options_init(&options, sizeof options);
@@ -3261,6 +3266,11 @@ Op jobs_submit(Node& node, const py::str& kind, const std::vector<py::bytes>& pa
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
   options.headers_optional = c_headers_optional;
+  options.active_id = c_active_id;
+  options.signal_name = c_signal_name;
+  options.signal_value = c_signal_value.data();
+  options.signal_value_size = c_signal_value.size();
+  options.signal_json = c_signal_json;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_jobs_submit(node.handle(), c_kind, c_payloads.data(), c_payloads.size(),
                                            c_json, &options, queue_of({queue, tag}), tag, &op);
@@ -3287,6 +3297,20 @@ Op jobs_cancel(Node& node, const py::str& id, int64_t timeout_ns, Queue* queue, 
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_jobs_cancel(node.handle(), c_id, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_jobs_cancel");
+}
+
+Op jobs_terminate(Node& node, const py::str& id, const py::str& reason, int64_t timeout_ns, Queue* queue,
+                  uint64_t tag) {
+  const auto c_id = c_text("id", id);
+  const auto c_reason = c_text("reason", reason);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_jobs_terminate(node.handle(), c_id, c_reason, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_terminate");
 }
 
 Op jobs_retry(Node& node, const py::str& id, int64_t timeout_ns, Queue* queue, uint64_t tag) {
@@ -3634,7 +3658,9 @@ Op jobs_hooks(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
 Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t lease_ns,
              const std::vector<py::str>& tags, bool workflow, bool strict, bool turns, bool replay_always,
              bool lenient, const py::str& replay_checks, const py::str& defaults, int64_t retry_for_ns,
-             int64_t failed_retention_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+             int64_t failed_retention_ns, const py::str& on_error, const py::str& step_policy,
+             uint32_t step_attempts_max, int64_t step_backoff_ns, int64_t step_timeout_ns,
+             int64_t step_cancel_grace_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_concurrency = concurrency;
   const auto c_lease_ns = lease_ns;
@@ -3648,6 +3674,12 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
   const auto c_defaults = c_text("defaults", defaults);
   const auto c_retry_for_ns = retry_for_ns;
   const auto c_failed_retention_ns = failed_retention_ns;
+  const auto c_on_error = c_text("on_error", on_error);
+  const auto c_step_policy = c_text("step_policy", step_policy);
+  const auto c_step_attempts_max = step_attempts_max;
+  const auto c_step_backoff_ns = step_backoff_ns;
+  const auto c_step_timeout_ns = step_timeout_ns;
+  const auto c_step_cancel_grace_ns = step_cancel_grace_ns;
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_work_options_t options;
   aspen_jobs_work_options_init(&options, sizeof options);
@@ -3665,6 +3697,12 @@ Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t leas
   options.defaults = c_defaults;
   options.retry_for_ns = c_retry_for_ns;
   options.failed_retention_ns = c_failed_retention_ns;
+  options.on_error = c_on_error;
+  options.step_policy = c_step_policy;
+  options.step_attempts_max = c_step_attempts_max;
+  options.step_backoff_ns = c_step_backoff_ns;
+  options.step_timeout_ns = c_step_timeout_ns;
+  options.step_cancel_grace_ns = c_step_cancel_grace_ns;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_jobs_work(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_jobs_work");
@@ -3960,6 +3998,14 @@ int32_t jobs_worker_configure(JobsWorker& jobs_worker, uint64_t token, uint64_t 
   return aspen_jobs_worker_configure(jobs_worker.get(), c_token, c_command, c_priority, c_tags.data(),
                                      c_tags.size(), c_attempts_max, c_backoff_ns, c_attempt_timeout_ns,
                                      c_retention_ns);
+}
+
+int32_t jobs_worker_cancel_grace(JobsWorker& jobs_worker, uint64_t token, uint64_t command,
+                                 int64_t grace_ns) {
+  const auto c_token = token;
+  const auto c_command = command;
+  const auto c_grace_ns = grace_ns;
+  return aspen_jobs_worker_cancel_grace(jobs_worker.get(), c_token, c_command, c_grace_ns);
 }
 
 int32_t jobs_worker_change(JobsWorker& jobs_worker, uint64_t token, uint64_t command, int32_t change,
@@ -5841,7 +5887,8 @@ Op scope_submit(Scope& scope, const py::str& kind, const py::bytes& payload, boo
                 const std::vector<py::str>& tags, uint32_t attempts_max, int64_t backoff_ns,
                 int64_t attempt_timeout_ns, int64_t retention_ns, int64_t delay_ns, const py::str& dedup_id,
                 const std::vector<py::str>& after, const py::dict& headers, bool headers_optional,
-                int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                const py::str& active_id, const py::str& signal_name, const py::bytes& signal_value,
+                bool signal_json, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_payload = std::string_view(payload);
   const auto c_json = static_cast<uint8_t>(json);
@@ -5856,6 +5903,10 @@ Op scope_submit(Scope& scope, const py::str& kind, const py::bytes& payload, boo
   const auto c_after = c_text_list("after", after);
   const auto c_headers = c_header_list("headers", headers);
   const auto c_headers_optional = static_cast<uint8_t>(headers_optional);
+  const auto c_active_id = c_text("active_id", active_id);
+  const auto c_signal_name = c_text("signal_name", signal_name);
+  const auto c_signal_value = std::string_view(signal_value);
+  const auto c_signal_json = static_cast<uint8_t>(signal_json);
   const auto c_timeout_ns = timeout_ns;
   aspen_jobs_submit_options_t options;
   aspen_jobs_submit_options_init(&options, sizeof options);
@@ -5874,6 +5925,11 @@ Op scope_submit(Scope& scope, const py::str& kind, const py::bytes& payload, boo
   options.headers = c_headers.data();
   options.headers_count = c_headers.size();
   options.headers_optional = c_headers_optional;
+  options.active_id = c_active_id;
+  options.signal_name = c_signal_name;
+  options.signal_value = c_signal_value.data();
+  options.signal_value_size = c_signal_value.size();
+  options.signal_json = c_signal_json;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_scope_submit(scope.get(), c_kind, c_payload.data(), c_payload.size(), c_json,
                                             &options, queue_of({queue, tag}), tag, &op);
@@ -6578,6 +6634,7 @@ void bind_api(py::module_& module) {
   module.attr("JOBS_COMMAND_VERSION") = 11;
   module.attr("JOBS_COMMAND_SET") = 12;
   module.attr("JOBS_COMMAND_CONTINUE_AS_NEW") = 13;
+  module.attr("JOBS_COMMAND_CLOSE_SIGNALS") = 14;
   module.attr("JOBS_TIMING_TURN") = 0;
   module.attr("JOBS_TIMING_STRAY") = 1;
   module.attr("JOBS_TIMING_RACE") = 2;
@@ -6586,6 +6643,7 @@ void bind_api(py::module_& module) {
   module.attr("JOBS_CHANGE_CANCEL") = 3;
   module.attr("JOBS_CHANGE_REFUSE") = 4;
   module.attr("JOBS_CHANGE_ABANDON") = 5;
+  module.attr("JOBS_CHANGE_PAUSE") = 6;
   module.attr("JOBS_TRY_RETURNED") = 0;
   module.attr("JOBS_TRY_FAILED") = 1;
   module.attr("JOBS_TRY_REJECTED") = 2;
@@ -6624,6 +6682,7 @@ void bind_api(py::module_& module) {
   module.def("jobs_submit", &unpacked<jobs_submit>);
   module.def("jobs_result", &unpacked<jobs_result>);
   module.def("jobs_cancel", &unpacked<jobs_cancel>);
+  module.def("jobs_terminate", &unpacked<jobs_terminate>);
   module.def("jobs_retry", &unpacked<jobs_retry>);
   module.def("jobs_signal", &unpacked<jobs_signal>);
   module.def("jobs_history", &unpacked<jobs_history>);
@@ -6669,6 +6728,7 @@ void bind_api(py::module_& module) {
   module.def("jobs_worker_unwind", &unpacked<jobs_worker_unwind>);
   module.def("jobs_worker_issue", &unpacked<jobs_worker_issue>);
   module.def("jobs_worker_configure", &unpacked<jobs_worker_configure>);
+  module.def("jobs_worker_cancel_grace", &unpacked<jobs_worker_cancel_grace>);
   module.def("jobs_worker_change", &unpacked<jobs_worker_change>);
   module.def("jobs_worker_complete", &unpacked<jobs_worker_complete>);
   module.def("jobs_worker_end", &unpacked<jobs_worker_end>);

@@ -426,6 +426,11 @@ PYBIND11_MODULE(aspen_bindings, module) {
   module.def("limits", &limits);
   module.def("errors", &errors);
   module.def("error_reason", &aspen_error_reason);
+  module.def("error_type", [](const char* message) {
+    size_t size = 0;
+    const char* name = aspen_error_type(message, &size);
+    return std::string(name, size);
+  });
   module.def("begin_exit", &GilReleased::begin_exit);
   module.def("log_to_fd", &log_to_fd);
   module.def("log_pipe", &aspen_log_pipe);

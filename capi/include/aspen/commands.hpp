@@ -22,6 +22,7 @@ struct Command {
   const Body* data{};
   Duration duration{};
   std::optional<JobsChildOptions> options{};
+  Duration cancel_grace{};
   std::function<Body()> run{};
   bool borrowed{};  // `run` refers to the stack of the caller, who waits for it
   std::function<void(const Body&)> compensate{};
@@ -64,6 +65,7 @@ class Commands {
       worker_.configure(token_, number, options->priority, options->tags, options->attempts_max,
                         options->backoff, options->attempt_timeout, options->retention);
     }
+    if (command.cancel_grace != Duration::zero()) worker_.cancel_grace(token_, number, command.cancel_grace);
     const Body none;
     const Body& data = command.data != nullptr ? *command.data : none;
     const bool compensable = command.compensate && command.kind != JobsCommand::kDefer;

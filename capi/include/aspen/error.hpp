@@ -19,6 +19,16 @@ namespace aspen::inline v1 {
 // Whether a failed mutation may have taken effect.
 enum class Applied : int32_t { kNo = ASPEN_APPLIED_NO, kMaybe = ASPEN_APPLIED_MAYBE };
 
+namespace detail {
+
+inline std::string_view type_in(const char* message) {
+  size_t size = 0;
+  const char* name = aspen_error_type(message, &size);
+  return {name, size};
+}
+
+}  // namespace detail
+
 class Error : public std::runtime_error {
  public:
   Error(Code kind, const std::string& message) : std::runtime_error(message), code(kind) {}
@@ -40,6 +50,9 @@ class Error : public std::runtime_error {
   const char* name() const { return aspen_error_name(static_cast<int32_t>(code)); }
   // The cause, such as "disk_full"; empty if it has none.
   std::string_view reason() const { return aspen_error_reason(static_cast<int32_t>(code), what()); }
+  // Of kRemoteError: the name of the handler's exception, if its language has one; and whether it timed out.
+  std::string_view type() const { return code == Code::kRemoteError ? detail::type_in(what()) : ""; }
+  bool timed_out() const { return reason() == "timed_out"; }
 
   Code code;
   Applied applied = Applied::kNo;

@@ -60,6 +60,7 @@ struct ActorWork {
   Duration
       timeout{};  // after this time in its method, the call has failed and the method may be cancelled; or 0
   uint64_t handler{};  // for aspen_set_origin
+  std::string key{};   // the same whenever the method runs for this call, and different for every other call
 };
 
 template <>
@@ -76,7 +77,8 @@ struct detail::From<ActorWork> {
             c.timer,
             to_header_list(c.headers, c.headers_count),
             static_cast<Duration>(c.timeout_ns),
-            c.handler};
+            c.handler,
+            c.key};
   }
   static constexpr auto list = aspen_op_actor_work_list;
 };
@@ -2611,8 +2613,9 @@ inline aspen_inspect_options_t inspect_options(Arguments& in, const InspectOptio
 
 // What a workflow can ask for. All but `defer`, `set` and `continue_as_new` have an outcome.
 enum class JobsCommand : int32_t {
-  kStep = ASPEN_JOBS_COMMAND_STEP,          // run the step `name`
-  kSleep = ASPEN_JOBS_COMMAND_SLEEP,        // wait for `duration_ns`
+  kStep = ASPEN_JOBS_COMMAND_STEP,    // run the step `name`; `data` stands for its arguments, or is empty
+  kSleep = ASPEN_JOBS_COMMAND_SLEEP,  // wait for `duration_ns`; with a `name`, a replay may sleep without a
+                                      // command
   kDeadline = ASPEN_JOBS_COMMAND_DEADLINE,  // like `sleep`, for a timeout around other work; alone it keeps
                                             // the attempt in memory
   kWait = ASPEN_JOBS_COMMAND_WAIT,  // receive the next signal `name`; DEADLINE_EXCEEDED after `duration_ns`,
@@ -2630,6 +2633,8 @@ enum class JobsCommand : int32_t {
   kSet = ASPEN_JOBS_COMMAND_SET,          // publish `data` as the run's value `name`
   kContinueAsNew =
       ASPEN_JOBS_COMMAND_CONTINUE_AS_NEW,  // end the function, and start it again with the payload `data`
+  kCloseSignals = ASPEN_JOBS_COMMAND_CLOSE_SIGNALS,  // refuse further signals; from then on a wait gives
+                                                     // DEADLINE_EXCEEDED if none is left
 };
 
 // When a workflow issued a command. A stray follows a wait for something that is not a command.
@@ -2652,6 +2657,8 @@ enum class JobsChange : int32_t {
                                        // the next one
   kAbandon = ASPEN_JOBS_CHANGE_ABANDON,  // like `withdraw`, and a step without a compensation is stopped if
                                          // it runs for 5 s more
+  kPause = ASPEN_JOBS_CHANGE_PAUSE,  // a strict run pauses because of `reason`, and any other gets a warning;
+                                     // `command` is ignored
 };
 
 // How one try of a step ended.
@@ -2967,7 +2974,8 @@ struct detail::From<JobsHookInfo> {
 // The start of an attempt, or a request to stop it. Every attempt must be answered, also a stopped one.
 struct JobsRequest {
   uint64_t token{};  // identifies the attempt
-  bool cancel{};     // 1: stop it; the other fields are empty
+  bool cancel{};     // 1: stop it; the other fields are empty. A second one stands for `leave`, if no turn is
+                     // pending
   std::string id{};
   std::string payload{};
   bool json{};
@@ -3140,6 +3148,10 @@ struct JobsSubmitOptions {
   Strings after{};             // ids of jobs that must succeed first
   Headers headers{};           // passed to the handler; they need cluster version 4
   bool headers_optional{};     // leave the headers out, instead of failing, if the cluster cannot store them
+  std::string active_id{};     // while an unfinished job has this id, it is returned instead
+  std::string signal_name{};   // the name of a signal that the returned job gets in the same write
+  std::string signal_value{};  // that signal's value
+  bool signal_json{};          // that value is a JSON document
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<JobsSubmitOptions> = true;
@@ -3163,6 +3175,11 @@ inline aspen_jobs_submit_options_t jobs_submit_options(Arguments& in, const Jobs
   c.headers = in.header_list(options.headers);
   c.headers_count = options.headers.size();
   c.headers_optional = options.headers_optional;
+  c.active_id = in.optional_text(options.active_id);
+  c.signal_name = in.optional_text(options.signal_name);
+  c.signal_value = detail::data(options.signal_value);
+  c.signal_value_size = options.signal_value.size();
+  c.signal_json = options.signal_json;
   return c;
 }
 }  // namespace detail
@@ -3272,11 +3289,18 @@ struct JobsWorkOptions {
   bool turns{};   // the workflow uses aspen_jobs_worker_issue and _turn; only such workers get ordered runs
   bool replay_always{};         // for tests: with `turns`, leave the function after every new outcome
   bool lenient{};               // not `strict`, whatever the defaults say
-  std::string replay_checks{};  // `names` or `all`; empty: as the defaults say
+  std::string replay_checks{};  // `names`, `all` or `deep`; empty: as the defaults say
   std::string defaults{};       // the release whose defaults new runs get; empty: the node's
   Duration retry_for{};  // stored with the kind: a job without `attempts_max` is retried until its back-offs
                          // add up to this; 0: unchanged
   Duration failed_retention{};  // stored with the kind: how long a failed job is kept at least; 0: unchanged
+  std::string on_error{};       // `compensate` or `pause`; empty: as the defaults say
+  std::string step_policy{};  // `none`, or `retry` with the next four; empty: as the defaults say, unless one
+                              // of those is set
+  uint32_t step_attempts_max{};  // the tries of a step without a policy of its own; 0: 3
+  Duration step_backoff{};       // before its second try; 0: 1 s
+  Duration step_timeout{};       // of each try; 0: none
+  Duration step_cancel_grace{};  // for how long any step may go on after a cancel; 0: as the defaults say
 };
 template <>
 inline constexpr bool detail::kExtendsOptions<JobsWorkOptions> = true;
@@ -3299,6 +3323,12 @@ inline aspen_jobs_work_options_t jobs_work_options(Arguments& in, const JobsWork
   c.defaults = in.optional_text(options.defaults);
   c.retry_for_ns = options.retry_for.count();
   c.failed_retention_ns = options.failed_retention.count();
+  c.on_error = in.optional_text(options.on_error);
+  c.step_policy = in.optional_text(options.step_policy);
+  c.step_attempts_max = options.step_attempts_max;
+  c.step_backoff_ns = options.step_backoff.count();
+  c.step_timeout_ns = options.step_timeout.count();
+  c.step_cancel_grace_ns = options.step_cancel_grace.count();
   return c;
 }
 }  // namespace detail
@@ -5730,8 +5760,8 @@ class JobsWorker : public detail::Handle<aspen_jobs_worker_t, aspen_jobs_worker_
   // 1. A bad command gets an error as its outcome, or fails the attempt if it has none. `compensable` says
   // that a step or a child has a compensation. `concurrent` says that the command may race others; a run of
   // an earlier release then becomes ordered. `branch` is a number that the issuing task has in every
-  // replay, or 0. `place` is the file and line, for errors. Does not wait, and ignores a request that has
-  // ended.
+  // replay, or 0. `place` is the file and line, for errors. A `duration_ns` other than 0 limits each try of
+  // a step, and the wait for a child or a call. Does not wait, and ignores a request that has ended.
   void issue(uint64_t token, uint64_t command, JobsCommand kind, std::string_view name,
              std::string_view target, std::string_view id, std::string_view data, bool json,
              Duration duration, bool compensable, bool concurrent, JobsTiming timing, uint32_t branch,
@@ -5755,8 +5785,14 @@ class JobsWorker : public detail::Handle<aspen_jobs_worker_t, aspen_jobs_worker_
                                               attempt_timeout.count(), retention.count()));
   }
 
-  // Withdraws, resumes or cancels a command, or refuses a signal. Does not wait, and ignores a request that
-  // has ended.
+  // Says for how long the step that is issued next under this number may go on after the job is cancelled.
+  // More than 3650 days means no limit. Does not wait, and ignores a request that has ended.
+  void cancel_grace(uint64_t token, uint64_t command, Duration grace) const {
+    detail::check(aspen_jobs_worker_cancel_grace(handle(), token, command, grace.count()));
+  }
+
+  // Withdraws, resumes or cancels a command, refuses a signal, or pauses the run. Does not wait, and
+  // ignores a request that has ended.
   void change(uint64_t token, uint64_t command, JobsChange change, std::string_view reason) const {
     detail::Arguments in;
     detail::check(
@@ -5773,8 +5809,9 @@ class JobsWorker : public detail::Handle<aspen_jobs_worker_t, aspen_jobs_worker_
   }
 
   // Says that the workflow's function, or the current compensation, has returned or `failed`. `cause` is
-  // the command whose error it did not catch, or 0. Go on calling aspen_jobs_worker_turn until the action
-  // is `leave`. Does not wait, and ignores a request that has ended.
+  // the command whose error it did not catch, or whose value it could not decode. It is UINT32_MAX for a
+  // payload that it could not decode, and otherwise 0. Go on calling aspen_jobs_worker_turn until the
+  // action is `leave`. Does not wait, and ignores a request that has ended.
   void end(uint64_t token, bool failed, uint64_t cause) const {
     detail::check(aspen_jobs_worker_end(handle(), token, failed, cause));
   }
@@ -7462,6 +7499,17 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::jobs_options(in, options);
       return aspen_jobs_cancel(handle(), in.text(id), &c, nullptr, 0, op);
+    });
+  }
+
+  // Ends a job as cancelled, at once and without a worker. A workflow does not compensate its steps, and
+  // its children are cancelled. The job cannot be retried. Errors: NOT_FOUND, PERMISSION_DENIED,
+  // UNSUPPORTED.
+  Op<JobsCancelled> jobs_terminate(std::string_view id, std::string_view reason,
+                                   const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::jobs_options(in, options);
+      return aspen_jobs_terminate(handle(), in.text(id), in.text(reason), &c, nullptr, 0, op);
     });
   }
 

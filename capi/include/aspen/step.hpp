@@ -11,6 +11,9 @@ struct StepPolicy {
   uint32_t attempts_max{};  // 0: 3
   Duration backoff{};       // before the second try, and then it doubles; 0: 1 s
   Duration timeout{};       // after which a try is cancelled and has failed; 0: none
+  // For how long the job waits for a try after a cancel. 0: as the worker's options say; Duration::max(): for
+  // ever.
+  Duration cancel_grace{};
 };
 
 // The last failure of a step that has a policy, in first runs and replays alike. Uncaught, it fails the job
@@ -18,6 +21,10 @@ struct StepPolicy {
 struct StepError : std::runtime_error {
   StepError(std::string name, const std::string& message, std::string stack)
       : std::runtime_error(message), step(std::move(name)), trace(std::move(stack)) {}
+
+  // As those of Error.
+  std::string_view type() const { return detail::type_in(what()); }
+  bool timed_out() const { return Error(Code::kRemoteError, what()).timed_out(); }
 
   std::string step;
   std::string trace;  // only if a worker in another language ran the step

@@ -6,6 +6,7 @@
 //   });
 #pragma once
 
+#include "recorded.hpp"
 #include "workflow_run.hpp"
 
 namespace aspen::inline v1 {
@@ -151,6 +152,23 @@ class Workflow : public Job {
               Place place = Place::current()) {
     perform({.kind = JobsCommand::kSend, .name = name, .target = job, .data = &value, .place = place});
   }
+  // Refuses further signals. From then on, a wait throws kDeadlineExceeded if no signal is left.
+  void close_signals(Place place = Place::current()) {
+    perform({.kind = JobsCommand::kCloseSignals, .place = place});
+  }
+
+  // Steps that record the time, a number from 0 up to 1, and a UUID of version 4.
+  std::chrono::system_clock::time_point now(Place place = Place::current()) {
+    return detail::parse_time(step("aspen.now", detail::time_now, {}, place));
+  }
+  double random(Place place = Place::current()) {
+    return detail::parse_number<double>(step("aspen.random", detail::random_fraction, {}, place).data);
+  }
+  std::string uuid(Place place = Place::current()) {
+    const std::string quoted = step("aspen.uuid", detail::random_uuid, {}, place).data;
+    return quoted.substr(1, quoted.size() - 2);
+  }
+
   // Publishes a value for Node::jobs_values. It does not wait.
   void set(std::string_view name, const Body& value, Place place = Place::current()) {
     run_->issue({.kind = JobsCommand::kSet, .name = name, .data = &value, .place = place}, false);
@@ -254,6 +272,7 @@ class Workflow : public Job {
       command.options = JobsChildOptions{.attempts_max = policy->attempts_max,
                                          .backoff = policy->backoff,
                                          .attempt_timeout = policy->timeout};
+      command.cancel_grace = policy->cancel_grace;
     }
     return command;
   }

@@ -6,6 +6,7 @@
 
 #include "core/base/printable.h"
 #include "core/modules/inspect/wait_graph.h"
+#include "core/modules/jobs/types.h"
 
 namespace aspen::inspect {
 namespace {
@@ -57,6 +58,8 @@ class Search {
   std::map<Vertex, Party> parties_;
   std::map<std::pair<NodeId, rt::Origin>, Waits> task_waits_;
   std::map<std::pair<NodeId, uint64_t>, Waits> handler_waits_;
+  std::map<std::pair<NodeId, uint64_t>, std::set<Resource>> handler_holds_;
+  std::set<std::pair<NodeId, uint64_t>> timed_;  // workflows that a timer or a signal can let go on
   std::map<Resource, uint64_t> waiters_, occupants_;
 };
 
@@ -75,7 +78,13 @@ Vertex Search::add_party(const NodeId& node, const Entry& entry) {
 
 void Search::note_waits(const NodeId& node, const Listing& listing) {
   for (const Entry& entry : listing.entries) {
-    if (const std::optional<Resource> occupied = occupied_by(entry)) ++occupants_[*occupied];
+    if (const std::optional<Resource> occupied = occupied_by(entry)) {
+      ++occupants_[*occupied];
+      if (entry.kind == Kind::hold && entry.origin.handler != 0)
+        handler_holds_[{node, entry.origin.handler}].insert(*occupied);
+    }
+    if (entry.kind == Kind::operation && entry.name == jobs::kWaitActivity)
+      timed_.emplace(node, entry.origin.handler);
     for (const Resource& wanted : wanted_by(entry, node)) {
       ++waiters_[wanted];
       for (Waits* waits :
@@ -106,6 +115,7 @@ void Search::add_occupants(const NodeId& node, const Listing& listing) {
       add_waits_of_holder(party, *occupied);
       continue;
     }
+    if (timed_.contains({node, entry.origin.handler})) continue;
     for (const auto& [wanted, age] : handler_waits_[{node, entry.origin.handler}])
       graph_.connect(party, vertex_of(wanted));
     // One node's calls of one method cannot be told apart, so all must be stuck.
@@ -137,6 +147,8 @@ void Search::add_waits_of_holder(Vertex party, const Resource& held) {
     if (!certain && wanted.kind == "election") continue;  // a standby waits for ever
     // Tasks of one program often queue for one lock. A task may also have passed its lock on.
     if (wanted == held && !(certain && guesses_)) continue;
+    // In a fan-out, the tasks of one handler queue for what the others hold.
+    if (!certain && handler_holds_[{node, handler}].contains(wanted)) continue;
     graph_.connect(party, vertex_of(wanted));
   }
 }

@@ -50,6 +50,18 @@ TEST(FindDeadlocks, NeedsTheHolderItselfToWait) {
   EXPECT_EQ(verdict({holds("s", kOne, "semaphore"), wants("s", kOne, "semaphore_acquire")}), "");
 }
 
+TEST(FindDeadlocks, SeesNoneInAFanOutOrBesideATimer) {
+  // One task works under the lock. Another has the permit and wants the lock, and a third wants the permit.
+  EXPECT_EQ(verdict({runs("job", "k/1", 7), holds("a", {7, 1}), holds("s", {7, 2}, "semaphore"),
+                     wants("a", {7, 2}), wants("s", {7, 3}, "semaphore_acquire")}),
+            "");
+  std::vector<Entry> cycle{runs("job", "k/1", 7), wants("cart/ada add", {7}, "actor_call"),
+                           runs("actor", "cart/ada total", 8), wants("k/1", {8}, "jobs_result")};
+  EXPECT_EQ(verdict(cycle), "certain");
+  cycle.push_back(wants("", {7}, "workflow_wait"));
+  EXPECT_EQ(verdict(cycle), "");
+}
+
 TEST(FindDeadlocks, FollowsHandlers) {
   for (const auto& [kind, operation] : {std::pair("job", "jobs_result"),
                                         {"actor", "actor_call"},

@@ -21,7 +21,7 @@ rt::Task<Result<>> read_job(rt::Cx& cx, jobs::Jobs& jobs, Resource job, IdleJobs
   if (info.state == "ready") {
     ASPEN_CO_CHECK(co_await count_workers(cx, jobs, workers_for(job), into));
     into.waits[job] = {workers_for(job)};
-  } else if (info.state != "running") {
+  } else if (info.state != "running" && !info.has_timer) {
     ASPEN_CO_TRY(const std::vector<jobs::WaitInfo> waits, co_await jobs.waits(cx, job.name));
     // Nobody occupies a signal or a timer, so those count as able to go on.
     for (const jobs::WaitInfo& wait : waits) {

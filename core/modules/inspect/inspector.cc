@@ -6,6 +6,7 @@
 #include "core/module/exchange.h"
 #include "core/module/peer_table.h"
 #include "core/modules/inspect/asker.h"
+#include "core/modules/inspect/hangs.h"
 #include "core/modules/inspect/idle_jobs.h"
 #include "core/modules/inspect/own_listing.h"
 #include "core/modules/inspect/rows.h"
@@ -136,8 +137,11 @@ rt::Task<std::vector<module::Diagnosis>> InspectorModule::find_problems(rt::Cx& 
   IdleJobs jobs;
   std::ignore = co_await rt::timeout(
       cx, patience / 6, [&](rt::Cx& task) { return read_idle_jobs(task, node_.modules(), all, jobs); });
-  const module::Diagnosis found{"deadlocks", "", find_deadlocks(all, jobs)};
-  co_return std::vector<module::Diagnosis>(found.problems.empty() ? 0 : 1, found);
+  std::vector<module::Diagnosis> found;
+  found.push_back({"deadlocks", "", find_deadlocks(all, jobs)});
+  found.push_back({"hangs", "", find_hangs(all)});
+  std::erase_if(found, [](const module::Diagnosis& one) { return one.problems.empty(); });
+  co_return found;
 }
 
 module::Made make_module(const module::Wiring& wiring) {

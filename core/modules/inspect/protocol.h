@@ -15,8 +15,10 @@ inline constexpr size_t kRequestsPerPeerMax = 64;
 inline constexpr size_t kAskedAtOnceMax = 32;
 inline constexpr size_t kClientsMax = 16384;  // that a member names
 inline constexpr DurationNs kAnswerTime = 3 * kSecond;
-inline constexpr DurationNs kDeadlockAgeMin = kSecond;  // of each wait and hold
-inline constexpr size_t kDeadlocksMax = 16;             // that are reported
+inline constexpr DurationNs kDeadlockAgeMin = kSecond;   // of each wait and hold
+inline constexpr DurationNs kHungAgeMin = 30 * kSecond;  // of a step or an actor's method without a timeout
+inline constexpr size_t kHangsMax = 16;                  // that are reported
+inline constexpr size_t kDeadlocksMax = 16;              // that are reported
 inline constexpr size_t kJobsReadMax = 256;
 
 using Kind = module::Activity::Kind;

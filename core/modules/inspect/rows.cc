@@ -4,6 +4,7 @@
 
 #include "core/base/printable.h"
 #include "core/modules/inspect/resources.h"
+#include "core/modules/jobs/types.h"
 
 namespace aspen::inspect {
 namespace {
@@ -35,6 +36,12 @@ std::string awaited_by_handler(const Entry& handler, const Listing& listing, std
     const Entry& entry = listing.entries[child - 1];
     return entry.kind != Kind::operation || entry.name == "held_wait_lost" || entry.name == "keep_lease";
   });
+  // A workflow's turn and its waits say less than its steps and calls.
+  const auto is_vague = [&](uint32_t child) {
+    const std::string& name = listing.entries[child - 1].name;
+    return name == "jobs_worker_turn" || name == jobs::kWaitActivity;
+  };
+  if (!std::ranges::all_of(children, is_vague)) std::erase_if(children, is_vague);
   std::string text = "the program's own code";
   if (!children.empty()) {
     const Entry& first = listing.entries[children.front() - 1];

@@ -91,16 +91,20 @@ module::Ordered<board::Outcome> Courier::submit(board::Operation operation, bool
           &client = client_](rt::Cx& cx) { return await_answer(cx, *place, client); };
 }
 
-void Courier::on_unsupported(const std::vector<CallPtr>& calls, const Error& refusal) {
+void Courier::on_unsupported(const std::vector<CallPtr>& calls, const Error& refusal, TimeNs now) {
+  const bool has_newest =
+      std::ranges::any_of(calls, [](const CallPtr& call) { return board::is_newest(call->operation); });
+  if (!has_newest) old_until_ = now + kVersionRecheckTime;
   std::vector<CallPtr> again;
   for (const CallPtr& call : calls) {
-    drop_optional_headers(*call);
-    if (!board::is_recent(call->operation)) {
+    if (!has_newest) drop_optional_headers(*call);
+    if (!(has_newest ? board::is_newest : board::is_recent)(call->operation)) {
       again.push_back(call);
       continue;
     }
     call->outcome = board::Outcome{refusal};
     call->answered.notify_all();
+    if (call->then) std::exchange(call->then, nullptr)(*call->outcome);
   }
   unsent_.insert(unsent_.begin(), again.begin(), again.end());
 }
@@ -158,8 +162,7 @@ rt::Task<Result<>> Courier::send_batch(rt::Cx& cx) {
   full_step_time_ = full && reply ? std::min(cx.now() - began, (2 * full_step_time_) + kStepTimeGrowth) : 0;
   pacer_.on_reply(cx.now(), reply ? callers_answered(*reply) : 0);
   if (!reply && recent && reply.error().code == Code::UNSUPPORTED && reply.error().applied == Applied::NO) {
-    old_until_ = cx.after(kVersionRecheckTime);
-    on_unsupported(calls, reply.error());
+    on_unsupported(calls, reply.error(), cx.now());
     co_return cx.checkpoint();
   }
   if (!reply && reply.error().code == Code::QUOTA_EXCEEDED && !produces && calls.size() > 1) {

@@ -50,7 +50,7 @@ class Courier {
   void sort_backlog(TimeNs now);
   rt::Task<Result<>> send_batch(rt::Cx& cx);
   // Answers the calls that an older cluster has refused, and puts the others of their batch back in line.
-  void on_unsupported(const std::vector<CallPtr>& calls, const Error& refusal);
+  void on_unsupported(const std::vector<CallPtr>& calls, const Error& refusal, TimeNs now);
   rt::Task<Result<board::Reply>> exchange(rt::Cx& cx, board::Batch batch);
 
   coord::Client& client_;

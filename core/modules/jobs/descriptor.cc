@@ -11,6 +11,20 @@
 #include "core/modules/jobs/large_results.h"
 #include "core/modules/queue/capacity.h"
 
+namespace aspen::coord::board {
+
+// The versions of the fields that these operations have gained.
+template <typename... Lists>
+uint32_t request_version(const Submit& submit) {
+  return std::max(coord::request_version<Lists...>(submit), submit.version_needed());
+}
+template <typename... Lists>
+uint32_t request_version(const Advance& advance) {
+  return std::max(coord::request_version<Lists...>(advance), advance.version_needed());
+}
+
+}  // namespace aspen::coord::board
+
 namespace aspen::jobs {
 namespace {
 
@@ -69,6 +83,7 @@ using ManagementSteps = coord::Since<4, board::Retry, board::Pause, board::Purge
 using WorkflowSteps = coord::Since<4, board::Signal, board::Receive, board::Spawn>;
 using RunSteps = coord::Since<5, board::Advance, board::Accuse>;
 using SettingSteps = coord::Since<kv::kClusterVersionKeptWork, board::Configure, board::SetSerialSchedule>;
+using EndingSteps = coord::Since<kv::kClusterVersionRunEndings, board::Terminate>;
 
 std::optional<Bytes> outline_job(BytesView key, BytesView value) {
   if (!key.starts_with(board::row_key(kind_in(key), board::Table::job))) return std::nullopt;
@@ -101,7 +116,7 @@ constexpr coord::StepKind kSteps[] = {
     {.kind = coord::Kind::job_board,
      .rules = coord::kJobBoardRules,
      .versions = coord::versions<board::Request, ReleasedSteps, WorkflowSteps, ManagementSteps, RunSteps,
-                                 SettingSteps>,
+                                 SettingSteps, EndingSteps>,
      .can_linger = coord::is_idle_worker_step,
      .authorize = coord::authorize_dependencies,
      .with_author = coord::job_step_with_author},
@@ -113,7 +128,7 @@ constexpr module::Metric kMetrics[] = {
     {"jobs_attempts_total", "Attempts that this node's workers received."},
     {"jobs_attempt_failures_total", "Attempts whose handler failed or was stopped on this node."},
     {"jobs_handed_back_total", "Attempts that a stopping worker of this node handed back."},
-    {"jobs_diverged_total", "Times that this node paused a workflow whose steps did not fit its code."},
+    {"jobs_diverged_total", "Times that this node paused a workflow that needs other code."},
     {"jobs_worker_restarts_total", "Times that a worker of this node lost its lease or its session."},
     {"jobs_blocked", "Jobs that wait for dependencies. Every member reports the same kinds."},
     {"jobs_delayed", "Jobs that wait for a delay, a back-off, a sleep, a signal, a child or other code."},
@@ -125,6 +140,7 @@ constexpr module::Metric kMetrics[] = {
     {"jobs_kind_workers", "Workers of the kind, on all nodes."},
     {"jobs_failed_retained", "Failed jobs that have not been retried or purged, and have not expired."},
     {"jobs_revoked", "Retained jobs that a revocation has cancelled, up to 200. Absent without any."},
+    {"jobs_paused_runs", "Workflows that are paused until other code comes, up to 200. Absent without any."},
     {"jobs_without_worker", "Ready jobs of a kind that has no worker and is not paused."},
     {"jobs_paused", "1 if the kind is paused."},
     {"jobs_oldest_age_ns", "How long the oldest ready job has waited for a worker. Absent without one."},

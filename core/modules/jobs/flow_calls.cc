@@ -1,5 +1,6 @@
 // The part of Jobs that talks to workflows, and that their handlers call.
 #include "core/module/access.h"
+#include "core/module/tasks.h"
 #include "core/modules/jobs/jobs.h"
 #include "core/modules/jobs/policy.h"
 #include "core/modules/jobs/runs/run.h"
@@ -12,7 +13,55 @@ module::Ordered<StepState> worker_has_ended() {
   return module::ready<StepState>(StepState{.stop = true});
 }
 
+// For at most kHolderRecheckTime, because a holder also takes signals again when it continues as a new run.
+rt::Task<Result<>> await_holder(rt::Cx& cx, module::SystemStore& store, board::JobRef holder) {
+  const Bytes key = board::row_key(holder.kind, board::Table::job, coord::sortable(holder.id));
+  for (uint64_t revision = 0;;) {
+    ASPEN_CO_TRY(const kv::GetReply got, co_await store.wait(cx, key, revision));
+    if (!got.record) co_return Result<>();
+    ASPEN_CO_TRY(const board::JobRow job, codec::decode<board::JobRow>(got.record->value, "job"));
+    if (job.ended()) co_return Result<>();
+    revision = got.revision;
+  }
+}
+
 }  // namespace
+
+Result<module::Ordered<board::Outcome>> Jobs::submit_addressed(const std::string& kind,
+                                                               board::Operation operation,
+                                                               const SubmitOptions& options) {
+  if (options.owner != nullptr)
+    return aspen::fail(Code::INVALID_ARGUMENT,
+                       "a scope's job has no active id or signal; use node.jobs.submit");
+  if (!options.active_id.empty()) ASPEN_CHECK(module::check_name("active id", options.active_id));
+  if (!options.signal_name.empty()) ASPEN_CHECK(module::check_name("signal name", options.signal_name));
+  ASPEN_CHECK(check_readable("the signal's value", options.signal_value, options.signal_json));
+  if (options.signal_value.size() > board::kInlineResultBytesMax)
+    return std::unexpected(board::signal_too_large(options.signal_value.size()));
+  auto& submit = std::get<board::Submit>(operation);
+  if (!submit.headers) submit.headers.emplace();
+  submit.address.emplace(options.active_id, options.signal_name,
+                         Value{options.signal_value, options.signal_json});
+  ASPEN_TRY(const auto line, courier(kind));
+  return [this, kind, operation,
+          sent = line->submit(operation)](rt::Cx& cx) mutable -> rt::Task<Result<board::Outcome>> {
+    ASPEN_CO_TRY(board::Outcome outcome, co_await sent(cx));
+    while (outcome.changed) {
+      const board::JobRef holder{kind, outcome.first_id};
+      const Result<> ended = co_await module::within(
+          cx, kHolderRecheckTime, [&](rt::Cx& task) { return await_holder(task, *context_.store, holder); });
+      Result<> ready = ended ? cx.checkpoint() : co_await cx.sleep(kRetryPause);
+      if (!ready) {
+        co_return std::unexpected(
+            Error(ready.error().code, Applied::NO,
+                  fmt::format("job {} has the active id, and is still ending; wait longer, or terminate it",
+                              holder.to_string())));
+      }
+      ASPEN_CO_TRY(outcome, co_await run(cx, kind, operation));
+    }
+    co_return outcome;
+  };
+}
 
 module::Ordered<> Jobs::signal(const std::string& id, const std::string& name, Bytes value, bool json) {
   const auto send = [&]() -> Result<module::Ordered<board::Outcome>> {

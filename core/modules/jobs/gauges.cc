@@ -9,6 +9,10 @@
 namespace aspen::jobs {
 namespace {
 
+constexpr std::tuple<const char*, board::Status, board::Table> kMarkedJobs[] = {
+    {"revoked", board::Status::cancelled, board::Table::revoked},
+    {"paused_runs", board::Status::delayed, board::Table::diverged}};
+
 void add_kind_counts(const std::string& kind, const board::State& state, module::ObjectGauges& gauges) {
   for (size_t status = 0; status < board::kStatusCount; ++status) {
     const bool ended = status >= static_cast<size_t>(board::Status::succeeded);
@@ -42,11 +46,12 @@ rt::Task<Result<>> add_kind_gauges(module::SystemStore* store, const std::functi
   ASPEN_CO_TRY(const board::State state, board::State::decode(header.state));
   add_kind_counts(kind, state, gauges);
   add_kind_limits(kind, state, capacity(), gauges.limits);
-  if (state.count(board::Status::cancelled) > 0) {
-    const Bytes table = board::row_key(kind, board::Table::revoked);
+  for (const auto& [gauge, status, marks] : kMarkedJobs) {
+    if (state.count(status) == 0) continue;
+    const Bytes table = board::row_key(kind, marks);
     const kv::RangeRequest first{table, prefix_end(table), kPageRows};
     ASPEN_CO_TRY(const kv::RangeReply rows, co_await store->range_local(cx, first));
-    if (!rows.entries.empty()) gauges.add("revoked", kind, rows.entries.size());
+    if (!rows.entries.empty()) gauges.add(gauge, kind, rows.entries.size());
   }
   for (const board::Lane& lane : state.lanes) {
     if (lane.ready.size == 0) continue;

@@ -93,7 +93,7 @@ class LogEvents {
                                : event("signal");
     if (entry.status != 0) return event("error");
     if (kinds_[command] == EntryKind::start) return {0, 0, "child", std::move(entry.value.data)};
-    if (name == board::kSleepName || name == board::kDeadlineName) return {};
+    if (name == board::kSleepName || name == board::kDeadlineName || name == board::kCloseName) return {};
     return event(joins || starts ? "result" : calls ? "call" : sends ? "send" : "step");
   }
 

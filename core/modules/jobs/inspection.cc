@@ -128,6 +128,7 @@ rt::Task<Result<Info>> Jobs::info(rt::Cx& cx, std::string id) {
   ASPEN_CO_TRY(const board::JobRow job, codec::decode<board::JobRow>(got.record->value, "job"));
   Info info = describe_job(reference.kind, job);
   info.json = job.json;
+  info.has_timer = job.status == Status::delayed && job.not_before - job.started < board::kDurationMax / 2;
   if (job.extra_bytes > 0 && context_.identity.membership.allows(crypto::Permission::job, reference.kind)) {
     ASPEN_CO_TRY(const kv::GetReply row, co_await context_.store->get(cx, {key(board::Table::input)}));
     if (row.record) {

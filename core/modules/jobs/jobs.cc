@@ -1,5 +1,6 @@
 #include "core/modules/jobs/jobs.h"
 
+#include "core/base/defaults_gen.h"
 #include "core/base/log.h"
 #include "core/crypto/tag_rules.h"
 #include "core/kv/limits.h"
@@ -167,15 +168,17 @@ rt::Task<Result<>> Jobs::run_alone(rt::Cx& cx, std::string kind, board::Operatio
   co_return Result<>();
 }
 
-rt::Task<Result<>> Jobs::configure_kind(rt::Cx& cx, std::string kind, board::Configure settings) {
+rt::Task<Result<bool>> Jobs::configure_kind(rt::Cx& cx, std::string kind, board::Configure settings) {
   ASPEN_CO_CHECK(check_duration("time for retries", settings.retry_for));
   ASPEN_CO_CHECK(check_duration("retention of failed jobs", settings.failed_retention));
-  if (settings.retry_for == 0 && settings.failed_retention == 0) co_return Result<>();
+  if (settings.retry_for == 0 && settings.failed_retention == 0) co_return false;
   const Result<> stored = co_await run_alone(cx, kind, settings);
   // An App has `retry_for` by default, and must start during an upgrade too.
-  if (stored || stored.error().code != Code::UNSUPPORTED || settings.failed_retention != 0) co_return stored;
+  if (stored) co_return true;
+  if (stored.error().code != Code::UNSUPPORTED || settings.failed_retention != 0)
+    co_return std::unexpected(stored.error());
   aspen::log(LogLevel::warn, "job kind {} ignores retry_for: {}", kind, stored.error().message);
-  co_return Result<>();
+  co_return false;
 }
 
 module::Ordered<std::vector<Submitted>> Jobs::submit(const std::string& kind, std::vector<Bytes> payloads,
@@ -204,6 +207,8 @@ module::Ordered<std::vector<Submitted>> Jobs::submit(const std::string& kind, st
           count, dependencies, board::kBatchJobsMax, board::kDependenciesMax);
     }
     ASPEN_CHECK(add_headers(operation, options));
+    if (!options.active_id.empty() || !options.signal_name.empty())
+      return submit_addressed(kind, std::move(operation), options);
     if (options.owner != nullptr) return submit_owned(*options.owner, kind, std::move(operation));
     ASPEN_TRY(const auto line, courier(kind));
     return line->submit(std::move(operation), options.headers_optional);
@@ -282,6 +287,9 @@ rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOption
   if (options.defaults.empty()) options.defaults = options_.defaults.release();
   ASPEN_CO_CHECK(Defaults::of(options.defaults));
   ASPEN_CO_CHECK(check_value(defaults::kReplayChecks, options.replay_checks));
+  ASPEN_CO_CHECK(check_value(defaults::kOnError, options.on_error));
+  ASPEN_CO_CHECK(check_value(defaults::kStepPolicy, options.step_policy));
+  ASPEN_CO_CHECK(check_policy(options.steps()));
   if (options.strict && options.lenient)
     co_return aspen::fail(Code::INVALID_ARGUMENT, "the worker is both strict and lenient; set one of them");
   if (options.concurrency > board::kBatchJobsMax)
@@ -300,7 +308,8 @@ rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOption
   ASPEN_CO_CHECK(check_tags(options.tags, board::kWorkerTagsMax));
   ASPEN_CO_CHECK(crypto::check_claim(rules, std::set<std::string>(options.tags.begin(), options.tags.end())));
   const board::Configure settings{options.retry_for, options.failed_retention};
-  ASPEN_CO_CHECK(co_await configure_kind(cx, kind, settings));
+  ASPEN_CO_TRY(const bool is_stored, co_await configure_kind(cx, kind, settings));
+  if (!is_stored) options.retry_for = 0;
   if (state_->workers.size() >= kWorkersMax)
     co_return aspen::fail(Code::LIMIT_EXCEEDED, "this node has {} job workers; close some", kWorkersMax);
   ASPEN_CO_TRY(auto line, courier(kind));

@@ -90,6 +90,7 @@ class Jobs final : public module::Module, public module::Belongings, public modu
   void configure(uint64_t worker, uint64_t token, uint64_t command, int64_t priority,
                  std::vector<std::string> tags, uint32_t attempts_max, DurationNs backoff,
                  DurationNs attempt_timeout, DurationNs retention);
+  void set_cancel_grace(uint64_t worker, uint64_t token, uint64_t command, DurationNs grace);
   void change(uint64_t worker, uint64_t token, uint64_t command, Change change, std::string reason);
   void complete(uint64_t worker, uint64_t token, uint64_t command, uint32_t number, TryEnd end, Bytes data,
                 bool json, std::string text);
@@ -108,6 +109,7 @@ class Jobs final : public module::Module, public module::Belongings, public modu
 
   // In management.cc.
   rt::Task<Result<>> retry(rt::Cx& cx, std::string id);
+  rt::Task<Result<Cancelled>> terminate(rt::Cx& cx, std::string id, std::string reason);
   rt::Task<Result<Changed>> pause(rt::Cx& cx, std::string kind);
   rt::Task<Result<Changed>> resume(rt::Cx& cx, std::string kind);
   rt::Task<Result<Count>> purge(rt::Cx& cx, std::string kind, PurgeOptions options);
@@ -149,6 +151,10 @@ class Jobs final : public module::Module, public module::Belongings, public modu
   rt::Task<Result<board::JobRow>> read_own_job(rt::Cx& cx, board::JobRef job);
   Result<std::shared_ptr<Courier>> courier(const std::string& kind);
   rt::Task<Result<board::Outcome>> run(rt::Cx& cx, std::string kind, board::Operation operation);
+  // In flow_calls.cc. Sends a Submit that has an Address, and again whenever its holder has ended.
+  Result<module::Ordered<board::Outcome>> submit_addressed(const std::string& kind,
+                                                           board::Operation operation,
+                                                           const SubmitOptions& options);
   rt::Task<Result<>> unpin_results(rt::Cx& cx, std::string kind, std::set<std::string> digests,
                                    std::span<const uint64_t> purged);
   Worker* find_worker(uint64_t worker) const;
@@ -156,7 +162,8 @@ class Jobs final : public module::Module, public module::Belongings, public modu
   rt::Task<Result<std::vector<kv::KeyRecord>>> page(rt::Cx& cx, Bytes area, Bytes start);
   // In a step of its own, so that an older cluster refuses nothing else with it.
   rt::Task<Result<>> run_alone(rt::Cx& cx, std::string kind, board::Operation operation);
-  rt::Task<Result<>> configure_kind(rt::Cx& cx, std::string kind, board::Configure settings);
+  // Returns whether it has stored them.
+  rt::Task<Result<bool>> configure_kind(rt::Cx& cx, std::string kind, board::Configure settings);
   rt::Task<Result<>> sample(rt::Cx& cx);
 
   const module::Context context_;

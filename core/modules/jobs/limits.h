@@ -21,9 +21,11 @@ inline constexpr DurationNs kBlobMargin = 3600 * kSecond;  // by which a result'
 inline constexpr uint32_t kPreviewTicksMax = 1000;
 inline constexpr DurationNs kRetryPause = 200 * kMillisecond;
 inline constexpr DurationNs kDivergedPause = 60 * kSecond;  // until a paused workflow tries the code again
+inline constexpr size_t kPauseErrorBytesMax = 700;          // of the error in its reason, before the remedy
 inline constexpr DurationNs kUpgradePause = 10 * kSecond;   // until it asks an older cluster again
 inline constexpr DurationNs kBranchTime = kSecond;          // for a parallel branch to replay its next step
 inline constexpr DurationNs kDeadlockTime = kSecond;  // between the checks of a handler that waits for a job
+inline constexpr DurationNs kHolderRecheckTime = kSecond;  // of a submitter whose active id an ending job has
 // Of ordered runs.
 inline constexpr DurationNs kStepGrace =
     5 * kSecond;  // for a step that was cancelled, or that a timeout left behind

@@ -1,4 +1,4 @@
-// The operator's changes to jobs: retry, pause, resume and purge.
+// The operator's changes to jobs: retry, terminate, pause, resume and purge.
 #include "core/modules/blob/blobs.h"
 #include "core/modules/blob/entry.h"
 #include "core/modules/jobs/job_scan.h"
@@ -11,6 +11,13 @@ rt::Task<Result<>> Jobs::retry(rt::Cx& cx, std::string id) {
   ASPEN_CO_CHECK(context_.identity.membership.require(crypto::Permission::job, job.kind));
   ASPEN_CO_CHECK(co_await run(cx, job.kind, board::Retry{job.id}));
   co_return Result<>();
+}
+
+rt::Task<Result<Cancelled>> Jobs::terminate(rt::Cx& cx, std::string id, std::string reason) {
+  ASPEN_CO_TRY(const board::JobRef job, check_id(id));
+  board::Terminate request{job.id, std::string(board::cut_text(reason, board::kLabelBytesMax))};
+  ASPEN_CO_TRY(const board::Outcome outcome, co_await run(cx, job.kind, std::move(request)));
+  co_return Cancelled{outcome.changed};
 }
 
 rt::Task<Result<Changed>> Jobs::pause(rt::Cx& cx, std::string kind) {

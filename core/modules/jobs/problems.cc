@@ -1,6 +1,6 @@
 // The check "jobs" of `aspen doctor`.
 #include "core/module/tasks.h"
-#include "core/modules/jobs/board/rows.h"
+#include "core/modules/jobs/board/flow_rows.h"
 #include "core/modules/jobs/jobs.h"
 
 namespace aspen::jobs {
@@ -53,10 +53,16 @@ rt::Task<Result<>> add_marked_jobs(rt::Cx& cx, module::SystemStore& store, std::
              kind)});
     co_return Result<>();
   }
+  const Bytes key = board::row_key(kind, board::Table::job, coord::sortable(job.id));
+  ASPEN_CO_TRY(const kv::GetReply got, co_await store.get(cx, {key}));
+  const auto row = codec::decode<board::JobRow>(got.record.value_or(kv::Record()).value, "job");
+  const bool has_raised =
+      row && row->error.starts_with(board::marked(board::kPausedMark, board::kRaisedMark));
   problems.push_back(
       {false,
-       fmt::format("workflow {} has {}{} paused run{}, whose recorded steps do not fit its code", kind,
-                   rows.more ? "over " : "", rows.entries.size(), rows.entries.size() == 1 ? "" : "s"),
+       fmt::format("workflow {} has {}{} paused run{}, whose {}", kind, rows.more ? "over " : "",
+                   rows.entries.size(), rows.entries.size() == 1 ? "" : "s",
+                   has_raised ? "function raises an unexpected error" : "recorded steps do not fit its code"),
        fmt::format("see `aspen job get {}`", job.to_string())});
   co_return Result<>();
 }

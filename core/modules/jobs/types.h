@@ -12,6 +12,11 @@ namespace aspen::jobs {
 namespace board = coord::board;
 using board::Value;
 
+// The operations that a workflow's attempt lists for the inspector: a running step, and its timers and
+// signals.
+inline constexpr const char* kStepActivity = "step";
+inline constexpr const char* kWaitActivity = "workflow_wait";
+
 // How the note of a running job begins while its large result cannot be stored.
 inline constexpr std::string_view kResultWaitsMark = "its result waits for free space: ";
 
@@ -27,6 +32,10 @@ struct SubmitOptions {
   std::vector<std::string> after = {};
   module::Headers headers = {};
   bool headers_optional = false;
+  std::string active_id = {};
+  std::string signal_name = {};
+  Bytes signal_value = {};
+  bool signal_json = false;
   coord::Hold* owner = nullptr;  // see owned.h
 };
 
@@ -78,6 +87,16 @@ struct WorkerOptions {
   std::string defaults = {};
   DurationNs retry_for = 0;
   DurationNs failed_retention = 0;
+  std::string on_error = {};
+  std::string step_policy = {};
+  uint32_t step_attempts_max = 0;
+  DurationNs step_backoff = 0;
+  DurationNs step_timeout = 0;
+  DurationNs step_cancel_grace = 0;
+
+  HookOptions steps() const {
+    return {.attempts_max = step_attempts_max, .backoff = step_backoff, .attempt_timeout = step_timeout};
+  }
 };
 
 struct Submitted {
@@ -108,6 +127,7 @@ struct Info {
   bool json = false;
   std::string result_blob = {};
   module::Headers headers = {};
+  bool has_timer = false;  // only for the engine: time alone will end its delay
 };
 
 struct Failure {

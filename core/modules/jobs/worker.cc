@@ -260,7 +260,9 @@ void Worker::list_handlers(module::Activities& into) const {
                     .capacity = options_.concurrency,
                     .abandoned = attempt.revoked});
     if (attempt.run == nullptr) continue;
-    for (const auto& [number, call] : attempt.run->calls()) into.emplace_back(call).origin = origin;
+    const size_t first = into.size();
+    attempt.run->list_activities(into);
+    for (size_t i = first; i < into.size(); ++i) into[i].origin = origin;
   }
 }
 
@@ -287,9 +289,13 @@ void Worker::revoke(uint64_t token) {
   if (attempt->unannounced ||
       std::erase_if(requests_, [token](const Request& unseen) { return unseen.token == token; }) > 0)
     return finish(token, {.ending = board::Ending::release});
+  ask_to_stop(token);
+  if (attempt->run != nullptr) attempt->run->revoke();
+}
+
+void Worker::ask_to_stop(uint64_t token) {
   requests_.push_back({.token = token, .cancel = true});
   requested_.notify_all();
-  if (attempt->run != nullptr) attempt->run->revoke();
 }
 
 void Worker::check_lease(uint64_t token) {
@@ -373,6 +379,8 @@ void Worker::finish(uint64_t token, board::Finish how) {
   if (attempt.mapped().run != nullptr) attempt.mapped().run->fence();
   if (!attempt.mapped().has_written)
     quick_ = services_.context.executor.now() - attempt.mapped().began < kTakeDelay;
+  if (attempt.mapped().run != nullptr && how.ending == board::Ending::success)
+    how.delay = static_cast<DurationNs>(attempt.mapped().run->first_unseen_mail());
   how.worker = attempt.mapped().worker;
   how.receipt = attempt.mapped().delivery.receipt;
   ++unrecorded_;
@@ -426,14 +434,17 @@ void Worker::fail(uint64_t token, std::string error, bool permanent, std::string
   // says.
   if (attempt->revoked)
     return finish(token, {.ending = board::Ending::failure, .text = "its worker lost its lease"});
-  permanent = permanent || (attempt->run != nullptr && attempt->run->has_failed_for_good());
+  const Aftermath aftermath = attempt->run != nullptr ? attempt->run->aftermath(permanent) : Aftermath::retry;
+  permanent = attempt->run != nullptr ? aftermath == Aftermath::give_up : permanent;
   std::string kept = bounded_trace(trace);
   if (!logged && !kept.empty()) log(token, kept);
   // The stop may be the cause: it withdraws the program's services, and its signal reaches child processes.
   if (draining_ && !permanent) return release(token);
-  finish(token, {.ending = permanent ? board::Ending::rejection : board::Ending::failure,
-                 .result = {std::move(kept)},
-                 .text = std::move(error)});
+  board::Finish failure{.ending = permanent ? board::Ending::rejection : board::Ending::failure,
+                        .result = {std::move(kept)},
+                        .text = std::move(error)};
+  if (aftermath >= Aftermath::pause_at_last) return fail_or_pause(token, std::move(failure), aftermath);
+  finish(token, std::move(failure));
 }
 
 void Worker::release(uint64_t token) {

@@ -109,6 +109,8 @@ class Worker : public std::enable_shared_from_this<Worker> {
   rt::Task<Result<>> pause_for_quota(rt::Cx& cx, Error refusal, DurationNs pause);
   // Revokes the attempt if the process was paused for longer than the lease.
   void check_lease(uint64_t token);
+  // Repeats the request to stop an attempt that has been answered.
+  void ask_to_stop(uint64_t token);
   // In workflow.cc. These require that the attempt exists. `reason` includes the remedy.
   void pause_run(uint64_t token, const std::string& reason);
   void await_upgrade(uint64_t token, const Error& refusal);
@@ -126,7 +128,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
     board::Delivery delivery;  // without its payload
     TimeNs began = 0;
     bool revoked = false;
-    bool uploading = false;
+    bool uploading = false;  // it has been answered, and its Finish is being prepared
     bool has_written = false;
     CallPtr report = {};
     Replay replay = Replay(delivery.compensating);
@@ -140,6 +142,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
   struct ParkedAttempt {
     board::Accuse accusation;
     bool pauses = false;  // if it goes on; otherwise it gets a warning
+    RunRules rules = {};
   };
 
   bool drained() const { return closed_ && attempts_.empty() && unrecorded_ == 0 && take_ == nullptr; }
@@ -174,6 +177,9 @@ class Worker : public std::enable_shared_from_this<Worker> {
   void suspend(uint64_t token, std::string key, DurationNs delay, Bytes suspension);
   bool part(uint64_t token);
   void warn_node(uint64_t id, const std::string& text);
+  void announce_pause(uint64_t id, const RunRules& rules, const std::string& error);
+  // Fails the attempt with `failure`, or pauses the run if the job would give up.
+  void fail_or_pause(uint64_t token, board::Finish failure, Aftermath aftermath);
 
   // In unordered/waits.cc. Begins a step that the board records, and unless it is stopped or skipped calls
   // `then`, for which the attempt exists.
@@ -205,6 +211,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
   uint64_t handed_back_ = 0;
   uint64_t taken_ = 0;  // attempts
   TimeNs diverged_warn_at_ = 0;
+  TimeNs paused_warn_at_ = 0;
   TimeNs warn_at_ = 0;          // about a quota, at the earliest
   std::optional<Error> doubt_;  // a Finish failed, so the session may hold a job that nobody runs
   std::optional<Result<>> ended_;

@@ -4,7 +4,8 @@
 #include "core/base/printable.h"
 #include "core/base/utf8.h"
 #include "core/modules/jobs/limits.h"
-#include "core/modules/jobs/runs/commands.h"
+#include "core/modules/jobs/pause_observer.h"
+#include "core/modules/jobs/runs/run.h"
 #include "core/modules/jobs/worker.h"
 
 namespace aspen::jobs {
@@ -30,10 +31,51 @@ bool Worker::part(uint64_t token) {
 // To a cluster of an earlier release this is a sleep whose step is recorded already.
 void Worker::pause_run(uint64_t token, const std::string& reason) {
   const Attempt* attempt = find(token);
-  ++services_.counters.diverged;
-  warn_node(attempt->delivery.receipt.id, "is " + board::marked(board::kDivergedMark, reason));
-  log(token, board::marked(board::kDivergedMark, reason));
+  const std::string error = board::marked(
+      reason.starts_with(board::kRaisedMark) ? board::kPausedMark : board::kDivergedMark, reason);
+  announce_pause(attempt->delivery.receipt.id, attempt->rules, error);
+  log(token, error);
   suspend(token, attempt->replay.any_recorded(), kDivergedPause, codec::encode(board::Diverged{reason}));
+}
+
+void Worker::announce_pause(uint64_t id, const RunRules& rules, const std::string& error) {
+  ++services_.counters.diverged;
+  const std::string message =
+      fmt::format("job {} is {}", board::JobRef{kind_, id}.to_string(), printable_message(error));
+  if (pause_observer && rules.pauses_on_error) pause_observer(message);
+  const TimeNs now = services_.context.executor.now();
+  if (now < paused_warn_at_) return;
+  paused_warn_at_ = now + kDivergedPause;
+  report_loss("{}", message);
+}
+
+// Only the job's row knows whether this is its last attempt. If that cannot be read, a pause is the safe
+// choice.
+void Worker::fail_or_pause(uint64_t token, board::Finish failure, Aftermath aftermath) {
+  Attempt& attempt = *find(token);
+  attempt.uploading = true;
+  attempt.run->fence();
+  const Bytes key = board::row_key(kind_, board::Table::job, coord::sortable(attempt.delivery.receipt.id));
+  services_.context.background.spawn(
+      "workflow failure",
+      [self = shared_from_this(), this, token, key, failure = std::move(failure),
+       aftermath](rt::Cx& cx) mutable -> rt::Task<Result<>> {
+        const Result<kv::GetReply> got = co_await services_.context.store->get(cx, {key});
+        ASPEN_CO_CHECK(cx.checkpoint());
+        if (!attempts_.contains(token)) co_return Result<>();
+        attempts_.at(token).uploading = false;
+        const auto job = codec::decode<board::JobRow>(got && got->record ? got->record->value : "", "job");
+        uint32_t attempts = job && aftermath != Aftermath::pause ? job->policy.attempts_max : 0;
+        if (aftermath == Aftermath::pause_soon) attempts = std::min(attempts, board::kAttemptsDefault);
+        if (job && job->failures + 1 < attempts) {
+          finish(token, std::move(failure));
+        } else {
+          pause_run(token,
+                    fmt::format("{}{}; deploy other code, or cancel the job to compensate its steps",
+                                board::kRaisedMark, board::cut_text(failure.text, kPauseErrorBytesMax)));
+        }
+        co_return Result<>();
+      });
 }
 
 void Worker::warn_node(uint64_t id, const std::string& text) {
@@ -60,7 +102,8 @@ void Worker::park(uint64_t token, const board::Parked& parked) {
   if (parked_.size() >= kParkedKnownMax) parked_.erase(parked_.begin());
   parked_[token] = {
       {.id = attempt.delivery.receipt.id, .attempt = attempt.delivery.attempt, .delay = kDivergedPause},
-      may_hang && attempt.rules.strict && attempt.rules.checks_all};
+      may_hang && attempt.rules.strict && attempt.rules.checks_all,
+      attempt.rules};
   finish(token, {.ending = board::Ending::sleep, .result = {codec::encode(parked)}});
 }
 
@@ -71,8 +114,7 @@ void Worker::accuse(uint64_t token, const std::string& place) {
   accusation.reason =
       stray_problem(fmt::format("the code goes on at {}", board::cut_text(place, board::kLabelBytesMax)));
   if (!known.mapped().pauses) return warn_node(accusation.id, "may be stuck, because " + accusation.reason);
-  ++services_.counters.diverged;
-  warn_node(accusation.id, "is " + board::marked(board::kDivergedMark, accusation.reason));
+  announce_pause(accusation.id, known.mapped().rules, board::marked(board::kDivergedMark, accusation.reason));
   courier_->send(std::move(accusation));
 }
 

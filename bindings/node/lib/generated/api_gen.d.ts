@@ -44,6 +44,8 @@ export interface ActorWork {
   timeoutNs: number;
   /** for aspen_set_origin */
   handler: bigint;
+  /** the same whenever the method runs for this call, and different for every other call */
+  key: string;
 }
 
 /** A told call, a timer or an output that has failed. */
@@ -1990,10 +1992,10 @@ export function inspect(
   node: NodeHandle, tag: number, timeoutNs: number, of: string, engine: boolean,
 ): Promise<Activity[]>;
 
-/** run the step `name` */
+/** run the step `name`; `data` stands for its arguments, or is empty */
 export const JOBS_COMMAND_STEP: 1;
 
-/** wait for `duration_ns` */
+/** wait for `duration_ns`; with a `name`, a replay may sleep without a command */
 export const JOBS_COMMAND_SLEEP: 2;
 
 /** like `sleep`, for a timeout around other work; alone it keeps the attempt in memory */
@@ -2029,6 +2031,9 @@ export const JOBS_COMMAND_SET: 12;
 /** end the function, and start it again with the payload `data` */
 export const JOBS_COMMAND_CONTINUE_AS_NEW: 13;
 
+/** refuse further signals; from then on a wait gives DEADLINE_EXCEEDED if none is left */
+export const JOBS_COMMAND_CLOSE_SIGNALS: 14;
+
 /** as a consequence of its start or of a delivered outcome */
 export const JOBS_TIMING_TURN: 0;
 
@@ -2052,6 +2057,9 @@ export const JOBS_CHANGE_REFUSE: 4;
 
 /** like `withdraw`, and a step without a compensation is stopped if it runs for 5 s more */
 export const JOBS_CHANGE_ABANDON: 5;
+
+/** a strict run pauses because of `reason`, and any other gets a warning; `command` is ignored */
+export const JOBS_CHANGE_PAUSE: 6;
 
 /** `data` is its value, and `text` is stored with it for the binding */
 export const JOBS_TRY_RETURNED: 0;
@@ -2260,7 +2268,7 @@ export interface JobsHookInfo {
 export interface JobsRequest {
   /** identifies the attempt */
   token: bigint;
-  /** 1: stop it; the other fields are empty */
+  /** 1: stop it; the other fields are empty. A second one stands for `leave`, if no turn is pending */
   cancel: boolean;
   id: string;
   payload: Buffer;
@@ -2321,7 +2329,7 @@ export interface JobsCompensation {
 
 /** Submits one job per payload, all or none. Completes when they are durable. */
 export function jobsSubmit(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, payloads: readonly Uint8Array[], json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, delayNs: number, dedupId: string, after: readonly string[], headers: readonly string[], headersOptional: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, payloads: readonly Uint8Array[], json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, delayNs: number, dedupId: string, after: readonly string[], headers: readonly string[], headersOptional: boolean, activeId: string, signalName: string, signalValue: Uint8Array, signalJson: boolean,
 ): Promise<JobsSubmitted[]>;
 
 /** Waits for a job to end. A failed job gives REMOTE_ERROR, and a cancelled one CANCELLED. */
@@ -2332,6 +2340,12 @@ export function jobsResult(
 /** Cancels a job, and asks a running attempt to stop. A workflow first compensates its steps. */
 export function jobsCancel(
   node: NodeHandle, tag: number, timeoutNs: number, id: string,
+): Promise<JobsCancelled>;
+
+/** Ends a job as cancelled, at once and without a worker. A workflow does not compensate its steps, and
+ * its children are cancelled. The job cannot be retried. */
+export function jobsTerminate(
+  node: NodeHandle, tag: number, timeoutNs: number, id: string, reason: string,
 ): Promise<JobsCancelled>;
 
 /** Makes a failed or cancelled job ready again, under the same id and with all its attempts. A workflow
@@ -2454,7 +2468,7 @@ export function jobsHooks(
 
 /** Starts a worker for a kind. */
 export function jobsWork(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean, strict: boolean, turns: boolean, replayAlways: boolean, lenient: boolean, replayChecks: string, defaults: string, retryForNs: number, failedRetentionNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean, strict: boolean, turns: boolean, replayAlways: boolean, lenient: boolean, replayChecks: string, defaults: string, retryForNs: number, failedRetentionNs: number, onError: string, stepPolicy: string, stepAttemptsMax: number, stepBackoffNs: number, stepTimeoutNs: number, stepCancelGraceNs: number,
 ): Promise<JobsWorkerHandle>;
 
 /** Waits for requests, also through outages. Once closed, waits until all answers are recorded. An empty
@@ -2580,8 +2594,8 @@ export function jobsWorkerUnwind(
  * 1. A bad command gets an error as its outcome, or fails the attempt if it has none. `compensable` says
  * that a step or a child has a compensation. `concurrent` says that the command may race others; a run of
  * an earlier release then becomes ordered. `branch` is a number that the issuing task has in every
- * replay, or 0. `place` is the file and line, for errors. Does not wait, and ignores a request that has
- * ended. */
+ * replay, or 0. `place` is the file and line, for errors. A `duration_ns` other than 0 limits each try of
+ * a step, and the wait for a child or a call. Does not wait, and ignores a request that has ended. */
 export function jobsWorkerIssue(
   jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, kind: number, name: string, target: string, id: string, data: Uint8Array, json: boolean, durationNs: number, compensable: boolean, concurrent: boolean, timing: number, branch: number, place: string,
 ): number;
@@ -2593,8 +2607,14 @@ export function jobsWorkerConfigure(
   jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number,
 ): number;
 
-/** Withdraws, resumes or cancels a command, or refuses a signal. Does not wait, and ignores a request that
- * has ended. */
+/** Says for how long the step that is issued next under this number may go on after the job is cancelled.
+ * More than 3650 days means no limit. Does not wait, and ignores a request that has ended. */
+export function jobsWorkerCancelGrace(
+  jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, graceNs: number,
+): number;
+
+/** Withdraws, resumes or cancels a command, refuses a signal, or pauses the run. Does not wait, and
+ * ignores a request that has ended. */
 export function jobsWorkerChange(
   jobsWorker: JobsWorkerHandle, token: bigint, command: bigint, change: number, reason: string,
 ): number;
@@ -2606,8 +2626,9 @@ export function jobsWorkerComplete(
 ): number;
 
 /** Says that the workflow's function, or the current compensation, has returned or `failed`. `cause` is
- * the command whose error it did not catch, or 0. Go on calling aspen_jobs_worker_turn until the action
- * is `leave`. Does not wait, and ignores a request that has ended. */
+ * the command whose error it did not catch, or whose value it could not decode. It is UINT32_MAX for a
+ * payload that it could not decode, and otherwise 0. Go on calling aspen_jobs_worker_turn until the
+ * action is `leave`. Does not wait, and ignores a request that has ended. */
 export function jobsWorkerEnd(
   jobsWorker: JobsWorkerHandle, token: bigint, failed: boolean, cause: bigint,
 ): number;
@@ -3725,7 +3746,7 @@ export function scopeOpen(
 /** Submits a job that is cancelled when the scope ends. It takes no `dedup_id`, and needs cluster version
  * 4. */
 export function scopeSubmit(
-  scope: ScopeHandle, tag: number, timeoutNs: number, kind: string, payload: Uint8Array, json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, delayNs: number, dedupId: string, after: readonly string[], headers: readonly string[], headersOptional: boolean,
+  scope: ScopeHandle, tag: number, timeoutNs: number, kind: string, payload: Uint8Array, json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, delayNs: number, dedupId: string, after: readonly string[], headers: readonly string[], headersOptional: boolean, activeId: string, signalName: string, signalValue: Uint8Array, signalJson: boolean,
 ): Promise<ScopeJob>;
 
 /** Starts a daemon that is shut down and deleted when the scope ends. */

@@ -6,7 +6,7 @@ const native = /** @type {Record<string, Function>} */ (require('../native.js'))
 /** @param {unknown[]} flat */
 function readActorWorkList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 12) {
+  for (let at = 0; at < flat.length; at += 13) {
     records.push({
       id: flat[at + 0],
       actor: flat[at + 1],
@@ -20,6 +20,7 @@ function readActorWorkList(flat) {
       headers: flat[at + 9] ?? {},
       timeoutNs: flat[at + 10],
       handler: flat[at + 11],
+      key: flat[at + 12],
     });
   }
   return records;
@@ -1711,6 +1712,7 @@ exports.JOBS_COMMAND_DEFER = 10;
 exports.JOBS_COMMAND_VERSION = 11;
 exports.JOBS_COMMAND_SET = 12;
 exports.JOBS_COMMAND_CONTINUE_AS_NEW = 13;
+exports.JOBS_COMMAND_CLOSE_SIGNALS = 14;
 exports.JOBS_TIMING_TURN = 0;
 exports.JOBS_TIMING_STRAY = 1;
 exports.JOBS_TIMING_RACE = 2;
@@ -1719,6 +1721,7 @@ exports.JOBS_CHANGE_RESUME = 2;
 exports.JOBS_CHANGE_CANCEL = 3;
 exports.JOBS_CHANGE_REFUSE = 4;
 exports.JOBS_CHANGE_ABANDON = 5;
+exports.JOBS_CHANGE_PAUSE = 6;
 exports.JOBS_TRY_RETURNED = 0;
 exports.JOBS_TRY_FAILED = 1;
 exports.JOBS_TRY_REJECTED = 2;
@@ -1738,6 +1741,8 @@ exports.jobsSubmit = (...args) => native.jobsSubmit(...args).then(readJobsSubmit
 exports.jobsResult = (...args) => native.jobsResult(...args).then(readJobsValue);
 /** @param {unknown[]} args */
 exports.jobsCancel = (...args) => native.jobsCancel(...args).then(readJobsCancelled);
+/** @param {unknown[]} args */
+exports.jobsTerminate = (...args) => native.jobsTerminate(...args).then(readJobsCancelled);
 exports.jobsRetry = native.jobsRetry;
 exports.jobsSignal = native.jobsSignal;
 /** @param {unknown[]} args */
@@ -1811,6 +1816,7 @@ exports.jobsWorkerRenamed = native.jobsWorkerRenamed;
 exports.jobsWorkerUnwind = (...args) => native.jobsWorkerUnwind(...args).then(readJobsCompensation);
 exports.jobsWorkerIssue = native.jobsWorkerIssue;
 exports.jobsWorkerConfigure = native.jobsWorkerConfigure;
+exports.jobsWorkerCancelGrace = native.jobsWorkerCancelGrace;
 exports.jobsWorkerChange = native.jobsWorkerChange;
 exports.jobsWorkerComplete = native.jobsWorkerComplete;
 exports.jobsWorkerEnd = native.jobsWorkerEnd;

@@ -6,6 +6,8 @@ exports.BY_RELEASE = {
   '0.2': {
     strict: false,
     replayChecks: 'names',
+    stepPolicy: 'none',
+    onError: 'compensate',
     badSignals: 'raise',
     lossyValues: 'warn',
     actorState: 'fields',
@@ -25,6 +27,8 @@ exports.BY_RELEASE = {
   '0.3': {
     strict: false,
     replayChecks: 'all',
+    stepPolicy: 'none',
+    onError: 'compensate',
     badSignals: 'skip',
     lossyValues: 'warn',
     actorState: 'attributes',
@@ -43,7 +47,9 @@ exports.BY_RELEASE = {
   },
   '0.4': {
     strict: true,
-    replayChecks: 'all',
+    replayChecks: 'deep',
+    stepPolicy: 'retry',
+    onError: 'pause',
     badSignals: 'skip',
     lossyValues: 'refuse',
     actorState: 'attributes',
@@ -62,7 +68,9 @@ exports.BY_RELEASE = {
   },
 };
 exports.VALUES = {
-  replayChecks: ['names', 'all'],
+  replayChecks: ['names', 'all', 'deep'],
+  stepPolicy: ['none', 'retry'],
+  onError: ['compensate', 'pause'],
   badSignals: ['raise', 'skip'],
   lossyValues: ['warn', 'refuse'],
   actorState: ['fields', 'attributes', 'stored'],

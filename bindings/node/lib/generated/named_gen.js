@@ -645,12 +645,12 @@ exports.hostDrainWait = async (handle, id, daemons, options) => {
  * @param {string} kind
  * @param {readonly Uint8Array[]} payloads
  * @param {boolean} json
- * @param {CallOptions & { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, delayMs?: number | undefined, dedupId?: string | undefined, headers?: Readonly<Record<string, string>> | undefined }} [options]
- * @param {{ after?: readonly string[] | undefined, headersOptional?: boolean | undefined, others?: string[] }} [internal]
+ * @param {CallOptions & { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, delayMs?: number | undefined, dedupId?: string | undefined, headers?: Readonly<Record<string, string>> | undefined, activeId?: string | undefined }} [options]
+ * @param {{ after?: readonly string[] | undefined, headersOptional?: boolean | undefined, signalName?: string | undefined, signalValue?: Uint8Array | undefined, signalJson?: boolean | undefined, others?: string[] }} [internal]
  */
-exports.jobsSubmit = (handle, kind, payloads, json, options, { after = [], headersOptional = false, others = [] } = {}) => {
-  const { priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, delayMs, dedupId = '', headers, timeoutMs, signal } =
-    knownOptions(options, 'priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'delayMs', 'dedupId', 'headers', ...others);
+exports.jobsSubmit = (handle, kind, payloads, json, options, { after = [], headersOptional = false, signalName = '', signalValue = new Uint8Array(), signalJson = false, others = [] } = {}) => {
+  const { priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, delayMs, dedupId = '', headers, activeId = '', timeoutMs, signal } =
+    knownOptions(options, 'priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'delayMs', 'dedupId', 'headers', 'activeId', ...others);
   return invoke(api.jobsSubmit, handle, { timeoutMs, signal },
     text(kind, 'kind'),
     payloads,
@@ -666,6 +666,10 @@ exports.jobsSubmit = (handle, kind, payloads, json, options, { after = [], heade
     after,
     headerList(headers),
     headersOptional,
+    text(activeId, 'activeId'),
+    signalName,
+    signalValue,
+    signalJson,
   );
 };
 
@@ -688,6 +692,19 @@ exports.jobsResult = (handle, id, options) => {
 exports.jobsCancel = (handle, id, options) => {
   return invoke(api.jobsCancel, handle, options,
     text(id, 'id'),
+  );
+};
+
+/**
+ * @param {api.NodeHandle} handle
+ * @param {string} id
+ * @param {string} reason
+ * @param {CallOptions} [options]
+ */
+exports.jobsTerminate = (handle, id, reason, options) => {
+  return invoke(api.jobsTerminate, handle, options,
+    text(id, 'id'),
+    text(reason, 'reason'),
   );
 };
 
@@ -1005,9 +1022,9 @@ exports.jobsHooks = async (handle, options) => {
  * @param {api.NodeHandle} handle
  * @param {string} kind
  * @param {CallOptions & { concurrency?: number | undefined, leaseMs?: number | undefined, tags?: readonly string[] | undefined, retryForMs?: number | undefined, failedRetentionMs?: number | undefined }} [options]
- * @param {{ workflow?: boolean | undefined, strict?: boolean | undefined, turns?: boolean | undefined, replayAlways?: boolean | undefined, lenient?: boolean | undefined, replayChecks?: string | undefined, defaults?: string | undefined, others?: string[] }} [internal]
+ * @param {{ workflow?: boolean | undefined, strict?: boolean | undefined, turns?: boolean | undefined, replayAlways?: boolean | undefined, lenient?: boolean | undefined, replayChecks?: string | undefined, defaults?: string | undefined, onError?: string | undefined, stepPolicy?: string | undefined, stepAttemptsMax?: number | undefined, stepBackoffMs?: number | undefined, stepTimeoutMs?: number | undefined, stepCancelGraceMs?: number | undefined, others?: string[] }} [internal]
  */
-exports.jobsWork = (handle, kind, options, { workflow = false, strict = false, turns = false, replayAlways = false, lenient = false, replayChecks = '', defaults = '', others = [] } = {}) => {
+exports.jobsWork = (handle, kind, options, { workflow = false, strict = false, turns = false, replayAlways = false, lenient = false, replayChecks = '', defaults = '', onError = '', stepPolicy = '', stepAttemptsMax = 0, stepBackoffMs = 0, stepTimeoutMs = 0, stepCancelGraceMs = 0, others = [] } = {}) => {
   const { concurrency, leaseMs, tags = [], retryForMs, failedRetentionMs, timeoutMs, signal } =
     knownOptions(options, 'concurrency', 'leaseMs', 'tags', 'retryForMs', 'failedRetentionMs', ...others);
   return invoke(api.jobsWork, handle, { timeoutMs, signal },
@@ -1024,6 +1041,12 @@ exports.jobsWork = (handle, kind, options, { workflow = false, strict = false, t
     defaults,
     retryForMs === 0 ? 1 : nanoseconds(retryForMs, 'retryForMs'),
     nanoseconds(failedRetentionMs, 'failedRetentionMs'),
+    onError,
+    stepPolicy,
+    stepAttemptsMax,
+    stepBackoffMs,
+    stepTimeoutMs,
+    stepCancelGraceMs,
   );
 };
 
@@ -1081,12 +1104,12 @@ exports.eventLogRestore = async (handle, name, backup, options, { others = [] } 
  * @param {string} kind
  * @param {Bytes} payload
  * @param {boolean} json
- * @param {CallOptions & { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, delayMs?: number | undefined, dedupId?: string | undefined, headers?: Readonly<Record<string, string>> | undefined }} [options]
- * @param {{ after?: readonly string[] | undefined, headersOptional?: boolean | undefined, others?: string[] }} [internal]
+ * @param {CallOptions & { priority?: number | undefined, tags?: readonly string[] | undefined, attemptsMax?: number | undefined, backoffMs?: number | undefined, attemptTimeoutMs?: number | undefined, retentionMs?: number | undefined, delayMs?: number | undefined, dedupId?: string | undefined, headers?: Readonly<Record<string, string>> | undefined, activeId?: string | undefined }} [options]
+ * @param {{ after?: readonly string[] | undefined, headersOptional?: boolean | undefined, signalName?: string | undefined, signalValue?: Uint8Array | undefined, signalJson?: boolean | undefined, others?: string[] }} [internal]
  */
-exports.scopeSubmit = (handle, kind, payload, json, options, { after = [], headersOptional = false, others = [] } = {}) => {
-  const { priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, delayMs, dedupId = '', headers, timeoutMs, signal } =
-    knownOptions(options, 'priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'delayMs', 'dedupId', 'headers', ...others);
+exports.scopeSubmit = (handle, kind, payload, json, options, { after = [], headersOptional = false, signalName = '', signalValue = new Uint8Array(), signalJson = false, others = [] } = {}) => {
+  const { priority = 0, tags = [], attemptsMax, backoffMs, attemptTimeoutMs, retentionMs, delayMs, dedupId = '', headers, activeId = '', timeoutMs, signal } =
+    knownOptions(options, 'priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs', 'delayMs', 'dedupId', 'headers', 'activeId', ...others);
   return invoke(api.scopeSubmit, handle, { timeoutMs, signal },
     text(kind, 'kind'),
     bytes(payload, 'payload'),
@@ -1102,6 +1125,10 @@ exports.scopeSubmit = (handle, kind, payload, json, options, { after = [], heade
     after,
     headerList(headers),
     headersOptional,
+    text(activeId, 'activeId'),
+    signalName,
+    signalValue,
+    signalJson,
   );
 };
 

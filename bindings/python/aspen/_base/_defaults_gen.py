@@ -6,6 +6,8 @@ from typing import NamedTuple
 class Defaults(NamedTuple):
     strict: bool
     replay_checks: str
+    step_policy: str
+    on_error: str
     bad_signals: str
     lossy_values: str
     actor_state: str
@@ -28,6 +30,8 @@ BY_RELEASE = {
     "0.2": Defaults(
         strict=False,
         replay_checks="names",
+        step_policy="none",
+        on_error="compensate",
         bad_signals="raise",
         lossy_values="warn",
         actor_state="fields",
@@ -47,6 +51,8 @@ BY_RELEASE = {
     "0.3": Defaults(
         strict=False,
         replay_checks="all",
+        step_policy="none",
+        on_error="compensate",
         bad_signals="skip",
         lossy_values="warn",
         actor_state="attributes",
@@ -65,7 +71,9 @@ BY_RELEASE = {
     ),
     "0.4": Defaults(
         strict=True,
-        replay_checks="all",
+        replay_checks="deep",
+        step_policy="retry",
+        on_error="pause",
         bad_signals="skip",
         lossy_values="refuse",
         actor_state="attributes",
@@ -84,7 +92,9 @@ BY_RELEASE = {
     ),
 }
 VALUES = {
-    "replay_checks": ("names", "all"),
+    "replay_checks": ("names", "all", "deep"),
+    "step_policy": ("none", "retry"),
+    "on_error": ("compensate", "pause"),
     "bad_signals": ("raise", "skip"),
     "lossy_values": ("warn", "refuse"),
     "actor_state": ("fields", "attributes", "stored"),

@@ -1,7 +1,10 @@
 #include "core/modules/daemon/actors/activation.h"
 
+#include <fmt/ranges.h>
+
 #include "core/base/assert.h"
 #include "core/base/crc32c.h"
+#include "core/base/hash.h"
 #include "core/base/loss.h"
 #include "core/base/mutant.h"
 #include "core/modules/daemon/actors/actor_edits.h"
@@ -9,6 +12,18 @@
 #include "core/net/limits.h"
 
 namespace aspen::daemon {
+namespace {
+
+// A call with a row of its own may be repeated by another node.
+std::string key_of_call(const std::string& actor, const std::string& firing, const ActorCall& call) {
+  const std::string identity =
+      call.is_fenced() ? fmt::format("{}:{}", std::to_underlying(call.claim->kind), call.claim->id)
+                       : fmt::format("{} {}", call.session, call.sequence);
+  const Hash whole = hash("aspen actor call", {actor, firing, call.method, identity});
+  return fmt::format("{:02x}", fmt::join(std::span(whole).first(16), ""));
+}
+
+}  // namespace
 
 void Activation::offer(const NodeId& sender, ActorCall call, Respond respond) {
   if (waiting_.size() >= kBacklogEventsMax) return respond(Retry{"its mailbox is full"});
@@ -212,7 +227,8 @@ void Activation::dispatch() {
          .timer = call.request.claims(ActorClaim::Kind::letter) ? call.request.claim->origin : call.timer,
          .headers = call.request.headers,
          .timeout = timeout == 0 ? 0 : timeout + kActorCancelDelay,
-         .handler = services_.numbers.of(call.work)});
+         .handler = services_.numbers.of(call.work),
+         .key = key_of_call(actor_.name, call.firing, call.request)});
   }
   spoiled_ = false;
   working_since_ = now();
@@ -232,7 +248,8 @@ bool Activation::take_timer() {
       }
       running_.push_back(
           {.request = {.method = timer->method, .arguments = timer->data, .authors = timer->authors},
-           .timer = name});
+           .timer = name,
+           .firing = firing_of(*timer)});
       return true;
     }
     if (has_many_claims()) return false;

@@ -147,6 +147,7 @@ class Activation : public std::enable_shared_from_this<Activation> {
     ActorCall request;
     Respond respond = nullptr;  // null for a timer
     std::string timer = {};
+    std::string firing = {};
     NodeId sender = {};
     TimeNs deadline = kNever;
     TimeNs late_at = kNever;  // see rt::Triage; 0 once it was passed over

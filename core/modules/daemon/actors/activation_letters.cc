@@ -27,6 +27,7 @@ void Activation::fail_timer(Call& call, const Error& error) {
   const auto found = std::ranges::find(row_.timers, call.timer, &ActorMessage::target);
   if (found == row_.timers.end()) return;
   ActorMessage timer = *found;
+  timer.trace.clear();
   const bool begins_series = timer.period != 0 && (timer.problem.empty() || !timer.id.empty());
   found->problem = error.message;
   const bool given_up = row_.fire(call.timer, true, wall());

@@ -62,6 +62,29 @@ rt::Task<Result<>> find_dead_letters(rt::Cx& cx, Services& services,
   co_return Result<>();
 }
 
+// A workflow's call has a row from when it is issued until its reply is in the run's log.
+rt::Task<Result<>> find_unhosted_calls(rt::Cx& cx, Services& services, Bytes prefix,
+                                       std::vector<module::Diagnosis::Problem>& problems) {
+  const Bytes area = module::system_key(module::Area::actor_call, {});
+  const Bytes end = prefix_end(area + prefix);
+  Bytes start = area + prefix;
+  for (uint32_t kinds = 0; kinds < kPageRows && start < end && problems.size() < kActorProblemsMax; ++kinds) {
+    const kv::RangeRequest first{.start = start, .end = end, .limit = 1, .keys_only = true};
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await services.node.store->range(cx, first));
+    if (page.entries.empty()) break;
+    if (kinds == 0) ASPEN_CO_CHECK(co_await services.mesh.sync(cx));
+    const Bytes rest = page.entries[0].key.substr(area.size());
+    const ActorName actor{rest.substr(0, rest.find('/')), rest.substr(0, rest.find('\0'))};
+    start = prefix_end(area + actor.kind + '/');
+    if (place_actor(services.mesh, actor)) continue;
+    problems.push_back({false,
+                        fmt::format("a workflow has called {}, and the kind {:?} has no host",
+                                    actor_label(actor.name), actor.kind),
+                        "start a program that registers the kind, or check its spelling"});
+  }
+  co_return Result<>();
+}
+
 }  // namespace
 
 rt::Task<Result<>> find_actor_problems(rt::Cx& cx, Services& services,
@@ -69,6 +92,8 @@ rt::Task<Result<>> find_actor_problems(rt::Cx& cx, Services& services,
   ASPEN_CO_CHECK(co_await find_dead_letters(cx, services, problems));
   ASPEN_CO_TRY(const std::vector<Bytes> prefixes, listable_prefixes(services.node.identity.membership));
   for (const Bytes& prefix : prefixes) {
+    std::ignore =
+        co_await find_unhosted_calls(cx, services, prefix, problems);  // `admin` alone may not read them
     const Bytes start = module::system_key(module::Area::actor_alarm, prefix);
     const kv::RangeRequest range{
         .start = start, .end = prefix_end(start), .limit = kPageRows, .keys_only = true};

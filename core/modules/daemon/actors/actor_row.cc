@@ -17,6 +17,8 @@ size_t encoded_bytes(const std::vector<ActorMessage>& messages) {
   return encoder.out.take().size();
 }
 
+constexpr const char* kFiringHeader = "aspen-firing";  // of a timer whose retry has moved its time
+
 WallNs first_due(const ActorMessage& timer) {
   WallNs due = timer.time;
   std::from_chars(timer.id.data(), timer.id.data() + timer.id.size(), due);
@@ -170,10 +172,15 @@ const ActorMessage* ActorRow::next_timer() const {
   return timers.empty() ? nullptr : &*std::ranges::min_element(timers, {}, &ActorMessage::time);
 }
 
+std::string firing_of(const ActorMessage& timer) {
+  return !timer.trace.empty() ? timer.trace[0].value : fmt::format("{} {}", first_due(timer), timer.target);
+}
+
 bool ActorRow::fire(const std::string& timer, bool failed, WallNs now) {
   const auto found = std::ranges::find(timers, timer, &ActorMessage::target);
   if (found == timers.end()) return false;
   if (!failed) found->problem.clear();
+  if (failed && found->period == 0) found->trace = {{kFiringHeader, firing_of(*found)}};
   found->time = first_due(*found);
   found->id.clear();
   if (found->period != 0) {

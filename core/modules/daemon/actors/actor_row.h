@@ -89,6 +89,9 @@ struct ActorSession {
   }
 };
 
+// Names one firing of a timer, with all its retries.
+std::string firing_of(const ActorMessage& timer);
+
 struct ActorRow {
   static constexpr uint64_t kKind = 30;
   std::string kind = {};

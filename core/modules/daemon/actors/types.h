@@ -45,6 +45,7 @@ struct ActorWork {
   module::Headers headers = {};
   DurationNs timeout = 0;
   uint64_t handler = 0;
+  std::string key = {};
 };
 
 struct ActorDeadLetter {

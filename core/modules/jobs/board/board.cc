@@ -306,7 +306,11 @@ Result<> Board::fail_attempt(JobRow& job, const std::string& error, bool retries
     job.policy.attempts_max =
         std::max(kAttemptsDefault, attempts_within(settings.retry_for, job.policy.backoff, kBackoffMax));
   }
-  if (++job.failures < job.policy.attempts_max && retries)
+  uint32_t tries = 0;
+  if (job.compensating || !backs_off) {  // only a lost worker is retried without a back-off
+    ASPEN_TRY(tries, step_tries(job));
+  }
+  if (++job.failures < std::max(job.policy.attempts_max, tries) && retries)
     return enqueue(job, object_.now() + (backs_off ? backoff_after(job) : 0));
   if (!job.compensating) return give_up(job);
   job.error = fmt::format("compensation failed: {}{}{}", error, kCompensationCause, job.error);
@@ -329,6 +333,7 @@ Result<> Board::end(JobRow& job, Status status) {
     ASPEN_TRY(const std::optional<RunRow> run, read_run(job));
     if (run && !run->caveat.empty()) job.error = with_caveat(job.error, run->caveat);
   }
+  ASPEN_CHECK(release_active_id(job));
   set_status(job, status);
   job.finished = object_.now();
   state_.unfinished_bytes -= job.payload_bytes;

@@ -38,7 +38,7 @@ class Board {
   void set_author(module::Author author) { author_ = std::move(author); }
 
   // An error undoes the command; a refusal is part of the outcome.
-  Result<Outcome> run(const Submit& submit) { return add_jobs(submit, 0); }
+  Result<Outcome> run(const Submit& submit) { return submit.address ? address(submit) : add_jobs(submit, 0); }
   Result<Outcome> run(const Cancel& cancel);
   // Fires timers, deletes expired jobs and serves waiters, as far as the entry has room.
   Result<> maintain();
@@ -61,6 +61,7 @@ class Board {
 
   // In management.cc.
   Result<Outcome> run(const Retry& retry);
+  Result<Outcome> run(const Terminate& terminate);
   Result<Outcome> run(const Pause& pause);
   Result<Outcome> run(const Purge& request);
   Result<Outcome> run(const Configure& given);
@@ -165,6 +166,14 @@ class Board {
   Result<std::string> find_obstacle(const JobRow& job);
   Result<Configure> configured();
 
+  // In active_ids.cc.
+  bool ends_runs() const;
+  Result<Outcome> address(const Submit& submit);
+  Result<bool> is_closed(const JobRow& job);
+  // Each does nothing if the job was submitted without an active id. The first returns who has it otherwise.
+  Result<uint64_t> claim_active_id(const JobRow& job);
+  Result<> release_active_id(const JobRow& job);
+
   // In authors.cc. `row` is the key of a job or a schedule.
   Result<> record_author(const Bytes& row);
   Result<> erase_author(const Bytes& row);
@@ -196,8 +205,11 @@ class Board {
   Result<WallNs> deadline_of(const JobRow& job, const std::string& open_key);
   // Its outcome has the child's id as first_id.
   Result<Outcome> add_child(JobRow& job, const StartChild& child);
+  // Makes `child`, an unfinished job of `board`, one that the job waits for.
+  Result<> adopt_child(JobRow& job, Board& board, JobRow child);
   Result<> mark_diverged(JobRow& job, const std::string& reason);
   Result<> collect_child(JobRow& job, const std::string& child, Mail outcome);
+  Result<> post_outcome(JobRow& job, const std::string& child, Mail outcome);
   Result<> on_child_ended(uint64_t id, const std::string& child_id, const JobRow& child);
   // Some of an ended job's children. Returns whether none was left.
   Result<bool> cancel_children(JobRow& job);
@@ -229,6 +241,10 @@ class Board {
   Result<> apply(JobRow& job, const OpenCall& call, Entry& entry);
   Result<> apply(JobRow& job, const CloseCall& call, Entry& entry);
   Result<> apply(JobRow& job, const Publish& publish, Entry& entry);
+  Result<> apply(JobRow& job, const CloseSignals& close, Entry& entry);
+  Result<> apply(JobRow& job, const RejoinChild& rejoin, Entry& entry);  // in flows.cc
+  // The attempts that a lost worker or a failing compensation has at least.
+  Result<uint32_t> step_tries(const JobRow& job);
   Result<> suspend(JobRow& job, const Finish& finish, const Parked& parked);
   // Deletes a part of the log, and returns whether any remains.
   Result<bool> erase_log(JobRow& job);

@@ -10,7 +10,8 @@ bool Board::keeps_details() const {
 }
 
 Result<> Board::store_input(JobRow& job, const Submit& submit) {
-  if (!keeps_details() || (!submit.headers && submit.after.empty())) return {};
+  const bool has_headers = submit.headers && !(submit.address && submit.headers->empty());
+  if (!keeps_details() || (!has_headers && submit.after.empty())) return {};
   const Bytes row = codec::encode(InputRow{submit.headers.value_or(module::Headers()), submit.after});
   job.extra_bytes += kExtraRowBytes + row.size();
   return object_.put(key(Table::input, sortable(job.id)), row);
@@ -56,6 +57,7 @@ Result<> Board::erase_details(const JobRow& job) {
     ASPEN_CHECK(object_.erase(key(Table::log, sortable(job.id) + sortable(line))));
   if (job.extra_bytes == 0 || !keeps_details()) return {};
   std::vector<Bytes> rows{key(Table::input, sortable(job.id))};
+  if (ends_runs()) rows.push_back(key(Table::active_id, sortable(job.id)));
   for (uint32_t attempt = 1; attempt <= std::min(job.attempt, kFailuresMax); ++attempt)
     rows.push_back(failure_key(kind_, job.id, attempt));
   for (const Bytes& row : rows) {

@@ -20,6 +20,7 @@ inline constexpr std::string_view kDeadlineName = "\tdeadline";
 inline constexpr std::string_view kCallName = "\tcall ";    // the actor, a space and the method
 inline constexpr std::string_view kSendName = "\tsend ";    // the signal
 inline constexpr std::string_view kDeferName = "\tdefer ";  // the compensation
+inline constexpr std::string_view kCloseName = "\tclose";   // stored as a `send`
 // These keys have no count.
 inline constexpr std::string_view kUpgradeKey = "\tupgrade";  // of all sleeps until cluster version 4
 inline constexpr std::string_view kUndoMark = "undo ";        // the key of the step that was compensated
@@ -29,7 +30,10 @@ inline constexpr std::string_view kVersionMark =
 // deadline.
 inline constexpr std::string_view kOpenMark = "\topen ";
 
-// How the error of a paused run begins.
+// How the error of a paused run begins. From cluster version 6 on, a reason that begins with kRaisedMark
+// follows kPausedMark alone.
+inline constexpr std::string_view kPausedMark = "paused, because ";
+inline constexpr std::string_view kRaisedMark = "its function has raised an unexpected error: ";
 inline constexpr std::string_view kDivergedMark =
     "paused, because the code does not fit its recorded steps: ";
 
@@ -61,6 +65,12 @@ inline Bytes queue_prefix(uint64_t id) {
 }
 inline Bytes run_key(uint64_t id) {
   return sortable(id) + 'r';  // RunRow
+}
+inline Bytes tries_key(uint64_t id) {
+  return sortable(id) + 't';  // the number of the last note kTriesKey
+}
+inline Bytes closed_key(uint64_t id) {
+  return sortable(id) + 'x';  // empty: it refuses signals
 }
 inline Bytes value_prefix(uint64_t id) {
   return sortable(id) + 'v';  // a published value's name: StepRow

@@ -70,10 +70,16 @@ Result<Outcome> Board::run(const Signal& signal) {
     return Outcome{valid.error()};
   ASPEN_TRY(std::optional<JobRow> job, find(signal.id));
   if (!job) return Outcome{no_such_job({kind_, signal.id})};
-  if (job->ended() || (job->attempt > 0 && !job->workflow)) {
+  ASPEN_TRY(const bool closed, is_closed(*job));
+  if (job->ended() || closed) {
     return Outcome{
-        Error(Code::INVALID_ARGUMENT, fmt::format("job {} takes no signals, because it {}", name(job->id),
-                                                  job->ended() ? "has ended" : "is not a workflow"))};
+        Error(Code::INVALID_ARGUMENT, fmt::format("job {} takes no signals, because it has {}", name(job->id),
+                                                  job->ended() ? "ended" : "closed them"))};
+  }
+  if (job->attempt > 0 && !job->workflow) {
+    return Outcome{
+        Error(Code::INVALID_ARGUMENT,
+              fmt::format("job {} takes no signals, because it is not a workflow", name(job->id)))};
   }
   ASPEN_TRY(const FlowRow flow, read_flow(*job));
   if (flow.mails >= kMailsMax || job->extra_bytes + signal.data.size() > kJobBytesMax) {
@@ -159,15 +165,40 @@ Result<Outcome> Board::add_child(JobRow& job, const StartChild& child) {
   ASPEN_TRY(Outcome added, board->add_jobs(submit, 0));
   if (added.refusal) return added;
   ASPEN_TRY(JobRow row, board->require(added.first_id));
-  const Bytes dependent = board->key(Table::dependent, sortable(row.id) + sortable(row.dependents++));
-  ASPEN_CHECK(board->object_.put(dependent, codec::encode(JobRef{kind_, job.id})));
-  ASPEN_CHECK(board->store(row));
+  ASPEN_CHECK(adopt_child(job, *board, std::move(row)));
+  return added;
+}
+
+Result<> Board::adopt_child(JobRow& job, Board& board, JobRow child) {
+  const Bytes dependent = board.key(Table::dependent, sortable(child.id) + sortable(child.dependents++));
+  ASPEN_CHECK(board.object_.put(dependent, codec::encode(JobRef{kind_, job.id})));
+  ASPEN_CHECK(board.store(child));
 
   ASPEN_TRY(FlowRow flow, read_flow(job));
   ++flow.children;
   ASPEN_CHECK(store_flow(job, flow));
-  ASPEN_CHECK(object_.put(key(Table::flow, child_prefix(job.id) + board->name(row.id)), {}));
-  return added;
+  return object_.put(key(Table::flow, child_prefix(job.id) + board.name(child.id)), {});
+}
+
+Result<> Board::apply(JobRow& job, const RejoinChild& rejoin, Entry& entry) {
+  const std::string id = rejoin.child.to_string();
+  entry.value = {id};
+  ASPEN_TRY(const auto unfinished, object_.get(key(Table::flow, child_prefix(job.id) + id)));
+  if (unfinished || id == name(job.id)) return {};
+  ASPEN_TRY(Board * board, board_of(rejoin.child.kind));
+  ASPEN_TRY(std::optional<JobRow> child, board->find(rejoin.child.id));
+  if (child && child->ended() && child->status != Status::succeeded) {
+    ASPEN_CHECK(board->run(Retry{child->id}));
+    ASPEN_TRY(child, board->find(rejoin.child.id));
+  }
+  if (child && !child->ended()) return adopt_child(job, *board, *std::move(child));
+  if (rejoin.instead && (!child || child->status != Status::succeeded)) {
+    entry.value = {};
+    return apply(job, StartChild{rejoin.child.kind, rejoin.instead->payload, rejoin.instead->policy}, entry);
+  }
+  if (child) return post_outcome(job, id, outcome_of(id, *child));
+  entry.set_error(no_such_job(rejoin.child));
+  return {};
 }
 
 Result<> Board::collect_child(JobRow& job, const std::string& child, Mail outcome) {
@@ -175,6 +206,10 @@ Result<> Board::collect_child(JobRow& job, const std::string& child, Mail outcom
   --flow.children;
   ASPEN_CHECK(store_flow(job, flow));
   ASPEN_CHECK(object_.erase(key(Table::flow, child_prefix(job.id) + child)));
+  return post_outcome(job, child, std::move(outcome));
+}
+
+Result<> Board::post_outcome(JobRow& job, const std::string& child, Mail outcome) {
   const size_t size = outcome.value.data.size();
   if (size > kInlineResultBytesMax && job.extra_bytes + size > kJobBytesMax / 2) {
     outcome.value.data.clear();
@@ -217,7 +252,7 @@ Result<FlowRow> Board::stop_waiting(JobRow& job) {
   ASPEN_TRY(FlowRow flow, read_flow(job));
   if (flow.awaited.empty() && !flow.diverged) return flow;
   if (flow.diverged) ASPEN_CHECK(object_.erase(key(Table::diverged, sortable(job.id))));
-  if (flow.diverged && job.error.starts_with(kDivergedMark)) {
+  if (flow.diverged && job.error.starts_with(ends_runs() ? kPausedMark : kDivergedMark)) {
     const size_t cause = job.error.find(kCompensationCause);
     job.error.erase(0, cause == std::string::npos ? cause : cause + kCompensationCause.size());
   }
@@ -249,7 +284,7 @@ Result<> Board::suspend(JobRow& job, const Finish& finish, const Diverged& diver
 }
 
 Result<> Board::mark_diverged(JobRow& job, const std::string& reason) {
-  job.error = marked(kDivergedMark, reason) +
+  job.error = marked(ends_runs() && reason.starts_with(kRaisedMark) ? kPausedMark : kDivergedMark, reason) +
               (job.compensating ? marked(kCompensationCause, job.error) : std::string());
   ASPEN_TRY(FlowRow flow, read_flow(job));
   flow.diverged = true;
@@ -267,6 +302,10 @@ Result<> Board::suspend(JobRow& job, const Finish& /*finish*/, const Continued& 
   job.failures = job.uncompensated = 0;
   job.error.clear();
   job.progress = {};
+  if (ends_runs()) {
+    ASPEN_CHECK(object_.erase(key(Table::flow, closed_key(job.id))));
+    ASPEN_CHECK(object_.erase(key(Table::flow, tries_key(job.id))));
+  }
   ASPEN_TRY(FlowRow flow, read_flow(job));
   flow.restarting = true;
   flow.first_attempt = job.attempt + 1;

@@ -1,4 +1,4 @@
-// What an operator does to a kind and its finished jobs: retry, pause, configure and purge.
+// What an operator does to a kind and its jobs: retry, terminate, pause, configure and purge.
 #include "core/modules/jobs/board/board.h"
 
 namespace aspen::coord::board {
@@ -8,6 +8,8 @@ Result<std::string> Board::find_obstacle(const JobRow& job) {
   if (!job.ended())
     return fmt::format("it is {}; only a failed or cancelled job can be",
                        kStatusNames[static_cast<size_t>(job.status)]);
+  if (job.status == Status::cancelled && job.error.starts_with(kTerminatedMark))
+    return "it was terminated; submit a new job";
   ASPEN_TRY(const std::optional<RunRow> run, read_run(job));
   if (job.compensating && job.uncompensated == 0 && (!run || run->undone))
     return "its steps were compensated; submit a new job";
@@ -48,6 +50,13 @@ Result<Outcome> Board::run(const Retry& retry) {
         Error(Code::INVALID_ARGUMENT, fmt::format("job {} cannot be retried: {}", name(retry.id), obstacle))};
   }
   if (const Result<> space = check_space(job->policy, 1); !space) return Outcome{space.error()};
+  ASPEN_TRY(const uint64_t holder, claim_active_id(*job));
+  if (holder != 0) {
+    return Outcome{
+        Error(Code::INVALID_ARGUMENT,
+              fmt::format("job {} cannot be retried: job {} has its active id; wait for that to end",
+                          name(retry.id), name(holder)))};
+  }
 
   if (expiry) ASPEN_CHECK(stop_keeping(*job, *expiry));
   join_lane(job->policy, 1);
@@ -71,6 +80,22 @@ Result<Outcome> Board::run(const Retry& retry) {
   ASPEN_CHECK(enqueue(*job, 0));
   ASPEN_CHECK(store(*job));
   return Outcome();
+}
+
+Result<Outcome> Board::run(const Terminate& terminate) {
+  ASPEN_TRY(std::optional<JobRow> job, find(terminate.id));
+  if (!job) return Outcome{no_such_job({kind_, terminate.id})};
+  if (job->ended()) return Outcome();
+  if (job->status == Status::running) ASPEN_CHECK(revoke(*job));
+  ASPEN_CHECK(job->status == Status::running ? end_attempt(*job) : leave_lane(*job));
+  job->cancelling = false;  // so that its result has the reason
+  job->error = marked(kTerminatedMark, terminate.reason.empty() ? "" : ": " + terminate.reason);
+  ASPEN_TRY(const std::optional<RunRow> run, read_run(*job));
+  if (job->uncompensated > 0 && (!run || run->caveat.empty()))
+    job->error += marked(kCaveatMark, fmt::format("{} of its steps", job->uncompensated));
+  ASPEN_CHECK(end(*job, Status::cancelled));
+  ASPEN_CHECK(store(*job));
+  return Outcome{.changed = true};
 }
 
 Result<Outcome> Board::run(const Pause& pause) {

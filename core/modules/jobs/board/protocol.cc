@@ -46,6 +46,7 @@ const std::string* kind_named(const Effect& effect) {
   if (const auto* child = std::get_if<StartChild>(&effect)) return &child->kind;
   if (const auto* signal = std::get_if<SendSignal>(&effect)) return &signal->job.kind;
   if (const auto* cancel = std::get_if<CancelChild>(&effect)) return &cancel->child.kind;
+  if (const auto* rejoin = std::get_if<RejoinChild>(&effect)) return &rejoin->child.kind;
   return nullptr;
 }
 
@@ -93,6 +94,9 @@ void Weight::add(const Change& change) {
     bytes += signal->value.data.size();
   } else if (std::holds_alternative<CancelChild>(*change.effect)) {
     rows += 2 * kOperationRows;
+  } else if (const auto* rejoin = std::get_if<RejoinChild>(&*change.effect)) {
+    rows += kSpawnRows;
+    bytes += rejoin->instead ? rejoin->instead->payload.data.size() : 0;
   }
 }
 
@@ -104,6 +108,10 @@ bool Weight::add(const Operation& operation) {
     if (submit->headers) {
       rows += submit->payloads.size();
       header_bytes += submit->payloads.size() * module::header_bytes(*submit->headers);
+    }
+    if (submit->address) {
+      rows += 2 * kOperationRows;
+      header_bytes += submit->address->value.data.size();  // so that a payload of the largest size fits
     }
   } else if (const auto* take = std::get_if<Take>(&operation)) {
     rows += size_t{3} * take->count;
@@ -137,10 +145,7 @@ bool Weight::add(const Operation& operation) {
 
 bool is_producer(const Operation& operation) {
   if (const auto* advance = std::get_if<Advance>(&operation)) {
-    return std::ranges::any_of(advance->changes, [](const Change& change) {
-      return change.effect && (std::holds_alternative<StartChild>(*change.effect) ||
-                               std::holds_alternative<SendSignal>(*change.effect));
-    });
+    return std::ranges::any_of(advance->changes, &Change::has_answer);
   }
   if (std::holds_alternative<Signal>(operation) || std::holds_alternative<Spawn>(operation)) return true;
   return std::holds_alternative<Submit>(operation) || schedule_in(operation) != nullptr;
@@ -158,7 +163,15 @@ bool is_recent(const Operation& operation) {
     return true;
   if (const auto* submit = std::get_if<Submit>(&operation)) return submit->headers.has_value();
   return std::holds_alternative<Retry>(operation) || std::holds_alternative<Pause>(operation) ||
-         std::holds_alternative<Purge>(operation);
+         std::holds_alternative<Terminate>(operation) || std::holds_alternative<Purge>(operation);
+}
+
+bool is_newest(const Operation& operation) {
+  const auto needs = [](const auto& one) {
+    if constexpr (requires { one.version_needed(); }) return one.version_needed() != 0;
+    return false;
+  };
+  return std::visit(needs, operation);
 }
 
 Error no_such_job(const JobRef& job) {

@@ -10,6 +10,19 @@
 
 namespace aspen::coord::board {
 
+// What a Submit of one job does besides.
+struct Address {
+  std::string active_id = {};  // an unfinished job that has it is used instead
+  std::string signal = {};     // that the job gets, with `value`
+  Value value = {};
+
+  static void fields(auto& self, auto& field) {
+    field("active_id", self.active_id, kLabelBounds);
+    field("signal", self.signal, kLabelBounds);
+    field("value", self.value);
+  }
+};
+
 struct Submit {
   static constexpr uint64_t kKind = 1;
   std::vector<Bytes> payloads = {};
@@ -19,7 +32,9 @@ struct Submit {
   std::string dedup_id = {};
   std::set<JobRef> after = {};
   codec::Added<module::Headers> headers = {};  // of each job
+  codec::Added<Address> address = {};
 
+  uint32_t version_needed() const { return address ? kv::kClusterVersionRunEndings : 0; }
   static void fields(auto& self, auto& field) {
     field("payloads", self.payloads, {.max = kPayloadBytesMax, .count = kBatchJobsMax});
     field("json", self.json);
@@ -28,6 +43,7 @@ struct Submit {
     field("dedup_id", self.dedup_id, kLabelBounds);
     field("after", self.after, {.count = kDependenciesMax});
     field("headers", self.headers, {.count = module::kHeadersMax});
+    field("address", self.address);
   }
 };
 
@@ -115,6 +131,8 @@ struct Finish {
   Ending ending = Ending::success;
   Value result = {};      // of a failure: the stack trace, which earlier releases ignore
   std::string text = {};  // of a success: the blob that has the result, if any; of a failure: the error
+  // Of a success, unless it is 0: 1 more than the last mail that the run has seen. From cluster version 6 on,
+  // later mail makes it a release.
   DurationNs delay = 0;
 
   static void fields(auto& self, auto& field) {
@@ -132,6 +150,19 @@ struct Cancel {
   uint64_t id = 0;
 
   static void fields(auto& self, auto& field) { field("id", self.id); }
+};
+
+// Ends a job as cancelled, without its worker and without compensations.
+struct Terminate {
+  static constexpr uint64_t kKind = 19;
+  uint64_t id = 0;
+  std::string reason = {};
+
+  static uint32_t version_needed() { return kv::kClusterVersionRunEndings; }
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("reason", self.reason, kLabelBounds);
+  }
 };
 
 enum class Missed : uint8_t { once = 0, skip = 1, all = 2 };
@@ -287,9 +318,9 @@ struct Continued {
 // From cluster version 4, what the result of a Finish with Ending::sleep may hold. Parked needs version 5.
 using Suspension = std::variant<Awaiting, Diverged, Continued, Parked>;
 
-using Operation =
-    std::variant<Submit, Take, Withdraw, Report, Record, Finish, Cancel, SetSchedule, RemoveSchedule, Retry,
-                 Pause, Purge, Signal, Receive, Spawn, Advance, Accuse, Configure, SetSerialSchedule>;
+using Operation = std::variant<Submit, Take, Withdraw, Report, Record, Finish, Cancel, SetSchedule,
+                               RemoveSchedule, Retry, Pause, Purge, Signal, Receive, Spawn, Advance, Accuse,
+                               Configure, SetSerialSchedule, Terminate>;
 
 struct Batch {
   static constexpr uint64_t kKind = 10;
@@ -394,7 +425,9 @@ struct Grant {
 struct Outcome {
   std::optional<Error> refusal = {};  // then the operation changed nothing
   uint64_t first_id = 0;              // of a Submit; of a Purge, how many jobs it deleted
-  bool changed = false;               // of a Cancel or a Pause; of a Purge, whether jobs remain
+  // Of a Cancel, a Terminate or a Pause. Of a Purge: jobs remain. Of a Submit: it did nothing, because the
+  // job `first_id` has its active id and is ending.
+  bool changed = false;
   std::vector<Delivery> deliveries = {};
   uint64_t position = 0;  // of a Take that waits: its grant follows this log index
 
@@ -442,6 +475,8 @@ bool is_producer(const Operation& operation);
 bool starts_later(const Operation& operation);
 // Whether members of earlier releases cannot apply it.
 bool is_recent(const Operation& operation);
+// Likewise for the members of the previous release alone.
+bool is_newest(const Operation& operation);
 Error no_such_job(const JobRef& job);
 Error too_many_steps();
 Error signal_too_large(size_t bytes);

@@ -34,6 +34,8 @@ enum class Table : char {
   revoked = 'v',     // id of a job that a revocation has cancelled: empty
   flow = 'w',        // id, and what flow_rows.h lists
   erased = 'x',      // the State that an erased kind continues from, so that no id or token is used twice
+  active = 'y',      // active id: the id of the unfinished job that has it
+  active_id = 'z',   // id: the active id that it was submitted with
 };
 
 Bytes row_key(std::string_view kind, Table table, BytesView rest = {});
@@ -49,6 +51,7 @@ inline constexpr std::string_view kCompensationCause = "; it began because: ";
 // Before the last part of such an error, which names the steps whose effects may remain.
 inline constexpr std::string_view kCaveatMark = "; not compensated: ";
 inline constexpr std::string_view kRevokedCause = "the ticket that submitted it was revoked";
+inline constexpr std::string_view kTerminatedMark = "it was terminated";  // how its error begins
 inline constexpr uint64_t kExtraRowBytes = 128;  // what a row adds to JobRow::extra_bytes, beside its value
 
 struct JobRow {

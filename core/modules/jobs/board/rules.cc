@@ -70,7 +70,7 @@ bool only_removes(const Step& step) {
   const Result<Batch> batch = codec::decode<Batch>(step.body, "job step");
   return batch && std::ranges::all_of(batch->operations, [](const Operation& one) {
            return std::holds_alternative<Cancel>(one) || std::holds_alternative<RemoveSchedule>(one) ||
-                  std::holds_alternative<Purge>(one);
+                  std::holds_alternative<Purge>(one) || std::holds_alternative<Terminate>(one);
          });
 }
 

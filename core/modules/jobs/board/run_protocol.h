@@ -4,8 +4,13 @@
 // appends what it is sent, performs each entry's effect in the same write, and wakes a run that is parked.
 #pragma once
 
+#include "core/kv/cluster_versions.h"
 #include "core/module/call_record.h"
 #include "core/modules/jobs/board/values.h"
+
+namespace aspen::kv {
+inline constexpr uint32_t kClusterVersionRunEndings = 6;
+}
 
 namespace aspen::coord::board {
 
@@ -16,7 +21,9 @@ inline constexpr std::string_view kTurnsTag = "~ turns";  // it also replays ord
 inline constexpr size_t kChangesMax = 1000;  // of one Advance
 
 enum class EntryKind : uint8_t {
-  // Commands, with the numbers of jobs::CommandKind. `text` is a digest of what is sent.
+  // Commands, with the numbers of jobs::CommandKind. `text` is a digest of what is sent, and a step's value
+  // one of
+  // its arguments. A sleep or a deadline with a status is loose: a replay may sleep without a command.
   step = 1,
   sleep = 2,
   deadline = 3,
@@ -29,13 +36,14 @@ enum class EntryKind : uint8_t {
   defer = 10,
   version = 11,
   // Events. Of several with one key, the last one counts.
-  outcome = 12,  // a value, or with a status the error `text`
-  raised = 13,   // the place at which a step without a policy failed
+  outcome =
+      12,  // a value, or with a status the error `text`; with a `delay`, the job's next attempt may reopen it
+  raised = 13,  // the place at which a step without a policy failed
   // Further facts about the command with that key.
   started = 14,  // the value is the child's id, unless there is a status
-  begun = 15,    // a step that has a compensation is about to run, or a deadline starts again
+  begun = 15,    // a step that has a compensation is about to run, or a deadline or a call starts again
   retry = 16,    // a try failed with `text`, and the next is due after `delay`
-  reopen = 17,   // its failure or its deadline no longer counts
+  reopen = 17,   // its failure or its deadline no longer counts; a wait counts as never issued
   cancel = 18,   // the child was asked to stop
   undone = 19,   // its compensation has run
   fatal = 20,    // its failure has failed the job, so a retry of the job reopens it
@@ -44,8 +52,14 @@ enum class EntryKind : uint8_t {
   rerun = 22,    // a replay for compensation has to run failed steps again
   inherit = 23,  // the run has steps from before it became ordered
   retried = 24,  // the job was retried; the board appends it
-  note = 25,     // it carries an effect, or names the release of the run's defaults
+  note = 25,     // it carries an effect, or has one of the keys below
 };
+
+// Notes that workers of earlier releases ignore. No published value has such a name.
+inline constexpr std::string_view kReleaseKey = "\tdefaults";  // `text` is the release of the run's defaults
+inline constexpr std::string_view kFatalKey = "\tfatal";       // as `fatal`, for the child or the call `text`
+// From now on, lost workers and a failing compensation get at least `status` attempts.
+inline constexpr std::string_view kTriesKey = "\ttries";
 
 // Changes the number of compensations that are due if the run fails.
 enum class Debt : uint8_t { none = 0, add = 1, remove = 2 };
@@ -152,7 +166,28 @@ struct Publish {
   static void fields(auto& /*self*/, auto& /*field*/) {}
 };
 
-using Effect = std::variant<StartChild, SendSignal, CancelChild, TakeMail, OpenCall, CloseCall, Publish>;
+// The job refuses signals until it continues as a new run.
+struct CloseSignals {
+  static constexpr uint64_t kKind = 79;
+
+  static void fields(auto& /*self*/, auto& /*field*/) {}
+};
+
+// Waits once more for a child that has failed, and retries it if it is still failed. If it is gone or cannot
+// be retried, `instead` is submitted. The entry gets the child's id or the refusal.
+struct RejoinChild {
+  static constexpr uint64_t kKind = 80;
+  JobRef child = {};
+  std::optional<StartChild> instead = {};
+
+  static void fields(auto& self, auto& field) {
+    field("child", self.child);
+    field("instead", self.instead);
+  }
+};
+
+using Effect = std::variant<StartChild, SendSignal, CancelChild, TakeMail, OpenCall, CloseCall, Publish,
+                            CloseSignals, RejoinChild>;
 
 // The kind of the other job that it changes, or null.
 const std::string* kind_named(const Effect& effect);
@@ -162,9 +197,10 @@ struct Change {
   std::optional<Effect> effect = {};
 
   // Whether the board may write to the entry.
-  bool has_answer() const {
-    return effect &&
-           (std::holds_alternative<StartChild>(*effect) || std::holds_alternative<SendSignal>(*effect));
+  bool has_answer() const { return has<StartChild>() || has<SendSignal>() || has<RejoinChild>(); }
+  template <typename Kind>
+  bool has() const {
+    return effect && std::holds_alternative<Kind>(*effect);
   }
   static void fields(auto& self, auto& field) {
     field("entry", self.entry);
@@ -195,6 +231,10 @@ struct Advance {
   std::string caveat = {};  // ends the job's error: the steps that began and cannot be compensated
   std::vector<Wait> waits = {};
 
+  uint32_t version_needed() const {
+    const auto is_new = [](const Change& one) { return one.has<CloseSignals>() || one.has<RejoinChild>(); };
+    return std::ranges::any_of(changes, is_new) ? kv::kClusterVersionRunEndings : 0;
+  }
   static void fields(auto& self, auto& field) {
     field("receipt", self.receipt);
     field("number", self.number);

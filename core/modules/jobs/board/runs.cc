@@ -103,7 +103,9 @@ Result<> Board::append(JobRow& job, RunRow& run, const Advance& advance, Entries
     if (change.effect)
       ASPEN_CHECK(std::visit([&](const auto& effect) { return apply(job, effect, entry); }, *change.effect));
     if (counts_as_step(entry)) ++job.steps;
-    if (is_progress(entry)) job.failures = 0;
+    if (is_progress(entry) && (entry.delay == 0 || !ends_runs())) job.failures = 0;
+    if (entry.kind == EntryKind::note && entry.key == kTriesKey && ends_runs())
+      ASPEN_CHECK(object_.put(key(Table::flow, tries_key(job.id)), sortable(entry.status)));
     if (entry.debt == Debt::add) ++job.uncompensated;
     if (entry.debt == Debt::remove && job.uncompensated > 0) --job.uncompensated;
     run.undone = run.undone || entry.kind == EntryKind::undone;
@@ -225,6 +227,17 @@ Result<> Board::apply(JobRow& job, const Publish& /*publish*/, Entry& entry) {
   const Bytes value = codec::encode(StepRow{std::exchange(entry.value, {})});
   job.extra_bytes += kExtraRowBytes + value.size();
   return object_.put(row, value);
+}
+
+Result<> Board::apply(JobRow& job, const CloseSignals& /*close*/, Entry& /*entry*/) {
+  if (ASPEN_MUTANT("run-takes-signals-when-closed")) return {};
+  return object_.put(key(Table::flow, closed_key(job.id)), {});
+}
+
+Result<uint32_t> Board::step_tries(const JobRow& job) {
+  if (!job.workflow || job.extra_bytes == 0 || !ends_runs()) return 0;
+  ASPEN_TRY(const std::optional<Bytes> tries, object_.get(key(Table::flow, tries_key(job.id))));
+  return tries ? static_cast<uint32_t>(from_sortable(*tries)) : 0;
 }
 
 Result<> Board::suspend(JobRow& job, const Finish& /*finish*/, const Parked& parked) {

@@ -70,6 +70,46 @@ TEST_F(RunsTest, ARunWithStepsOfAnEarlierReleaseKeepsItsFormat) {
   EXPECT_TRUE(take());
 }
 
+TEST_F(RunsTest, AnActiveIdNamesOneUnfinishedJob) {
+  const auto add = [this] {
+    Submit submit{.payloads = {"cart"}};
+    submit.headers.emplace();
+    submit.address.emplace("ada", "add");
+    return run(std::move(submit));
+  };
+  run(Cancel{1});
+  EXPECT_EQ(add().first_id, 2U);
+  EXPECT_EQ(add().first_id, 2U);
+  take();
+  EXPECT_EQ(advance(0, {{{.kind = EntryKind::outcome}, CloseSignals()}}).last_mail, 2U);
+  EXPECT_TRUE(add().changed) << "the submitter has to wait";
+  EXPECT_TRUE(run(Signal{2, "add"}).refusal);
+  run(Finish{worker_, receipt_, Ending::rejection});
+  EXPECT_EQ(add().first_id, 3U);
+  EXPECT_THAT(run(Retry{2}).refusal->message, testing::HasSubstr("job k/3 has its active id"));
+  run(Terminate{3});
+  EXPECT_FALSE(run(Retry{2}).refusal);
+  EXPECT_EQ(add().first_id, 2U);
+}
+
+TEST_F(RunsTest, ASuccessThatHasMissedMailRunsAgain) {
+  for (const DurationNs first_unseen : {1, 2}) {
+    take();
+    if (first_unseen == 1) run(Signal{1, "add"});
+    run(Finish{.worker = worker_, .receipt = receipt_, .delay = first_unseen});
+    EXPECT_EQ(status(), first_unseen == 1 ? Status::ready : Status::succeeded);
+  }
+}
+
+TEST_F(RunsTest, ATerminatedRunIsNeitherCompensatedNorRetried) {
+  take();
+  advance(0, {{{.kind = EntryKind::begun, .key = "1 a", .debt = Debt::add}}});
+  EXPECT_TRUE(run(Terminate{1, "stuck"}).changed);
+  EXPECT_EQ(status(), Status::cancelled);
+  EXPECT_EQ(run(Advance{receipt_, 1}).refusal->code, code::FENCED);
+  EXPECT_THAT(run(Retry{1}).refusal->message, testing::HasSubstr("it was terminated"));
+}
+
 TEST_F(RunsTest, ARepeatedWriteHasNoSecondEffectAndTheSameAnswers) {
   take();
   for (int i = 0; i < 2; ++i) {

@@ -266,12 +266,17 @@ Result<Outcome> Board::run(const Finish& finish) {
   if (!running) return fenced(name(finish.receipt.id));
   JobRow& job = *running;
   ASPEN_CHECK(end_attempt(job));
-  if (finish.ending == Ending::release) --job.attempt;
+  bool releases = finish.ending == Ending::release;
+  if (finish.ending == Ending::success && finish.delay > 0 && ends_runs()) {
+    ASPEN_TRY(const FlowRow flow, read_flow(job));
+    releases = std::cmp_greater_equal(flow.last_mail, finish.delay) && !ASPEN_MUTANT("run-ends-past-mail");
+  }
+  if (releases) --job.attempt;
 
   Result<> done;
   if (job.cancelling && !job.compensating) {
     done = give_up(job);
-  } else if (finish.ending == Ending::release) {
+  } else if (releases) {
     done = enqueue(job, 0);
   } else if (suspension && job.workflow) {
     done = std::visit([&](const auto& how) { return suspend(job, finish, how); }, *suspension);

@@ -82,6 +82,16 @@ Result<> check_size(const char* what, size_t bytes, size_t bytes_max) {
 
 }  // namespace
 
+uint32_t Command::tries() const {
+  if (kind != CommandKind::step || !options) return 0;
+  return options->attempts_max != 0 ? options->attempts_max : board::kAttemptsDefault;
+}
+
+DurationNs Command::timeout() const {
+  const DurationNs own = options ? options->attempt_timeout : 0;
+  return own != 0 && duration != 0 ? std::min(own, duration) : std::max(own, duration);
+}
+
 std::string Command::key_name() const {
   switch (kind) {
     case CommandKind::sleep:
@@ -105,6 +115,8 @@ std::string Command::key_name() const {
       return board::marked(board::kVersionMark, name);
     case CommandKind::continue_as_new:
       return std::string(board::kContinueName);
+    case CommandKind::close_signals:
+      return std::string(board::kCloseName);
     default:
       return name;
   }
@@ -113,14 +125,15 @@ std::string Command::key_name() const {
 Result<> Command::check(const crypto::Membership& ticket) const {
   if (options) ASPEN_CHECK(check_policy(*options));
   ASPEN_CHECK(check_readable("the value", value.data, value.json));
+  if (kind != CommandKind::sleep && kind != CommandKind::deadline)
+    ASPEN_CHECK(check_duration("timeout", duration));
   switch (kind) {
     case CommandKind::sleep:
     case CommandKind::deadline:
       if (duration <= board::kDurationMax) return {};
       return fail(Code::INVALID_ARGUMENT, "a workflow sleeps for at most 3650 days");
     case CommandKind::wait:
-      ASPEN_CHECK(module::check_name("signal name", name));
-      return check_duration("timeout", duration);
+      return module::check_name("signal name", name);
     case CommandKind::start:
     case CommandKind::child:
       ASPEN_CHECK(module::check_name("job kind", name));
@@ -141,6 +154,7 @@ Result<> Command::check(const crypto::Membership& ticket) const {
     case CommandKind::continue_as_new:
       return check_size("the new run's payload", value.data.size(), board::kContinuedBytesMax);
     case CommandKind::call:
+    case CommandKind::close_signals:
       return {};
     default:
       return check_step_name(name);

@@ -20,9 +20,10 @@ enum class CommandKind : uint8_t {
   version = 11,
   set = 12,
   continue_as_new = 13,
+  close_signals = 14,
 };
 enum class Timing : uint8_t { turn = 0, stray = 1, race = 2 };
-enum class Change : uint8_t { withdraw = 1, resume = 2, cancel = 3, refuse = 4, abandon = 5 };
+enum class Change : uint8_t { withdraw = 1, resume = 2, cancel = 3, refuse = 4, abandon = 5, pause = 6 };
 enum class TryEnd : uint8_t { returned = 0, failed = 1, rejected = 2 };
 enum class ActionKind : uint8_t {
   value = 1,
@@ -34,6 +35,18 @@ enum class ActionKind : uint8_t {
   stop = 7,
   compensate = 8,
   leave = 9,
+};
+
+// The cause of a function that has failed because it could not decode its payload.
+inline constexpr uint64_t kPayloadCause = UINT32_MAX;
+
+// What becomes of an attempt that has failed.
+enum class Aftermath : uint8_t {
+  retry,          // while the job has attempts
+  give_up,        // without further attempts
+  pause_at_last,  // retry, and pause instead of giving up
+  pause_soon,     // likewise, after at most board::kAttemptsDefault attempts
+  pause,
 };
 
 struct Command {
@@ -50,8 +63,25 @@ struct Command {
   uint32_t branch = 0;
   std::string place = {};
   std::optional<HookOptions> options = {};
+  DurationNs cancel_grace = 0;      // of a step; 0: a cancel waits for it
+  bool has_default_policy = false;  // `options` come from the run's defaults
 
-  bool has_outcome() const { return kind != CommandKind::defer && kind < CommandKind::set; }
+  bool has_outcome() const {
+    return kind != CommandKind::defer && kind != CommandKind::set && kind != CommandKind::continue_as_new;
+  }
+  board::EntryKind entry_kind() const {
+    return kind == CommandKind::close_signals ? board::EntryKind::send : static_cast<board::EntryKind>(kind);
+  }
+  // A replay may sleep without issuing it, or issue it where the recorded run did not.
+  bool is_loose() const {
+    return (kind == CommandKind::sleep || kind == CommandKind::deadline) && !name.empty();
+  }
+  // A wait that ends at once.
+  bool is_poll() const { return kind == CommandKind::wait && duration == 1; }
+  // Of a step; 0 without a policy.
+  uint32_t tries() const;
+  // Of a step's try; 0: none.
+  DurationNs timeout() const;
   // What its key has after the count.
   std::string key_name() const;
   // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED, PERMISSION_DENIED. It does not check a call.

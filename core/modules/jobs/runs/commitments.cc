@@ -2,6 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mutant.h"
+#include "core/modules/jobs/limits.h"
 #include "core/modules/jobs/policy.h"
 #include "core/modules/jobs/unordered/replay.h"
 #include "core/rt/backoff.h"
@@ -65,6 +66,18 @@ void Commitments::set_ended(Issued& one, bool ended) {
   update_open(one);
 }
 
+std::string Commitments::idempotency_key(const Issued& one) const {
+  const uint32_t renewals = one.record->renewals;
+  return parts_.identity.key_of(scope_, renewals == 0 ? one.key : fmt::format("{}\t{}", one.key, renewals));
+}
+
+bool Commitments::awaits_time_or_signal() const {
+  return !deadlines_.empty() || std::ranges::any_of(open_, [this](uint64_t number) {
+    const Command& command = issued_.at(number).command;
+    return command.kind == CommandKind::wait || command.duration != 0;
+  });
+}
+
 std::vector<board::Wait> Commitments::describe_waits(WallNs now) const {
   std::vector<board::Wait> waits;
   size_t looked_at = 0;
@@ -99,10 +112,12 @@ void Commitments::store(Issued& one, uint32_t turn) {
   Command& command = one.command;
   const CommandKind kind = command.kind;
   const bool starts = kind == CommandKind::start || kind == CommandKind::child;
-  Entry entry{.kind = static_cast<EntryKind>(kind),
+  Entry entry{.kind = command.entry_kind(),
               .turn = turn,
               .branch = command.timing != Timing::turn ? command.branch + 1 : 0,
-              .delay = command.duration};
+              .delay = command.duration,
+              .status = command.is_loose() ? 1U : 0U};
+  if (kind == CommandKind::step) entry.value.data = one.digest();
   if (starts || kind == CommandKind::call || kind == CommandKind::send) entry.text = one.digest();
   if (kind == CommandKind::defer) entry.debt = board::Debt::add;
   std::optional<board::Effect> effect;
@@ -118,9 +133,12 @@ void Commitments::store(Issued& one, uint32_t turn) {
   } else if (kind == CommandKind::send) {
     append(one, {.kind = EntryKind::outcome},
            board::SendSignal{*board::JobRef::parse(command.target), command.name, std::move(command.value)});
+  } else if (kind == CommandKind::close_signals) {
+    append(one, {.kind = EntryKind::outcome}, board::CloseSignals());
   }
   if (kind == CommandKind::defer || kind == CommandKind::version) depend_on(parts_.log.end());
-  if (starts || kind == CommandKind::send || one.record->unwritten) parts_.log.require(parts_.log.end());
+  if (starts || command.entry_kind() == EntryKind::send || one.record->unwritten)
+    parts_.log.require(parts_.log.end());
 }
 
 void Commitments::fail_now(const Issued& one, const Error& error) {
@@ -143,6 +161,9 @@ void Commitments::activate(Issued& one) {
         return queue(one);
       return parts_.waits.open(number, "", deadline);
     case CommandKind::call:
+      if (record.renews)
+        one.after =
+            append(one, {.kind = EntryKind::begun}, board::OpenCall{actor_of(one), idempotency_key(one)});
       calls_[actor_of(one)].insert(number);
       if (*calls_[actor_of(one)].begin() == number && (one.cancelled || !postponed_.contains(number)))
         queue(one);
@@ -154,18 +175,41 @@ void Commitments::activate(Issued& one) {
     case CommandKind::sleep:
       return parts_.waits.open(number, "", deadline);
     case CommandKind::wait:
-      return parts_.waits.open(number, one.command.name, deadline);
+      return await_signal(one, deadline);
     case CommandKind::child:
     case CommandKind::join:
-      if (record.refusal) return fail_now(one, *record.refusal);
-      if (!child_of(one).empty()) await_child(one, child_of(one));
+      if (record.refusal && !record.renews) return fail_now(one, *record.refusal);
+      if (!child_of(one).empty() && !rejoin(one, child_of(one)))
+        await_child(one, child_of(one), one.purpose == Issued::Purpose::progress ? deadline : 0);
       return;
     default:
       return;
   }
 }
 
-void Commitments::await_child(Issued& one, const std::string& child) {
+void Commitments::await_signal(Issued& one, WallNs deadline) {
+  const WallNs closed = parts_.log.closed_at();
+  if (closed != 0 && (deadline == 0 || closed < deadline)) deadline = closed;
+  parts_.waits.open(one.command.number, one.command.name, deadline);
+}
+
+// The end of a job cancels its other children, so their failures are void too.
+bool Commitments::rejoin(Issued& one, const std::string& child) {
+  const std::string mailbox = board::child_mailbox(child);
+  const board::Mail* mail = parts_.waits.has_mail(mailbox) ? &parts_.waits.first_mail(mailbox) : nullptr;
+  const bool is_void = mail != nullptr && !mail->error.empty() && mail->time <= parts_.log.retried_at();
+  if (!(one.record->renews || is_void) || one.cancelled || ASPEN_MUTANT("run-retry-keeps-failure"))
+    return false;
+  if (is_void) parts_.log.append({{.kind = EntryKind::note}, parts_.waits.take(mailbox).first});
+  board::RejoinChild effect{board::JobRef::parse(child).value_or(board::JobRef())};
+  if (one.command.kind == CommandKind::child)
+    effect.instead.emplace(one.command.name, one.command.value, policy_in(one.command));
+  const board::Debt debt = RunLog::debt_for(*one.record, one.command.compensable);
+  parts_.log.require(append(one, {.kind = EntryKind::started, .debt = debt}, std::move(effect)));
+  return true;
+}
+
+void Commitments::await_child(Issued& one, const std::string& child, WallNs deadline) {
   if (!parts_.log.children.contains(child)) {
     return fail_now(
         one, {Code::NOT_FOUND, fmt::format("job {} is not a child of {}, or an earlier run has joined or "
@@ -176,7 +220,7 @@ void Commitments::await_child(Issued& one, const std::string& child) {
     const board::CancelChild cancel{board::JobRef::parse(child).value_or(board::JobRef())};
     parts_.log.require(append(one, {.kind = EntryKind::cancel}, cancel));
   }
-  if (one.is_open()) parts_.waits.open(one.command.number, board::child_mailbox(child), 0);
+  if (one.is_open()) parts_.waits.open(one.command.number, board::child_mailbox(child), deadline);
 }
 
 void Commitments::queue(Issued& one) {
@@ -184,6 +228,9 @@ void Commitments::queue(Issued& one) {
   one.state = Issued::Try::queued;
   one.failure.reset();
   one.after = one.command.kind == CommandKind::call ? std::max(one.after, barrier_) : barrier_;
+  // Before the step, which may end its process.
+  if (one.command.tries() > std::max(parts_.log.tries(), board::kAttemptsDefault))
+    depend_on(one.after = parts_.log.note_tries(one.command.tries()));
   if (one.command.compensable && !one.record->owed && !ASPEN_MUTANT("run-step-begins-unrecorded"))
     one.after = append(one, {.kind = EntryKind::begun, .debt = board::Debt::add});
   parts_.log.require(one.after);
@@ -203,8 +250,10 @@ void Commitments::start(TimeNs now, bool only_begun, std::vector<Action>& action
     one.state = is_dropped ? Issued::Try::none : Issued::Try::running;
     if (is_dropped) continue;
     ++running_;
-    const DurationNs timeout = one.command.options ? one.command.options->attempt_timeout : 0;
+    one.began = now;
+    const DurationNs timeout = one.command.timeout();
     if (timeout != 0) stop_by(one, now + timeout);
+    if (interrupted_ && one.command.cancel_grace != 0) stop_by(one, now + one.command.cancel_grace);
     actions.push_back({.kind = ActionKind::run,
                        .command = one.command.number,
                        .key = idempotency_key(one),
@@ -222,6 +271,13 @@ void Commitments::stop_by(Issued& one, TimeNs time) {
   stops_.emplace(one.stop_at = time, one.command.number);
 }
 
+void Commitments::interrupt(TimeNs now) {
+  interrupted_ = true;
+  for (auto& [number, one] : issued_) {
+    if (one.command.cancel_grace != 0) stop_by(one, now + one.command.cancel_grace);
+  }
+}
+
 void Commitments::stop_running(Issued& one) {
   ASPEN_TEST_ASSERT(one.state == Issued::Try::running && running_ > 0);
   stops_.erase({std::exchange(one.stop_at, kNever), one.command.number});
@@ -234,15 +290,13 @@ void Commitments::expire(TimeNs now, std::vector<Action>& actions) {
     Issued& one = issued_.at(stops_.begin()->second);
     stop_running(one);
     actions.push_back({.kind = ActionKind::stop, .command = one.command.number});
-    const DurationNs timeout = one.command.options ? one.command.options->attempt_timeout : 0;
-    fail_try(
-        one,
-        {Code::DEADLINE_EXCEEDED, timeout != 0 ? fmt::format("it timed out after {} s", in_seconds(timeout))
-                                               : "nothing waited for it any more"},
-        {}, false);
-    if (!one.command.options)
-      one.failure = Action::error(one.command.number,
-                                  {Code::DEADLINE_EXCEEDED, Replay::describe(one.key) + " was stopped"});
+    const DurationNs timeout = one.command.timeout();
+    const std::string why = timeout != 0 ? fmt::format("it timed out after {} s", in_seconds(timeout))
+                                         : "nothing waited for it any more";
+    fail_try(one, {Code::DEADLINE_EXCEEDED, why}, {}, false);
+    if (one.command.options) continue;
+    const std::string stopped = Replay::describe(one.key) + " was stopped" + (timeout != 0 ? ": " + why : "");
+    one.failure = Action::error(one.command.number, {Code::DEADLINE_EXCEEDED, stopped});
   }
 }
 
@@ -285,12 +339,16 @@ void Commitments::fail_try(Issued& one, const Error& error, Bytes trace, bool is
     one.failure = Action{.kind = ActionKind::raise, .command = one.command.number};
     if (!is_replay && one.is_open()) return hold(one, failure_entry(EntryKind::raised, error, record));
     if (!record.owed) return;
+  } else if (interrupted_ && !is_last) {
+    if (!record.owed) return;
   } else if (is_last || is_replay || record.tries + 1 >= policy.attempts_max) {
     const std::string tries = record.tries > 0 ? fmt::format(" after {} tries", record.tries + 1) : "";
     Entry last = failure_entry(
         EntryKind::outcome, {code::REMOTE_ERROR, fmt::format("{} failed{}: {}", step, tries, error.message)},
         record);
     last.value.data = std::move(trace);
+    one.exhausted = !is_last && one.command.has_default_policy;
+    last.delay = one.exhausted ? 1 : 0;
     return hold(one, std::move(last));
   }
   Entry retry = failure_entry(EntryKind::retry, error, record);
@@ -322,7 +380,8 @@ std::vector<std::pair<uint64_t, module::RecordedCall>> Commitments::take_calls()
     ++running_;
     const Command& call = one.command;
     const bool gives_up =
-        one.cancelled && (postponed_.contains(number) || one.purpose != Issued::Purpose::progress);
+        one.overdue ||
+        (one.cancelled && (postponed_.contains(number) || one.purpose != Issued::Purpose::progress));
     calls.emplace_back(number, module::RecordedCall{call.target, call.id, call.name, call.value.data,
                                                     idempotency_key(one), one.try_number++ > 0, gives_up});
     return true;
@@ -336,8 +395,12 @@ void Commitments::answer_call(uint64_t number, module::CallRecord reply) {
   postponed_.erase(number);
   one.command.value = {};
   Entry outcome{.kind = EntryKind::outcome, .value = {std::move(reply.reply), true}};
-  if (reply.error) outcome.set_error(*reply.error);
   const std::string actor = actor_of(one);
+  if (reply.error && reply.error->code == Code::CANCELLED && one.overdue) {
+    reply.error =
+        Error(Code::DEADLINE_EXCEEDED, fmt::format("the call to {} has timed out, and has no effect", actor));
+  }
+  if (reply.error) outcome.set_error(*reply.error);
   hold(one, std::move(outcome), board::CloseCall{actor, idempotency_key(one)});
   std::set<uint64_t>& line = calls_.at(actor);
   line.erase(number);
@@ -348,13 +411,15 @@ void Commitments::answer_call(uint64_t number, module::CallRecord reply) {
   }
 }
 
-void Commitments::postpone_call(uint64_t number, WallNs until, std::string obstacle) {
+void Commitments::postpone_call(uint64_t number, WallNs now, std::string obstacle) {
   Issued& one = issued_.at(number);
+  const WallNs until = now + kRunCallPause;
+  const bool is_late = one.record->armed && now >= one.record->deadline && !std::exchange(one.overdue, true);
   stop_running(one);
   const bool is_first = postponed_.insert_or_assign(number, std::pair(until, std::move(obstacle))).second;
   parts_.waits.open(number, "", until);
   if (defers_calls_) return defer_calls();
-  if (one.cancelled && is_first) queue(one);
+  if (is_late || (one.cancelled && is_first)) queue(one);
 }
 
 void Commitments::defer_calls() {
@@ -380,8 +445,16 @@ bool Commitments::end_wait(WallNs horizon) {
     queue(one);
   } else if (due->mailbox.empty()) {
     Entry passed{.kind = EntryKind::outcome, .time = due->time};
-    if (one.command.kind == CommandKind::wait)
+    if (one.command.kind == CommandKind::wait && due->time == parts_.log.closed_at()) {
+      passed.set_error(
+          {Code::DEADLINE_EXCEEDED,
+           fmt::format("no signal {} is left, and the run has closed its signals", one.command.name)});
+    } else if (one.command.kind == CommandKind::wait) {
       passed.set_error(signal_timeout(one.command.name, one.command.duration));
+    } else if (!child_of(one).empty()) {
+      passed.set_error({Code::DEADLINE_EXCEEDED, fmt::format("job {} did not end within {} s", child_of(one),
+                                                             in_seconds(one.command.duration))});
+    }
     append(one, std::move(passed));
   } else {
     auto [take, mail] = parts_.waits.take(due->mailbox);

@@ -37,11 +37,15 @@ struct Issued {
   Purpose purpose = Purpose::progress;
   uint32_t try_number = 0;
   uint64_t after = 0;
+  TimeNs began = 0;  // its running try
   TimeNs stop_at = kNever;
+  bool exhausted = false;              // its last try has failed in this attempt, and not for good
+  bool overdue = false;                // a call has passed its timeout
   std::optional<Action> failure = {};  // of a try that the log does not keep
 
-  // Of what a child, a call or a signal is sent.
+  // Of what a child, a call or a signal is sent. Of a step's arguments; empty if those are unknown.
   std::string digest() const {
+    if (command.kind == CommandKind::step && command.value.data.empty()) return "";
     return digest_of(command.value) + (command.kind == CommandKind::send ? command.target : "");
   }
   bool is_open() const { return !withdrawn && !ended; }
@@ -68,6 +72,8 @@ class Commitments {
   const std::map<uint64_t, Issued>& all() const { return issued_; }
   // Whether a command other than a deadline is open.
   bool has_open() const { return !open_.empty(); }
+  // Whether a timer or a signal can end one.
+  bool awaits_time_or_signal() const;
   // `now` estimates the board's time.
   std::vector<board::Wait> describe_waits(WallNs now) const;
 
@@ -84,6 +90,8 @@ class Commitments {
   void set_ended(Issued& one, bool ended);
   // Ends its running try at that time, unless it has ended by then.
   void stop_by(Issued& one, TimeNs time);
+  // The job was cancelled: steps get their grace, and their failures no longer count.
+  void interrupt(TimeNs now);
 
   // Adds the actions `run`. With `only_begun`, just for steps that the log says have begun.
   void start(TimeNs now, bool only_begun, std::vector<Action>& actions);
@@ -95,7 +103,7 @@ class Commitments {
   // The calls to begin now.
   std::vector<std::pair<uint64_t, module::RecordedCall>> take_calls();
   void answer_call(uint64_t number, module::CallRecord reply);
-  void postpone_call(uint64_t number, WallNs until, std::string obstacle);
+  void postpone_call(uint64_t number, WallNs now, std::string obstacle);
   // Leaves the calls that cannot reach their actor, now or later, to the next attempt.
   void defer_calls();
 
@@ -110,13 +118,16 @@ class Commitments {
  private:
   void update_open(const Issued& one);
   void queue(Issued& one);
-  void await_child(Issued& one, const std::string& child);
+  void await_signal(Issued& one, WallNs deadline);
+  void await_child(Issued& one, const std::string& child, WallNs deadline);
+  // True if it has done so, because a retry of the job has made the child's failure void.
+  bool rejoin(Issued& one, const std::string& child);
   void fail_try(Issued& one, const Error& error, Bytes trace, bool is_last);
   void stop_running(Issued& one);
   void hold(const Issued& one, Entry entry, std::optional<board::Effect> effect = {});
   void fail_now(const Issued& one, const Error& error);
   std::string actor_of(const Issued& one) const { return one.command.target + '/' + one.command.id; }
-  std::string idempotency_key(const Issued& one) const { return parts_.identity.key_of(scope_, one.key); }
+  std::string idempotency_key(const Issued& one) const;
 
   const RunParts parts_;
   const std::string scope_;
@@ -130,6 +141,7 @@ class Commitments {
   std::map<uint64_t, std::pair<WallNs, std::string>> postponed_;  // calls: until when, and why
   std::vector<std::tuple<const Issued*, Entry, std::optional<board::Effect>>> held_;
   bool defers_calls_ = false;
+  bool interrupted_ = false;
   uint64_t barrier_ = 0;
   std::string missing_result_;
 };

@@ -48,10 +48,44 @@ class OrderedRun final : public Run {
     changed_.notify_all();
   }
 
-  bool has_failed_for_good() const override { return turns_ && turns_->has_failed_for_good(); }
+  Aftermath aftermath(bool permanent) const override {
+    return turns_ && has_left_ ? turns_->aftermath(permanent) : Run::aftermath(permanent);
+  }
+
+  uint64_t first_unseen_mail() const override { return has_polled_ ? seen_mail_ + 1 : 0; }
+
+  void list_activities(module::Activities& into) const override {
+    if (!turns_) return;
+    for (const auto& [number, call] : calls_) into.push_back(call);
+    constexpr auto kOperation = module::Activity::Kind::operation;
+    for (const auto& [number, one] : turns_->commitments().all()) {
+      if (one.command.kind != CommandKind::step || one.state != Issued::Try::running) continue;
+      const DurationNs timeout = one.command.timeout();
+      into.push_back(
+          {.kind = kOperation,
+           .name = kStepActivity,
+           .object = one.command.name,
+           .since = one.began,
+           .deadline = timeout != 0 ? one.began + timeout : kNever,
+           .awaits = fmt::format("the program's own code at {}", board::cut_text(one.command.place, 200))});
+    }
+    if (turns_->commitments().awaits_time_or_signal())
+      into.push_back(
+          {.kind = kOperation, .name = kWaitActivity, .since = began_, .awaits = "a timer or a signal"});
+  }
 
  private:
   void on_ended(bool failed, uint64_t cause) override { turns_->end(failed, cause); }
+
+  void on_revoked() override {
+    if (turns_) turns_->commitments().interrupt(now());
+  }
+
+  void on_unattended() override {
+    has_overrun_ = has_overrun_ || (turns_ && turns_->commitments().next_stop() <= now());
+    TimeNs wake_at = kNever;
+    if (has_overrun_) std::ranges::move(advance(wake_at), std::back_inserter(undelivered_));
+  }
 
   bool is_review() const { return compensating_ && turns_->scope().empty(); }
   module::SystemStore& store() const { return *worker_.services().context.store; }
@@ -72,8 +106,7 @@ class OrderedRun final : public Run {
 
   void begin_scope(const std::string& scope) {
     turns_.emplace(RunParts{log_, waits_, identity_}, scope,
-                   Turns::Options{rules_.strict, compensating_ && scope.empty(),
-                                  worker_.options().replay_always, rules_.checks_all});
+                   Turns::Options{rules_, compensating_ && scope.empty(), worker_.options().replay_always});
   }
 
   void on_issued(Command command) override {
@@ -96,6 +129,11 @@ class OrderedRun final : public Run {
   }
 
   std::vector<Action> next(TimeNs& wake_at) override {
+    if (!undelivered_.empty()) return std::exchange(undelivered_, {});
+    return advance(wake_at);
+  }
+
+  std::vector<Action> advance(TimeNs& wake_at) {
     if (revoked_) turns_->halt();
     std::vector<Action> actions = turns_->next(now(), horizon_);
     Commitments& commitments = turns_->commitments();
@@ -136,6 +174,7 @@ class OrderedRun final : public Run {
     if (turns_->is_halted()) {
       const bool starts_again = turns_->problem().empty() && !turns_->has_failed() && !revoked_ && !failure_;
       if (!is_written(starts_again)) return {};
+      has_left_ = true;
       if (revoked_ || failure_) {
         worker_.fail(token, failure_.value_or(""), false);
       } else if (!turns_->problem().empty()) {
@@ -177,7 +216,9 @@ class OrderedRun final : public Run {
 
   std::vector<Action> conclude() {
     if (!compensating_ && turns_->continuation()) return continue_as_new();
-    if (!compensating_ || (!is_review() && turns_->has_failed())) return {Action()};
+    if (!compensating_ && !turns_->has_failed() && !confirms_polls()) return {};
+    has_left_ = !compensating_ || (!is_review() && turns_->has_failed());
+    if (has_left_) return {Action()};
     if (is_review()) {
       if (const std::string lost = turns_->lost_compensation(); !lost.empty()) {
         if (turns_->has_skipped_failure() && !log_.reruns_failures()) {
@@ -206,7 +247,30 @@ class OrderedRun final : public Run {
     Turns::Undo undo = std::move(undos_.back());
     undos_.pop_back();
     begin_scope(undo.key);
+    if (undo.tries != log_.tries()) {
+      const uint64_t position = log_.note_tries(undo.tries);
+      if (undo.tries > board::kAttemptsDefault) log_.require(position);
+    }
     return {std::move(undo.action)};
+  }
+
+  // A function that returns because a poll found nothing must not miss a signal that was accepted since. The
+  // board checks for mail that comes later still. False if the function has to poll again, or that is not
+  // known yet.
+  bool confirms_polls() {
+    if (polls_again_) {
+      if (is_written(true)) worker_.finish(receipt_.token, {.ending = board::Ending::release});
+      return false;
+    }
+    const std::vector<const Issued*> polls = turns_->last_polls();
+    has_polled_ = !polls.empty();
+    if (has_polled_ && !knows_mail()) return false;
+    polls_again_ = std::ranges::any_of(
+        polls, [this](const Issued* poll) { return waits_.has_mail(poll->command.name); });
+    if (!polls_again_) return true;
+    for (const Issued* poll : polls)
+      log_.require(turns_->commitments().append(*poll, {.kind = EntryKind::reopen}));
+    return false;
   }
 
   std::vector<Action> continue_as_new() {
@@ -343,6 +407,7 @@ class OrderedRun final : public Run {
       const Result<> committed = outcome.refusal ? std::unexpected(*outcome.refusal) : commit(outcome);
       if (committed) return;
       const Error& error = committed.error();
+      if (error.code == Code::UNSUPPORTED) return worker_.pause_run(receipt_.token, error.message);
       if (!is_transient(error, Repeat::record)) return worker_.fail(receipt_.token, error.message, false);
       const DurationNs pause = backoff.next();
       spawn("workflow write",
@@ -379,7 +444,9 @@ class OrderedRun final : public Run {
                       .object = fmt::format("{}/{} {}", call.kind, call.id, call.method),
                       .since = cx.now(),
                       .awaits = "a reply"};
-    const Result<> ended = co_await module::within(cx, kRunCallTime, [&](rt::Cx& task) -> rt::Task<Result<>> {
+    const DurationNs timeout = turns_->commitments().find(number)->command.duration;
+    const DurationNs time = timeout != 0 && !call.gives_up ? std::min(timeout, kRunCallTime) : kRunCallTime;
+    const Result<> ended = co_await module::within(cx, time, [&](rt::Cx& task) -> rt::Task<Result<>> {
       reply = co_await actors.call_once(task, std::move(call));
       co_return reply ? Result<>() : std::unexpected(reply.error());
     });
@@ -390,7 +457,7 @@ class OrderedRun final : public Run {
     } else {
       const std::string obstacle(
           board::cut_text((reply ? ended.error() : reply.error()).message, board::kLabelBytesMax));
-      turns_->commitments().postpone_call(number, board_now() + kRunCallPause, obstacle);
+      turns_->commitments().postpone_call(number, board_now(), obstacle);
     }
     turns_->release_outcomes(horizon_);
     write();
@@ -419,8 +486,9 @@ class OrderedRun final : public Run {
   RunIdentity identity_;
   RunLog log_;
   OpenWaits waits_;
-  std::optional<Turns> turns_;  // none until the log is loaded
-  RunRules rules_;
+  std::optional<Turns> turns_;                  // none until the log is loaded
+  std::map<uint64_t, module::Activity> calls_;  // that are pending, by command
+  std::vector<Action> undelivered_;             // because the worker asked for no turn
   std::vector<Turns::Undo> undos_;
   std::map<std::string, Value> values_;
   std::map<std::string, Value> unpublished_;
@@ -435,6 +503,10 @@ class OrderedRun final : public Run {
   uint64_t idle_position_ = 0;
   TimeNs idle_since_ = 0;
 
+  bool has_left_ = false;     // the attempt's answer is the function's own
+  bool has_overrun_ = false;  // a step has, while the worker asked for no turn
+  bool has_polled_ = false;
+  bool polls_again_ = false;
   bool writing_ = false;
   bool asks_time_ = false;
   bool reading_ = false;

@@ -2,20 +2,24 @@
 #pragma once
 
 #include "core/base/defaults.h"
-#include "core/base/defaults_gen.h"
-#include "core/modules/jobs/types.h"
+#include "core/modules/jobs/runs/commands.h"
 
 namespace aspen::jobs {
 
 struct RunRules {
   bool strict = false;
-  bool checks_all = true;  // not only names
+  bool checks_all = true;         // not only names
+  bool checks_arguments = false;  // of steps
+  bool pauses_on_error = false;
+  bool retries_for_long = false;                // the kind has `retry_for`
+  std::optional<HookOptions> step_policy = {};  // of steps without their own
+  bool states_policy = false;                   // the worker does
+  DurationNs cancel_grace = 0;                  // likewise, for all steps
+  bool stops_steps = false;                     // a cancel does, unless they have a compensation
 
-  static RunRules of(const WorkerOptions& options, Defaults release) {
-    const std::string_view checks = options.replay_checks.empty() ? release.value(defaults::kReplayChecks)
-                                                                  : options.replay_checks.c_str();
-    return {options.strict || (!options.lenient && release.is_on(defaults::kStrict)), checks == "all"};
-  }
+  static RunRules of(const WorkerOptions& options, Defaults release);
+  // Gives a step what it does not state.
+  void complete(Command& command) const;
 };
 
 }  // namespace aspen::jobs

@@ -9,8 +9,9 @@ namespace aspen::jobs {
 
 std::shared_ptr<Run> Run::make(Worker& worker, const board::Delivery& delivery) {
   if (delivery.terms && delivery.terms->ordered) return make_ordered_run(worker, delivery);
-  worker.announce(delivery.receipt.token, worker.defaults().for_unmarked_work());
-  return make_unordered_run(worker, delivery);
+  std::shared_ptr<Run> run = make_unordered_run(worker, delivery);
+  run->rules_ = worker.announce(delivery.receipt.token, worker.defaults().for_unmarked_work());
+  return run;
 }
 
 Run::Run(Worker& worker, const board::Delivery& delivery)
@@ -34,6 +35,8 @@ void Run::spawn(const char* name, module::Ordered<> body) {
 
 void Run::issue(Command command) {
   if (auto options = configured_.extract(command.number)) command.options = std::move(options.mapped());
+  if (const auto grace = graces_.extract(command.number)) command.cancel_grace = grace.mapped();
+  rules_.complete(command);
   blocked_ = false;
   changed_.notify_all();
   on_issued(std::move(command));
@@ -57,14 +60,18 @@ rt::Task<Result<std::vector<Action>>> Run::await_actions(rt::Cx& cx) {
     std::vector<Action> actions = next(wake_at);
     if (fenced_) break;
     if (!actions.empty()) co_return actions;
-    ASPEN_CO_CHECK(wake_at == kNever ? co_await changed_.wait(cx)
-                                     : co_await module::wait_until(cx, changed_, wake_at));
+    attended_ = true;
+    const Result<> woken =
+        wake_at == kNever ? co_await changed_.wait(cx) : co_await module::wait_until(cx, changed_, wake_at);
+    attended_ = false;
+    ASPEN_CO_CHECK(woken);
   }
   co_return std::vector<Action>(fenced_ ? 1 : 0);
 }
 
 void Run::revoke() {
   revoked_ = true;
+  on_revoked();
   changed_.notify_all();
   spawn("workflow revocation", [this](rt::Cx& cx) { return await_end_of_attempt(cx); });
 }
@@ -75,7 +82,13 @@ rt::Task<Result<>> Run::await_end_of_attempt(rt::Cx& cx) {
   while (!fenced_) {
     const CallPtr probe = worker_.courier().send(board::Report{receipt_});
     const Result<board::Outcome> outcome = co_await probe->wait(cx);
-    if (!fenced_ && !outcome && outcome.error().code == code::FENCED) worker_.fail(receipt_.token, {}, false);
+    if (fenced_) break;
+    if (!outcome && outcome.error().code == code::FENCED) {
+      worker_.fail(receipt_.token, {}, false);
+    } else if (!attended_) {
+      on_unattended();
+    }
+    if (fenced_ && !attended_) worker_.ask_to_stop(receipt_.token);
     ASPEN_CO_CHECK(co_await cx.sleep(kRevokedProbePeriod));
   }
   co_return Result<>();

@@ -7,7 +7,7 @@
 
 #include "core/module/activity.h"
 #include "core/module/tasks.h"
-#include "core/modules/jobs/runs/commands.h"
+#include "core/modules/jobs/runs/rules.h"
 
 namespace aspen::jobs {
 
@@ -21,6 +21,7 @@ class Run : public std::enable_shared_from_this<Run> {
   virtual ~Run() = default;
 
   void configure(uint64_t command, HookOptions options) { configured_[command] = std::move(options); }
+  void set_cancel_grace(uint64_t command, DurationNs grace) { graces_[command] = grace; }
   void issue(Command command);
   virtual void rename(std::string former, std::string name) = 0;
   virtual void change(uint64_t command, Change change, std::string reason) = 0;
@@ -34,10 +35,14 @@ class Run : public std::enable_shared_from_this<Run> {
   void hurry() { changed_.notify_all(); }
   // The attempt has been answered.
   void fence();
-  // Whether another attempt would only repeat the function's failure.
-  virtual bool has_failed_for_good() const { return false; }
-  // Its pending calls of actors, by command.
-  const std::map<uint64_t, module::Activity>& calls() const { return calls_; }
+  // `permanent` is what the worker says of the error.
+  virtual Aftermath aftermath(bool permanent) const {
+    return permanent ? Aftermath::give_up : Aftermath::retry;
+  }
+  // For board::Finish::delay of a success.
+  virtual uint64_t first_unseen_mail() const { return 0; }
+  // Adds its running steps, its calls of actors, and one entry if a timer or a signal can let it go on.
+  virtual void list_activities(module::Activities& /*into*/) const {}
 
  protected:
   Run(Worker& worker, const board::Delivery& delivery);
@@ -47,6 +52,9 @@ class Run : public std::enable_shared_from_this<Run> {
   // Called while the function is blocked. Without actions, it is called again when `changed_` is notified, or
   // at `wake_at`.
   virtual std::vector<Action> next(TimeNs& wake_at) = 0;
+  virtual void on_revoked() {}
+  // Called now and then after that, while the worker asks for no turn, as when its own thread runs a step.
+  virtual void on_unattended() {}
   // The task is cancelled by fence(), after which it must not use the worker.
   void spawn(const char* name, module::Ordered<> body);
   TimeNs now() const;
@@ -57,7 +65,7 @@ class Run : public std::enable_shared_from_this<Run> {
   bool revoked_ = false;
   bool fenced_ = false;
   rt::Notify changed_;
-  std::map<uint64_t, module::Activity> calls_;
+  RunRules rules_;
 
  private:
   rt::Task<Result<std::vector<Action>>> await_actions(rt::Cx& cx);
@@ -65,7 +73,9 @@ class Run : public std::enable_shared_from_this<Run> {
 
   module::TaskSet tasks_;
   std::map<uint64_t, HookOptions> configured_;
-  bool blocked_ = false;  // the function has said nothing since it asked for a turn
+  std::map<uint64_t, DurationNs> graces_;
+  bool attended_ = false;  // a turn is pending
+  bool blocked_ = false;   // the function has said nothing since it asked for a turn
 };
 
 }  // namespace aspen::jobs

@@ -38,6 +38,10 @@ void Jobs::configure(uint64_t worker, uint64_t token, uint64_t command, int64_t 
     run->configure(command, {priority, std::move(tags), attempts_max, backoff, attempt_timeout, retention});
 }
 
+void Jobs::set_cancel_grace(uint64_t worker, uint64_t token, uint64_t command, DurationNs grace) {
+  if (const std::shared_ptr<Run> run = find_run(worker, token)) run->set_cancel_grace(command, grace);
+}
+
 void Jobs::change(uint64_t worker, uint64_t token, uint64_t command, Change change, std::string reason) {
   if (const std::shared_ptr<Run> run = find_run(worker, token))
     run->change(command, change, std::move(reason));

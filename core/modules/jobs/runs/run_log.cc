@@ -11,7 +11,6 @@ namespace aspen::jobs {
 namespace {
 
 constexpr size_t kCaveatStepsMax = 5;
-constexpr const char* kReleaseKey = "\tdefaults";  // no published value has such a name
 
 bool strip(std::string_view& text, std::string_view mark) {
   if (!text.starts_with(mark)) return false;
@@ -26,6 +25,9 @@ bool sets_deadline(const Entry& entry) {
     case EntryKind::retry:
       return true;
     case EntryKind::wait:
+    case EntryKind::join:
+    case EntryKind::child:
+    case EntryKind::call:
       return entry.delay > 0;
     case EntryKind::begun:
       return entry.key.ends_with(board::kDeadlineName);
@@ -35,13 +37,20 @@ bool sets_deadline(const Entry& entry) {
 }
 
 void reopen(Record* record) {
+  if (record->kind == EntryKind::wait) {
+    *record = {};
+    return;
+  }
   record->reopened = true;
-  record->armed = false;
+  record->armed = record->fatal = false;
   record->tries = 0;
+  record->renews =
+      record->kind == EntryKind::join || record->kind == EntryKind::child || record->kind == EntryKind::call;
+  if (record->renews) ++record->renewals;
 }
 
 bool names_release(const Entry& entry) {
-  return entry.kind == EntryKind::note && entry.key == kReleaseKey;
+  return entry.kind == EntryKind::note && entry.key == board::kReleaseKey;
 }
 
 bool is_result(const Entry& entry) {
@@ -79,7 +88,11 @@ void RunLog::note_race(const std::string& key_name, bool clashed) {
 }
 
 void RunLog::note_release(std::string release) {
-  append({{.kind = EntryKind::note, .key = kReleaseKey, .text = std::move(release)}});
+  append({{.kind = EntryKind::note, .key = std::string(board::kReleaseKey), .text = std::move(release)}});
+}
+
+uint64_t RunLog::note_tries(uint32_t tries) {
+  return append({{.kind = EntryKind::note, .key = std::string(board::kTriesKey), .status = tries}});
 }
 
 Result<> RunLog::inherit(std::string_view key, Value value) {
@@ -125,13 +138,26 @@ uint64_t RunLog::append(board::Change change) {
   return position;
 }
 
-void RunLog::note(const Entry& entry, uint64_t position) {
+void RunLog::mark_fatal(Record& record) {
+  if (!std::exchange(record.fatal, true)) fatal_.push_back(&record);
+}
+
+void RunLog::note_fact(const Entry& entry) {
   if (entry.kind == EntryKind::stray) raced_[entry.key] = entry.status != 0;
   if (names_release(entry)) release_ = entry.text;
   reruns_ = reruns_ || entry.kind == EntryKind::rerun;
-  if (entry.kind == EntryKind::retried) std::ranges::for_each(std::exchange(fatal_, {}), reopen);
-  if (entry.kind >= EntryKind::stray) return;
+  if (entry.kind == EntryKind::retried) {
+    for (Record* record : std::exchange(fatal_, {})) {
+      if (record->fatal) reopen(record);
+    }
+  }
+  if (entry.kind != EntryKind::note) return;
+  if (entry.key == board::kTriesKey) tries_ = entry.status;
+  if (entry.key == board::kFatalKey) mark_fatal(scope(entry.scope).records[entry.text]);
+}
 
+void RunLog::note(const Entry& entry, uint64_t position) {
+  if (entry.kind >= EntryKind::stray) return note_fact(entry);
   Scope& own = scope(entry.scope);
   Record& record = own.records[entry.key];
   if (entry.debt != board::Debt::none) record.owed = entry.debt == board::Debt::add;
@@ -146,18 +172,22 @@ void RunLog::note(const Entry& entry, uint64_t position) {
     record.turn = entry.turn;
     record.branch = entry.branch;
     own.has_strays = own.has_strays || entry.branch != 0;
-    record.digest = entry.text;
+    record.digest = entry.kind == EntryKind::step ? entry.value.data : entry.text;
+    record.loose = entry.status != 0;
     if (entry.kind != EntryKind::deadline) ++steps_;
   } else if (entry.is_event()) {
     record.last_event = own.events.size();
-    record.reopened = false;
+    record.reopened = record.renews = record.fatal = false;
     own.events.push_back({entry, position});
+  } else if (entry.kind == EntryKind::started || entry.kind == EntryKind::begun) {
+    record.renews = false;
+    if (entry.kind == EntryKind::started) record.child.clear();  // until it is written
   } else if (entry.kind == EntryKind::retry) {
     ++record.tries;
   } else if (entry.kind == EntryKind::reopen) {
     reopen(&record);
   } else if (entry.kind == EntryKind::fatal) {
-    fatal_.push_back(&record);
+    mark_fatal(record);
   } else if (entry.kind == EntryKind::cancel) {
     record.cancelled = true;
   } else if (entry.kind == EntryKind::undone) {
@@ -167,18 +197,21 @@ void RunLog::note(const Entry& entry, uint64_t position) {
 }
 
 bool RunLog::stamp(const Entry& entry, uint64_t position, WallNs time) {
+  if (entry.kind == EntryKind::retried) retried_at_ = time;
   if (entry.kind >= EntryKind::stray) return false;
   Scope& own = scope(entry.scope);
   Record& record = own.records[entry.key];
   if (entry.kind == EntryKind::outcome) {
     Entry& event = std::ranges::lower_bound(own.events, position, {}, &Event::position)->entry;
     if (event.time == 0) event.time = time;
+    if (entry.key.ends_with(board::kCloseName) && closed_at_ == 0) closed_at_ = time;
     if (record.kind != EntryKind::start && record.kind != EntryKind::send) return false;
     event.status = entry.status;
     event.text = entry.text;
     event.value = entry.value;
     if (record.kind == EntryKind::start) children.insert(entry.value.data);
   } else if (entry.kind == EntryKind::started) {
+    record.refusal.reset();
     if (entry.status != 0) record.refusal = Error(static_cast<Code>(entry.status), entry.text);
     children.insert(record.child = entry.value.data);
     return true;
@@ -219,7 +252,8 @@ board::Advance RunLog::next_write() {
   }
   // A replay takes a recorded command as done. So a child or a signal is stored with its command.
   const size_t count = advance.changes.size();
-  if (count > 1 && count < unwritten_.size() && unwritten_[count].has_answer() &&
+  if (count > 1 && count < unwritten_.size() &&
+      (unwritten_[count].has_answer() || unwritten_[count].has<board::CloseSignals>()) &&
       !ASPEN_MUTANT("run-command-without-effect"))
     advance.changes.pop_back();
   in_flight_ = advance.changes.size();

@@ -28,6 +28,10 @@ struct Record {
   std::string digest = {};
   std::optional<size_t> last_event = {};  // an index into its scope's events
   bool reopened = false;                  // that event no longer counts
+  bool fatal = false;                     // a retry of the job reopens it
+  bool loose = false;                     // see Command::is_loose
+  uint32_t renewals = 0;                  // how often a retry has reopened a child or a call
+  bool renews = false;                    // and it has not begun again since
 
   bool armed = false;      // it has a deadline, or will have one
   bool unwritten = false;  // then the deadline counts from the write that is to come
@@ -98,12 +102,20 @@ class RunLog {
   const std::string& release() const { return release_; }
   void note_release(std::string release);
   bool reruns_failures() const { return reruns_; }
+  // See board::kTriesKey. note_tries returns the entry's position.
+  uint32_t tries() const { return tries_; }
+  uint64_t note_tries(uint32_t tries);
+  // When the job was last retried, and when its signals were closed; 0: never.
+  WallNs retried_at() const { return retried_at_; }
+  WallNs closed_at() const { return closed_at_; }
 
   std::set<std::string> children;       // that this run may join
   std::map<std::string, Entry> joined;  // the outcomes that the function has had, by child
 
  private:
   void note(const Entry& entry, uint64_t position);
+  void note_fact(const Entry& entry);
+  void mark_fatal(Record& record);
   // Returns whether the record has learnt something.
   bool stamp(const Entry& entry, uint64_t position, WallNs time);
   std::string caveat() const;
@@ -123,6 +135,9 @@ class RunLog {
   std::string release_;
   std::vector<Record*> fatal_;  // since the last retry
   bool reruns_ = false;
+  uint32_t tries_ = 0;
+  WallNs retried_at_ = 0;
+  WallNs closed_at_ = 0;
 };
 
 // The event for a signal or a child's outcome. Requires: its result is not in a blob.

@@ -60,7 +60,7 @@ Turns::Verdict Turns::check_turn(TimeNs now) {
   if (options_.reviews)
     return ended_ || commitments_.has_open() || turn_ < stored_events_ ? Verdict() : Blocked();
   const bool differs = !ahead_.empty() && (ended_ || is_missing() || !fresh_.empty());
-  if (options_.strict && differs && !failed_ && !ASPEN_MUTANT("run-ignores-changed-code")) {
+  if (options_.rules.strict && differs && !failed_ && !ASPEN_MUTANT("run-ignores-changed-code")) {
     const bool may_catch_up = !ended_ && (came_early_ || has_strays()) && !ASPEN_MUTANT("run-demands-order");
     if (may_catch_up && turn_ < stored_events_) return {};
     if (!may_catch_up || !awaits_stray(now)) diverge(describe_change());
@@ -72,6 +72,13 @@ Turns::Verdict Turns::check_turn(TimeNs now) {
   healed_ = nullptr;
   while (is_missing()) ahead_.erase(ahead_.begin());
   for (Issued* one : std::exchange(fresh_, {})) {
+    if (raised_ != nullptr && one->command.kind != CommandKind::deadline && one->key != raised_->key) {
+      warn(fmt::format(
+          "the code goes on after the failure of {}, which runs again in the next replay; give the "
+          "step a policy, or set step_policy",
+          describe(*std::exchange(raised_, nullptr))));
+    }
+    check_previous_wait(*one);
     busy_turns_.insert(one->turn);
     commitments_.store(*one, one->turn);
     dormant_.push_back(one);
@@ -126,7 +133,7 @@ Turns::Verdict Turns::resolve_missing(TimeNs now) {
     }
     // Sequential code may wait for something else than a command.
     if (!commitments_.has_open()) return Blocked();
-    if ((options_.strict || options_.reviews) && awaits_stray(now)) return Blocked();
+    if ((options_.rules.strict || options_.reviews) && awaits_stray(now)) return Blocked();
     if ((came_early_ || has_strays()) && turn_ < stored_events_) return {};
   }
   while (options_.reviews && is_missing()) ahead_.erase(ahead_.begin());
@@ -190,9 +197,10 @@ void Turns::finish_review() {
   for (const auto& [number, issued] : commitments_.all()) {
     Issued& one = *commitments_.find(number);
     const bool is_call = one.command.kind == CommandKind::call;
-    const bool is_unfinished =
-        one.record != nullptr && !has_value(one) &&
-        (is_call ? one.record->kind && !one.record->last_event : one.record->owed && one.command.compensable);
+    const bool is_unfinished = one.record != nullptr && !has_value(one) &&
+                               (is_call ? one.record->kind && (!one.record->last_event ||
+                                                               (one.record->reopened && !one.record->renews))
+                                        : one.record->owed && one.command.compensable);
     commitments_.set_withdrawn(one, false);
     commitments_.set_ended(one, !is_unfinished);
     if (!is_unfinished) continue;
@@ -233,6 +241,13 @@ Turns::Verdict Turns::pass_event() {
   timed_out_ = kind == CommandKind::deadline || kind == CommandKind::sleep;
   if (kind == CommandKind::deadline) late_deadlines_.push_back(one);
   interrupted_ = interrupted_ || is_failure;
+  raised_ = is_failure ? one : nullptr;
+  if (kind == CommandKind::close_signals) {
+    for (const auto& [number, other] : commitments_.all()) {
+      if (other.command.kind == CommandKind::wait && other.is_open() && other.record->kind)
+        dormant_.push_back(commitments_.find(number));
+    }
+  }
   Action outcome = deliver(*one, event.entry);
   if (ended_) return {};
   return outcome;
@@ -240,9 +255,6 @@ Turns::Verdict Turns::pass_event() {
 
 // Returns nothing if the place is passed over, so that the step runs like one that has not failed.
 Turns::Verdict Turns::replay_failure(Issued* one) {
-  const auto is_acted_on = [this](const Issued& step) {
-    return busy_turns_.upper_bound(*step.record->last_event) != busy_turns_.end();
-  };
   if (ended_ || !one->is_open() || !is_acted_on(*one)) {
     commitments_.append(*one, {.kind = EntryKind::reopen});
     return {};
@@ -267,6 +279,7 @@ Action Turns::deliver(Issued& one, const Entry& event) {
   if (event.kind == EntryKind::raised)
     return one.failure.value_or(Action{.kind = ActionKind::raise, .command = number});
   if (one.command.kind == CommandKind::join && one.record != nullptr &&
+      event.status != static_cast<uint32_t>(Code::DEADLINE_EXCEEDED) &&
       log_.joined.try_emplace(one.command.name, event).second) {
     for (auto [other, end] = joins_.equal_range(one.command.name); other != end; ++other)
       immediate_.emplace_back(other->second, event);

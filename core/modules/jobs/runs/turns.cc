@@ -84,10 +84,14 @@ void Turns::issue(Command command, const Result<>& valid) {
   }
   if (!scope_name_.empty() || (command.kind != CommandKind::step && command.kind != CommandKind::child))
     command.compensable = false;
+  const CommandKind kind = command.kind;
+  const bool is_recorded = !command.is_loose() || place_loose_sleep(command);
+  if (!command.is_loose() && kind != CommandKind::deadline && kind != CommandKind::version)
+    pass_loose_sleeps(command.timing == Timing::stray && kind != CommandKind::sleep);
   const std::string name = command.key_name();
   Issued& one = commitments_.add(std::move(command));
-  if (!valid) {
-    immediate_.emplace_back(&one, error_event(valid.error()));
+  if (!valid || !is_recorded) {
+    immediate_.emplace_back(&one, valid ? Entry{.kind = EntryKind::outcome} : error_event(valid.error()));
     return;
   }
   bind(one, one.command.kind == CommandKind::version ? name : next_key(name));
@@ -100,7 +104,7 @@ void Turns::issue(Command command, const Result<>& valid) {
   interrupted_ = false;
   check_order(one, name);
   check_swap(one);
-  if (one.record->kind && one.record->kind != static_cast<EntryKind>(one.command.kind))
+  if (one.record->kind && one.record->kind != one.command.entry_kind())
     diverge(changed_code(describe(one) + " was another kind of command when it was recorded"));
   claim(one);
 }
@@ -109,7 +113,7 @@ Disorder Turns::disorder_of(const Issued& one, const std::string& name) const {
   const Record& record = *one.record;
   const Command& command = one.command;
   const bool strays = command.timing != Timing::turn;
-  if (options_.strict && record.kind) {
+  if (options_.rules.strict && record.kind) {
     if (strays && record.branch != 0 && record.branch != command.branch + 1) return Disorder::moved;
     if (!strays && record.branch == 0 && came_early_ && record.turn != turn_ && !log_.has_races())
       return Disorder::moved;
@@ -137,7 +141,7 @@ void Turns::check_order(const Issued& one, const std::string& name) {
                   ? stray_problem("another branch than in the recorded run comes to " + describe(one))
                   : changed_code(describe(one) + " shares its name, and the recorded run had another order");
   }
-  if (!options_.strict || !options_.checks_all)
+  if (!options_.rules.strict || !options_.rules.checks_all)
     return warn("the run may not replay rightly, because " + problem);
   // It may come from inside a step, which the pause waits for.
   if (strays && one.command.has_outcome() && commitments_.is_busy())
@@ -150,15 +154,26 @@ void Turns::check_swap(const Issued& one) {
   const std::string& recorded = one.record->digest;
   if (options_.reviews || (recorded.empty() && moved_.empty())) return;
   const std::string name = one.command.key_name(), digest = one.digest();
+  if (one.command.kind == CommandKind::step) {
+    if (digest.empty() || recorded == digest || ASPEN_MUTANT("run-ignores-arguments")) return;
+    if (!recorded.empty()) moved_.emplace(name, recorded);
+    if (!moved_.contains({name, digest})) return;
+    const std::string problem =
+        describe(one) +
+        " has the arguments of an earlier one, so their order has changed; sort a set before a "
+        "loop over it, or put the item into the step's name";
+    if (options_.rules.strict && options_.rules.checks_arguments) return diverge(problem);
+    return warn("a step may run twice for one item, because " + problem);
+  }
   if (moved_.contains({name, digest}))
     return diverge(
         changed_code(describe(one) + " has the payload of an earlier one, so their order has changed"));
   if (recorded.empty() || recorded == digest || ASPEN_MUTANT("run-ignores-payload")) return;
   moved_.emplace(name, recorded);
-  if (!options_.strict) return;
+  if (!options_.rules.strict) return;
   const std::string problem =
       describe(one) + " has another payload than the recorded one; make a payload that varies in a step";
-  if (!options_.checks_all) return warn(problem);
+  if (!options_.rules.checks_all) return warn(problem);
   diverge(problem + ", or deploy the code that the run began with" + kNamesOnlyHint);
 }
 
@@ -185,7 +200,7 @@ void Turns::claim(Issued& one) {
   } else if (has_outcome && !awaits_event(one)) {
     overdue_[*record.last_event] = &one;
   } else if (event != nullptr && event->kind == EntryKind::raised && !awaits_event(one) && !ahead_.empty() &&
-             (options_.strict || options_.reviews)) {
+             (options_.rules.strict || options_.reviews)) {
     displaced_.push_back(&one);
   } else if (kind != CommandKind::start && log_.joined.contains(child)) {
     immediate_.emplace_back(&one, log_.joined.at(child));
@@ -193,19 +208,23 @@ void Turns::claim(Issued& one) {
     immediate_.emplace_back(&one, record.outcome);
   } else if (kind == CommandKind::join) {
     joins_.emplace(child, &one);
-  } else if (kind == CommandKind::wait && !record.kind && !one.command.concurrent) {
-    const Issued* previous =
-        issued_as(fmt::format("{} {}", occurrences_[one.command.key_name()] - 1, one.command.key_name()));
-    if (previous != nullptr && previous->is_open() && previous->record->kind) {
-      warn(describe(one) +
-           " follows one that is still open, and that takes the next signal; race waits with select");
-    }
   }
 }
 
+// At the end of its turn, when a race has withdrawn its losers.
+void Turns::check_previous_wait(const Issued& one) {
+  if (one.command.kind != CommandKind::wait || one.command.concurrent) return;
+  const Issued* previous = issued_as(fmt::format("{} {}", std::stoul(one.key) - 1, one.command.key_name()));
+  if (previous == nullptr || !previous->is_open() || previous->turn == one.turn) return;
+  warn(describe(one) +
+       " follows one that is still open, and that takes the next signal; race waits with select");
+}
+
 void Turns::change(uint64_t number, Change change, const std::string& reason, TimeNs now) {
+  if (change == Change::pause && !ended_ && !options_.reviews)
+    return options_.rules.strict ? diverge(reason) : warn(reason);
   Issued* one = commitments_.find(number);
-  if (ended_ || one == nullptr || one->record == nullptr) return;
+  if (ended_ || one == nullptr || one->record == nullptr || change == Change::pause) return;
   const CommandKind kind = one->command.kind;
   if (change == Change::refuse && kind == CommandKind::wait && one->ended && one->record->outcome) {
     // In the earlier format each refused signal has a key of its own.
@@ -235,7 +254,7 @@ void Turns::change(uint64_t number, Change change, const std::string& reason, Ti
     commitments_.set_withdrawn(*one, false);
     commitments_.stop_by(*one, now + kStepGrace);
     if (one->state == Issued::Try::running) stops_.push_back({.kind = ActionKind::stop, .command = number});
-  } else if (kind != CommandKind::start && kind != CommandKind::send) {
+  } else if (kind != CommandKind::start && one->command.entry_kind() != EntryKind::send) {
     commitments_.set_withdrawn(*one, true);
     immediate_.emplace_back(one,
                             error_event({Code::CANCELLED, Replay::describe(one->key) + " was cancelled"}));
@@ -246,87 +265,6 @@ void Turns::change(uint64_t number, Change change, const std::string& reason, Ti
 
 void Turns::on_written(const std::string& key) {
   if (Issued* one = issued_as(key)) dormant_.push_back(one);
-}
-
-void Turns::end(bool failed, uint64_t cause) {
-  if (std::exchange(ended_, true)) return;
-  failed_ = failed;
-  immediate_.clear();
-  if (options_.reviews) return;
-  if (failed && problem_.empty()) reopen_for_retry(commitments_.find(cause));
-  if (failed) commitments_.defer_calls();
-  for (const auto& [number, issued] : commitments_.all()) {
-    Issued& one = *commitments_.find(number);
-    if (one.is_open() && (!one.is_work() || one.record == nullptr)) commitments_.set_withdrawn(one, true);
-    if (one.is_open() && one.record->tries > 0) dormant_.push_back(&one);
-  }
-}
-
-// Otherwise a retry would get the same failure from the log, without having run the step.
-void Turns::reopen_for_retry(Issued* cause) {
-  const auto has_step_error = [this](const Issued& one) {
-    if (one.command.kind != CommandKind::step || one.record == nullptr || !one.record->last_event)
-      return false;
-    const Entry& event = scope_.events[*one.record->last_event].entry;
-    return event.kind == EntryKind::outcome && event.status == static_cast<uint32_t>(code::REMOTE_ERROR);
-  };
-  const auto mark = [this](const Issued& one, EntryKind kind) {
-    if (one.record->kind || one.record->inherited) log_.require(commitments_.append(one, {.kind = kind}));
-  };
-  const bool is_too_large = cause != nullptr && cause->failure &&
-                            cause->failure->status == static_cast<uint32_t>(Code::LIMIT_EXCEEDED);
-  failed_for_good_ = is_too_large || (cause != nullptr && has_step_error(*cause));
-  for (const auto& [number, one] : commitments_.all()) {
-    if (!failed_for_good_ || !has_step_error(one) || one.record->reopened) continue;
-    if (&one == cause || busy_turns_.upper_bound(*one.record->last_event) == busy_turns_.end())
-      mark(one, EntryKind::fatal);
-  }
-  for (const Issued* deadline : late_deadlines_) {
-    if (interrupted_ && deadline->record->armed) mark(*deadline, EntryKind::reopen);
-  }
-}
-
-bool Turns::has_value(const Issued& one) const {
-  const Record& record = *one.record;
-  if (!record.last_event) return record.outcome && one.command.kind == CommandKind::step;
-  const Entry& event = scope_.events[*record.last_event].entry;
-  return event.kind == EntryKind::outcome && event.status == 0;
-}
-
-std::vector<Turns::Undo> Turns::compensations() const {
-  std::map<std::pair<uint64_t, uint64_t>, Undo> by_position;
-  for (const auto& [number, one] : commitments_.all()) {
-    if (one.record == nullptr || one.record->undone) continue;
-    const Record& record = *one.record;
-    Undo undo{{.kind = ActionKind::compensate, .command = number, .key = identity_.key_of(one.key, "")},
-              one.key};
-    if (one.command.kind == CommandKind::defer && record.kind) {
-      by_position[{record.position, number}] = std::move(undo);
-    } else if (one.command.compensable && has_value(one)) {
-      const Event* event = record.last_event ? &scope_.events[*record.last_event] : nullptr;
-      const Entry& outcome = event != nullptr ? event->entry : *record.outcome;
-      undo.action.data = outcome.value.data;
-      undo.action.json = outcome.value.json;
-      undo.action.text = outcome.text;
-      by_position[{event != nullptr ? event->position : 0, number}] = std::move(undo);
-    }
-  }
-  std::vector<Undo> all;
-  all.reserve(by_position.size());
-  for (auto& [position, undo] : by_position) all.push_back(std::move(undo));
-  return all;
-}
-
-std::string Turns::lost_compensation() const {
-  for (const auto& [key, record] : scope_.records) {
-    if (!record.owed) continue;
-    const auto found = by_key_.find(key);
-    if (found == by_key_.end())
-      return changed_code("a compensation is due, and the code ends before " + Replay::describe(key));
-    if (!found->second->command.compensable && record.kind != EntryKind::defer)
-      return changed_code(describe(*found->second) + " has lost its compensation");
-  }
-  return "";
 }
 
 }  // namespace aspen::jobs

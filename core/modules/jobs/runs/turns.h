@@ -24,20 +24,21 @@
 
 #include "core/modules/jobs/runs/commitments.h"
 #include "core/modules/jobs/runs/name_uses.h"
+#include "core/modules/jobs/runs/rules.h"
 
 namespace aspen::jobs {
 
 class Turns {
  public:
   struct Options {
-    bool strict = false;
+    RunRules rules = {};
     bool reviews = false;
     bool one_event = false;  // it halts after the turn of its first new event
-    bool checks_all = true;  // with `strict`: not only the names of commands
   };
   struct Undo {
     Action action;
     std::string key;
+    uint32_t tries = 0;  // of its step
   };
 
   Turns(RunParts parts, std::string scope, Options options);
@@ -66,6 +67,7 @@ class Turns {
   TimeNs wake_at() const { return std::min(awaits_until_, commitments_.next_stop()); }
 
   Commitments& commitments() { return commitments_; }
+  const Commitments& commitments() const { return commitments_; }
   const std::string& scope() const { return scope_name_; }
   // All stored events were delivered, and the code fits them.
   bool is_live() const { return live_ && problem_.empty(); }
@@ -76,8 +78,11 @@ class Turns {
   bool is_finished() const { return ended_ && is_drained() && !commitments_.has_open(); }
   bool is_waiting() const { return is_drained() && commitments_.has_open(); }
   bool has_failed() const { return failed_; }
-  // The failure is a step's recorded one, which another attempt would only repeat.
-  bool has_failed_for_good() const { return failed_for_good_; }
+  // `permanent` is what the worker says of the function's error.
+  Aftermath aftermath(bool permanent) const;
+  // The polls that found nothing, and that no other command follows. The function relies on them if it
+  // returns.
+  std::vector<const Issued*> last_polls() const;
   const std::optional<Value>& continuation() const { return continuation_; }
   // For the job's log.
   std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
@@ -101,9 +106,32 @@ class Turns {
   Disorder disorder_of(const Issued& one, const std::string& name) const;
   void check_order(const Issued& one, const std::string& name);
   void check_swap(const Issued& one);
+  void check_previous_wait(const Issued& one);
   void diverge(std::string problem);
   void warn(std::string text);
-  void reopen_for_retry(Issued* cause);
+
+  // In turn_ending.cc.
+  enum class Cause : uint8_t {
+    own,      // the function's own error
+    command,  // the failure of a command
+    final,    // such a failure that another attempt would only repeat
+    value,    // a value that the function could not decode
+    payload,  // likewise
+  };
+  Cause judge(uint64_t cause);
+  void reopen_for_retry(const Issued* cause, bool is_now);
+  bool has_recorded_failure(const Issued& one) const;
+  bool is_acted_on(const Issued& one) const {
+    return busy_turns_.upper_bound(*one.record->last_event) != busy_turns_.end();
+  }
+
+  // In loose_sleeps.cc.
+  // False if the recorded run slept here without a command. It may change the command's kind.
+  bool place_loose_sleep(Command& command);
+  // Counts a recorded sleep as done if the function has gone on without it. With `slept`, also one that is
+  // not loose.
+  void pass_loose_sleeps(bool slept);
+  const Record* due_record(std::string_view name);
 
   Action answer_version(Issued& one);
   Verdict check_turn(TimeNs now);
@@ -159,6 +187,7 @@ class Turns {
   std::vector<Issued*> displaced_;
   std::vector<Issued*> late_deadlines_;  // that ended or were withdrawn since the last command
   const Issued* healed_ = nullptr;       // whose value this turn has had instead of its failure
+  const Issued* raised_ = nullptr;       // whose unrecorded failure began this turn
   std::vector<Action> stops_;
   std::deque<Action> refusals_;  // of strays that have halted it
 
@@ -166,7 +195,7 @@ class Turns {
   bool halted_ = false;
   bool ended_ = false;
   bool failed_ = false;
-  bool failed_for_good_ = false;
+  Cause cause_ = Cause::own;
   bool had_new_event_ = false;
   bool timed_out_ = false;    // a deadline or a sleep began this turn
   bool interrupted_ = false;  // a step failed or was withdrawn since the last command

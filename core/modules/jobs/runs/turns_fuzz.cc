@@ -28,7 +28,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     }
     OpenWaits waits;
     const RunIdentity identity;
-    Turns turns({log, waits, identity}, "", {.strict = size % 2 == 0, .reviews = reviews});
+    Turns turns({log, waits, identity}, "", {.rules = {.strict = size % 2 == 0}, .reviews = reviews});
     for (Command& command : commands) {
       turns.issue(std::move(command), {});
       for (const Action& action : turns.next(0, INT64_MAX))
@@ -38,6 +38,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     turns.end(size % 3 == 0, 1);
     std::ignore = turns.next(0, INT64_MAX);
     std::ignore = turns.compensations();
+    std::ignore = turns.aftermath(false);
+    std::ignore = turns.last_polls();
   }
   return 0;
 }

@@ -1,86 +1,10 @@
-#include "core/modules/jobs/runs/turns.h"
-
-#include <fmt/ranges.h>
-#include <gmock/gmock.h>
+#include "core/modules/jobs/runs/test_turns.h"
 
 namespace aspen::jobs {
 namespace {
 
 using CommandKind::child, CommandKind::version;
 using testing::HasSubstr;
-
-// The attempts of one run, with a store that commits at once.
-class TurnsTest : public testing::Test {
- protected:
-  void begin(Turns::Options options = {.strict = true}) {
-    turns_.reset();
-    log_.emplace(0);
-    waits_ = OpenWaits();
-    for (const board::EntriesRow& row : rows_) log_->load(row);
-    turns_.emplace(RunParts{*log_, waits_, identity_}, "", options);
-    last_ = 0;
-  }
-  uint64_t issue(Command command) {
-    command.number = ++last_;
-    turns_->issue(std::move(command), {});
-    return last_;
-  }
-  void finish(uint64_t command, const char* value, uint32_t number = 1) {
-    const TryEnd end = value != nullptr ? TryEnd::returned : TryEnd::failed;
-    turns_->commitments().complete({command, number, end, {value != nullptr ? value : ""}, "down"});
-  }
-  void write() {
-    board::Advance advance = log_->next_write();
-    board::Advanced reply{time_, time_};
-    board::EntriesRow& row = rows_.emplace_back(time_);
-    for (board::Change& change : advance.changes) {
-      if (change.has_answer()) change.entry.value = {"kind/" + std::to_string(++children_)};
-      if (change.has_answer()) reply.answers.push_back(change.entry);
-      row.entries.push_back(change.entry);
-    }
-    caveat_ = advance.caveat;
-    for (const std::string& key : log_->commit(std::move(reply), "").value()) turns_->on_written(key);
-  }
-  void flush() {
-    if (!log_->require(log_->end())) write();
-  }
-  // Such as "run 1, 2=value".
-  std::string turn() {
-    std::vector<std::string> said;
-    for (bool again = true; again;) {
-      for (const Action& action : turns_->next(time_, time_)) {
-        constexpr const char* kNames[] = {"", "", "error", "step_error", "skipped", "raise", "run", "stop"};
-        said.push_back(action.kind == ActionKind::value
-                           ? fmt::format("{}={}", action.command, action.data)
-                           : fmt::format("{} {}", kNames[std::to_underlying(action.kind)], action.command));
-      }
-      again = said.empty() && log_->wants_write();
-      if (again) write();
-    }
-    return fmt::format("{}", fmt::join(said, ", "));
-  }
-
-  // Each step's value is its name.
-  void record_in_sequence(std::initializer_list<const char*> names, Timing timing = Timing::turn) {
-    begin();
-    for (const char* name : names) {
-      issue({.name = name, .timing = timing});
-      turn();
-      finish(last_, name);
-      ASSERT_EQ(turn(), fmt::format("{}={}", last_, name));
-    }
-  }
-
-  const RunIdentity identity_{"kind/1"};
-  std::vector<board::EntriesRow> rows_;
-  std::optional<RunLog> log_;
-  OpenWaits waits_;
-  std::optional<Turns> turns_;
-  WallNs time_ = kSecond;
-  uint64_t last_ = 0;
-  int children_ = 0;
-  std::string caveat_;
-};
 
 TEST_F(TurnsTest, AReplayDeliversOutcomesInTheirStoredOrder) {
   for (const bool replays : {false, true}) {
@@ -124,7 +48,7 @@ TEST_F(TurnsTest, ChangedCodePausesBeforeAnyEffect) {
   EXPECT_THAT(turns_->problem(), HasSubstr(R"(step "pay" at shop.py:7, which is new, before step "charge")"));
   EXPECT_EQ(log_->end(), log_->written());
 
-  begin({.strict = false});
+  begin({{.strict = false}});
   issue({.name = "insure"});
   EXPECT_EQ(turn(), "run 1");
   finish(1, "insured");
@@ -144,7 +68,7 @@ TEST_F(TurnsTest, ChildrenThatSwapTheirPayloadsPauseAlsoWithoutStrict) {
   begin();
   issue({.kind = child, .name = "pay", .value = {R"({"to": "bob", "sum": 1})", true}});
   EXPECT_THAT(turns_->problem(), HasSubstr("another payload"));
-  begin({.strict = false});
+  begin({{.strict = false}});
   issue({.kind = child, .name = "pay", .value = {R"({"to": "bob", "sum": 1})", true}});
   issue({.kind = child, .name = "pay", .value = {R"({"to": "ada", "sum": 1})", true}});
   turn();
@@ -190,7 +114,7 @@ TEST_F(TurnsTest, APolicyStoresItsTriesAndATimeoutCountsAsOne) {
   finish(1, nullptr);
   EXPECT_EQ(turn(), "step_error 1");
   turns_->end(true, 1);
-  EXPECT_TRUE(turns_->has_failed_for_good());
+  EXPECT_EQ(turns_->aftermath(false), Aftermath::give_up);
   flush();
 
   begin();
@@ -216,7 +140,7 @@ TEST_F(TurnsTest, AReviewFinishesAStepThatHadBegunAndUndoesInReverseOrderOfEvent
   turn();
   flush();
 
-  begin({.strict = true, .reviews = true});
+  begin({.rules = {.strict = true}, .reviews = true});
   issue_all();
   EXPECT_EQ(turn(), "2=b");
   issue({.name = "new"});
@@ -313,7 +237,7 @@ TEST_F(TurnsTest, ACaughtFailureThatComesLateRunsAgain) {
 TEST_F(TurnsTest, ASharedNameInAnotherOrderPausesUnlessOnlyNamesAreChecked) {
   record_in_sequence({"price", "pay-a", "price", "pay-b"});
   for (const bool checks_all : {true, false}) {
-    begin({.strict = true, .checks_all = checks_all});
+    begin({{.strict = true, .checks_all = checks_all}});
     for (const char* name : {"price", "pay-b", "price"}) {
       issue({.name = name});
       turn();
@@ -356,7 +280,7 @@ TEST_F(TurnsTest, InheritedStepsAreAnsweredAtOnceAndAnOpenWaitKeepsItsDeadline) 
   ASSERT_TRUE(log_->inherit("1 \tchild pay", {"pay/3"}));
   ASSERT_TRUE(log_->inherit("1 \tjoin pay/3", {codec::encode(board::Mail{.value = {"paid"}})}));
   ASSERT_TRUE(log_->inherit("\topen 1 \tsignal go", {coord::sortable(kSecond)}));
-  turns_.emplace(RunParts{*log_, waits_, identity_}, "", Turns::Options{.strict = true});
+  turns_.emplace(RunParts{*log_, waits_, identity_}, "", Turns::Options{{.strict = true}});
   issue({.name = "a"});
   EXPECT_EQ(turn(), "1=old");
   issue({.kind = child, .name = "pay"});

@@ -15,6 +15,7 @@ bool needs_order(const Command& command) {
     case CommandKind::send:
     case CommandKind::defer:
     case CommandKind::set:
+    case CommandKind::close_signals:
       return true;
     case CommandKind::step:
       return command.concurrent || command.options;
@@ -32,6 +33,7 @@ class UnorderedRun final : public Run {
   }
 
   void change(uint64_t command, Change change, std::string reason) override {
+    if (change == Change::pause) return worker_.warn(receipt_.token, reason);
     const auto found = commands_.find(command);
     if (found == commands_.end()) return;
     if (change == Change::refuse && found->second.kind == CommandKind::wait) {

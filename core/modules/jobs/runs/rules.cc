@@ -1,0 +1,40 @@
+#include "core/modules/jobs/runs/rules.h"
+
+#include "core/base/defaults_gen.h"
+#include "core/base/mutant.h"
+#include "core/modules/jobs/limits.h"
+
+namespace aspen::jobs {
+
+RunRules RunRules::of(const WorkerOptions& options, Defaults release) {
+  const auto value = [&release](const std::string& stated, const defaults::Option& option) {
+    return std::string_view(stated.empty() ? release.value(option) : stated.c_str());
+  };
+  const std::string_view checks = value(options.replay_checks, defaults::kReplayChecks);
+  const bool has_policy = options.step_policy != "none" && value("", defaults::kStepPolicy) == "retry";
+  const bool has_terms = options.step_attempts_max != 0 || options.step_backoff != 0 ||
+                         options.step_timeout != 0 || options.step_cancel_grace != 0;
+  RunRules rules{.strict = options.strict || (!options.lenient && release.is_on(defaults::kStrict)),
+                 .checks_all = checks != "names",
+                 .checks_arguments = checks == "deep",
+                 .pauses_on_error = value(options.on_error, defaults::kOnError) == "pause",
+                 .retries_for_long = options.retry_for != 0,
+                 .states_policy = options.step_policy.empty() ? has_terms : options.step_policy == "retry",
+                 .cancel_grace = options.step_cancel_grace,
+                 .stops_steps = has_policy};
+  if (rules.states_policy || has_policy) rules.step_policy = options.steps();
+  return rules;
+}
+
+void RunRules::complete(Command& command) const {
+  if (command.kind != CommandKind::step) return;
+  if (!command.options && step_policy && !ASPEN_MUTANT("run-step-lacks-policy")) {
+    command.options = step_policy;
+    command.has_default_policy = !states_policy;
+  }
+  if (command.cancel_grace == 0) command.cancel_grace = cancel_grace;
+  if (command.cancel_grace == 0 && stops_steps && !command.compensable) command.cancel_grace = kStepGrace;
+  if (command.cancel_grace < 0 || command.cancel_grace > board::kDurationMax) command.cancel_grace = 0;
+}
+
+}  // namespace aspen::jobs
