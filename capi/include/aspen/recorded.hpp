@@ -6,7 +6,7 @@
 #include <chrono>
 #include <random>
 
-#include "server.hpp"
+#include "service.hpp"
 
 namespace aspen::inline v1 {
 namespace detail {
