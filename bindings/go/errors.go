@@ -101,6 +101,10 @@ type Error struct {
 	// control characters.
 	RemoteMessage string
 	Reason        Reason // the cause, such as ReasonDiskFull; empty if the code says all that is known
+	// Type is, of ErrRemote, the name of the handler's exception if its language has one, such as "KeyError".
+	Type string
+	// TimedOut says, of ErrRemote, that the job's last attempt has timed out.
+	TimedOut bool
 
 	cause    error
 	metadata *ReplyMetadata // a pointer, which keeps the type comparable

@@ -29,13 +29,20 @@ type JobWorkerOptions struct {
 	Tags        []string      // in addition to the node's
 	// OnChange says what a workflow does with a run whose recorded steps do not fit its code.
 	OnChange ChangePolicy
-	// ReplayChecks says what a replay compares under PauseOnChange: "names" or "all". Empty: as the defaults say.
+	// ReplayChecks says what a replay compares under PauseOnChange: "names", "all" or "deep". Empty: as the
+	// defaults say.
 	ReplayChecks string
 	// LossyValues says what happens to a step's value that would not come back as it is: "warn" or "refuse". Empty: as
 	// the defaults say.
 	LossyValues string
 	// BadSignals says what a wait does with a signal of another type: "raise" or "skip". Empty: as the defaults say.
 	BadSignals string
+	// StepPolicy is that of a workflow's steps without one. Nil: as the defaults say. A pointer to the zero value gives
+	// them no policy.
+	StepPolicy *StepPolicy
+	// OnError says what follows an unexpected error of a workflow's handler: "compensate" or "pause". Empty: as the
+	// defaults say.
+	OnError string
 	// RetryFor is stored with the kind. A job without AttemptsMax is retried for so long.
 	RetryFor time.Duration
 	// FailedRetention is stored with the kind. A failed job is kept for at least so long.
@@ -106,7 +113,7 @@ func (j *Jobs) work(ctx context.Context, kind string, o JobWorkerOptions, workfl
 	if err := checkLossyValues(o.LossyValues); err != nil {
 		return nil, err
 	}
-	handle, err := apiJobsWork(ctx, j.node, kind, o, apiJobsWorkOptions{
+	own := apiJobsWorkOptions{
 		workflow:     workflow,
 		turns:        workflow,
 		strict:       o.OnChange == PauseOnChange,
@@ -114,7 +121,15 @@ func (j *Jobs) work(ctx context.Context, kind string, o JobWorkerOptions, workfl
 		replayAlways: workflow && os.Getenv("ASPEN_REPLAY_ALWAYS") == "1",
 		replayChecks: o.ReplayChecks,
 		defaults:     release,
-	})
+		onError:      o.OnError,
+	}
+	if p := o.StepPolicy; p != nil && *p == (StepPolicy{}) {
+		own.stepPolicy = "none"
+	} else if p != nil {
+		own.stepAttemptsMax, own.stepBackoff = p.AttemptsMax, p.Backoff
+		own.stepTimeout, own.stepCancelGrace = p.Timeout, p.CancelGrace
+	}
+	handle, err := apiJobsWork(ctx, j.node, kind, o, own)
 	if err != nil {
 		return nil, err
 	}

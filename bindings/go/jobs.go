@@ -30,12 +30,31 @@ type SubmitOptions struct {
 	DedupID string            // while a job with this id is retained, it is returned instead
 	After   []string          // the ids of jobs that must succeed first
 	Headers map[string]string // passed to the handler
+	// ActiveID is unique among the kind's unfinished jobs. While one has it, that one is returned instead.
+	ActiveID string
+	// Signal goes to the returned job in the same write, unless it is nil.
+	Signal *Signal
+}
+
+// A Signal is what Job.Signal sends.
+type Signal struct {
+	Name  string
+	Value any
 }
 
 // sent returns the options with the headers that the interceptors have left.
-func (o SubmitOptions) sent(out outgoing) (SubmitOptions, apiJobsSubmitOptions) {
+func (o SubmitOptions) sent(out outgoing) (SubmitOptions, apiJobsSubmitOptions, error) {
 	o.Headers = out.headers
-	return o, apiJobsSubmitOptions{after: o.After, headersOptional: out.optional}
+	own := apiJobsSubmitOptions{after: o.After, headersOptional: out.optional}
+	if o.Signal == nil {
+		return o, own, nil
+	}
+	if o.Signal.Name == "" {
+		return o, own, localError(ErrInvalidArgument, "the signal name is empty")
+	}
+	body, err := encodeJobValue(o.Signal.Value)
+	own.signalName, own.signalValue, own.signalJson = o.Signal.Name, body.Data, body.JSON
+	return o, own, err
 }
 
 // A Job is a handle to a job. Its methods return ErrNotFound once the job's retention has ended.
@@ -88,7 +107,10 @@ func (j *Jobs) SubmitMany(ctx context.Context, kind string, payloads []any, o Su
 	}
 	op := Operation{Kind: OperationJobSubmit, Name: kind, Headers: o.Headers, Count: len(payloads)}
 	jobs, err := sendFor(ctx, j.node, op, func(ctx context.Context, out outgoing) ([]apiJobsSubmitted, error) {
-		given, own := o.sent(out)
+		given, own, err := o.sent(out)
+		if err != nil {
+			return nil, err
+		}
 		return apiJobsSubmit(ctx, j.node, kind, encoded, json, given, own)
 	})
 	return convertAll(jobs, func(job apiJobsSubmitted) *Job { return j.Get(job.id) }), err
@@ -124,6 +146,13 @@ func (j *Job) Result(ctx context.Context, into any) error {
 // Cancel cancels the job and its handler's context. It returns false if the job had ended or was ending.
 func (j *Job) Cancel(ctx context.Context) (bool, error) {
 	result, err := apiJobsCancel(ctx, j.node, j.ID)
+	return result.changed, err
+}
+
+// Terminate ends the job as cancelled, at once and without compensations. It needs no worker. It returns false if the
+// job had ended.
+func (j *Job) Terminate(ctx context.Context, reason string) (bool, error) {
+	result, err := apiJobsTerminate(ctx, j.node, j.ID, reason)
 	return result.changed, err
 }
 

@@ -216,7 +216,7 @@ func completeError(ctx context.Context, err *Error, revision uint64) *Error {
 	}
 	err.nested = err.Code == ErrBadRequest
 	err.Name = err.Code.String()
-	err.Reason = reasonOf(err.Code, err.Message)
+	err.explain()
 	return err
 }
 

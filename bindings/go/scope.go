@@ -35,7 +35,7 @@ func (s *Scope) Submit(ctx context.Context, kind string, payload any) (*Job, err
 	return s.SubmitWith(ctx, kind, payload, SubmitOptions{})
 }
 
-// SubmitWith is Submit with options, except for DedupID.
+// SubmitWith is Submit with options, except for DedupID, ActiveID and Signal.
 func (s *Scope) SubmitWith(ctx context.Context, kind string, payload any, o SubmitOptions) (*Job, error) {
 	body, err := encodeJobValue(payload)
 	if err != nil {
@@ -43,7 +43,10 @@ func (s *Scope) SubmitWith(ctx context.Context, kind string, payload any, o Subm
 	}
 	op := Operation{Kind: OperationJobSubmit, Name: kind, Headers: o.Headers, Count: 1}
 	job, err := sendFor(ctx, s.node, op, func(ctx context.Context, out outgoing) (apiScopeJob, error) {
-		given, own := o.sent(out)
+		given, own, err := o.sent(out)
+		if err != nil {
+			return apiScopeJob{}, err
+		}
 		return apiScopeSubmit(ctx, s.handle, kind, body.Data, body.JSON, given, own)
 	})
 	if err != nil {

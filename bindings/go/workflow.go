@@ -146,6 +146,11 @@ func (w *Workflow) Signal(id, name string, value any) error {
 	return w.perform(send).err
 }
 
+// CloseSignals refuses further signals. From then on, a wait returns ErrDeadlineExceeded if no signal is left.
+func (w *Workflow) CloseSignals() error {
+	return w.perform(&command{kind: apiJobsCommandCloseSignals, place: callerPlace()}).err
+}
+
 // Set publishes a value, which Job.Get reads. It does not wait.
 func (w *Workflow) Set(name string, value any) error {
 	set := &command{kind: apiJobsCommandSet, name: name, place: callerPlace()}

@@ -17,7 +17,7 @@ func (j *Jobs) Find(ctx context.Context, kind, dedupID string) (*Job, error) {
 }
 
 // Signal sends a workflow a value of up to 64 KiB, which is kept until it waits for name. Errors: ErrInvalidArgument
-// if it has ended.
+// with ReasonSignalsClosed, if it has ended or has closed its signals.
 func (j *Job) Signal(ctx context.Context, name string, value any) error {
 	body, err := encodeJobValue(value)
 	if err != nil {

@@ -39,6 +39,7 @@ type command struct {
 	data             Body
 	duration         time.Duration
 	options          *JobOptions // of a child, or a step's policy
+	cancelGrace      time.Duration
 	place            string
 	invalid          error // why it cannot be issued
 	held             bool  // by a Handle
@@ -130,6 +131,11 @@ func (w *Workflow) send(c *command, number uint64) error {
 	if o := c.options; o != nil && !strings.Contains(c.name, "\x00") {
 		if err := apiJobsWorkerConfigure(w.handle, w.token, number, int64(o.Priority), o.Tags, o.AttemptsMax, o.Backoff,
 			o.AttemptTimeout, o.Retention); err != nil {
+			return err
+		}
+	}
+	if c.cancelGrace != 0 && !strings.Contains(c.name, "\x00") {
+		if err := apiJobsWorkerCancelGrace(w.handle, w.token, number, c.cancelGrace); err != nil {
 			return err
 		}
 	}

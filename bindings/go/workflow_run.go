@@ -18,6 +18,7 @@ type runRules struct {
 const (
 	unknownBranch = 0
 	rootBranch    = 1
+	payloadCause  = 1<<32 - 1
 )
 
 // A workflowRun performs the engine's actions for one attempt of a workflow; see docs/reference/workflow-protocol.md.
@@ -91,15 +92,27 @@ func (r *workflowRun) end(err error) {
 	}
 }
 
-// causeOf is the number of the command whose error is in err, or 0.
+// causeOf is the number of the command whose error is in err, or 0. A value that does not fit its type is taken to be
+// the last command's, or else the payload.
 func (r *workflowRun) causeOf(err error) uint64 {
-	cause := &command{}
+	cause, last := &command{}, &command{number: payloadCause}
 	for _, c := range r.commands {
 		if err != nil && c.err != nil && c.ended > cause.ended && wraps(err, c.err) {
 			cause = c
 		}
+		if c.err == nil && c.ended > last.ended {
+			last = c
+		}
+	}
+	if cause.number == 0 && isMisfit(err) {
+		return last.number
 	}
 	return cause.number
+}
+
+func isMisfit(err error) bool {
+	defer func() { _ = recover() }() // an error's methods can panic
+	return isPermanentPayload(err)
 }
 
 func (r *workflowRun) drive() {
@@ -162,14 +175,15 @@ func outcomeOf(c *command, action apiJobsAction) outcome {
 	case apiJobsActionKindRaise:
 		return outcome{err: c.lastTry.err}
 	case apiJobsActionKindStepError:
-		return outcome{err: &StepError{Step: c.name, Message: action.text, Trace: string(action.data)}}
+		cause := (&Error{Code: ErrRemote, Message: action.text}).explain()
+		return outcome{err: &StepError{c.name, action.text, string(action.data), cause.Type, cause.TimedOut}}
 	}
 	err := localError(Code(action.status), "")
 	err.Message, err.RemoteStack, _ = strings.Cut(action.text, stackHeading)
 	if err.Code.info().maybeApplied {
 		err.Applied = AppliedMaybe
 	}
-	return outcome{err: err}
+	return outcome{err: err.explain()}
 }
 
 // refuses hands back a signal that does not have the declared type.

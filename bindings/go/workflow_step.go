@@ -19,6 +19,8 @@ type StepPolicy struct {
 	AttemptsMax uint32        // tries: 3 by default
 	Backoff     time.Duration // before the second try: 1 s by default, then doubling
 	Timeout     time.Duration // after so long a try fails, and its context ends
+	// CancelGrace is for how long a cancelled job waits for a try, whose context ends at once. 0: as the worker says.
+	CancelGrace time.Duration
 }
 
 // StepOptions are the options of StepWith and StepOf.
@@ -31,9 +33,11 @@ type StepOptions[T any] struct {
 // A StepError is the last failure of a step with a policy. A handler that returns it, wrapped or not, fails the job
 // without further attempts.
 type StepError struct {
-	Step    string
-	Message string // names the step, and has the last try's error
-	Trace   string // the stack of a panic, or the causes of an error
+	Step     string
+	Message  string // names the step, and has the last try's error
+	Trace    string // the stack of a panic, or the causes of an error
+	Type     string // the name of the last try's exception if its language has one, such as "KeyError"
+	TimedOut bool   // the last try has timed out
 }
 
 func (e *StepError) Error() string { return e.Message }
@@ -61,8 +65,8 @@ func withStep(ctx context.Context, action apiJobsAction) context.Context {
 }
 
 // Step calls run and records its value, or returns the value that an earlier attempt recorded. If the workflow later
-// fails or is cancelled, compensate is called with that value, unless it is nil. An error is not recorded, so a replay
-// calls run again.
+// fails or is cancelled, compensate is called with that value, unless it is nil. Without JobWorkerOptions.StepPolicy
+// or the defaults of 0.4, an error is not recorded, so a replay calls run again.
 //
 // A value that would not come back as it is, such as one with data in an unexported field, gets a warning. If
 // JobWorkerOptions.LossyValues refuses it, the error is ErrInvalidArgument with a *FieldError.
@@ -119,6 +123,7 @@ func stepCommand[T any](flow *Workflow, name string, run func(context.Context) (
 	c := &command{kind: apiJobsCommandStep, name: name, place: place, compensate: compensation(o.Compensate, decodeRecorded[T])}
 	if p := o.Policy; p != (StepPolicy{}) {
 		c.options = &JobOptions{AttemptsMax: p.AttemptsMax, Backoff: p.Backoff, AttemptTimeout: p.Timeout}
+		c.cancelGrace = p.CancelGrace
 	}
 	c.step = func(ctx context.Context) (Body, error) {
 		value, err := run(ctx)

@@ -8,6 +8,7 @@ const STACK_HEADING = '\n\nRemote stack:\n';
 const NO_METADATA = Object.freeze({});
 
 const names = new Map(table.map((row) => [row.number, row.name]));
+const REMOTE_ERROR = table.find(({ name }) => name === 'REMOTE_ERROR').number;
 
 // What every failed operation rejects with. See index.d.ts.
 class AspenError extends Error {
@@ -57,6 +58,13 @@ Object.defineProperty(ConflictError.prototype, 'name', {
   writable: true,
 });
 
+// Adds what a handler's failure says about its cause.
+function explain(error) {
+  const hidden = (value) => ({ value, configurable: true, writable: true });
+  const reason = native.errorReason(REMOTE_ERROR, error.message);
+  Object.defineProperties(error, { type: hidden(native.errorType(error.message)), timedOut: hidden(reason === 'timed_out') });
+}
+
 // A handler or a daemon failed.
 class RemoteError extends AspenError {
   constructor(failure, options) {
@@ -64,6 +72,7 @@ class RemoteError extends AspenError {
     super({ ...failure, message }, options);
     const remoteStack = rest.join(STACK_HEADING);
     Object.defineProperty(this, 'remoteStack', { value: remoteStack });
+    explain(this);
     if (remoteStack) this.stack += `\nRemote stack:\n${remoteStack}`;
   }
 }
@@ -73,4 +82,4 @@ const errorClass = (number) => (names.get(number) === 'REMOTE_ERROR' ? RemoteErr
 
 shareClasses({ AspenError, ConflictError, RemoteError });
 
-module.exports = { AspenError, ConflictError, RemoteError, errorClass, errors: table };
+module.exports = { AspenError, ConflictError, RemoteError, errorClass, errors: table, explain };

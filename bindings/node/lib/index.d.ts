@@ -166,6 +166,10 @@ export class RemoteError extends AspenError {
   readonly remoteStack: string;
   /** The status of the handler's StatusError; otherwise 0. */
   readonly status: number;
+  /** The name of the error that was thrown, such as 'TypeError'; empty if it is not known. */
+  readonly type: string;
+  /** Whether the job's last attempt has timed out. */
+  readonly timedOut: boolean;
 }
 
 /** Options every operation takes. */

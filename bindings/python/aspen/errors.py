@@ -228,6 +228,16 @@ class RemoteError(AspenError):
             self.remote_stack = stack
             self.add_note(f"Remote stack:\n{stack}")
 
+    @cached_property
+    def type(self) -> str:
+        """The name of the exception that was raised, such as "KeyError"; empty if it is not known."""
+        return _native.error_type(self.message.encode(errors="replace"))
+
+    @cached_property
+    def timed_out(self) -> bool:
+        """Whether the job's last attempt has timed out."""
+        return self.reason == "timed_out"
+
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (self.message,), vars(self)
 

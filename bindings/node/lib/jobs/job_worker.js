@@ -72,8 +72,15 @@ class JobWorker {
       : new Attempt(this.#handle, request, controller);
     const payload = { data: request.payload, json: request.json };
     const handle = async () => {
-      const value = fromValue(requestTypes.get(this.#handler), decodeValue(payload));
-      return Reflect.apply(this.#handler, undefined, [isPromise(value) ? await value : value, attempt]);
+      let value;
+      try {
+        value = fromValue(requestTypes.get(this.#handler), decodeValue(payload));
+        if (isPromise(value)) value = await value;
+      } catch (error) {
+        workflow?.blamePayload(error);
+        throw error;
+      }
+      return Reflect.apply(this.#handler, undefined, [value, attempt]);
     };
     const lifetime = inheriting.has(this) ? new Lifetime(0) : undefined;
     if (lifetime) controller.signal.addEventListener('abort', () => lifetime.end());

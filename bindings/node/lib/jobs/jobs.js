@@ -6,6 +6,7 @@ const { checkOptions, count, text } = require('../call.js');
 const { Rules, releaseOf } = require('../base/defaults.js');
 const { sending } = require('../monitoring/interceptors.js');
 const { decodeValue, encodeValue, handlers } = require('./job_attempt.js');
+const { workerPolicy } = require('./job_policy.js');
 const { count32 } = require('../base/values.js');
 const { JobWorker } = require('./job_worker.js');
 const { knownOptions } = require('../base/operation.js');
@@ -15,7 +16,8 @@ const { refuseGenerator } = require('../base/generators.js');
 /** @import * as aspen from '../index.js' */
 /** @import { Owner } from '../base/operation.js' */
 
-const WORKFLOW_OPTIONS = ['strict', 'replayChecks', 'lossyValues', 'stepValues', 'onWait', 'badSignals'];
+const WORKFLOW_OPTIONS = ['strict', 'replayChecks', 'lossyValues', 'stepValues', 'onWait', 'badSignals', 'onError',
+  'stepPolicy'];
 
 /**
  * @template T
@@ -85,6 +87,11 @@ class Job {
     return (await named.jobsCancel(this.#owner.handle, this.id, options)).changed;
   }
 
+  /** @type {aspen.Job['terminate']} */
+  async terminate(reason = '', options = undefined) {
+    return (await named.jobsTerminate(this.#owner.handle, this.id, reason, options)).changed;
+  }
+
   /** @type {aspen.Job['retry']} */
   async retry(options) {
     await named.jobsRetry(this.#owner.handle, this.id, options);
@@ -115,10 +122,15 @@ class Job {
  * @param {boolean} headersOptional
  */
 function internalOptions(options, headersOptional) {
-  const { after = [] } = checkOptions(options);
+  const { after = [], withSignal, activeId } = checkOptions(options);
+  if (activeId === '') throw new TypeError('activeId is empty');
   if (!Array.isArray(after)) throw new TypeError('after must be an array');
   const ids = after.map((job) => text(job instanceof Job ? job.id : job, 'a job id'));
-  return { after: ids, headersOptional, others: ['after'] };
+  const internal = { after: ids, headersOptional, others: ['after', 'withSignal'] };
+  if (withSignal === undefined) return internal;
+  if (!Array.isArray(withSignal) || !withSignal[0]) throw new TypeError("withSignal must be a name and a value, as in ['add', item]");
+  const [signalValue, signalJson] = encodeValue(withSignal[1]);
+  return { ...internal, signalName: text(withSignal[0], 'a signal name'), signalValue, signalJson };
 }
 
 /** @type {(payloads: unknown[]) => [data: Uint8Array[], json: boolean]} */
@@ -218,8 +230,9 @@ class Jobs {
   async #work(kind, handler, workflow, options) {
     if (typeof handler !== 'function') throw new TypeError('the handler must be a function');
     refuseGenerator(handler, 'the handler');
-    const { strict, replayChecks, lossyValues, stepValues, onWait, badSignals } = workflow ? checkOptions(options) : {};
-    const stated = { replayChecks, lossyValues, stepValues, onWait, badSignals };
+    const { strict, replayChecks, lossyValues, stepValues, onWait, badSignals, onError, stepPolicy } =
+      workflow ? checkOptions(options) : {};
+    const stated = { replayChecks, lossyValues, stepValues, onWait, badSignals, onError };
     const rules = new Rules(`workflow ${text(kind, 'kind')}`, stated, releaseOf(options) ?? this.#owner.release);
     const handle = await named.jobsWork(this.#owner.handle, kind, options, {
       workflow,
@@ -228,6 +241,8 @@ class Jobs {
       lenient: strict === false,
       replayAlways: workflow && process.env.ASPEN_REPLAY_ALWAYS === '1',
       replayChecks,
+      onError,
+      ...workerPolicy(stepPolicy),
       defaults: releaseOf(options),
       others: workflow ? WORKFLOW_OPTIONS : [],
     });

@@ -5,7 +5,7 @@ import type { Bytes, CallOptions } from '../index.js';
 import type { LossOptions } from './defaults.js';
 import type { Worker } from './queue.js';
 import type { Infer, Returns, Schema } from './schema.js';
-import type { Workflow } from './workflow.js';
+import type { StepPolicy, Workflow } from './workflow.js';
 
 /** Throw it in a job's handler to fail the job without further attempts. */
 export class PermanentError extends Error {}
@@ -32,6 +32,10 @@ export interface SubmitOptions extends JobOptions {
   delayMs?: number;
   /** While a job with this id is retained, it is returned instead. */
   dedupId?: string;
+  /** While an unfinished job has this id, it is returned instead. */
+  activeId?: string;
+  /** A signal that the returned job gets in the same write. */
+  withSignal?: readonly [name: string, value?: unknown];
   /** Jobs that must succeed first. */
   after?: (Job | string)[];
   /** Passed to the handler. */
@@ -98,8 +102,12 @@ export interface JobWorkerOptions extends CallOptions {
 export interface WorkflowOptions extends JobWorkerOptions, LossOptions {
   /** A run whose recorded steps do not fit the handler pauses. Otherwise the run takes the new steps. */
   strict?: boolean;
-  /** What a strict replay compares: only the names of steps and waits, or also payloads and races. */
-  replayChecks?: 'names' | 'all' | undefined;
+  /** What a strict replay compares: only the names of steps and waits, also payloads and races, or also lost waits. */
+  replayChecks?: 'names' | 'all' | 'deep' | undefined;
+  /** The policy of the steps without one. */
+  stepPolicy?: StepPolicy | 'none' | 'retry' | undefined;
+  /** What follows an unexpected error of the handler. */
+  onError?: 'compensate' | 'pause' | undefined;
   /** Whether the workflow gets a step's value in its JSON form, or with its Dates, BigInts, Maps, Sets and undefined. */
   stepValues?: 'json' | 'typed' | undefined;
   /**
@@ -126,6 +134,8 @@ export interface Job {
   result(options?: CallOptions): Promise<unknown>;
   /** Cancels the job and asks its handler to stop. False if it had ended or was ending. */
   cancel(options?: CallOptions): Promise<boolean>;
+  /** Ends the job as cancelled, at once and without compensations. It needs no worker. False if it had ended. */
+  terminate(reason?: string, options?: CallOptions): Promise<boolean>;
   /** Runs a failed, cancelled or paused job again. Errors: INVALID_ARGUMENT for any other job. */
   retry(options?: CallOptions): Promise<void>;
   /** Sends a workflow a value of up to 64 KiB, which is kept until it calls `flow.wait(name)`. */

@@ -9,6 +9,13 @@ export interface StepPolicy {
   backoffMs?: number;
   /** After so long a try fails, and its `currentStep().signal` is aborted. */
   timeoutMs?: number;
+  /** For how long a try may go on after the job is cancelled; Infinity lets it finish. Default: as the worker says. */
+  cancelGraceMs?: number;
+}
+
+/** The wait for a child or a call fails with DEADLINE_EXCEEDED after so long. A child goes on. */
+export interface Timed {
+  timeoutMs?: number;
 }
 
 export interface Compensated<T> {
@@ -17,8 +24,10 @@ export interface Compensated<T> {
 }
 
 export interface StepOptions<T> extends Compensated<T> {
-  /** Without it, a step's own error is thrown, and the step runs again in the next replay. */
+  /** Default: the worker's `stepPolicy`. Without any, the step's own error is thrown, and it runs again in a replay. */
   policy?: StepPolicy;
+  /** Of each try. Without a policy, the step then fails with DEADLINE_EXCEEDED. */
+  timeoutMs?: number;
 }
 
 /** The last failure of a step that has a policy. If the workflow does not catch it, the job fails for good. */
@@ -27,6 +36,10 @@ export class StepError extends Error {
   readonly step: string;
   /** The stack trace of the last try; empty after a timeout. */
   readonly trace: string;
+  /** The name of the last try's error, such as 'TypeError'; empty if it is not known. */
+  readonly type: string;
+  /** Whether the last try has timed out. */
+  readonly timedOut: boolean;
 }
 
 export interface StepContext {
@@ -86,13 +99,13 @@ export interface Workflow extends JobAttempt {
   /** Submits a child job, once, and resolves to its id. It is cancelled if this workflow ends first. */
   start(kind: string, payload?: unknown, options?: ChildOptions): Promise<string>;
   /** The result of a child. Frees the worker until it ends. Errors: REMOTE_ERROR if it failed or was cancelled. */
-  join<const S extends Schema>(child: string, options: Returns<S>): Promise<Infer<S>>;
-  join(child: string): Promise<unknown>;
+  join<const S extends Schema>(child: string, options: Timed & Returns<S>): Promise<Infer<S>>;
+  join(child: string, options?: Timed): Promise<unknown>;
   /** Starts a child job and joins it. */
   child<const S extends Schema>(
-    kind: string, payload: unknown, options: ChildOptions & Compensated<Infer<S>> & Returns<S>,
+    kind: string, payload: unknown, options: ChildOptions & Timed & Compensated<Infer<S>> & Returns<S>,
   ): Promise<Infer<S>>;
-  child(kind: string, payload?: unknown, options?: ChildOptions & Compensated<unknown>): Promise<unknown>;
+  child(kind: string, payload?: unknown, options?: ChildOptions & Timed & Compensated<unknown>): Promise<unknown>;
 
   /** `step` as a handle. */
   stepOf<const S extends Schema>(
@@ -106,9 +119,9 @@ export interface Workflow extends JobAttempt {
   signalOf(name: string, options?: { timeoutMs?: number }): FlowHandle<unknown>;
   /** `child` as a handle. */
   childOf<const S extends Schema>(
-    kind: string, payload: unknown, options: ChildOptions & Compensated<Infer<S>> & Returns<S>,
+    kind: string, payload: unknown, options: ChildOptions & Timed & Compensated<Infer<S>> & Returns<S>,
   ): FlowHandle<Infer<S>>;
-  childOf(kind: string, payload?: unknown, options?: ChildOptions & Compensated<unknown>): FlowHandle<unknown>;
+  childOf(kind: string, payload?: unknown, options?: ChildOptions & Timed & Compensated<unknown>): FlowHandle<unknown>;
   /**
    * The choice that ends first, or its error. The flow's other handles and promises are withdrawn, unless something else
    * awaits them: a wait then takes no signal, until it is awaited or selected again. Any other promise goes on.
@@ -116,9 +129,17 @@ export interface Workflow extends JobAttempt {
   select<Choices extends Record<string, PromiseLike<unknown>>>(choices: Choices): Promise<Selected<Choices>>;
 
   /** A proxy whose calls count exactly once. Errors: REMOTE_ERROR if the method threw. */
-  actor<T = Record<string, (...args: any[]) => any>>(kind: string, id: string, options?: { returns?: Schema }): ActorProxy<T>;
+  actor<T = Record<string, (...args: any[]) => any>>(kind: string, id: string, options?: Timed & { returns?: Schema }): ActorProxy<T>;
   /** Sends a signal to another workflow, once. */
   signalJob(job: string, name: string, value?: unknown): Promise<void>;
+  /** Refuses further signals. From then on, a wait fails with DEADLINE_EXCEEDED if no signal is left. */
+  closeSignals(): Promise<void>;
+  /** The time. It is recorded as a step, so a replay gets the same. */
+  now(): Promise<Date>;
+  /** A random number from 0 up to 1, which is recorded as a step. */
+  random(): Promise<number>;
+  /** A random UUID, which is recorded as a step. */
+  uuid(): Promise<string>;
   /** Publishes a value for `job.get(name)`, without waiting. */
   set(name: string, value: unknown): void;
   /** Registers a compensation that needs no value. */

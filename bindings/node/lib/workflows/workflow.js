@@ -1,6 +1,7 @@
 // The `flow` object: turns a workflow's calls into commands. See types/workflow.d.ts.
 'use strict';
 
+const crypto = require('node:crypto');
 const { methodProxy } = require('../actors/actor.js');
 const { encodeArguments } = require('../actors/actor_host.js');
 const api = require('../generated/api_gen.js');
@@ -20,6 +21,8 @@ const { Step } = require('./workflow_step.js');
 /** @typedef {aspen.ChildOptions & aspen.Compensated<any> & Typed} ChildOptions */
 /** @typedef {(action: api.JobsAction) => unknown} Reader */
 
+const LIMIT_MS_MAX = 3650 * 86_400_000;
+
 /** @type {(returns: unknown) => Reader} */
 function reader(returns) {
   const read = replyReader(returns);
@@ -32,6 +35,13 @@ function compensation(compensate, read) {
   if (typeof compensate !== 'function') throw new TypeError('a compensation must be a function');
   return async (action) => compensate(await read(action));
 }
+
+/** @type {(options: aspen.CallOptions) => number} 0 also for a value that earlier releases ignored */
+const limitOf = ({ timeoutMs }) => (
+  typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= LIMIT_MS_MAX ? nanoseconds(timeoutMs, 'timeoutMs') : 0);
+
+/** @type {(name: string, make: () => unknown, read: Reader) => Request} */
+const recordedRequest = (name, make, read) => ({ kind: api.JOBS_COMMAND_STEP, name, step: new Step(make, encodeJson), read });
 
 /** @type {(request: Request) => Request} */
 const concurrent = (request) => ({ ...request, concurrent: true });
@@ -55,7 +65,8 @@ function stepRequest({ ordered, rules }, name, run, third, fourth) {
   return {
     kind: api.JOBS_COMMAND_STEP,
     name: text(name, 'name'),
-    policy: options.policy === undefined ? undefined : stepPolicy(options.policy),
+    ...options.policy !== undefined && stepPolicy(options.policy),
+    durationNs: limitOf(options),
     step: new Step(run, typed ? (value) => encodeStepValue(value, name, rules) : encodeJson),
     read: checked ?? decodeStepValue,
     compensate: compensation(short || third === undefined ? options.compensate : third, checked ?? decodeForCompensation),
@@ -84,6 +95,7 @@ function childRequest(kind, payload, options) {
     name: text(kind, 'kind'),
     value: encodeValue(payload),
     policy: jobsChildOptions(given),
+    durationNs: limitOf(given),
     read,
     compensate: compensation(given.compensate, read),
   };
@@ -163,15 +175,18 @@ class Workflow extends Attempt {
 
   /** @type {(child: string, options?: Typed) => Promise<any>} */
   join(child, options) {
-    return this.#run.ask(this.join, () => ({
-      kind: api.JOBS_COMMAND_JOIN, name: text(child, 'a job id'), read: reader(knownOptions(options, 'returns').returns),
-    }));
+    return this.#run.ask(this.join, () => {
+      const given = knownOptions(options, 'returns');
+      const name = text(child, 'a job id');
+      return { kind: api.JOBS_COMMAND_JOIN, name, read: reader(given.returns), durationNs: limitOf(given) };
+    });
   }
 
   /** @type {aspen.Workflow['actor']} */
   actor(kind, id, options) {
-    const actor = { target: text(kind, 'kind'), id: text(id, 'id') };
-    const read = replyReader(knownOptions(/** @type {Typed} */ (options), 'returns').returns);
+    const given = knownOptions(/** @type {Typed} */ (options), 'returns');
+    const actor = { target: text(kind, 'kind'), id: text(id, 'id'), durationNs: limitOf(given) };
+    const read = replyReader(given.returns);
     return methodProxy((method) => {
       /** @type {(...args: unknown[]) => Promise<unknown>} */
       const call = (...args) => this.#run.ask(call, () => ({
@@ -189,6 +204,26 @@ class Workflow extends Attempt {
   signalJob(job, name, value) {
     return this.#run.ask(this.signalJob, () => (
       { kind: api.JOBS_COMMAND_SEND, target: text(job, 'a job id'), name: text(name, 'name'), value: encodeValue(value) }));
+  }
+
+  /** @type {aspen.Workflow['closeSignals']} */
+  closeSignals() {
+    return this.#run.ask(this.closeSignals, () => ({ kind: api.JOBS_COMMAND_CLOSE_SIGNALS }));
+  }
+
+  /** @type {aspen.Workflow['now']} */
+  now() {
+    return this.#run.ask(this.now, () => recordedRequest('aspen.now', () => Date.now(), (ms) => new Date(Number(decodeValue(ms)))));
+  }
+
+  /** @type {aspen.Workflow['random']} */
+  random() {
+    return this.#run.ask(this.random, () => recordedRequest('aspen.random', () => Math.random(), decodeValue));
+  }
+
+  /** @type {aspen.Workflow['uuid']} */
+  uuid() {
+    return this.#run.ask(this.uuid, () => recordedRequest('aspen.uuid', () => crypto.randomUUID(), decodeValue));
   }
 
   /** @type {aspen.Workflow['set']} */

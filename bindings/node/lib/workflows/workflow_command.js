@@ -2,9 +2,10 @@
 'use strict';
 
 const api = require('../generated/api_gen.js');
+const { isPromise } = require('../base/realm.js');
+const { followWait } = require('./workflow_races.js');
 
 /** @import * as aspen from '../index.js' */
-/** @import { PromiseWatch } from './workflow_promises.js' */
 /** @import { Routine } from './workflow_routine.js' */
 
 const { then } = Promise.prototype;
@@ -27,8 +28,11 @@ class Handle extends Promise {
 
   /** @type {Promise<any>['then']} */
   then(onValue, onError) {
-    commandOf(this).join();
-    return super.then(onValue, onError);
+    const command = commandOf(this);
+    command.join();
+    const next = super.then(onValue, onError);
+    if (command.signal !== undefined) followWait(next, command);
+    return next;
   }
 
   get done() {
@@ -46,7 +50,8 @@ class Handle extends Promise {
 
 class Command {
   done = false;
-  takesSignal = false;
+  /** @type {string | undefined} the name of the one that it waits for */
+  signal;
   #withdrawn = false;
   #waiters = 0;
   #change;
@@ -112,8 +117,18 @@ class Command {
   }
 }
 
-/** @type {(choices: Record<string, any>, promises: PromiseWatch) => Promise<any>} */
-async function select(choices, promises) {
+/** @type {(racers: unknown[]) => Command[]} */
+const bareWaits = (racers) => racers.flatMap((racer) => commands.get(Object(racer)) ?? []).filter(({ signal }) => signal !== undefined);
+
+/** @type {(routine: Routine, racers: unknown[], raced: Promise<unknown>) => void} */
+function addRace(routine, racers, raced) {
+  const wrapped = /** @type {Promise<unknown>[]} */ (racers.filter((racer) => isPromise(racer) && !commands.has(racer)));
+  routine.races.add(wrapped, bareWaits(racers), raced);
+}
+
+/** @type {(choices: Record<string, any>, routine: Routine) => Promise<any>} */
+async function select(choices, routine) {
+  const { promises } = routine;
   const entries = Object.entries(choices ?? {});
   if (entries.length === 0 || entries.some(([, choice]) => typeof choice?.then !== 'function')) {
     throw new TypeError('select takes handles or promises by name, such as { late: flow.timer(1000) }');
@@ -122,8 +137,10 @@ async function select(choices, promises) {
   entries.sort(([, one], [, other]) => promises.rank(one) - promises.rank(other));
   for (const command of joined) command.join();
   try {
-    return await Promise.race(entries.map(([name, choice]) => (
+    const raced = promises.race(entries.map(([name, choice]) => (
       then.call(commands.has(choice) ? choice : Promise.resolve(choice), (value) => ({ name, value })))));
+    addRace(routine, entries.map(([, choice]) => choice), raced);
+    return await raced;
   } finally {
     for (const command of joined) command.leave();
   }
@@ -131,10 +148,11 @@ async function select(choices, promises) {
 
 /**
  * Withdraws the waits for signals that lose a `Promise.race`, which would take the next ones unseen.
- * @type {(racers: unknown[], raced: Promise<unknown>) => Promise<unknown>}
+ * @type {(routine: Routine | undefined, racers: unknown[], raced: Promise<unknown>) => Promise<unknown>}
  */
-function withdrawLosers(racers, raced) {
-  const waits = racers.flatMap((racer) => commands.get(Object(racer)) ?? []).filter((command) => command.takesSignal);
+function withdrawLosers(routine, racers, raced) {
+  if (routine) addRace(routine, racers, raced);
+  const waits = bareWaits(racers);
   return waits.length === 0 ? raced : raced.finally(() => waits.forEach((command) => command.leave()));
 }
 

@@ -7,6 +7,7 @@
 const { promiseHooks } = require('node:v8');
 const { handlers } = require('../jobs/job_attempt.js');
 const { withdrawLosers } = require('./workflow_command.js');
+const { followPromise } = require('./workflow_races.js');
 const { Rejections } = require('./workflow_rejections.js');
 const { hasBaseClass } = require('../base/realm.js');
 
@@ -18,14 +19,34 @@ let removeHook;
 /** @type {Rejections | undefined} in place of the hook */
 let rejections;
 let adding = false;
-let plainRace = Promise.race;
+/** @typedef {(this: PromiseConstructor, racers: Iterable<unknown>) => Promise<any>} Racing */
+/** @type {Record<string, Racing>} */
+const plain = { race: Promise.race, any: Promise.any };
 
-/** Stands in for `Promise.race` during attempts. It differs only for an array with a wait of a workflow. */
-const { race } = {
-  /** @type {(this: PromiseConstructor, racers: Iterable<unknown>) => Promise<any>} */
-  race(racers) {
-    const raced = plainRace.call(this, /** @type {unknown[]} */ (racers));
-    return Array.isArray(racers) ? withdrawLosers(racers, raced) : raced;
+function currentRoutine() {
+  const handling = handlers.getStore();
+  return handling?.inStep ? undefined : handling?.routine;
+}
+
+/** @type {(racers: any) => racers is Iterable<unknown>} */
+const isIterable = (racers) => typeof racers?.[Symbol.iterator] === 'function';
+
+/**
+ * They stand in for the built-in ones during attempts, and differ only for the promises of a workflow.
+ * @type {Record<string, Racing>}
+ */
+const standIns = {
+  race(given) {
+    const routine = currentRoutine();
+    const racers = routine?.races.isDeep && isIterable(given) ? [...given] : given;
+    const raced = plain.race.call(this, racers);
+    return Array.isArray(racers) ? withdrawLosers(routine, racers, raced) : raced;
+  },
+  any(given) {
+    const routine = currentRoutine();
+    if (!routine?.races.isDeep || !isIterable(given)) return plain.any.call(this, given);
+    const racers = [...given];
+    return withdrawLosers(routine, racers, plain.any.call(this, racers));
   },
 };
 
@@ -34,9 +55,22 @@ function onInit(promise, parent) {
   const handling = adding ? undefined : handlers.getStore();
   if (handling?.routine === undefined) return;
   const { promises } = handling.routine;
-  if (parent !== undefined) promises.awaited(parent);
+  if (parent !== undefined) {
+    promises.awaited(parent);
+    followPromise(promise, parent);
+  }
   // A handler would call the constructor of a subclass from within itself.
   if (!handling.inStep && hasBaseClass(promise)) promises.add(promise, parent);
+}
+
+/** @type {(promise: Promise<unknown>, onValue: () => void, onError?: (error: unknown) => void) => void} unseen by the hook */
+function listen(promise, onValue, onError = onValue) {
+  adding = true;
+  try {
+    then.call(promise, onValue, onError);
+  } finally {
+    adding = false;
+  }
 }
 
 /** The promises of one attempt. */
@@ -58,8 +92,10 @@ class PromiseWatch {
     } catch {
       rejections ??= new Rejections(() => watches > 0);
     }
-    if (Promise.race !== race) plainRace = Promise.race;
-    Reflect.set(Promise, 'race', race);  // which does nothing to frozen built-ins
+    for (const [name, standIn] of Object.entries(standIns)) {
+      if (Reflect.get(Promise, name) !== standIn) plain[name] = Reflect.get(Promise, name);
+      Reflect.set(Promise, name, standIn);  // which does nothing to frozen built-ins
+    }
   }
 
   /**
@@ -70,7 +106,9 @@ class PromiseWatch {
     this.#open = false;
     this.#report = report;
     if (--watches === 0) removeHook?.();
-    if (watches === 0 && Promise.race === race) Reflect.set(Promise, 'race', plainRace);
+    for (const [name, standIn] of Object.entries(standIns)) {
+      if (watches === 0 && Reflect.get(Promise, name) === standIn) Reflect.set(Promise, name, plain[name]);
+    }
     for (const error of new Set(this.ignored)) report(error);
   }
 
@@ -89,15 +127,15 @@ class PromiseWatch {
       const above = parent && this.#known.get(parent);
       if (above) above.waiters--;
     };
-    adding = true;
-    try {
-      then.call(promise, settle, (error) => {
-        settle();
-        if (state.waiters <= 0) this.unhandled(promise, error);
-      });
-    } finally {
-      adding = false;
-    }
+    listen(promise, settle, (error) => {
+      settle();
+      if (state.waiters <= 0) this.unhandled(promise, error);
+    });
+  }
+
+  /** @type {(racers: Promise<unknown>[]) => Promise<any>} without the stand-in */
+  race(racers) {
+    return plain.race.call(Promise, racers);
   }
 
   /** @type {(promise: Promise<unknown>, error: unknown) => void} */
@@ -127,4 +165,4 @@ class PromiseWatch {
   }
 }
 
-module.exports = { PromiseWatch };
+module.exports = { PromiseWatch, listen };

@@ -5,6 +5,8 @@
 'use strict';
 
 const { setImmediate } = require('node:timers');  // not the global one, which a program's tests may replace
+const { listen } = require('./workflow_promises.js');
+const { Races } = require('./workflow_races.js');
 
 /** @import { Command } from './workflow_command.js' */
 /** @import { PromiseWatch } from './workflow_promises.js' */
@@ -38,8 +40,10 @@ class Routine {
   /**
    * @param {PromiseWatch} promises
    * @param {Unwinds} unwinds when its program may count on Suspended
+   * @param {boolean} isDeep whether no wait that has lost a race may take a signal
    */
-  constructor(promises, unwinds) {
+  constructor(promises, unwinds, isDeep) {
+    this.races = new Races(isDeep, listen);
     this.promises = promises;
     this.#unwinds = unwinds;
   }

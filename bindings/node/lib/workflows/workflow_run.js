@@ -36,6 +36,7 @@ const { requireRun } = require('../base/generators.js');
  * @property {number} [durationNs]
  * @property {boolean} [concurrent]
  * @property {import('../generated/named_gen.js').JobsChildOptions | undefined} [policy]
+ * @property {number} [graceNs]
  * @property {import('./workflow_step.js').Step} [step]
  * @property {(action: api.JobsAction) => unknown} [read] decodes its value, and may be asynchronous
  * @property {unknown} [skipped] its value if a replay for compensation passes it
@@ -46,6 +47,7 @@ const { requireRun } = require('../base/generators.js');
 /** @type {[data: Uint8Array, json: boolean]} */
 const NO_VALUE = [new Uint8Array(), false];
 const CAUSES_MAX = 64;
+const PAYLOAD_CAUSE = 2n ** 32n - 1n;
 
 /** @type {(action: api.JobsAction, issued: Issued) => unknown} */
 function errorOf({ kind, status, text, data }, { request, place }) {
@@ -96,7 +98,7 @@ class WorkflowRun {
     if (rules.get('onWait') === 'unwind') this.#unwinds = 'always';
     else this.#unwinds = ordered && strict ? 'never' : 'alone';
     this.#report = report;
-    this.#routine = new Routine(this.#promises, this.#unwinds);
+    this.#routine = this.#newRoutine();
   }
 
   /**
@@ -132,7 +134,10 @@ class WorkflowRun {
     try {
       const request = build();
       const place = callerOf(method);
-      command.takesSignal = request.kind === api.JOBS_COMMAND_WAIT;
+      if (request.kind === api.JOBS_COMMAND_WAIT) {
+        command.signal = request.name;
+        routine.races.onWait(command, place);
+      }
       number = this.#issue(routine, request, place);
       if (number === 0n) {
         routine.refuse(command);
@@ -156,12 +161,21 @@ class WorkflowRun {
 
   /** @param {Record<string, unknown>} choices */
   select(choices) {
-    return select(choices, this.#promises);
+    return select(choices, this.#caller());
   }
 
   /** @type {(former: string, name: string) => void} */
   renamed(former, name) {
     api.jobsWorkerRenamed(this.#handling.handle, this.#handling.token, former, name);
+  }
+
+  /** @param {unknown} error with which the payload could not be decoded */
+  blamePayload(error) {
+    this.#causes.set(error, PAYLOAD_CAUSE);
+  }
+
+  #newRoutine() {
+    return new Routine(this.#promises, this.#unwinds, this.rules.get('replayChecks') === 'deep');
   }
 
   /** A function that was stopped shares its flow object with the compensations, so the async context decides. */
@@ -190,6 +204,7 @@ class WorkflowRun {
     const { handle, token } = this.#handling;
     const number = ++this.#count;
     if (request.policy) api.jobsWorkerConfigure(handle, token, number, ...request.policy);
+    if (request.graceNs) api.jobsWorkerCancelGrace(handle, token, number, request.graceNs);
     const compensable = request.compensate !== undefined && kind !== api.JOBS_COMMAND_DEFER;
     api.jobsWorkerIssue(handle, token, number, kind, name, target, id, ...value, durationNs, compensable, concurrent,
       timing, 0, place);
@@ -218,7 +233,10 @@ class WorkflowRun {
   }
 
   #blocked() {
-    this.#waiting = this.#routine.open.size > 0;
+    const { open, races } = this.#routine;
+    this.#waiting = open.size > 0;
+    const problem = races.problem(open);
+    if (problem) api.jobsWorkerChange(this.#handling.handle, this.#handling.token, 0n, api.JOBS_CHANGE_PAUSE, problem);
   }
 
   /** @type {(deliver: () => void) => Promise<void>} */
@@ -308,23 +326,23 @@ class WorkflowRun {
       if (action.kind === api.JOBS_ACTION_KIND_VALUE) outcome.value = await request.read?.(action);
       else if (action.kind !== api.JOBS_ACTION_KIND_SKIPPED) throw errorOf(action, issued);
     } catch (/** @type {any} */ error) {
-      if (action.kind !== api.JOBS_ACTION_KIND_VALUE) {
-        this.#causes.set(error, action.command);
-      } else if (request.kind === api.JOBS_COMMAND_WAIT && error?.code === 'BAD_REQUEST'
-        && this.rules.get('badSignals') === 'skip') {
+      if (action.kind === api.JOBS_ACTION_KIND_VALUE && request.kind === api.JOBS_COMMAND_WAIT
+        && error?.code === 'BAD_REQUEST' && this.rules.get('badSignals') === 'skip') {
         return this.#change(action.command, api.JOBS_CHANGE_REFUSE, error.message);
       }
+      this.#causes.set(error, action.command);
       Object.assign(outcome, { failed: true, value: error });
     }
     this.#issued.delete(action.command);
     if (command.routine !== this.#routine) return;
+    command.routine.races.onTurn(outcome.failed ? undefined : command.signal);
     await this.#turn(() => (outcome.failed ? command.fail(outcome.value) : command.succeed(outcome.value)));
   }
 
   /** @param {api.JobsAction} action */
   async #compensate(action) {
     await this.#routine.stop();
-    this.#routine = new Routine(this.#promises, this.#unwinds);
+    this.#routine = this.#newRoutine();
     this.#compensating = new AbortController();
     const step = new StepContext(action, this.#compensating);
     const compensate = /** @type {Function} */ (this.#compensations.get(action.command));

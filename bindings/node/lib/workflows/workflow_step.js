@@ -4,6 +4,7 @@
 const api = require('../generated/api_gen.js');
 const { stackOf } = require('../base/failure.js');
 const { describe } = require('../base/inbound.js');
+const { explain } = require('../error.js');
 const { forbidsRetry, handlers } = require('../jobs/job_attempt.js');
 const { isolator } = require('../base/context.js');
 const { shareClasses } = require('../base/shared.js');
@@ -15,6 +16,8 @@ const { shareClasses } = require('../base/shared.js');
 /** @implements {aspen.StepError} */
 class StepError extends Error {
   name = 'StepError';
+  type = '';
+  timedOut = false;
 
   /**
    * @param {string} message
@@ -26,6 +29,7 @@ class StepError extends Error {
     this.step = step;
     this.trace = trace;
     Object.defineProperty(this, 'trace', { enumerable: false });  // the stack shows it
+    explain(this);
     if (trace) this.stack += `\nCaused by: ${trace}`;
   }
 }

@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     import pathlib
 
     from .._actors import _actor_host, _state
-    from .._jobs import _flow, _flow_base, _job_worker
+    from .._jobs import _flow, _flow_base, _flow_steps, _job_worker
     from . import _aio_run
 else:
     asyncio = LazyModule("asyncio")
@@ -18,7 +18,18 @@ else:
     _aio_run = LazyModule("aspen._base._aio_run")
     _flow = LazyModule("aspen._jobs._flow")
     _flow_base = LazyModule("aspen._jobs._flow_base")
+    _flow_steps = LazyModule("aspen._jobs._flow_steps")
     _job_worker = LazyModule("aspen._jobs._job_worker")
     _state = LazyModule("aspen._actors._state")
 
-__all__ = ["_actor_host", "_aio_run", "_flow", "_flow_base", "_job_worker", "_state", "asyncio", "pathlib"]
+__all__ = [
+    "_actor_host",
+    "_aio_run",
+    "_flow",
+    "_flow_base",
+    "_flow_steps",
+    "_job_worker",
+    "_state",
+    "asyncio",
+    "pathlib",
+]

@@ -13,8 +13,9 @@ from .._api_gen import HookInfo, JobEvent, JobFailure, JobInfo, JobKindInfo, Job
 from .._base._aio_run import Items, handler_loop, run
 from .._base._arguments import to_name
 from .._base._defaults import to_option
+from .._base._durations import Duration
 from .._base._handles import opening
-from .._base._lazy import _flow_base, _job_worker
+from .._base._lazy import _flow_base, _flow_steps, _job_worker
 from .._base._namespace import Namespace
 from .._base._types import Bytes
 from .._base._values import from_unix_ms, to_unix_ms
@@ -31,49 +32,53 @@ class Job(JobBase):
     """As `aspen.Job`, for asyncio."""
 
     @overload
-    async def result(self, timeout: float | None = None, *, returns: type[T]) -> T: ...
+    async def result(self, timeout: Duration | None = None, *, returns: type[T]) -> T: ...
 
     @overload
-    async def result(self, timeout: float | None = None, *, returns: Any = ...) -> Any: ...
+    async def result(self, timeout: Duration | None = None, *, returns: Any = ...) -> Any: ...
 
-    async def result(self, timeout: float | None = None, *, returns: Any = Any) -> Any:
+    async def result(self, timeout: Duration | None = None, *, returns: Any = Any) -> Any:
         """As `aspen.Job.result`."""
         return await run(self._result(timeout, returns))
 
-    async def cancel(self, *, timeout: float | None = None) -> bool:
+    async def cancel(self, *, timeout: Duration | None = None) -> bool:
         """As `aspen.Job.cancel`."""
         return await run(_api.jobs_cancel(self._node, self.id, timeout=timeout))
 
-    async def retry(self, *, timeout: float | None = None) -> None:
+    async def terminate(self, reason: str = "", *, timeout: Duration | None = None) -> bool:
+        """As `aspen.Job.terminate`."""
+        return await run(_api.jobs_terminate(self._node, self.id, reason, timeout=timeout))
+
+    async def retry(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Job.retry`."""
         await run(_api.jobs_retry(self._node, self.id, timeout=timeout))
 
-    async def signal(self, name: str, value: object = None, *, timeout: float | None = None) -> None:
+    async def signal(self, name: str, value: object = None, *, timeout: Duration | None = None) -> None:
         """As `aspen.Job.signal`."""
         await run(_api.jobs_signal(self._node, self.id, name, *encode(value, "signal's value"), timeout=timeout))
 
-    async def get(self, name: str, default: Any = None, *, returns: Any = Any, timeout: float | None = None) -> Any:
+    async def get(self, name: str, default: Any = None, *, returns: Any = Any, timeout: Duration | None = None) -> Any:
         """As `aspen.Job.get`."""
         return await run(self._get(name, default, returns, timeout))
 
-    async def waits(self, *, timeout: float | None = None) -> list[JobWait]:
+    async def waits(self, *, timeout: Duration | None = None) -> list[JobWait]:
         """As `aspen.Job.waits`."""
         return await run(_api.jobs_waits(self._node, self.id, timeout=timeout))
 
-    async def history(self, *, timeout: float | None = None) -> list[JobEvent]:
+    async def history(self, *, timeout: Duration | None = None) -> list[JobEvent]:
         """As `aspen.Job.history`."""
         return [to_event(row) for row in await run(_api.jobs_history(self._node, self.id, timeout=timeout))]
 
-    async def failures(self, *, timeout: float | None = None) -> list[JobFailure]:
+    async def failures(self, *, timeout: Duration | None = None) -> list[JobFailure]:
         """As `aspen.Job.failures`."""
         return await run(_api.jobs_failures(self._node, self.id, timeout=timeout))
 
-    async def info(self, *, timeout: float | None = None) -> JobInfo:
+    async def info(self, *, timeout: Duration | None = None) -> JobInfo:
         """As `aspen.Job.info`."""
         row = await run(_api.jobs_get(self._node, self.id, timeout=timeout))
         return _api.to_jobs_info(row, decode(row.payload, row.json))
 
-    async def logs(self, after: int = 0, *, timeout: float | None = None) -> list[JobLogLine]:
+    async def logs(self, after: int = 0, *, timeout: Duration | None = None) -> list[JobLogLine]:
         """As `aspen.Job.logs`."""
         return await run(_api.jobs_logs(self._node, self.id, after, timeout=timeout))
 
@@ -86,16 +91,20 @@ class Jobs(Namespace):
         kind: str,
         payload: object = None,
         *,
-        delay: float = 0,
+        delay: Duration = 0,
         dedup_id: str | None = None,
+        active_id: str | None = None,
+        signal: tuple[str, object] | None = None,
         after: Iterable[JobBase | str] = (),
         headers: Mapping[str, str] | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[JobOptions],
     ) -> Job:
         """As `aspen.Jobs.submit`."""
         with Sending(self._node, "job_submit", kind, headers) as sent:
-            call = _job_calls.submit(self._node, kind, [payload], delay, dedup_id, after, timeout, options, sent)
+            call = _job_calls.submit(
+                self._node, kind, [payload], delay, dedup_id, after, timeout, options, sent, active_id, signal
+            )
             return self.get((await run(call))[0])
 
     async def submit_many(
@@ -103,10 +112,10 @@ class Jobs(Namespace):
         kind: str,
         payloads: Iterable[object],
         *,
-        delay: float = 0,
+        delay: Duration = 0,
         after: Iterable[JobBase | str] = (),
         headers: Mapping[str, str] | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[JobOptions],
     ) -> builtins.list[Job]:
         """As `aspen.Jobs.submit_many`."""
@@ -118,7 +127,7 @@ class Jobs(Namespace):
         """As `aspen.Jobs.get`."""
         return Job(self._node, id)
 
-    async def find(self, kind: str, dedup_id: str, *, timeout: float | None = None) -> Job | None:
+    async def find(self, kind: str, dedup_id: str, *, timeout: Duration | None = None) -> Job | None:
         """As `aspen.Jobs.find`."""
         found = await run(_api.jobs_lookup(self._node, kind, dedup_id, timeout=timeout))
         return self.get(found[0]) if found else None
@@ -132,7 +141,7 @@ class Jobs(Namespace):
         since: datetime | None = None,
         before: datetime | None = None,
         order: Literal["newest", "oldest"] | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> AsyncIterator[JobInfo]:
         """As `aspen.Jobs.list`."""
         wanted = (to_name(kind or "", "job kind"), to_name(state or "", "state"))
@@ -141,11 +150,11 @@ class Jobs(Namespace):
         find = partial(_api.jobs_find, since=since, before=before, order=to_name(order or "", "order"), timeout=timeout)
         return Items(self._node, JobListing(lambda after, left: find(self._node, *wanted, after, limit=left), limit))
 
-    async def pause(self, kind: str, *, timeout: float | None = None) -> bool:
+    async def pause(self, kind: str, *, timeout: Duration | None = None) -> bool:
         """As `aspen.Jobs.pause`."""
         return await run(_api.jobs_pause(self._node, kind, timeout=timeout))
 
-    async def resume(self, kind: str, *, timeout: float | None = None) -> bool:
+    async def resume(self, kind: str, *, timeout: Duration | None = None) -> bool:
         """As `aspen.Jobs.resume`."""
         return await run(_api.jobs_resume(self._node, kind, timeout=timeout))
 
@@ -155,12 +164,12 @@ class Jobs(Namespace):
         state: Literal["succeeded", "failed", "cancelled"] | None = None,
         *,
         before: datetime | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int:
         """As `aspen.Jobs.purge`."""
         return await run(_api.jobs_purge(self._node, kind, state=state or "", before=before, timeout=timeout))
 
-    async def kinds(self, *, timeout: float | None = None) -> builtins.list[JobKindInfo]:
+    async def kinds(self, *, timeout: Duration | None = None) -> builtins.list[JobKindInfo]:
         """As `aspen.Jobs.kinds`."""
         return [item async for item in Items(self._node, _job_calls.kinds(self._node, timeout))]
 
@@ -171,12 +180,12 @@ class Jobs(Namespace):
         function: Callable[[Any], object],
         concurrency: int = 1,
         *,
-        lease: float | None = None,
+        lease: Duration | None = None,
         tags: Iterable[str] | None = None,
-        retry_for: float | None = None,
-        failed_retention: float | None = None,
+        retry_for: Duration | None = None,
+        failed_retention: Duration | None = None,
         typed: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Worker:
         """As `aspen.Jobs.worker`. An `async def` function runs on this event loop, a plain one on threads."""
         limits = (concurrency, lease, tags, retry_for, failed_retention)
@@ -191,23 +200,26 @@ class Jobs(Namespace):
         function: Callable[[Any, Any], object],
         concurrency: int = 1,
         *,
-        lease: float | None = None,
+        lease: Duration | None = None,
         tags: Iterable[str] | None = None,
-        retry_for: float | None = None,
-        failed_retention: float | None = None,
+        retry_for: Duration | None = None,
+        failed_retention: Duration | None = None,
         typed: bool = False,
         strict: bool | None = None,
         replay_checks: str | None = None,
         asyncio_sleep: str | None = None,
         bad_signals: str | None = None,
         lossy_values: str | None = None,
-        timeout: float | None = None,
+        step_policy: _flow_steps.StepPolicy | Literal["none", "retry"] | None = None,
+        on_error: Literal["compensate", "pause"] | None = None,
+        timeout: Duration | None = None,
     ) -> Worker:
         """As `aspen.Jobs.workflow`."""
         to_option(lossy_values, "lossy_values")
         stated = (to_option(replay_checks, "replay_checks"), to_option(asyncio_sleep, "asyncio_sleep"))
         release = self._app_release or self._node._root._release
-        flow = _flow_base.FlowOptions(strict, *stated, to_option(bad_signals, "bad_signals"), release)
+        failures = (to_option(on_error, "on_error"), _flow_base.to_step_policy(step_policy))
+        flow = _flow_base.FlowOptions(strict, *stated, to_option(bad_signals, "bad_signals"), release, *failures)
         limits = (concurrency, lease, tags, retry_for, failed_retention)
         call = _job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout, typed, flow)
         return Worker(await run(call))
@@ -217,13 +229,13 @@ class Jobs(Namespace):
         kind: str,
         payload: object = None,
         *,
-        every: float | None = None,
+        every: Duration | None = None,
         cron: str | None = None,
         time_zone: str | None = None,
         missed: Literal["once", "skip", "all"] = "once",
         overlap: Literal["allow", "skip"] = "allow",
         name: str = "default",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[JobOptions],
     ) -> None:
         """As `aspen.Jobs.schedule`."""
@@ -242,11 +254,11 @@ class Jobs(Namespace):
         )
         await run(call)
 
-    async def unschedule(self, kind: str, name: str = "default", *, timeout: float | None = None) -> None:
+    async def unschedule(self, kind: str, name: str = "default", *, timeout: Duration | None = None) -> None:
         """As `aspen.Jobs.unschedule`."""
         await run(_api.jobs_schedule_remove(self._node, kind, name, timeout=timeout))
 
-    async def schedules(self, *, timeout: float | None = None) -> builtins.list[ScheduleInfo]:
+    async def schedules(self, *, timeout: Duration | None = None) -> builtins.list[ScheduleInfo]:
         """As `aspen.Jobs.schedules`."""
         return [item async for item in Items(self._node, _job_calls.schedules(self._node, timeout))]
 
@@ -265,7 +277,7 @@ class Jobs(Namespace):
         prefix: Bytes | None = None,
         members: bool = False,
         name: str = "default",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[JobOptions],
     ) -> None:
         """As `aspen.Jobs.hook`."""
@@ -275,10 +287,10 @@ class Jobs(Namespace):
             _api.jobs_hook_set(self._node, kind, name, prefix or b"", bool(members), timeout=timeout, **known(options))
         )
 
-    async def unhook(self, kind: str, name: str = "default", *, timeout: float | None = None) -> None:
+    async def unhook(self, kind: str, name: str = "default", *, timeout: Duration | None = None) -> None:
         """As `aspen.Jobs.unhook`."""
         await run(_api.jobs_hook_remove(self._node, kind, name, timeout=timeout))
 
-    async def hooks(self, *, timeout: float | None = None) -> builtins.list[HookInfo]:
+    async def hooks(self, *, timeout: Duration | None = None) -> builtins.list[HookInfo]:
         """As `aspen.Jobs.hooks`."""
         return await run(_api.jobs_hooks(self._node, timeout=timeout))

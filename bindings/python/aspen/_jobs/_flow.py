@@ -5,14 +5,17 @@ from __future__ import annotations
 import copy
 import inspect
 from collections.abc import Awaitable, Callable, Mapping
+from datetime import datetime
 from typing import Any, NoReturn, Unpack, cast, overload
+from uuid import UUID
 
 from .._actors._actor_calls import Proxy
 from .._base._callables import require_plain
+from .._base._durations import Duration
 from ._flow_async import AsyncWorkflow
 from ._flow_base import Compensation, FlowBase, Selected, first_ended
 from ._flow_commands import Command, Outcome
-from ._flow_steps import Duration, Plain, StepPolicy, T
+from ._flow_steps import Plain, StepPolicy, T
 from ._flow_threads import Branch, Threads
 from ._job_attempt import JobAttempt, Suspended
 from ._job_calls import JobBase, JobOptions
@@ -50,7 +53,7 @@ class Workflow(FlowBase):
         """Whether the function should stop: the job was cancelled, timed out or handed back, or its lease ended."""
         return self._root._cancelled
 
-    def wait_cancelled(self, timeout: float | None = None) -> bool:
+    def wait_cancelled(self, timeout: Duration | None = None) -> bool:
         """Blocks the thread until `cancelled` (True) or `timeout` seconds pass (False)."""
         return JobAttempt.wait_cancelled(self._root, timeout)
 
@@ -161,6 +164,22 @@ class Workflow(FlowBase):
         """Sends another workflow a signal, exactly once. Errors: those of `Job.signal`."""
         self._perform(self._send(job, name, value))
 
+    def close_signals(self) -> None:
+        """Refuses further signals. From then on, a wait raises DeadlineExceeded if no signal is left."""
+        self._perform(self._close_signals())
+
+    def now(self) -> datetime:
+        """The time in UTC, to a millisecond. It is recorded as a step, so a replay gets the same."""
+        return cast(datetime, self._perform(self._now()))
+
+    def random(self) -> float:
+        """A random number from 0 up to 1, which is recorded as a step."""
+        return cast(float, self._perform(self._random()))
+
+    def uuid(self) -> UUID:
+        """A random UUID, which is recorded as a step."""
+        return cast(UUID, self._perform(self._uuid()))
+
     def step_of(
         self,
         name: str,
@@ -228,6 +247,11 @@ class Workflow(FlowBase):
 
     def _issue(self, command: Command, concurrent: bool) -> Command:
         return self._threads.issue(command, concurrent, self._branch)
+
+    def _cancel(self) -> None:
+        if self._cancelled and hasattr(self, "_threads"):  # the attempt is over, and the handler's thread runs a step
+            self._threads.stop_tries()
+        super()._cancel()
 
     def _begin(self, command: Command) -> FlowHandle:
         return FlowHandle(self, self._issue(command, True))

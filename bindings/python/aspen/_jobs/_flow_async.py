@@ -9,18 +9,21 @@ import sys
 import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator, Mapping
 from contextlib import suppress
+from datetime import datetime
 from functools import partial
 from typing import Any, NoReturn, TypeVar, Unpack, overload
+from uuid import UUID
 
 from .. import _native
 from .._actors._actor_calls import Proxy
 from .._base import _aio_run
 from .._base._callables import awaited, is_async, require_run
+from .._base._durations import Duration
 from .._base._pool import RETRY_SECONDS, failed_starts
 from ._flow_base import Compensation, FlowBase, Selected, first_ended
 from ._flow_commands import Action, Command, Outcome
 from ._flow_loop import WrappedLoop, scope
-from ._flow_steps import Duration, Plain, Step, StepAttempt, StepPolicy, T, running_step, timed_thread
+from ._flow_steps import Plain, Step, StepAttempt, StepPolicy, T, running_step, timed_thread
 from ._flow_tasks import Routine
 from ._job_attempt import Suspended
 from ._job_calls import JobBase, JobOptions
@@ -229,6 +232,25 @@ class AsyncWorkflow(FlowBase):
     def signal(self, job: JobBase | str, name: str, value: object = None) -> Coroutine[Any, Any, None]:
         """As `aspen.Workflow.signal`."""
         return self._lazy(self._send(job, name, value))
+
+    def close_signals(self) -> AsyncFlowHandle:
+        """As `aspen.Workflow.close_signals`. It also takes effect without `await`."""
+        return self._begin(self._close_signals())
+
+    @_as_async
+    def now(self) -> Coroutine[Any, Any, datetime]:
+        """As `aspen.Workflow.now`."""
+        return self._lazy(self._now())
+
+    @_as_async
+    def random(self) -> Coroutine[Any, Any, float]:
+        """As `aspen.Workflow.random`."""
+        return self._lazy(self._random())
+
+    @_as_async
+    def uuid(self) -> Coroutine[Any, Any, UUID]:
+        """As `aspen.Workflow.uuid`."""
+        return self._lazy(self._uuid())
 
     def step_of(
         self,

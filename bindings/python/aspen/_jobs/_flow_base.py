@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import random
+import time
+import uuid
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
@@ -10,11 +13,14 @@ from .. import _native
 from .._actors._actor_class import kind_of
 from .._base._arguments import to_name
 from .._base._callables import Loop
-from .._base._defaults import defaults_of
+from .._base._defaults import defaults_of, to_option
+from .._base._durations import Duration, to_delay_ns
+from .._base._values import from_unix_ms
 from .._payload._codec import reply_reader
 from .._payload._handlers import StepType
+from ._flow_arguments import describe_arguments
 from ._flow_commands import Command, Commands, Outcome, caller
-from ._flow_steps import Duration, Step, StepPolicy, to_delay_ns
+from ._flow_steps import Step, StepPolicy
 from ._job_attempt import JobAttempt, Request
 from ._job_calls import JobBase, JobOptions, decode, encode, known
 
@@ -29,9 +35,17 @@ class FlowOptions(NamedTuple):
     asyncio_sleep: str = ""
     bad_signals: str = ""
     release: str = ""
+    on_error: str = ""
+    step_policy: StepPolicy | str = ""
 
 
 NO_OPTIONS = FlowOptions()
+
+
+def to_step_policy(given: StepPolicy | str | None) -> StepPolicy | str:
+    if not (given is None or isinstance(given, (StepPolicy, str))):
+        raise TypeError(f'step_policy is {type(given).__name__}; it must be an aspen.StepPolicy or "none"')
+    return given if isinstance(given, StepPolicy) else to_option(given, "step_policy")
 
 
 class Selected(NamedTuple):
@@ -61,7 +75,10 @@ class FlowBase(JobAttempt):
         self._sleeps_are_durable = strict and (options.asyncio_sleep or defaults_of(release).asyncio_sleep) == "durable"
         self._warns_of_sleep = not (options.asyncio_sleep or options.release)
         self._ordered = request[9]
-        self._commands = Commands(self, (options.bad_signals or defaults_of(release).bad_signals) == "skip")
+        policy = options.step_policy or defaults_of(release).step_policy
+        self._steps_have_timeout = isinstance(policy, StepPolicy) and policy.timeout is not None
+        skips_bad_signals = (options.bad_signals or defaults_of(release).bad_signals) == "skip"
+        self._commands = Commands(self, skips_bad_signals, policy != "none")
 
     def renamed(self, former: str, name: str) -> None:
         """Lets the following steps `name` use what was recorded under the name `former`."""
@@ -100,11 +117,30 @@ class FlowBase(JobAttempt):
             return declared.check(decode(data, json))
 
         command = Command(_native.JOBS_COMMAND_STEP, to_name(name, "step name"), caller(), read)
-        command.step = Step(*call, declared, policy is not None and policy.timeout is not None)
-        command.options = None if policy is None else policy._options()
+        command.step = Step(*call, declared, self._steps_have_timeout if policy is None else policy.timeout is not None)
+        command.data = describe_arguments(*call)
+        if policy is not None:
+            command.options, command.grace_ns = policy._options(), policy._grace_ns()
         if compensate is not None:
             command.compensate = lambda data, json: compensate(read(data, json))
         return command
+
+    def _recorded(self, name: str, make: Callable[[], object], convert: Callable[[Any], object]) -> Command:
+        command = self._step(name, (make, ()), None, Any, None)
+        command.read = lambda data, json: convert(decode(data, json))
+        return command
+
+    def _now(self) -> Command:
+        return self._recorded("aspen.now", lambda: time.time_ns() // 1_000_000, from_unix_ms)
+
+    def _random(self) -> Command:
+        return self._recorded("aspen.random", random.SystemRandom().random, float)
+
+    def _uuid(self) -> Command:
+        return self._recorded("aspen.uuid", lambda: str(uuid.uuid4()), uuid.UUID)
+
+    def _close_signals(self) -> Command:
+        return Command(_native.JOBS_COMMAND_CLOSE_SIGNALS, "", caller())
 
     def _parallel(
         self, steps: Mapping[str, Callable[[], Any]], compensate: Mapping[str, Compensation] | None

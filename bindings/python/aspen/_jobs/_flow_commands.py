@@ -24,6 +24,16 @@ from ._job_calls import encode
 Action = tuple[int, int, bytes, bool, str, str, int, int, bool, int, int]
 Reader = Callable[[bytes, bool], Any]
 
+_PAYLOAD_CAUSE = 2**32 - 1
+_NEVER_OPEN = frozenset(
+    (
+        _native.JOBS_COMMAND_DEADLINE,
+        _native.JOBS_COMMAND_DEFER,
+        _native.JOBS_COMMAND_VERSION,
+        _native.JOBS_COMMAND_SET,
+        _native.JOBS_COMMAND_CONTINUE_AS_NEW,
+    )
+)
 _PACKAGE = __name__.partition(".")[0] + "."
 
 
@@ -60,12 +70,13 @@ class Command(Outcome):
         self.names = "", ""  # the target, and an actor's id
         self.data, self.json = b"", False
         self.duration_ns = 0
+        self.grace_ns = 0
         self.options: _api.JobsChildOptions | None = None
         self.step: Step | None = None
         self.compensate: Reader | None = None
         self.number = 0
         self.withdrawn = False
-        self.counts_as_open = kind != _native.JOBS_COMMAND_DEADLINE and kind < _native.JOBS_COMMAND_DEFER
+        self.counts_as_open = kind not in _NEVER_OPEN
 
 
 def _causes(error: BaseException | None, seen: set[int]) -> Iterator[BaseException]:
@@ -79,12 +90,13 @@ def _causes(error: BaseException | None, seen: set[int]) -> Iterator[BaseExcepti
 class Commands:
     """Those of one attempt. Only `complete` and `fail` may be called while another thread uses it."""
 
-    def __init__(self, attempt: JobAttempt, skips_bad_signals: bool) -> None:
+    def __init__(self, attempt: JobAttempt, skips_bad_signals: bool, steps_have_policy: bool) -> None:
+        self._steps_have_policy = steps_have_policy
         self._skips_bad_signals = skips_bad_signals
         self._of = attempt._handle, attempt._token
         self._all: list[Command] = []
         self._order = itertools.count(1)
-        self._failed: dict[int, Command] = {}  # by the id of the error
+        self._failed: dict[int, int] = {}  # the numbers of commands, by the id of the error
         self.turn = Call(partial(_native.jobs_worker_turn, *self._of, 0), _native.read_jobs_action_list)
         self.open = 0  # without deadlines
         self.fenced = False  # nothing that the function does counts
@@ -99,6 +111,8 @@ class Commands:
         if command.options is not None:
             options = (*self._of, number, *command.options)
             _native.jobs_worker_configure(*options)
+        if command.grace_ns:
+            _native.jobs_worker_cancel_grace(*self._of, number, command.grace_ns)
         what = (command.kind, command.name, *command.names, command.data, command.json, command.duration_ns)
         arguments = (*self._of, number, *what, command.compensate is not None, concurrent, timing, branch)
         _native.jobs_worker_issue(*arguments, command.place)
@@ -145,7 +159,7 @@ class Commands:
         elif kind == _native.JOBS_ACTION_KIND_RAISE and command.step is not None:
             error = command.step.error
         if error is not None:
-            self._failed[id(error)] = command
+            self._failed[id(error)] = number
         self.open -= command.counts_as_open and not command.withdrawn
         command.step = None
         self.settle(command, value, error)
@@ -168,15 +182,19 @@ class Commands:
         step.error = error
         permanent = isinstance(error, PermanentError) or is_permanent(error)
         end = _native.JOBS_TRY_REJECTED if permanent else _native.JOBS_TRY_FAILED
-        trace = stack_of(error).encode(errors="replace") if self[run[1]].options is not None else b""
+        is_recorded = self._steps_have_policy or self[run[1]].options is not None
+        trace = stack_of(error).encode(errors="replace") if is_recorded else b""
         _native.jobs_worker_complete(*self._of, run[1], run[6], end, trace, False, describe(error))
+
+    def blame_payload(self, error: BaseException) -> None:
+        self._failed[id(error)] = _PAYLOAD_CAUSE
 
     def end(self, error: BaseException | None) -> None:
         """The function or a compensation has returned, or raised `error`."""
         if self.fenced:
             return
         self.fenced = True
-        causes = (self._failed[id(cause)].number for cause in _causes(error, set()) if id(cause) in self._failed)
+        causes = (self._failed[id(cause)] for cause in _causes(error, set()) if id(cause) in self._failed)
         _native.jobs_worker_end(*self._of, error is not None, next(causes, 0))
 
     def begin_compensation(self) -> None:

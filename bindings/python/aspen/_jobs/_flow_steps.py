@@ -6,15 +6,13 @@ import threading
 from collections.abc import Callable
 from contextvars import Context, ContextVar, copy_context
 from dataclasses import dataclass, field
-from datetime import timedelta
 from typing import Any, TypeVar
 
 from .. import _api_gen as _api
-from .._base._calls import to_nanoseconds
+from .._base._durations import Duration, to_delay_ns, to_nanoseconds
 from .._payload._handlers import StepType
+from ..errors import RemoteError
 from ._job_attempt import JobAttempt
-
-Duration = float | timedelta
 
 T = TypeVar("T")
 # The types that a step's value keeps in every workflow. Without `typed`, a dataclass comes back as a dict.
@@ -23,16 +21,6 @@ Plain = TypeVar("Plain", bound=str | float | list[str] | list[int] | list[float]
 HUNG_THREADS_MAX = 64
 
 running_step: ContextVar[StepAttempt] = ContextVar("aspen.current_step")
-
-
-def to_seconds(duration: Duration) -> float:
-    return duration.total_seconds() if isinstance(duration, timedelta) else duration
-
-
-def to_delay_ns(duration: Duration, what: str) -> int:
-    """A time in the past is due now."""
-    seconds = to_seconds(duration)
-    return 0 if seconds <= 0 else to_nanoseconds(seconds, what)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -44,15 +32,21 @@ class StepPolicy:
     """The delay before the first retry, which then doubles up to 5 minutes."""
     timeout: Duration | None = None
     """After so long a try is cancelled, and counts as failed."""
+    cancel_grace: Duration | None = None
+    """For how long a try may go on after the job is cancelled; `math.inf` lets it finish. None: as the worker says."""
 
     def __post_init__(self) -> None:
         self._options()
+        self._grace_ns()
+
+    def _grace_ns(self) -> int:
+        return 0 if self.cancel_grace is None else to_delay_ns(self.cancel_grace, "cancel_grace") or 1
 
     def _options(self) -> _api.JobsChildOptions:
-        timeout = None if self.timeout is None else to_seconds(self.timeout)
-        to_nanoseconds(timeout)  # so that an error names this class's option
-        backoff = to_seconds(self.backoff)
-        return _api.jobs_child_options(attempts_max=self.attempts_max, backoff=backoff, attempt_timeout=timeout)
+        to_nanoseconds(self.timeout)  # so that an error names this class's option
+        return _api.jobs_child_options(
+            attempts_max=self.attempts_max, backoff=self.backoff, attempt_timeout=self.timeout
+        )
 
 
 class StepError(Exception):
@@ -65,6 +59,11 @@ class StepError(Exception):
         self.step = step
         #: The stack trace of the last try, or empty after a timeout.
         self.trace = trace
+        cause = RemoteError(message)
+        #: The name of the last try's exception, such as "KeyError"; empty if it is not known.
+        self.type = cause.type
+        #: Whether the last try has timed out.
+        self.timed_out = cause.timed_out
         if trace:
             self.add_note(trace)
 

@@ -82,7 +82,8 @@ class Threads:
             timing = _native.JOBS_TIMING_TURN
             if not self._is_own_thread(branch):
                 timing = _native.JOBS_TIMING_RACE if self._commands.open else _native.JOBS_TIMING_STRAY
-                if command.step is not None and not (concurrent or command.step.is_parallel or command.options):
+                step = command.step
+                if step is not None and not (concurrent or step.is_parallel or step.has_timeout or command.options):
                     self._on_caller[command] = None
             return self._commands.issue(command, concurrent or branch is not None, timing)
 
@@ -279,8 +280,7 @@ class Threads:
     def _close(self) -> None:
         self._commands.fenced = True
         self._unwind_branches()
-        for number in list(self._tries):
-            self._stop_try(number)
+        self.stop_tries()
         for pool in self._pools.values():
             pool.close()
 
@@ -324,6 +324,11 @@ class Threads:
             self._commands.complete(action, step, value)
         finally:
             running_step.reset(token)
+
+    def stop_tries(self) -> None:
+        """Any thread may call it."""
+        for number in list(self._tries):
+            self._stop_try(number)
 
     def _stop_try(self, number: int) -> None:
         if (running := self._tries.pop(number, None)) is not None:

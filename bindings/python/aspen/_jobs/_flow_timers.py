@@ -110,7 +110,7 @@ class Timers:
             return
         for timer in sorted(self._plain, key=lambda timer: timer.seconds):
             kind = _native.JOBS_COMMAND_SLEEP if is_long(timer) else _native.JOBS_COMMAND_DEADLINE
-            timer.command = Command(kind, "", "")
+            timer.command = Command(kind, "asyncio" if timer.is_sleep else "", "")
             timer.command.duration_ns = int(min(max(timer.when() - self._now, 0), 3650 * 86400) * 1e9)
             timer.command.listeners.append(lambda timer=timer: self._fire(timer))  # type: ignore[misc]
             self._durable[timer] = None

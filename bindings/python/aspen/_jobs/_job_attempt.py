@@ -7,6 +7,7 @@ from datetime import datetime
 
 from .. import _native
 from .._base._callables import Bridge, Loop
+from .._base._durations import Duration, to_seconds
 from .._base._values import from_unix_ms
 from ._job_calls import current
 
@@ -49,9 +50,10 @@ class JobAttempt:
         """Whether the handler should stop: the job was cancelled, timed out or handed back, or its lease ended."""
         return self._cancelled
 
-    def wait_cancelled(self, timeout: float | None = None) -> bool:
+    def wait_cancelled(self, timeout: Duration | None = None) -> bool:
         """Blocks the thread until `cancelled` (True) or `timeout` seconds pass (False)."""
-        if not self._cancelled and self._running.acquire(timeout=-1 if timeout is None else max(0, timeout)):
+        seconds = -1 if timeout is None else max(0, to_seconds(timeout))
+        if not self._cancelled and self._running.acquire(timeout=seconds):
             self._running.release()
         return self._cancelled
 

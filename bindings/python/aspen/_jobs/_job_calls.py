@@ -10,6 +10,7 @@ from .. import _api_gen as _api
 from .. import _native
 from .._base._arguments import require_list, to_name
 from .._base._calls import Call, Pages
+from .._base._durations import Duration
 from .._base._lifetime import NodeBase
 from .._base._listing import Listing
 from .._base._values import to_count
@@ -33,11 +34,11 @@ class JobOptions(TypedDict, total=False):
     """Only a worker that has all of them runs the job."""
     attempts_max: int
     """Failed attempts before the job fails; 3 by default."""
-    backoff: float
+    backoff: Duration
     """The delay before the first retry, which then doubles; 1 s by default."""
-    attempt_timeout: float
+    attempt_timeout: Duration
     """After so long an attempt fails."""
-    retention: float
+    retention: Duration
     """How long the finished job is kept; by default a day, or 14 days if it has failed."""
 
 
@@ -91,7 +92,7 @@ class JobBase:
     def __repr__(self) -> str:
         return f"<job {self.id}>"
 
-    def _result(self, timeout: float | None, returns: Any) -> Call[Any]:
+    def _result(self, timeout: Duration | None, returns: Any) -> Call[Any]:
         read = reply_reader(returns)
         if (attempt := current.get(None)) is not None and attempt._owner is self._node._native:
             call = _api.jobs_worker_result(attempt._handle, attempt._token, self.id, timeout=timeout)
@@ -99,7 +100,7 @@ class JobBase:
             call = _api.jobs_result(self._node, self.id, timeout=timeout)
         return call.then(lambda value: read(value.data, value.json))
 
-    def _get(self, name: str, default: object, returns: Any, timeout: float | None) -> Call[Any]:
+    def _get(self, name: str, default: object, returns: Any, timeout: Duration | None) -> Call[Any]:
         read = reply_reader(returns)
         if name == "":
             raise InvalidArgument("the value name is empty")
@@ -116,13 +117,20 @@ def submit(
     node: NodeBase,
     kind: str,
     payloads: Iterable[object],
-    delay: float,
+    delay: Duration,
     dedup_id: str | None,
     after: Iterable[JobBase | str],
-    timeout: float | None,
+    timeout: Duration | None,
     options: JobOptions,
     sent: Sending,
+    active_id: str | None = None,
+    signal: tuple[str, object] | None = None,
 ) -> Call[list[str]]:
+    if not (signal is None or (isinstance(signal, (tuple, list)) and len(signal) == 2)):
+        raise TypeError('signal must be a name and a value, as in signal=("add", item)')
+    if active_id == "" or (signal is not None and signal[0] == ""):
+        raise InvalidArgument(f"the {'active id' if active_id == '' else 'signal name'} is empty")
+    name, (value, is_json) = ("", (b"", False)) if signal is None else (signal[0], encode(signal[1], "signal's value"))
     require_list(payloads, "payloads")
     encoded = [encode(payload, "payload") for payload in payloads]
     if len({json for _, json in encoded}) > 1:
@@ -137,16 +145,20 @@ def submit(
         after=to_ids(after),
         headers=sent.headers,
         headers_optional=sent.optional,
+        active_id=active_id,
+        signal_name=to_name(name, "signal name"),
+        signal_value=value,
+        signal_json=is_json,
         timeout=timeout,
         **known(options),
     )
 
 
-def kinds(node: NodeBase, timeout: float | None) -> Listing[_api.JobKindInfo]:
+def kinds(node: NodeBase, timeout: Duration | None) -> Listing[_api.JobKindInfo]:
     return Listing(lambda last: _api.jobs_kinds(node, last.name if last else "", timeout=timeout))
 
 
-def schedules(node: NodeBase, timeout: float | None) -> Listing[_api.ScheduleInfo]:
+def schedules(node: NodeBase, timeout: Duration | None) -> Listing[_api.ScheduleInfo]:
     return Listing(
         lambda last: _api.jobs_schedules(node, last.kind if last else "", last.name if last else "", timeout=timeout)
     )

@@ -18,6 +18,7 @@ from .._base import _origin
 from .._base._callables import awaited
 from .._base._calls import Call
 from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async
+from .._base._durations import Duration
 from .._base._failure import FailureLog, stack_of
 from .._base._lifetime import NodeBase
 from .._base._notebook import replacing
@@ -27,8 +28,8 @@ from .._payload._handlers import JobTypes
 from .._tracing._interceptors import Interception, Operation
 from ._flow import Workflow
 from ._flow_async import AsyncWorkflow
-from ._flow_base import NO_OPTIONS, FlowOptions
-from ._flow_steps import HUNG_THREADS_MAX
+from ._flow_base import NO_OPTIONS, FlowBase, FlowOptions
+from ._flow_steps import HUNG_THREADS_MAX, StepPolicy
 from ._job_attempt import JobAttempt, PermanentError, Request, Suspended
 from ._job_calls import current, decode, encode
 
@@ -122,7 +123,12 @@ class JobRunner(Dispatcher):
     def _invoke(self, attempt: JobAttempt) -> Any:
         attempt._typed = self._types.typed
         attempt._owner = self.node._native
-        payload = self._types.check(decode(attempt._payload, attempt._json))
+        try:
+            payload = self._types.check(decode(attempt._payload, attempt._json))
+        except Exception as error:
+            if isinstance(attempt, FlowBase):
+                attempt._commands.blame_payload(error)
+            raise
         return self._handler(payload) if type(attempt) is JobAttempt else self._handler(payload, attempt)
 
     def _run(self, attempt: JobAttempt) -> None:
@@ -175,9 +181,9 @@ def work(
     kind: str,
     handler: Handler,
     workflow: bool,
-    limits: tuple[int, float | None, Iterable[str] | None, float | None, float | None],
+    limits: tuple[int, Duration | None, Iterable[str] | None, Duration | None, Duration | None],
     loop: Loop,
-    timeout: float | None,
+    timeout: Duration | None,
     typed: bool,
     flow: FlowOptions = NO_OPTIONS,
 ) -> Call[JobRunner]:
@@ -185,6 +191,8 @@ def work(
     if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
         raise TypeError("the handler is a generator, whose body would never run; use a plain function")
     concurrency, lease, tags, retry_for, failed_retention = limits
+    policy = flow.step_policy if isinstance(flow.step_policy, StepPolicy) else None
+    attempts_max, backoff_ns, timeout_ns = policy._options()[2:5] if policy else (0, 0, 0)
     call = _api.jobs_work(
         node,
         kind,
@@ -200,6 +208,12 @@ def work(
         replay_always=os.environ.get("ASPEN_REPLAY_ALWAYS") == "1",
         replay_checks=flow.replay_checks,
         defaults=flow.release,
+        on_error=flow.on_error,
+        step_policy="retry" if policy else str(flow.step_policy),
+        step_attempts_max=attempts_max,
+        step_backoff=backoff_ns,
+        step_timeout=timeout_ns,
+        step_cancel_grace=policy._grace_ns() if policy else 0,
         timeout=timeout,
     )
     types = JobTypes(kind, handler, typed)
