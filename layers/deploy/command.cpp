@@ -19,11 +19,13 @@ Examples:
   aspen deploy keygen release.key
   aspen deploy launch shop --state /var/lib/shop --trust release.key.pub -- ./server --port 8080
   aspen deploy launch members --state /var/lib/aspen/deploy --trust release.key.pub -- --config aspen.toml
-  aspen deploy start shop shop.tar --key release.key --label 1.4)";
+  aspen deploy start shop shop.tar --key release.key --label 1.4
+  aspen deploy restart shop)";
 
 constexpr const char* kTargetHelp = "the name of a program's hosts, or `members`";
 constexpr size_t kKeyFileBytesMax = 64 << 10, kMemoryBytesMin = 16 << 20;
 constexpr Milliseconds kFollowPause(100), kSilenceMax(120'000), kConfirmTime(15'000);
+constexpr aspen::Duration kNotGiven = aspen::Duration::min();
 
 // Calls `take` with each part of the file, and returns its size and digest.
 Release read_archive(const std::string& path, const std::function<void(std::string_view)>& take = {}) {
@@ -89,6 +91,16 @@ class DeployCommand {
         .flag("--allow-downtime", allow_downtime_, "accept a cluster of fewer than three voters")
         .flag("--detach", detach_, "do not wait")
         .footer("Without --key it reads ARCHIVE.sig. If the command is interrupted, the rollout continues.");
+    cli_.command("restart", "restart the hosts one at a time, on the release that they run",
+                 [this] { return restart(); })
+        .argument("TARGET", launch_.target, kTargetHelp)
+        .duration("--healthy-within", healthy_within_, "for the program on each host")
+        .duration("--stable", stable_, "for which it must then stay healthy")
+        .duration("--grace", grace_, "from SIGTERM to SIGKILL")
+        .duration("--deadline", deadline_, "for waiting for other hosts")
+        .flag("--allow-downtime", allow_downtime_, "accept a cluster of fewer than three voters")
+        .flag("--detach", detach_, "do not wait")
+        .footer("The time limits default to those of the last rollout.");
     cli_.command("wait", "follow the newest rollout to its end", [this] { return wait(); })
         .argument("TARGET", launch_.target, kTargetHelp);
     cli_.command("revert", "stop a rollout, or undo the last one", [this] { return revert(); })
@@ -169,9 +181,16 @@ class DeployCommand {
     return 0;
   }
 
+  Limits given_limits(const Limits& usual) const {
+    const auto ms = [](aspen::Duration time, int64_t fallback) {
+      return time == kNotGiven ? fallback : time / Milliseconds(1);
+    };
+    return {ms(healthy_within_, usual.healthy_within_ms), ms(stable_, usual.stable_ms),
+            ms(grace_, usual.grace_ms), ms(deadline_, usual.deadline_ms)};
+  }
+
   int start() const {
-    const auto ms = [](aspen::Duration time) { return time / Milliseconds(1); };
-    const Limits limits{ms(healthy_within_), ms(stable_), ms(grace_), ms(deadline_)};
+    const Limits limits = given_limits({});
     limits.check();
     Release release = key_.empty() ? signed_before() : signed_now();
     const Target hosts = target();
@@ -185,6 +204,12 @@ class DeployCommand {
     return follow(hosts, hosts.start(release, limits, allow_downtime_), State::kDeployed);
   }
 
+  int restart() const {
+    const Target hosts = target();
+    const auto limits_after = [this](const Limits& last) { return given_limits(last); };
+    return follow(hosts, hosts.restart(limits_after, allow_downtime_), State::kDeployed);
+  }
+
   int wait() const {
     const Target hosts = target();
     const std::optional<Rollout> rollout = hosts.newest();
@@ -195,7 +220,7 @@ class DeployCommand {
   int revert() const {
     const Target hosts = target();
     const Rollout rollout = hosts.revert();
-    return follow(hosts, rollout, rollout.state == State::kRefused ? State::kRefused : State::kReverted);
+    return follow(hosts, rollout, rollout.active() ? State::kReverted : rollout.state);
   }
 
   // Reads the rollout again, and shows progress on a terminal.
@@ -235,7 +260,8 @@ class DeployCommand {
           refresh(hosts, rollout, shown);
           heard = Clock::now();
         }
-        missing = rollout.state == State::kDeployed ? unconfirmed(hosts, rollout) : "";
+        missing =
+            rollout.state == State::kDeployed && !rollout.is_restart() ? unconfirmed(hosts, rollout) : "";
         if (!rollout.active() && (missing.empty() || Clock::now() > heard + kConfirmTime)) break;
       } catch (const aspen::Error& error) {
         const bool may_pass = error.retryable || error.code == aspen::Code::kDeadlineExceeded;
@@ -259,10 +285,12 @@ class DeployCommand {
 
   static std::string summary(const std::string& target, const Rollout& rollout) {
     const std::string& label = rollout.release.label;
-    return layers::display(target + ": rollout " + std::to_string(rollout.id) + " of " +
-                           (label.empty() ? rollout.release.name() : label) +
-                           (rollout.state == State::kFailed ? " has " : " is ") + word_for(rollout.state) +
-                           (rollout.cause.empty() ? "" : ": " + rollout.cause));
+    const bool restarted = rollout.is_restart() && rollout.state == State::kDeployed;
+    return layers::display(
+        target + (rollout.is_restart() ? ": restart " : ": rollout ") + std::to_string(rollout.id) + " of " +
+        (label.empty() ? rollout.release.name() : label) +
+        (rollout.state == State::kFailed ? " has " : " is ") +
+        (restarted ? "done" : word_for(rollout.state)) + (rollout.cause.empty() ? "" : ": " + rollout.cause));
   }
 
   int status() const {
@@ -294,8 +322,10 @@ class DeployCommand {
     const std::vector<Rollout> all = target().history();
     if (cli_.json()) return layers::print_json({{"rollouts", all}}), 0;
     std::vector<aspen::Strings> rows;
-    for (const Rollout& each : all)
-      rows.push_back({std::to_string(each.id), each.release.name(), word_for(each.state), each.cause});
+    for (const Rollout& each : all) {
+      const std::string release = each.release.name() + (each.is_restart() ? " (restart)" : "");
+      rows.push_back({std::to_string(each.id), release, word_for(each.state), each.cause});
+    }
     layers::print_table({"id", "release", "state", "cause"}, rows);
     return 0;
   }
@@ -320,10 +350,7 @@ class DeployCommand {
   LaunchOptions launch_;
   std::string archive_, key_, label_;
   bool same_format_ = false, allow_downtime_ = false, detach_ = false;
-  aspen::Duration healthy_within_ = Milliseconds(Limits().healthy_within_ms);
-  aspen::Duration stable_ = Milliseconds(Limits().stable_ms);
-  aspen::Duration grace_ = Milliseconds(Limits().grace_ms);
-  aspen::Duration deadline_ = Milliseconds(Limits().deadline_ms);
+  aspen::Duration healthy_within_ = kNotGiven, stable_ = kNotGiven, grace_ = kNotGiven, deadline_ = kNotGiven;
 };
 
 }  // namespace

@@ -4,6 +4,8 @@
 #include <unistd.h>
 
 #include <aspen/error.hpp>
+#include <fstream>
+#include <sstream>
 
 namespace deploy {
 
@@ -28,6 +30,12 @@ void replace_file(const fs::path& path, std::string_view bytes, int mode) {
 
 void sync_directory(const fs::path& path) {
   if (fsync(open_file(path, O_RDONLY | O_DIRECTORY).get()) != 0) throw_io("sync", path);
+}
+
+std::string text_of(const fs::path& path) {
+  std::ostringstream text;
+  text << std::ifstream(path).rdbuf();
+  return text.str();
 }
 
 }  // namespace deploy

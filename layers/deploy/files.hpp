@@ -17,5 +17,7 @@ layers::Fd open_file(const fs::path& path, int flags, int mode = 0600);
 // After a crash the file is the old one or the new one.
 void replace_file(const fs::path& path, std::string_view bytes, int mode = 0600);
 void sync_directory(const fs::path& path);
+// Empty if the file cannot be read.
+std::string text_of(const fs::path& path);
 
 }  // namespace deploy

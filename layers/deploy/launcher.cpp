@@ -12,6 +12,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Milliseconds kIdlePause = 500ms, kActivePause = 100ms, kOperationTime = 5s, kLeaseTime = 10s;
+constexpr Milliseconds kConnectPause = 1s;
 constexpr Milliseconds kCheckPeriod = 2s, kCheckTime = 10s, kRetryPauseMax = 5min;
 constexpr const char* kSuperseded = "was overtaken by a newer rollout";
 
@@ -51,6 +52,7 @@ Launcher::Launcher(LaunchOptions options, const aspen::PluginCommand& command, s
   if (memory().store != layers::store_of_command())
     log_line("the members' rollouts are in the default store; --store and ASPEN_STORE do not apply");
   if (options_.target == kMembers) member_.emplace(options_.command, state_);
+  host_.can_restart = true;
   host_.instance = memory().instance;
   host_.name = options_.name.empty() ? default_name(host_.instance) : options_.name;
 }
@@ -60,6 +62,7 @@ void Launcher::run() {
   if (memory().phase != Phase::kReturning) start_program();
   try {
     for (std::string logged;;) {
+      if (lost_access(aspen::Code::kGrantExpired)) disconnect();
       bool active = false;
       const std::string error = attempt([&] { active = step(); });
       if (!error.empty() && error != logged) log_line(error);
@@ -67,11 +70,13 @@ void Launcher::run() {
       // A member that has never been ready has wrong settings, and nobody could see it in the cluster.
       if (member_ && memory().node_id.empty() && program_ && program_->status().exits > 0)
         throw aspen::Error(aspen::Code::kUnavailable, "the member did not start");
+      if (!target_ && !member_) pause(kConnectPause);
       pause(active || !target_ ? kActivePause : kIdlePause);
     }
   } catch (const Stopped&) {
     if (lease_ != 0) static_cast<void>(target().node().lease_revoke(lease_, {.timeout = 1s}).result());
     stop_program();
+    if (!stop_.stop_requested() && access_) access_->get();
   }
 }
 
@@ -79,7 +84,7 @@ void Launcher::pause(Milliseconds time) const {
   std::mutex mutex;
   std::unique_lock lock(mutex);
   std::condition_variable_any().wait_for(lock, stop_, time, [] { return false; });
-  if (stop_.stop_requested()) throw Stopped();
+  if (stop_.stop_requested() || (!member_ && lost_access(aspen::Code::kPermissionDenied))) throw Stopped();
 }
 
 std::string Launcher::attempt(const std::function<void()>& action) {
@@ -95,8 +100,26 @@ const Target& Launcher::target() {
   if (target_) return *target_;
   const aspen::Node node = member_ ? aspen::connect(member_->ticket(), {.open_timeout = kOperationTime}).get()
                                    : command_.connect();
+  access_.emplace(node.wait_revoked({.timeout = aspen::kForever}));
   node.plugin_load("deploy", {.timeout = kOperationTime, .settings = command_.settings}).get();
   return target_.emplace(node, options_.prefix, options_.target, kOperationTime);
+}
+
+bool Launcher::lost_access(aspen::Code code) const {
+  if (!access_ || !access_->done()) return false;
+  const auto result = access_->result();
+  return !result && result.error().code == code;
+}
+
+// The next connection reads the ticket's file again.
+void Launcher::disconnect() {
+  log_line(
+      "the ticket has expired; the program keeps running, but this host takes no rollouts until it has a new "
+      "ticket");
+  lease_ = 0;
+  keeping_lease_.reset();
+  access_.reset();
+  target_.reset();
 }
 
 layers::ProcessTree::Options Launcher::tree_options() const {
@@ -309,7 +332,31 @@ std::string Launcher::prepare(const Release& release, const Limits& limits) {
   }
 }
 
+// It leaves the memory alone, which says how to go back from the last real switch.
+void Launcher::restart(const Rollout& rollout) {
+  if (memory().running.empty()) return void(mark(rollout, Stage::kDeployed));
+  if (last_restart_.token != rollout.token) {
+    if (!may_stop(rollout) || !mark(rollout, Stage::kSwitching)) return;
+    log_line("restarting the program");
+    if (program_) program_->stop(Milliseconds(rollout.limits.grace_ms));
+    program_.reset();
+    start_program();
+    const auto called_off = [&] {
+      const std::optional<Rollout> newest = target().newest();
+      return newest && newest->token == rollout.token && newest->state == State::kRolling ? ""
+                                                                                          : "was called off";
+    };
+    last_restart_ = {rollout.token, await_health(
+                                        Milliseconds(rollout.limits.healthy_within_ms),
+                                        Milliseconds(rollout.limits.stable_ms),
+                                        [this] { return member_ ? cluster_problem() : ""; }, called_off)};
+  }
+  if (last_restart_.failure.empty()) return void(mark(rollout, Stage::kDeployed));
+  abandon(rollout, "the restarted program " + last_restart_.failure);
+}
+
 void Launcher::roll_forward(const Rollout& rollout) {
+  if (rollout.is_restart()) return restart(rollout);
   if (memory().token == rollout.token) {
     if (memory().phase != Phase::kSettled) return abandon(rollout, memory().cause);
     mark(rollout, Stage::kDeployed);

@@ -18,7 +18,7 @@ struct LaunchOptions {
 class Launcher {
  public:
   Launcher(LaunchOptions options, const aspen::PluginCommand& command, std::stop_token stop);
-  // Until it is told to stop.
+  // Until it is told to stop. Throws, after stopping the program, if a program's launcher is revoked.
   void run();
 
  private:
@@ -30,6 +30,9 @@ class Launcher {
   // Returns the error that `action` throws, or nothing.
   static std::string attempt(const std::function<void()>& action);
   const Target& target();
+  // Whether the connection has ended for good with that code.
+  bool lost_access(aspen::Code code) const;
+  void disconnect();
   layers::ProcessTree::Options tree_options() const;
   void start_program();
   void stop_program();
@@ -51,6 +54,7 @@ class Launcher {
   // Returns why the release is refused, or nothing. Throws if trying again may help.
   std::string prepare(const Release& release, const Limits& limits);
   void roll_forward(const Rollout& rollout);
+  void restart(const Rollout& rollout);
   void roll_back(const Rollout& rollout);
   // Runs the release that the host has just left, because the previous one does not work.
   void undo_return(const std::string& digest);
@@ -80,6 +84,7 @@ class Launcher {
   StateDirectory state_;
   std::optional<Member> member_;
   std::optional<Target> target_;
+  std::optional<aspen::Op<>> access_;  // fails when the ticket expires or is revoked
   std::optional<Program> program_;
   Host host_;
   std::string reported_;
@@ -89,6 +94,9 @@ class Launcher {
   pid_t checked_pid_ = 0;
   bool has_turn_ = true;     // a launcher that was killed may have left it
   std::string waiting_for_;  // why it does not take its step, or catch up
+  struct Restart {
+    std::string token, failure;
+  } last_restart_;
   // Starts anew with each rollout.
   struct Retry {
     std::string rollout;

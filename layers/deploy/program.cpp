@@ -5,10 +5,9 @@
 
 #include <algorithm>
 #include <array>
-#include <fstream>
-#include <iterator>
 #include <sstream>
 
+#include "layers/deploy/drain.hpp"
 #include "layers/deploy/strays.hpp"
 #include "layers/support/text.hpp"
 
@@ -19,19 +18,6 @@ constexpr size_t kKeptOutputBytes = 64 << 10, kLastWordsBytes = 600;
 constexpr const char* kBootId = "/proc/sys/kernel/random/boot_id";
 constexpr Milliseconds kPollPause(layers::ProcessTree::kPollMs), kRestartPauseMin(1000),
     kRestartPauseMax(30'000);
-
-std::string text_of(const fs::path& path) {
-  std::ostringstream text;
-  text << std::ifstream(path).rdbuf();
-  return text.str();
-}
-
-// From /proc/PID/stat; empty for a zombie. Process ids are reused, but not with the same start time.
-std::string start_time_in(const std::string& stat) {
-  std::istringstream rest(stat.substr(stat.rfind(')') + 1));
-  const std::vector<std::string> fields(std::istream_iterator<std::string>(rest), {});
-  return fields.size() < 20 || (fields[0] == "Z" && fields[17] == "1") ? "" : fields[19];
-}
 
 }  // namespace
 
@@ -107,19 +93,20 @@ std::string Program::run_once() {
   output_.clear();
   errors_.clear();
   layers::ProcessTree tree(process.pid(), tree_);
-  Clock::time_point kill_at = Clock::now();
+  std::optional<Drain> drain;
   while (tree.poll()) {
     relay(process, kPollPause);
     const std::lock_guard lock(mutex_);
     status_.pid = process.pid();
     if (status_.first_line.empty()) status_.first_line = output_.substr(0, output_.find('\n') + 1);
-    kill_at = kill_at_.value_or(kill_at);
-    if (kill_at_) tree.stop(*kill_at_ - Clock::now());
+    if (tree.stopping()) continue;
+    if (kill_at_ && !drain) drain.emplace(process.pid(), tree_.mark, *kill_at_ - Clock::now());
+    if (drain && !drain->poll()) tree.stop(drain->time_left());
     // Whatever it leaves behind would hold its ports and files.
-    if (!tree.stopping() && process.wait_for({})) tree.stop({});
+    if (!drain && process.wait_for({})) tree.stop({});
   }
   const int status = process.wait();
-  end_strays(tree_.mark, kill_at - Clock::now());
+  end_strays(tree_.mark, drain ? drain->time_left() : Milliseconds(0));
   for (int i = 0; i < 16 && relay(process, Milliseconds(0));) ++i;
   if (tree.out_of_memory())
     return "ran out of its " + std::to_string(tree_.memory_bytes >> 20U) +
@@ -150,16 +137,19 @@ bool Program::relay(layers::Process& process, Milliseconds patience) {
 
 void Program::end_orphan(const fs::path& record, const layers::ProcessTree::Options& options,
                          Milliseconds grace) {
-  const std::string recorded = text_of(record), began = start_time_in(recorded);
+  const std::string recorded = text_of(record);
   pid_t pid = 0;
   std::istringstream(recorded) >> pid;
-  const bool runs = pid > 1 && !began.empty() && recorded.ends_with(text_of(kBootId)) &&
-                    start_time_in(text_of("/proc/" + std::to_string(pid) + "/stat")) == began;
+  const std::optional<ProcessStat> then = ProcessStat::parse(recorded), now = ProcessStat::of(pid);
+  const bool runs =
+      pid > 1 && then && now && then->started == now->started && recorded.ends_with(text_of(kBootId));
   if (runs) log_line("stopping process " + std::to_string(pid) + ", which an earlier launcher left running");
+  Drain drain(runs ? pid : 0, options.mark, grace);
+  while (drain.poll()) std::this_thread::sleep_for(kPollPause);
   layers::ProcessTree tree(runs ? pid : 0, options);
-  tree.stop(grace);
+  tree.stop(drain.time_left());
   while (tree.poll()) std::this_thread::sleep_for(kPollPause);
-  end_strays(options.mark, grace);
+  end_strays(options.mark, drain.time_left());
 }
 
 }  // namespace deploy

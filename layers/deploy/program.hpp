@@ -34,7 +34,7 @@ class Program {
   Status status() const;
   // From now on it is started again whenever it exits, after 1 to 30 s.
   void keep_running();
-  // SIGTERM to all its processes, and SIGKILL after `grace`. Returns when they have ended.
+  // Ends its processes as drain.hpp describes. Returns when they have ended.
   void stop(Milliseconds grace);
 
   // Stops the processes that a killed launcher left behind.

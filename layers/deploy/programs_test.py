@@ -9,6 +9,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import tarfile
 import unittest
 from pathlib import Path
@@ -25,6 +26,16 @@ touch "$1/$DEPLOY_HOST.up"
 sleep 600 &
 wait
 """
+# Its last request waits for a child, which ends a while after the server's SIGTERM. Then it writes to its log.
+DRAINING_SERVER = """
+import pathlib, signal, subprocess
+signals, draining = [], pathlib.Path("draining")
+draining.unlink(missing_ok=True)
+signal.signal(signal.SIGTERM, lambda *_: (signals.append(1), draining.touch()))
+status = subprocess.call("touch a.up; until [ -e draining ]; do sleep 0.05; done; rm a.up; sleep 0.2", shell=True)
+print("done", flush=True)
+pathlib.Path("drained").write_text(f"child {status}, signals {len(signals)}")
+"""
 
 
 class Shop:
@@ -36,13 +47,13 @@ class Shop:
         self.key, self.launchers = self.folder / "key", {}
         cluster.ok("deploy", "keygen", self.key)
 
-    def launch(self, *names, ticket=None, options=(), wrapper=()):
+    def launch(self, *names, ticket=None, options=(), wrapper=(), wait=True):
         for name in names:
             own = ("--state", self.folder / name, "--trust", f"{self.key}.pub", "--name", name)
             check = "--check", f'test -e "{self.folder}/$DEPLOY_HOST.up"'
             arguments = ("deploy", "launch", self.name, *own, *check, *options, "--", "./server", self.folder)
             self.launchers[name] = self.cluster.start(*arguments, ticket=ticket, wrapper=wrapper)
-        until(lambda: set(names) <= set(self.hosts()))
+        until(lambda: not wait or set(names) <= set(self.hosts()))
 
     def close(self):
         for launcher in self.launchers.values():
@@ -273,6 +284,67 @@ class Programs(ProgramsCase):
         self.assertTrue((shop.folder / "drained").exists())
         with (shop.folder / "lock").open() as lock:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+    def test_a_server_drains_with_its_children_however_it_is_started(self):
+        shop = self.shop("a")
+        (shop.folder / "server.py").write_text(DRAINING_SERVER)
+        server = f"{sys.executable} server.py"
+        for script in [
+            f"exec {server}",
+            f"{server}; exit",
+            f"trap : TERM; {server}; exit",
+            f"{server} | cat; exit",
+            f"{server} & trap 'kill $!' TERM; wait; wait; exit",
+            f"""exec {sys.executable} -c 'import os; os.system("{server}; exit")'""",
+        ]:
+            with self.subTest(script):
+                shop.deploy(shop.release("a", f'cd "$1"; {script}'))
+                shop.deploy(shop.release())
+                self.assertEqual((shop.folder / "drained").read_text(), "child 0, signals 1")
+                (shop.folder / "drained").unlink()
+
+    def test_a_child_gets_sigterm_although_its_parent_uses_up_the_grace_period(self):
+        shop = self.shop("a")
+        child = """sh -c 'trap "touch drained; exit" TERM; (: >a.up; exec sleep 600) & wait'"""
+        shop.deploy(shop.release("a", f'cd "$1"; trap : TERM; {child} & while :; do wait; done'))
+        shop.deploy(shop.release(), "--grace", "2s")
+        self.assertTrue((shop.folder / "drained").exists())
+
+    def test_a_restart_rolls_through_the_hosts_and_stops_at_one_that_fails(self):
+        shop = self.shop("a", "b")
+        self.assert_refused(self.cluster.run("deploy", "restart", shop.name), "has no release to restart", 3)
+        old, new = shop.release(), shop.release("a", '[ ! -e "$1/broken" ] || { echo wrong password >&2; exit 1; }')
+        shop.deploy(old)
+        shop.deploy(new)
+        shop.take_events()
+        self.assertIn("restart 3 of", self.cluster.ok("deploy", "restart", shop.name))
+        self.assertEqual(shop.take_events(), ["stop a", "start a", "stop b", "start b"])
+
+        (shop.folder / "broken").touch()
+        done = self.cluster.run("deploy", "restart", shop.name)
+        self.assert_refused(done, "has failed: a: the restarted program exited with status 1: wrong password")
+        self.assertEqual(shop.take_events(), ["stop a"])
+        self.cluster.ok("deploy", "revert", shop.name)
+        self.assertEqual(shop.digests(), {sha256(old)})
+
+        older = {name: value for name, value in shop.hosts()["a"].items() if name != "can_restart"}
+        self.cluster.ok("kv", "put", f"deploy/{shop.name}/hosts/older", json.dumps(older | {"name": "older"}))
+        self.assertIn(b"the launcher of older is too old", self.cluster.run("deploy", "restart", shop.name).stderr)
+
+    def test_the_program_outlives_the_ticket_and_a_new_one_is_taken_from_its_file(self):
+        shop = self.shop("a")
+        shop.deploy(shop.release())
+        shop.close()
+        shop.take_events()
+        ticket = shop.folder / "ticket"
+        ticket.write_text(self.cluster.ok("ticket", "create", "--valid", "5s").split()[0])
+        shop.launch("a", options=("--ticket", f"@{ticket}"), ticket="", wait=False)
+        until(lambda: "GRANT_EXPIRED" in (errors := shop.launchers["a"].errors()) or "ticket expired" in errors)
+        ticket.write_text(self.cluster.ticket)
+        until((shop.folder / "a.up").exists)
+        self.assertEqual(shop.take_events(), ["start a"])
+        until(lambda: self.cluster.run("deploy", "restart", shop.name).returncode == 0)
+        self.assertEqual(shop.take_events(), ["stop a", "start a"])
 
     def test_mistakes_are_named(self):
         shop = self.shop("a")

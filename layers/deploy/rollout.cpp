@@ -76,11 +76,11 @@ bool Rollout::drop_absent(const aspen::Strings& present, int64_t now_ms) {
 bool Rollout::abandon(const std::string& host, const std::string& why, int64_t now_ms) {
   if (!active()) return false;
   const std::string text = layers::display((host.empty() ? "" : host + ": ") + why, kCauseColumnsMax);
-  if (state == State::kRolling) {
+  if (state == State::kRolling && !is_restart()) {
     cause = text;
     state = State::kReverting;
   } else {
-    cause = state == State::kPreparing ? text : cause + "; the revert stopped at " + text;
+    cause = state == State::kReverting ? cause + "; the revert stopped at " + text : text;
     state = state == State::kPreparing ? State::kRefused : State::kFailed;
     for (Step& step : steps) {
       if (step.host == host) step.state = Stage::kFailed;

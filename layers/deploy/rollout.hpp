@@ -7,6 +7,8 @@
 //                   |
 //                 failed
 //
+// A restart begins at `rolling`. It has nothing to go back to, so its way out is `failed`.
+//
 // Invariants: at most one step is switching or reverting; a final rollout never changes.
 #pragma once
 
@@ -16,6 +18,8 @@ namespace deploy {
 
 // The target that is the cluster itself.
 inline constexpr std::string_view kMembers = "members";
+// Starts the token of a restart. A field would be lost when an older launcher rewrites the row.
+inline constexpr std::string_view kRestartMark = "restart-";
 
 enum class State : uint8_t { kFailed, kPreparing, kRolling, kReverting, kDeployed, kReverted, kRefused };
 NLOHMANN_JSON_SERIALIZE_ENUM(State, {{State::kFailed, "failed"},
@@ -70,6 +74,7 @@ struct Rollout {
   int64_t finished_ms = 0;
 
   bool active() const;
+  bool is_restart() const { return token.starts_with(kRestartMark); }
   // The release that the target is meant to run.
   const Release& current() const { return state == State::kDeployed ? release : previous; }
   // False if it was refused, or repeats the release before it. A revert looks past those.

@@ -5,13 +5,18 @@
 // inherits it, and it can still be read after the launcher was killed.
 #pragma once
 
+#include <sys/resource.h>
 #include <sys/types.h>
 
 #include <chrono>
 #include <string>
+#include <vector>
 
 namespace deploy {
 
+std::vector<pid_t> process_ids();
+rlim_t tag_of(const std::string& mark);
+bool has_tag(pid_t process, rlim_t tag);
 // Requires: the process has not started the program yet.
 void tag_process(pid_t process, const std::string& mark);
 // Sends SIGTERM to the processes with that tag, and SIGKILL after `grace`. Returns when they have ended.

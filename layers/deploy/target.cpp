@@ -16,6 +16,7 @@ Row parse_row(const aspen::Entry& entry) {
   try {
     Row row = layers::parse_json(entry.value).get<Row>();
     if constexpr (std::is_same_v<Row, Rollout>) row.limits.check();
+    if constexpr (std::is_same_v<Row, Host>) check_name("host", row.name);
     return row;
   } catch (const std::exception&) {
     throw Error(Code::kWrongKind,
@@ -211,6 +212,35 @@ Rollout Target::start(const Release& release, const Limits& limits, bool allow_d
                  .release = release,
                  .previous = previous,
                  .steps = plan(allow_downtime),
+                 .limits = limits},
+                before);
+}
+
+Rollout Target::restart(const std::function<Limits(const Limits&)>& limits_after, bool allow_downtime) const {
+  std::vector<Step> steps = plan(allow_downtime);
+  const std::vector<Rollout> before = history();
+  if (before.empty() || !before[0].current())
+    throw Error(Code::kNotFound, "`" + name_ + "` has no release to restart; use `aspen deploy start`");
+  const Release& release = before[0].current();
+  for (const Host& host : hosts()) {
+    if (!host.can_restart) {
+      throw Error(Code::kUnsupported,
+                  "the launcher of " + host.name +
+                      " is too old for `restart`; upgrade its package and start it again");
+    }
+    // Members that wait for an operator would catch up after the restart.
+    if (name_ == kMembers && host.release != release.digest) {
+      throw Error(Code::kInvalidArgument,
+                  host.name + " does not run the current release; use `aspen deploy start` or `revert`");
+    }
+  }
+  const Limits limits = limits_after(before[0].limits);
+  limits.check();
+  for (Step& step : steps) step.state = Stage::kPrepared;
+  return append({.token = std::string(kRestartMark) + layers::random_hex(8),
+                 .release = release,
+                 .previous = release,
+                 .steps = steps,
                  .limits = limits},
                 before);
 }

@@ -17,9 +17,11 @@ struct Host {
   int64_t pid = 0;
   bool healthy = false;
   std::string problem;
-  std::string node_id;  // of a member
+  std::string node_id;       // of a member
+  bool can_restart = false;  // an older launcher takes a restart for a rollout that changes nothing
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Host, name, instance, release, digest, pid, healthy, problem, node_id)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Host, name, instance, release, digest, pid, healthy, problem,
+                                                node_id, can_restart)
 
 class Target {
  public:
@@ -50,6 +52,8 @@ class Target {
   // The steps of a new rollout. Throws if none can start now.
   std::vector<Step> plan(bool allow_downtime) const;
   Rollout start(const Release& release, const Limits& limits, bool allow_downtime) const;
+  // `limits_after` gets the limits of the last rollout, and returns those of the restart.
+  Rollout restart(const std::function<Limits(const Limits&)>& limits_after, bool allow_downtime) const;
   Rollout revert() const;
   // Deletes the rollouts and unpins their releases. The hosts keep running.
   void remove() const;

@@ -121,6 +121,7 @@ class RevocationGuard {
 struct OwnCommand : aspen_plugin_command_t {
   static aspen_node_t* open(aspen_plugin_command_t* command) {
     auto& self = *static_cast<OwnCommand*>(command);
+    if (self.outlives_ticket) return self.reopen();
     if (!self.node || !*self.node) self.node = open_client(self.common, Deadline(self.common.timeout_ns));
     if (!*self.node) return nullptr;
     if (!self.guard) {
@@ -128,6 +129,19 @@ struct OwnCommand : aspen_plugin_command_t {
         self.guard = std::make_unique<RevocationGuard>(*std::move(access), self.common.format);
     }
     return (*self.node)->get();
+  }
+  // Replaces a node that has lost its access. The command goes on after a failure, so that is printed here.
+  aspen_node_t* reopen() {
+    if (access && access->check()) return (*node)->get();
+    const int32_t code_before = node && !*node ? node->error().code : ASPEN_OK;
+    access.reset();
+    node = open_client(common, Deadline(common.timeout_ns));
+    if (!*node) {
+      if (node->error().code != code_before) print_failure(node->error(), common.format);
+      return nullptr;
+    }
+    if (Result<AccessWatch> started = AccessWatch::start((*node)->get())) access = *std::move(started);
+    return (*node)->get();
   }
   static void set_failure(aspen_plugin_command_t* command, int32_t code, int32_t applied,
                           const char* message) {
@@ -137,10 +151,17 @@ struct OwnCommand : aspen_plugin_command_t {
   }
 
   const Common& common;
+  bool outlives_ticket = false;  // it gets no RevocationGuard
   std::optional<Result<Node>> node = {};
+  std::optional<AccessWatch> access = {};
   std::optional<Failure> failure = {};
   std::unique_ptr<RevocationGuard> guard = {};
 };
+
+// A launcher is the parent of a user's server, which must not end because a ticket has expired.
+bool is_launcher(const Words& words) {
+  return words.front() == "deploy" && std::ranges::count(words, "launch") > 0;
+}
 
 Result<int> run_own_command(const Common& common, PluginArguments& arguments, size_t item, bool timed) {
   std::vector<const char*> argv;
@@ -150,7 +171,8 @@ Result<int> run_own_command(const Common& common, PluginArguments& arguments, si
   OwnCommand command{
       {item, static_cast<int>(arguments.own.size()), argv.data(), settings.data(), settings.size(),
        timed ? common.timeout_ns : 0, OwnCommand::open, OwnCommand::set_failure},
-      common};
+      common,
+      is_launcher(arguments.own)};
   const int status = with_plain_streams([&] { return arguments.manifest->run(&command); });
   if (command.guard) TOOLS_CHECK(command.guard->finish());
   if (command.node && !*command.node && status != kExitOk) return std::unexpected(command.node->error());
