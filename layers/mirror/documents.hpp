@@ -14,6 +14,8 @@
 //
 // So that mutual mirrors can tell an edit from the echo of their own, a statement also has the source's rows
 // about the mirror's document: those that it has `merged`, and those that it has `buried`.
+// The rows are read after the changes. If a merge came in between, they do not account for the statement's
+// heads. Such a statement is `overtaken`: it revives no document, and a newer one follows.
 //
 // Invariant: a mirror deletes a document only if the source had all of its changes in one that it deleted.
 #pragma once

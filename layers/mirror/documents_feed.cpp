@@ -31,6 +31,7 @@ class DocsFeed {
         const std::vector<aspen::PluginBody> events = next.get();
         if (events.empty()) throw Error(Code::kUnavailable, "the source's watch of documents ended");
         next = watch.next({aspen::kForever});
+        if (opposites_.empty()) send_upstream();  // a new mirror of the puller must recognise its first echo
         for (const aspen::PluginBody& event : events) handle(Json::parse(event.data));
       }
       if (!mark || !listed_ || next.done()) continue;
@@ -91,17 +92,24 @@ class DocsFeed {
     }
   }
 
-  // Adds `merged` and `buried`. False if the document was deleted or made since, so that an event follows.
-  bool state_rows(Json& statement) const {
-    if (opposites_.empty()) return true;
-    const string name = text(statement, "document");
-    Json stated = Json::object();
+  // What this cluster's mirrors have taken from the puller's document, or are taking. The second kind has a
+  // `name`.
+  std::vector<Json> rows_about(const string& name) const {
     std::vector<Json> rows;
     for (const auto& [mirror, tail] : opposites_) {
-      const Json merging = catalog_.state(mirror, "merging");
-      if (text(merging, "name") == name) stated["merged"].push_back(version_of(merging));
+      if (Json merging = catalog_.state(mirror, "merging"); text(merging, "name") == name)
+        rows.push_back(std::move(merging));
       if (Json row = catalog_.state(mirror, "docs/" + name); !row.empty()) rows.push_back(std::move(row));
     }
+    return rows;
+  }
+
+  // Adds `merged`, `buried` and `overtaken`. `rows_before` were read before the statement's changes. False if
+  // the document was deleted or made since, so that an event follows.
+  bool state_rows(Json& statement, const std::vector<Json>& rows_before = {}) const {
+    if (opposites_.empty()) return true;
+    const string name = text(statement, "document");
+    const std::vector<Json> rows = rows_about(name);
     Json local;  // read after the rows, or a new row would look like a tombstone
     try {
       local = call_docs(catalog_, "info", {{"name", name}});
@@ -109,11 +117,15 @@ class DocsFeed {
       if (error.code != Code::kCorrupt) throw;
       return false;
     }
+    Json stated = Json::object();
     for (const Json& row : rows)
-      stated[is_tombstone(row, local) ? "buried" : "merged"].push_back(version_of(row));
+      stated[!row.contains("name") && is_tombstone(row, local) ? "buried" : "merged"].push_back(
+          version_of(row));
     if (stated.dump().size() <= kStatedRowsBytesMax) statement.update(stated);
     if (!statement.contains("version")) return local.is_null();
-    return !local.is_null() && local.at("id") == statement["version"].at("id");
+    if (local.is_null() || local.at("id") != statement["version"].at("id")) return false;
+    if (rows != rows_before && version_of(local) != statement["version"]) statement["overtaken"] = true;
+    return true;
   }
 
   void send_deletion(const string& name) {
@@ -135,6 +147,7 @@ class DocsFeed {
     Json request{{"name", name}};
     const bool partial = known != sent_.end() && known->second.at("id") == event.at("id");
     if (partial) request["since"] = known->second.at("heads");
+    const std::vector<Json> rows_before = rows_about(name);
     Json changes;
     try {
       changes = call_docs(catalog_, "changes", request);
@@ -144,7 +157,8 @@ class DocsFeed {
     }
     if (changes.is_null() || changes.at("id") != event.at("id")) return;  // a further event follows
     Json statement{{"document", name}, {"version", version_of(changes)}, {"partial", partial}};
-    if (state_rows(statement)) send(statement, layers::from_base64(text(changes, "data")).value_or(""));
+    if (state_rows(statement, rows_before))
+      send(statement, layers::from_base64(text(changes, "data")).value_or(""));
   }
 
   // A statement with neither a version nor `damaged` is a deletion.

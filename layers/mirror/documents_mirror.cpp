@@ -28,6 +28,7 @@ class DocsMirror {
         next_(watch_.next({aspen::kForever})) {}
 
   void run() {
+    finish_merge();
     string listing;
     for (const aspen::Entry& row : catalog_.node.kv_scan({.prefix = rows_})) {
       const string name = row.key.substr(rows_.size());
@@ -66,6 +67,18 @@ class DocsMirror {
         best = std::max(best, hops == 1 ? WayBack::kDirect : WayBack::kUncertain);
     }
     return best;
+  }
+
+  // Writes the row of a merge whose runner ended before it could.
+  void finish_merge() try {
+    const Json merging = catalog_.state(pull_.definition.name, "merging");
+    if (merging.empty()) return;
+    const string name = text(merging, "name");
+    const Json local = call_docs(catalog_, "info", {{"name", name}});
+    if (!local.is_null() && has_only_heads_of(merging, {local}))
+      remember(name, version_of(merging), text(local, "id"));
+  } catch (const Error& error) {
+    if (error.code != Code::kCorrupt) throw;
   }
 
   void take_upstream(const string& body) {
@@ -138,22 +151,28 @@ class DocsMirror {
     const Json row = pulled_.contains(name) ? pulled_.at(name) : Json();
     const Json local = call_docs(catalog_, "info", {{"name", name}});
     const bool partial = statement.value("partial", false), mutual = way_back(name) == WayBack::kDirect;
-    if (!partial && deleted_there(statement, row, local))
+    const bool continues = !row.is_null() && !is_tombstone(row, local);
+    const bool deletes = !partial && deleted_there(statement, row, local);
+    if (deletes)
       call_docs(catalog_, "delete", {{"name", name}, {"id", local.at("id")}, {"heads", local.at("heads")}});
+    // The source may yet say that it has buried the other heads, and then the row must account for its own.
+    if (version.is_null() && mutual && continues && !deletes) return;
     if (version.is_null()) return forget(name);
     if (mutual && deleted_here(statement, row, local)) {
       missed_[name] = Clock::now();
       return remember(name, version, "");
     }
-    if (partial && (row.is_null() || is_tombstone(row, local))) return ask_for_whole(name);
+    if (mutual && !continues && statement.value("overtaken", false) && !has_merged(statement, local)) return;
+    if (partial && !continues) return ask_for_whole(name);
     if (mutual) {  // the merge is sent back before its row is written
       Json merging = version;
       merging["name"] = name;
       pull_.term.commit(pull_.term.batch().put(pull_.term.key("merging"), merging.dump()));
     }
-    const Json merged = call_docs(
-        catalog_, "apply",
-        {{"name", name}, {"id", partial ? text(local, "id") : ""}, {"data", layers::to_base64(data)}});
+    // Without the id, an echo would create the document again if it was deleted just now.
+    const string id = local.is_null() || deletes ? "" : text(local, "id");
+    const Json merged =
+        call_docs(catalog_, "apply", {{"name", name}, {"id", id}, {"data", layers::to_base64(data)}});
     if (merged.is_null()) throw Reset();  // it was deleted meanwhile
     if (partial && !merged.at("missing").empty()) return ask_for_whole(name);
     remember(name, version, text(merged, "id"));
@@ -170,12 +189,17 @@ class DocsMirror {
     return has_only_heads_of(local, deleted);
   }
 
+  // Whether the source's document has taken in the one that is here now.
+  static bool has_merged(const Json& statement, const Json& local) {
+    const auto is_local = [&](const Json& each) { return each.at("id") == local.at("id"); };
+    return !local.is_null() && std::ranges::any_of(statement.value("merged", std::vector<Json>()), is_local);
+  }
+
   // Whether this cluster has deleted all that the source's document has.
   static bool deleted_here(const Json& statement, const Json& row, const Json& local) {
     const Json& version = statement.at("version");
+    if (has_merged(statement, local)) return false;
     auto deleted = statement.value("merged", std::vector<Json>());
-    const auto alive = [&](const Json& each) { return !local.is_null() && each.at("id") == local.at("id"); };
-    if (std::ranges::any_of(deleted, alive)) return false;
     if (!row.is_null() && row.at("id") == version.at("id")) {
       if (!is_tombstone(row, local)) return false;
       deleted.push_back(row);
