@@ -15,11 +15,14 @@ int issue_command(aspen::PluginCommand& command);
 int patch_command(aspen::PluginCommand& command);
 
 // The repository at aspen://[TICKET/]NAME[?prefix=PREFIX][&store=STORE]. The ticket and the prefix also apply
-// to the command.
-Repository open_url(aspen::PluginCommand& command, const string& url);
+// to the command. `remembered` is the store for a URL that names none.
+Repository open_url(aspen::PluginCommand& command, const string& url,
+                    const std::optional<string>& remembered = {});
 // The URL without its store, and that store or an empty text.
 std::pair<string, string> split_url_store(const string& url);
 string url_of(const Repository& repository);
+// For a message.
+string store_text(const string& store);
 
 // --key and --author.
 void add_signer_options(layers::Cli::Command& command, Signer& signer);

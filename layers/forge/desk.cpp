@@ -4,7 +4,9 @@
 
 #include <iostream>
 
+#include "layers/forge/commands.hpp"
 #include "layers/support/basics.hpp"
+#include "layers/support/store_names.hpp"
 
 namespace forge {
 namespace {
@@ -126,6 +128,11 @@ Update change_maintainer(Threads& threads, const Signer& signer, const string& k
           write_operation(threads.git, signer, parents, {{"op", "maintainers"}, {"keys", names}})};
 }
 
+std::optional<string> remembered_store(const Git& git, const string& remote) {
+  const layers::Finished done = git.attempt({"config", "--get", store_setting(remote)});
+  return done.status == 0 ? std::optional(first_line(done.output)) : std::nullopt;
+}
+
 Clone::Clone(string remote) : remote_(std::move(remote)) {
   if (git.attempt({"rev-parse", "--git-dir"}).status != 0)
     throw aspen::UsageError("this is no git clone; run it in one, or give --repo NAME");
@@ -137,6 +144,14 @@ string Clone::url() const {
     throw aspen::UsageError("this clone has no remote " + in_quotes(remote_) +
                             "; give --remote, --repo or --offline");
   return first_line(done.output);
+}
+
+std::optional<string> Clone::store() const {
+  const string named = split_url_store(url()).second, asked = layers::store_of_command();
+  std::optional<string> its = named.empty() ? remembered_store(git, remote_) : named;
+  if (!its || asked.empty() || *its == asked) return its;
+  throw aspen::UsageError("this is a clone of " + store_text(*its) + ", but --store or ASPEN_STORE names " +
+                          in_quotes(asked));
 }
 
 Refs Clone::refs() const {

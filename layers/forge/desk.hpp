@@ -21,6 +21,13 @@ std::vector<Update> merge_patch(Threads& threads, const Signer& signer, const Th
 Update change_maintainer(Threads& threads, const Signer& signer, const string& key,
                          const std::optional<string>& name);
 
+// The setting in which a clone remembers its store.
+inline string store_setting(const string& remote) {
+  return "remote." + remote + ".aspenStore";
+}
+// Empty: the default store.
+std::optional<string> remembered_store(const Git& git, const string& remote);
+
 // The threads of the clone around the current directory. What the remote had at the last fetch is kept under
 // refs/aspen/REMOTE/.
 class Clone {
@@ -28,6 +35,9 @@ class Clone {
   explicit Clone(string remote);
 
   string url() const;
+  // The store that the URL names, or else the one that the clone remembers. Throws aspen::UsageError if the
+  // command names another.
+  std::optional<string> store() const;
   Refs refs() const;
   // Takes in the remote's operations, and joins them with local ones.
   void fetch() const;

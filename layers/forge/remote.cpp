@@ -6,6 +6,7 @@
 #include <iostream>
 
 #include "layers/forge/commands.hpp"
+#include "layers/support/store_names.hpp"
 
 namespace forge {
 namespace {
@@ -106,8 +107,7 @@ int serve_push(const Repository& repository) {
   return 0;
 }
 
-int serve_fetch(const Repository& repository, const string& service) {
-  const View view(repository);
+int serve_fetch(const View& view, const string& service) {
   layers::Spawn spawn = view.git.spawn({service, view.path()});
   spawn.environment["GIT_PROTOCOL"] = "version=2";
   spawn.input = STDIN_FILENO, spawn.output = STDOUT_FILENO, spawn.errors = STDERR_FILENO;
@@ -115,7 +115,37 @@ int serve_fetch(const Repository& repository, const string& service) {
   return layers::Process(spawn).wait();
 }
 
+// Only a repository without refs is being cloned. Where the refs of any other came from is not known.
+void remember_store(const Git& git, const string& remote, const string& store) {
+  const layers::Finished refs = git.attempt({"for-each-ref", "--count=1"});
+  if (refs.status != 0 || !refs.output.empty() ||
+      git.attempt({"config", "--local", "--get", "remote." + remote + ".url"}).status != 0)
+    return;
+  git.run({"config", "--local", store_setting(remote), store});
+}
+
+int serve(aspen::PluginCommand& command, const string& service) {
+  const string &remote = command.arguments[0], &url = command.arguments[1];
+  const Git git = Git::here();
+  // For a URL on the command line, git gives that URL as the remote's name.
+  const bool is_open = remote != url && split_url_store(url).second.empty();
+  const std::optional<string> store = is_open ? remembered_store(git, remote) : std::nullopt;
+  if (const string asked = layers::store_of_command(); store && !asked.empty() && asked != *store) {
+    std::cerr << "aspen: ASPEN_STORE does not apply, because " << layers::display(store_setting(remote))
+              << " names " << store_text(*store) << '\n';
+  }
+  const Repository repository = open_url(command, url, store);
+  if (service == "receive-pack") return serve_push(repository);
+  const View view(repository);
+  if (is_open && !store) remember_store(git, remote, repository.forge.node.store_name());
+  return serve_fetch(view, service);
+}
+
 }  // namespace
+
+string store_text(const string& store) {
+  return store.empty() ? "the default store" : "the store " + in_quotes(store);
+}
 
 string url_of(const Repository& repository) {
   const Forge& forge = repository.forge;
@@ -131,7 +161,8 @@ std::pair<string, string> split_url_store(const string& url) {
   return {url.substr(0, query), query == string::npos ? "" : url.substr(query + kStore.size())};
 }
 
-Repository open_url(aspen::PluginCommand& command, const string& url) {
+Repository open_url(aspen::PluginCommand& command, const string& url,
+                    const std::optional<string>& remembered) {
   constexpr std::string_view kScheme = "aspen://", kPrefix = "?prefix=";
   auto [name, store] = split_url_store(url.starts_with(kScheme) ? url.substr(kScheme.size()) : url);
   if (const size_t query = name.find(kPrefix); query != string::npos) {
@@ -143,7 +174,7 @@ Repository open_url(aspen::PluginCommand& command, const string& url) {
     setenv("ASPEN_TICKET", name.substr(0, slash).c_str(), 1);
     name.erase(0, slash + 1);
   }
-  Repository exact(open_forge(command, store), name);
+  Repository exact(open_forge(command, store.empty() ? remembered : store), name);
   if (!url.starts_with(kScheme) || !name.ends_with(".git")) return exact;
   const aspen::Node& node = exact.forge.node;
   if (covers(own_prefixes(node, "kv-read"), exact.key("meta")) &&
@@ -159,14 +190,12 @@ int remote_helper(aspen::PluginCommand& command) {
                  "The ticket is in ASPEN_TICKET.\n";
     return command.arguments == Strings{"--help"} || command.arguments == Strings{"-h"} ? 0 : 2;
   }
-  const string& url = command.arguments[1];
   for (string line; !(line = read_helper_line()).empty();) {
     if (line == "capabilities") {
       send_to_git("connect\n\n");
-    } else if (line == "connect git-receive-pack") {
-      return serve_push(open_url(command, url));
-    } else if (line == "connect git-upload-pack" || line == "connect git-upload-archive") {
-      return serve_fetch(open_url(command, url), line.substr(line.find('-') + 1));
+    } else if (line == "connect git-receive-pack" || line == "connect git-upload-pack" ||
+               line == "connect git-upload-archive") {
+      return serve(command, line.substr(line.find('-') + 1));
     } else {
       throw Error(Code::kProtocol, "git sent the unknown command " + in_quotes(line));
     }

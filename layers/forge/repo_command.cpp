@@ -99,17 +99,22 @@ class RepoCommand {
 
   Repository repository() { return open_url(command_, name_); }
 
+  Repository named_or_cloned() {
+    if (!name_.empty()) return repository();
+    const Clone clone("origin");
+    return open_url(command_, clone.url(), clone.store());
+  }
+
   void add_maintainer_commands() {
     layers::Cli::Command group = cli_.command("maintainer", "manage the SSH keys whose approvals count");
-    group.command("list", "list them", [this] { return list_maintainers(repository()); })
-        .option("--repo", "NAME", name_, "the repository")
-        .required();
+    group.command("list", "list them", [this] { return list_maintainers(named_or_cloned()); })
+        .option("--repo", "NAME", name_, "the repository (this clone's origin)");
     for (const bool adds : {true, false}) {
       layers::Cli::Command one = group.command(
           adds ? "add" : "remove", adds ? "add one; the first maintainer adds their own" : "remove one",
           [this, adds] { return set_maintainer(adds); });
       one.argument("KEY", key_, adds ? "a public key's file" : "a public key's file, or its fingerprint");
-      one.option("--repo", "NAME", name_, "the repository").required();
+      one.option("--repo", "NAME", name_, "the repository (this clone's origin)");
       add_signer_options(one, signer_);
     }
   }
@@ -268,7 +273,7 @@ class RepoCommand {
   int set_maintainer(bool adds) {
     const auto key = !adds && key_.starts_with("SHA256:") ? std::pair(key_, string()) : read_public_key(key_);
     const Signer signer = complete_signer(signer_);
-    const Repository changed = repository();
+    const Repository changed = named_or_cloned();
     change_cluster(changed, [&](Threads& threads) {
       return std::vector{
           change_maintainer(threads, signer, key.first, adds ? std::optional(key.second) : std::nullopt)};

@@ -158,9 +158,21 @@ fs::path cache_directory(const string& setting) {
   return fs::path(home) / ".cache/aspen/forge";
 }
 
-Forge open_forge(const aspen::PluginCommand& command, const string& store) {
-  const aspen::Node node = store.empty() ? command.connect() : command.connect().store(store);
-  node.plugin_load("forge", {.timeout = command.timeout, .settings = command.settings}).get();
+Forge open_forge(const aspen::PluginCommand& command, const std::optional<string>& store) {
+  const aspen::Node node = store ? command.connect().store(*store) : command.connect();
+  try {
+    node.plugin_load("forge", {.timeout = command.timeout, .settings = command.settings}).get();
+  } catch (const Error& error) {
+    if (error.code != Code::kPermissionDenied) throw;
+    const bool chosen = store || !node.store_name().empty();
+    throw Error(
+        error.code,
+        error.what() +
+            string(
+                chosen
+                    ? ""
+                    : "; if the ticket is for a named store, add ?store=NAME to the URL or set ASPEN_STORE"));
+  }
   aspen::Headers settings = command.settings;
   settings.emplace("prefix", "forge/");
   return {node, settings["prefix"], cache_directory(settings["cache"]), command.timeout};

@@ -31,7 +31,7 @@ struct Forge {
 // The setting, or else the user's cache directory.
 fs::path cache_directory(const string& setting);
 // Connects, and starts the plug-in. Without a `store`, it uses the command's.
-Forge open_forge(const aspen::PluginCommand& command, const string& store = {});
+Forge open_forge(const aspen::PluginCommand& command, const std::optional<string>& store = {});
 
 struct Pack {
   string digest;

@@ -115,20 +115,14 @@ class ThreadCommand {
   // Chooses between the cluster and the clone.
   void locate() {
     if (!name_.empty() && offline_) throw aspen::UsageError("--offline works in a clone, not with --repo");
-    if (!name_.empty()) return connect(name_);
+    if (!name_.empty()) return void(repository_.emplace(open_url(command_, name_)));
     clone_.emplace(remote_);
     if (offline_) return;
     const string url = clone_->url();
-    const string its = split_url_store(url).second;
-    const char* asked = std::getenv("ASPEN_STORE");  // NOLINT(concurrency-mt-unsafe): --store has set it
-    if (asked != nullptr && *asked != '\0' && !its.empty() && its != asked) {
-      throw aspen::UsageError("this is a clone of the store `" + layers::display(its) +
-                              "`, but --store or ASPEN_STORE names `" + layers::display(asked) + "`");
-    }
-    if (url.starts_with("aspen://") && patches_) connect(url);
+    const std::optional<string> store = clone_->store();
+    if (url.starts_with("aspen://") && patches_) repository_.emplace(open_url(command_, url, store));
     clone_->fetch();
   }
-  void connect(const string& url) { repository_.emplace(open_url(command_, url)); }
 
   Json read(const std::function<Json(Threads&, const Repository*)>& look) {
     locate();

@@ -23,6 +23,35 @@ class Forge(SequenceCase):
         super().setUpClass()
         cls.cluster.start("repo", "serve").line()
 
+    def test_a_clone_remembers_its_store(self) -> None:
+        work = self.start()
+        url, home = f"aspen://{self.name}", self.cluster.environment().get("ASPEN_STORE", "")
+        self.cluster.ok("store", "create", "payroll", "--timeout", "1m")
+        elsewhere = self.cluster.ok("repo", "create", self.name, store="payroll").strip()
+        work.git("push", elsewhere, "main")
+        for store, later, right, wrong in ("payroll", home, elsewhere, url), (home, "payroll", url, elsewhere):
+            clone = self.folder()
+            clone.variables["ASPEN_STORE"] = store
+            clone.git("clone", "-q", url, ".")
+            clone.git("remote", "rename", "origin", "upstream")
+            clone.variables["ASPEN_STORE"] = later
+            commit = clone.commit()
+            clone.git("push", "upstream", "main")
+            self.assertEqual(work.refs(right), {"refs/heads/main": commit})
+            self.assertNotEqual(work.refs(wrong), {"refs/heads/main": commit})
+            clone.git("push", url, f"main:refs/heads/{commit}")  # a URL on the command line follows the variable
+            clone.git("push", wrong, f":refs/heads/{commit}")
+            self.assertNotIn(f"refs/heads/{commit}", work.refs(right))
+        done = self.cluster.run("issue", "list", "--remote", "upstream", cwd=clone.path, store="payroll")
+        self.assertIn(b"this is a clone of the", done.stderr)
+        self.assertEqual(self.clone().aspen("repo", "maintainer", "list"), work.aspen("repo", "maintainer", "list"))
+
+        reader = self.folder(self.cluster.ok("repo", "ticket", self.name, store="payroll").strip())
+        reader.variables["ASPEN_STORE"] = ""
+        refusal = reader.refused("clone", url, ".")
+        self.assertIn("?store=NAME", refusal)
+        self.assertNotIn("maybe", refusal)
+
     def begin_push(self, user, old, new, ref):
         """Plays git's part up to the pack, so that a test can choose the pack and its time."""
         helper = subprocess.Popen(
