@@ -19,9 +19,16 @@ std::string cell_text(const Cell& cell) {
   return append_json(text, cell) ? (cell.real > 0 ? "Inf" : "-Inf") : text;
 }
 
+// Such as -118.4 or +15550100, which a spreadsheet reads as a number.
+bool is_signed_number(std::string_view text) {
+  return text.size() > 1 && (text[0] == '-' || text[0] == '+') &&
+         text.find_first_not_of("0123456789.", 1) == text.npos;
+}
+
 // A spreadsheet evaluates a field that starts with = + - or @, even in quotes or after spaces. Some split
 // fields at semicolons or tabs instead of commas, so the same holds after those, and after a line end.
 std::string csv_text(std::string_view text) {
+  if (is_signed_number(text)) return std::string(text);
   std::string field;
   bool at_start = true;
   for (size_t i = 0; i < text.size(); ++i) {

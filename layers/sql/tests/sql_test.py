@@ -291,6 +291,8 @@ class Queries(Case):
         head, row = self.cluster.ok("sql", query, "-o", "csv").splitlines()
         self.assertTrue(head.startswith("'@a,"), head)
         self.assertEqual(row, """'=1+1," '-2",-2,"x;'+y","a""b",,"",x'00ff',\x1b[2J""")
+        numbers = self.cluster.ok("sql", "select '-118.40', '+15550100', '-1+A1'", "-o", "csv")
+        self.assertEqual(numbers.splitlines()[1], "-118.40,+15550100,'-1+A1")
         for output in "table", "json":
             self.assertNotIn("\x1b", self.cluster.ok("sql", query, "-o", output))
         script = "-- a; b\r\nselect ';'\r\n;;select :a -- c".encode("utf-16")
