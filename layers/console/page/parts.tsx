@@ -136,7 +136,7 @@ export function Empty({ title, hint, command }: { title: string; hint?: string; 
 
 const REMEDIES = new Map([
   ['OFFLINE', 'Check that aspen ui is still running.'],
-  ['PERMISSION_DENIED', 'Start the console with a ticket that has this permission.'],
+  ['PERMISSION_DENIED', 'If the ticket is for another store, choose that store in the menu. Otherwise start the console with a ticket that has this permission.'],
   ['UNAVAILABLE', 'The overview shows which members are reachable.'],
   ['DEADLINE_EXCEEDED', 'The overview shows which members are reachable.'],
 ]);
