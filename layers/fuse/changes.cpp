@@ -12,6 +12,12 @@ uint64_t end_of(const Changes::Extents::value_type& extent) {
   return extent.first + extent.second.size();
 }
 
+// No earlier extent reaches `offset`.
+Changes::Extents::const_iterator first_near(const Changes::Extents& extents, uint64_t offset) {
+  const auto next = extents.upper_bound(offset);
+  return next == extents.begin() ? next : std::prev(next);
+}
+
 }  // namespace
 
 void Changes::write(uint64_t offset, std::string_view data, int64_t time_ns) {
@@ -119,12 +125,26 @@ uint64_t Changes::size(uint64_t stored_size) const {
 void Changes::overlay(uint64_t offset, std::span<char> bytes) const {
   const uint64_t end = offset + bytes.size();
   if (cut_ < end) std::ranges::fill(bytes.subspan(cut_ - std::min(cut_, offset)), '\0');
-  auto extent = extents_.upper_bound(offset);
-  if (extent != extents_.begin()) --extent;
-  for (; extent != extents_.end() && extent->first < end; ++extent) {
+  overlay(extents_, offset, bytes);
+}
+
+void Changes::overlay(const Extents& extents, uint64_t offset, std::span<char> bytes) {
+  const uint64_t end = offset + bytes.size();
+  for (auto extent = first_near(extents, offset); extent != extents.end() && extent->first < end; ++extent) {
     const uint64_t from = std::max(offset, extent->first), to = std::min(end, end_of(*extent));
     if (from < to) extent->second.copy(bytes.data() + (from - offset), to - from, from - extent->first);
   }
+}
+
+Changes::Extents Changes::merged_into(const Extents& older, uint64_t start, uint64_t end) const {
+  Changes merged;
+  for (const auto& [offset, data] : older) merged.insert(offset, data);
+  for (auto extent = first_near(extents_, start); extent != extents_.end() && extent->first < end; ++extent) {
+    const uint64_t from = std::max(start, extent->first), to = std::min(end, end_of(*extent));
+    if (from < to)
+      merged.insert(from - start, std::string_view(extent->second).substr(from - extent->first, to - from));
+  }
+  return std::move(merged.extents_);
 }
 
 }  // namespace layers::fuse

@@ -44,6 +44,10 @@ class Changes {
   const Extents& extents() const { return extents_; }
   // Turns the stored bytes at `offset` into the current ones.
   void overlay(uint64_t offset, std::span<char> bytes) const;
+  // Copies what `extents` has of the bytes at `offset`.
+  static void overlay(const Extents& extents, uint64_t offset, std::span<char> bytes);
+  // `older` with the writes from `start` to `end` on top. Its offsets count from `start`.
+  Extents merged_into(const Extents& older, uint64_t start, uint64_t end) const;
 
  private:
   static constexpr uint64_t kExtentOverheadBytes = 96;

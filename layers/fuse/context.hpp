@@ -2,6 +2,7 @@
 #pragma once
 
 #include "layers/fuse/blob_cache.hpp"
+#include "layers/fuse/cache_lease.hpp"
 #include "layers/fuse/fence.hpp"
 #include "layers/fuse/holds.hpp"
 
@@ -12,6 +13,7 @@ struct VolumeContext {
   const Layout layout;
   const uint64_t mount = random_id();
   BlobCache blobs{store};
+  CacheLease cache{store, layout};
   Fence fence{store, layout, mount};
   Holds holds{store, layout, mount};
   std::atomic<uint64_t> unstored_bytes{};

@@ -127,6 +127,8 @@ class FileSystem {
   virtual void extend(InodeId id, uint64_t size) = 0;
   // Stores a file's changes. After a failure they are kept, so each later sync tries again.
   virtual void sync(InodeId id, Handle& handle) = 0;
+  // Likewise, but leaves it to a later sync to report a failure.
+  virtual void write_back(InodeId) {}
   virtual void release(InodeId id, const Handle& handle) = 0;
 
   // Once a second.

@@ -13,6 +13,9 @@ constexpr size_t kWrittenChunksMax = 48;
 constexpr size_t kDroppedChunksMax = 100;
 constexpr uint64_t kUnstoredFileBytesMax = 32 << 20;
 constexpr size_t kExtentsMax = 4096;  // each takes 16 bytes of the inode's row
+// Each commit rewrites the patches of its chunks, and each open reads those of the file.
+constexpr uint64_t kChunkPatchBytesMax = 128 << 10;
+constexpr uint64_t kFilePatchBytesMax = 2 << 20;
 constexpr size_t kUploadsAtOnce = 4;
 constexpr uint64_t kChunksReadAhead = 2;
 constexpr size_t kSaltBytes = 16;
@@ -42,6 +45,17 @@ std::map<uint64_t, WrittenSpan> spans_by_chunk(const Changes& changes) {
     }
   }
   return spans;
+}
+
+// The bytes of all patches, and the index of the chunk that has the most.
+std::pair<uint64_t, uint64_t> count_patches(const std::map<uint64_t, Chunk>& chunks) {
+  uint64_t total = 0, most = 0, most_patched = 0;
+  for (const auto& [index, chunk] : chunks) {
+    const uint64_t bytes = chunk.patch_bytes();
+    total += bytes;
+    if (bytes > most) most = bytes, most_patched = index;
+  }
+  return {total, most_patched};
 }
 
 }  // namespace
@@ -108,8 +122,8 @@ void Inode::load(bool with_chunks) {
   Chunks chunks;
   std::map<uint64_t, uint64_t> chunk_revisions;
   if (opens_ != 0 && began > reread_chunks_at_) with_chunks = true;
-  const uint64_t revision = volume_.store.scan(
-      {.start = key, .end = with_chunks ? prefix_end(key) : key + "/"}, [&](const aspen::Entry& entry) {
+  const uint64_t revision =
+      volume_.cache.scan(key, with_chunks ? prefix_end(key) : key + "/", [&](const aspen::Entry& entry) {
         if (entry.key == key) {
           row = Attributes::decode(entry), stored = entry;
         } else if (entry.key == time_key) {
@@ -229,14 +243,12 @@ void Inode::close() {
 }
 
 void Inode::copy_chunk(const Chunk& chunk, uint64_t offset, std::span<char> bytes) {
-  if (offset < chunk.blob_bytes) {
-    const uint64_t count = std::min<uint64_t>(bytes.size(), chunk.blob_bytes - offset);
-    volume_.blobs.read(chunk, offset, count).view.copy(bytes.data(), count);
-    offset += count;
-    bytes = bytes.subspan(count);
-  }
-  if (!bytes.empty() && offset < chunk.size())
-    chunk.tail.copy(bytes.data(), bytes.size(), offset - chunk.blob_bytes);
+  const uint64_t count =
+      std::min<uint64_t>(bytes.size(), chunk.blob_bytes - std::min(offset, chunk.blob_bytes));
+  if (count != 0) volume_.blobs.read(chunk, offset, count).view.copy(bytes.data(), count);
+  if (count < bytes.size() && offset + count < chunk.blob_bytes + chunk.tail.size())
+    chunk.tail.copy(bytes.data() + count, bytes.size() - count, offset + count - chunk.blob_bytes);
+  Changes::overlay(chunk.patches, offset, bytes);
 }
 
 Bytes Inode::read_chunks(uint64_t offset, uint64_t size) {
@@ -246,7 +258,8 @@ Bytes Inode::read_chunks(uint64_t offset, uint64_t size) {
   for (auto each = chunks_->lower_bound(offset / kChunkBytes);
        each != chunks_->end() && each->first * kChunkBytes < std::min(end, changes_.cut()); ++each) {
     const uint64_t start = each->first * kChunkBytes, from = std::max(offset, start);
-    if (changes_.empty() && start <= offset && end <= start + each->second.blob_bytes)
+    if (changes_.empty() && each->second.patches.empty() && start <= offset &&
+        end <= start + each->second.blob_bytes)
       return volume_.blobs.read(each->second, offset - start, end - offset);
     data.resize(end - offset);
     copy_chunk(each->second, from - start, std::span(data).subspan(from - offset));
@@ -355,6 +368,20 @@ Chunk Inode::base_chunk(uint64_t index) const {
   return found->second.clipped(changes_.cut() - std::min(changes_.cut(), index * kChunkBytes));
 }
 
+// Adds the writes to a chunk's patches. False if a new blob is the better way to store them.
+bool Inode::patch(Chunk& chunk, uint64_t index, uint64_t& file_patch_bytes) const {
+  if (volume_.layout.format() < 2) return false;
+  const uint64_t start = index * kChunkBytes;
+  Chunk next{.patches = changes_.merged_into(chunk.patches, start, start + kChunkBytes)};
+  const uint64_t bytes = next.patch_bytes(), total = file_patch_bytes - chunk.patch_bytes() + bytes;
+  if (bytes > std::min(kChunkPatchBytesMax, std::max(chunk.size(), next.size()) / 2) ||
+      total > kFilePatchBytesMax)
+    return false;
+  chunk.patches = std::move(next.patches);
+  file_patch_bytes = total;
+  return true;
+}
+
 // The chunks that the changes replace, with their blobs uploaded. An empty one is to be deleted.
 Inode::Chunks Inode::changed_chunks(Uploads& uploads) {
   Chunks changed;
@@ -372,12 +399,21 @@ Inode::Chunks Inode::changed_chunks(Uploads& uploads) {
     running.pop_front();
   };
   const uint64_t last_index = (changes_.size(row_.size) - 1) / kChunkBytes;
-  for (const auto& [index, span] : spans_by_chunk(changes_)) {
+  std::map<uint64_t, WrittenSpan> spans = spans_by_chunk(changes_);
+  auto [patch_bytes, most_patched] = count_patches(*chunks_);
+  // Otherwise old patches would use up the file's limit for good. A truncation must not need a new blob.
+  const bool crowded = patch_bytes > kFilePatchBytesMax / 2 && changes_.cut() == Changes::kNoCut;
+  if (crowded) spans.try_emplace(most_patched);
+  for (const auto& [index, span] : spans) {
     Chunk& chunk = changed[index] = base_chunk(index);
     const uint64_t start = index * kChunkBytes, size = std::max(chunk.size(), span.end);
-    if (index == last_index && span.begin >= chunk.blob_bytes && size - chunk.blob_bytes <= kTailBytesMax) {
+    const bool small = span.bytes <= kChunkPatchBytesMax && !(crowded && index == most_patched);
+    if (small && index == last_index && span.begin >= chunk.blob_bytes &&
+        chunk.patches_end() <= chunk.blob_bytes && size - chunk.blob_bytes <= kTailBytesMax) {
       chunk.tail.resize(size - chunk.blob_bytes);
       changes_.overlay(start + chunk.blob_bytes, chunk.tail);
+    } else if (small && patch(chunk, index, patch_bytes)) {
+      continue;
     } else if (const auto done = uploads.find(index); done != uploads.end() && done->second.first == chunk) {
       chunk = done->second.second;
     } else {

@@ -99,6 +99,7 @@ class Inode {
   Chunk base_chunk(uint64_t index) const;
   Bytes read_chunks(uint64_t offset, uint64_t size);
   void copy_chunk(const Chunk& chunk, uint64_t offset, std::span<char> bytes);
+  bool patch(Chunk& chunk, uint64_t index, uint64_t& file_patch_bytes) const;
   Chunks changed_chunks(Uploads& uploads);
   bool shorten();
   bool attempt(const Edit& edit, Uploads& uploads);

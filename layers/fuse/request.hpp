@@ -8,6 +8,7 @@
 #include <unordered_map>
 
 #include "layers/fuse/directory_nodes.hpp"
+#include "layers/fuse/mapped_writes.hpp"
 #include "layers/fuse/session.hpp"
 #include "layers/fuse/space.hpp"
 
@@ -39,6 +40,7 @@ struct Mount {
   fuse_session* session = nullptr;
   OpenHandles handles = {};
   DirectoryNodes directories = {};
+  MappedWrites mapped_writes = {};
   SpaceMeter space{store, options.prefix, files.is_volume()};
 };
 

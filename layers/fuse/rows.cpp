@@ -46,7 +46,8 @@ uint64_t decode_number(const aspen::Entry& row) {
 
 std::string Attributes::encode() const {
   std::string bytes;
-  for (const uint64_t field : {mode, uid, gid, links, size, device, parent, content_version, large})
+  for (const uint64_t field :
+       {mode | uint64_t{format} << 32, uid, gid, links, size, device, parent, content_version, large})
     bytes += encode_number(field);
   for (const int64_t time : {atime_ns, mtime_ns, ctime_ns}) bytes += encode_number(time);
   if (!overwrite) return bytes + target;
@@ -61,6 +62,8 @@ Attributes Attributes::decode(const aspen::Entry& row) {
   for (uint64_t* field :
        {&a.mode, &a.uid, &a.gid, &a.links, &a.size, &a.device, &a.parent, &a.content_version, &a.large})
     *field = reader.number();
+  a.format = static_cast<uint32_t>(a.mode >> 32);
+  a.mode &= UINT32_MAX;
   for (int64_t* time : {&a.atime_ns, &a.mtime_ns, &a.ctime_ns}) *time = static_cast<int64_t>(reader.number());
   if (S_ISREG(a.mode) && !reader.rest().empty()) {
     a.overwrite = {reader.number(), static_cast<int64_t>(reader.number())};
@@ -71,25 +74,48 @@ Attributes Attributes::decode(const aspen::Entry& row) {
     }
   }
   a.target = reader.rest();
-  reader.require(a.size <= kFileBytesMax && a.mode <= (S_IFMT | ALLPERMS));
+  reader.require(a.size <= kFileBytesMax && a.mode <= (S_IFMT | ALLPERMS) && a.format <= kFormatMax);
   return a;
+}
+
+uint64_t Chunk::patches_end() const {
+  return patches.empty() ? 0 : patches.rbegin()->first + patches.rbegin()->second.size();
+}
+
+uint64_t Chunk::patch_bytes() const {
+  uint64_t bytes = 0;
+  for (const auto& [offset, data] : patches) bytes += 2 * sizeof offset + data.size();
+  return bytes;
 }
 
 Chunk Chunk::clipped(uint64_t size_max) const {
   if (size_max == 0) return {};
-  if (size_max <= blob_bytes) return {digest, size_max};
-  return {digest, blob_bytes, tail.substr(0, size_max - blob_bytes)};
+  Chunk kept{digest, std::min(blob_bytes, size_max)};
+  kept.tail = tail.substr(0, size_max - kept.blob_bytes);
+  for (const auto& [offset, data] : patches) {
+    if (offset < size_max) kept.patches[offset] = data.substr(0, size_max - offset);
+  }
+  return kept;
 }
 
 std::string Chunk::encode() const {
-  return encode_number(blob_bytes) + digest + tail;
+  std::string bytes = encode_number(blob_bytes | uint64_t{patches.size()} << 32) + digest;
+  for (const auto& [offset, data] : patches)
+    bytes += encode_number(offset) + encode_number(data.size()) + data;
+  return bytes + tail;
 }
 
 Chunk Chunk::decode(const aspen::Entry& row) {
   RowReader reader(row);
   Chunk chunk;
-  chunk.blob_bytes = reader.number();
+  const uint64_t sizes = reader.number();
+  chunk.blob_bytes = sizes & UINT32_MAX;
   if (chunk.blob_bytes != 0) chunk.digest = reader.take(kDigestBytes);
+  for (uint64_t patches = sizes >> 32; patches != 0; --patches) {
+    const uint64_t offset = reader.number(), size = reader.number();
+    reader.require(offset >= chunk.patches_end() && offset < kChunkBytes && size != 0);
+    chunk.patches[offset] = reader.take(size);
+  }
   chunk.tail = reader.rest();
   reader.require(chunk.blob_bytes <= kChunkBytes && chunk.size() <= kChunkBytes);
   return chunk;
@@ -135,6 +161,11 @@ void decode_locks(const aspen::Entry& row, LockSet& locks) {
 uint64_t random_id() {
   std::random_device random;
   return uint64_t{random()} << 32 | random();
+}
+
+std::string Layout::new_id(uint32_t format) {
+  const std::string mark = format == 1 ? "" : std::string(kFormatMark) + std::to_string(format) + "-";
+  return mark + digits(random_id()).substr(mark.size());
 }
 
 bool Layout::is_chunk(std::string_view key) const {

@@ -1,4 +1,4 @@
-// The keys and values of a volume, format 1. Numbers are 16 hex digits in keys, and 8 bytes, little-endian,
+// The keys and values of a volume. Numbers are 16 hex digits in keys, and 8 bytes, little-endian,
 // in values. The key PREFIX/NAME/volume holds a random id, and the files are under PREFIX/NAME/ID/:
 //
 //   n               the next inode number for earlier releases, which do not choose them at random
@@ -18,15 +18,23 @@
 //   m/MOUNT         under the lease of a mount that uses locks
 //   l/INODE/MOUNT   its FileLocks
 //   r/INODE/MOUNT   under the lease of a mount that has the file open, and needs its pins
+//   c/LEASE         the claim of a mount that caches rows (cache_lease.hpp)
+//   p/LEASE         its permit
+//
+// Format 2 adds claims, permits and the patches of chunks. Its ids start with `format2-`. Releases that know
+// only format 1 cannot decode its root, so they do not mount it. An id always has 16 characters, because
+// their sweep would otherwise take all pins for leaked.
 //
 // Invariant: a blob has the volume's data pin exactly while a chunk row names it, because both change in one
 // batch. Each blob ends in random bytes, so no two rows name the same one.
 #pragma once
 
+#include "layers/fuse/changes.hpp"
 #include "layers/fuse/file_system.hpp"
 
 namespace layers::fuse {
 
+inline constexpr uint32_t kFormatMax = 2;
 inline constexpr uint64_t kChunkBytes = 4 << 20;
 inline constexpr uint64_t kTailBytesMax = 64 << 10;
 inline constexpr uint64_t kFileBytesMax = uint64_t{1} << 40;
@@ -47,6 +55,7 @@ struct Attributes {
   std::string target{};  // of a symbolic link
   // A regular file's last change. It is stored in the place of `target`, which earlier releases pass on.
   std::optional<Overwrite> overwrite{};
+  uint32_t format{};  // of the root, from format 2 on. It is stored in the upper half of `mode`.
 
   bool directory() const { return S_ISDIR(mode); }
   std::string encode() const;
@@ -54,14 +63,18 @@ struct Attributes {
 };
 
 // The start of a blob, followed by a tail that is in the row. A small file has only a tail, and small appends
-// and truncations need no new blob.
+// and truncations need no new blob. Other small writes are patches, which are also in the row.
 struct Chunk {
   std::string digest{};
   uint64_t blob_bytes{};
   std::string tail{};
+  Changes::Extents patches{};  // they replace bytes of the blob and the tail, or lie beyond them
 
   bool operator==(const Chunk&) const = default;
-  uint64_t size() const { return blob_bytes + tail.size(); }
+  uint64_t size() const { return std::max(blob_bytes + tail.size(), patches_end()); }
+  uint64_t patches_end() const;
+  // What the patches take in the row.
+  uint64_t patch_bytes() const;
   Chunk clipped(uint64_t size_max) const;
   std::string encode() const;
   static Chunk decode(const aspen::Entry& row);
@@ -89,6 +102,9 @@ class Layout {
   Layout(std::string home, std::string id)
       : home_(std::move(home)), id_(std::move(id)), root_(home_ + id_ + "/") {}
 
+  static std::string new_id(uint32_t format);
+  uint32_t format() const { return id_.starts_with(kFormatMark) ? id_[kFormatMark.size()] - '0' : 1; }
+
   const std::string& home() const { return home_; }
   const std::string& id() const { return id_; }
   const std::string& root() const { return root_; }
@@ -113,6 +129,9 @@ class Layout {
   std::string lock(InodeId id, uint64_t mount) const { return locks(id) + digits(mount); }
   std::string readers(InodeId id) const { return locks_home() + id_ + "/r/" + digits(id) + "/"; }
   std::string reader(InodeId id, uint64_t mount) const { return readers(id) + digits(mount); }
+  std::string claims() const { return locks_home() + id_ + "/c/"; }
+  std::string claim(uint64_t lease) const { return claims() + digits(lease); }
+  std::string permit(uint64_t lease) const { return locks_home() + id_ + "/p/" + digits(lease); }
   std::string data_pin() const { return home_ + "data"; }
   std::string upload_pin() const { return home_ + "upload"; }
 
@@ -123,6 +142,8 @@ class Layout {
   static uint64_t last_number(std::string_view key);
 
  private:
+  static constexpr std::string_view kFormatMark = "format";
+
   std::string home_, id_, root_;
 };
 

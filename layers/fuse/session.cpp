@@ -176,6 +176,7 @@ void close_handle(Mount& mount, InodeId id, const fuse_file_info* info) {
   } catch (...) {
     report_failure([&] { return "cannot close " + files.describe(id); });
   }
+  mount.mapped_writes.released(id, *handle_of<Handle>(info));
   mount.handles.remove(info->fh);
 }
 
@@ -221,6 +222,7 @@ void on_write(fuse_req_t request, fuse_ino_t id, const char* data, size_t size, 
                 {data, size});
     // The kernel sends no fsync after a write that bypasses its cache.
     if (info->flags & O_DSYNC && bypasses_cache(files, handle)) files.sync(id, handle);
+    if (info->writepage && mount_of(request).mapped_writes.must_store(id)) files.write_back(id);
     fuse_reply_write(request, size);
   });
 }
@@ -235,6 +237,7 @@ void on_fsync(fuse_req_t request, fuse_ino_t id, int, fuse_file_info* info) {
 void on_flush(fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
   answer(request, "store", id, nullptr, [&](FileSystem& files) {
     Handle& handle = *handle_of<Handle>(info);
+    if (handle.writes()) mount_of(request).mapped_writes.flushed(id, handle);
     std::exception_ptr failure;
     try {
       if (handle.writes()) files.sync(id, handle);
@@ -388,7 +391,9 @@ bool serve(FileSystem& files, Store& store, const MountOptions& options,
       .drop_attributes = [&](InodeId id) { fuse_lowlevel_notify_inval_inode(mount.session, id, -1, 0); },
       .drop_pages =
           [&](InodeId id, uint64_t from) {
-            fuse_lowlevel_notify_inval_inode(mount.session, id, static_cast<off_t>(from), 0);
+            mount.mapped_writes.while_dropping(id, [&] {
+              fuse_lowlevel_notify_inval_inode(mount.session, id, static_cast<off_t>(from), 0);
+            });
           },
       .store_byte =
           [&](InodeId id, uint64_t offset, char byte) {

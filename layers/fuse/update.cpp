@@ -8,10 +8,16 @@ Update::Update(VolumeContext& volume, bool frugal)
     : store_(volume.store),
       layout_(volume.layout),
       fence_(volume.fence),
+      cache_(volume.cache),
       token_(fence_.token_if_locked()),
       frugal_(frugal) {
   batch.check(layout_.volume(), aspen::If::value(layout_.id()));
+  claim_conditions_end_ = 1 + cache_.require_no_claims(batch);
   if (token_ != 0) batch.check(fence_.key, aspen::If::revision(token_));
+}
+
+void Update::put(InodeId id, const Attributes& attributes) {
+  batch.put(changed_.emplace_back(layout_.inode(id)), attributes.encode());
 }
 
 std::optional<aspen::Entry> Update::read(const std::string& key) {
@@ -31,6 +37,7 @@ std::optional<Attributes> Update::inode(InodeId id) {
 }
 
 void Update::set_entry(const Place& place, const std::optional<Link>& link) {
+  changed_.push_back(layout_.entry(place));
   if (link) {
     batch.put(layout_.entry(place), link->encode());
   } else {
@@ -38,7 +45,7 @@ void Update::set_entry(const Place& place, const std::optional<Link>& link) {
   }
   if (std::ranges::count(directories_, place.directory) != 0) return;
   directories_.push_back(place.directory);
-  batch.check(layout_.inode(place.directory), aspen::If::present());
+  batch.check(changed_.emplace_back(layout_.inode(place.directory)), aspen::If::present());
   if (!frugal_) batch.put(layout_.time(place.directory), encode_number(time_ns));
 }
 
@@ -60,7 +67,7 @@ void Update::require_empty(InodeId directory) {
 bool Update::drop_link(InodeId id, Attributes attributes, uint64_t lease) {
   attributes.links = attributes.directory() ? 0 : attributes.links - 1;
   attributes.ctime_ns = time_ns;
-  const std::string key = layout_.inode(id);
+  const std::string key = changed_.emplace_back(layout_.inode(id));
   if (attributes.links != 0) {
     put(id, attributes);
   } else if (lease != 0) {
@@ -89,11 +96,12 @@ aspen::Outcome Update::apply() {
 }
 
 uint64_t Update::commit() {
-  const aspen::Outcome outcome = apply();
+  const aspen::Outcome outcome = cache_.change(changed_, [&] { return apply(); });
   if (outcome.succeeded && !frugal_) store_.note_free_space();
   if (outcome.succeeded) return outcome.revision;
   if (outcome.failed_condition == 0) throw Errno(ESTALE, "the volume was deleted");
-  if (outcome.failed_condition == 1) fence_.retire(token_);
+  if (outcome.failed_condition < claim_conditions_end_) return cache_.recall(), 0;
+  if (outcome.failed_condition == claim_conditions_end_) fence_.retire(token_);
   for (const InodeId directory : directories_) {
     if (!store_.get(layout_.inode(directory))) throw Errno(ENOENT, "another mount has removed the directory");
   }

@@ -1,5 +1,5 @@
 // One attempt at an atomic change of a volume. It commits only if the volume still exists, the rows that
-// it read are unchanged, and the mount still has its file locks.
+// it read are unchanged, the mount still has its file locks, and no other mount caches the volume's rows.
 #pragma once
 
 #include "layers/fuse/context.hpp"
@@ -14,7 +14,8 @@ class Update {
   std::optional<aspen::Entry> read(const std::string& key);
   std::optional<Link> link(const Place& place);
   std::optional<Attributes> inode(InodeId id);
-  void put(InodeId id, const Attributes& attributes) { batch.put(layout_.inode(id), attributes.encode()); }
+  // A change of an inode's other rows needs this too, or the mount would keep their cached copies.
+  void put(InodeId id, const Attributes& attributes);
 
   // Adds or replaces an entry; without a link, removes it. The directory must exist.
   void set_entry(const Place& place, const std::optional<Link>& link);
@@ -38,8 +39,11 @@ class Update {
   Store& store_;
   const Layout& layout_;
   Fence& fence_;
+  CacheLease& cache_;
   const uint64_t token_;
   const bool frugal_;
+  int claim_conditions_end_;
+  aspen::Strings changed_;            // the keys of inodes and entries
   std::vector<InodeId> directories_;  // whose entries change
 };
 

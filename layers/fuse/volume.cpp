@@ -7,6 +7,7 @@
 #include "layers/fuse/tree.hpp"
 #include "layers/fuse/volumes.hpp"
 #include "layers/fuse/xattrs.hpp"
+#include "layers/support/basics.hpp"
 
 namespace layers::fuse {
 namespace {
@@ -108,7 +109,7 @@ class Volume final : public FileSystem {
     const InodeId parent = LockedInode(inodes_.find(directory))->attributes().parent;
     std::vector<DirectoryEntry> entries{{".", directory, S_IFDIR}, {"..", parent, S_IFDIR}};
     const std::string prefix = volume_.layout.entry({directory, ""});
-    volume_.store.scan({.prefix = prefix}, [&](const aspen::Entry& row) {
+    volume_.cache.scan(prefix, prefix_end(prefix), [&](const aspen::Entry& row) {
       const Link link = Link::decode(row);
       entries.push_back({row.key.substr(prefix.size()), link.id, static_cast<mode_t>(link.type)});
     });
@@ -229,6 +230,10 @@ class Volume final : public FileSystem {
       throw Errno(EIO, "earlier writes were dropped, for the cause that was logged then");
   }
 
+  void write_back(InodeId id) override {
+    logging("cannot store a mapping's writes yet", [&] { LockedInode(inodes_.find(id))->store_changes(); });
+  }
+
   void release(InodeId id, const Handle& handle) override {
     locking_.release(id, handle.number());
     const LockedInode inode(inodes_.find(id));
@@ -302,8 +307,10 @@ class Volume final : public FileSystem {
   }
 
   InodeId resolve(const Place& place) {
-    const std::optional<aspen::Entry> row = volume_.store.get(volume_.layout.entry(place));
-    return row ? Link::decode(*row).id : 0;
+    const std::string key = volume_.layout.entry(place);
+    InodeId id = 0;
+    volume_.cache.scan(key, key + '\0', [&](const aspen::Entry& row) { id = Link::decode(row).id; });
+    return id;
   }
 
   // The reference stays only if `body` gives attributes for the kernel.

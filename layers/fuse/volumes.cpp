@@ -5,12 +5,31 @@
 #include <set>
 
 #include "layers/support/basics.hpp"
+#include "layers/support/json.hpp"
 
 namespace layers::fuse {
 namespace {
 
 constexpr size_t kVolumeNameBytesMax = 64;
 constexpr size_t kPurgedRowsMax = 250;  // a batch has at most 256 unpins
+
+// Until cluster version 6, the release that knows only format 1 can be put back.
+uint32_t newest_format(Store& store, const std::string& home) {
+  const auto allowed = [&] {
+    const Json status = parse_json(store.wait(store.node.status({store.timeout})));
+    return field<uint64_t>(status, "cluster_version", 0) >= 6;
+  };
+  if (allowed()) return kFormatMax;
+  // A sole member raises the version when a command needs it, as this one does.
+  const std::string key = Layout(home, "").locks_home() + "version";
+  try {
+    store.wait(store.node.kv_put_ttl(key, "", 1s, store.options()));
+  } catch (const aspen::Error& error) {
+    if (error.code != aspen::Code::kUnsupported) throw;
+  }
+  store.apply(aspen::Batch().erase(key));
+  return allowed() ? kFormatMax : 1;
+}
 
 // Deletes a range of rows with their pins, for as long as `layout` describes the volume that has this name,
 // or none has it. Returns whether there were any.
@@ -91,13 +110,19 @@ std::string volume_home(const std::string& prefix, const std::string& name) {
 
 std::optional<Layout> find_volume(Store& store, const std::string& home) {
   const std::optional<aspen::Entry> row = store.get(Layout(home, "").volume());
-  return row ? std::optional(Layout(home, row->value)) : std::nullopt;
+  if (!row) return std::nullopt;
+  Layout layout(home, row->value);
+  if (layout.format() > kFormatMax)
+    throw aspen::Error(aspen::Code::kUnsupported,
+                       "the volume at `" + home + "` has a newer format; upgrade aspen");
+  return layout;
 }
 
 Layout create_volume(Store& store, const std::string& home) {
-  const Layout layout(home, Layout::digits(random_id()));
+  const Layout layout(home, Layout::new_id(newest_format(store, home)));
   Attributes root{.mode = S_IFDIR | 0755, .uid = geteuid(), .gid = getegid(), .links = 2, .parent = kRoot};
   root.atime_ns = root.mtime_ns = root.ctime_ns = now_ns();
+  if (layout.format() > 1) root.format = layout.format();
   aspen::Batch batch;
   batch.check(layout.volume(), aspen::If::absent()).put(layout.volume(), layout.id());
   batch.put(layout.inode(kRoot), root.encode()).put(layout.counter(), encode_number(kRoot + 1));
@@ -129,7 +154,7 @@ bool delete_volume(Store& store, const std::string& home) {
   const Layout none(home, "");
   const bool existed = store.wait(store.node.kv_delete(none.volume(), store.options())).existed;
   purge_range(store, none, none.locks_home(), prefix_end(none.locks_home()));
-  // Ids are hex digits, so this range leaves out the row of a volume that is created meanwhile.
+  // Ids sort before `volume`, so this range leaves out the row of a volume that is created meanwhile.
   return purge_range(store, none, home, none.volume()) || existed;
 }
 

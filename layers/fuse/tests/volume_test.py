@@ -4,14 +4,30 @@ import contextlib
 import errno
 import mmap
 import os
+import platform
 import random
+import re
 import signal
+import subprocess
+import sys
 import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from layer_case import in_store, until
 from mount_case import MIB, MountCase
+
+KERNEL = [int(part) for part in re.findall(r"\d+", platform.release())[:2]]
+# Python's own mappings keep a descriptor.
+MAPPER = """
+import ctypes, os, sys
+libc, file, size = ctypes.CDLL(None), os.open(sys.argv[1], os.O_RDWR), os.stat(sys.argv[1]).st_size
+libc.mmap.restype = ctypes.c_void_p
+address = libc.mmap(None, ctypes.c_size_t(size), 3, 1, file, ctypes.c_long(0))
+os.close(file)
+ctypes.memset(address, int(sys.argv[2]), size)
+os._exit(0)
+"""
 
 
 class Volume(MountCase):
@@ -280,6 +296,47 @@ class Volume(MountCase):
         with (a / "f").open("r+b") as file, mmap.mmap(file.fileno(), 0) as mapping:
             mapping[4094:4098] = b"over"
         self.assertEqual((self.volume() / "f").read_bytes()[4094:4098], b"over")
+
+    @unittest.skipIf(KERNEL < [6, 16], "this kernel does not wait for the writes of a mapping that ends")
+    def test_a_mapping_without_a_descriptor_is_stored_when_its_process_has_exited(self) -> None:
+        a, b = self.volume(), self.volume()
+        for turn, size in enumerate([5000, 5000, 9 * MIB], 1):
+            (a / "f").write_bytes(bytes(size))
+            self.open(a / "f")  # so that the process does not cause the last release
+            subprocess.run([sys.executable, "-c", MAPPER, a / "f", str(turn)], check=True)
+            self.assertEqual((b / "f").read_bytes().count(turn), size)
+
+    def digests(self) -> set[str]:
+        blobs = self.cluster.json("blob", "list")["blobs"]
+        return {blob["digest"] for blob in blobs if in_store(f"fuse/{self.name}/data") in blob["pins"]}
+
+    def test_small_writes_need_no_blob(self) -> None:
+        a, b, rng = self.volume(), self.volume(), random.Random(1)
+        model = bytearray(rng.randbytes(5 * MIB))
+        (a / "f").write_bytes(model)
+        before, files = self.digests(), [self.open(mount / "f", os.O_DSYNC) for mount in (a, b)]
+        for turn in range(40):
+            at = rng.choice([200, 4 * MIB, len(model), len(model) + 200_000]) + rng.randrange(-200, 200)
+            model.extend(bytes(max(0, at - len(model))))
+            if turn % 8 == 7 and at > 4 * MIB:
+                os.ftruncate(files[turn % 2], at)
+                del model[at:]
+            else:
+                model[at : at + 100] = data = rng.randbytes(100)
+                os.pwrite(files[turn % 2], data, at)
+        self.assertEqual(self.digests(), before)
+        self.assertTrue((self.volume() / "f").read_bytes() == model)
+
+    def test_the_patches_of_a_file_are_limited(self) -> None:
+        a, data = self.volume(), os.urandom(100_000)
+        file, offsets = self.open(a / "f", os.O_DSYNC), [4 * MIB * index + 200_000 for index in range(24)]
+        for at in offsets:
+            os.pwrite(file, data, at)
+        self.assertEqual(len(self.pins()), 13)  # 11 of these writes make 1 MiB
+        there = self.open(self.volume() / "f")
+        self.assertTrue(all(os.pread(there, 100_001, at - 1) == b"\0" + data for at in offsets))
+        (a / "f").write_text("")
+        self.assertEqual(self.pins(), [])
 
     def test_a_killed_mount_loses_nothing_that_was_synced(self):
         a, synced = self.volume(), {}
