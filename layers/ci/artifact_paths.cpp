@@ -13,6 +13,7 @@ namespace fs = std::filesystem;
 
 // A transaction holds 256 pins.
 constexpr size_t kStepArtifactsMax = 250;
+constexpr size_t kStepEntriesMax = 250'000;
 
 bool is_real_folder(const fs::path& path) {
   return fs::is_directory(fs::symlink_status(path));
@@ -37,6 +38,106 @@ std::set<fs::path> matches_of(const string& root, const string& pattern) {
   return found;
 }
 
+// Below a folder, **/* is written to mean all of it. In a shell it would leave out the folder's own dotfiles.
+string plain_pattern(const string& written) {
+  const string plain = plain_path(written);
+  return plain.ends_with("/**/*") ? plain.substr(0, plain.size() - 2) : plain;
+}
+
+// The parts before the first one with a wildcard.
+string fixed_folder_of(const string& pattern) {
+  const size_t slash = pattern.rfind('/', pattern.find_first_of("*?[\\"));
+  return slash == pattern.npos ? "" : pattern.substr(0, slash);
+}
+
+// What the patterns match in one folder.
+struct FolderMatches {
+  std::set<string> files;
+  std::set<string> entries;  // also folders, links, and files with names that a run cannot list
+  bool needs_archive = false;
+};
+
+class ArtifactSearch {
+ public:
+  ArtifactSearch(string root, bool strict) : root_(std::move(root)), strict_(strict) {}
+
+  void add_pattern(const string& written) {
+    const string pattern = plain_pattern(written);
+    const std::set<fs::path> found = matches_of(root_, pattern);
+    if (found.empty()) return refuse(written, "is missing, or its folder is a link");
+    const bool literal = pattern.empty() || found == std::set{fs::path(root_) / pattern};
+    if (literal && !is_real_folder(*found.begin())) {
+      // A link that is named by itself would be kept without its content.
+      if (fs::is_regular_file(fs::symlink_status(*found.begin()))) return void(named_.insert(pattern));
+      return refuse(written, "is a link or another special file; name its folder, or copy its content");
+    }
+    FolderMatches& matches = folders_[literal ? pattern : fixed_folder_of(pattern)];
+    for (const fs::path& path : found) {
+      add_entry(path, matches);
+      if (!is_real_folder(path)) continue;
+      for (const fs::directory_entry& entry : fs::recursive_directory_iterator(path))
+        add_entry(entry.path(), matches);
+    }
+  }
+
+  FoundArtifacts result() {
+    merge_nested_folders();
+    for (;;) {
+      FoundArtifacts found{named_, {}};
+      FolderMatches* largest = nullptr;
+      for (auto& [folder, matches] : folders_) {
+        if (matches.needs_archive) continue;
+        found.files.insert(matches.files.begin(), matches.files.end());
+        if (largest == nullptr || matches.files.size() > largest->files.size()) largest = &matches;
+      }
+      for (const auto& [folder, matches] : folders_) {
+        if (matches.needs_archive) found.archives[(folder.empty() ? "." : folder) + "/"] = matches.entries;
+      }
+      if (largest == nullptr || found.files.size() + found.archives.size() <= kStepArtifactsMax) return found;
+      largest->needs_archive = true;
+    }
+  }
+
+ private:
+  void refuse(const string& path, const string& problem) const {
+    if (strict_) throw Error(Code::kNotFound, "the artifact " + backquoted(path) + " " + problem);
+  }
+
+  void add_entry(const fs::path& path, FolderMatches& matches) {
+    if (path == root_) return;
+    const string inner = path.string().substr(root_.size() + 1);
+    const fs::file_status status = fs::symlink_status(path);
+    if (fs::is_other(status)) return refuse(inner, "is a pipe, a socket or a device");
+    if (matches.entries.insert(inner).second && ++entries_ > kStepEntriesMax)
+      throw Error(Code::kLimitExceeded, "its artifacts have more than 250,000 files; pack them with tar");
+    if (fs::is_directory(status)) return;
+    matches.files.insert(inner);
+    matches.needs_archive = matches.needs_archive || fs::is_symlink(status) || !is_inner_path(inner);
+  }
+
+  // So that no file is in two archives.
+  void merge_nested_folders() {
+    for (auto outer = folders_.begin(); outer != folders_.end(); ++outer) {
+      for (auto inner = std::next(outer); inner != folders_.end();) {
+        if (!is_within(inner->first, outer->first)) {
+          ++inner;
+          continue;
+        }
+        outer->second.files.merge(inner->second.files);
+        outer->second.entries.merge(inner->second.entries);
+        outer->second.needs_archive |= inner->second.needs_archive;
+        inner = folders_.erase(inner);
+      }
+    }
+  }
+
+  const string root_;
+  const bool strict_;
+  std::set<string> named_;  // the files that a pattern names without a wildcard
+  std::map<string, FolderMatches> folders_;
+  size_t entries_ = 0;
+};
+
 }  // namespace
 
 string plain_path(string_view written) {
@@ -57,25 +158,14 @@ bool is_artifact_pattern(string_view written) {
   return plain.empty() || is_inner_path(plain);
 }
 
-std::set<string> find_artifacts(const string& root, const Strings& patterns) {
-  std::set<string> paths;
-  const auto add = [&](const fs::path& path) {
-    if (!is_real_folder(path)) paths.insert(path.string().substr(root.size() + 1));
-    if (paths.size() > kStepArtifactsMax)
-      throw Error(Code::kLimitExceeded, "it has more than 250 artifacts; pack them with tar");
-  };
-  for (const string& pattern : patterns) {
-    const std::set<fs::path> found = matches_of(root, plain_path(pattern));
-    if (found.empty())
-      throw Error(Code::kNotFound,
-                  "the artifact " + backquoted(pattern) + " is missing, or its folder is a link");
-    for (const fs::path& path : found) {
-      add(path);
-      if (!is_real_folder(path)) continue;
-      for (const fs::directory_entry& entry : fs::recursive_directory_iterator(path)) add(entry.path());
-    }
-  }
-  return paths;
+bool is_within(const string& path, const string& folder) {
+  return folder.empty() || path == folder || path.starts_with(folder + "/");
+}
+
+FoundArtifacts find_artifacts(const string& root, const Strings& patterns, bool strict) {
+  ArtifactSearch search(root, strict);
+  for (const string& pattern : patterns) search.add_pattern(pattern);
+  return search.result();
 }
 
 }  // namespace ci

@@ -1,4 +1,7 @@
 // From what a pipeline lists as `artifacts` to the files in a checkout.
+//
+// Each file is a blob of its own while that is possible. A folder with links, or with too many files, becomes
+// one archive.
 #pragma once
 
 #include <set>
@@ -7,10 +10,19 @@
 
 namespace ci {
 
+// Paths in the checkout.
+struct FoundArtifacts {
+  std::set<string> files;
+  std::map<string, std::set<string>> archives;  // their entries, by folder: `dist/`, or `./` for the checkout
+};
+
 // Without a leading /work/, empty parts and `.`. The checkout itself is an empty text.
 string plain_path(string_view written);
 bool is_artifact_pattern(string_view written);
-// The paths below `root`. No link is followed. Throws if a glob matches nothing, or there are too many.
-std::set<string> find_artifacts(const string& root, const Strings& patterns);
+// Whether `path` is the folder or is below it. Requires: both are plain.
+bool is_within(const string& path, const string& folder);
+// Searches below `root`, and follows no link. Throws if there are too many entries. If `strict`, it also
+// throws for a pattern that matches nothing, and for what cannot be kept.
+FoundArtifacts find_artifacts(const string& root, const Strings& patterns, bool strict = true);
 
 }  // namespace ci

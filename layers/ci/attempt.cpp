@@ -1,9 +1,8 @@
 // One attempt of a step. Its claim is a key under a lease: every write compares it, and the attempt stops
 // when it disappears. That covers a cancelled run, a dead runner and a partition alike.
-#include <sys/stat.h>
-#include <unistd.h>
+#include <filesystem>
 
-#include "layers/ci/artifact_paths.hpp"
+#include "layers/ci/artifacts.hpp"
 #include "layers/ci/executor.hpp"
 #include "layers/ci/forge.hpp"
 #include "layers/ci/runner.hpp"
@@ -17,9 +16,20 @@ constexpr size_t kSecretBytesMax = 64 << 10;
 constexpr size_t kStepErrorBytesMax = 1024;
 // Then the attempt is lost, so that a repository at its quota does not hold a slot for ever.
 constexpr Duration kRecordPatience = 10min;
+constexpr Duration kReportsTimeout = 10min;
 constexpr uint64_t kFullDiskBytes = 1 << 20;
 // Compilers delete their partial output. So below this, the log decides whether the disk was full.
 constexpr uint64_t kLowDiskBytes = 256 << 20;
+
+void warn_once_of_unprotected(const Run& run) {
+  static std::mutex mutex;
+  static std::set<string> repos;
+  const std::lock_guard lock(mutex);
+  if (!repos.insert(run.repo).second) return;
+  warn(run.title() + " gets secrets although " + run.ref +
+       " is not protected; a writer's first push to it will end that. Use `aspen repo protect`, or refuse "
+       "such runs with --protected-only");
+}
 
 class Attempt {
  public:
@@ -40,7 +50,7 @@ class Attempt {
     string cause;
     const uint64_t free_before = free_least_;
     try {
-      const std::jthread guard([&](const std::stop_token& done) { supervise(kept, step.timeout, done); });
+      const std::jthread guard = supervised(kept, step.timeout, stop_);
       execute(step, checkouts);
       ending = Ending::kPassed;
     } catch (const std::exception& error) {
@@ -64,6 +74,7 @@ class Attempt {
       if (attempted.troubled) warn(run_.title() + ": " + step.name + ": " + cause);
       log_.note(cause);
     }
+    if (ending == Ending::kFailed && started_) keep_reports(step, kept);
     patiently(runner_stop_, warn, [&, deadline = Clock::now() + kRecordPatience] {
       if (Clock::now() > deadline) throw std::runtime_error("cannot store a result of " + run_.title());
       record(ending, cause);
@@ -75,11 +86,16 @@ class Attempt {
  private:
   template <class Action>
   std::invoke_result_t<Action> patient(Action action) {
+    return patient(action, stop_.get_token());
+  }
+
+  template <class Action>
+  std::invoke_result_t<Action> patient(Action action, const std::stop_token& stop) {
     const auto report = [&](const string& text) {
       log_.note(text);
       warn(run_.title() + ": " + text);  // the log may be what cannot be stored
     };
-    return patiently(stop_.get_token(), report, action);
+    return patiently(stop, report, action);
   }
 
   bool is_runners_fault(const std::exception& exception) const {
@@ -94,7 +110,13 @@ class Attempt {
     return least < kFullDiskBytes || (least < kLowDiskBytes && log_.mentions("space left on device"));
   }
 
-  void supervise(const aspen::Op<>& kept, Duration timeout, const std::stop_token& done) {
+  // Until the thread is destroyed, it requests `stop` after the timeout or the loss of the claim.
+  std::jthread supervised(const aspen::Op<>& kept, Duration timeout, std::stop_source& stop) {
+    return std::jthread([&, timeout](const std::stop_token& done) { supervise(kept, timeout, stop, done); });
+  }
+
+  void supervise(const aspen::Op<>& kept, Duration timeout, std::stop_source& stop,
+                 const std::stop_token& done) {
     const Clock::time_point deadline = Clock::now() + timeout;
     const string claim = ledger_.claim(run_.run, state_.name);
     for (int tick = 1; !aspen::Cancellable(done).wait_cancelled(100ms); ++tick) {
@@ -106,7 +128,7 @@ class Attempt {
         const auto entry = ledger_.node.kv_get(claim, {.timeout = 1s}).result();
         gone = gone || (entry && (!*entry || (*entry)->lease != lease_));
       }
-      if (gone || timed_out_) stop_.request_stop();
+      if (gone || timed_out_) stop.request_stop();
     }
   }
 
@@ -145,21 +167,64 @@ class Attempt {
   }
 
   void execute(const Step& step, Checkouts& checkouts) {
-    folder_ = patient([&] { return checkouts.take(run_, stop_.get_token()); });
-    if (run_.trusted && !run_.patch.empty()) run_.trusted = patient([&] { return is_still_reviewed(); });
+    const std::stop_token stop = stop_.get_token();
+    folder_ = patient(
+        [&] { return step.history ? checkouts.take_with_history(run_, stop) : checkouts.take(run_, stop); });
+    if (run_.trusted)
+      run_.trusted = patient([&] { return run_.patch.empty() ? is_ref_trusted(step) : is_still_reviewed(); });
     // In the run's order, so that a step's file replaces that of a step which it waited for.
     for (const StepState& earlier : run_.steps) {
       if (std::ranges::count(state_.needs, earlier.name) == 0) continue;
-      for (const Artifact& artifact : earlier.artifacts) patient([&] { download(artifact); });
+      for (const Artifact& artifact : earlier.artifacts)
+        patient([&] { place_artifact(ledger_, run_.run, artifact, *folder_, stop); });
     }
     const Execution execution{options_.host, ledger_,           step, run_.trusted,
-                              *folder_,      environment(step), log_, stop_.get_token()};
+                              *folder_,      environment(step), log_, stop};
     started_ = true;
     if (step.executor == "shell") run_shell(execution);
     if (step.executor == "nix") outputs_ = run_nix(execution);
     if (step.executor == "vm") run_vm(execution);
-    for (const string& path : find_artifacts(folder_->path() + "/work", step.artifacts))
-      artifacts_.push_back(patient([&] { return upload(path); }));
+    keep_artifacts(step, true, stop);
+  }
+
+  void keep_artifacts(const Step& step, bool strict, const std::stop_token& stop) {
+    const string work = folder_->path() + "/work";
+    // A pattern such as `.` does not mean the history, which would replace that of later steps.
+    if (std::error_code ignored; step.history)
+      std::filesystem::rename(work + "/.git", folder_->path() + "/git", ignored);
+    const FoundArtifacts found = find_artifacts(work, step.artifacts, strict);
+    artifacts_.clear();
+    for (const string& path : found.files)
+      artifacts_.push_back(
+          patient([&] { return upload_file(ledger_, run_.run, *folder_, path, stop); }, stop));
+    for (const auto& archive : found.archives) {
+      const auto upload = [&] {
+        return upload_archive(ledger_, run_.run, *folder_, archive.first, archive.second, stop);
+      };
+      artifacts_.push_back(patient(upload, stop));
+    }
+  }
+
+  // After a failure, the artifacts that exist. This has its own time, because the step's may be over.
+  void keep_reports(const Step& step, const aspen::Op<>& kept) try {
+    if (step.artifacts.empty()) return;
+    std::stop_source stop;
+    const std::stop_callback follow(runner_stop_, [&] { stop.request_stop(); });
+    const std::jthread guard = supervised(kept, kReportsTimeout, stop);
+    keep_artifacts(step, false, stop.get_token());
+  } catch (const std::exception& error) {
+    log_.note(string("not all artifacts are kept: ") + error.what());
+  }
+
+  // The run was trusted when its push was taken, maybe only because no writer had pushed to the branch.
+  bool is_ref_trusted(const Step& step) const {
+    if (ref_matches(options_.trusted_refs, run_.ref) || (step.secrets.empty() && !options_.protected_only))
+      return true;
+    const Json repo = Forge(ledger_.node, run_, stop_.get_token()).call("repo", Json::object());
+    if (ref_matches(Forge::protected_refs(repo), run_.ref)) return true;
+    if (options_.protected_only) return false;
+    if (run_.ref == "refs/heads/" + repo.at("default_branch").get<string>()) warn_once_of_unprotected(run_);
+    return true;
   }
 
   bool is_still_reviewed() const {
@@ -171,32 +236,6 @@ class Attempt {
     }
   }
 
-  void download(const Artifact& artifact) const {
-    if (!is_inner_path(artifact.path)) throw Error(Code::kCorrupt, "an artifact's path leaves the checkout");
-    const layers::Fd file = folder_->create("work/" + artifact.path, artifact.executable);
-    const auto write = [&](string_view bytes) {
-      if (!layers::write_all(file.get(), bytes)) fail_with_errno("cannot write " + artifact.path);
-    };
-    ledger_.read_artifact(artifact, run_.run, write, stop_.get_token());
-  }
-
-  Artifact upload(const string& path) const {
-    const layers::Fd file = folder_->open("work/" + path);
-    struct stat found = {};
-    if (!is_inner_path(path))
-      throw Error(Code::kInvalidArgument,
-                  "the artifact " + backquoted(path) + " needs a path of at most 255 bytes of UTF-8");
-    if (!file || fstat(file.get(), &found) != 0)
-      throw Error(Code::kNotFound,
-                  "the artifact " + backquoted(path) + " is missing, or is a link or another special file");
-    const std::stop_token stop = stop_.get_token();
-    const aspen::BlobWriter writer =
-        ledger_.node.blob_create({.pin = ledger_.pin(run_.run), .ttl = 25h}).get(stop);
-    for (string part; !(part = read_up_to(file.get(), 1 << 20)).empty();) writer.write(part).get(stop);
-    const aspen::BlobInfo blob = writer.finish().get(stop);
-    return {path, blob.digest, blob.size, (found.st_mode & S_IXUSR) != 0};
-  }
-
   void record(Ending ending, const string& cause) {
     log_.seal();
     ledger_.update(run_.run, [&](Run& run, aspen::Transaction& txn) {
@@ -205,16 +244,20 @@ class Attempt {
       log_.commit(txn);
       run.trusted = run.trusted && run_.trusted;
       StepState& step = run.step(state_.name);
+      if (ending != Ending::kPassed && ending != Ending::kFailed)
+        return step.end_attempt(ending, cause, layers::unix_ms());
+      step.artifacts.clear();
       size_t count = artifacts_.size();
       for (const StepState& other : run.steps) count += other.artifacts.size();
-      if (ending == Ending::kPassed && count > kRunArtifactsMax)
-        return step.end_attempt(Ending::kFailed, "the run has more than 4,000 artifacts; pack them with tar",
+      if (count > kRunArtifactsMax) {
+        const string excess = "the run has more than 4,000 artifacts; pack them with tar";
+        return step.end_attempt(Ending::kFailed, ending == Ending::kFailed ? cause : excess,
                                 layers::unix_ms());
+      }
       step.end_attempt(ending, cause, layers::unix_ms());
-      if (ending != Ending::kPassed) return;
       step.artifacts = artifacts_;
-      step.outputs = outputs_;
-      for (const Artifact& artifact : artifacts_) txn.pin(artifact.digest, ledger_.pin(run.run));
+      if (ending == Ending::kPassed) step.outputs = outputs_;
+      ledger_.pin_artifacts(txn, run.run, step);
     });
   }
 

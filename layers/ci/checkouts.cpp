@@ -42,6 +42,13 @@ std::unique_ptr<Folder> Checkouts::take(const Run& run, const std::stop_token& s
   return written(std::make_unique<Folder>(directory_), run, stop);
 }
 
+std::unique_ptr<Folder> Checkouts::take_with_history(const Run& run, const std::stop_token& stop) const {
+  auto folder = std::make_unique<Folder>(directory_);
+  Forge(node_, run, stop)
+      .call("checkout", {{"rev", run.commit}, {"directory", folder->path() + "/work"}, {"history", true}});
+  return folder;
+}
+
 bool Checkouts::lacks_a_spare() const {
   const std::lock_guard lock(mutex_);
   return std::ranges::any_of(spares_, [](const Spare& each) { return !each.folder; });

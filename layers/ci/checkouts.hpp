@@ -16,6 +16,8 @@ class Checkouts {
 
   // A folder whose `work` holds the run's commit.
   std::unique_ptr<Folder> take(const Run& run, const std::stop_token& stop);
+  // The same with a .git of its own, which has the commit's history and the tags in that history.
+  std::unique_ptr<Folder> take_with_history(const Run& run, const std::stop_token& stop) const;
   bool lacks_a_spare() const;
   void make_spare(const std::stop_token& stop);
 

@@ -1,4 +1,5 @@
 // The plug-in: methods that read and change runs, and the command `aspen ci`. README.md is the guide.
+#include "layers/ci/artifacts.hpp"
 #include "layers/ci/commands.hpp"
 #include "layers/ci/purge.hpp"
 #include "layers/ci/verdict.hpp"
@@ -89,9 +90,9 @@ struct Ci {
 
   void artifact(aspen::PluginCall& call) const {
     const Request request(call, prefix);
-    const Artifact found = request.ledger.artifact(request.run(), request.text("step"), request.text("path"));
-    request.ledger.read_artifact(
-        found, request.run(), [&](string_view bytes) { call.send(bytes); }, call.stop_token());
+    const Download download(request.ledger, request.run(), request.text("step"), request.text("path"),
+                            call.stop_token());
+    download.read([&](string_view bytes) { call.send(bytes); });
   }
 
   const string prefix;
@@ -124,7 +125,7 @@ aspen::Plugin<Ci> describe_ci() {
       .method("remove", json_method(remove_run), "delete a run")
       .method("purge", json_method(purge_repository), "delete the runs and secrets of a deleted repository")
       .method("log", json_method(read_log), "a part of a step's log")
-      .stream("artifact", &Ci::artifact, "an artifact's bytes")
+      .stream("artifact", &Ci::artifact, "an artifact's bytes; a folder as a tar archive")
       .command("ci", ci_command, "build and test each push");
 }
 

@@ -116,16 +116,37 @@ string Folder::read(const string& relative, size_t bytes_max) const {
   return fd ? read_up_to(fd.get(), bytes_max) : "";
 }
 
-layers::Fd Folder::create(const string& relative, bool executable) const {
+void Folder::make_folders(const string& relative) const {
   namespace fs = std::filesystem;
   fs::path at = path_;
-  for (const fs::path& part : fs::path(relative).parent_path()) {
+  for (const fs::path& part : fs::path(relative)) {
     at /= part;
     if (fs::is_directory(fs::symlink_status(at))) continue;
     fs::remove(at);
     fs::create_directory(at);
   }
-  at /= fs::path(relative).filename();
+}
+
+void Folder::merge(const string& from, const string& to) const {
+  namespace fs = std::filesystem;
+  make_folders(to);
+  const std::vector<fs::path> sources(fs::directory_iterator(path_ + "/" + from), {});
+  for (const fs::path& source : sources) {
+    const fs::path name = source.filename(), target = fs::path(path_) / to / name;
+    const fs::file_status status = fs::symlink_status(source);
+    if (fs::is_directory(status)) {
+      merge(from / name, to / name);
+    } else if (!fs::is_other(status)) {
+      fs::remove_all(target);
+      fs::rename(source, target);
+    }
+  }
+}
+
+layers::Fd Folder::create(const string& relative, bool executable) const {
+  namespace fs = std::filesystem;
+  make_folders(fs::path(relative).parent_path());
+  const fs::path at = fs::path(path_) / relative;
   fs::remove_all(at);
   layers::Fd fd(::open(at.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, executable ? 0755 : 0644));
   if (!fd) fail_with_errno("cannot write " + relative);

@@ -22,10 +22,14 @@ class Folder {
   layers::Fd open(const string& relative) const;
   // Its first `bytes_max` bytes, or nothing.
   string read(const string& relative, size_t bytes_max) const;
-  // Replaces whatever is in the way. Requires: no step runs in the folder.
+  // These replace whatever is in the way. Requires: no step runs in the folder.
   layers::Fd create(const string& relative, bool executable) const;
+  // Moves the files, links and folders below `from` into the folder `to`, which keeps its other entries.
+  void merge(const string& from, const string& to) const;
 
  private:
+  void make_folders(const string& relative) const;
+
   string path_;
   layers::Fd lock_;
 };

@@ -22,6 +22,14 @@ class Forge {
   bool is_reviewed() const {
     return call("reviewed", {{"patch", run_.patch}, {"commit", run_.commit}}).at("reviewed");
   }
+  // Patterns of full refs.
+  static Strings protected_refs(const Json& repo) {
+    Strings patterns = layers::field<Strings>(repo, "protected");
+    for (string& name : patterns) {
+      if (!name.starts_with("refs/tags/")) name.insert(0, "refs/heads/");
+    }
+    return patterns;
+  }
 
  private:
   const aspen::Node node_;

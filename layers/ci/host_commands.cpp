@@ -44,6 +44,8 @@ class HostCommands {
         .option("--vault", "NAME", host.vault, "the vault that holds the secrets, as REPO/NAME")
         .option("--trust", "REF", options_.trusted_refs,
                 "also trust maintainers' pushes to these refs, such as refs/tags/*; may be repeated")
+        .flag("--protected-only", options_.protected_only,
+              "do not trust the default branch unless it is protected")
         .option("--nickel", "DIR", host.nickel, nickel_help)
         .option("--nix-key", "FILE", nix_key_,
                 "the secret key that signs the Nix cache; without it none is used")

@@ -1,6 +1,5 @@
 #include "layers/ci/ledger.hpp"
 
-#include "layers/ci/artifact_paths.hpp"
 #include "layers/support/basics.hpp"
 
 namespace ci {
@@ -169,15 +168,6 @@ LogPart Ledger::log(uint64_t number, const string& step, uint32_t attempt, uint6
   return part;
 }
 
-Artifact Ledger::artifact(uint64_t number, const string& step, const string& path) const {
-  Run run = get(number);
-  for (const Artifact& each : run.step(step).artifacts) {
-    if (each.path == plain_path(path)) return each;
-  }
-  throw Error(Code::kNotFound,
-              "the step " + step + " has no artifact " + backquoted(path) + "; `aspen ci show` lists them");
-}
-
 void Ledger::read_artifact(const Artifact& artifact, uint64_t number,
                            const std::function<void(string_view)>& sink, const std::stop_token& stop) const {
   const aspen::BlobReader reader = open_blob(artifact.digest, pin(number));
@@ -232,6 +222,23 @@ Run Ledger::update(uint64_t number, const std::function<void(Run&, aspen::Transa
     store(txn, &before, run);
     return run;
   });
+}
+
+void Ledger::pin_artifacts(aspen::Transaction& txn, uint64_t number, const StepState& step) const {
+  size_t index = 0;
+  for (const Artifact& artifact : step.artifacts) {
+    txn.pin(artifact.digest, pin(number));
+    // A later attempt replaces the step's list, so erase() must find these pins elsewhere.
+    if (step.state != "passed")
+      txn.put(logs(number, step.name, step.attempt) + "kept/" + std::to_string(index++) + "/blob",
+              artifact.digest);
+  }
+  if (step.state != "passed" || std::ranges::none_of(step.artifacts, &Artifact::is_archive)) return;
+  const std::optional<aspen::Entry> stored = txn.get(pipeline_key(number)).get();
+  if (!stored) return;
+  Json pipeline = layers::parse_json(stored->value);
+  pipeline[kPipelineFormat] = 2;
+  txn.put(stored->key, layers::json_text(pipeline));
 }
 
 Run Ledger::cancel(uint64_t number) const {

@@ -4,15 +4,15 @@
 //   PREFIX REPO/forge                         the forge's prefix, unless it is the usual one
 //   PREFIX REPO/order/REF                     the number of the ref's newest ordered run
 //   PREFIX REPO/runs/N                        a Run
-//   PREFIX REPO/pipelines/N                   its pipeline, as JSON
-//   PREFIX REPO/commits/COMMIT/N              an index
-//   PREFIX REPO/logs/N/                       written with the run, to wake the followers of its logs
-//   PREFIX REPO/logs/N/STEP/ATTEMPT/END       the bytes of a log up to the offset END
-//   PREFIX REPO/logs/N/STEP/ATTEMPT/blob      the digest of a long log that has ended
-//   PREFIX .work/REPO/N/STEP                  a queued or running step; the value is its executor
-//   PREFIX .work/REPO/N/STEP/claim            under the lease of the attempt
-//   PREFIX .work/REPO/N/.LEASE/busy           likewise in an ordered run; cancelling does not delete it
-//   PREFIX .work/REPO/N/                      the forge has yet to learn the run's state
+//   PREFIX REPO/pipelines/N                   its pipeline, as JSON; with kPipelineFormat once the run has an
+//   archive PREFIX REPO/commits/COMMIT/N              an index PREFIX REPO/logs/N/ written with the run, to
+//   wake the followers of its logs PREFIX REPO/logs/N/STEP/ATTEMPT/END       the bytes of a log up to the
+//   offset END PREFIX REPO/logs/N/STEP/ATTEMPT/blob      the digest of a long log that has ended PREFIX
+//   REPO/logs/N/STEP/ATTEMPT/kept/I/blob   the digest of an artifact of a failed attempt PREFIX
+//   .work/REPO/N/STEP                  a queued or running step; the value is its executor PREFIX
+//   .work/REPO/N/STEP/claim            under the lease of the attempt PREFIX .work/REPO/N/.LEASE/busy
+//   likewise in an ordered run; cancelling does not delete it PREFIX .work/REPO/N/                      the
+//   forge has yet to learn the run's state
 //
 // Steps are keys rather than jobs so that a result, its artifacts' pins and the steps that follow commit
 // together. Invariant: the keys under .work/ change only in the transaction that changes their run.
@@ -23,6 +23,9 @@
 namespace ci {
 
 inline constexpr const char* kForgePrefix = "forge/";
+// A field of a stored pipeline, with the value 2. Runners that cannot unpack archives do not know the field,
+// so they leave the run's steps to others.
+inline constexpr const char* kPipelineFormat = "format";
 
 struct RunQuery {
   string commit{};      // at least 7 digits of its id
@@ -74,12 +77,13 @@ class Ledger {
   LogPart log(uint64_t number, const string& step, uint32_t attempt, uint64_t offset) const;
   void read_artifact(const Artifact& artifact, uint64_t number, const std::function<void(string_view)>& sink,
                      const std::stop_token& stop) const;
-  Artifact artifact(uint64_t number, const string& step, const string& path) const;
 
   // Numbers the run and stores it.
   Run add(aspen::Transaction& txn, Run run, const Json& pipeline, const string& forge = kForgePrefix) const;
   // Changes a run, and its work, atomically. `change` may run repeatedly.
   Run update(uint64_t number, const std::function<void(Run&, aspen::Transaction&)>& change) const;
+  // Pins the artifacts of the attempt that has just ended, until the run is removed.
+  void pin_artifacts(aspen::Transaction& txn, uint64_t number, const StepState& step) const;
   Run cancel(uint64_t number) const;
   Run retry(uint64_t number) const;
   // Deletes an ended run with its logs and artifacts. After an interruption, call it again.

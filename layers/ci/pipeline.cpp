@@ -158,10 +158,12 @@ void read_setting(const string& name, const Field& field, Step& step) {
     step.timeout = timeout_of(field);
   } else if (name == "network") {
     step.network = field.flag();
+  } else if (name == "history") {
+    step.history = field.flag();
   } else {
     field.refuse(
         "is unknown; a step has run, flake, executor, stage, needs, refs, retries, timeout, env, secrets, "
-        "network and artifacts");
+        "network, history and artifacts");
   }
 }
 
@@ -171,7 +173,7 @@ Step read_step(const string& name, const Field& field, const Strings& stages) {
   step.name = name;
   for (const string& setting : field.names()) read_setting(setting, field[setting], step);
   if (step.executor == "nix") {
-    for (const char* setting : {"run", "env", "secrets"}) {
+    for (const char* setting : {"run", "env", "secrets", "history"}) {
       if (field.value.contains(setting)) field[setting].refuse("does not apply to nix, which builds `flake`");
     }
     if (step.flake.empty()) step.flake = ".";

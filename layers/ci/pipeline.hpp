@@ -27,6 +27,7 @@ struct Step {
   uint32_t retries = 0;
   Duration timeout = 1h;
   bool network = false;
+  bool history = false;
   bool ordered = false;  // the pipeline's setting
 };
 

@@ -68,9 +68,8 @@ bool is_trusted(const Run& run, const PushEvent& push, const Json& repo, const J
   Strings patterns = push.maintained ? options.trusted_refs : Strings();
   if (push.maintained && !push.shared)
     patterns.push_back("refs/heads/" + repo.at("default_branch").get<string>());
-  for (const string& name : layers::field<Strings>(repo, "protected")) {
-    if (!name.starts_with("refs/tags/")) patterns.push_back("refs/heads/" + name);
-    if (name.starts_with("refs/tags/") && push.maintained) patterns.push_back(name);
+  for (const string& pattern : Forge::protected_refs(repo)) {
+    if (push.maintained || !pattern.starts_with("refs/tags/")) patterns.push_back(pattern);
   }
   return ref_matches(patterns, run.ref) && is_on_its_ref(run, refs.at("refs"), forge);
 }

@@ -12,10 +12,12 @@ namespace ci {
 inline constexpr uint32_t kLossesMax = 3;
 
 struct Artifact {
-  string path;
+  string path;  // ends in a slash if the blob is a tar archive, with paths in the checkout
   string digest;
   uint64_t size = 0;
   bool executable = false;
+
+  bool is_archive() const { return path.ends_with('/'); }
 };
 
 enum class Ending { kPassed, kFailed, kLost, kHandedBack };

@@ -5,8 +5,8 @@
 
 #include <iostream>
 
+#include "layers/ci/artifacts.hpp"
 #include "layers/ci/commands.hpp"
-#include "layers/ci/folder.hpp"
 #include "layers/ci/purge.hpp"
 #include "layers/ci/verdict.hpp"
 #include "layers/support/basics.hpp"
@@ -66,7 +66,7 @@ class RunCommands {
         .option("--step", "NAME", step_, "only this step's latest attempt, without a heading")
         .flag("-f,--follow", follow_, "go on until the run or the step has ended")
         .flag("--raw", raw_, "keep colours and other control characters");
-    add("artifact", "download an artifact", &RunCommands::artifact)
+    add("artifact", "download a file of a step, or a folder as a tar archive", &RunCommands::artifact)
         .argument("RUN", run_, "its number")
         .argument("STEP", step_, "the step that made it")
         .argument("PATH", path_, "its path in the checkout")
@@ -189,7 +189,8 @@ class RunCommands {
   }
 
   int artifact(const Ledger& ledger) {
-    const Artifact found = ledger.artifact(number_, step_, path_);
+    const Download download(ledger, number_, step_, path_, {});
+    if (!download.passed()) warn("the step " + step_ + " has not passed, so its files may be incomplete");
     // A regular file appears only when it is complete.
     struct stat existing = {};
     const bool direct = file_.empty() || (stat(file_.c_str(), &existing) == 0 && !S_ISREG(existing.st_mode));
@@ -198,13 +199,13 @@ class RunCommands {
                                         : file_ + ".part" + std::to_string(getpid());
     const layers::Fd fd(file_.empty() ? dup(STDOUT_FILENO)
                                       : open(target.c_str(), O_WRONLY | (direct ? 0 : O_CREAT | O_EXCL),
-                                             found.executable ? 0777 : 0666));
+                                             download.executable() ? 0777 : 0666));
     if (!fd) fail_with_errno("cannot write " + file_);
     try {
       const auto write = [&](string_view bytes) {
         if (!layers::write_all(fd.get(), bytes)) fail_with_errno("cannot write " + target);
       };
-      ledger.read_artifact(found, number_, write, {});
+      download.read(write);
       if (!direct && rename(target.c_str(), file_.c_str()) != 0) fail_with_errno("cannot write " + file_);
     } catch (const Error&) {
       if (!direct) unlink(target.c_str());

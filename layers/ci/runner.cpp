@@ -44,7 +44,10 @@ Step stored_step(const Ledger& ledger, const Work& work) {
   const std::optional<aspen::Entry> entry = ledger.node.kv_get(ledger.pipeline_key(work.run)).get();
   if (!entry) throw Error(Code::kNotFound, "the run is being removed");
   const PipelineFile file{"the runner cannot read the stored pipeline", entry->value};
-  for (Step& step : steps_of(parse_json_pipeline(file), file)) {
+  Json document = parse_json_pipeline(file);
+  if (document.contains(kPipelineFormat) && document.at(kPipelineFormat) == 2)
+    document.erase(kPipelineFormat);
+  for (Step& step : steps_of(document, file)) {
     if (step.name == work.step) return std::move(step);
   }
   throw PipelineError("the stored pipeline lacks this step");

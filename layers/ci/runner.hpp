@@ -16,6 +16,7 @@ struct RunnerOptions {
   Strings repos;      // none: all, and it takes the pushes too
   Strings executors;  // none: all that the host has
   Strings trusted_refs;
+  bool protected_only = false;
   string directory;
   uint64_t slots = 2;
   uint64_t keep = 100;

@@ -12,7 +12,8 @@
 #include <unistd.h>
 
 #include <cstring>
-#include <filesystem>
+
+#include "layers/ci/system_view.hpp"
 
 namespace ci {
 namespace {
@@ -22,11 +23,6 @@ namespace {
 constexpr const char* kHandshake =
     R"(echo >&3 && read -r CI_LINK <&3 &&
 { [ -z "$CI_LINK" ] || export CI_LINK; } && exec "$@" 3>&-)";
-
-constexpr std::array kSystemFolders{"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64"};
-constexpr std::array kSystemSettings{"alternatives", "ld.so.cache", "os-release", "protocols",
-                                     "services",     "mime.types",  "fonts",      "terminfo",
-                                     "java",         "python",      "perl",       "crypto-policies"};
 
 layers::Fd memory_file(string_view content) {
   layers::Fd fd(memfd_create("sandbox", MFD_CLOEXEC));
@@ -106,27 +102,15 @@ pid_t sender_on(int socket) {
 
 Sandbox::Sandbox(const Folder& folder)
     : env{{"PATH", kSandboxPath}, {"HOME", "/tmp"}, {"USER", "ci"}, {"LANG", "C.UTF-8"}} {
+  // As root, tar would try to restore owners, and the sandbox has only one user.
+  env["TAR_OPTIONS"] = "--no-same-owner";
   mount_view(folder, "");
   options.insert(options.end(), {"--ro-bind-try", "/sys/devices/system/cpu", "/sys/devices/system/cpu"});
 }
 
 void Sandbox::mount_view(const Folder& folder, const string& root) {
-  namespace fs = std::filesystem;
-  Strings paths{"/etc/ssl/certs", "/etc/ssl/openssl.cnf", "/etc/pki/ca-trust", "/etc/pki/tls/certs"};
-  paths.insert(paths.end(), kSystemFolders.begin(), kSystemFolders.end());
-  for (const auto& entry : fs::directory_iterator("/etc")) {
-    const string name = entry.path().filename();
-    if (std::ranges::any_of(kSystemSettings, [&](const char* start) { return name.starts_with(start); }))
-      paths.push_back(entry.path());
-  }
-  for (const string& path : paths) {
-    // Links are cheaper than mounts, and most systems link /bin and /lib into /usr.
-    if (path.rfind('/') == 0 && fs::is_symlink(path)) {
-      options.insert(options.end(), {"--symlink", fs::read_symlink(path), root + path});
-    } else if (std::error_code ignored; fs::exists(path, ignored)) {
-      options.insert(options.end(), {"--ro-bind", path, root + path});
-    }
-  }
+  const Strings system = system_view(root);
+  options.insert(options.end(), system.begin(), system.end());
   options.insert(options.end(),
                  {"--bind", folder.path() + "/work", root + "/work", "--bind", folder.path() + "/tmp",
                   root + "/tmp", "--bind", folder.path() + "/tmp", root + "/var/tmp"});

@@ -6,7 +6,8 @@
 
 namespace ci {
 
-inline constexpr const char* kSandboxPath = "/usr/local/bin:/usr/bin:/bin:/usr/local/sbin:/usr/sbin:/sbin";
+inline constexpr const char* kSandboxPath =
+    "/usr/local/bin:/usr/bin:/bin:/usr/local/sbin:/usr/sbin:/sbin:/usr/local/go/bin";
 
 struct Sandbox {
   // It sees the system's programs, and the folder's `work` and `tmp` as /work and /tmp.

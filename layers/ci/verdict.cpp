@@ -11,10 +11,26 @@ struct Verdict {
   std::optional<Run> run{};
   string delay{};  // why there is none yet
   bool hindered = false;
+  bool unknown = false;  // no run or push names it
 };
 
 Verdict no_run_yet(const Ledger& ledger) {
-  return {.delay = ledger.repo + " has no such run yet; a run needs a pipeline and `aspen ci runner`"};
+  return {.delay = ledger.repo + " has no such run yet; a run needs a pipeline and `aspen ci runner`",
+          .unknown = true};
+}
+
+// The commit of the annotated tag whose id begins with `id`, as `git rev-parse TAG` prints it; or else `id`.
+string peeled(const Ledger& ledger, const string& id, const std::stop_token& stop) {
+  const string forge = ledger.forge_prefix(), rows = forge + ledger.repo + "/";
+  for (const aspen::Entry& tag : ledger.node.kv_scan({.prefix = rows + "refs/tags/"})) {
+    if (!tag.value.starts_with(id)) continue;
+    const auto loaded = ledger.node.plugin_load("forge", {.settings = {{"prefix", forge}}}).result();
+    if (!loaded && loaded.error().code != Code::kAlreadyExists) throw Error(loaded.error());
+    const Json request{{"repo", ledger.repo}, {"rev", tag.key.substr(rows.size())}, {"limit", 1}};
+    const auto log = ledger.node.plugin_call("forge.log", layers::json_text(request), true, {.timeout = 1h});
+    return Json::parse(log.get(stop).data).at("commits").at(0).at("id");
+  }
+  return id;
 }
 
 Verdict verdict_of(const Run& run) {
@@ -134,14 +150,20 @@ Run await_verdict(const Ledger& ledger, const Awaited& awaited, const std::stop_
   const string meta = ledger.forge_prefix() + ledger.repo + "/meta";
   // Under another prefix, only a run tells where the forge is.
   bool existed = ledger.root == "ci/" && ledger.newest() != 0;
+  string commit = awaited.commit;
+  uint64_t tags_revision = 0;  // of the repository's row, which each push writes
   for (string said;; changes.wait(Clock::now() + kVerdictPoll, stop)) {
-    const Verdict verdict = awaited.run == 0                 ? verdict_of(ledger, awaited.commit, reads_forge)
+    const Verdict verdict = awaited.run == 0                 ? verdict_of(ledger, commit, reads_forge)
                             : awaited.run <= ledger.newest() ? verdict_of(ledger.get(awaited.run))
                                                              : no_run_yet(ledger);
     if (verdict.run && awaited.run != 0) await_report(ledger, *verdict.run);
     if (verdict.run) return *verdict.run;
     if (reads_forge) {
-      const bool exists = ledger.node.kv_get(meta).get().has_value();
+      const std::optional<aspen::Entry> row = ledger.node.kv_get(meta).get();
+      const bool exists = row.has_value();
+      if (row && verdict.unknown && !commit.empty() &&
+          std::exchange(tags_revision, row->mod_revision) != row->mod_revision)
+        commit = peeled(ledger, commit, stop);
       if (existed && !exists && ledger.list({.limit = 1}).runs.empty())
         throw Error(Code::kNotFound, "the repository " + ledger.repo + " has been deleted");
       existed = existed || exists;

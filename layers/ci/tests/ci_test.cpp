@@ -77,7 +77,7 @@ TEST(Artifacts, TakeTheUsualSpellingsAndGlobs) {
   for (const string path : {"dist/a.whl", "dist/sub/b.whl", "dist/.c.whl", "[id].js", "d.js"})
     folder.create("work/" + path, false);
   const std::set<string> dist{"dist/a.whl", "dist/sub/b.whl", "dist/.c.whl"};
-  EXPECT_EQ(find_artifacts(root, {"."}).size(), 5U);
+  EXPECT_EQ(find_artifacts(root, {"."}).files.size(), 5U);
   std::filesystem::create_directory_symlink("dist", root + "/link");
   const std::map<string, std::set<string>> cases{{"dist", dist},
                                                  {"dist/", dist},
@@ -85,6 +85,7 @@ TEST(Artifacts, TakeTheUsualSpellingsAndGlobs) {
                                                  {".//dist/.", dist},
                                                  {"/work/dist", dist},
                                                  {"dist/**", dist},
+                                                 {"dist/**/*", dist},
                                                  {"dist/*.whl", {"dist/a.whl"}},
                                                  {"*/[a-c].wh?", {"dist/a.whl"}},
                                                  {"**/*.whl", {"dist/a.whl", "dist/sub/b.whl"}},
@@ -92,12 +93,33 @@ TEST(Artifacts, TakeTheUsualSpellingsAndGlobs) {
                                                  {"[id].js", {"[id].js"}}};
   for (const auto& [pattern, files] : cases) {
     EXPECT_TRUE(is_artifact_pattern(pattern)) << pattern;
-    EXPECT_EQ(find_artifacts(root, {pattern}), files) << pattern;
+    EXPECT_EQ(find_artifacts(root, {pattern}).files, files) << pattern;
   }
-  for (const char* pattern : {"*.zip", "link/*.whl", "link/a.whl", ".*/tmp"})
+  for (const char* pattern : {"*.zip", "link", "link/*.whl", "link/a.whl", ".*/tmp"}) {
     EXPECT_THROW(find_artifacts(root, {pattern}), Error) << pattern;
+    EXPECT_EQ(find_artifacts(root, {pattern, "d.js"}, false).files, std::set<string>{"d.js"}) << pattern;
+  }
   for (const char* pattern : {"", "/", "/work//etc", "a/../..", "!a", "~/a", "*.{a,b}", "a-$CI_RUN.tar"})
     EXPECT_FALSE(is_artifact_pattern(pattern)) << pattern;
+}
+
+TEST(Artifacts, OnlyFoldersThatNeedItBecomeArchives) {
+  const Folder folder(testing::TempDir());
+  const string root = folder.path() + "/work";
+  for (int i = 0; i < 250; ++i) folder.create("work/site/pages/" + std::to_string(i) + ".html", false);
+  for (const string path : {"app", "lib/x.so.1", "odd/\xff", "site-map/a"})
+    folder.create("work/" + path, false);
+  std::filesystem::create_symlink("x.so.1", root + "/lib/x.so");
+  const auto summary = [&](const Strings& patterns) {
+    const FoundArtifacts found = find_artifacts(root, patterns);
+    string text = std::to_string(found.files.size());
+    for (const auto& [path, entries] : found.archives) text += " " + path + std::to_string(entries.size());
+    return text;
+  };
+  EXPECT_EQ(summary({"site", "site/pages/*", "site/pages/1.html"}), "250");
+  EXPECT_EQ(summary({"site", "site-map", "site/pages/*"}), "1 site/252");
+  EXPECT_EQ(summary({"app", "**/*.html"}), "1 ./250");
+  EXPECT_EQ(summary({"app", "lib/*.so*", "odd"}), "1 lib/2 odd/2");
 }
 
 TEST(Transitions, OnlyFailuresUseRetriesAndLossesHaveTheirOwnLimit) {

@@ -5,14 +5,16 @@ import os
 import unittest
 from unittest import mock
 
-from ci_case import USER_CACHE, TeamCase, start_runner, steps
-from stores_upgrade_long_test import old_command
+from ci_case import USER_CACHE, Repo, TeamCase, start_runner, steps
+from stores_upgrade_long_test import OldCluster, old_command
 
 
 class Upgrade(TeamCase):
     def test_each_release_builds_the_pushes_of_the_other(self) -> None:
         new, old, repo = self.cluster, copy.copy(self.cluster), self.repo()
-        with mock.patch.dict(os.environ, XDG_CACHE_HOME=USER_CACHE):  # where built releases are kept
+        with mock.patch.dict(
+            os.environ, XDG_CACHE_HOME=USER_CACHE
+        ):  # where built releases are kept
             old.aspen = old_command()
         new.ok("repo", "protect", repo.name, "main", "--require-ci")
         new.ok("repo", "protect", repo.name, "refs/tags/v*")
@@ -34,7 +36,23 @@ class Upgrade(TeamCase):
         self.assertEqual(repo.verdict(repo.push()), 0)
         old.ok("repo", "status", repo.name)
         shown = new.json("repo", "show", repo.name)
-        self.assertEqual((shown["protected"], shown["require_ci"]), (["main", "refs/tags/v*"], ["main"]))
+        self.assertEqual(
+            (shown["protected"], shown["require_ci"]),
+            (["main", "refs/tags/v*"], ["main"]),
+        )
+
+    def test_archives_wait_for_the_cluster_version(self) -> None:
+        with mock.patch.dict(os.environ, XDG_CACHE_HOME=USER_CACHE):
+            cluster = self.enterContext(OldCluster())
+        cluster.aspen = self.cluster.aspen
+        repo = Repo(cluster, "shop")
+        start_runner(cluster)
+        repo.push(
+            steps(a={"run": "mkdir lib; ln -s x.so.1 lib/x.so", "artifacts": ["lib"]})
+        )
+        self.assertIn(
+            "finish the cluster's upgrade", repo.wait(1, "failed")["steps"][0]["error"]
+        )
 
 
 if __name__ == "__main__":
