@@ -4,15 +4,16 @@
 //   PREFIX REPO/forge                         the forge's prefix, unless it is the usual one
 //   PREFIX REPO/order/REF                     the number of the ref's newest ordered run
 //   PREFIX REPO/runs/N                        a Run
-//   PREFIX REPO/pipelines/N                   its pipeline, as JSON; with kPipelineFormat once the run has an
-//   archive PREFIX REPO/commits/COMMIT/N              an index PREFIX REPO/logs/N/ written with the run, to
-//   wake the followers of its logs PREFIX REPO/logs/N/STEP/ATTEMPT/END       the bytes of a log up to the
-//   offset END PREFIX REPO/logs/N/STEP/ATTEMPT/blob      the digest of a long log that has ended PREFIX
-//   REPO/logs/N/STEP/ATTEMPT/kept/I/blob   the digest of an artifact of a failed attempt PREFIX
-//   .work/REPO/N/STEP                  a queued or running step; the value is its executor PREFIX
-//   .work/REPO/N/STEP/claim            under the lease of the attempt PREFIX .work/REPO/N/.LEASE/busy
-//   likewise in an ordered run; cancelling does not delete it PREFIX .work/REPO/N/                      the
-//   forge has yet to learn the run's state
+//   PREFIX REPO/pipelines/N                   its pipeline, as JSON
+//   PREFIX REPO/commits/COMMIT/N              an index
+//   PREFIX REPO/logs/N/                       written with the run, to wake the followers of its logs
+//   PREFIX REPO/logs/N/STEP/ATTEMPT/END       the bytes of a log up to the offset END
+//   PREFIX REPO/logs/N/STEP/ATTEMPT/blob      the digest of a long log that has ended
+//   PREFIX REPO/logs/N/STEP/ATTEMPT/kept/I/blob   the digest of an artifact of a failed attempt
+//   PREFIX .work/REPO/N/STEP                  a queued or running step; the value is its executor
+//   PREFIX .work/REPO/N/STEP/claim            under the lease of the attempt
+//   PREFIX .work/REPO/N/.LEASE/busy           likewise in an ordered run; cancelling does not delete it
+//   PREFIX .work/REPO/N/                      the forge has yet to learn the run's state
 //
 // Steps are keys rather than jobs so that a result, its artifacts' pins and the steps that follow commit
 // together. Invariant: the keys under .work/ change only in the transaction that changes their run.
