@@ -125,6 +125,12 @@ class Members(MembersCase):
             environment = Path(f"/proc/{host['pid']}/environ").read_text().split("\0")
             self.assertIn(f"DEPLOY_RELEASE={host['digest']}", environment)
 
+        running, pids = self.running(), {host["pid"] for host in self.cluster.hosts().values()}
+        with self.cluster.writing():
+            self.cluster.ok("deploy", "restart", "members")
+        self.assertEqual(self.running(), running)
+        self.assertFalse(pids & {host["pid"] for host in self.cluster.hosts().values()})
+
     def test_a_release_that_is_not_aspen_stops_nobody(self):
         self.cluster.wait_until_healthy()
         before = {name: host["pid"] for name, host in self.cluster.hosts().items()}
