@@ -321,8 +321,8 @@ class Api(unittest.TestCase):
             self.enterContext(console.events("keys/watch", prefix="quiet/"))
         self.assertEqual(console.refusal("keys/watch"), "429 OVERLOADED")
         self.assertEqual(console.program.end(), 0)
-        # A busy machine causes the one warning that is left out.
-        self.assertEqual([line for line in console.program.errors().splitlines() if "held the engine up" not in line], [])
+        lines = console.program.errors().splitlines()
+        self.assertEqual([line for line in lines if "held the engine up" not in line], [])  # a busy machine causes that
 
     def test_the_browser_gets_a_link_that_works_once(self):
         browser, opened = self.cluster.folder / "browser", self.cluster.folder / "opened"
