@@ -277,7 +277,10 @@ void check_out(const View& view, const string& commit, const Checkout& into) {
   if (into.history) {
     // A copy: through links to the cache, whatever runs in the checkout could change other checkouts.
     view.git.run(there({"init", "--quiet", "--template=", "."}));
-    view.git.run(there({"fetch", "--quiet", "--no-write-fetch-head", "--no-auto-gc", view.path(), commit}));
+    // git brings the tags in the commit's history along only if it fetches into a ref.
+    view.git.run(there({"fetch", "--quiet", "--no-write-fetch-head", "--no-auto-gc", view.path(),
+                        commit + ":refs/checkout"}));
+    view.git.run(there({"update-ref", "-d", "refs/checkout"}));
     view.git.run(there({"checkout", "--quiet", "--detach", commit}));
   } else if (const auto done = view.git.attempt(there({"read-tree", "-u", "--reset", commit}));
              done.status != 0) {
