@@ -21,7 +21,8 @@ from typing import Any, NamedTuple
 from . import _native
 from ._base import _values
 from ._base._arguments import to_headers, to_name
-from ._base._calls import Call, _nothing, to_nanoseconds, to_number
+from ._base._calls import Call, _nothing, to_number
+from ._base._durations import Duration, to_nanoseconds, to_wait_ns
 from ._base._keys import to_bytes
 from ._base._lifetime import NodeBase
 from ._base._types import Bytes'''
@@ -44,9 +45,9 @@ INPUTS = {
     "header_list": Input("Mapping[str, str] | None", "None", "to_headers({0})"),
     "u32": Input("int | None", "None", '_values.to_count({0}, "{0}")'),
     "u64": Input("int", "0", 'to_number({0}, "{0}")'),
-    "duration": Input("float | None", "None", 'to_nanoseconds({0}, "{0}")'),
-    "delay": Input("float | None", "None", 'to_nanoseconds({0} or None, "{0}")'),
-    "backoff": Input("float | None", "None", '1 if {0} == 0 else to_nanoseconds({0}, "{0}")'),
+    "duration": Input("Duration | None", "None", 'to_nanoseconds({0}, "{0}")'),
+    "delay": Input("Duration | None", "None", 'to_nanoseconds({0} or None, "{0}")'),
+    "backoff": Input("Duration | None", "None", 'to_wait_ns({0}, "{0}")'),
     "time": Input("datetime | None", "None", '_values.to_unix_ms({0}, "{0}")'),
     "int": Input("int", "0", '_values.to_signed({0}, "{0}")'),
 }

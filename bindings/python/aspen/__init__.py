@@ -13,7 +13,7 @@
 
 Every node also has `mesh`, channels (`publish`, `subscribe`), RPC (`serve`, `call`), `actors` and `daemons`.
 `aspen.aio` has the same for asyncio, `aspen.errors` the errors, `aspen.tuple` keys of typed values. Durations are
-seconds. Keys and values are bytes; `str` is taken as UTF-8.
+seconds or timedeltas. Keys and values are bytes; `str` is taken as UTF-8.
 """
 
 from __future__ import annotations

@@ -9,7 +9,8 @@ from typing import Any, TypeVar, cast
 
 from .. import _native
 from .._base._arguments import to_headers, to_name
-from .._base._calls import Call, Pages, _nothing, to_nanoseconds
+from .._base._calls import Call, Pages, _nothing
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._coord._coord_calls import to_integer
@@ -98,7 +99,7 @@ def call(
     returns: Any,
     sent: Sending,
     key: str | None,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Call[Any]:
     """`names` are the kind, the id and the method."""
     check = None if returns is Any else decoder(returns)
@@ -127,20 +128,20 @@ def _to_key(key: str) -> str:
     return key
 
 
-def info(node: NodeBase, actor: type | str, id: str, timeout: float | None) -> Call[ActorInfo]:
+def info(node: NodeBase, actor: type | str, id: str, timeout: Duration | None) -> Call[ActorInfo]:
     arguments = kind_of(actor), to_name(id, "actor id"), to_nanoseconds(timeout)
     return Call(
         partial(_native.actor_get, node._native, *arguments), lambda op: ActorInfo(*_native.read_actor_info(op))
     )
 
 
-def delete(node: NodeBase, actor: type | str, id: str, timeout: float | None) -> Call[None]:
+def delete(node: NodeBase, actor: type | str, id: str, timeout: Duration | None) -> Call[None]:
     arguments = kind_of(actor), to_name(id, "actor id"), _caller(node), to_nanoseconds(timeout)
     return Call(partial(_native.actor_delete, node._native, *arguments), _nothing)
 
 
 def set_state(
-    node: NodeBase, actor: type | str, id: str, state: object, version: int | None, timeout: float | None
+    node: NodeBase, actor: type | str, id: str, state: object, version: int | None, timeout: Duration | None
 ) -> Call[None]:
     is_encoded = isinstance(state, (str, bytes, bytearray, memoryview))
     data = to_bytes(cast(bytes, state), "state") if is_encoded else to_json(state, "state")
@@ -151,7 +152,7 @@ def set_state(
     )
 
 
-def settle(node: NodeBase, letter: ActorDeadLetter | str, retry: bool, timeout: float | None) -> Call[None]:
+def settle(node: NodeBase, letter: ActorDeadLetter | str, retry: bool, timeout: Duration | None) -> Call[None]:
     name = letter.name if isinstance(letter, ActorDeadLetter) else to_name(letter, "letter")
     operation = _native.actor_retry if retry else _native.actor_discard
     return Call(partial(operation, node._native, name, to_nanoseconds(timeout)), _nothing)
@@ -176,7 +177,7 @@ class _Listing(Pages[T]):
         return page
 
 
-def actors(node: NodeBase, actor: type | str | None, timeout: float | None) -> Pages[ActorInfo]:
+def actors(node: NodeBase, actor: type | str | None, timeout: Duration | None) -> Pages[ActorInfo]:
     def read(op: _native.Op) -> list[ActorInfo]:
         return [ActorInfo(*row) for row in _native.read_actor_info_list(op)]
 
@@ -184,7 +185,7 @@ def actors(node: NodeBase, actor: type | str | None, timeout: float | None) -> P
     return _Listing(partial(_native.actor_list, node._native), read, kind, to_nanoseconds(timeout))
 
 
-def dead_letters(node: NodeBase, actor: type | str | None, timeout: float | None) -> Pages[ActorDeadLetter]:
+def dead_letters(node: NodeBase, actor: type | str | None, timeout: Duration | None) -> Pages[ActorDeadLetter]:
     def read(op: _native.Op) -> list[ActorDeadLetter]:
         return [ActorDeadLetter(*row) for row in _native.read_actor_dead_letter_list(op)]
 

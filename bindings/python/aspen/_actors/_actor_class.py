@@ -5,12 +5,11 @@ from __future__ import annotations
 import functools
 import inspect
 from collections.abc import Callable, Mapping, Sequence
-from datetime import timedelta
 from typing import Any, NamedTuple, TypeVar
 
 from .._base._arguments import to_name
-from .._base._calls import to_nanoseconds
 from .._base._defaults import to_option
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lazy import _state
 from .._coord._coord_calls import to_integer
 from .._payload._annotations import declares_containers, signature
@@ -26,7 +25,6 @@ from ._state_rules import StateRules
 C = TypeVar("C", bound=type)
 
 Arguments = Sequence[object] | Mapping[str, object]
-Seconds = float | timedelta
 
 
 class Declaration(NamedTuple):
@@ -41,19 +39,15 @@ class Declaration(NamedTuple):
     stray_calls: str
 
 
-def _nanoseconds(time: Seconds | None, what: str) -> int:
-    return to_nanoseconds(time.total_seconds() if isinstance(time, timedelta) else time, what)
-
-
 def actor(
     kind: str,
     *,
     version: int = 0,
-    method_timeout: Seconds | Mapping[str, Seconds] | None = None,
-    idle_expiry: Seconds | None = None,
+    method_timeout: Duration | Mapping[str, Duration] | None = None,
+    idle_expiry: Duration | None = None,
     lossy_values: str | None = None,
     actor_state: str | None = None,
-    retry_for: Seconds | None = None,
+    retry_for: Duration | None = None,
     stray_calls: str | None = None,
 ) -> Callable[[C], C]:
     """Declares a class as a kind of actor. Its public methods, plain or async, can be called from any node.
@@ -63,7 +57,7 @@ def actor(
     For another format than JSON, define `snapshot(self) -> bytes` and `restore(self, state, version)`.
 
     A method that outlasts `method_timeout`, which can also be a dict by method, fails and changes nothing. An actor
-    without calls for `idle_expiry` is deleted. A told call that fails is retried for `retry_for`. All are in seconds.
+    without calls for `idle_expiry` is deleted. A told call that fails is retried for `retry_for`.
 
     In partitions, `stray_calls` is "route", "same_kind" or "stay": which told calls go to their receiver's partition.
 
@@ -77,12 +71,12 @@ def actor(
     declared = Declaration(
         to_name(kind, "kind"),
         to_integer(version, "version", low=0),
-        0 if isinstance(method_timeout, Mapping) else _nanoseconds(method_timeout, "method_timeout"),
-        [f"{name}={_nanoseconds(time, 'method_timeout')}" for name, time in by_method.items()],
-        _nanoseconds(idle_expiry, "idle_expiry"),
+        0 if isinstance(method_timeout, Mapping) else to_nanoseconds(method_timeout, "method_timeout"),
+        [f"{name}={to_nanoseconds(time, 'method_timeout')}" for name, time in by_method.items()],
+        to_nanoseconds(idle_expiry, "idle_expiry"),
         to_option(lossy_values, "lossy_values"),
         to_option(actor_state, "actor_state"),
-        None if retry_for is None else _nanoseconds(retry_for or None, "retry_for"),
+        None if retry_for is None else to_nanoseconds(retry_for or None, "retry_for"),
         to_option(stray_calls, "stray_calls"),
     )
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from .. import _native
 from .._base._arguments import to_name
-from .._base._calls import to_nanoseconds
+from .._base._durations import Duration, to_delay_ns, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._types import Bytes
 from ..errors import InvalidArgument
@@ -31,6 +31,8 @@ class ActorContext:
     _node: object = field(repr=False)
     _work: int = field(repr=False)
     _effects: list[Effect] | None = field(repr=False)
+    key: str = ""
+    """The same whenever the method runs for this call. Make the idempotency keys of its own calls from it."""
 
     def tell(self, kind: type | str, id: str, method: str, arguments: Arguments = ()) -> None:
         """Calls a method of any actor later, without a reply. Calls to one actor arrive in order."""
@@ -46,12 +48,12 @@ class ActorContext:
         self._emit((_native.ACTOR_EFFECT_SEND, to_name(daemon, "daemon name"), "", "", to_bytes(data, "data"), 0, 0))
 
     def set_timer(
-        self, method: str, delay: float, arguments: Arguments = (), *, every: float | None = None, name: str = ""
+        self, method: str, delay: Duration, arguments: Arguments = (), *, every: Duration | None = None, name: str = ""
     ) -> None:
         """Calls `method` after `delay` seconds, and then `every` seconds. It replaces the timer of the same `name`,
         which is the method's by default. A time in the past is due now."""
         names = to_name(name, "timer name") if name else "", "", to_name(method, "method")
-        times = (to_nanoseconds(None if delay <= 0 else delay, "delay"), to_nanoseconds(every, "every"))
+        times = to_delay_ns(delay, "delay"), to_nanoseconds(every, "every")
         self._emit((_native.ACTOR_EFFECT_SET_TIMER, *names, encode_arguments(arguments), *times))
 
     def cancel_timer(self, name: str) -> None:

@@ -12,8 +12,9 @@ from typing import NamedTuple
 from .. import _native
 from .._base import _origin
 from .._base._callables import Bridge, awaited
-from .._base._calls import Call, to_nanoseconds
+from .._base._calls import Call
 from .._base._dispatcher import Dispatcher, Loop, describe
+from .._base._durations import Duration, to_nanoseconds
 from .._base._failure import FailureLog
 from .._base._intake import Intake
 from .._base._lazy import asyncio
@@ -47,6 +48,7 @@ class _Work(NamedTuple):
     headers: dict[str, str]
     timeout_ns: int
     handler: int
+    key: str
 
 
 class Host(Dispatcher):
@@ -113,7 +115,7 @@ class Host(Dispatcher):
         for work in batch:
             effects: list[Effect] = []
             context = ActorContext(
-                self.name, work.actor, work.timer or None, work.headers, self.node._native, work.id, effects
+                self.name, work.actor, work.timer or None, work.headers, self.node._native, work.id, effects, work.key
             )
             lifetime = _native.Lifetime(work.handler, work.timeout_ns) if self.inherit_lifetime else None
             in_actor.set(context)
@@ -155,7 +157,13 @@ class Host(Dispatcher):
 
 
 def register(
-    node: NodeBase, cls: type, release: str, partitions: int, retry_for: float | None, loop: Loop, timeout: float | None
+    node: NodeBase,
+    cls: type,
+    release: str,
+    partitions: int,
+    retry_for: Duration | None,
+    loop: Loop,
+    timeout: Duration | None,
 ) -> Call[Host]:
     """`retry_for` applies if the class states none."""
     declared = actor_class(cls)
@@ -164,7 +172,7 @@ def register(
     kind, version, method_timeout_ns, method_timeouts, idle_expiry_ns = declared.declared[:5]
     options = version, True, list(declared.methods), method_timeout_ns, method_timeouts, idle_expiry_ns
     if (retry_for_ns := declared.declared.retry_for_ns) is None:
-        retry_for_ns = to_nanoseconds(retry_for)
+        retry_for_ns = to_nanoseconds(retry_for, "retry_for")
     told = retry_for_ns, partitions, declared.declared.stray_calls
     call = Call(
         partial(

@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any, TypeVar, overload
 
 from .._base._dispatcher import Serving
+from .._base._durations import Duration
 from .._base._lazy import _actor_host
 from .._base._namespace import Namespace
 from .._base._run import handler_loop, run, walk
@@ -34,7 +35,7 @@ class Actors(Namespace):
     A `kind` is a class that `aspen.actor` has declared, or its name.
     """
 
-    def register(self, cls: type, *, timeout: float | None = None) -> ActorRegistration:
+    def register(self, cls: type, *, timeout: Duration | None = None) -> ActorRegistration:
         # asyncio doc: {} `async def` methods run on this event loop, plain ones on threads.
         """Makes this node a host of the class's kind. Errors: AlreadyExists, TypeError (an unsupported annotation).
 
@@ -43,7 +44,7 @@ class Actors(Namespace):
         return self._register(cls, timeout)
 
     def _register(
-        self, cls: type, timeout: float | None, *, partitions: int = 0, retry_for: float | None = None
+        self, cls: type, timeout: Duration | None, *, partitions: int = 0, retry_for: Duration | None = None
     ) -> ActorRegistration:
         release = self._app_release or self._node._root._release
         call = _actor_host.register(self._node, cls, release, partitions, retry_for, handler_loop(), timeout)
@@ -56,13 +57,15 @@ class Actors(Namespace):
         id: str,
         *,
         idempotency_key: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         # asyncio: ) -> AsyncProxy: ...
     ) -> T: ...
     @overload
-    def get(self, kind: str, id: str, *, idempotency_key: str | None = None, timeout: float | None = None) -> Any: ...
     def get(
-        self, kind: type | str, id: str, *, idempotency_key: str | None = None, timeout: float | None = None
+        self, kind: str, id: str, *, idempotency_key: str | None = None, timeout: Duration | None = None
+    ) -> Any: ...
+    def get(
+        self, kind: type | str, id: str, *, idempotency_key: str | None = None, timeout: Duration | None = None
     ) -> Any:
         """A proxy whose methods work as `call` does, each with these options. With a class, they have its types."""
         return Proxy(kind, id, partial(self._call, kind_of(kind), id, None, idempotency_key, timeout))
@@ -77,7 +80,7 @@ class Actors(Namespace):
         returns: Any = Any,
         headers: Headers = None,
         idempotency_key: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Any:
         """Calls a method and returns its result, as the type `returns`. The first call creates the actor.
 
@@ -89,20 +92,20 @@ class Actors(Namespace):
         data = encode_arguments(arguments)
         return self._call(kind_of(kind), id, headers, idempotency_key, timeout, method, data, returns)
 
-    def info(self, kind: type | str, id: str, *, timeout: float | None = None) -> ActorInfo:
+    def info(self, kind: type | str, id: str, *, timeout: Duration | None = None) -> ActorInfo:
         """Reads the stored actor, which needs no host. Errors: NotFound."""
         return run(_actor_calls.info(self._node, kind, id, timeout))
 
-    def delete(self, kind: type | str, id: str, *, timeout: float | None = None) -> None:
+    def delete(self, kind: type | str, id: str, *, timeout: Duration | None = None) -> None:
         """Deletes the state, timers, outputs and dead letters. A later call creates it again. Errors: NotFound."""
         run(_actor_calls.delete(self._node, kind, id, timeout))
 
-    def list(self, kind: type | str | None = None, *, timeout: float | None = None) -> Iterator[ActorInfo]:
+    def list(self, kind: type | str | None = None, *, timeout: Duration | None = None) -> Iterator[ActorInfo]:
         """The actors of one kind or of all, by name. It reads them in pages."""
         return walk(_actor_calls.actors(self._node, kind, timeout))
 
     def set_state(
-        self, kind: type | str, id: str, state: object, *, version: int | None = None, timeout: float | None = None
+        self, kind: type | str, id: str, state: object, *, version: int | None = None, timeout: Duration | None = None
     ) -> None:
         """Replaces the stored state, which needs no host. Bytes and text are stored as they are, other values as JSON.
 
@@ -111,16 +114,16 @@ class Actors(Namespace):
         run(_actor_calls.set_state(self._node, kind, id, state, version, timeout))
 
     def dead_letters(
-        self, kind: type | str | None = None, *, timeout: float | None = None
+        self, kind: type | str | None = None, *, timeout: Duration | None = None
     ) -> Iterator[ActorDeadLetter]:
         """The told calls and timers that have failed, by actor and then the oldest first. It reads them in pages."""
         return walk(_actor_calls.dead_letters(self._node, kind, timeout))
 
-    def retry(self, letter: ActorDeadLetter | str, *, timeout: float | None = None) -> None:
+    def retry(self, letter: ActorDeadLetter | str, *, timeout: Duration | None = None) -> None:
         """Runs a dead letter again. It counts once and is gone, or raises as `call` does and stays."""
         run(_actor_calls.settle(self._node, letter, True, timeout))
 
-    def discard(self, letter: ActorDeadLetter | str, *, timeout: float | None = None) -> None:
+    def discard(self, letter: ActorDeadLetter | str, *, timeout: Duration | None = None) -> None:
         """Deletes a dead letter. Errors: NotFound."""
         run(_actor_calls.settle(self._node, letter, False, timeout))
 
@@ -130,7 +133,7 @@ class Actors(Namespace):
         id: str,
         headers: Headers,
         key: str | None,
-        timeout: float | None,
+        timeout: Duration | None,
         method: str,
         data: bytes,
         returns: Any,

@@ -8,6 +8,7 @@ from typing import Any, TypeVar, overload
 from .._actors._proxy_type import AsyncProxy
 from .._base._aio_run import Items, handler_loop, run
 from .._base._dispatcher import AsyncServing
+from .._base._durations import Duration
 from .._base._handles import opening
 from .._base._lazy import _actor_host
 from .._base._namespace import Namespace
@@ -28,12 +29,12 @@ class Actors(Namespace):
     """As `aspen.Actors`, for asyncio."""
 
     @opening
-    async def register(self, cls: type, *, timeout: float | None = None) -> ActorRegistration:
+    async def register(self, cls: type, *, timeout: Duration | None = None) -> ActorRegistration:
         """As `aspen.Actors.register`. `async def` methods run on this event loop, plain ones on threads."""
         return await self._register(cls, timeout)
 
     async def _register(
-        self, cls: type, timeout: float | None, *, partitions: int = 0, retry_for: float | None = None
+        self, cls: type, timeout: Duration | None, *, partitions: int = 0, retry_for: Duration | None = None
     ) -> ActorRegistration:
         release = self._app_release or self._node._root._release
         call = _actor_host.register(self._node, cls, release, partitions, retry_for, handler_loop(), timeout)
@@ -41,14 +42,16 @@ class Actors(Namespace):
 
     @overload
     def get(
-        self, kind: type[T], id: str, *, idempotency_key: str | None = None, timeout: float | None = None
+        self, kind: type[T], id: str, *, idempotency_key: str | None = None, timeout: Duration | None = None
     ) -> AsyncProxy: ...
 
     @overload
-    def get(self, kind: str, id: str, *, idempotency_key: str | None = None, timeout: float | None = None) -> Any: ...
+    def get(
+        self, kind: str, id: str, *, idempotency_key: str | None = None, timeout: Duration | None = None
+    ) -> Any: ...
 
     def get(
-        self, kind: type | str, id: str, *, idempotency_key: str | None = None, timeout: float | None = None
+        self, kind: type | str, id: str, *, idempotency_key: str | None = None, timeout: Duration | None = None
     ) -> Any:
         """As `aspen.Actors.get`."""
         return Proxy(kind, id, partial(self._call, kind_of(kind), id, None, idempotency_key, timeout))
@@ -63,39 +66,41 @@ class Actors(Namespace):
         returns: Any = Any,
         headers: Headers = None,
         idempotency_key: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Any:
         """As `aspen.Actors.call`."""
         data = encode_arguments(arguments)
         return await self._call(kind_of(kind), id, headers, idempotency_key, timeout, method, data, returns)
 
-    async def info(self, kind: type | str, id: str, *, timeout: float | None = None) -> ActorInfo:
+    async def info(self, kind: type | str, id: str, *, timeout: Duration | None = None) -> ActorInfo:
         """As `aspen.Actors.info`."""
         return await run(_actor_calls.info(self._node, kind, id, timeout))
 
-    async def delete(self, kind: type | str, id: str, *, timeout: float | None = None) -> None:
+    async def delete(self, kind: type | str, id: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.Actors.delete`."""
         await run(_actor_calls.delete(self._node, kind, id, timeout))
 
-    def list(self, kind: type | str | None = None, *, timeout: float | None = None) -> Items[ActorInfo]:
+    def list(self, kind: type | str | None = None, *, timeout: Duration | None = None) -> Items[ActorInfo]:
         """As `aspen.Actors.list`."""
         return Items(self._node, _actor_calls.actors(self._node, kind, timeout))
 
     async def set_state(
-        self, kind: type | str, id: str, state: object, *, version: int | None = None, timeout: float | None = None
+        self, kind: type | str, id: str, state: object, *, version: int | None = None, timeout: Duration | None = None
     ) -> None:
         """As `aspen.Actors.set_state`."""
         await run(_actor_calls.set_state(self._node, kind, id, state, version, timeout))
 
-    def dead_letters(self, kind: type | str | None = None, *, timeout: float | None = None) -> Items[ActorDeadLetter]:
+    def dead_letters(
+        self, kind: type | str | None = None, *, timeout: Duration | None = None
+    ) -> Items[ActorDeadLetter]:
         """As `aspen.Actors.dead_letters`."""
         return Items(self._node, _actor_calls.dead_letters(self._node, kind, timeout))
 
-    async def retry(self, letter: ActorDeadLetter | str, *, timeout: float | None = None) -> None:
+    async def retry(self, letter: ActorDeadLetter | str, *, timeout: Duration | None = None) -> None:
         """As `aspen.Actors.retry`."""
         await run(_actor_calls.settle(self._node, letter, True, timeout))
 
-    async def discard(self, letter: ActorDeadLetter | str, *, timeout: float | None = None) -> None:
+    async def discard(self, letter: ActorDeadLetter | str, *, timeout: Duration | None = None) -> None:
         """As `aspen.Actors.discard`."""
         await run(_actor_calls.settle(self._node, letter, False, timeout))
 
@@ -105,7 +110,7 @@ class Actors(Namespace):
         id: str,
         headers: Headers,
         key: str | None,
-        timeout: float | None,
+        timeout: Duration | None,
         method: str,
         data: bytes,
         returns: Any,

@@ -9,7 +9,8 @@ from typing import Literal, TypedDict
 
 from .. import _native
 from .._base._arguments import require_list, to_name
-from .._base._calls import Call, Pages, to_nanoseconds
+from .._base._calls import Call, Pages
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 from .._base._listing import Listing
 from .._coord._coord_calls import to_integer
@@ -23,16 +24,16 @@ class ForceOptions(TypedDict, total=False):
 
     to: str
     """evict: the new host; by default the best one."""
-    duration: float
+    duration: Duration
     """freeze: from 1 s to a day; by default 600."""
     required: int
     """operators: how many must sign; 0 removes the requirement."""
     keys: Iterable[str]
     """operators: at most 16 public keys."""
-    lifetime: float
+    lifetime: Duration
     """Until the request expires: at most 7 days; by default 3,600."""
     dry_run: bool
-    timeout: float | None
+    timeout: Duration | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,7 +120,7 @@ def _texts(items: Iterable[str], what: str) -> list[str]:
 
 
 def _submit(
-    operation: Callable[..., _native.Op], node: NodeBase, timeout: float | None, *arguments: object
+    operation: Callable[..., _native.Op], node: NodeBase, timeout: Duration | None, *arguments: object
 ) -> Callable[..., _native.Op]:
     return partial(operation, node._native, *arguments, to_nanoseconds(timeout))
 
@@ -142,37 +143,37 @@ def force(node: NodeBase, action: str, target: str, options: ForceOptions) -> Ca
 
 
 def submit(
-    node: NodeBase, request: str, signatures: Iterable[str], dry_run: bool, timeout: float | None
+    node: NodeBase, request: str, signatures: Iterable[str], dry_run: bool, timeout: Duration | None
 ) -> Call[ForcedAction]:
     refuse_in_daemon()
     arguments = to_name(request, "request"), _texts(signatures, "signatures"), bool(dry_run)
     return Call(_submit(_native.force_submit, node, timeout, *arguments), _forced)
 
 
-def inspect(node: NodeBase, request: str, timeout: float | None) -> Call[ForcedAction]:
+def inspect(node: NodeBase, request: str, timeout: Duration | None) -> Call[ForcedAction]:
     return Call(_submit(_native.force_inspect, node, timeout, to_name(request, "request")), _forced)
 
 
-def sign(node: NodeBase, request: str, secret: str, timeout: float | None) -> Call[str]:
+def sign(node: NodeBase, request: str, secret: str, timeout: Duration | None) -> Call[str]:
     if not isinstance(secret, str) or "\0" in secret:  # to_name's error would show it
         raise TypeError("secret must be a str without NUL characters")
     start = _submit(_native.force_sign, node, timeout, to_name(request, "request"), secret)
     return Call(start, lambda op: _native.read_operator_signature(op)[1])
 
 
-def generate_key(node: NodeBase, timeout: float | None) -> Call[OperatorKey]:
+def generate_key(node: NodeBase, timeout: Duration | None) -> Call[OperatorKey]:
     return Call(_submit(_native.operator_keygen, node, timeout), lambda op: OperatorKey(*_native.read_operator_key(op)))
 
 
-def operators(node: NodeBase, timeout: float | None) -> Call[Operators]:
+def operators(node: NodeBase, timeout: Duration | None) -> Call[Operators]:
     return Call(_submit(_native.operator_list, node, timeout), lambda op: Operators(*_native.read_operators(op)))
 
 
-def audit(node: NodeBase, timeout: float | None) -> Call[list[AuditEntry]]:
+def audit(node: NodeBase, timeout: Duration | None) -> Call[list[AuditEntry]]:
     return Call(_submit(_native.audit_list, node, timeout), _audit_entries)
 
 
-def objects(node: NodeBase, prefix: str, timeout: float | None) -> Pages[ObjectInfo]:
+def objects(node: NodeBase, prefix: str, timeout: Duration | None) -> Pages[ObjectInfo]:
     def fetch(last: ObjectInfo | None) -> Call[list[ObjectInfo]]:
         after = (last.kind, last.name) if last else ("", "")
         start = _submit(_native.object_list, node, timeout, to_name(prefix, "prefix"), *after)
@@ -181,13 +182,13 @@ def objects(node: NodeBase, prefix: str, timeout: float | None) -> Pages[ObjectI
     return Listing(fetch)
 
 
-def remove_object(node: NodeBase, kind: str, name: str, timeout: float | None) -> Call[None]:
+def remove_object(node: NodeBase, kind: str, name: str, timeout: Duration | None) -> Call[None]:
     refuse_in_daemon()
     submit = _submit(_native.object_remove, node, timeout, to_name(kind, "kind"), to_name(name, "name"))
     return Call(submit, lambda op: None)
 
 
-def protect(node: NodeBase, prefix: str, lock: str | None, timeout: float | None) -> Call[None]:
+def protect(node: NodeBase, prefix: str, lock: str | None, timeout: Duration | None) -> Call[None]:
     refuse_in_daemon()
     submit = _submit(_native.kv_protect, node, timeout, to_name(prefix, "prefix"), to_name(lock or "", "lock"))
     return Call(submit, lambda op: None)

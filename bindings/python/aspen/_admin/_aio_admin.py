@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Unpack
 
 from .._base._aio_run import Items, run
+from .._base._durations import Duration
 from .._base._namespace import Namespace
 from . import _admin_calls
 from ._admin_calls import Action, AuditEntry, ForcedAction, ForceOptions, ObjectInfo, OperatorKey, Operators
@@ -19,39 +20,39 @@ class Admin(Namespace):
         return await run(_admin_calls.force(self._node, action, target, options))
 
     async def submit(
-        self, request: str, signatures: Iterable[str], *, dry_run: bool = False, timeout: float | None = None
+        self, request: str, signatures: Iterable[str], *, dry_run: bool = False, timeout: Duration | None = None
     ) -> ForcedAction:
         """As `aspen.Admin.submit`."""
         return await run(_admin_calls.submit(self._node, request, signatures, dry_run, timeout))
 
-    async def inspect(self, request: str, *, timeout: float | None = None) -> ForcedAction:
+    async def inspect(self, request: str, *, timeout: Duration | None = None) -> ForcedAction:
         """As `aspen.Admin.inspect`."""
         return await run(_admin_calls.inspect(self._node, request, timeout))
 
-    async def sign(self, request: str, secret: str, *, timeout: float | None = None) -> str:
+    async def sign(self, request: str, secret: str, *, timeout: Duration | None = None) -> str:
         """As `aspen.Admin.sign`."""
         return await run(_admin_calls.sign(self._node, request, secret, timeout))
 
-    async def generate_key(self, *, timeout: float | None = None) -> OperatorKey:
+    async def generate_key(self, *, timeout: Duration | None = None) -> OperatorKey:
         """As `aspen.Admin.generate_key`."""
         return await run(_admin_calls.generate_key(self._node, timeout))
 
-    async def operators(self, *, timeout: float | None = None) -> Operators:
+    async def operators(self, *, timeout: Duration | None = None) -> Operators:
         """As `aspen.Admin.operators`."""
         return await run(_admin_calls.operators(self._node, timeout))
 
-    async def audit(self, *, timeout: float | None = None) -> list[AuditEntry]:
+    async def audit(self, *, timeout: Duration | None = None) -> list[AuditEntry]:
         """As `aspen.Admin.audit`."""
         return await run(_admin_calls.audit(self._node, timeout))
 
-    async def objects(self, prefix: str = "", *, timeout: float | None = None) -> list[ObjectInfo]:
+    async def objects(self, prefix: str = "", *, timeout: Duration | None = None) -> list[ObjectInfo]:
         """As `aspen.Admin.objects`."""
         return [item async for item in Items(self._node, _admin_calls.objects(self._node, prefix, timeout))]
 
-    async def remove_object(self, kind: str, name: str, *, timeout: float | None = None) -> None:
+    async def remove_object(self, kind: str, name: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.Admin.remove_object`."""
         await run(_admin_calls.remove_object(self._node, kind, name, timeout))
 
-    async def protect(self, prefix: str, lock: str | None, *, timeout: float | None = None) -> None:
+    async def protect(self, prefix: str, lock: str | None, *, timeout: Duration | None = None) -> None:
         """As `aspen.Admin.protect`."""
         await run(_admin_calls.protect(self._node, prefix, lock, timeout))

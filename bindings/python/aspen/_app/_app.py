@@ -13,9 +13,9 @@ from typing import Any, TypeVar
 from .._actors._actor_class import kind_of
 from .._base import _exit, _gevent, _notebook
 from .._base._arguments import to_name
-from .._base._calls import to_nanoseconds
 from .._base._defaults import defaults_of, to_release, warn_of_conflict
 from .._base._dispatcher import check_function, log
+from .._base._durations import Duration, to_nanoseconds, to_seconds
 from .._base._lifetime import store_title
 from .._base._namespace import namespace
 from .._native import forks
@@ -138,7 +138,7 @@ class App:
 
         return declare
 
-    def consumer(self, queue: str, concurrency: int = 1, visibility: float = 30, **options: Any) -> Callable[[F], F]:
+    def consumer(self, queue: str, concurrency: int = 1, visibility: Duration = 30, **options: Any) -> Callable[[F], F]:
         """Declares `function(item)` for a queue, as in `Queue.work`: a return acks the item and an exception nacks it.
 
         A parameter annotated with another type than `QueueItem` gets the decoded data.
@@ -194,7 +194,7 @@ class App:
         views = self._views()
         return views.aio.store(views.store)
 
-    def start(self, node: Node | AsyncNode | None = None, *, grace: float = GRACE_SECONDS) -> RunningApp:
+    def start(self, node: Node | AsyncNode | None = None, *, grace: Duration = GRACE_SECONDS) -> RunningApp:
         """Starts all handlers, or none. When the app stops, running work has `grace` seconds to finish.
 
         With a node of `aspen.aio`, the app runs on this event loop: `async with app.start(node)`, or `await` it.
@@ -202,7 +202,7 @@ class App:
         connection, and closes that when it stops. No signal handler is installed.
         """
         _gevent.refuse("an App")
-        grace = grace or 0.001  # to the engine, zero is the default
+        grace = to_seconds(grace or 0.001, "grace")  # to the engine, zero is the default
         to_nanoseconds(grace, "grace")
         loop = asyncio.get_running_loop() if isinstance(node, AsyncNode) else None
         self._leave_parent()
@@ -235,7 +235,7 @@ class App:
         if running := self._current():
             await running._stop_async()
 
-    def wait(self, timeout: float | None = None) -> bool:
+    def wait(self, timeout: Duration | None = None) -> bool:
         """Waits until the app has stopped. False on timeout.
 
         Errors: Unavailable if it stopped because a handler could take no more work, as after a revocation.

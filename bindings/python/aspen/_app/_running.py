@@ -16,8 +16,8 @@ from typing import Any, NamedTuple, Self
 
 from .. import _native
 from .._base._callables import awaited
-from .._base._calls import to_nanoseconds
 from .._base._dispatcher import log
+from .._base._durations import Duration, to_nanoseconds, to_optional_seconds
 from .._base._origin import detached
 from ..errors import AspenError, Shutdown, Unavailable
 from ._handlers import Start, Started
@@ -120,10 +120,10 @@ class RunningApp:
         self._request_stop()
         await asyncio.wrap_future(self._ended)
 
-    def _wait(self, timeout: float | None) -> bool:
+    def _wait(self, timeout: Duration | None) -> bool:
         self._refuse_own_loop("wait on another thread")
         try:
-            error = wait_for(self._ended, timeout)
+            error = wait_for(self._ended, to_optional_seconds(timeout))
         except TimeoutError:
             return False
         _raise(error)

@@ -17,7 +17,9 @@ from itertools import starmap
 from typing import Any, Generic, TypeVar
 
 from .. import _native
+from ..errors import Compacted, InvalidArgument, RemoteError, add_reply, make
 from ._arguments import require_list, to_name, to_tags
+from ._durations import Duration, to_nanoseconds, to_seconds
 from ._fence import Fence, to_fence
 from ._keys import to_bounds, to_bytes, to_deleted
 from ._network import Capabilities, NetworkOptions, check_network, to_addresses, to_capabilities
@@ -36,12 +38,10 @@ from ._types import (
     Status,
     TicketInfo,
 )
-from ..errors import Compacted, InvalidArgument, RemoteError, add_reply, make
 
 T = TypeVar("T")
 U = TypeVar("U")
 
-_NANOSECONDS_MAX = 2**63 - 1
 _ROLES = {"client": _native.ROLE_CLIENT, "member": _native.ROLE_MEMBER}
 RANGE_ENTRIES_MAX = _native.limits()["RANGE_ENTRIES"]
 
@@ -87,16 +87,6 @@ def adopt(op: _native.Op, queue: _native.Queue | None, tag: int) -> _native.Op:
 # ---- arguments ----
 
 
-def to_nanoseconds(seconds: float | None, what: str = "timeout") -> int:
-    """None is 0, which means the default."""
-    if seconds is None:
-        return 0
-    if math.isnan(seconds) or seconds <= 0:
-        raise InvalidArgument(f"{what} is {seconds}; it must be more than 0 seconds")
-    nanoseconds = seconds * 1e9
-    return _NANOSECONDS_MAX if nanoseconds >= _NANOSECONDS_MAX else max(1, int(nanoseconds))
-
-
 def to_number(value: int, what: str) -> int:
     """A revision, a version or a lease."""
     if not isinstance(value, int) or isinstance(value, bool):
@@ -132,7 +122,7 @@ def to_roles(roles: Role | Collection[Role] | None) -> int:
     return sum(_ROLES[name] for name in names)
 
 
-def to_freshness(stale: bool, staleness: float | None, lease_read: bool) -> tuple[int, int]:
+def to_freshness(stale: bool, staleness: Duration | None, lease_read: bool) -> tuple[int, int]:
     """(consistency, staleness in ns) of a read."""
     if lease_read and (stale or staleness is not None):
         raise InvalidArgument("a read is stale, or by the leader's lease, but not both")
@@ -240,9 +230,9 @@ class NodeOptions:
 
     history_revisions: int | None = None
     """The leader forgets earlier revisions when more than so many are kept (10,000) and ..."""
-    history: float | None = None
+    history: Duration | None = None
     """... what it forgets is older than so many seconds (60); infinite: never."""
-    dead_voter: float | None = None
+    dead_voter: Duration | None = None
     """A member that is dead or lags for so many seconds (at least 10 elections) has no vote until it has caught up."""
     journal_segment_bytes: int | None = None
     """Of the log's files (16 MiB; up to 1 GiB), each made whole beforehand."""
@@ -262,7 +252,7 @@ class NodeOptions:
     """Keeps the cluster version until `aspen upgrade finish`."""
 
     def _set(self, options: _native.NodeOptions) -> None:
-        forever = self.history is not None and math.isinf(self.history)
+        forever = self.history is not None and math.isinf(to_seconds(self.history, "history"))
         options.history_revisions = to_optional_number(self.history_revisions, "history_revisions")
         options.history_ns = -1 if forever else to_nanoseconds(self.history, "history")
         options.dead_voter_ns = to_nanoseconds(self.dead_voter, "dead_voter")
@@ -298,13 +288,13 @@ def open_node(
     listen: str | None = None,
     advertise: str | None = None,
     ticket: str | None = None,
-    heartbeat: float | None = None,
-    election: float | None = None,
+    heartbeat: Duration | None = None,
+    election: Duration | None = None,
     restore_from: str | os.PathLike[str] | None = None,
     tags: Iterable[str] | None = None,
     key_file: str | os.PathLike[str] | None = None,
     options: NodeOptions | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
     capabilities: Capabilities | None = None,
     network: NetworkOptions | None = None,
     data_only: bool = False,
@@ -346,7 +336,7 @@ def connect(
     listen: str | None,
     advertise: str | None,
     key_file: str | os.PathLike[str] | None,
-    timeout: float | None,
+    timeout: Duration | None,
     capabilities: Capabilities | None,
     network: NetworkOptions,
     secret_file: str | os.PathLike[str] | None,
@@ -377,12 +367,12 @@ def close(node: _native.Node) -> Call[None]:
 
 def ticket(
     node: _native.Node,
-    valid: float | None,
+    valid: Duration | None,
     roles: Role | Collection[Role] | None,
     prefix: Bytes | None,
     allow: Collection[str] | None,
     tags: Iterable[str] | None,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Call[str]:
     mask = to_roles("client" if roles is None and prefix is not None else roles)
     p = b"" if prefix is None else to_bytes(prefix, "prefix")
@@ -397,7 +387,7 @@ def ticket(
     )
 
 
-def status(node: _native.Node, timeout: float | None) -> Call[Status]:
+def status(node: _native.Node, timeout: Duration | None) -> Call[Status]:
     timeout_ns = to_nanoseconds(timeout)
     return Call(lambda queue, tag: node.status(timeout_ns, queue, tag), _status)
 
@@ -427,9 +417,9 @@ def get(
     key: Bytes,
     revision: int | None,
     stale: bool,
-    staleness: float | None,
+    staleness: Duration | None,
     lease_read: bool,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Call[Entry | None]:
     k, at, timeout_ns = to_bytes(key, "key"), to_optional_number(revision, "revision"), to_nanoseconds(timeout)
     consistency, staleness_ns = to_freshness(stale, staleness, lease_read)
@@ -442,9 +432,9 @@ def put(
     value: Bytes,
     lease: int | None,
     previous: bool,
-    timeout: float | None,
+    timeout: Duration | None,
     fence: Fence | None = None,
-    ttl: float | None = None,
+    ttl: Duration | None = None,
 ) -> Call[PutResult]:
     k, v, timeout_ns = to_bytes(key, "key"), to_bytes(value, "value"), to_nanoseconds(timeout)
     id = to_optional_number(lease, "lease")
@@ -454,7 +444,7 @@ def put(
 
 
 def delete(
-    node: _native.Node, key: Bytes, previous: bool, timeout: float | None, fence: Fence | None = None
+    node: _native.Node, key: Bytes, previous: bool, timeout: Duration | None, fence: Fence | None = None
 ) -> Call[DeleteResult]:
     k, timeout_ns = to_bytes(key, "key"), to_nanoseconds(timeout)
     f = None if fence is None else to_fence(fence)
@@ -466,7 +456,7 @@ def delete_range(
     prefix: Bytes | None,
     start: Bytes | None,
     end: Bytes | None,
-    timeout: float | None,
+    timeout: Duration | None,
     fence: Fence | None = None,
 ) -> Call[int]:
     keys, timeout_ns = to_deleted(prefix, start, end), to_nanoseconds(timeout)
@@ -480,7 +470,7 @@ def cas(
     value: Bytes,
     expect: Expectation,
     lease: int | None,
-    timeout: float | None,
+    timeout: Duration | None,
     fence: Fence | None = None,
 ) -> Call[CasResult]:
     k, v, timeout_ns = to_bytes(key, "key"), to_bytes(value, "value"), to_nanoseconds(timeout)
@@ -569,9 +559,9 @@ def scan(
     keys_only: bool,
     revision: int | None,
     stale: bool,
-    staleness: float | None,
+    staleness: Duration | None,
     lease_read: bool,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Scan:
     at, timeout_ns = to_optional_number(revision, "revision"), to_nanoseconds(timeout)
     freshness = to_freshness(stale, staleness, lease_read)

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict
 
 from ._arguments import require_list, to_name
+from ._durations import Duration
 
 Capabilities = Mapping[str, Any]
 """Each value is a bool, a number, a string, a list of strings, or a mapping of more."""
@@ -36,7 +37,7 @@ class NetworkOptions(TypedDict, total=False):
     """The ws:// or wss:// URL that leads to `listen_tcp`. The default is made from the address."""
     forward: str | None
     """Whose packets a member forwards: "none", "members" or "all". The default depends on `defaults`."""
-    silence_timeout: float | None
+    silence_timeout: Duration | None
     """The seconds for which running calls and subscriptions wait for a silent peer (30)."""
 
 

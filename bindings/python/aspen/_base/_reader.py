@@ -18,7 +18,8 @@ from .. import _native
 from .._native import forks
 from ..errors import Applied, Cancelled, DeadlineExceeded, Shutdown
 from . import _run
-from ._calls import Call, _nothing, submit_and_keep, to_nanoseconds
+from ._calls import Call, _nothing, submit_and_keep
+from ._durations import Duration, to_nanoseconds, to_optional_seconds, to_seconds
 from ._handles import AsyncHandle, Closable, Handle
 from ._lazy import _aio_run, asyncio
 from ._lifetime import NodeBase
@@ -82,9 +83,10 @@ class Source(Generic[T]):
     def ends_iteration(self, error: Exception) -> bool:
         return self.closed or isinstance(error, EOFError if self.finite else Shutdown)
 
-    def timed_out(self, timeout: float | None) -> DeadlineExceeded:
+    def timed_out(self, timeout: Duration | None) -> DeadlineExceeded:
         applied: Applied = "maybe" if self.finite else "no"  # a streaming call's handler is running
-        return DeadlineExceeded(f"{self.description} delivered nothing within {timeout} s", applied=applied)
+        seconds = to_optional_seconds(timeout)
+        return DeadlineExceeded(f"{self.description} delivered nothing within {seconds} s", applied=applied)
 
     def close(self) -> None:
         self.closed = True
@@ -100,7 +102,7 @@ def fetch_timeout_ns(deadline_ns: int | None) -> int:
     return 0 if deadline_ns is None else max(deadline_ns - time.monotonic_ns(), _FETCH_NS_MIN)
 
 
-def _deadline_ns(timeout: float | None) -> int | None:
+def _deadline_ns(timeout: Duration | None) -> int | None:
     return None if timeout is None else time.monotonic_ns() + to_nanoseconds(timeout)
 
 
@@ -116,7 +118,7 @@ class Reader(Handle, _native.ItemIterator, Generic[T]):
     def _close(self) -> None:
         self._source.close()
 
-    def next(self, timeout: float | None = None) -> T:
+    def next(self, timeout: Duration | None = None) -> T:
         """Waits for the next item, by default without a time limit. Concurrent readers get different items.
 
         Errors: DeadlineExceeded (nothing is lost), Cancelled (the handle is closed), Shutdown (the node is).
@@ -128,7 +130,7 @@ class Reader(Handle, _native.ItemIterator, Generic[T]):
                 return source.items.popleft()  # atomic, so it needs no lock
             except IndexError:  # another thread took it
                 pass
-        if not self._lock.acquire(timeout=-1 if timeout is None else min(timeout, threading.TIMEOUT_MAX)):
+        if not self._lock.acquire(timeout=-1 if timeout is None else min(to_seconds(timeout), threading.TIMEOUT_MAX)):
             raise source.timed_out(timeout)
         try:
             while True:
@@ -173,7 +175,7 @@ class AsyncReader(AsyncHandle, Generic[T]):
     def _close(self) -> None:
         self._source.close()
 
-    async def next(self, timeout: float | None = None) -> T:
+    async def next(self, timeout: Duration | None = None) -> T:
         """As `aspen.Subscription.next`. Cancelling the task loses nothing."""
         source, deadline_ns = self._source, _deadline_ns(timeout)
         source.node._refuse_inherited()
@@ -187,10 +189,10 @@ class AsyncReader(AsyncHandle, Generic[T]):
         finally:
             self._readers -= 1
 
-    async def _next_in_turn(self, timeout: float | None, deadline_ns: int | None) -> T:
+    async def _next_in_turn(self, timeout: Duration | None, deadline_ns: int | None) -> T:
         source = self._source
         try:
-            async with asyncio.timeout(timeout):
+            async with asyncio.timeout(to_optional_seconds(timeout)):
                 await self._lock.acquire()
         except TimeoutError:
             raise source.timed_out(timeout) from None

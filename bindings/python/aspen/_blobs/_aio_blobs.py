@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 
 from .. import _native
 from .._base._aio_run import Items, run
+from .._base._durations import Duration
 from .._base._handles import AsyncHandle, opening
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
@@ -59,9 +60,9 @@ class Blobs(BlobsBase):
         *,
         code: str | None = None,
         pin: str | None = None,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         channel: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> str:
         """As `aspen.Blobs.put`. It also takes an asynchronous file or iterable. A plain file is read on a thread."""
         options = put_options(replicas, pin, ttl, channel, code)
@@ -80,41 +81,41 @@ class Blobs(BlobsBase):
         *,
         code: str | None = None,
         pin: str | None = None,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         channel: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> BlobWriter:
         """As `aspen.Blobs.create`."""
         options = put_options(replicas, pin, ttl, channel, code)
         return BlobWriter(self._node, await run(self._create(options, timeout)), timeout)
 
     async def get(
-        self, digest: str, offset: int = 0, length: int | None = None, *, timeout: float | None = None
+        self, digest: str, offset: int = 0, length: int | None = None, *, timeout: Duration | None = None
     ) -> bytes:
         """As `aspen.Blobs.get`."""
         return b"".join([item async for item in Items(self._node, Ranges(self._node, digest, offset, length, timeout))])
 
     @opening
-    async def open(self, digest: str, *, timeout: float | None = None) -> BlobReader:
+    async def open(self, digest: str, *, timeout: Duration | None = None) -> BlobReader:
         """As `aspen.Blobs.open`."""
         handle = await run(self._open(digest, timeout))
         return BlobReader(self._node, handle, await run(self._describe(handle)), timeout)
 
-    async def stat(self, digest: str, *, timeout: float | None = None) -> BlobInfo:
+    async def stat(self, digest: str, *, timeout: Duration | None = None) -> BlobInfo:
         """As `aspen.Blobs.stat`."""
         return await run(self._stat(digest, timeout))
 
-    def list(self, *, timeout: float | None = None) -> AsyncIterator[BlobInfo]:
+    def list(self, *, timeout: Duration | None = None) -> AsyncIterator[BlobInfo]:
         """As `aspen.Blobs.list`."""
         return Items(self._node, Listing(self._node, timeout))
 
     async def pin(
-        self, digest: str, name: str | None = None, *, ttl: float | None = None, timeout: float | None = None
+        self, digest: str, name: str | None = None, *, ttl: Duration | None = None, timeout: Duration | None = None
     ) -> BlobInfo:
         """As `aspen.Blobs.pin`."""
         return await run(self._pin(digest, name, ttl, timeout))
 
-    async def unpin(self, digest: str, name: str | None = None, *, timeout: float | None = None) -> BlobInfo:
+    async def unpin(self, digest: str, name: str | None = None, *, timeout: Duration | None = None) -> BlobInfo:
         """As `aspen.Blobs.unpin`."""
         return await run(self._unpin(digest, name, timeout))
 
@@ -125,12 +126,12 @@ class Blobs(BlobsBase):
         code: str | None = None,
         replicas: int | None = None,
         outside: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> BlobInfo:
         """As `aspen.Blobs.convert`."""
         return await run(self._convert(digest, code, replicas, outside, timeout))
 
-    async def gc(self, grace: float = 0, *, timeout: float | None = None) -> BlobsCollected:
+    async def gc(self, grace: Duration = 0, *, timeout: Duration | None = None) -> BlobsCollected:
         """As `aspen.Blobs.gc`."""
         return await run(self._gc(grace, timeout))
 
@@ -139,22 +140,22 @@ class Blobs(BlobsBase):
         location: str,
         *,
         pin: str | None = None,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         channel: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> str:
         """As `aspen.Blobs.link`."""
         return await run(self._link(location, put_options(None, pin, ttl, channel), timeout))
 
     @opening
     async def serve_files(
-        self, store: str, directory: str | os.PathLike[str], *, timeout: float | None = None
+        self, store: str, directory: str | os.PathLike[str], *, timeout: Duration | None = None
     ) -> BlobFiles:
         """As `aspen.Blobs.serve_files`."""
         return BlobFiles(self._node, await run(self._serve_files(store, directory, timeout)))
 
     async def configure(
-        self, *, capacity_bytes: int | None = None, cache_bytes: int | None = None, repair_after: float | None = None
+        self, *, capacity_bytes: int | None = None, cache_bytes: int | None = None, repair_after: Duration | None = None
     ) -> None:
         """As `aspen.Blobs.configure`."""
         await run(self._configure(capacity_bytes, cache_bytes, repair_after))

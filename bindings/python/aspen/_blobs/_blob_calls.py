@@ -10,7 +10,8 @@ from typing import NamedTuple, Protocol, runtime_checkable
 
 from .. import _native
 from .._base._arguments import to_name
-from .._base._calls import Call, Pages, _nothing, to_nanoseconds, to_number, to_text
+from .._base._calls import Call, Pages, _nothing, to_number, to_text
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._namespace import Namespace
@@ -76,7 +77,7 @@ def _optional_name(name: str | None, what: str) -> str:
 
 
 def put_options(
-    replicas: int | None, pin: str | None, ttl: float | None, channel: str | None, code: str | None = None
+    replicas: int | None, pin: str | None, ttl: Duration | None, channel: str | None, code: str | None = None
 ) -> PutOptions:
     kept = _optional_name(pin, "pin"), to_nanoseconds(ttl, "ttl")
     return _positive(replicas, "replicas"), *kept, _optional_name(channel, "channel"), _optional_name(code, "code")
@@ -110,7 +111,7 @@ def _read_parts(file: Readable) -> Iterator[bytes]:
 class Ranges(Pages[bytes]):
     """The parts of a get."""
 
-    def __init__(self, node: NodeBase, digest: str, offset: int, length: int | None, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, digest: str, offset: int, length: int | None, timeout: Duration | None) -> None:
         self._node, self._digest, self._timeout_ns = node, to_name(digest, "digest"), to_nanoseconds(timeout)
         self._offset = to_number(offset, "offset")
         self._left = 2**64 if length is None else to_number(length, "length")
@@ -130,7 +131,7 @@ class Ranges(Pages[bytes]):
 class Listing(Pages[BlobInfo]):
     _after = ""
 
-    def __init__(self, node: NodeBase, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, timeout: Duration | None) -> None:
         self._node, self._timeout_ns = node, to_nanoseconds(timeout)
 
     def _submit(self, queue: _native.Queue | None, tag: int) -> _native.Op:
@@ -143,7 +144,7 @@ class Listing(Pages[BlobInfo]):
 
 
 class WriterBase:
-    def __init__(self, node: NodeBase, handle: _native.BlobWriter, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, handle: _native.BlobWriter, timeout: Duration | None) -> None:
         self._node, self._handle, self._timeout_ns = node, handle, to_nanoseconds(timeout)
         self._closed = False
         #: Set once the blob is finished.
@@ -168,7 +169,7 @@ class WriterBase:
 class ReaderBase:
     """The position of a reader, and the chunk that it last fetched."""
 
-    def __init__(self, node: NodeBase, handle: _native.BlobReader, info: BlobInfo, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, handle: _native.BlobReader, info: BlobInfo, timeout: Duration | None) -> None:
         self._node, self._handle, self._timeout_ns = node, handle, to_nanoseconds(timeout)
         self.digest, self.size = info.digest, info.size
         self._position = self._start = 0
@@ -210,52 +211,52 @@ class ReaderBase:
 
 class BlobsBase(Namespace):
     def _submit(
-        self, function: Callable[..., _native.Op], timeout: float | None, *arguments: object
+        self, function: Callable[..., _native.Op], timeout: Duration | None, *arguments: object
     ) -> Callable[[_native.Queue | None, int], _native.Op]:
         return partial(function, self._node._native, *arguments, to_nanoseconds(timeout))
 
-    def _put(self, data: bytes, options: PutOptions, timeout: float | None) -> Call[str]:
+    def _put(self, data: bytes, options: PutOptions, timeout: Duration | None) -> Call[str]:
         return Call(self._submit(_native.blob_put, timeout, data, *options), _digest)
 
-    def _create(self, options: PutOptions, timeout: float | None) -> Call[_native.BlobWriter]:
+    def _create(self, options: PutOptions, timeout: Duration | None) -> Call[_native.BlobWriter]:
         return Call(self._submit(_native.blob_create, timeout, *options), _native.take_blob_writer)
 
-    def _open(self, digest: str, timeout: float | None) -> Call[_native.BlobReader]:
+    def _open(self, digest: str, timeout: Duration | None) -> Call[_native.BlobReader]:
         return Call(self._submit(_native.blob_open, timeout, to_name(digest, "digest")), _native.take_blob_reader)
 
     def _describe(self, reader: _native.BlobReader) -> Call[BlobInfo]:
         return Call(partial(_native.blob_reader_info, reader, 0), _info)
 
-    def _stat(self, digest: str, timeout: float | None) -> Call[BlobInfo]:
+    def _stat(self, digest: str, timeout: Duration | None) -> Call[BlobInfo]:
         return Call(self._submit(_native.blob_stat, timeout, to_name(digest, "digest")), _info)
 
-    def _pin(self, digest: str, name: str | None, ttl: float | None, timeout: float | None) -> Call[BlobInfo]:
+    def _pin(self, digest: str, name: str | None, ttl: Duration | None, timeout: Duration | None) -> Call[BlobInfo]:
         arguments = *to_pin(digest, name), to_nanoseconds(ttl, "ttl")
         return Call(self._submit(_native.blob_pin, timeout, *arguments), _info)
 
-    def _unpin(self, digest: str, name: str | None, timeout: float | None) -> Call[BlobInfo]:
+    def _unpin(self, digest: str, name: str | None, timeout: Duration | None) -> Call[BlobInfo]:
         return Call(self._submit(_native.blob_unpin, timeout, *to_pin(digest, name)), _info)
 
     def _convert(
-        self, digest: str, code: str | None, replicas: int | None, outside: str | None, timeout: float | None
+        self, digest: str, code: str | None, replicas: int | None, outside: str | None, timeout: Duration | None
     ) -> Call[BlobInfo]:
         form = _optional_name(code, "code"), _positive(replicas, "replicas"), _optional_name(outside, "outside")
         return Call(self._submit(_native.blob_convert, timeout, to_name(digest, "digest"), *form), _info)
 
-    def _gc(self, grace: float, timeout: float | None) -> Call[BlobsCollected]:
+    def _gc(self, grace: Duration, timeout: Duration | None) -> Call[BlobsCollected]:
         submit = self._submit(_native.blob_collect, timeout, to_nanoseconds(grace or None, "grace"))
         return Call(submit, lambda op: BlobsCollected(*_native.read_blobs_collected(op)))
 
-    def _link(self, location: str, options: PutOptions, timeout: float | None) -> Call[str]:
+    def _link(self, location: str, options: PutOptions, timeout: Duration | None) -> Call[str]:
         return Call(self._submit(_native.blob_link, timeout, to_name(location, "location"), *options), _digest)
 
     def _serve_files(
-        self, store: str, directory: str | os.PathLike[str], timeout: float | None
+        self, store: str, directory: str | os.PathLike[str], timeout: Duration | None
     ) -> Call[_native.BlobFiles]:
         arguments = to_name(store, "store"), to_text(directory, "directory")
         return Call(self._submit(_native.blob_serve_files, timeout, *arguments), _native.take_blob_files)
 
-    def _configure(self, capacity: int | None, cache: int | None, repair_after: float | None) -> Call[None]:
+    def _configure(self, capacity: int | None, cache: int | None, repair_after: Duration | None) -> Call[None]:
         sizes = _positive(capacity, "capacity_bytes", 64), 1 if cache == 0 else _positive(cache, "cache_bytes", 64)
         submit = self._submit(_native.blob_configure, None, *sizes, to_nanoseconds(repair_after, "repair_after"))
         return Call(submit, _nothing)

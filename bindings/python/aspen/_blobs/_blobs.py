@@ -9,6 +9,7 @@ import os
 from collections.abc import Iterable, Iterator
 
 from .. import _native
+from .._base._durations import Duration
 from .._base._handles import Handle
 from .._base._lifetime import NodeBase
 from .._base._run import run, walk
@@ -77,9 +78,9 @@ class Blobs(BlobsBase):
         *,
         code: str | None = None,
         pin: str | None = None,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         channel: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> str:
         # asyncio doc: {} It also takes an asynchronous file or iterable. A plain file is read on a thread.
         """Stores bytes, a binary file or an iterable of bytes, and returns the digest once it is durable.
@@ -104,38 +105,38 @@ class Blobs(BlobsBase):
         *,
         code: str | None = None,
         pin: str | None = None,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         channel: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> BlobWriter:
         """Like `put`, for a program that writes the bytes as it produces them."""
         options = put_options(replicas, pin, ttl, channel, code)
         return BlobWriter(self._node, run(self._create(options, timeout)), timeout)
 
-    def get(self, digest: str, offset: int = 0, length: int | None = None, *, timeout: float | None = None) -> bytes:
+    def get(self, digest: str, offset: int = 0, length: int | None = None, *, timeout: Duration | None = None) -> bytes:
         """The verified bytes of a blob, or of a range. Errors: NotFound, Corrupt (no intact copy), Unavailable."""
         return b"".join(list(walk(Ranges(self._node, digest, offset, length, timeout))))
 
-    def open(self, digest: str, *, timeout: float | None = None) -> BlobReader:
+    def open(self, digest: str, *, timeout: Duration | None = None) -> BlobReader:
         """Opens a blob as a seekable binary file, which needs little memory. Errors: NotFound."""
         handle = run(self._open(digest, timeout))
         return BlobReader(self._node, handle, run(self._describe(handle)), timeout)
 
-    def stat(self, digest: str, *, timeout: float | None = None) -> BlobInfo:
+    def stat(self, digest: str, *, timeout: Duration | None = None) -> BlobInfo:
         """A blob's size, holders and pins. Errors: NotFound."""
         return run(self._stat(digest, timeout))
 
-    def list(self, *, timeout: float | None = None) -> Iterator[BlobInfo]:
+    def list(self, *, timeout: Duration | None = None) -> Iterator[BlobInfo]:
         """The blobs that this node may read, by digest."""
         return walk(Listing(self._node, timeout))
 
     def pin(
-        self, digest: str, name: str | None = None, *, ttl: float | None = None, timeout: float | None = None
+        self, digest: str, name: str | None = None, *, ttl: Duration | None = None, timeout: Duration | None = None
     ) -> BlobInfo:
         """Keeps a blob for `ttl` seconds or for ever. An existing pin of that name is only ever extended."""
         return run(self._pin(digest, name, ttl, timeout))
 
-    def unpin(self, digest: str, name: str | None = None, *, timeout: float | None = None) -> BlobInfo:
+    def unpin(self, digest: str, name: str | None = None, *, timeout: Duration | None = None) -> BlobInfo:
         """Removes a pin, if the blob has it. Members delete a blob that has had no pin for a day."""
         return run(self._unpin(digest, name, timeout))
 
@@ -146,7 +147,7 @@ class Blobs(BlobsBase):
         code: str | None = None,
         replicas: int | None = None,
         outside: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> BlobInfo:
         """Changes a blob to an erasure code such as "4+2", to an object in `outside` storage, or else to full copies.
 
@@ -154,7 +155,7 @@ class Blobs(BlobsBase):
         """
         return run(self._convert(digest, code, replicas, outside, timeout))
 
-    def gc(self, grace: float = 0, *, timeout: float | None = None) -> BlobsCollected:
+    def gc(self, grace: Duration = 0, *, timeout: Duration | None = None) -> BlobsCollected:
         """Deletes the blobs that have had no pin for `grace` seconds."""
         return run(self._gc(grace, timeout))
 
@@ -163,19 +164,21 @@ class Blobs(BlobsBase):
         location: str,
         *,
         pin: str | None = None,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         channel: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> str:
         """Adds a blob whose bytes stay in outside storage, at "STORE:PATH", and returns its digest."""
         return run(self._link(location, put_options(None, pin, ttl, channel), timeout))
 
-    def serve_files(self, store: str, directory: str | os.PathLike[str], *, timeout: float | None = None) -> BlobFiles:
+    def serve_files(
+        self, store: str, directory: str | os.PathLike[str], *, timeout: Duration | None = None
+    ) -> BlobFiles:
         """Provides the outside storage `store` from the files under `directory`."""
         return BlobFiles(self._node, run(self._serve_files(store, directory, timeout)))
 
     def configure(
-        self, *, capacity_bytes: int | None = None, cache_bytes: int | None = None, repair_after: float | None = None
+        self, *, capacity_bytes: int | None = None, cache_bytes: int | None = None, repair_after: Duration | None = None
     ) -> None:
         """Changes this node's disk space for copies, its chunk cache, or how long it waits for a failed member."""
         run(self._configure(capacity_bytes, cache_bytes, repair_after))

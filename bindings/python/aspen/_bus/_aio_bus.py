@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Unpack
 
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._handles import AsyncHandle, opening
 from .._base._lifetime import NodeBase
 from .._base._reader import AsyncReader, Source
@@ -24,7 +25,7 @@ class Bus(BusBase, AsyncHandle):
     """As `aspen.Bus`, for asyncio."""
 
     async def emit(
-        self, event: object, key: str | None = None, *, sequence: int | None = None, timeout: float | None = None
+        self, event: object, key: str | None = None, *, sequence: int | None = None, timeout: Duration | None = None
     ) -> None:
         """As `aspen.Bus.emit`."""
         await run(self._emit([event], key, sequence, timeout))
@@ -35,12 +36,12 @@ class Bus(BusBase, AsyncHandle):
         key: str | None = None,
         *,
         sequence: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """As `aspen.Bus.emit_batch`."""
         await run(self._emit(events, key, sequence, timeout))
 
-    async def flush(self, *, timeout: float | None = None) -> None:
+    async def flush(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Bus.flush`."""
         await run(self._flush(timeout))
 
@@ -51,7 +52,7 @@ class Bus(BusBase, AsyncHandle):
         limit: int = 100,
         *,
         skip_removed: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> BusPage:
         """As `aspen.Bus.poll`."""
         return await run(self._poll(timeout, cursor, filter, limit, skip_removed))
@@ -63,12 +64,12 @@ class Bus(BusBase, AsyncHandle):
         filter: Filter = None,
         *,
         skip_removed: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> BusSubscription:
         """As `aspen.Bus.subscribe`."""
         return BusSubscription(self, await run(self._subscribe(timeout, cursor, filter, None, skip_removed)))
 
-    async def statistics(self, *, timeout: float | None = None) -> BusStatistics:
+    async def statistics(self, *, timeout: Duration | None = None) -> BusStatistics:
         """As `aspen.Bus.statistics`."""
         return await run(self._statistics(timeout))
 
@@ -85,7 +86,7 @@ class Buses(NodeBase):
 
     @opening
     async def bus(
-        self, name: str, url: str | None = None, *, timeout: float | None = None, **options: Unpack[BusOptions]
+        self, name: str, url: str | None = None, *, timeout: Duration | None = None, **options: Unpack[BusOptions]
     ) -> Bus:
         """As `aspen.Node.bus`."""
         return Bus(self, name, await run(open_bus(self, name, url, options, timeout)))

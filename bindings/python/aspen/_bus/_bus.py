@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Unpack
 
+from .._base._durations import Duration
 from .._base._handles import Handle
 from .._base._lifetime import NodeBase
 from .._base._reader import Reader, Source
@@ -27,7 +28,7 @@ class Bus(BusBase, Handle):
     """A producer and reader of an event bus. A `with` block that ends without an exception flushes it."""
 
     def emit(
-        self, event: object, key: str | None = None, *, sequence: int | None = None, timeout: float | None = None
+        self, event: object, key: str | None = None, *, sequence: int | None = None, timeout: Duration | None = None
     ) -> None:
         """Buffers an event: a JSON value, or JSON text as bytes. Events with the same `key` keep their order.
 
@@ -41,12 +42,12 @@ class Bus(BusBase, Handle):
         key: str | None = None,
         *,
         sequence: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Buffers up to 16 MiB of events in order: all of them, or none. `sequence` is the first one's."""
         run(self._emit(events, key, sequence, timeout))
 
-    def flush(self, *, timeout: float | None = None) -> None:
+    def flush(self, *, timeout: Duration | None = None) -> None:
         """Waits until the back end has all earlier events. After an error they stay buffered, and are retried."""
         run(self._flush(timeout))
 
@@ -57,7 +58,7 @@ class Bus(BusBase, Handle):
         limit: int = 100,
         *,
         skip_removed: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> BusPage:
         """Reads stored events after `cursor` (None: from the oldest; "end": none), without waiting for new ones.
 
@@ -71,12 +72,12 @@ class Bus(BusBase, Handle):
         filter: Filter = None,
         *,
         skip_removed: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> BusSubscription:
         """Follows the bus from `cursor` (None: the oldest event; "end": only new ones)."""
         return BusSubscription(self, run(self._subscribe(timeout, cursor, filter, None, skip_removed)))
 
-    def statistics(self, *, timeout: float | None = None) -> BusStatistics:
+    def statistics(self, *, timeout: Duration | None = None) -> BusStatistics:
         """What became of this handle's events."""
         return run(self._statistics(timeout))
 
@@ -93,7 +94,7 @@ class Buses(NodeBase):
     """The event bus methods of a node."""
 
     def bus(
-        self, name: str, url: str | None = None, *, timeout: float | None = None, **options: Unpack[BusOptions]
+        self, name: str, url: str | None = None, *, timeout: Duration | None = None, **options: Unpack[BusOptions]
     ) -> Bus:
         """Opens an event bus, and creates it if it does not exist.
 

@@ -11,7 +11,8 @@ from weakref import WeakValueDictionary
 
 from .. import _native
 from .._base._arguments import require_list, to_name
-from .._base._calls import Call, _nothing, to_nanoseconds, to_optional_number
+from .._base._calls import Call, _nothing, to_optional_number
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 from .._base._reader import Source
 from .._channels._channels import Options, to_count
@@ -118,7 +119,9 @@ class BusBase:
             source.close()
         self._handle.close()
 
-    def _emit(self, events: Iterable[object], key: str | None, sequence: int | None, wait: float | None) -> Call[None]:
+    def _emit(
+        self, events: Iterable[object], key: str | None, sequence: int | None, wait: Duration | None
+    ) -> Call[None]:
         require_list(events, "events")
         if isinstance(events, Mapping):
             raise TypeError("events is a dict; it must be a list")
@@ -128,14 +131,14 @@ class BusBase:
         options = _text(key, "key"), to_optional_number(sequence, "sequence"), to_nanoseconds(wait)
         return Call(partial(_native.bus_emit, self._handle, texts, *options), _nothing)
 
-    def _flush(self, timeout: float | None) -> Call[None]:
+    def _flush(self, timeout: Duration | None) -> Call[None]:
         return Call(partial(_native.bus_flush, self._handle, to_nanoseconds(timeout)), _nothing)
 
-    def _poll(self, timeout: float | None, *options: Any) -> Call[BusPage]:
+    def _poll(self, timeout: Duration | None, *options: Any) -> Call[BusPage]:
         arguments = *_read_options(*options), to_nanoseconds(timeout)
         return Call(partial(_native.bus_poll, self._handle, *arguments), _read_page)
 
-    def _subscribe(self, timeout: float | None, *options: Any) -> Call[Source[BusEvent]]:
+    def _subscribe(self, timeout: Duration | None, *options: Any) -> Call[Source[BusEvent]]:
         def read(op: _native.Op) -> list[BusEvent]:
             return [_to_event(*row) for row in _native.read_bus_event_list(op)]
 
@@ -149,7 +152,7 @@ class BusBase:
         arguments = *_read_options(*options), to_nanoseconds(timeout)
         return Call(partial(_native.bus_subscribe, self._handle, *arguments), opened)
 
-    def _statistics(self, timeout: float | None) -> Call[BusStatistics]:
+    def _statistics(self, timeout: Duration | None) -> Call[BusStatistics]:
         return Call(
             partial(_native.bus_statistics, self._handle, to_nanoseconds(timeout)),
             lambda op: BusStatistics(*_native.read_bus_counters(op)),
@@ -157,7 +160,7 @@ class BusBase:
 
 
 def open_bus(
-    node: NodeBase, name: str, url: str | None, options: BusOptions, timeout: float | None
+    node: NodeBase, name: str, url: str | None, options: BusOptions, timeout: Duration | None
 ) -> Call[_native.Bus]:
     given = Options({"overflow": "block", **options}, BusOptions)
     events_max = to_optional_number(options.get("events_max"), "events_max")

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Generic, TypeVar, Unpack
 
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._handles import AsyncHandle, opening
 from .._base._lifetime import NodeBase
 from .._base._reader import AsyncReader
@@ -20,20 +21,20 @@ T = TypeVar("T")
 
 
 class _Subscribed(AsyncReader[T]):
-    async def ack(self, *, timeout: float | None = None) -> None:
+    async def ack(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Subscription.ack`."""
         if not self._source.holds_unread():
             await run(_channels.ack(self._source, timeout))
 
-    async def nack(self, *, give_up: bool = False, timeout: float | None = None) -> None:
+    async def nack(self, *, give_up: bool = False, timeout: Duration | None = None) -> None:
         """As `aspen.Subscription.nack`."""
         await run(_channels.nack(self._source, give_up, timeout))
 
-    async def drain(self, *, timeout: float | None = None) -> None:
+    async def drain(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Subscription.drain`."""
         await run(_channels.drain(self._source, timeout))
 
-    async def statistics(self, *, timeout: float | None = None) -> _channels.SubscriptionStatistics:
+    async def statistics(self, *, timeout: Duration | None = None) -> _channels.SubscriptionStatistics:
         """As `aspen.Subscription.statistics`."""
         return await run(_channels.statistics(self._source, timeout))
 
@@ -55,27 +56,29 @@ class Producer(AsyncHandle, Generic[T]):
     def _close(self) -> None:
         self._sink.handle.close()
 
-    async def send(self, value: T, *, headers: Headers = None, wait: bool = True, timeout: float | None = None) -> None:
+    async def send(
+        self, value: T, *, headers: Headers = None, wait: bool = True, timeout: Duration | None = None
+    ) -> None:
         """As `aspen.Producer.send`."""
         with Sending(self._sink.node, "publish", self._sink.name, headers) as sent:
             await run(self._sink.send([value], sent.headers, wait, timeout))
 
     async def send_many(
-        self, values: Iterable[T], *, headers: Headers = None, wait: bool = True, timeout: float | None = None
+        self, values: Iterable[T], *, headers: Headers = None, wait: bool = True, timeout: Duration | None = None
     ) -> None:
         """As `aspen.Producer.send_many`."""
         with Sending(self._sink.node, "publish", self._sink.name, headers, values) as sent:
             await run(self._sink.send(values, sent.headers, wait, timeout))
 
-    async def set_snapshot(self, state: object, *, timeout: float | None = None) -> None:
+    async def set_snapshot(self, state: object, *, timeout: Duration | None = None) -> None:
         """As `aspen.Producer.set_snapshot`."""
         await run(self._sink.set_snapshot(state, timeout))
 
-    async def consumers(self, *, timeout: float | None = None) -> list[ConsumerInfo]:
+    async def consumers(self, *, timeout: Duration | None = None) -> list[ConsumerInfo]:
         """As `aspen.Producer.consumers`."""
         return await run(self._sink.consumers(0, timeout))
 
-    async def wait_for_consumers(self, count: int = 1, *, timeout: float | None = None) -> None:
+    async def wait_for_consumers(self, count: int = 1, *, timeout: Duration | None = None) -> None:
         """As `aspen.Producer.wait_for_consumers`."""
         await run(self._sink.consumers(count, timeout))
 
@@ -84,7 +87,7 @@ class PubSub(NodeBase):
     """The methods of `aspen.aio.Node` for channels and typed streams."""
 
     async def publish(
-        self, channel: str, data: Bytes, *, headers: Headers = None, wait: bool = True, timeout: float | None = None
+        self, channel: str, data: Bytes, *, headers: Headers = None, wait: bool = True, timeout: Duration | None = None
     ) -> None:
         """As `aspen.Node.publish`."""
         plain = headers is None and wait and (not self._interceptors) and self._in_burst()
@@ -104,20 +107,20 @@ class PubSub(NodeBase):
         *,
         headers: Headers = None,
         wait: bool = True,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """As `aspen.Node.publish_many`."""
         with Sending(self, "publish", channel, headers, messages) as sent:
             await run(_channels.publish_many(self, channel, messages, sent.headers, wait, timeout))
 
     async def publish_report(
-        self, channel: str, data: Bytes, *, headers: Headers = None, wait: bool = True, timeout: float | None = None
+        self, channel: str, data: Bytes, *, headers: Headers = None, wait: bool = True, timeout: Duration | None = None
     ) -> PublishReport:
         """As `aspen.Node.publish_report`."""
         with Sending(self, "publish", channel, headers) as sent:
             return await run(_channels.publish_report(self, channel, data, sent.headers, wait, timeout))
 
-    async def flush(self, *, handled: bool = False, timeout: float | None = None) -> None:
+    async def flush(self, *, handled: bool = False, timeout: Duration | None = None) -> None:
         """As `aspen.Node.flush`."""
         await run(_channels.flush(self, handled, timeout))
 
@@ -127,7 +130,7 @@ class PubSub(NodeBase):
         pattern: str,
         group: str | None = None,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[SubscribeOptions],
     ) -> Subscription:
         """As `aspen.Node.subscribe`."""
@@ -135,7 +138,7 @@ class PubSub(NodeBase):
 
     @opening
     async def produce(
-        self, name: str, declared: type[T], *, timeout: float | None = None, **options: Unpack[ProduceOptions]
+        self, name: str, declared: type[T], *, timeout: Duration | None = None, **options: Unpack[ProduceOptions]
     ) -> Producer[T]:
         """As `aspen.Node.produce`."""
         return Producer(await run(_typed_streams.produce(self, name, declared, options, timeout)))
@@ -147,7 +150,7 @@ class PubSub(NodeBase):
         declared: type[T],
         group: str | None = None,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[SubscribeOptions],
     ) -> Consumer[T]:
         """As `aspen.Node.consume`."""
@@ -155,15 +158,15 @@ class PubSub(NodeBase):
         return Consumer(await run(_channels.subscribe(self, pattern, group, options, timeout, make)))
 
     async def set_channel_policy(
-        self, pattern: str, *, timeout: float | None = None, **options: Unpack[PolicyOptions]
+        self, pattern: str, *, timeout: Duration | None = None, **options: Unpack[PolicyOptions]
     ) -> None:
         """As `aspen.Node.set_channel_policy`."""
         await run(_channels.set_policy(self, pattern, options, timeout))
 
-    async def remove_channel_policy(self, pattern: str, *, timeout: float | None = None) -> None:
+    async def remove_channel_policy(self, pattern: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.Node.remove_channel_policy`."""
         await run(_channels.remove_policy(self, pattern, timeout))
 
-    async def channel_policies(self, *, timeout: float | None = None) -> list[ChannelPolicy]:
+    async def channel_policies(self, *, timeout: Duration | None = None) -> list[ChannelPolicy]:
         """As `aspen.Node.channel_policies`."""
         return await run(_channels.policies(self, timeout))

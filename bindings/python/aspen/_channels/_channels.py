@@ -9,7 +9,8 @@ from typing import Any, Literal, TypedDict, TypeVar, cast, get_args
 
 from .. import _native
 from .._base._arguments import require_list, to_headers, to_name, to_tags
-from .._base._calls import Call, _nothing, adopt, to_nanoseconds, to_optional_number
+from .._base._calls import Call, _nothing, adopt, to_optional_number
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._notebook import replacing
@@ -160,7 +161,7 @@ def to_count(value: int | None, what: str) -> int:
     return count
 
 
-def publish_options(headers: Headers, wait: bool, timeout: float | None) -> tuple[dict[str, str], bool, int]:
+def publish_options(headers: Headers, wait: bool, timeout: Duration | None) -> tuple[dict[str, str], bool, int]:
     return to_headers(headers), not wait, to_nanoseconds(timeout)
 
 
@@ -187,7 +188,7 @@ def publish_report(node: NodeBase, channel: str, data: Bytes, *options: Any) -> 
     return Call(partial(_native.channel_publish_report, node._native, *arguments), report)
 
 
-def flush(node: NodeBase, handled: bool, timeout: float | None) -> Call[None]:
+def flush(node: NodeBase, handled: bool, timeout: Duration | None) -> Call[None]:
     return Call(partial(_native.channel_flush, node._native, bool(handled), to_nanoseconds(timeout)), _nothing)
 
 
@@ -196,7 +197,7 @@ def subscribe(
     pattern: str,
     group: str | None,
     options: SubscribeOptions,
-    timeout: float | None,
+    timeout: Duration | None,
     make: Callable[..., T],
 ) -> Call[Source[T]]:
     """`make` is Message, or it builds a typed message and also takes the engine's conversion error."""
@@ -221,32 +222,32 @@ def subscribe(
     return replacing(call, node, ("subscription", *names))
 
 
-def ack(source: Source[T], timeout: float | None) -> Call[None]:
+def ack(source: Source[T], timeout: Duration | None) -> Call[None]:
     handle = cast(_native.Subscription, source.handle)
     return Call(partial(_native.subscription_ack, handle, to_nanoseconds(timeout)), _nothing)
 
 
-def nack(source: Source[T], give_up: bool, timeout: float | None) -> Call[None]:
+def nack(source: Source[T], give_up: bool, timeout: Duration | None) -> Call[None]:
     if source.holds_unread():
         raise InvalidArgument("nack is for the last message of a reliable queue group, before the next read")
     handle = cast(_native.Subscription, source.handle)
     return Call(partial(_native.subscription_nack, handle, bool(give_up), to_nanoseconds(timeout)), _nothing)
 
 
-def drain(source: Source[T], timeout: float | None) -> Call[None]:
+def drain(source: Source[T], timeout: Duration | None) -> Call[None]:
     submit = partial(_native.subscription_drain, cast(_native.Subscription, source.handle), to_nanoseconds(timeout))
     source.draining = True
     return Call(submit, _nothing)
 
 
-def statistics(source: Source[T], timeout: float | None) -> Call[SubscriptionStatistics]:
+def statistics(source: Source[T], timeout: Duration | None) -> Call[SubscriptionStatistics]:
     return Call(
         partial(_native.subscription_statistics, cast(_native.Subscription, source.handle), to_nanoseconds(timeout)),
         lambda op: SubscriptionStatistics(*_native.read_subscription_counters(op)),
     )
 
 
-def set_policy(node: NodeBase, pattern: str, options: PolicyOptions, timeout: float | None) -> Call[None]:
+def set_policy(node: NodeBase, pattern: str, options: PolicyOptions, timeout: Duration | None) -> Call[None]:
     given = Options({"visibility": "global", **options}, PolicyOptions)
     publishers = given.text("publish_permission"), given.tags("publish_tags")
     subscribers = given.text("subscribe_permission"), given.tags("subscribe_tags")
@@ -257,12 +258,12 @@ def set_policy(node: NodeBase, pattern: str, options: PolicyOptions, timeout: fl
     return Call(partial(_native.channel_policy_set, node._native, *arguments), _nothing)
 
 
-def remove_policy(node: NodeBase, pattern: str, timeout: float | None) -> Call[None]:
+def remove_policy(node: NodeBase, pattern: str, timeout: Duration | None) -> Call[None]:
     arguments = to_name(pattern, "pattern"), to_nanoseconds(timeout)
     return Call(partial(_native.channel_policy_remove, node._native, *arguments), _nothing)
 
 
-def policies(node: NodeBase, timeout: float | None) -> Call[list[ChannelPolicy]]:
+def policies(node: NodeBase, timeout: Duration | None) -> Call[list[ChannelPolicy]]:
     def read(op: _native.Op) -> list[ChannelPolicy]:
         rows = _native.read_channel_policy_list(op)
         return [

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Generic, TypeVar, Unpack
 
+from .._base._durations import Duration
 from .._base._handles import Handle
 from .._base._lifetime import NodeBase
 from .._base._reader import Reader
@@ -23,26 +24,26 @@ T = TypeVar("T")
 
 
 class _Subscribed(Reader[T]):
-    def ack(self, *, timeout: float | None = None) -> None:
+    def ack(self, *, timeout: Duration | None = None) -> None:
         """In a reliable queue group, acknowledges the last message. Asking for the next one does so too."""
         if not self._source.holds_unread():  # else its fetch has acknowledged all that the program has seen
             run(_channels.ack(self._source, timeout))
 
-    def nack(self, *, give_up: bool = False, timeout: float | None = None) -> None:
+    def nack(self, *, give_up: bool = False, timeout: Duration | None = None) -> None:
         """In a reliable queue group, has the last message delivered again after a delay.
 
         After `attempts_max` attempts, or with `give_up`, it is dropped. Its publisher's `flush(handled=True)` fails.
         """
         run(_channels.nack(self._source, give_up, timeout))
 
-    def drain(self, *, timeout: float | None = None) -> None:
+    def drain(self, *, timeout: Duration | None = None) -> None:
         """Stops new messages. Unlike after `close`, iteration ends only after those that were sent already.
 
         In a reliable queue group it ends at the next read, and the unread messages go to other members.
         """
         run(_channels.drain(self._source, timeout))
 
-    def statistics(self, *, timeout: float | None = None) -> _channels.SubscriptionStatistics:
+    def statistics(self, *, timeout: Duration | None = None) -> _channels.SubscriptionStatistics:
         """How many messages were read, were lost and are waiting."""
         return run(_channels.statistics(self._source, timeout))
 
@@ -67,30 +68,30 @@ class Producer(Handle, Generic[T]):
     def _close(self) -> None:
         self._sink.handle.close()
 
-    def send(self, value: T, *, headers: Headers = None, wait: bool = True, timeout: float | None = None) -> None:
+    def send(self, value: T, *, headers: Headers = None, wait: bool = True, timeout: Duration | None = None) -> None:
         """Like `Node.publish`. Raises DecodeError if `value` does not have the producer's type."""
         with Sending(self._sink.node, "publish", self._sink.name, headers) as sent:
             run(self._sink.send([value], sent.headers, wait, timeout))
 
     def send_many(
-        self, values: Iterable[T], *, headers: Headers = None, wait: bool = True, timeout: float | None = None
+        self, values: Iterable[T], *, headers: Headers = None, wait: bool = True, timeout: Duration | None = None
     ) -> None:
         """Sends all of `values` in order, or none."""
         with Sending(self._sink.node, "publish", self._sink.name, headers, values) as sent:
             run(self._sink.send(values, sent.headers, wait, timeout))
 
-    def set_snapshot(self, state: object, *, timeout: float | None = None) -> None:
+    def set_snapshot(self, state: object, *, timeout: Duration | None = None) -> None:
         """Sets the state after all values sent so far. A new consumer gets it, and then every later value.
 
         Set a new one before the later values reach 32 MiB; `send` raises LimitExceeded then.
         """
         run(self._sink.set_snapshot(state, timeout))
 
-    def consumers(self, *, timeout: float | None = None) -> list[ConsumerInfo]:
+    def consumers(self, *, timeout: Duration | None = None) -> list[ConsumerInfo]:
         """The matching subscriptions, with their state and counters."""
         return run(self._sink.consumers(0, timeout))
 
-    def wait_for_consumers(self, count: int = 1, *, timeout: float | None = None) -> None:
+    def wait_for_consumers(self, count: int = 1, *, timeout: Duration | None = None) -> None:
         """Waits until `count` consumers are active, by default without a time limit."""
         run(self._sink.consumers(count, timeout))
 
@@ -99,7 +100,7 @@ class PubSub(NodeBase):
     """The methods of `aspen.Node` for channels and typed streams."""
 
     def publish(
-        self, channel: str, data: Bytes, *, headers: Headers = None, wait: bool = True, timeout: float | None = None
+        self, channel: str, data: Bytes, *, headers: Headers = None, wait: bool = True, timeout: Duration | None = None
     ) -> None:
         """Queues a message of up to 4 MiB for every subscriber, waiting if one is far behind.
 
@@ -124,20 +125,20 @@ class PubSub(NodeBase):
         *,
         headers: Headers = None,
         wait: bool = True,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Publishes up to 128 MiB of messages in order: all of them, or none. Faster than repeated `publish`."""
         with Sending(self, "publish", channel, headers, messages) as sent:
             run(_channels.publish_many(self, channel, messages, sent.headers, wait, timeout))
 
     def publish_report(
-        self, channel: str, data: Bytes, *, headers: Headers = None, wait: bool = True, timeout: float | None = None
+        self, channel: str, data: Bytes, *, headers: Headers = None, wait: bool = True, timeout: Duration | None = None
     ) -> PublishReport:
         """Publishes a message and waits for each subscriber's node to accept or refuse it."""
         with Sending(self, "publish", channel, headers) as sent:
             return run(_channels.publish_report(self, channel, data, sent.headers, wait, timeout))
 
-    def flush(self, *, handled: bool = False, timeout: float | None = None) -> None:
+    def flush(self, *, handled: bool = False, timeout: Duration | None = None) -> None:
         """Waits until the subscribers' nodes have everything published so far.
 
         With `handled`, reliable queue groups must also have acknowledged it. A dead node is skipped, unless its
@@ -150,7 +151,7 @@ class PubSub(NodeBase):
         pattern: str,
         group: str | None = None,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[SubscribeOptions],
     ) -> Subscription:
         """Subscribes to the channels that match `pattern`, and returns once the known publishers know.
@@ -168,7 +169,7 @@ class PubSub(NodeBase):
         return Subscription(run(_channels.subscribe(self, pattern, group, options, timeout, Message)))
 
     def produce(
-        self, name: str, declared: type[T], *, timeout: float | None = None, **options: Unpack[ProduceOptions]
+        self, name: str, declared: type[T], *, timeout: Duration | None = None, **options: Unpack[ProduceOptions]
     ) -> Producer[T]:
         """Opens a typed stream on the channel `name`. `declared` is a dataclass or another type that JSON can hold.
 
@@ -185,7 +186,7 @@ class PubSub(NodeBase):
         declared: type[T],
         group: str | None = None,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[SubscribeOptions],
     ) -> Consumer[T]:
         """Like `subscribe`, for values of the type `declared`."""
@@ -193,15 +194,15 @@ class PubSub(NodeBase):
         return Consumer(run(_channels.subscribe(self, pattern, group, options, timeout, make)))
 
     def set_channel_policy(
-        self, pattern: str, *, timeout: float | None = None, **options: Unpack[PolicyOptions]
+        self, pattern: str, *, timeout: Duration | None = None, **options: Unpack[PolicyOptions]
     ) -> None:
         """Creates or replaces a policy, with the fields of `aspen.ChannelPolicy`. Needs the admin permission."""
         run(_channels.set_policy(self, pattern, options, timeout))
 
-    def remove_channel_policy(self, pattern: str, *, timeout: float | None = None) -> None:
+    def remove_channel_policy(self, pattern: str, *, timeout: Duration | None = None) -> None:
         """Removes the policy for exactly this pattern. Errors: NotFound."""
         run(_channels.remove_policy(self, pattern, timeout))
 
-    def channel_policies(self, *, timeout: float | None = None) -> list[ChannelPolicy]:
+    def channel_policies(self, *, timeout: Duration | None = None) -> list[ChannelPolicy]:
         """All policies, sorted by pattern."""
         return run(_channels.policies(self, timeout))

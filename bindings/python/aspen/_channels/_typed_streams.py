@@ -9,7 +9,8 @@ from typing import Any, Generic, Literal, TypedDict, TypeVar, cast
 
 from .. import _native
 from .._base._arguments import require_list, to_name
-from .._base._calls import Call, _nothing, to_nanoseconds, to_optional_number
+from .._base._calls import Call, _nothing, to_optional_number
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 from .._payload._annotations import declares_containers
 from .._payload._codec import decoder, parse
@@ -92,18 +93,18 @@ class Sink:
             self.check(parse(text))
         return Call(partial(_native.producer_send, self.handle, encoded, *publish_options(*options)), _nothing)
 
-    def set_snapshot(self, state: object, timeout: float | None) -> Call[None]:
+    def set_snapshot(self, state: object, timeout: Duration | None) -> Call[None]:
         text = to_json(state, "snapshot", self.declares_containers)
         return Call(partial(_native.producer_snapshot, self.handle, text, to_nanoseconds(timeout)), _nothing)
 
-    def consumers(self, count: int, timeout: float | None) -> Call[list[ConsumerInfo]]:
+    def consumers(self, count: int, timeout: Duration | None) -> Call[list[ConsumerInfo]]:
         return Call(
             partial(_native.producer_consumers, self.handle, to_count(count, "count"), to_nanoseconds(timeout)),
             lambda op: [ConsumerInfo(*row) for row in _native.read_consumer_info_list(op)],
         )
 
 
-def produce(node: NodeBase, name: str, declared: type, options: ProduceOptions, timeout: float | None) -> Call[Sink]:
+def produce(node: NodeBase, name: str, declared: type, options: ProduceOptions, timeout: Duration | None) -> Call[Sink]:
     given, check = Options(options, ProduceOptions), decoder(declared)
     cbor = given.choice("encoding", ("cbor", "json", None)) == 0
     consumers = given.text("to"), given.tags("consumer_tags"), given.count("consumers_max")

@@ -7,6 +7,7 @@ from typing import AnyStr
 
 from .. import _native
 from .._base._aio_run import Items, run
+from .._base._durations import Duration
 from .._base._handles import AsyncHandle, opening
 from .._base._lifetime import NodeBase
 from .._base._namespace import namespace
@@ -37,17 +38,17 @@ class RegistryWatch(AsyncReader[Endpoint]):
 
 
 class _Collection(View, AsyncHandle):
-    async def size(self, *, local: bool = False, timeout: float | None = None) -> int:
+    async def size(self, *, local: bool = False, timeout: Duration | None = None) -> int:
         """The number of items."""
         return (await run(self._size(local, timeout))).size
 
-    async def clear(self, *, timeout: float | None = None) -> int:
+    async def clear(self, *, timeout: Duration | None = None) -> int:
         """Deletes the collection and returns the number of its items. A large one takes several steps."""
         return (await run(self._write(CLEAR, [], [], timeout))).affected
 
     @opening
     async def watch(
-        self, *, initial: bool = False, revision: int | None = None, timeout: float | None = None
+        self, *, initial: bool = False, revision: int | None = None, timeout: Duration | None = None
     ) -> CollectionWatch:
         """Watches for changes, from `revision` on or from now.
 
@@ -61,29 +62,29 @@ class ReplicatedMap(_Collection):
 
     _KIND = _native.COLLECTION_KIND_MAP
 
-    async def get(self, key: Bytes, *, local: bool = False, timeout: float | None = None) -> bytes | None:
+    async def get(self, key: Bytes, *, local: bool = False, timeout: Duration | None = None) -> bytes | None:
         """The value, or None."""
         return (await run(self._by_key(key, local, timeout))).value
 
-    async def put(self, key: Bytes, value: Bytes, *, timeout: float | None = None) -> None:
+    async def put(self, key: Bytes, value: Bytes, *, timeout: Duration | None = None) -> None:
         """Stores a value."""
         await run(self._write(PUT, [key], [value], timeout))
 
-    async def update(self, items: Mapping[AnyStr, Bytes], *, timeout: float | None = None) -> None:
+    async def update(self, items: Mapping[AnyStr, Bytes], *, timeout: Duration | None = None) -> None:
         """Stores several values atomically."""
         await run(self._write(PUT, items.keys(), items.values(), timeout))
 
-    async def remove(self, *keys: Bytes, timeout: float | None = None) -> int:
+    async def remove(self, *keys: Bytes, timeout: Duration | None = None) -> int:
         """Removes keys and returns how many existed."""
         return (await run(self._write(REMOVE, keys, [], timeout))).affected
 
     async def compare_and_set(
-        self, key: Bytes, expected: Bytes | None, value: Bytes | None, *, timeout: float | None = None
+        self, key: Bytes, expected: Bytes | None, value: Bytes | None, *, timeout: Duration | None = None
     ) -> bool:
         """Replaces `expected` by `value`, and says whether it did. None means absent."""
         return (await run(self._swap([key], expected, value, timeout))).affected > 0
 
-    def items(self, *, local: bool = False, timeout: float | None = None) -> Items[tuple[bytes, bytes]]:
+    def items(self, *, local: bool = False, timeout: Duration | None = None) -> Items[tuple[bytes, bytes]]:
         """The keys and values at one revision."""
         return Items(self, Listing(self, local, timeout, lambda item: (item.key, item.value)))
 
@@ -93,19 +94,19 @@ class ReplicatedSet(_Collection):
 
     _KIND = _native.COLLECTION_KIND_SET
 
-    async def add(self, *members: Bytes, timeout: float | None = None) -> int:
+    async def add(self, *members: Bytes, timeout: Duration | None = None) -> int:
         """Adds members and returns how many were new."""
         return (await run(self._write(PUT, members, [], timeout))).affected
 
-    async def remove(self, *members: Bytes, timeout: float | None = None) -> int:
+    async def remove(self, *members: Bytes, timeout: Duration | None = None) -> int:
         """Removes members and returns how many existed."""
         return (await run(self._write(REMOVE, members, [], timeout))).affected
 
-    async def contains(self, member: Bytes, *, local: bool = False, timeout: float | None = None) -> bool:
+    async def contains(self, member: Bytes, *, local: bool = False, timeout: Duration | None = None) -> bool:
         """Whether it is a member."""
         return (await run(self._by_key(member, local, timeout))).affected > 0
 
-    def items(self, *, local: bool = False, timeout: float | None = None) -> Items[bytes]:
+    def items(self, *, local: bool = False, timeout: Duration | None = None) -> Items[bytes]:
         """The members at one revision."""
         return Items(self, Listing(self, local, timeout, lambda item: item.key))
 
@@ -115,37 +116,37 @@ class ReplicatedList(_Collection):
 
     _KIND = _native.COLLECTION_KIND_LIST
 
-    async def append(self, *values: Bytes, timeout: float | None = None) -> int:
+    async def append(self, *values: Bytes, timeout: Duration | None = None) -> int:
         """Adds values at the end and returns the new size."""
         return (await run(self._write(APPEND, [], values, timeout))).size
 
-    async def insert(self, index: int, *values: Bytes, timeout: float | None = None) -> int:
+    async def insert(self, index: int, *values: Bytes, timeout: Duration | None = None) -> int:
         """Adds values before `index` and returns the new size. Errors: NotFound (the index is out of range)."""
         return (await run(self._write(INSERT, [], values, timeout, index))).size
 
-    async def get(self, index: int, *, local: bool = False, timeout: float | None = None) -> bytes | None:
+    async def get(self, index: int, *, local: bool = False, timeout: Duration | None = None) -> bytes | None:
         """The value, or None if the index is out of range."""
         return (await run(self._by_index(index, local, timeout))).value
 
-    async def set(self, index: int, value: Bytes, *, timeout: float | None = None) -> None:
+    async def set(self, index: int, value: Bytes, *, timeout: Duration | None = None) -> None:
         """Replaces a value. Errors: NotFound (the index is out of range)."""
         await run(self._write(PUT, [], [value], timeout, index))
 
-    async def pop(self, index: int = -1, *, timeout: float | None = None) -> bytes | None:
+    async def pop(self, index: int = -1, *, timeout: Duration | None = None) -> bytes | None:
         """Removes and returns a value; None if the index is out of range."""
         return (await run(self._write(POP, [], [], timeout, index))).value
 
-    def items(self, *, local: bool = False, timeout: float | None = None) -> Items[bytes]:
+    def items(self, *, local: bool = False, timeout: Duration | None = None) -> Items[bytes]:
         """The values at one revision."""
         return Items(self, Listing(self, local, timeout, lambda item: item.value))
 
 
 class _Cell(_Collection):
-    async def get(self, *, local: bool = False, timeout: float | None = None) -> bytes | None:
+    async def get(self, *, local: bool = False, timeout: Duration | None = None) -> bytes | None:
         """The value, or None."""
         return (await run(self._by_key(b"", local, timeout))).value
 
-    async def wait(self, *, timeout: float | None = None) -> bytes:
+    async def wait(self, *, timeout: Duration | None = None) -> bytes:
         """Waits until there is a value, by default without a time limit."""
         return await run(self._wait(timeout))
 
@@ -155,12 +156,12 @@ class Cell(_Cell):
 
     _KIND = _native.COLLECTION_KIND_CELL
 
-    async def set(self, value: Bytes, *, timeout: float | None = None) -> None:
+    async def set(self, value: Bytes, *, timeout: Duration | None = None) -> None:
         """Stores the value."""
         await run(self._write(PUT, [], [value], timeout))
 
     async def compare_and_set(
-        self, expected: Bytes | None, value: Bytes | None, *, timeout: float | None = None
+        self, expected: Bytes | None, value: Bytes | None, *, timeout: Duration | None = None
     ) -> bool:
         """Replaces `expected` by `value`, and says whether it did. None means empty."""
         return (await run(self._swap([], expected, value, timeout))).affected > 0
@@ -171,7 +172,7 @@ class OnceCell(_Cell):
 
     _KIND = _native.COLLECTION_KIND_ONCE
 
-    async def set(self, value: Bytes, *, timeout: float | None = None) -> bool:
+    async def set(self, value: Bytes, *, timeout: Duration | None = None) -> bool:
         """Stores the value if the cell is empty, and says whether it did."""
         return (await run(self._write(PUT, [], [value], timeout))).affected > 0
 
@@ -181,35 +182,35 @@ class PriorityQueue(_Collection):
 
     _KIND = _native.COLLECTION_KIND_PRIORITY_QUEUE
 
-    async def push(self, key: Bytes, priority: int, value: Bytes = b"", *, timeout: float | None = None) -> None:
+    async def push(self, key: Bytes, priority: int, value: Bytes = b"", *, timeout: Duration | None = None) -> None:
         """Adds an item, or replaces the one with this key."""
         await run(self._write(PUT, [key], [value], timeout, priority))
 
-    async def get(self, key: Bytes, *, local: bool = False, timeout: float | None = None) -> PriorityItem | None:
+    async def get(self, key: Bytes, *, local: bool = False, timeout: Duration | None = None) -> PriorityItem | None:
         """The item with this key, or None."""
         return (await run(self._by_key(key, local, timeout))).item
 
-    async def remove(self, *keys: Bytes, timeout: float | None = None) -> int:
+    async def remove(self, *keys: Bytes, timeout: Duration | None = None) -> int:
         """Removes keys and returns how many existed."""
         return (await run(self._write(REMOVE, keys, [], timeout))).affected
 
-    async def min(self, *, local: bool = False, timeout: float | None = None) -> PriorityItem | None:
+    async def min(self, *, local: bool = False, timeout: Duration | None = None) -> PriorityItem | None:
         """The first item, or None."""
         return (await run(self._by_index(0, local, timeout))).item
 
-    async def max(self, *, local: bool = False, timeout: float | None = None) -> PriorityItem | None:
+    async def max(self, *, local: bool = False, timeout: Duration | None = None) -> PriorityItem | None:
         """The last item, or None."""
         return (await run(self._by_index(-1, local, timeout))).item
 
-    async def pop_min(self, *, timeout: float | None = None) -> PriorityItem | None:
+    async def pop_min(self, *, timeout: Duration | None = None) -> PriorityItem | None:
         """Removes and returns the first item; None if the queue is empty."""
         return (await run(self._write(POP, [], [], timeout, 0))).item
 
-    async def pop_max(self, *, timeout: float | None = None) -> PriorityItem | None:
+    async def pop_max(self, *, timeout: Duration | None = None) -> PriorityItem | None:
         """Removes and returns the last item; None if the queue is empty."""
         return (await run(self._write(POP, [], [], timeout, -1))).item
 
-    def items(self, *, local: bool = False, timeout: float | None = None) -> Items[PriorityItem]:
+    def items(self, *, local: bool = False, timeout: Duration | None = None) -> Items[PriorityItem]:
         """The items at one revision, in order."""
         return Items(self, Listing(self, local, timeout, lambda one: PriorityItem(one.key, one.priority, one.value)))
 
@@ -224,10 +225,10 @@ class Registry(RegistryCalls):
         metadata: Mapping[str, str] | None = None,
         *,
         healthy: bool = True,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         probe: str = "",
-        probe_interval: float | None = None,
-        timeout: float | None = None,
+        probe_interval: Duration | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Adds or replaces an endpoint. It goes when this node closes, or `ttl` (10 s) after the node dies.
 
@@ -235,29 +236,29 @@ class Registry(RegistryCalls):
         """
         await run(self._register(service, address, metadata, healthy, ttl, probe, probe_interval, timeout))
 
-    async def deregister(self, service: str, address: str, *, timeout: float | None = None) -> None:
+    async def deregister(self, service: str, address: str, *, timeout: Duration | None = None) -> None:
         """Removes an endpoint. Errors: NotFound (this node did not register it)."""
         await run(self._deregister(service, address, timeout))
 
     async def lookup(
-        self, service: str, *, include_unhealthy: bool = False, local: bool = False, timeout: float | None = None
+        self, service: str, *, include_unhealthy: bool = False, local: bool = False, timeout: Duration | None = None
     ) -> list[Endpoint]:
         """The healthy endpoints, sorted by address."""
         return await run(self._lookup(_native.registry_lookup, service, include_unhealthy, local, timeout))
 
     @opening
-    async def watch(self, service: str, *, timeout: float | None = None) -> RegistryWatch:
+    async def watch(self, service: str, *, timeout: Duration | None = None) -> RegistryWatch:
         """Watches a service, starting with its current endpoints. `timeout` limits only this call."""
         return RegistryWatch(await run(self._watch(_native.registry_watch_open, service, timeout)))
 
     async def lookup_prefix(
-        self, prefix: str = "", *, include_unhealthy: bool = False, local: bool = False, timeout: float | None = None
+        self, prefix: str = "", *, include_unhealthy: bool = False, local: bool = False, timeout: Duration | None = None
     ) -> list[Endpoint]:
         """The healthy endpoints of all services whose names start with `prefix`, sorted by service and address."""
         return await run(self._lookup(_native.registry_lookup_prefix, prefix, include_unhealthy, local, timeout))
 
     @opening
-    async def watch_prefix(self, prefix: str = "", *, timeout: float | None = None) -> RegistryWatch:
+    async def watch_prefix(self, prefix: str = "", *, timeout: Duration | None = None) -> RegistryWatch:
         """Watches all services whose names start with `prefix`, including later ones."""
         return RegistryWatch(await run(self._watch(_native.registry_watch_prefix, prefix, timeout)))
 

@@ -9,7 +9,8 @@ from typing import ClassVar, Literal, NamedTuple, TypeVar
 
 from .. import _native
 from .._base._arguments import to_headers, to_name
-from .._base._calls import Call, Pages, _nothing, to_nanoseconds, to_optional_number
+from .._base._calls import Call, Pages, _nothing, to_optional_number
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._namespace import Namespace
@@ -123,33 +124,33 @@ class View:
         return Call(partial(function, self._node._native, self._KIND, self.name, *rest), read)
 
     def _write(
-        self, action: int, keys: Iterable[Bytes], values: Iterable[Bytes], timeout: float | None, number: int = 0
+        self, action: int, keys: Iterable[Bytes], values: Iterable[Bytes], timeout: Duration | None, number: int = 0
     ) -> Call[Outcome]:
         items = [to_bytes(key, "key") for key in keys], [to_bytes(value, "value") for value in values]
         arguments = action, *items, _to_signed(number), (), to_nanoseconds(timeout)
         return self._call(_native.collection_write, _outcome, *arguments)
 
-    def _swap(self, keys: list[Bytes], old: Bytes | None, new: Bytes | None, timeout: float | None) -> Call[Outcome]:
+    def _swap(self, keys: list[Bytes], old: Bytes | None, new: Bytes | None, timeout: Duration | None) -> Call[Outcome]:
         expected, values = ([] if each is None else [to_bytes(each, "value")] for each in (old, new))
         arguments = [to_bytes(key, "key") for key in keys], values, 0, expected, to_nanoseconds(timeout)
         return self._call(_native.collection_write, _outcome, _native.COLLECTION_ACTION_SWAP, *arguments)
 
-    def _read(self, query: int, key: bytes, index: int, local: bool, timeout: float | None) -> Call[Outcome]:
+    def _read(self, query: int, key: bytes, index: int, local: bool, timeout: Duration | None) -> Call[Outcome]:
         return self._call(_native.collection_read, _outcome, query, key, index, local, to_nanoseconds(timeout))
 
-    def _size(self, local: bool, timeout: float | None) -> Call[Outcome]:
+    def _size(self, local: bool, timeout: Duration | None) -> Call[Outcome]:
         return self._read(_native.COLLECTION_QUERY_SIZE, b"", 0, local, timeout)
 
-    def _by_key(self, key: Bytes, local: bool, timeout: float | None) -> Call[Outcome]:
+    def _by_key(self, key: Bytes, local: bool, timeout: Duration | None) -> Call[Outcome]:
         return self._read(_native.COLLECTION_QUERY_KEY, to_bytes(key, "key"), 0, local, timeout)
 
-    def _by_index(self, index: int, local: bool, timeout: float | None) -> Call[Outcome]:
+    def _by_index(self, index: int, local: bool, timeout: Duration | None) -> Call[Outcome]:
         return self._read(_native.COLLECTION_QUERY_INDEX, b"", _to_signed(index), local, timeout)
 
-    def _wait(self, timeout: float | None) -> Call[bytes]:
+    def _wait(self, timeout: Duration | None) -> Call[bytes]:
         return self._call(_native.collection_wait, _native.Op.reply, to_nanoseconds(timeout))
 
-    def _watch(self, initial: bool, revision: int | None, timeout: float | None) -> Call[Source[CollectionChange]]:
+    def _watch(self, initial: bool, revision: int | None, timeout: Duration | None) -> Call[Source[CollectionChange]]:
         def opened(op: _native.Op) -> Source[CollectionChange]:
             feed = _native.take_collection_feed(op)
             return Source(self._node, "the watch", feed, partial(_native.collection_feed_next, feed), _changes)
@@ -161,7 +162,9 @@ class View:
 class Listing(Pages[T]):
     """The items of a collection. The first call opens a feed, which is closed when the listing ends or is dropped."""
 
-    def __init__(self, view: View, local: bool, timeout: float | None, pick: Callable[[CollectionChange], T]) -> None:
+    def __init__(
+        self, view: View, local: bool, timeout: Duration | None, pick: Callable[[CollectionChange], T]
+    ) -> None:
         self._view = view  # keeps the node open
         self._timeout_ns = to_nanoseconds(10 if timeout is None else timeout)
         self._open = view._call(_native.collection_feed_open, _nothing, True, False, local, 0, self._timeout_ns)
@@ -202,10 +205,10 @@ class RegistryCalls(Namespace):
         address: str,
         metadata: Mapping[str, str] | None,
         healthy: bool,
-        ttl: float | None,
+        ttl: Duration | None,
         probe: str,
-        interval: float | None,
-        timeout: float | None,
+        interval: Duration | None,
+        timeout: Duration | None,
     ) -> Call[None]:
         names = to_name(service, "service"), to_name(address, "address")
         options = to_headers(metadata), not healthy, to_nanoseconds(ttl, "ttl")
@@ -213,17 +216,19 @@ class RegistryCalls(Namespace):
         arguments = *names, *options, *probing, to_nanoseconds(timeout)
         return Call(partial(_native.registry_register, self._node._native, *arguments), _nothing)
 
-    def _deregister(self, service: str, address: str, timeout: float | None) -> Call[None]:
+    def _deregister(self, service: str, address: str, timeout: Duration | None) -> Call[None]:
         arguments = to_name(service, "service"), to_name(address, "address"), to_nanoseconds(timeout)
         return Call(partial(_native.registry_deregister, self._node._native, *arguments), _nothing)
 
     def _lookup(
-        self, lookup: Callable[..., _native.Op], service: str, unhealthy: bool, local: bool, timeout: float | None
+        self, lookup: Callable[..., _native.Op], service: str, unhealthy: bool, local: bool, timeout: Duration | None
     ) -> Call[list[Endpoint]]:
         arguments = to_name(service, "service"), unhealthy, local, to_nanoseconds(timeout)
         return Call(partial(lookup, self._node._native, *arguments), _endpoints)
 
-    def _watch(self, start: Callable[..., _native.Op], service: str, timeout: float | None) -> Call[Source[Endpoint]]:
+    def _watch(
+        self, start: Callable[..., _native.Op], service: str, timeout: Duration | None
+    ) -> Call[Source[Endpoint]]:
         def opened(op: _native.Op) -> Source[Endpoint]:
             watch = _native.take_registry_watch(op)
             return Source(self._node, "the watch", watch, partial(_native.registry_watch_next, watch), _endpoints)

@@ -7,6 +7,7 @@ from contextlib import suppress
 from typing import TypeVar
 
 from .._base._aio_run import Items, run
+from .._base._durations import Duration
 from .._base._handles import AsyncHandle, opening
 from .._base._lifetime import NodeBase
 from .._base._reader import AsyncReader
@@ -22,12 +23,12 @@ H = TypeVar("H", bound="Held")
 class Held(calls.HeldBase, AsyncHandle):
     """As `aspen.Held`, for asyncio."""
 
-    async def release(self, *, timeout: float | None = None) -> None:
+    async def release(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Held.release`."""
         with self._releasing(timeout) as call:
             await run(call)
 
-    async def wait_lost(self, timeout: float | None = None) -> bool:
+    async def wait_lost(self, timeout: Duration | None = None) -> bool:
         """As `aspen.Held.wait_lost`."""
         try:
             with suppress(Shutdown):
@@ -50,7 +51,7 @@ class Held(calls.HeldBase, AsyncHandle):
 class Leadership(Held):
     """As `aspen.Leadership`, for asyncio."""
 
-    async def resign(self, *, timeout: float | None = None) -> None:
+    async def resign(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Leadership.resign`."""
         await self.release(timeout=timeout)
 
@@ -65,11 +66,11 @@ class Semaphore(calls.SemaphoreBase, AsyncHandle):
     """As `aspen.Semaphore`, for asyncio."""
 
     @opening
-    async def acquire(self, count: int = 1, *, timeout: float | None = None) -> Held:
+    async def acquire(self, count: int = 1, *, timeout: Duration | None = None) -> Held:
         """As `aspen.Semaphore.acquire`."""
         return await _hold(Held, self._node, self._acquire(count, timeout))
 
-    async def try_acquire(self, count: int = 1, *, timeout: float | None = None) -> Held | None:
+    async def try_acquire(self, count: int = 1, *, timeout: Duration | None = None) -> Held | None:
         """As `aspen.Semaphore.try_acquire`."""
         with suppress(InUse):
             return await _hold(Held, self._node, self._acquire(count, timeout, no_wait=True))
@@ -85,17 +86,17 @@ class Election(calls.ElectionBase, AsyncHandle):
 
     @opening
     async def campaign(
-        self, value: Bytes = b"", *, ttl: float | None = None, timeout: float | None = None
+        self, value: Bytes = b"", *, ttl: Duration | None = None, timeout: Duration | None = None
     ) -> Leadership:
         """As `aspen.Election.campaign`."""
         return await _hold(Leadership, self._node, self._campaign(value, ttl, timeout))
 
-    async def leader(self, *, timeout: float | None = None) -> Leader | None:
+    async def leader(self, *, timeout: Duration | None = None) -> Leader | None:
         """As `aspen.Election.leader`."""
         return await run(self._leader(timeout))
 
     @opening
-    async def observe(self, *, timeout: float | None = None) -> LeaderWatch:
+    async def observe(self, *, timeout: Duration | None = None) -> LeaderWatch:
         """As `aspen.Election.observe`."""
         return LeaderWatch(await run(self._observe(timeout)))
 
@@ -103,7 +104,7 @@ class Election(calls.ElectionBase, AsyncHandle):
 class Barrier(calls.BarrierBase, AsyncHandle):
     """As `aspen.Barrier`, for asyncio."""
 
-    async def wait(self, timeout: float | None = None) -> int:
+    async def wait(self, timeout: Duration | None = None) -> int:
         """As `aspen.Barrier.wait`."""
         return await run(self._wait(timeout))
 
@@ -111,19 +112,19 @@ class Barrier(calls.BarrierBase, AsyncHandle):
 class Counter(calls.CounterBase, AsyncHandle):
     """As `aspen.Counter`, for asyncio."""
 
-    async def add(self, delta: int = 1, *, timeout: float | None = None) -> int:
+    async def add(self, delta: int = 1, *, timeout: Duration | None = None) -> int:
         """As `aspen.Counter.add`."""
         return await run(self._add(delta, timeout))
 
-    async def get(self, *, timeout: float | None = None) -> int:
+    async def get(self, *, timeout: Duration | None = None) -> int:
         """As `aspen.Counter.get`."""
         return await run(self._get(timeout))
 
-    async def set(self, value: int, *, timeout: float | None = None) -> None:
+    async def set(self, value: int, *, timeout: Duration | None = None) -> None:
         """As `aspen.Counter.set`."""
         await run(self._set(value, timeout))
 
-    async def delete(self, *, timeout: float | None = None) -> None:
+    async def delete(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Counter.delete`."""
         await run(self._delete(timeout))
 
@@ -131,11 +132,11 @@ class Counter(calls.CounterBase, AsyncHandle):
 class Sequence(calls.SequenceBase, AsyncHandle):
     """As `aspen.Sequence`, for asyncio."""
 
-    async def next(self, *, timeout: float | None = None) -> int:
+    async def next(self, *, timeout: Duration | None = None) -> int:
         """As `aspen.Sequence.next`."""
         return await run(self._next(timeout))
 
-    async def reserve(self, count: int, *, timeout: float | None = None) -> int:
+    async def reserve(self, count: int, *, timeout: Duration | None = None) -> int:
         """As `aspen.Sequence.reserve`."""
         return await run(self._reserve(count, timeout))
 
@@ -143,11 +144,11 @@ class Sequence(calls.SequenceBase, AsyncHandle):
 class RateLimiter(calls.RateLimiterBase, AsyncHandle):
     """As `aspen.RateLimiter`, for asyncio."""
 
-    async def acquire(self, count: int = 1, *, timeout: float | None = None) -> None:
+    async def acquire(self, count: int = 1, *, timeout: Duration | None = None) -> None:
         """As `aspen.RateLimiter.acquire`."""
         await run(self._acquire(count, timeout))
 
-    async def try_acquire(self, count: int = 1, *, timeout: float | None = None) -> bool:
+    async def try_acquire(self, count: int = 1, *, timeout: Duration | None = None) -> bool:
         """As `aspen.RateLimiter.try_acquire`."""
         return await run(self._try_acquire(count, timeout))
 
@@ -155,34 +156,44 @@ class RateLimiter(calls.RateLimiterBase, AsyncHandle):
 class Coordination(NodeBase):
     @opening
     async def lock(
-        self, name: str | Iterable[str], *, ttl: float | None = None, shared: bool = False, timeout: float | None = None
+        self,
+        name: str | Iterable[str],
+        *,
+        ttl: Duration | None = None,
+        shared: bool = False,
+        timeout: Duration | None = None,
     ) -> Held:
         """As `aspen.Node.lock`."""
         return await _hold(Held, self, calls.lock(self, name, ttl, shared, timeout))
 
     async def try_lock(
-        self, name: str | Iterable[str], *, ttl: float | None = None, shared: bool = False, timeout: float | None = None
+        self,
+        name: str | Iterable[str],
+        *,
+        ttl: Duration | None = None,
+        shared: bool = False,
+        timeout: Duration | None = None,
     ) -> Held | None:
         """As `aspen.Node.try_lock`."""
         with suppress(InUse):
             return await _hold(Held, self, calls.lock(self, name, ttl, shared, timeout, no_wait=True))
         return None
 
-    async def locks(self, prefix: str = "", *, timeout: float | None = None) -> list[LockClaim]:
+    async def locks(self, prefix: str = "", *, timeout: Duration | None = None) -> list[LockClaim]:
         """As `aspen.Node.locks`."""
         return [item async for item in Items(self, LockClaims(self, prefix, timeout))]
 
-    def semaphore(self, name: str, permits: int, *, ttl: float | None = None) -> Semaphore:
+    def semaphore(self, name: str, permits: int, *, ttl: Duration | None = None) -> Semaphore:
         """As `aspen.Node.semaphore`."""
         return Semaphore(self, name, permits, ttl)
 
-    def election(self, name: str, *, ttl: float | None = None) -> Election:
+    def election(self, name: str, *, ttl: Duration | None = None) -> Election:
         """As `aspen.Node.election`."""
         return Election(self, name, ttl)
 
     @opening
     async def barrier(
-        self, name: str, parties: int, *, ttl: float | None = None, timeout: float | None = None
+        self, name: str, parties: int, *, ttl: Duration | None = None, timeout: Duration | None = None
     ) -> Barrier:
         """As `aspen.Node.barrier`."""
         return Barrier(self, await run(calls.join_barrier(self, name, parties, ttl, timeout)))

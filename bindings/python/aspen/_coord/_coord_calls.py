@@ -12,7 +12,8 @@ from weakref import WeakKeyDictionary
 from .. import _native
 from .._base import _run
 from .._base._arguments import require_list, to_name
-from .._base._calls import Call, _nothing, to_nanoseconds
+from .._base._calls import Call, _nothing
+from .._base._durations import Duration, to_nanoseconds
 from .._base._fence import Fence
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
@@ -81,9 +82,9 @@ def held_state(handle: _native.Held) -> Call[tuple[str, int, bool]]:
 def lock(
     node: NodeBase,
     name: str | Iterable[str],
-    ttl: float | None,
+    ttl: Duration | None,
     shared: bool,
-    timeout: float | None,
+    timeout: Duration | None,
     *,
     no_wait: bool = False,
 ) -> Submit:
@@ -102,7 +103,7 @@ def lock(
 
 
 def join_barrier(
-    node: NodeBase, name: str, parties: int, ttl: float | None, timeout: float | None
+    node: NodeBase, name: str, parties: int, ttl: Duration | None, timeout: Duration | None
 ) -> Call[_native.Barrier]:
     arguments = to_name(name, "barrier name"), to_integer(parties, "parties"), to_nanoseconds(ttl, "ttl")
     return Call(partial(_native.barrier_join, node._native, *arguments, to_nanoseconds(timeout)), _native.take_barrier)
@@ -127,11 +128,11 @@ class HeldBase(Fence):
                 return True
         return self._lost
 
-    def _wait_lost(self, timeout: float | None) -> Call[None]:
+    def _wait_lost(self, timeout: Duration | None) -> Call[None]:
         return Call(partial(_native.held_wait_lost, self._handle, to_nanoseconds(timeout)), _nothing)
 
     @contextmanager
-    def _releasing(self, timeout: float | None) -> Iterator[Call[None]]:
+    def _releasing(self, timeout: Duration | None) -> Iterator[Call[None]]:
         call = Call(partial(_native.held_release, self._handle, to_nanoseconds(timeout)), _nothing)
         try:
             yield call
@@ -155,7 +156,7 @@ class BarrierBase:
     def _close(self) -> None:
         self._handle.close()
 
-    def _wait(self, timeout: float | None) -> Call[int]:
+    def _wait(self, timeout: Duration | None) -> Call[int]:
         submit = partial(_native.barrier_wait, self._handle, to_nanoseconds(timeout))
         return Call(submit, lambda op: _native.read_barrier_round(op)[0])
 
@@ -173,35 +174,35 @@ class Named:
     def _close(self) -> None:
         pass
 
-    def _submit(self, operation: Callable[..., _native.Op], timeout: float | None, *arguments: Any) -> Submit:
+    def _submit(self, operation: Callable[..., _native.Op], timeout: Duration | None, *arguments: Any) -> Submit:
         return partial(operation, self._node._native, self.name, *arguments, to_nanoseconds(timeout))
 
 
 class SemaphoreBase(Named):
-    def __init__(self, node: NodeBase, name: str, permits: int, ttl: float | None) -> None:
+    def __init__(self, node: NodeBase, name: str, permits: int, ttl: Duration | None) -> None:
         super().__init__(node, name)
         self.permits = to_integer(permits, "permits")
         self._ttl_ns = to_nanoseconds(ttl, "ttl")
 
-    def _acquire(self, count: int, timeout: float | None, *, no_wait: bool = False) -> Submit:
+    def _acquire(self, count: int, timeout: Duration | None, *, no_wait: bool = False) -> Submit:
         return self._submit(
             _native.semaphore_acquire, timeout, self.permits, to_integer(count, "count"), self._ttl_ns, no_wait
         )
 
 
 class ElectionBase(Named):
-    def __init__(self, node: NodeBase, name: str, ttl: float | None) -> None:
+    def __init__(self, node: NodeBase, name: str, ttl: Duration | None) -> None:
         super().__init__(node, name)
         self._ttl_ns = to_nanoseconds(ttl, "ttl")
 
-    def _campaign(self, value: Bytes, ttl: float | None, timeout: float | None) -> Submit:
+    def _campaign(self, value: Bytes, ttl: Duration | None, timeout: Duration | None) -> Submit:
         ttl_ns = to_nanoseconds(ttl, "ttl") or self._ttl_ns
         return self._submit(_native.election_campaign, timeout, to_bytes(value, "value"), ttl_ns, False)
 
-    def _leader(self, timeout: float | None) -> Call[Leader | None]:
+    def _leader(self, timeout: Duration | None) -> Call[Leader | None]:
         return Call(self._submit(_native.election_leader, timeout), lambda op: _to_leader(_native.read_leader(op)))
 
-    def _observe(self, timeout: float | None) -> Call[Source[Leader]]:
+    def _observe(self, timeout: Duration | None) -> Call[Source[Leader]]:
         def read(op: _native.Op) -> list[Leader]:
             return [Leader(*row) for row in _native.read_leader_list(op)]
 
@@ -215,20 +216,20 @@ class ElectionBase(Named):
 
 
 class CounterBase(Named):
-    def _add(self, delta: int, timeout: float | None) -> Call[int]:
+    def _add(self, delta: int, timeout: Duration | None) -> Call[int]:
         return Call(
             self._submit(_native.counter_add, timeout, to_integer(delta, "delta", -(2**63), 2**63 - 1)), _number
         )
 
-    def _set(self, value: int, timeout: float | None) -> Call[None]:
+    def _set(self, value: int, timeout: Duration | None) -> Call[None]:
         return Call(
             self._submit(_native.counter_set, timeout, to_integer(value, "value", -(2**63), 2**63 - 1)), _nothing
         )
 
-    def _get(self, timeout: float | None) -> Call[int]:
+    def _get(self, timeout: Duration | None) -> Call[int]:
         return Call(self._submit(_native.counter_get, timeout), _number)
 
-    def _delete(self, timeout: float | None) -> Call[None]:
+    def _delete(self, timeout: Duration | None) -> Call[None]:
         return Call(self._submit(_native.counter_delete, timeout), _nothing)
 
 
@@ -237,10 +238,10 @@ class SequenceBase(Named):
         super().__init__(node, name)
         self._block = 0 if block is None else to_integer(block, "block")
 
-    def _next(self, timeout: float | None) -> Call[int]:
+    def _next(self, timeout: Duration | None) -> Call[int]:
         return Call(self._submit(_native.sequence_next, timeout, self._block), _number)
 
-    def _reserve(self, count: int, timeout: float | None) -> Call[int]:
+    def _reserve(self, count: int, timeout: Duration | None) -> Call[int]:
         return Call(self._submit(_native.sequence_reserve, timeout, to_integer(count, "count")), _number)
 
 
@@ -255,9 +256,9 @@ class RateLimiterBase(Named):
     def _arguments(self, count: int) -> tuple[int, int, int]:
         return self._interval_ns, to_integer(count, "count"), self._burst
 
-    def _acquire(self, count: int, timeout: float | None) -> Call[None]:
+    def _acquire(self, count: int, timeout: Duration | None) -> Call[None]:
         return Call(self._submit(_native.rate_limiter_acquire, timeout, *self._arguments(count)), _nothing)
 
-    def _try_acquire(self, count: int, timeout: float | None) -> Call[bool]:
+    def _try_acquire(self, count: int, timeout: Duration | None) -> Call[bool]:
         submit = self._submit(_native.rate_limiter_try, timeout, *self._arguments(count))
         return Call(submit, lambda op: _native.read_rate_decision(op)[0])

@@ -7,7 +7,8 @@ from datetime import UTC, datetime
 
 from .. import _native
 from .._base._arguments import to_name
-from .._base._calls import Pages, to_nanoseconds
+from .._base._calls import Pages
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 
 
@@ -37,7 +38,7 @@ class LockClaim:
 class LockClaims(Pages[LockClaim]):
     _after = ""
 
-    def __init__(self, node: NodeBase, prefix: str, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, prefix: str, timeout: Duration | None) -> None:
         self._node, self._prefix, self._timeout_ns = node, to_name(prefix, "prefix"), to_nanoseconds(timeout)
 
     def _submit(self, queue: _native.Queue | None, tag: int) -> _native.Op:

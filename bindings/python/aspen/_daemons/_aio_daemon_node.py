@@ -7,6 +7,7 @@ from typing import BinaryIO, Unpack
 
 from .._base._aio_run import Items, handler_loop, run
 from .._base._dispatcher import AsyncServing
+from .._base._durations import Duration
 from .._base._handles import AsyncHandle, opening
 from .._base._namespace import Namespace
 from .._base._notebook import is_repeated
@@ -28,37 +29,37 @@ class Registration(AsyncServing):
 class DaemonHandle(Supervised, AsyncHandle):
     """As `aspen.DaemonHandle`, for asyncio."""
 
-    async def call(self, data: Bytes = b"", *, headers: Headers = None, timeout: float | None = None) -> bytes:
+    async def call(self, data: Bytes = b"", *, headers: Headers = None, timeout: Duration | None = None) -> bytes:
         """As `aspen.DaemonHandle.call`."""
         with Sending(self._node, "daemon_call", self.name, headers) as sent:
             return await run(_daemons.call(self._node, self.name, self._life, data, sent, timeout))
 
-    async def send(self, data: Bytes = b"", *, headers: Headers = None, timeout: float | None = None) -> None:
+    async def send(self, data: Bytes = b"", *, headers: Headers = None, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.send`."""
         with Sending(self._node, "daemon_send", self.name, headers) as sent:
             await run(_daemons.send(self._node, self.name, self._life, data, sent, timeout))
 
-    async def subscribe(self, pattern: str, *, timeout: float | None = None) -> None:
+    async def subscribe(self, pattern: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.subscribe`."""
         await run(_daemons.subscribe(self._node, self.name, self._life, pattern, timeout))
 
-    async def follow(self, log: str, *, start: int = 0, timeout: float | None = None) -> None:
+    async def follow(self, log: str, *, start: int = 0, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.follow`."""
         await run(_daemons.follow(self._node, self.name, self._life, log, start, timeout))
 
-    async def migrate(self, to: str | None = None, *, timeout: float | None = None) -> Migration:
+    async def migrate(self, to: str | None = None, *, timeout: Duration | None = None) -> Migration:
         """As `aspen.DaemonHandle.migrate`."""
         return await run(_daemons.migrate(self._node, self.name, self._life, to, timeout))
 
-    async def info(self, *, timeout: float | None = None) -> DaemonInfo:
+    async def info(self, *, timeout: Duration | None = None) -> DaemonInfo:
         """As `aspen.DaemonHandle.info`."""
         return await run(_daemons.info(self._node, self.name, self._life, timeout))
 
-    async def statistics(self, *, timeout: float | None = None) -> DaemonStatistics:
+    async def statistics(self, *, timeout: Duration | None = None) -> DaemonStatistics:
         """As `aspen.DaemonHandle.statistics`."""
         return await run(_daemons.statistics(self._node, self.name, self._life, timeout))
 
-    async def snapshot(self, *, timeout: float | None = None) -> bytes:
+    async def snapshot(self, *, timeout: Duration | None = None) -> bytes:
         """As `aspen.DaemonHandle.snapshot`."""
         return b"".join(
             [
@@ -67,7 +68,7 @@ class DaemonHandle(Supervised, AsyncHandle):
             ]
         )
 
-    async def snapshot_to(self, file: BinaryIO, *, timeout: float | None = None) -> None:
+    async def snapshot_to(self, file: BinaryIO, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.snapshot_to`."""
         async for part in Items(self._node, _daemons.SnapshotParts(self._node, self.name, self._life, timeout)):
             file.write(part)
@@ -78,33 +79,33 @@ class DaemonHandle(Supervised, AsyncHandle):
         *,
         code: str | None = None,
         pin: str | None = None,
-        ttl: float | None = None,
-        timeout: float | None = None,
+        ttl: Duration | None = None,
+        timeout: Duration | None = None,
     ) -> str:
         """As `aspen.DaemonHandle.snapshot_to_blob`."""
         return await run(
             _daemons.snapshot_to_blob(self._node, self.name, self._life, replicas, code, pin, ttl, timeout)
         )
 
-    async def certificate(self, *, timeout: float | None = None) -> bytes:
+    async def certificate(self, *, timeout: Duration | None = None) -> bytes:
         """As `aspen.DaemonHandle.certificate`."""
         return await run(_signing.certificate(self._node, self.name, self._life, timeout))
 
-    async def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
+    async def quarantined(self, *, timeout: Duration | None = None) -> list[QuarantinedEvent]:
         """As `aspen.DaemonHandle.quarantined`."""
         return [
             item async for item in Items(self._node, _daemons.Quarantine(self._node, self.name, self._life, timeout))
         ]
 
-    async def retry(self, id: int, *, timeout: float | None = None) -> None:
+    async def retry(self, id: int, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.retry`."""
         await run(_daemons.retry(self._node, self.name, self._life, id, timeout))
 
-    async def discard(self, id: int, *, timeout: float | None = None) -> None:
+    async def discard(self, id: int, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.discard`."""
         await run(_daemons.discard(self._node, self.name, self._life, id, timeout))
 
-    async def stop(self, *, timeout: float | None = None) -> None:
+    async def stop(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.stop`."""
         await run(_daemons.stop(self._node, self.name, self._life, timeout))
 
@@ -120,9 +121,9 @@ class Daemons(Namespace, Supervising):
         *,
         version: int = 0,
         names: Iterable[str] = (),
-        event_timeout: float | None = None,
+        event_timeout: Duration | None = None,
         signed: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Registration:
         """As `aspen.Daemons.register`. `async def` methods run on this event loop, plain ones on threads."""
         options = (version, names, event_timeout, signed)
@@ -136,7 +137,7 @@ class Daemons(Namespace, Supervising):
         name: str,
         on: str | None = None,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[SpawnOptions],
     ) -> DaemonHandle:
         """As `aspen.Daemons.spawn`."""
@@ -149,11 +150,11 @@ class Daemons(Namespace, Supervising):
         return await self.get(name, timeout=timeout)
 
     @opening
-    async def get(self, name: str, *, timeout: float | None = None) -> DaemonHandle:
+    async def get(self, name: str, *, timeout: Duration | None = None) -> DaemonHandle:
         """As `aspen.Daemons.get`."""
         return DaemonHandle(self._node, await run(_daemons.info(self._node, name, 0, timeout)))
 
-    async def verify(self, outputs: Iterable[Output], *, timeout: float | None = None) -> list[CausalLink]:
+    async def verify(self, outputs: Iterable[Output], *, timeout: Duration | None = None) -> list[CausalLink]:
         """As `aspen.Daemons.verify`."""
         return await run(_daemons.verify(self._node, outputs, timeout))
 
@@ -164,11 +165,11 @@ class Daemons(Namespace, Supervising):
         *,
         network: str | Iterable[str],
         partial: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> list[SignedLink]:
         """As `aspen.Daemons.verify_history`."""
         return await run(_signing.verify_history(self._node, outputs, certificates, network, partial, timeout))
 
-    async def list(self, *, timeout: float | None = None) -> list[DaemonInfo]:
+    async def list(self, *, timeout: Duration | None = None) -> list[DaemonInfo]:
         """As `aspen.Daemons.list`."""
         return [item async for item in Items(self._node, _daemons.Listing(self._node, timeout))]

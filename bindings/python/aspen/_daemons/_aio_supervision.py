@@ -8,6 +8,7 @@ from contextlib import suppress
 from .. import _api_gen as _api
 from .._api_gen import DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo
 from .._base._aio_run import Items, result_of, run
+from .._base._durations import Duration
 from .._base._handles import AsyncHandle, opening
 from .._base._lifetime import NodeBase
 from .._base._reader import AsyncReader
@@ -30,7 +31,7 @@ class DaemonGroup(_fleet.GroupReference, AsyncHandle):
     """As `aspen.DaemonGroup`, for asyncio."""
 
     async def call(
-        self, data: Bytes = b"", *, key: Bytes | None = None, headers: Headers = None, timeout: float | None = None
+        self, data: Bytes = b"", *, key: Bytes | None = None, headers: Headers = None, timeout: Duration | None = None
     ) -> bytes:
         """As `aspen.DaemonGroup.call`."""
         with Sending(self._node, "daemon_call", self.name, headers) as sent:
@@ -40,7 +41,7 @@ class DaemonGroup(_fleet.GroupReference, AsyncHandle):
             return await run(call)
 
     async def send(
-        self, data: Bytes = b"", *, key: Bytes | None = None, headers: Headers = None, timeout: float | None = None
+        self, data: Bytes = b"", *, key: Bytes | None = None, headers: Headers = None, timeout: Duration | None = None
     ) -> None:
         """As `aspen.DaemonGroup.send`."""
         with Sending(self._node, "daemon_send", self.name, headers) as sent:
@@ -49,35 +50,35 @@ class DaemonGroup(_fleet.GroupReference, AsyncHandle):
             )
             await run(call)
 
-    async def info(self, *, timeout: float | None = None) -> DaemonGroupInfo:
+    async def info(self, *, timeout: Duration | None = None) -> DaemonGroupInfo:
         """As `aspen.DaemonGroup.info`."""
         return _api.to_daemon_group(
             await run(_api.daemon_group_get(self._node, self.name, life=self._life, timeout=timeout))
         )
 
-    async def members(self, *, timeout: float | None = None) -> list[DaemonMember]:
+    async def members(self, *, timeout: Duration | None = None) -> list[DaemonMember]:
         """As `aspen.DaemonGroup.members`."""
         return await run(_api.daemon_group_members(self._node, self.name, life=self._life, timeout=timeout))
 
-    async def resize(self, size: int, *, timeout: float | None = None) -> None:
+    async def resize(self, size: int, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonGroup.resize`."""
         await run(_api.daemon_group_resize(self._node, self.name, size, life=self._life, timeout=timeout))
 
-    async def add(self, child: Child | Supervisor, *, timeout: float | None = None) -> None:
+    async def add(self, child: Child | Supervisor, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonGroup.add`."""
         await run(
             _api.daemon_supervisor_add(self._node, self.name, **child_lists([child]), life=self._life, timeout=timeout)
         )
 
-    async def remove(self, child: str, *, timeout: float | None = None) -> None:
+    async def remove(self, child: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonGroup.remove`."""
         await run(_api.daemon_supervisor_remove(self._node, self.name, child, life=self._life, timeout=timeout))
 
-    async def resume(self, *, timeout: float | None = None) -> None:
+    async def resume(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonGroup.resume`."""
         await run(_api.daemon_group_resume(self._node, self.name, life=self._life, timeout=timeout))
 
-    async def stop(self, *, timeout: float | None = None) -> None:
+    async def stop(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonGroup.stop`."""
         await run(_api.daemon_group_stop(self._node, self.name, life=self._life, timeout=timeout))
         self._stopped = True
@@ -86,7 +87,7 @@ class DaemonGroup(_fleet.GroupReference, AsyncHandle):
 class Supervised(Reference):
     """The methods of a daemon handle that concern exits."""
 
-    async def link(self, other: Reference | str, *, trap: bool = False, timeout: float | None = None) -> None:
+    async def link(self, other: Reference | str, *, trap: bool = False, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.link`."""
         call = _api.daemon_link(
             self._node,
@@ -99,21 +100,21 @@ class Supervised(Reference):
         )
         await run(call)
 
-    async def unlink(self, other: Reference | str, *, timeout: float | None = None) -> None:
+    async def unlink(self, other: Reference | str, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.unlink`."""
         call = _api.daemon_unlink(
             self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
         )
         await run(call)
 
-    async def monitor(self, other: Reference | str, *, timeout: float | None = None) -> None:
+    async def monitor(self, other: Reference | str, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.monitor`."""
         call = _api.daemon_monitor(
             self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
         )
         await run(call)
 
-    async def demonitor(self, other: Reference | str, *, timeout: float | None = None) -> None:
+    async def demonitor(self, other: Reference | str, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.demonitor`."""
         call = _api.daemon_demonitor(
             self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
@@ -121,15 +122,15 @@ class Supervised(Reference):
         await run(call)
 
     @opening
-    async def exits(self, *, timeout: float | None = None) -> DaemonExits:
+    async def exits(self, *, timeout: Duration | None = None) -> DaemonExits:
         """As `aspen.DaemonHandle.exits`."""
         return DaemonExits(await run(_fleet.exits(self._node, self.name, self._life, timeout)))
 
-    async def kill(self, message: str = "", *, timeout: float | None = None) -> None:
+    async def kill(self, message: str = "", *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.kill`."""
         await run(_api.daemon_kill(self._node, self.name, message, life=self._life, timeout=timeout))
 
-    async def resume(self, *, timeout: float | None = None) -> None:
+    async def resume(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.DaemonHandle.resume`."""
         await run(_api.daemon_resume(self._node, self.name, life=self._life, timeout=timeout))
 
@@ -147,12 +148,12 @@ class Supervising:
         *,
         strategy: Strategy = "one_for_one",
         restarts_max: int = 5,
-        period: float = 60,
-        backoff: float | None = None,
-        backoff_max: float | None = None,
+        period: Duration = 60,
+        backoff: Duration | None = None,
+        backoff_max: Duration | None = None,
         spread: str | None = None,
         volatile: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> DaemonGroup:
         """As `aspen.Daemons.supervise`."""
         call = _api.daemon_supervise(
@@ -181,7 +182,7 @@ class Supervising:
         where: str = "",
         spread: str | None = None,
         volatile: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> DaemonGroup:
         """As `aspen.Daemons.replica_group`."""
         call = _api.daemon_replica_group(
@@ -200,7 +201,7 @@ class Supervising:
         where: str = "",
         spread: str | None = None,
         volatile: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> DaemonGroup:
         """As `aspen.Daemons.fork_group`."""
         call = _api.daemon_fork_group(
@@ -227,7 +228,7 @@ class Supervising:
         tags: Iterable[str] | None = None,
         where: str = "",
         spread: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> DaemonGroup:
         """As `aspen.Daemons.standby_group`."""
         call = _api.daemon_standby_group(
@@ -236,33 +237,33 @@ class Supervising:
         return DaemonGroup(self._node, await run(call))
 
     @opening
-    async def group(self, name: str, *, timeout: float | None = None) -> DaemonGroup:
+    async def group(self, name: str, *, timeout: Duration | None = None) -> DaemonGroup:
         """As `aspen.Daemons.group`."""
         return DaemonGroup(
             self._node, await run(_api.daemon_group_get(self._node, name, timeout=timeout)), follows_name=True
         )
 
-    async def groups(self, *, timeout: float | None = None) -> list[DaemonGroupInfo]:
+    async def groups(self, *, timeout: Duration | None = None) -> list[DaemonGroupInfo]:
         """As `aspen.Daemons.groups`."""
         rows = [item async for item in Items(self._node, _fleet.groups(self._node, timeout))]
         return [_api.to_daemon_group(row) for row in rows]
 
-    async def hosts(self, *, timeout: float | None = None) -> list[HostInfo]:
+    async def hosts(self, *, timeout: Duration | None = None) -> list[HostInfo]:
         """As `aspen.Daemons.hosts`."""
         return await run(_api.host_list(self._node, timeout=timeout))
 
-    async def cordon(self, node_id: str, *, timeout: float | None = None) -> None:
+    async def cordon(self, node_id: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.Daemons.cordon`."""
         refuse_in_daemon()
         await run(_api.host_cordon(self._node, node_id, timeout=timeout))
 
-    async def uncordon(self, node_id: str, *, timeout: float | None = None) -> None:
+    async def uncordon(self, node_id: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.Daemons.uncordon`."""
         refuse_in_daemon()
         await run(_api.host_uncordon(self._node, node_id, timeout=timeout))
 
     async def drain(
-        self, node_id: str, *, progress: Callable[[HostInfo], object] | None = None, timeout: float | None = None
+        self, node_id: str, *, progress: Callable[[HostInfo], object] | None = None, timeout: Duration | None = None
     ) -> None:
         """As `aspen.Daemons.drain`."""
         refuse_in_daemon()

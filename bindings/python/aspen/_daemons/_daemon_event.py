@@ -10,7 +10,8 @@ from typing import Any
 
 from .. import _native
 from .._base._arguments import to_name
-from .._base._calls import Call, _nothing, to_nanoseconds
+from .._base._calls import Call, _nothing
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._run import run
 from .._base._types import Bytes
@@ -94,7 +95,7 @@ class DaemonEvent:
         """Sends an output to the daemon of that name."""
         self._emit(_native.EFFECT_SEND, to_name(daemon, "daemon name"), data)
 
-    def set_timer(self, name: str, delay: float, data: Bytes = b"", *, every: float | None = None) -> None:
+    def set_timer(self, name: str, delay: Duration, data: Bytes = b"", *, every: Duration | None = None) -> None:
         """Sets or replaces a timer. It is due `delay` seconds after this event's `time`, and then `every` seconds."""
         times = to_nanoseconds(delay or None, "delay"), to_nanoseconds(every, "every")
         self._emit(_native.EFFECT_SET_TIMER, to_name(name, "timer name"), data, *times)

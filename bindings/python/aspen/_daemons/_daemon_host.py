@@ -20,8 +20,9 @@ from .. import _native
 from .._base import _origin
 from .._base._arguments import to_name, to_prefixes
 from .._base._callables import Bridge, awaited
-from .._base._calls import Call, to_nanoseconds
+from .._base._calls import Call
 from .._base._dispatcher import Dispatcher, Loop, check_function, describe
+from .._base._durations import Duration, to_nanoseconds
 from .._base._failure import FailureLog
 from .._base._intake import Intake
 from .._base._keys import to_bytes
@@ -342,10 +343,10 @@ def register(
     factory: Factory,
     version: int,
     names: Iterable[str],
-    event_timeout: float | None,
+    event_timeout: Duration | None,
     signed: bool,
     loop: Loop,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Call[Host]:
     if isinstance(factory, Daemon):
         raise TypeError(f"register the class {type(factory).__name__}, not an instance of it")

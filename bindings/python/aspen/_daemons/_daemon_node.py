@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import BinaryIO, Unpack
 
 from .._base._dispatcher import Serving
+from .._base._durations import Duration
 from .._base._handles import Handle
 from .._base._namespace import Namespace
 from .._base._notebook import is_repeated
@@ -35,7 +36,7 @@ class DaemonHandle(Supervised, Handle):
     reaches the new daemon, and a handle from `spawn` keeps raising NotFound.
     """
 
-    def call(self, data: Bytes = b"", *, headers: Headers = None, timeout: float | None = None) -> bytes:
+    def call(self, data: Bytes = b"", *, headers: Headers = None, timeout: Duration | None = None) -> bytes:
         """Sends an event and returns the reply. Errors: RemoteError (`process` raised), LimitExceeded.
 
         A node's events arrive in order, and each acknowledged event is applied exactly once. `headers` become the
@@ -44,16 +45,16 @@ class DaemonHandle(Supervised, Handle):
         with Sending(self._node, "daemon_call", self.name, headers) as sent:
             return run(_daemons.call(self._node, self.name, self._life, data, sent, timeout))
 
-    def send(self, data: Bytes = b"", *, headers: Headers = None, timeout: float | None = None) -> None:
+    def send(self, data: Bytes = b"", *, headers: Headers = None, timeout: Duration | None = None) -> None:
         """Sends an event and returns when it is durable, without waiting for the reply."""
         with Sending(self._node, "daemon_send", self.name, headers) as sent:
             run(_daemons.send(self._node, self.name, self._life, data, sent, timeout))
 
-    def subscribe(self, pattern: str, *, timeout: float | None = None) -> None:
+    def subscribe(self, pattern: str, *, timeout: Duration | None = None) -> None:
         """Delivers the messages of the channels that match `pattern` to the daemon, as events."""
         run(_daemons.subscribe(self._node, self.name, self._life, pattern, timeout))
 
-    def follow(self, log: str, *, start: int = 0, timeout: float | None = None) -> None:
+    def follow(self, log: str, *, start: int = 0, timeout: Duration | None = None) -> None:
         """Delivers each record of the event log of that name once, through crashes and migrations.
 
         It begins at the offset `start`, or at the oldest record. A daemon that follows the log already keeps its
@@ -61,26 +62,26 @@ class DaemonHandle(Supervised, Handle):
         """
         run(_daemons.follow(self._node, self.name, self._life, log, start, timeout))
 
-    def migrate(self, to: str | None = None, *, timeout: float | None = None) -> Migration:
+    def migrate(self, to: str | None = None, *, timeout: Duration | None = None) -> Migration:
         """Moves the running daemon to the node with id `to`, or to any other host of its kind.
 
         Errors: NotFound (no such host), RemoteError (`snapshot` or `restore` raised). The daemon then stays put.
         """
         return run(_daemons.migrate(self._node, self.name, self._life, to, timeout))
 
-    def info(self, *, timeout: float | None = None) -> DaemonInfo:
+    def info(self, *, timeout: Duration | None = None) -> DaemonInfo:
         """The daemon's current host, epoch, phase and subscriptions."""
         return run(_daemons.info(self._node, self.name, self._life, timeout))
 
-    def statistics(self, *, timeout: float | None = None) -> DaemonStatistics:
+    def statistics(self, *, timeout: Duration | None = None) -> DaemonStatistics:
         """Asks the daemon's host for its statistics. Works while the daemon is busy."""
         return run(_daemons.statistics(self._node, self.name, self._life, timeout))
 
-    def snapshot(self, *, timeout: float | None = None) -> bytes:
+    def snapshot(self, *, timeout: Duration | None = None) -> bytes:
         """Takes a checkpoint and returns the state, for `spawn(..., snapshot=)`. Errors: RemoteError."""
         return b"".join(list(walk(_daemons.SnapshotParts(self._node, self.name, self._life, timeout))))
 
-    def snapshot_to(self, file: BinaryIO, *, timeout: float | None = None) -> None:
+    def snapshot_to(self, file: BinaryIO, *, timeout: Duration | None = None) -> None:
         """Like `snapshot`, but streams the state to a buffered binary file."""
         for part in walk(_daemons.SnapshotParts(self._node, self.name, self._life, timeout)):  # asyncio: await
             file.write(part)
@@ -91,29 +92,29 @@ class DaemonHandle(Supervised, Handle):
         *,
         code: str | None = None,
         pin: str | None = None,
-        ttl: float | None = None,
-        timeout: float | None = None,
+        ttl: Duration | None = None,
+        timeout: Duration | None = None,
     ) -> str:
         """Like `snapshot`, but stores the state as a blob, with the options of `blobs.put`. Returns its digest."""
         return run(_daemons.snapshot_to_blob(self._node, self.name, self._life, replicas, code, pin, ttl, timeout))
 
-    def certificate(self, *, timeout: float | None = None) -> bytes:
+    def certificate(self, *, timeout: Duration | None = None) -> bytes:
         """Of a signed daemon: names its hosts so far, its parent and its latest outputs. Keep it with the outputs."""
         return run(_signing.certificate(self._node, self.name, self._life, timeout))
 
-    def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
+    def quarantined(self, *, timeout: Duration | None = None) -> list[QuarantinedEvent]:
         """The events that failed and the outputs that were refused, oldest first."""
         return list(walk(_daemons.Quarantine(self._node, self.name, self._life, timeout)))
 
-    def retry(self, id: int, *, timeout: float | None = None) -> None:
+    def retry(self, id: int, *, timeout: Duration | None = None) -> None:
         """Delivers a quarantined event or output again. An event that fails again returns with a new id."""
         run(_daemons.retry(self._node, self.name, self._life, id, timeout))
 
-    def discard(self, id: int, *, timeout: float | None = None) -> None:
+    def discard(self, id: int, *, timeout: Duration | None = None) -> None:
         """Deletes a quarantined event."""
         run(_daemons.discard(self._node, self.name, self._life, id, timeout))
 
-    def stop(self, *, timeout: float | None = None) -> None:
+    def stop(self, *, timeout: Duration | None = None) -> None:
         """Stops the daemon and deletes its state."""
         run(_daemons.stop(self._node, self.name, self._life, timeout))
 
@@ -128,9 +129,9 @@ class Daemons(Namespace, Supervising):
         *,
         version: int = 0,
         names: Iterable[str] = (),
-        event_timeout: float | None = None,
+        event_timeout: Duration | None = None,
         signed: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Registration:
         # asyncio doc: {} `async def` methods run on this event loop, plain ones on threads.
         """Makes this node a host of `kind`. `factory` is a Daemon subclass, or a function that returns a new instance.
@@ -156,7 +157,7 @@ class Daemons(Namespace, Supervising):
         name: str,
         on: str | None = None,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[SpawnOptions],
     ) -> DaemonHandle:
         """Starts a daemon on the node with id `on`, or on any host of `kind`. See SpawnOptions.
@@ -171,11 +172,11 @@ class Daemons(Namespace, Supervising):
                 raise
         return self.get(name, timeout=timeout)
 
-    def get(self, name: str, *, timeout: float | None = None) -> DaemonHandle:
+    def get(self, name: str, *, timeout: Duration | None = None) -> DaemonHandle:
         """A handle to an existing daemon. Errors: NotFound."""
         return DaemonHandle(self._node, run(_daemons.info(self._node, name, 0, timeout)))
 
-    def verify(self, outputs: Iterable[Output], *, timeout: float | None = None) -> list[CausalLink]:
+    def verify(self, outputs: Iterable[Output], *, timeout: Duration | None = None) -> list[CausalLink]:
         """Checks daemons' outputs, in order of arrival. Raises Corrupt if one is changed, missing or repeated."""
         return run(_daemons.verify(self._node, outputs, timeout))
 
@@ -186,7 +187,7 @@ class Daemons(Namespace, Supervising):
         *,
         network: str | Iterable[str],
         partial: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> list[SignedLink]:
         """Checks signed daemons' outputs, in order of arrival, against their certificates and the network's id.
 
@@ -196,6 +197,6 @@ class Daemons(Namespace, Supervising):
         """
         return run(_signing.verify_history(self._node, outputs, certificates, network, partial, timeout))
 
-    def list(self, *, timeout: float | None = None) -> list[DaemonInfo]:
+    def list(self, *, timeout: Duration | None = None) -> list[DaemonInfo]:
         """All daemons, sorted by name."""
         return list(walk(_daemons.Listing(self._node, timeout)))

@@ -9,13 +9,14 @@ from typing import Any, Protocol, TypedDict
 
 from .. import _native
 from .._base._arguments import to_name, to_tags
-from .._base._calls import Call, Pages, _nothing, to_nanoseconds, to_number
+from .._base._calls import Call, Pages, _nothing, to_number
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
 from .._blobs._blob_calls import put_options
-from ..errors import InvalidArgument
 from .._tracing._interceptors import Sending
+from ..errors import InvalidArgument
 from ._daemon_event import EVENT_KINDS, replayer
 
 
@@ -64,7 +65,7 @@ class SpawnOptions(TypedDict, total=False):
     """An exception crashes the daemon, which undoes the event's changes."""
     attempts_max: int | None
     """Crashes until an event is quarantined. The default is 1 exception or 4 deaths of the host."""
-    checkpoint_interval: float | None
+    checkpoint_interval: Duration | None
     """Seconds from an event to the next checkpoint. The default is 5 for a volatile daemon."""
     snapshot: Bytes | None
     """The initial state."""
@@ -194,7 +195,7 @@ def _to_count(value: int | None, what: str) -> int:
 
 
 def spawn_arguments(
-    kind: str, name: str, on: str | None, options: SpawnOptions, timeout: float | None
+    kind: str, name: str, on: str | None, options: SpawnOptions, timeout: Duration | None
 ) -> tuple[Any, ...]:
     if unknown := options.keys() - SpawnOptions.__annotations__.keys():
         raise TypeError(f"unknown option {min(unknown)!r}; the options are {', '.join(SpawnOptions.__annotations__)}")
@@ -220,51 +221,51 @@ def spawn_arguments(
 
 
 def spawn(
-    node: NodeBase, kind: str, name: str, on: str | None, options: SpawnOptions, timeout: float | None
+    node: NodeBase, kind: str, name: str, on: str | None, options: SpawnOptions, timeout: Duration | None
 ) -> Call[tuple[DaemonInfo, int]]:
     arguments = spawn_arguments(kind, name, on, options, timeout)
     return Call(partial(_native.daemon_spawn, node._native, *arguments), _info_and_life)
 
 
-def info(node: NodeBase, name: str, life: int, timeout: float | None) -> Call[DaemonInfo]:
+def info(node: NodeBase, name: str, life: int, timeout: Duration | None) -> Call[DaemonInfo]:
     arguments = to_name(name, "daemon name"), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_get, node._native, *arguments), _info)
 
 
-def info_and_life(node: NodeBase, name: str, timeout: float | None) -> Call[tuple[DaemonInfo, int]]:
+def info_and_life(node: NodeBase, name: str, timeout: Duration | None) -> Call[tuple[DaemonInfo, int]]:
     return Call(partial(_native.daemon_get, node._native, name, 0, to_nanoseconds(timeout)), _info_and_life)
 
 
-def call(node: NodeBase, name: str, life: int, data: Bytes, sent: Sending, timeout: float | None) -> Call[bytes]:
+def call(node: NodeBase, name: str, life: int, data: Bytes, sent: Sending, timeout: Duration | None) -> Call[bytes]:
     arguments = name, to_bytes(data, "event"), replayer(), *sent.options(), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_call, node._native, *arguments), _native.Op.reply)
 
 
-def send(node: NodeBase, name: str, life: int, data: Bytes, sent: Sending, timeout: float | None) -> Call[None]:
+def send(node: NodeBase, name: str, life: int, data: Bytes, sent: Sending, timeout: Duration | None) -> Call[None]:
     arguments = name, to_bytes(data, "event"), replayer(), *sent.options(), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_send, node._native, *arguments), _nothing)
 
 
-def subscribe(node: NodeBase, name: str, life: int, pattern: str, timeout: float | None) -> Call[None]:
+def subscribe(node: NodeBase, name: str, life: int, pattern: str, timeout: Duration | None) -> Call[None]:
     arguments = name, to_name(pattern, "pattern"), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_subscribe, node._native, *arguments), _nothing)
 
 
-def follow(node: NodeBase, name: str, life: int, log: str, start: int, timeout: float | None) -> Call[None]:
+def follow(node: NodeBase, name: str, life: int, log: str, start: int, timeout: Duration | None) -> Call[None]:
     arguments = name, to_name(log, "log name"), to_number(start, "start"), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_follow, node._native, *arguments), _nothing)
 
 
-def migrate(node: NodeBase, name: str, life: int, to: str | None, timeout: float | None) -> Call[Migration]:
+def migrate(node: NodeBase, name: str, life: int, to: str | None, timeout: Duration | None) -> Call[Migration]:
     arguments = name, _to_host(to, "`to`"), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_migrate, node._native, *arguments), _migration)
 
 
-def stop(node: NodeBase, name: str, life: int, timeout: float | None) -> Call[None]:
+def stop(node: NodeBase, name: str, life: int, timeout: Duration | None) -> Call[None]:
     return Call(partial(_native.daemon_stop, node._native, name, life, to_nanoseconds(timeout)), _nothing)
 
 
-def statistics(node: NodeBase, name: str, life: int, timeout: float | None) -> Call[DaemonStatistics]:
+def statistics(node: NodeBase, name: str, life: int, timeout: Duration | None) -> Call[DaemonStatistics]:
     def result(op: _native.Op) -> DaemonStatistics:
         raw = DaemonStatistics(*_native.read_daemon_stats(op))
         return replace(raw, busy=raw.busy / 1e9)
@@ -279,8 +280,8 @@ def snapshot_to_blob(
     replicas: int | None,
     code: str | None,
     pin: str | None,
-    ttl: float | None,
-    timeout: float | None,
+    ttl: Duration | None,
+    timeout: Duration | None,
 ) -> Call[str]:
     copies, pin_name, ttl_ns, _, code_text = put_options(replicas, pin, ttl, None, code)
     arguments = name, copies, pin_name, ttl_ns, code_text, life, to_nanoseconds(timeout)
@@ -288,17 +289,17 @@ def snapshot_to_blob(
     return Call(submit, lambda op: _native.read_snapshot_blob(op)[0])
 
 
-def discard(node: NodeBase, name: str, life: int, id: int, timeout: float | None) -> Call[None]:
+def discard(node: NodeBase, name: str, life: int, id: int, timeout: Duration | None) -> Call[None]:
     arguments = name, to_number(id, "id"), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_discard, node._native, *arguments), _nothing)
 
 
-def retry(node: NodeBase, name: str, life: int, id: int, timeout: float | None) -> Call[None]:
+def retry(node: NodeBase, name: str, life: int, id: int, timeout: Duration | None) -> Call[None]:
     arguments = name, to_number(id, "id"), life, to_nanoseconds(timeout)
     return Call(partial(_native.daemon_retry, node._native, *arguments), _nothing)
 
 
-def verify(node: NodeBase, outputs: Iterable[Output], timeout: float | None) -> Call[list[CausalLink]]:
+def verify(node: NodeBase, outputs: Iterable[Output], timeout: Duration | None) -> Call[list[CausalLink]]:
     given = list(outputs)
     causes, data = [to_bytes(one.cause, "cause") for one in given], [to_bytes(one.data, "data") for one in given]
     return Call(
@@ -310,7 +311,7 @@ def verify(node: NodeBase, outputs: Iterable[Output], timeout: float | None) -> 
 class SnapshotParts(Pages[bytes]):
     """The first operation takes the snapshot, and the others read it."""
 
-    def __init__(self, node: NodeBase, name: str, life: int, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, name: str, life: int, timeout: Duration | None) -> None:
         self._node = node
         self._name = name
         self._life = life
@@ -334,7 +335,7 @@ class SnapshotParts(Pages[bytes]):
 
 
 class Quarantine(Pages[QuarantinedEvent]):
-    def __init__(self, node: NodeBase, name: str, life: int, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, name: str, life: int, timeout: Duration | None) -> None:
         self._node = node
         self._name = name
         self._life = life
@@ -356,7 +357,7 @@ class Quarantine(Pages[QuarantinedEvent]):
 
 
 class Listing(Pages[DaemonInfo]):
-    def __init__(self, node: NodeBase, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, timeout: Duration | None) -> None:
         self._node = node
         self._timeout_ns = to_nanoseconds(timeout)
         self._after = ""

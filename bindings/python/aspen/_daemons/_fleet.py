@@ -10,7 +10,8 @@ from typing import Literal, TypedDict
 from .. import _api_gen as _api
 from .. import _native
 from .._base._arguments import require_list, to_name, to_tags
-from .._base._calls import Call, to_nanoseconds
+from .._base._calls import Call
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 from .._base._listing import Listing
 from .._base._reader import Source
@@ -34,7 +35,7 @@ class Child:
     """Its host needs all of them."""
     where: str = ""
     """A predicate that its host must match."""
-    shutdown: float = 0
+    shutdown: Duration = 0
     """Seconds in which it may finish its event and handle `shutdown`, before its supervisor ends it by force."""
 
 
@@ -47,9 +48,9 @@ class Supervisor:
     _: KW_ONLY
     strategy: Strategy = "one_for_one"
     restarts_max: int = 5
-    period: float = 60
-    backoff: float | None = None
-    backoff_max: float | None = None
+    period: Duration = 60
+    backoff: Duration | None = None
+    backoff_max: Duration | None = None
 
 
 class ChildLists(TypedDict):
@@ -98,7 +99,7 @@ def child_lists(children: Iterable[Child | Supervisor]) -> ChildLists:
     return ChildLists(children=names, kinds=kinds, restarts=restarts, tags=tags, where=where, settings=settings)
 
 
-def exits(node: NodeBase, name: str, life: int, timeout: float | None) -> Call[Source[_api.DaemonExit]]:
+def exits(node: NodeBase, name: str, life: int, timeout: Duration | None) -> Call[Source[_api.DaemonExit]]:
     def opened(handle: _native.DaemonExits) -> Source[_api.DaemonExit]:
         fetch = partial(_native.daemon_exits_next, handle)
         return Source(node, f"the monitor of {name!r}", handle, fetch, _api.read_daemon_exit_list, finite=True)
@@ -106,7 +107,7 @@ def exits(node: NodeBase, name: str, life: int, timeout: float | None) -> Call[S
     return _api.daemon_exits_open(node, name, life=life, timeout=timeout).then(opened)
 
 
-def groups(node: NodeBase, timeout: float | None) -> Listing[_api.DaemonGroupRow]:
+def groups(node: NodeBase, timeout: Duration | None) -> Listing[_api.DaemonGroupRow]:
     return Listing(lambda last: _api.daemon_group_list(node, last.name if last else "", timeout=timeout))
 
 

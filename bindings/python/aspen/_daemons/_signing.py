@@ -9,7 +9,8 @@ from typing import Any
 
 from .. import _native
 from .._base._arguments import to_name
-from .._base._calls import Call, to_nanoseconds
+from .._base._calls import Call
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from ._daemons import CausalLink, Output
@@ -33,7 +34,7 @@ class SignedLink(CausalLink):
     """That daemon's last event in that state."""
 
 
-def certificate(node: NodeBase, name: str, life: int, timeout: float | None) -> Call[bytes]:
+def certificate(node: NodeBase, name: str, life: int, timeout: Duration | None) -> Call[bytes]:
     submit = partial(_native.daemon_certificate, node._native, name, life, to_nanoseconds(timeout))
     return Call(submit, _native.Op.reply)
 
@@ -50,7 +51,7 @@ def verify_history(
     certificates: Iterable[bytes],
     network: str | Iterable[str],
     is_partial: bool,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Call[list[SignedLink]]:
     if isinstance(certificates, bytes | bytearray | str):
         raise TypeError("certificates must be a list, also if there is only one")

@@ -10,15 +10,16 @@ from contextlib import suppress
 
 from .. import _api_gen as _api
 from .._api_gen import DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo
+from .._base._durations import Duration
 from .._base._handles import Handle
 from .._base._lifetime import NodeBase
 from .._base._reader import Reader
 from .._base._run import result_of, run, walk
 from .._base._types import Bytes
 from .._base._values import to_positive
-from ..errors import AspenError
 from .._channels._channels import Headers
 from .._tracing._interceptors import Sending
+from ..errors import AspenError
 from . import _fleet
 from ._daemon_event import refuse_in_daemon
 from ._daemons import Reference
@@ -36,7 +37,7 @@ class DaemonGroup(_fleet.GroupReference, Handle):
     """
 
     def call(
-        self, data: Bytes = b"", *, key: Bytes | None = None, headers: Headers = None, timeout: float | None = None
+        self, data: Bytes = b"", *, key: Bytes | None = None, headers: Headers = None, timeout: Duration | None = None
     ) -> bytes:
         """Calls the running members in turn, or always the same one for a `key`. Not for supervisors."""
         with Sending(self._node, "daemon_call", self.name, headers) as sent:
@@ -46,7 +47,7 @@ class DaemonGroup(_fleet.GroupReference, Handle):
             return run(call)
 
     def send(
-        self, data: Bytes = b"", *, key: Bytes | None = None, headers: Headers = None, timeout: float | None = None
+        self, data: Bytes = b"", *, key: Bytes | None = None, headers: Headers = None, timeout: Duration | None = None
     ) -> None:
         """Like `call`, without waiting for the reply."""
         with Sending(self._node, "daemon_send", self.name, headers) as sent:
@@ -55,31 +56,31 @@ class DaemonGroup(_fleet.GroupReference, Handle):
             )
             run(call)
 
-    def info(self, *, timeout: float | None = None) -> DaemonGroupInfo:
+    def info(self, *, timeout: Duration | None = None) -> DaemonGroupInfo:
         """Its current size, and whether a supervisor has given up."""
         return _api.to_daemon_group(run(_api.daemon_group_get(self._node, self.name, life=self._life, timeout=timeout)))
 
-    def members(self, *, timeout: float | None = None) -> list[DaemonMember]:
+    def members(self, *, timeout: Duration | None = None) -> list[DaemonMember]:
         """The members in order. Reach one with `node.daemons.get(member.name)`."""
         return run(_api.daemon_group_members(self._node, self.name, life=self._life, timeout=timeout))
 
-    def resize(self, size: int, *, timeout: float | None = None) -> None:
+    def resize(self, size: int, *, timeout: Duration | None = None) -> None:
         """Resizes a replica or standby group. Shrinking deletes the last replicas and their state."""
         run(_api.daemon_group_resize(self._node, self.name, size, life=self._life, timeout=timeout))
 
-    def add(self, child: Child | Supervisor, *, timeout: float | None = None) -> None:
+    def add(self, child: Child | Supervisor, *, timeout: Duration | None = None) -> None:
         """Starts a further child of a supervisor. The name "INNER/NAME" gives it to the nested supervisor INNER."""
         run(_api.daemon_supervisor_add(self._node, self.name, **child_lists([child]), life=self._life, timeout=timeout))
 
-    def remove(self, child: str, *, timeout: float | None = None) -> None:
+    def remove(self, child: str, *, timeout: Duration | None = None) -> None:
         """Shuts down the child that was added by this name, and deletes it with its state and its own children."""
         run(_api.daemon_supervisor_remove(self._node, self.name, child, life=self._life, timeout=timeout))
 
-    def resume(self, *, timeout: float | None = None) -> None:
+    def resume(self, *, timeout: Duration | None = None) -> None:
         """Makes a supervisor that gave up start its children again."""
         run(_api.daemon_group_resume(self._node, self.name, life=self._life, timeout=timeout))
 
-    def stop(self, *, timeout: float | None = None) -> None:
+    def stop(self, *, timeout: Duration | None = None) -> None:
         """Deletes it, with its members and their state."""
         run(_api.daemon_group_stop(self._node, self.name, life=self._life, timeout=timeout))
         self._stopped = True
@@ -88,7 +89,7 @@ class DaemonGroup(_fleet.GroupReference, Handle):
 class Supervised(Reference):
     """The methods of a daemon handle that concern exits."""
 
-    def link(self, other: Reference | str, *, trap: bool = False, timeout: float | None = None) -> None:
+    def link(self, other: Reference | str, *, trap: bool = False, timeout: Duration | None = None) -> None:
         """When one of the two exits abnormally, so does the other. With `trap`, this one gets `on_exit` instead."""
         call = _api.daemon_link(
             self._node,
@@ -101,36 +102,36 @@ class Supervised(Reference):
         )
         run(call)
 
-    def unlink(self, other: Reference | str, *, timeout: float | None = None) -> None:
+    def unlink(self, other: Reference | str, *, timeout: Duration | None = None) -> None:
         """Removes a link in both directions."""
         call = _api.daemon_unlink(
             self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
         )
         run(call)
 
-    def monitor(self, other: Reference | str, *, timeout: float | None = None) -> None:
+    def monitor(self, other: Reference | str, *, timeout: Duration | None = None) -> None:
         """Calls this daemon's `on_exit` when `other` exits."""
         call = _api.daemon_monitor(
             self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
         )
         run(call)
 
-    def demonitor(self, other: Reference | str, *, timeout: float | None = None) -> None:
+    def demonitor(self, other: Reference | str, *, timeout: Duration | None = None) -> None:
         """Removes a monitor."""
         call = _api.daemon_demonitor(
             self._node, self.name, name_of(other), life=self._life, other_life=life_of(other), timeout=timeout
         )
         run(call)
 
-    def exits(self, *, timeout: float | None = None) -> DaemonExits:
+    def exits(self, *, timeout: Duration | None = None) -> DaemonExits:
         """Monitors the daemon from this program. If it has exited, that exit comes first."""
         return DaemonExits(run(_fleet.exits(self._node, self.name, self._life, timeout)))
 
-    def kill(self, message: str = "", *, timeout: float | None = None) -> None:
+    def kill(self, message: str = "", *, timeout: Duration | None = None) -> None:
         """Makes the daemon exit with the reason "killed". Its state is kept."""
         run(_api.daemon_kill(self._node, self.name, message, life=self._life, timeout=timeout))
 
-    def resume(self, *, timeout: float | None = None) -> None:
+    def resume(self, *, timeout: Duration | None = None) -> None:
         """Starts a daemon that has exited, with its state."""
         run(_api.daemon_resume(self._node, self.name, life=self._life, timeout=timeout))
 
@@ -147,12 +148,12 @@ class Supervising:
         *,
         strategy: Strategy = "one_for_one",
         restarts_max: int = 5,
-        period: float = 60,
-        backoff: float | None = None,
-        backoff_max: float | None = None,
+        period: Duration = 60,
+        backoff: Duration | None = None,
+        backoff_max: Duration | None = None,
         spread: str | None = None,
         volatile: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> DaemonGroup:
         """Starts the children in order, and restarts them when they raise, exit or lose their host.
 
@@ -184,7 +185,7 @@ class Supervising:
         where: str = "",
         spread: str | None = None,
         volatile: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> DaemonGroup:
         """Keeps `size` daemons "NAME/0", "NAME/1", ... running and evenly spread. Each has its own state."""
         call = _api.daemon_replica_group(
@@ -202,7 +203,7 @@ class Supervising:
         where: str = "",
         spread: str | None = None,
         volatile: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> DaemonGroup:
         """Starts `size` daemons "NAME/0", "NAME/1", ... from one snapshot of `parent`."""
         call = _api.daemon_fork_group(
@@ -228,7 +229,7 @@ class Supervising:
         tags: Iterable[str] | None = None,
         where: str = "",
         spread: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> DaemonGroup:
         """Starts the daemon `name` with `size - 1` warm copies. If its host fails, the most current one takes over."""
         call = _api.daemon_standby_group(
@@ -236,31 +237,31 @@ class Supervising:
         )
         return DaemonGroup(self._node, run(call))
 
-    def group(self, name: str, *, timeout: float | None = None) -> DaemonGroup:
+    def group(self, name: str, *, timeout: Duration | None = None) -> DaemonGroup:
         """A handle to an existing supervisor or group. Errors: NotFound."""
         return DaemonGroup(self._node, run(_api.daemon_group_get(self._node, name, timeout=timeout)), follows_name=True)
 
-    def groups(self, *, timeout: float | None = None) -> list[DaemonGroupInfo]:
+    def groups(self, *, timeout: Duration | None = None) -> list[DaemonGroupInfo]:
         """All supervisors and groups, sorted by name."""
         rows = list(walk(_fleet.groups(self._node, timeout)))
         return [_api.to_daemon_group(row) for row in rows]
 
-    def hosts(self, *, timeout: float | None = None) -> list[HostInfo]:
+    def hosts(self, *, timeout: Duration | None = None) -> list[HostInfo]:
         """The live hosts and the cordoned nodes. Needs the admin permission."""
         return run(_api.host_list(self._node, timeout=timeout))
 
-    def cordon(self, node_id: str, *, timeout: float | None = None) -> None:
+    def cordon(self, node_id: str, *, timeout: Duration | None = None) -> None:
         """Keeps further daemons off a node, and pauses its drain. Needs the admin permission."""
         refuse_in_daemon()
         run(_api.host_cordon(self._node, node_id, timeout=timeout))
 
-    def uncordon(self, node_id: str, *, timeout: float | None = None) -> None:
+    def uncordon(self, node_id: str, *, timeout: Duration | None = None) -> None:
         """Ends a cordon or a drain. Needs the admin permission."""
         refuse_in_daemon()
         run(_api.host_uncordon(self._node, node_id, timeout=timeout))
 
     def drain(
-        self, node_id: str, *, progress: Callable[[HostInfo], object] | None = None, timeout: float | None = None
+        self, node_id: str, *, progress: Callable[[HostInfo], object] | None = None, timeout: Duration | None = None
     ) -> None:
         """Cordons a node and waits until its daemons have migrated. Needs the admin permission.
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from typing import Literal, TypeVar, Unpack, overload
 
 from .._base._aio_run import Items, handler_loop, run
+from .._base._durations import Duration
 from .._base._handles import AsyncHandle, opening
 from .._base._lifetime import NodeBase
 from .._base._reader import AsyncReader
@@ -41,7 +42,7 @@ class EventLog(EventLogBase, AsyncHandle):
         *,
         expected_offset: int | None = None,
         log_id: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int: ...
 
     @overload
@@ -54,7 +55,7 @@ class EventLog(EventLogBase, AsyncHandle):
         sequence: int | None,
         changed_resend: Literal["skip", "refuse"] | None = None,
         log_id: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int | None: ...
 
     async def append(
@@ -66,7 +67,7 @@ class EventLog(EventLogBase, AsyncHandle):
         sequence: int | None = None,
         changed_resend: Literal["skip", "refuse"] | None = None,
         log_id: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int | None:
         """As `aspen.EventLog.append`."""
         return (
@@ -82,7 +83,7 @@ class EventLog(EventLogBase, AsyncHandle):
         sequence: int | None = None,
         changed_resend: Literal["skip", "refuse"] | None = None,
         log_id: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Appended:
         """As `aspen.EventLog.append_many`."""
         return await run(self._append(records, expected_offset, producer, sequence, changed_resend, log_id, timeout))
@@ -96,7 +97,7 @@ class EventLog(EventLogBase, AsyncHandle):
         since: Time | None = None,
         cursor: str | None = None,
         log_id: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> LogReader:
         """As `aspen.EventLog.read`."""
         return LogReader(await run(self._read(start, follow, since, cursor, log_id, timeout)))
@@ -107,51 +108,51 @@ class EventLog(EventLogBase, AsyncHandle):
         function: Callable[[S, EventRecord], S | None],
         initial: S,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[FoldOptions],
     ) -> Fold[S]:
         """As `aspen.EventLog.fold`. The function is a plain one, and runs on this event loop."""
         return Fold(await run(_fold_calls.open_fold(self, function, initial, options, handler_loop(), timeout)))
 
-    async def configure(self, *, timeout: float | None = None, **settings: Unpack[EventLogSettings]) -> EventLogInfo:
+    async def configure(self, *, timeout: Duration | None = None, **settings: Unpack[EventLogSettings]) -> EventLogInfo:
         """As `aspen.EventLog.configure`."""
         return await run(self._configure(settings, timeout))
 
-    async def info(self, *, timeout: float | None = None) -> EventLogInfo:
+    async def info(self, *, timeout: Duration | None = None) -> EventLogInfo:
         """As `aspen.EventLog.info`."""
         return await run(self._info(timeout))
 
-    async def trim(self, before: int, *, log_id: int | None = None, timeout: float | None = None) -> EventLogInfo:
+    async def trim(self, before: int, *, log_id: int | None = None, timeout: Duration | None = None) -> EventLogInfo:
         """As `aspen.EventLog.trim`."""
         return await run(self._trim(before, log_id, timeout))
 
-    async def recover(self, *, timeout: float | None = None) -> LogRecovery:
+    async def recover(self, *, timeout: Duration | None = None) -> LogRecovery:
         """As `aspen.EventLog.recover`."""
         return await run(self._recover(timeout))
 
-    async def delete(self, *, timeout: float | None = None) -> None:
+    async def delete(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.EventLog.delete`."""
         await run(self._delete(timeout))
 
-    async def last_sequence(self, producer: str, *, timeout: float | None = None) -> int:
+    async def last_sequence(self, producer: str, *, timeout: Duration | None = None) -> int:
         """As `aspen.EventLog.last_sequence`."""
         return await run(self._last_sequence(producer, timeout))
 
     async def save_cursor(
-        self, cursor: str, offset: int, *, log_id: int | None = None, timeout: float | None = None
+        self, cursor: str, offset: int, *, log_id: int | None = None, timeout: Duration | None = None
     ) -> None:
         """As `aspen.EventLog.save_cursor`."""
         await run(self._save_cursor(cursor, offset, log_id, timeout))
 
-    async def cursors(self, *, timeout: float | None = None) -> dict[str, int]:
+    async def cursors(self, *, timeout: Duration | None = None) -> dict[str, int]:
         """As `aspen.EventLog.cursors`."""
         return await run(self._cursors(timeout))
 
-    async def delete_cursor(self, cursor: str, *, timeout: float | None = None) -> None:
+    async def delete_cursor(self, cursor: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.EventLog.delete_cursor`."""
         await run(self._delete_cursor(cursor, timeout))
 
-    async def delete_checkpoint(self, checkpoint: str, *, timeout: float | None = None) -> None:
+    async def delete_checkpoint(self, checkpoint: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.EventLog.delete_checkpoint`."""
         await run(self._delete_checkpoint(checkpoint, timeout))
 
@@ -163,16 +164,16 @@ class EventLogs(NodeBase):
         """As `aspen.Node.event_log`."""
         return EventLog(self, name)
 
-    async def event_logs(self, *, timeout: float | None = None) -> list[EventLogInfo]:
+    async def event_logs(self, *, timeout: Duration | None = None) -> list[EventLogInfo]:
         """As `aspen.Node.event_logs`."""
         return [item async for item in Items(self, _event_log_calls.Listing(self, timeout))]
 
     @opening
-    async def tasks(self, name: str = "tasks", *, timeout: float | None = None) -> Tasks:
+    async def tasks(self, name: str = "tasks", *, timeout: Duration | None = None) -> Tasks:
         """As `aspen.Node.tasks`."""
         return await run(Tasks._open(self, name, timeout))
 
     @opening
-    async def memories(self, name: str = "memories", *, timeout: float | None = None) -> Memories:
+    async def memories(self, name: str = "memories", *, timeout: Duration | None = None) -> Memories:
         """As `aspen.Node.memories`."""
         return await run(Memories._open(self, name, timeout))

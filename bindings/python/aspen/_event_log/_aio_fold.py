@@ -9,6 +9,7 @@ from typing import Generic, TypeVar, Unpack
 from .. import _native
 from .._base._aio_run import run
 from .._base._dispatcher import AsyncServing
+from .._base._durations import Duration
 from .._base._handles import AsyncHandle, opening
 from .._base._reader import AsyncReader
 from .._base._types import Bytes
@@ -32,15 +33,17 @@ class ModelWatch(AsyncReader[ModelChange[ItemT]]):
 
 
 class Following(Progress):
-    async def wait(self, offset: int | None = None, *, log_id: int | None = None, timeout: float | None = None) -> None:
+    async def wait(
+        self, offset: int | None = None, *, log_id: int | None = None, timeout: Duration | None = None
+    ) -> None:
         """As `aspen.Fold.wait`."""
         await run(self._wait(offset, False, timeout, log_id))
 
-    async def checkpoint(self, *, timeout: float | None = None) -> int:
+    async def checkpoint(self, *, timeout: Duration | None = None) -> int:
         """As `aspen.Fold.checkpoint`."""
         return (await run(self._checkpoint(timeout))).checkpoint_position
 
-    async def info(self, *, timeout: float | None = None) -> FoldInfo:
+    async def info(self, *, timeout: Duration | None = None) -> FoldInfo:
         """As `aspen.Fold.info`."""
         return await run(self._info(timeout))
 
@@ -58,7 +61,7 @@ class Fold(Following, AsyncServing, Generic[S]):
         offset: int | None = None,
         *,
         local: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> T:
         """As `aspen.Fold.query`."""
         await run(self._wait(offset, local, timeout))
@@ -66,45 +69,45 @@ class Fold(Following, AsyncServing, Generic[S]):
             await run(self._runner.failure())
         return results[0]
 
-    async def state(self, offset: int | None = None, *, local: bool = False, timeout: float | None = None) -> S:
+    async def state(self, offset: int | None = None, *, local: bool = False, timeout: Duration | None = None) -> S:
         """As `aspen.Fold.state`."""
         return await self.query(copy.deepcopy, offset, local=local, timeout=timeout)
 
     @opening
     async def watch(
-        self, offset: int | None = None, *, local: bool = False, timeout: float | None = None
+        self, offset: int | None = None, *, local: bool = False, timeout: Duration | None = None
     ) -> FoldWatch[S]:
         """As `aspen.Fold.watch`."""
         return FoldWatch(await run(self._runner.watch(offset, local, timeout)))
 
 
 class Model(Following, ModelBase[ItemT], AsyncHandle):
-    async def get(self, id: str, *, local: bool = False, timeout: float | None = None) -> ItemT | None:
+    async def get(self, id: str, *, local: bool = False, timeout: Duration | None = None) -> ItemT | None:
         """As `aspen.Tasks.get`."""
         return next(iter(await run(self._query({"ids": [id], "local": local}, timeout))), None)
 
-    async def query(self, *, timeout: float | None = None, **conditions: Unpack[ModelQuery]) -> list[ItemT]:
+    async def query(self, *, timeout: Duration | None = None, **conditions: Unpack[ModelQuery]) -> list[ItemT]:
         """As `aspen.Tasks.query`."""
         return await run(self._query(conditions, timeout))
 
-    async def count(self, *, timeout: float | None = None, **conditions: Unpack[ModelQuery]) -> int:
+    async def count(self, *, timeout: Duration | None = None, **conditions: Unpack[ModelQuery]) -> int:
         """As `aspen.Tasks.count`."""
         return await run(self._count(conditions, timeout))
 
     @opening
-    async def watch(self, *, timeout: float | None = None, **conditions: Unpack[ModelQuery]) -> ModelWatch[ItemT]:
+    async def watch(self, *, timeout: Duration | None = None, **conditions: Unpack[ModelQuery]) -> ModelWatch[ItemT]:
         """As `aspen.Tasks.watch`."""
         return ModelWatch(await run(await run(self._watch(conditions, timeout))))
 
-    async def delete(self, id: str, *, timeout: float | None = None) -> ItemT:
+    async def delete(self, id: str, *, timeout: Duration | None = None) -> ItemT:
         """As `aspen.Tasks.delete`."""
         return await run(self._write(_native.MODEL_ACTION_REMOVE, id, timeout))
 
-    async def export(self, *, timeout: float | None = None) -> bytes:
+    async def export(self, *, timeout: Duration | None = None) -> bytes:
         """As `aspen.Tasks.export`."""
         return await run(self._export(timeout))
 
-    async def import_(self, lines: Bytes, *, timeout: float | None = None) -> int:
+    async def import_(self, lines: Bytes, *, timeout: Duration | None = None) -> int:
         """As `aspen.Tasks.import_`."""
         return await run(self._import(lines, timeout))
 
@@ -113,7 +116,7 @@ class Tasks(Model[Task], TasksBase):
     """As `aspen.Tasks`, for asyncio."""
 
     async def create(
-        self, title: str, *, id: str | None = None, tags: Iterable[str] | None = None, timeout: float | None = None
+        self, title: str, *, id: str | None = None, tags: Iterable[str] | None = None, timeout: Duration | None = None
     ) -> Task:
         """As `aspen.Tasks.create`."""
         return await run(self._write(_native.MODEL_ACTION_CREATE, id, timeout, title, None, tags))
@@ -125,12 +128,12 @@ class Tasks(Model[Task], TasksBase):
         title: str | None = None,
         completed: bool | None = None,
         tags: Iterable[str] | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Task:
         """As `aspen.Tasks.update`."""
         return await run(self._write(_native.MODEL_ACTION_UPDATE, id, timeout, title, completed, tags))
 
-    async def complete(self, id: str, *, timeout: float | None = None) -> Task:
+    async def complete(self, id: str, *, timeout: Duration | None = None) -> Task:
         """As `aspen.Tasks.complete`."""
         return await run(self._write(_native.MODEL_ACTION_UPDATE, id, timeout, None, True))
 
@@ -146,7 +149,7 @@ class Memories(Model[Memory], MemoriesBase):
         pinned: bool | None = None,
         tags: Iterable[str] | None = None,
         source: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Memory:
         """As `aspen.Memories.store`."""
         return await run(self._write(_native.MODEL_ACTION_CREATE, id, timeout, content, pinned, tags, source))
@@ -159,7 +162,7 @@ class Memories(Model[Memory], MemoriesBase):
         pinned: bool | None = None,
         tags: Iterable[str] | None = None,
         source: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Memory:
         """As `aspen.Memories.update`."""
         return await run(self._write(_native.MODEL_ACTION_UPDATE, id, timeout, content, pinned, tags, source))

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Literal, TypeVar, Unpack, overload
 
+from .._base._durations import Duration
 from .._base._handles import Handle
 from .._base._lifetime import NodeBase
 from .._base._reader import Reader
@@ -47,7 +48,7 @@ class EventLog(EventLogBase, Handle):
         *,
         expected_offset: int | None = None,
         log_id: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int: ...
 
     @overload
@@ -60,7 +61,7 @@ class EventLog(EventLogBase, Handle):
         sequence: int | None,
         changed_resend: Literal["skip", "refuse"] | None = None,
         log_id: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int | None: ...
 
     def append(
@@ -72,7 +73,7 @@ class EventLog(EventLogBase, Handle):
         sequence: int | None = None,
         changed_resend: Literal["skip", "refuse"] | None = None,
         log_id: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int | None:
         """Appends a record of up to 4 MiB, and returns its offset once it is durable.
 
@@ -92,7 +93,7 @@ class EventLog(EventLogBase, Handle):
         sequence: int | None = None,
         changed_resend: Literal["skip", "refuse"] | None = None,
         log_id: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Appended:
         """Appends up to 16,384 records of 4 MiB in total: all of them, or none. `sequence` numbers the first."""
         return run(self._append(records, expected_offset, producer, sequence, changed_resend, log_id, timeout))
@@ -105,7 +106,7 @@ class EventLog(EventLogBase, Handle):
         since: Time | None = None,
         cursor: str | None = None,
         log_id: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> LogReader:
         """Reads from an offset or "end", from a time, from a saved cursor, or by default from the oldest record.
 
@@ -119,7 +120,7 @@ class EventLog(EventLogBase, Handle):
         function: Callable[[S, EventRecord], S | None],
         initial: S,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[FoldOptions],
     ) -> Fold[S]:
         # asyncio doc: {} The function is a plain one, and runs on this event loop.
@@ -129,19 +130,19 @@ class EventLog(EventLogBase, Handle):
         """
         return Fold(run(_fold_calls.open_fold(self, function, initial, options, handler_loop(), timeout)))
 
-    def configure(self, *, timeout: float | None = None, **settings: Unpack[EventLogSettings]) -> EventLogInfo:
+    def configure(self, *, timeout: Duration | None = None, **settings: Unpack[EventLogSettings]) -> EventLogInfo:
         """Creates the log, or changes the given settings. Its durability cannot be changed."""
         return run(self._configure(settings, timeout))
 
-    def info(self, *, timeout: float | None = None) -> EventLogInfo:
+    def info(self, *, timeout: Duration | None = None) -> EventLogInfo:
         """The log's id, extent, settings and replicas. Errors: NotFound."""
         return run(self._info(timeout))
 
-    def trim(self, before: int, *, log_id: int | None = None, timeout: float | None = None) -> EventLogInfo:
+    def trim(self, before: int, *, log_id: int | None = None, timeout: Duration | None = None) -> EventLogInfo:
         """Removes the records below the offset `before`. Errors: NotFound."""
         return run(self._trim(before, log_id, timeout))
 
-    def recover(self, *, timeout: float | None = None) -> LogRecovery:
+    def recover(self, *, timeout: Duration | None = None) -> LogRecovery:
         """Restarts a log that has lost its majority for good, from its newest surviving replica.
 
         Records that only the lost replicas had are missing, and their offsets are used again. It needs the admin
@@ -149,30 +150,32 @@ class EventLog(EventLogBase, Handle):
         """
         return run(self._recover(timeout))
 
-    def delete(self, *, timeout: float | None = None) -> None:
+    def delete(self, *, timeout: Duration | None = None) -> None:
         """Deletes the log with its records, cursors, producers and checkpoints. Errors: NotFound."""
         run(self._delete(timeout))
 
-    def last_sequence(self, producer: str, *, timeout: float | None = None) -> int:
+    def last_sequence(self, producer: str, *, timeout: Duration | None = None) -> int:
         """The highest sequence number that the producer has stored, or 0."""
         return run(self._last_sequence(producer, timeout))
 
-    def save_cursor(self, cursor: str, offset: int, *, log_id: int | None = None, timeout: float | None = None) -> None:
+    def save_cursor(
+        self, cursor: str, offset: int, *, log_id: int | None = None, timeout: Duration | None = None
+    ) -> None:
         """Saves the offset of the next record that a consumer will read.
 
         Raises NotFound if the log was deleted since this node last began to read at the cursor.
         """
         run(self._save_cursor(cursor, offset, log_id, timeout))
 
-    def cursors(self, *, timeout: float | None = None) -> dict[str, int]:
+    def cursors(self, *, timeout: Duration | None = None) -> dict[str, int]:
         """The saved offsets, by name."""
         return run(self._cursors(timeout))
 
-    def delete_cursor(self, cursor: str, *, timeout: float | None = None) -> None:
+    def delete_cursor(self, cursor: str, *, timeout: Duration | None = None) -> None:
         """Deletes a cursor, if it exists."""
         run(self._delete_cursor(cursor, timeout))
 
-    def delete_checkpoint(self, checkpoint: str, *, timeout: float | None = None) -> None:
+    def delete_checkpoint(self, checkpoint: str, *, timeout: Duration | None = None) -> None:
         """Deletes a fold's checkpoint, if it exists."""
         run(self._delete_checkpoint(checkpoint, timeout))
 
@@ -184,14 +187,14 @@ class EventLogs(NodeBase):
         """A handle to a log, which its first append creates."""
         return EventLog(self, name)
 
-    def event_logs(self, *, timeout: float | None = None) -> list[EventLogInfo]:
+    def event_logs(self, *, timeout: Duration | None = None) -> list[EventLogInfo]:
         """The logs that this node may read, sorted by name."""
         return list(walk(_event_log_calls.Listing(self, timeout)))
 
-    def tasks(self, name: str = "tasks", *, timeout: float | None = None) -> Tasks:
+    def tasks(self, name: str = "tasks", *, timeout: Duration | None = None) -> Tasks:
         """Opens the task model of the log `name`."""
         return run(Tasks._open(self, name, timeout))
 
-    def memories(self, name: str = "memories", *, timeout: float | None = None) -> Memories:
+    def memories(self, name: str = "memories", *, timeout: Duration | None = None) -> Memories:
         """Opens the memory model of the log `name`."""
         return run(Memories._open(self, name, timeout))

@@ -10,7 +10,8 @@ from typing import Literal, NamedTuple, TypedDict, TypeVar
 
 from .. import _native
 from .._base._arguments import require_list, to_name
-from .._base._calls import Call, Pages, _nothing, to_nanoseconds, to_number
+from .._base._calls import Call, Pages, _nothing, to_number
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._reader import Source
@@ -107,8 +108,8 @@ class EventLogSettings(TypedDict, total=False):
 
     replicas: int
     durability: Durability
-    sync_interval: float
-    age_max: float | None
+    sync_interval: Duration
+    age_max: Duration | None
     records_max: int | None
     bytes_max: int | None
 
@@ -181,7 +182,11 @@ class EventLogBase:
         """The handle holds only a name, so there is nothing to release."""
 
     def _call(
-        self, function: Callable[..., _native.Op], read: Callable[[_native.Op], T], timeout: float | None, *rest: object
+        self,
+        function: Callable[..., _native.Op],
+        read: Callable[[_native.Op], T],
+        timeout: Duration | None,
+        *rest: object,
     ) -> Call[T]:
         return Call(partial(function, self._node._native, self.name, *rest, to_nanoseconds(timeout)), read)
 
@@ -193,7 +198,7 @@ class EventLogBase:
         sequence: int | None,
         changed_resend: str | None,
         log_id: int | None,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> Call[Appended]:
         require_list(records, "records")
         if (not producer) != (sequence is None):
@@ -216,7 +221,7 @@ class EventLogBase:
         since: Time | None,
         cursor: str | None,
         log_id: int | None,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> Call[Source[EventRecord]]:
         batch_ns = 0 if follow else to_nanoseconds(timeout or 10)
 
@@ -228,7 +233,7 @@ class EventLogBase:
         options = *_origin(start, since, cursor), bool(follow), 0, to_log_id(log_id)
         return self._call(_native.event_log_read, opened, timeout, *options)
 
-    def _configure(self, settings: EventLogSettings, timeout: float | None) -> Call[EventLogInfo]:
+    def _configure(self, settings: EventLogSettings, timeout: Duration | None) -> Call[EventLogInfo]:
         require_known(settings, EventLogSettings.__annotations__)
         numbers = {None: _native.LOG_DURABILITY_UNSPECIFIED} | {name: number for number, name in _DURABILITIES.items()}
         if (durability := settings.get("durability")) not in numbers:
@@ -245,41 +250,41 @@ class EventLogBase:
         )
         return self._call(_native.event_log_configure, _one_info, timeout, *options)
 
-    def _info(self, timeout: float | None) -> Call[EventLogInfo]:
+    def _info(self, timeout: Duration | None) -> Call[EventLogInfo]:
         return self._call(_native.event_log_get, _one_info, timeout)
 
-    def _trim(self, before: int, log_id: int | None, timeout: float | None) -> Call[EventLogInfo]:
+    def _trim(self, before: int, log_id: int | None, timeout: Duration | None) -> Call[EventLogInfo]:
         return self._call(_native.event_log_trim, _one_info, timeout, to_number(before, "before"), to_log_id(log_id))
 
-    def _recover(self, timeout: float | None) -> Call[LogRecovery]:
+    def _recover(self, timeout: Duration | None) -> Call[LogRecovery]:
         refuse_in_daemon()
         return self._call(_native.event_log_recover, _recovery, timeout)
 
-    def _delete(self, timeout: float | None) -> Call[None]:
+    def _delete(self, timeout: Duration | None) -> Call[None]:
         return self._call(_native.event_log_delete, _nothing, timeout)
 
-    def _last_sequence(self, producer: str, timeout: float | None) -> Call[int]:
+    def _last_sequence(self, producer: str, timeout: Duration | None) -> Call[int]:
         name = to_name(producer, "producer")
         return self._call(_native.event_log_producer, lambda op: _native.read_log_producer(op)[1], timeout, name)
 
-    def _save_cursor(self, cursor: str, offset: int, log_id: int | None, timeout: float | None) -> Call[None]:
+    def _save_cursor(self, cursor: str, offset: int, log_id: int | None, timeout: Duration | None) -> Call[None]:
         arguments = to_name(cursor, "cursor"), to_number(offset, "offset"), to_log_id(log_id)
         return self._call(_native.event_log_cursor_save, _nothing, timeout, *arguments)
 
-    def _cursors(self, timeout: float | None) -> Call[dict[str, int]]:
+    def _cursors(self, timeout: Duration | None) -> Call[dict[str, int]]:
         return self._call(_native.event_log_cursors, lambda op: dict(_native.read_log_cursor_list(op)), timeout)
 
-    def _delete_cursor(self, cursor: str, timeout: float | None) -> Call[None]:
+    def _delete_cursor(self, cursor: str, timeout: Duration | None) -> Call[None]:
         return self._call(_native.event_log_cursor_delete, _nothing, timeout, to_name(cursor, "cursor"))
 
-    def _delete_checkpoint(self, checkpoint: str, timeout: float | None) -> Call[None]:
+    def _delete_checkpoint(self, checkpoint: str, timeout: Duration | None) -> Call[None]:
         return self._call(_native.fold_checkpoint_delete, _nothing, timeout, to_name(checkpoint, "checkpoint"))
 
 
 class Listing(Pages[EventLogInfo]):
     _after = ""
 
-    def __init__(self, node: NodeBase, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, timeout: Duration | None) -> None:
         self._node, self._timeout_ns = node, to_nanoseconds(timeout)
 
     def _submit(self, queue: _native.Queue | None, tag: int) -> _native.Op:

@@ -16,9 +16,10 @@ from typing import Any, Generic, NamedTuple, TypedDict, TypeVar
 from .. import _native
 from .._base._arguments import to_name
 from .._base._callables import require_plain
-from .._base._calls import Call, to_nanoseconds, to_number
+from .._base._calls import Call, to_number
 from .._base._defaults import warn_once
 from .._base._dispatcher import Dispatcher, Loop, describe, is_async, log
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._notebook import replacing
 from .._base._reader import Source
@@ -61,7 +62,7 @@ class FoldOptions(TypedDict, total=False):
 
     checkpoint: str
     """The name to resume from and to save under. Change it when the function changes."""
-    checkpoint_interval: float
+    checkpoint_interval: Duration
     start: int
     """The first offset, unless there is a checkpoint. Default: 0."""
     log_id: int
@@ -113,15 +114,15 @@ class Progress:
     _handle: _native.Fold
 
     def _wait(
-        self, offset: int | None, local: bool, timeout: float | None, log_id: int | None = None
+        self, offset: int | None, local: bool, timeout: Duration | None, log_id: int | None = None
     ) -> Call[FoldInfo]:
         arguments = to_position(offset), local, to_log_id(log_id), to_nanoseconds(timeout)
         return Call(partial(_native.fold_wait, self._handle, *arguments), _info)
 
-    def _info(self, timeout: float | None) -> Call[FoldInfo]:
+    def _info(self, timeout: Duration | None) -> Call[FoldInfo]:
         return Call(partial(_native.fold_get, self._handle, to_nanoseconds(timeout)), _info)
 
-    def _checkpoint(self, timeout: float | None) -> Call[FoldInfo]:
+    def _checkpoint(self, timeout: Duration | None) -> Call[FoldInfo]:
         return Call(partial(_native.fold_checkpoint, self._handle, to_nanoseconds(timeout)), _info)
 
 
@@ -195,7 +196,7 @@ class Runner(Dispatcher, Progress, Generic[S]):
     def failure(self) -> Call[FoldInfo]:
         return self._wait(_POSITION_MAX, True, None)
 
-    def watch(self, offset: int | None, local: bool, timeout: float | None) -> Call[Source[FoldUpdate[S]]]:
+    def watch(self, offset: int | None, local: bool, timeout: Duration | None) -> Call[Source[FoldUpdate[S]]]:
         def updates(op: _native.Op) -> list[FoldUpdate[S]]:
             return [FoldUpdate(self._decode(data), position) for position, data in _native.read_fold_state_list(op)]
 
@@ -213,7 +214,7 @@ def open_fold(
     initial: S,
     options: FoldOptions,
     loop: Loop,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Call[Runner[S]]:
     require_known(options, FoldOptions.__annotations__)
     if not callable(function) or is_async(function):

@@ -9,7 +9,8 @@ from typing import Any, ClassVar, Generic, Literal, NamedTuple, Self, TypedDict,
 
 from .. import _native
 from .._base._arguments import require_list, to_name, to_tags
-from .._base._calls import Call, to_nanoseconds
+from .._base._calls import Call
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._reader import Source
@@ -112,7 +113,7 @@ class ModelBase(Progress, Generic[ItemT]):
         return f"<{type(self).__name__} of log {self.name!r}>"
 
     @classmethod
-    def _open(cls, node: NodeBase, name: str, timeout: float | None) -> Call[Self]:
+    def _open(cls, node: NodeBase, name: str, timeout: Duration | None) -> Call[Self]:
         submit = partial(
             _native.model_open, node._native, cls._KIND, to_name(name, "log name"), to_nanoseconds(timeout)
         )
@@ -128,7 +129,7 @@ class ModelBase(Progress, Generic[ItemT]):
         self,
         action: int,
         id: str | None,
-        timeout: float | None,
+        timeout: Duration | None,
         text: str | None = None,
         mark: bool | None = None,
         tags: Iterable[str] | None = None,
@@ -151,7 +152,7 @@ class ModelBase(Progress, Generic[ItemT]):
         return Call(submit, lambda op: self._item(_native.read_model_item(op)))
 
     def _select(
-        self, function: Callable[..., _native.Op], query: ModelQuery, timeout: float | None
+        self, function: Callable[..., _native.Op], query: ModelQuery, timeout: Duration | None
     ) -> Callable[[_native.Queue | None, int], _native.Op]:
         require_known(query, [name for name in ModelQuery.__annotations__ if name not in self._FOREIGN])
         given: dict[str, Any] = {name: value for name, value in query.items() if value is not None}
@@ -175,13 +176,13 @@ class ModelBase(Progress, Generic[ItemT]):
             to_nanoseconds(timeout),
         )
 
-    def _query(self, query: ModelQuery, timeout: float | None) -> Call[list[ItemT]]:
+    def _query(self, query: ModelQuery, timeout: Duration | None) -> Call[list[ItemT]]:
         return Call(self._select(_native.model_query, query, timeout), self._items)
 
-    def _count(self, query: ModelQuery, timeout: float | None) -> Call[int]:
+    def _count(self, query: ModelQuery, timeout: Duration | None) -> Call[int]:
         return Call(self._select(_native.model_query_count, query, timeout), lambda op: _native.read_model_count(op)[0])
 
-    def _watch(self, query: ModelQuery, timeout: float | None) -> Call[Call[Opened[ItemT]]]:
+    def _watch(self, query: ModelQuery, timeout: Duration | None) -> Call[Call[Opened[ItemT]]]:
         def changes(op: _native.Op) -> list[ModelChange[ItemT]]:
             rows = _native.read_model_item_list(op)
             return [ModelChange(row[0], None if row[-1] else self._item(row)) for row in rows]
@@ -194,10 +195,10 @@ class ModelBase(Progress, Generic[ItemT]):
 
         return Call(self._select(_native.model_watch_open, query, timeout), opened)
 
-    def _export(self, timeout: float | None) -> Call[bytes]:
+    def _export(self, timeout: Duration | None) -> Call[bytes]:
         return Call(partial(_native.model_export, self._handle, to_nanoseconds(timeout)), _native.Op.reply)
 
-    def _import(self, lines: Bytes, timeout: float | None) -> Call[int]:
+    def _import(self, lines: Bytes, timeout: Duration | None) -> Call[int]:
         submit = partial(_native.model_import, self._handle, to_bytes(lines, "lines"), to_nanoseconds(timeout))
         return Call(submit, lambda op: _native.read_model_count(op)[0])
 

@@ -6,6 +6,7 @@ from typing import Self
 
 from .. import _native
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._handles import opening
 from .._base._lifetime import ExcType, NodeBase, Traceback
 from .._base._types import Bytes
@@ -22,28 +23,28 @@ class Group(_machine.GroupBase[Worker]):
 
     __slots__ = ()
 
-    async def propose(self, command: Bytes, *, timeout: float | None = None) -> bytes:
+    async def propose(self, command: Bytes, *, timeout: Duration | None = None) -> bytes:
         """As `aspen.Group.propose`."""
         return await run(_machine.propose(self._node, self.number, command, timeout))
 
-    async def query(self, question: Bytes = b"", *, local: bool = False, timeout: float | None = None) -> bytes:
+    async def query(self, question: Bytes = b"", *, local: bool = False, timeout: Duration | None = None) -> bytes:
         """As `aspen.Group.query`."""
         ask = _machine.query_local if local else _machine.query
         return await run(ask(self._node, self.number, question, timeout))
 
-    async def wait_online(self, *, timeout: float | None = None) -> GroupLeader:
+    async def wait_online(self, *, timeout: Duration | None = None) -> GroupLeader:
         """As `aspen.Group.wait_online`."""
         return await run(_machine.wait(self, _native.GROUP_CONDITION_ONLINE, timeout))
 
-    async def wait_is_leader(self, *, timeout: float | None = None) -> GroupLeader:
+    async def wait_is_leader(self, *, timeout: Duration | None = None) -> GroupLeader:
         """As `aspen.Group.wait_is_leader`."""
         return await run(_machine.wait(self, _native.GROUP_CONDITION_LEADER, timeout))
 
-    async def wait_leader_changed(self, known: str | None = None, *, timeout: float | None = None) -> GroupLeader:
+    async def wait_leader_changed(self, known: str | None = None, *, timeout: Duration | None = None) -> GroupLeader:
         """As `aspen.Group.wait_leader_changed`."""
         return await run(_machine.wait(self, _native.GROUP_CONDITION_LEADER_CHANGED, timeout, known))
 
-    async def close(self, *, timeout: float | None = None) -> None:
+    async def close(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Group.close`."""
         if not (self._closed or self._node.closed):
             await run(_machine.close(self._node, self.number, timeout))
@@ -52,7 +53,7 @@ class Group(_machine.GroupBase[Worker]):
         if not self._node._inherited:
             await ended(self._worker, timeout)
 
-    async def leave(self, *, timeout: float | None = None) -> None:
+    async def leave(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Group.leave`."""
         await run(_machine.leave(self._node, self.number, timeout))
         self._closed = True
@@ -67,7 +68,7 @@ class Group(_machine.GroupBase[Worker]):
 
 
 async def open_group(
-    node: NodeBase, group: int | str, key: Bytes | None, machine: StateMachine, found: bool, timeout: float | None
+    node: NodeBase, group: int | str, key: Bytes | None, machine: StateMachine, found: bool, timeout: Duration | None
 ) -> Group:
     opening = _machine.Opening(node, group, key, machine, found, timeout)
     worker = start(machine, opening.jobs)

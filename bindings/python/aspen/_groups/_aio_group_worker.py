@@ -6,6 +6,7 @@ import asyncio
 
 from .. import _native
 from .._base._aio_run import completions_here
+from .._base._durations import Duration, to_optional_seconds
 from .._base._origin import detached
 from . import _machine
 from ._machine import StateMachine
@@ -29,10 +30,10 @@ async def _work(machine: StateMachine, jobs: _native.Machine) -> bool:
     return True
 
 
-async def ended(worker: asyncio.Task[None], timeout: float | None = None) -> None:
+async def ended(worker: asyncio.Task[None], timeout: Duration | None = None) -> None:
     """Waits until it has; one of another event loop ends there. Errors: DeadlineExceeded."""
     if worker.get_loop() is asyncio.get_running_loop():
-        done, _ = await asyncio.wait([worker], timeout=timeout)
+        done, _ = await asyncio.wait([worker], timeout=to_optional_seconds(timeout))
         if not done:
             raise _machine.still_at_work()
 

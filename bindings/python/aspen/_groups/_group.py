@@ -7,13 +7,14 @@ from __future__ import annotations
 
 from typing import Self
 
-from . import _machine
 from .. import _native
-from ._group_worker import Worker, ended, start, stop
+from .._base._durations import Duration
 from .._base._lifetime import ExcType, NodeBase, Traceback
-from ._machine import GroupLeader, StateMachine
 from .._base._run import run
 from .._base._types import Bytes
+from . import _machine
+from ._group_worker import Worker, ended, start, stop
+from ._machine import GroupLeader, StateMachine
 
 
 class Group(_machine.GroupBase[Worker]):
@@ -27,7 +28,7 @@ class Group(_machine.GroupBase[Worker]):
 
     __slots__ = ()
 
-    def propose(self, command: Bytes, *, timeout: float | None = None) -> bytes:
+    def propose(self, command: Bytes, *, timeout: Duration | None = None) -> bytes:
         """Has all members carry out the command, whoever leads, and gives what the leader's machine answered.
 
         At most `aspen.LIMITS["VALUE_BYTES"]`, as is the answer. It is sent once: after an error whose `applied` is
@@ -37,7 +38,7 @@ class Group(_machine.GroupBase[Worker]):
         """
         return run(_machine.propose(self._node, self.number, command, timeout))
 
-    def query(self, question: Bytes = b"", *, local: bool = False, timeout: float | None = None) -> bytes:
+    def query(self, question: Bytes = b"", *, local: bool = False, timeout: Duration | None = None) -> bytes:
         """Asks this node's machine, which has then carried out every command that was answered before the call.
 
         Limits and errors are as of `propose`. With `local` it needs no quorum, and the answer may be stale.
@@ -45,19 +46,19 @@ class Group(_machine.GroupBase[Worker]):
         ask = _machine.query_local if local else _machine.query
         return run(ask(self._node, self.number, question, timeout))
 
-    def wait_online(self, *, timeout: float | None = None) -> GroupLeader:
+    def wait_online(self, *, timeout: Duration | None = None) -> GroupLeader:
         """Waits until a leader has a quorum and this node has caught up. Waits have no default time limit."""
         return run(_machine.wait(self, _native.GROUP_CONDITION_ONLINE, timeout))
 
-    def wait_is_leader(self, *, timeout: float | None = None) -> GroupLeader:
+    def wait_is_leader(self, *, timeout: Duration | None = None) -> GroupLeader:
         """Waits until this node is the leader. Errors: NotFound once the group is closed."""
         return run(_machine.wait(self, _native.GROUP_CONDITION_LEADER, timeout))
 
-    def wait_leader_changed(self, known: str | None = None, *, timeout: float | None = None) -> GroupLeader:
+    def wait_leader_changed(self, known: str | None = None, *, timeout: Duration | None = None) -> GroupLeader:
         """Waits for a leader other than the node with id `known`, by default the current leader."""
         return run(_machine.wait(self, _native.GROUP_CONDITION_LEADER_CHANGED, timeout, known))
 
-    def close(self, *, timeout: float | None = None) -> None:
+    def close(self, *, timeout: Duration | None = None) -> None:
         """Stops taking part until it is opened again, with a new machine. Its vote counts all the same.
 
         The machine is at rest when it returns. Safe to call again. The node's `close` does the same.
@@ -69,7 +70,7 @@ class Group(_machine.GroupBase[Worker]):
         if not self._node._inherited:
             ended(self._worker, timeout)
 
-    def leave(self, *, timeout: float | None = None) -> None:
+    def leave(self, *, timeout: Duration | None = None) -> None:
         """Takes this node out of the group for good, closes it, and forgets its commands and state.
 
         Do so while it is open: else the others are not told, and go on counting its vote. Errors: NotFound when it has
@@ -88,7 +89,7 @@ class Group(_machine.GroupBase[Worker]):
 
 
 def open_group(
-    node: NodeBase, group: int | str, key: Bytes | None, machine: StateMachine, found: bool, timeout: float | None
+    node: NodeBase, group: int | str, key: Bytes | None, machine: StateMachine, found: bool, timeout: Duration | None
 ) -> Group:
     opening = _machine.Opening(node, group, key, machine, found, timeout)
     worker = start(machine, opening.jobs)

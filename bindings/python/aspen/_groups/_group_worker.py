@@ -6,6 +6,7 @@ import threading
 
 from .. import _native
 from .._base import _gevent
+from .._base._durations import Duration, to_optional_seconds
 from . import _machine
 from ._machine import StateMachine
 
@@ -48,11 +49,11 @@ class Worker(threading.Thread):
             op.cancel()
         self.ended()
 
-    def ended(self, timeout: float | None = None) -> None:
+    def ended(self, timeout: Duration | None = None) -> None:
         """Waits until it has, unless a method of the machine asks. Errors: DeadlineExceeded."""
         if threading.current_thread() is self:
             return
-        self.join(timeout)
+        self.join(to_optional_seconds(timeout))
         if self.is_alive():
             raise _machine.still_at_work()
 

@@ -11,7 +11,8 @@ from typing import Any, Generic, TypeVar, cast
 from .. import _native
 from .._base._arguments import to_name
 from .._base._callables import is_async, require_plain
-from .._base._calls import Call, to_nanoseconds, to_number
+from .._base._calls import Call, to_number
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
@@ -136,7 +137,7 @@ class Opening(Call[None]):
         key: Bytes | None,
         machine: StateMachine,
         found: bool,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> None:
         native, timeout_ns = node._native, to_nanoseconds(timeout)
         if isinstance(group, str) != (key is not None):
@@ -182,32 +183,32 @@ class GroupBase(Generic[W]):
         return self._number
 
 
-def close(node: NodeBase, number: int, timeout: float | None) -> Call[None]:
+def close(node: NodeBase, number: int, timeout: Duration | None) -> Call[None]:
     native, timeout_ns = node._native, to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.group_close(number, timeout_ns, queue, tag), _nothing)
 
 
-def leave(node: NodeBase, number: int, timeout: float | None) -> Call[None]:
+def leave(node: NodeBase, number: int, timeout: Duration | None) -> Call[None]:
     native, timeout_ns = node._native, to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.group_leave(number, timeout_ns, queue, tag), _nothing)
 
 
-def propose(node: NodeBase, number: int, command: Bytes, timeout: float | None) -> Call[bytes]:
+def propose(node: NodeBase, number: int, command: Bytes, timeout: Duration | None) -> Call[bytes]:
     native, data, timeout_ns = node._native, to_bytes(command, "command"), to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.group_propose(number, data, timeout_ns, queue, tag), _native.Op.reply)
 
 
-def query(node: NodeBase, number: int, question: Bytes, timeout: float | None) -> Call[bytes]:
+def query(node: NodeBase, number: int, question: Bytes, timeout: Duration | None) -> Call[bytes]:
     native, data, timeout_ns = node._native, to_bytes(question, "question"), to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.group_query(number, data, timeout_ns, queue, tag), _native.Op.reply)
 
 
-def query_local(node: NodeBase, number: int, question: Bytes, timeout: float | None) -> Call[bytes]:
+def query_local(node: NodeBase, number: int, question: Bytes, timeout: Duration | None) -> Call[bytes]:
     arguments = number, to_bytes(question, "question"), to_nanoseconds(timeout)
     return Call(partial(_native.group_query_local, node._native, *arguments), _native.Op.reply)
 
 
-def wait(group: GroupBase[W], condition: int, timeout: float | None, known: str | None = None) -> Call[GroupLeader]:
+def wait(group: GroupBase[W], condition: int, timeout: Duration | None, known: str | None = None) -> Call[GroupLeader]:
     arguments = group.number, condition, to_name(known or "", "known"), to_nanoseconds(timeout)
     submit = partial(_native.group_wait, group._node._native, *arguments)
     return Call(submit, lambda op: GroupLeader(*_native.read_group_leader(op)))

@@ -7,6 +7,7 @@ from typing import TypeVar
 
 from .._base import _calls
 from .._base._aio_run import Items, Range, run, run_read
+from .._base._durations import Duration
 from .._base._fence import Fence
 from .._base._namespace import Namespace
 from .._base._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult
@@ -30,7 +31,7 @@ class Batch(_batch.BatchBuilder):
     __doc__ = _batch.BatchBuilder.__doc__
     __slots__ = ()
 
-    async def apply(self, *, fence: Fence | None = None, timeout: float | None = None) -> BatchResult:
+    async def apply(self, *, fence: Fence | None = None, timeout: Duration | None = None) -> BatchResult:
         """As `aspen.Batch.apply`."""
         return await run(self._call(timeout, fence))
 
@@ -44,9 +45,9 @@ class KeyValue(Namespace):
         *,
         revision: int | None = None,
         stale: bool = False,
-        staleness: float | None = None,
+        staleness: Duration | None = None,
         lease_read: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Entry | None:
         """As `aspen.KeyValue.get`."""
         return await run_read(_calls.get(self._node._native, key, revision, stale, staleness, lease_read, timeout))
@@ -57,16 +58,16 @@ class KeyValue(Namespace):
         value: Bytes,
         *,
         lease: int | None = None,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         previous: bool = False,
         fence: Fence | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> PutResult:
         """As `aspen.KeyValue.put`."""
         return await run(_calls.put(self._node._native, key, value, lease, previous, timeout, fence, ttl))
 
     async def delete(
-        self, key: Bytes, *, previous: bool = False, fence: Fence | None = None, timeout: float | None = None
+        self, key: Bytes, *, previous: bool = False, fence: Fence | None = None, timeout: Duration | None = None
     ) -> DeleteResult:
         """As `aspen.KeyValue.delete`."""
         return await run(_calls.delete(self._node._native, key, previous, timeout, fence))
@@ -78,12 +79,12 @@ class KeyValue(Namespace):
         start: Bytes | None = None,
         end: Bytes | None = None,
         fence: Fence | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int:
         """As `aspen.KeyValue.delete_range`."""
         return await run(_calls.delete_range(self._node._native, prefix, start, end, timeout, fence))
 
-    async def attach(self, key: Bytes, lease: int | None, *, timeout: float | None = None) -> bool:
+    async def attach(self, key: Bytes, lease: int | None, *, timeout: Duration | None = None) -> bool:
         """As `aspen.KeyValue.attach`."""
         return await run(_leases.attach(self._node, key, lease, timeout))
 
@@ -95,7 +96,7 @@ class KeyValue(Namespace):
         expect: Expectation,
         lease: int | None = None,
         fence: Fence | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> CasResult:
         """As `aspen.KeyValue.cas`."""
         return await run(_calls.cas(self._node._native, key, value, expect, lease, timeout, fence))
@@ -111,9 +112,9 @@ class KeyValue(Namespace):
         keys_only: bool = False,
         revision: int | None = None,
         stale: bool = False,
-        staleness: float | None = None,
+        staleness: Duration | None = None,
         lease_read: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Range:
         """As `aspen.KeyValue.range`, for `async for`."""
         node = self._node._native
@@ -132,12 +133,12 @@ class KeyValue(Namespace):
         *,
         attempts: int = ATTEMPTS,
         fence: Fence | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> T:
         """As `aspen.KeyValue.transact`; `fn` is an `async def`, or a function if it has nothing to await."""
         return await transact(self._node, fenced(fn, fence), attempts, timeout)
 
-    async def branch(self, prefix: Bytes, *, timeout: float | None = None) -> Branch:
+    async def branch(self, prefix: Bytes, *, timeout: Duration | None = None) -> Branch:
         """As `aspen.KeyValue.branch`: `async with await node.kv.branch("app/") as branch:`."""
         return await open_branch(self._node, None, prefix, timeout)
 
@@ -152,9 +153,9 @@ class KeyValue(Namespace):
         previous: bool = False,
         puts: bool = True,
         deletes: bool = True,
-        progress: float | None = None,
+        progress: Duration | None = None,
         buffer: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Watch:
         """As `aspen.KeyValue.watch`: `async with await node.kv.watch("user/") as watch:`."""
         call = watch_call(
@@ -162,7 +163,7 @@ class KeyValue(Namespace):
         )
         return Watch(self._node, *await run(call))
 
-    async def grant(self, ttl: float, *, timeout: float | None = None) -> Lease:
+    async def grant(self, ttl: Duration, *, timeout: Duration | None = None) -> Lease:
         """As `aspen.KeyValue.grant`: `async with await node.kv.grant(10) as lease:`."""
         return Lease(self._node, (await run(_leases.grant(self._node, ttl, timeout))).lease)
 
@@ -170,11 +171,11 @@ class KeyValue(Namespace):
         """As `aspen.KeyValue.lease`."""
         return Lease(self._node, number)
 
-    def leases(self, *, timeout: float | None = None) -> Items[LeaseInfo]:
+    def leases(self, *, timeout: Duration | None = None) -> Items[LeaseInfo]:
         """As `aspen.KeyValue.leases`, for `async for`."""
         return Items(self._node, _leases.Leases(self._node, timeout))
 
-    async def compact(self, revision: int, *, timeout: float | None = None) -> int:
+    async def compact(self, revision: int, *, timeout: Duration | None = None) -> int:
         """As `aspen.KeyValue.compact`."""
         return await run(_keeping.compact(self._node, revision, timeout))
 
@@ -185,24 +186,24 @@ class KeyValue(Namespace):
         bytes_max: int | None = None,
         keys_max: int | None = None,
         covers: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """As `aspen.KeyValue.set_quota`."""
         await run(_keeping.set_quota(self._node, prefix, bytes_max, keys_max, covers, timeout))
 
-    async def quotas(self, *, timeout: float | None = None) -> tuple[Quota, ...]:
+    async def quotas(self, *, timeout: Duration | None = None) -> tuple[Quota, ...]:
         """As `aspen.KeyValue.quotas`."""
         return await run(_keeping.quotas(self._node, timeout))
 
-    async def create_index(self, name: str, prefix: Bytes, extractor: str, *, timeout: float | None = None) -> None:
+    async def create_index(self, name: str, prefix: Bytes, extractor: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.KeyValue.create_index`."""
         await run(_index.create(self._node, name, prefix, extractor, timeout))
 
-    async def drop_index(self, name: str, *, timeout: float | None = None) -> None:
+    async def drop_index(self, name: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.KeyValue.drop_index`."""
         await run(_index.drop(self._node, name, timeout))
 
-    async def indexes(self, *, timeout: float | None = None) -> tuple[IndexInfo, ...]:
+    async def indexes(self, *, timeout: Duration | None = None) -> tuple[IndexInfo, ...]:
         """As `aspen.KeyValue.indexes`."""
         return await run(_index.indexes(self._node, timeout))
 
@@ -216,7 +217,7 @@ class KeyValue(Namespace):
         limit: int | None = None,
         reverse: bool = False,
         keys_only: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Items[IndexEntry]:
         """As `aspen.KeyValue.scan_index`."""
         scan = _index.IndexScan(self._node, name, value, start, end, limit, reverse, keys_only, timeout)
@@ -229,19 +230,19 @@ class KeyValue(Namespace):
         create: bool = True,
         exist_ok: bool = True,
         layer: Bytes = b"",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Directory:
         """As `aspen.KeyValue.directory`."""
         return await run(_directory.open_directory(self._node, path, create, exist_ok, layer, timeout))
 
-    def directories(self, path: Path = (), *, timeout: float | None = None) -> Items[Directory]:
+    def directories(self, path: Path = (), *, timeout: Duration | None = None) -> Items[Directory]:
         """As `aspen.KeyValue.directories`."""
         return Items(self._node, _directory.Directories(self._node, path, timeout))
 
-    async def move_directory(self, source: Path, target: Path, *, timeout: float | None = None) -> Directory:
+    async def move_directory(self, source: Path, target: Path, *, timeout: Duration | None = None) -> Directory:
         """As `aspen.KeyValue.move_directory`."""
         return await run(_directory.move(self._node, source, target, timeout))
 
-    async def remove_directory(self, path: Path, *, timeout: float | None = None) -> bool:
+    async def remove_directory(self, path: Path, *, timeout: Duration | None = None) -> bool:
         """As `aspen.KeyValue.remove_directory`."""
         return await run(_directory.remove(self._node, path, timeout))

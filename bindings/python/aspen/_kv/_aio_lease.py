@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Self
 
 from .._base._aio_run import Items, run
+from .._base._durations import Duration
 from .._base._lifetime import ExcType, Traceback
 from ..errors import AspenError, NotFound
 from . import _leases
@@ -14,19 +15,19 @@ from ._leases import LeaseInfo
 class Lease(_leases.LeaseBase):
     """As `aspen.Lease`, awaited: `async with await node.kv.grant(10) as lease:`."""
 
-    async def keep_alive(self, *, timeout: float | None = None) -> float:
+    async def keep_alive(self, *, timeout: Duration | None = None) -> float:
         """As `aspen.Lease.keep_alive`."""
         return (await run(_leases.keep_alive(self._node, self, timeout))).remaining
 
-    async def info(self, *, timeout: float | None = None) -> LeaseInfo:
+    async def info(self, *, timeout: Duration | None = None) -> LeaseInfo:
         """As `aspen.Lease.info`."""
         return await run(_leases.info(self._node, self, timeout))
 
-    def keys(self, *, timeout: float | None = None) -> Items[bytes]:
+    def keys(self, *, timeout: Duration | None = None) -> Items[bytes]:
         """As `aspen.Lease.keys`, for `async for`."""
         return Items(self._node, _leases.Keys(self._node, self, timeout))
 
-    async def revoke(self, *, timeout: float | None = None) -> int:
+    async def revoke(self, *, timeout: Duration | None = None) -> int:
         """As `aspen.Lease.revoke`."""
         return (await run(_leases.revoke(self._node, self, timeout))).keys
 

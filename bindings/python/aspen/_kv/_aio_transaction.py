@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 from typing import Self, TypeVar
 
 from .._base._aio_run import Range, result_of, run, sleep
+from .._base._durations import Duration
 from .._base._keys import to_bytes
 from .._base._lifetime import ExcType, NodeBase, Traceback
 from .._base._types import Bytes, Entry
@@ -19,7 +20,7 @@ T = TypeVar("T")
 class _Reads(_draft.Draft):
     __slots__ = ()
 
-    async def get(self, key: Bytes, *, timeout: float | None = None) -> Entry | None:
+    async def get(self, key: Bytes, *, timeout: Duration | None = None) -> Entry | None:
         """As `aspen.Transaction.get`."""
         return await run(self._get_call(key, timeout))
 
@@ -32,7 +33,7 @@ class _Reads(_draft.Draft):
         limit: int | None = None,
         reverse: bool = False,
         keys_only: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Range:
         """As `aspen.Transaction.range`, for `async for`."""
         return Range(self, self._scan(prefix, start, end, limit, reverse, keys_only, timeout))
@@ -45,7 +46,7 @@ class Transaction(_Reads):
 
 
 async def transact(
-    node: NodeBase, fn: Callable[[Transaction], Awaitable[T] | T], attempts: int, timeout: float | None
+    node: NodeBase, fn: Callable[[Transaction], Awaitable[T] | T], attempts: int, timeout: Duration | None
 ) -> T:
     _draft.check_attempts(attempts)
     for attempt in range(attempts):
@@ -71,15 +72,15 @@ class Branch(_Reads):
     _noun = "branch"
     prefix: bytes
 
-    async def branch(self, prefix: Bytes | None = None, *, timeout: float | None = None) -> Branch:
+    async def branch(self, prefix: Bytes | None = None, *, timeout: Duration | None = None) -> Branch:
         """As `aspen.Branch.branch`."""
         return await open_branch(self._node, self, self.prefix if prefix is None else prefix, timeout)
 
-    async def diff(self, *, timeout: float | None = None) -> tuple[Event, ...]:
+    async def diff(self, *, timeout: Duration | None = None) -> tuple[Event, ...]:
         """As `aspen.Branch.diff`."""
         return await run(self._diff_call(timeout))
 
-    async def commit(self, *, timeout: float | None = None) -> int:
+    async def commit(self, *, timeout: Duration | None = None) -> int:
         """As `aspen.Branch.commit`."""
         succeeded, revision, conflicts = await run(self._commit_call(timeout))
         if not succeeded:
@@ -102,7 +103,7 @@ class Branch(_Reads):
             self._end()
 
 
-async def open_branch(node: NodeBase, parent: Branch | None, prefix: Bytes, timeout: float | None) -> Branch:
+async def open_branch(node: NodeBase, parent: Branch | None, prefix: Bytes, timeout: Duration | None) -> Branch:
     native = await run(_draft.branch_call(node, parent, prefix, timeout))
     branch = Branch(node, native, timeout)
     branch.prefix = to_bytes(prefix, "prefix")

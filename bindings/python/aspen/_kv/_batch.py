@@ -12,11 +12,10 @@ from types import TracebackType
 from typing import Literal, Self, TypeAlias, overload
 
 from .. import _native
-from .._base._calls import RANGE_ENTRIES_MAX, Call, expectation, to_nanoseconds, to_number, to_optional_number
+from .._base._calls import RANGE_ENTRIES_MAX, Call, expectation, to_number, to_optional_number
+from .._base._durations import Duration, to_nanoseconds
 from .._base._fence import Fence, to_fence
 from .._base._keys import KeyRange, to_bounds, to_bytes, to_deleted
-from .._blobs._blob_calls import to_pin
-from .._queue._queue_calls import AnyQueue, ItemBase, ack_step, enqueue_step
 from .._base._types import (
     BatchResult,
     Bytes,
@@ -24,10 +23,12 @@ from .._base._types import (
     DeleteRangeResult,
     Entry,
     Expectation,
+    NestedResult,
     OperationResult,
     RangeResult,
-    NestedResult,
 )
+from .._blobs._blob_calls import to_pin
+from .._queue._queue_calls import AnyQueue, ItemBase, ack_step, enqueue_step
 from ..errors import InvalidArgument, LimitExceeded
 
 #: A number that an entry has.
@@ -88,14 +89,10 @@ class Builder:
         return self._check(lambda batch: batch.check(k, comparison, value, revision))
 
     @overload
-    def compare(
-        self, key: Bytes | KeyRange, field: Literal["value"], relation: Relation, operand: Bytes
-    ) -> Self: ...
+    def compare(self, key: Bytes | KeyRange, field: Literal["value"], relation: Relation, operand: Bytes) -> Self: ...
 
     @overload
-    def compare(
-        self, key: Bytes | KeyRange, field: NumberField, relation: Relation, operand: int
-    ) -> Self: ...
+    def compare(self, key: Bytes | KeyRange, field: NumberField, relation: Relation, operand: int) -> Self: ...
 
     def compare(
         self,
@@ -130,9 +127,7 @@ class Builder:
 
     # ---- what happens
 
-    def put(
-        self, key: Bytes, value: Bytes, *, lease: int | None = None, previous: bool = False
-    ) -> Self:
+    def put(self, key: Bytes, value: Bytes, *, lease: int | None = None, previous: bool = False) -> Self:
         """Writes; as a Change. The key goes when `lease` does; `previous` asks for the entry that was there."""
         k, v, id = to_bytes(key, "key"), to_bytes(value, "value"), to_optional_number(lease, "lease")
         return self._step(lambda batch: batch.put(k, v, id, previous))
@@ -143,7 +138,13 @@ class Builder:
         return self._step(lambda batch: batch.attach(k, id))
 
     def enqueue(
-        self, queue: AnyQueue, data: Bytes, *, delay: float = 0, key: Bytes | None = None, dedup_id: Bytes | None = None
+        self,
+        queue: AnyQueue,
+        data: Bytes,
+        *,
+        delay: Duration = 0,
+        key: Bytes | None = None,
+        dedup_id: Bytes | None = None,
     ) -> Self:
         """Appends an item to a queue, atomically with the writes. The options are those of `Queue.put`."""
         step = enqueue_step(self._store, queue, data, delay, key, dedup_id)
@@ -154,7 +155,7 @@ class Builder:
         step = ack_step(self._store, item)
         return self._step(lambda batch: batch.ack(*step))
 
-    def pin(self, digest: str, name: str | None = None, *, ttl: float | None = None) -> Self:
+    def pin(self, digest: str, name: str | None = None, *, ttl: Duration | None = None) -> Self:
         """As `Blobs.pin`, atomically with the writes. If the blob is missing, all fail with NotFound."""
         step = *to_pin(digest, name), to_nanoseconds(ttl, "ttl")
         return self._step(lambda batch: batch.pin(*step))
@@ -304,7 +305,7 @@ class BatchBuilder(Builder):
         super().__init__(node.store_name)
         self._node = node
 
-    def _call(self, timeout: float | None, fence: Fence | None) -> Call[BatchResult]:
+    def _call(self, timeout: Duration | None, fence: Fence | None) -> Call[BatchResult]:
         node, timeout_ns = self._node, to_nanoseconds(timeout)
         batch = _native.Batch()
         self._write(batch)

@@ -6,7 +6,8 @@ from collections import deque
 from typing import Literal, NamedTuple
 
 from .. import _native
-from .._base._calls import Call, submit_and_keep, to_nanoseconds, to_optional_number
+from .._base._calls import Call, submit_and_keep, to_optional_number
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bounds, to_bytes
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes, Entry
@@ -122,9 +123,9 @@ def watch_call(
     previous: bool,
     puts: bool,
     deletes: bool,
-    progress: float | None,
+    progress: Duration | None,
     buffer: int | None,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Call[tuple[_native.Watch, int]]:
     """The watch, and the revision after which it begins."""
     bounds = to_bounds(prefix, start, end)

@@ -7,7 +7,8 @@ from typing import TypeAlias
 
 from .. import _native
 from .. import tuple as _tuple
-from .._base._calls import Call, Pages, to_nanoseconds
+from .._base._calls import Call, Pages
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
@@ -51,7 +52,7 @@ def names(path: Path) -> tuple[str, ...]:
 
 
 def open_directory(
-    node: NodeBase, path: Path, create: bool, exist_ok: bool, layer: Bytes, timeout: float | None
+    node: NodeBase, path: Path, create: bool, exist_ok: bool, layer: Bytes, timeout: Duration | None
 ) -> Call[Directory]:
     native, timeout_ns, kept = node._native, to_nanoseconds(timeout), names(path)
     how = _native.DIRECTORY_OPEN
@@ -64,7 +65,7 @@ def open_directory(
     )
 
 
-def move(node: NodeBase, source: Path, target: Path, timeout: float | None) -> Call[Directory]:
+def move(node: NodeBase, source: Path, target: Path, timeout: Duration | None) -> Call[Directory]:
     native, timeout_ns, kept = node._native, to_nanoseconds(timeout), names(target)
     old, new = _tuple.pack(names(source)), _tuple.pack(kept)
     return Call(
@@ -73,7 +74,7 @@ def move(node: NodeBase, source: Path, target: Path, timeout: float | None) -> C
     )
 
 
-def remove(node: NodeBase, path: Path, timeout: float | None) -> Call[bool]:
+def remove(node: NodeBase, path: Path, timeout: Duration | None) -> Call[bool]:
     native, timeout_ns, packed = node._native, to_nanoseconds(timeout), _tuple.pack(names(path))
     return Call(lambda queue, tag: native.directory_remove(packed, timeout_ns, queue, tag), _native.Op.succeeded)
 
@@ -81,7 +82,7 @@ def remove(node: NodeBase, path: Path, timeout: float | None) -> Call[bool]:
 class Directories(Pages[Directory]):
     """Those in one, by name."""
 
-    def __init__(self, node: NodeBase, path: Path, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, path: Path, timeout: Duration | None) -> None:
         self._node = node
         self._path = names(path)
         self._packed = _tuple.pack(self._path)

@@ -10,13 +10,14 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from .. import _native
-from .._base._calls import Call, Scan, first_entry, to_nanoseconds, to_optional_number
+from .._base._calls import Call, Scan, first_entry, to_optional_number
+from .._base._durations import Duration, to_nanoseconds
 from .._base._fence import Fence, to_fence
 from .._base._keys import KeyRange, to_bytes, to_deleted
 from .._base._lifetime import NodeBase
+from .._base._types import Bytes, Entry
 from .._blobs._blob_calls import to_pin
 from .._queue._queue_calls import AnyQueue, ItemBase, ack_step, enqueue_step
-from .._base._types import Bytes, Entry
 from ..errors import Conflict, InvalidArgument, make
 from ._changes import Event, events_of
 
@@ -61,7 +62,7 @@ class Draft:
 
     _noun = "transaction"
 
-    def __init__(self, node: NodeBase, native: _native.Txn, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, native: _native.Txn, timeout: Duration | None) -> None:
         self._node = node  # keeps it open
         self._native: _native.Txn | None = native
         self._timeout = timeout  # of what has none of its own
@@ -85,7 +86,13 @@ class Draft:
         self._changed(self._draft.delete_range(*to_deleted(prefix, start, end)))
 
     def enqueue(
-        self, queue: AnyQueue, data: Bytes, *, delay: float = 0, key: Bytes | None = None, dedup_id: Bytes | None = None
+        self,
+        queue: AnyQueue,
+        data: Bytes,
+        *,
+        delay: Duration = 0,
+        key: Bytes | None = None,
+        dedup_id: Bytes | None = None,
     ) -> None:
         """Appends an item to a queue, atomically with the writes. The options are those of `Queue.put`."""
         step = enqueue_step(self._node._store_name, queue, data, delay, key, dedup_id)
@@ -96,7 +103,7 @@ class Draft:
         step = ack_step(self._node._store_name, item)
         self._changed(self._draft.ack(*step))
 
-    def pin(self, digest: str, name: str | None = None, *, ttl: float | None = None) -> None:
+    def pin(self, digest: str, name: str | None = None, *, ttl: Duration | None = None) -> None:
         """As `Blobs.pin`, as part of the commit. If the blob is missing, the commit raises NotFound."""
         self._changed(self._draft.pin(*to_pin(digest, name), to_nanoseconds(ttl, "ttl")))
 
@@ -121,10 +128,10 @@ class Draft:
         if refused is not None:
             raise make(*refused, "no", False)
 
-    def _timeout_ns(self, timeout: float | None) -> int:
+    def _timeout_ns(self, timeout: Duration | None) -> int:
         return to_nanoseconds(self._timeout if timeout is None else timeout)
 
-    def _get_call(self, key: Bytes, timeout: float | None) -> Call[Entry | None]:
+    def _get_call(self, key: Bytes, timeout: Duration | None) -> Call[Entry | None]:
         draft, k, timeout_ns = self._draft, to_bytes(key, "key"), self._timeout_ns(timeout)
         return Call(lambda queue, tag: draft.get(k, timeout_ns, queue, tag), first_entry)
 
@@ -136,18 +143,18 @@ class Draft:
         limit: int | None,
         reverse: bool,
         keys_only: bool,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> Scan:
         def submit(*arguments: object) -> _native.Op:
             return self._draft.range(*arguments)  # type: ignore[arg-type]
 
         return Scan(submit, prefix, start, end, limit, reverse, keys_only, self._timeout_ns(timeout))
 
-    def _diff_call(self, timeout: float | None) -> Call[tuple[Event, ...]]:
+    def _diff_call(self, timeout: Duration | None) -> Call[tuple[Event, ...]]:
         draft, timeout_ns = self._draft, self._timeout_ns(timeout)
         return Call(lambda queue, tag: draft.diff(timeout_ns, queue, tag), events_of)
 
-    def _commit_call(self, timeout: float | None) -> Call[tuple[bool, int, tuple[KeyRange, ...]]]:
+    def _commit_call(self, timeout: Duration | None) -> Call[tuple[bool, int, tuple[KeyRange, ...]]]:
         """Whether it succeeded, its revision, and, of a branch, where it did not."""
         draft, timeout_ns = self._draft, self._timeout_ns(timeout)
         return Call(lambda queue, tag: draft.commit(timeout_ns, queue, tag), _committed)
@@ -157,9 +164,7 @@ def _committed(op: _native.Op) -> tuple[bool, int, tuple[KeyRange, ...]]:
     return op.succeeded(), op.revision(), tuple(map(KeyRange._make, op.conflicts()))
 
 
-def branch_call(
-    node: NodeBase, parent: Draft | None, prefix: Bytes, timeout: float | None
-) -> Call[_native.Txn]:
+def branch_call(node: NodeBase, parent: Draft | None, prefix: Bytes, timeout: Duration | None) -> Call[_native.Txn]:
     p, timeout_ns = to_bytes(prefix, "prefix"), to_nanoseconds(timeout)
     native, outer = node._native, None if parent is None else parent._draft
     return Call(lambda queue, tag: native.branch(outer, p, timeout_ns, queue, tag), _taken)

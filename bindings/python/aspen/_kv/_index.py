@@ -7,7 +7,8 @@ from typing import Any, NamedTuple
 
 from .. import _native
 from .. import tuple as _tuple
-from .._base._calls import RANGE_ENTRIES_MAX, Call, Pages, to_nanoseconds, to_text
+from .._base._calls import RANGE_ENTRIES_MAX, Call, Pages, to_text
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes, Entry
@@ -51,7 +52,7 @@ class IndexScan(Pages[IndexEntry]):
         limit: int | None,
         reverse: bool,
         keys_only: bool,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> None:
         if value is not ALL and (start, end) != (ALL, ALL):
             raise InvalidArgument("a scan is of one value, or has a start and an end, but not both")
@@ -91,18 +92,18 @@ def _packed(value: _tuple.Item | All) -> bytes | None:
     return None if isinstance(value, All) else _tuple.pack((value,))
 
 
-def create(node: NodeBase, name: str, prefix: Bytes, extractor: str, timeout: float | None) -> Call[None]:
+def create(node: NodeBase, name: str, prefix: Bytes, extractor: str, timeout: Duration | None) -> Call[None]:
     native, timeout_ns = node._native, to_nanoseconds(timeout)
     text, p, how = to_text(name, "name"), to_bytes(prefix, "prefix"), to_text(extractor, "extractor")
     return Call(lambda queue, tag: native.index_create(text, p, how, timeout_ns, queue, tag), _nothing)
 
 
-def drop(node: NodeBase, name: str, timeout: float | None) -> Call[None]:
+def drop(node: NodeBase, name: str, timeout: Duration | None) -> Call[None]:
     native, text, timeout_ns = node._native, to_text(name, "name"), to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.index_drop(text, timeout_ns, queue, tag), _nothing)
 
 
-def indexes(node: NodeBase, timeout: float | None) -> Call[tuple[IndexInfo, ...]]:
+def indexes(node: NodeBase, timeout: Duration | None) -> Call[tuple[IndexInfo, ...]]:
     native, timeout_ns = node._native, to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.index_list(timeout_ns, queue, tag), _indexes)
 

@@ -10,25 +10,24 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import TypeVar
 
-from .._base._namespace import Namespace
-from . import _batch
 from .._base import _calls
+from .._base._durations import Duration
+from .._base._fence import Fence
+from .._base._namespace import Namespace
+from .._base._run import Items, run, walk
+from .._base._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult
 from .._node import _keeping
-from . import _directory, _index
-from . import _leases
+from .._node._keeping import Quota
+from ..tuple import Item
+from . import _batch, _directory, _index, _leases
 from ._changes import watch_call
 from ._directory import Directory, Path
 from ._draft import ATTEMPTS, fenced
-from .._base._fence import Fence
-from ._lease import Lease
 from ._index import IndexEntry, IndexInfo
-from .._node._keeping import Quota
+from ._lease import Lease
 from ._leases import LeaseInfo
-from .._base._run import Items, run, walk
 from ._transaction import Branch, Transaction, open_branch, transact
-from .._base._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult
 from ._watch import Watch
-from ..tuple import Item
 
 T = TypeVar("T")
 
@@ -37,7 +36,7 @@ class Batch(_batch.BatchBuilder):
     __doc__ = _batch.BatchBuilder.__doc__
     __slots__ = ()
 
-    def apply(self, *, fence: Fence | None = None, timeout: float | None = None) -> BatchResult:
+    def apply(self, *, fence: Fence | None = None, timeout: Duration | None = None) -> BatchResult:
         """Checks, and runs the branch that is due; true when all checks held.
 
         Errors: LimitExceeded, InvalidArgument (an empty key), NotFound (a lease), QuotaExceeded, Compacted.
@@ -61,9 +60,9 @@ class KeyValue(Namespace):
         *,
         revision: int | None = None,
         stale: bool = False,
-        staleness: float | None = None,
+        staleness: Duration | None = None,
         lease_read: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Entry | None:
         """The key's entry; None when it does not exist.
 
@@ -82,10 +81,10 @@ class KeyValue(Namespace):
         value: Bytes,
         *,
         lease: int | None = None,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         previous: bool = False,
         fence: Fence | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> PutResult:
         """Writes, and gives the write's revision.
 
@@ -99,7 +98,7 @@ class KeyValue(Namespace):
         return run(_calls.put(self._node._native, key, value, lease, previous, timeout, fence, ttl))
 
     def delete(
-        self, key: Bytes, *, previous: bool = False, fence: Fence | None = None, timeout: float | None = None
+        self, key: Bytes, *, previous: bool = False, fence: Fence | None = None, timeout: Duration | None = None
     ) -> DeleteResult:
         """Deletes. The result is true when the key existed; with `previous` it tells what was there."""
         return run(_calls.delete(self._node._native, key, previous, timeout, fence))
@@ -111,7 +110,7 @@ class KeyValue(Namespace):
         start: Bytes | None = None,
         end: Bytes | None = None,
         fence: Fence | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int:
         """Deletes the keys with `prefix`, or from `start` to `end`, however many, and tells how many.
 
@@ -120,7 +119,7 @@ class KeyValue(Namespace):
         """
         return run(_calls.delete_range(self._node._native, prefix, start, end, timeout, fence))
 
-    def attach(self, key: Bytes, lease: int | None, *, timeout: float | None = None) -> bool:
+    def attach(self, key: Bytes, lease: int | None, *, timeout: Duration | None = None) -> bool:
         """Has a key go when the `lease` does, or with None no more with any, and leaves its value.
 
         False when there is no such key; then nothing has happened. Errors: NotFound (the lease), LimitExceeded.
@@ -135,7 +134,7 @@ class KeyValue(Namespace):
         expect: Expectation,
         lease: int | None = None,
         fence: Fence | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> CasResult:
         """Writes if the key is as expected: ABSENT, PRESENT, a value (bytes or str), or a Revision.
 
@@ -155,10 +154,10 @@ class KeyValue(Namespace):
         keys_only: bool = False,
         revision: int | None = None,
         stale: bool = False,
-        staleness: float | None = None,
+        staleness: Duration | None = None,
         lease_read: bool = False,
-        timeout: float | None = None,
-    # asyncio: ) -> Range:
+        timeout: Duration | None = None,
+        # asyncio: ) -> Range:
     ) -> Items[Entry]:
         # asyncio doc: As `aspen.KeyValue.range`, for `async for`.
         """The entries with `prefix`, or from `start` (inclusive) to `end` (exclusive), in key order.
@@ -186,7 +185,7 @@ class KeyValue(Namespace):
         *,
         attempts: int = ATTEMPTS,
         fence: Fence | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> T:
         # asyncio doc: As `aspen.KeyValue.transact`; `fn` is an `async def`, or a function if it has nothing to await.
         """Calls `fn` with a Transaction, commits what it did, and gives what it gave.
@@ -199,7 +198,7 @@ class KeyValue(Namespace):
         """
         return transact(self._node, fenced(fn, fence), attempts, timeout)
 
-    def branch(self, prefix: Bytes, *, timeout: float | None = None) -> Branch:
+    def branch(self, prefix: Bytes, *, timeout: Duration | None = None) -> Branch:
         # asyncio doc: As `aspen.KeyValue.branch`: `async with await node.kv.branch("app/") as branch:`.
         """A copy of the keys with `prefix`, as they are now, to be read and changed and then committed."""
         return open_branch(self._node, None, prefix, timeout)
@@ -215,9 +214,9 @@ class KeyValue(Namespace):
         previous: bool = False,
         puts: bool = True,
         deletes: bool = True,
-        progress: float | None = None,
+        progress: Duration | None = None,
         buffer: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Watch:
         # asyncio doc: As `aspen.KeyValue.watch`: `async with await node.kv.watch("user/") as watch:`.
         """Tells what changes in the keys with `prefix`, from `start` to `end`, or in one `key`, from now on.
@@ -232,7 +231,7 @@ class KeyValue(Namespace):
         )
         return Watch(self._node, *run(call))
 
-    def grant(self, ttl: float, *, timeout: float | None = None) -> Lease:
+    def grant(self, ttl: Duration, *, timeout: Duration | None = None) -> Lease:
         # asyncio doc: As `aspen.KeyValue.grant`: `async with await node.kv.grant(10) as lease:`.
         """A new lease of `ttl` seconds, for the `lease` of puts: `with node.kv.grant(10) as lease:`.
 
@@ -244,12 +243,12 @@ class KeyValue(Namespace):
         """The lease with this number, such as that of an entry; nobody is asked."""
         return Lease(self._node, number)
 
-    def leases(self, *, timeout: float | None = None) -> Iterator[LeaseInfo]:
+    def leases(self, *, timeout: Duration | None = None) -> Iterator[LeaseInfo]:
         # asyncio doc: As `aspen.KeyValue.leases`, for `async for`.
         """All leases, by number."""
         return walk(_leases.Leases(self._node, timeout))
 
-    def compact(self, revision: int, *, timeout: float | None = None) -> int:
+    def compact(self, revision: int, *, timeout: Duration | None = None) -> int:
         """Forgets what the keys were before `revision`: reads at earlier ones raise Compacted.
 
         Gives the oldest revision that can still be read. Errors: InvalidArgument (one to come), PermissionDenied.
@@ -263,7 +262,7 @@ class KeyValue(Namespace):
         bytes_max: int | None = None,
         keys_max: int | None = None,
         covers: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Bounds what all keys with `prefix` may come to: bytes of keys and values, and keys. With neither: no more.
 
@@ -276,11 +275,11 @@ class KeyValue(Namespace):
         """
         run(_keeping.set_quota(self._node, prefix, bytes_max, keys_max, covers, timeout))
 
-    def quotas(self, *, timeout: float | None = None) -> tuple[Quota, ...]:
+    def quotas(self, *, timeout: Duration | None = None) -> tuple[Quota, ...]:
         """All quotas, by prefix."""
         return run(_keeping.quotas(self._node, timeout))
 
-    def create_index(self, name: str, prefix: Bytes, extractor: str, *, timeout: float | None = None) -> None:
+    def create_index(self, name: str, prefix: Bytes, extractor: str, *, timeout: Duration | None = None) -> None:
         """Has the keys with `prefix` found by what is in their values: `scan_index(name, value)`.
 
         The extractor is "json:/user/email" (a place in a JSON value), "number:/price" (the same, numbers only, all as
@@ -290,11 +289,11 @@ class KeyValue(Namespace):
         """
         run(_index.create(self._node, name, prefix, extractor, timeout))
 
-    def drop_index(self, name: str, *, timeout: float | None = None) -> None:
+    def drop_index(self, name: str, *, timeout: Duration | None = None) -> None:
         """Its name is free at once. Errors: NotFound, PermissionDenied."""
         run(_index.drop(self._node, name, timeout))
 
-    def indexes(self, *, timeout: float | None = None) -> tuple[IndexInfo, ...]:
+    def indexes(self, *, timeout: Duration | None = None) -> tuple[IndexInfo, ...]:
         """All indexes, by age."""
         return run(_index.indexes(self._node, timeout))
 
@@ -308,7 +307,7 @@ class KeyValue(Namespace):
         limit: int | None = None,
         reverse: bool = False,
         keys_only: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Items[IndexEntry]:
         """The entries of one value, or of those from `start` to `end` (exclusive), by value and then by key.
 
@@ -325,7 +324,7 @@ class KeyValue(Namespace):
         create: bool = True,
         exist_ok: bool = True,
         layer: Bytes = b"",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Directory:
         """The prefix that a path of names stands for; it is created, with its parents, when it is not there.
 
@@ -334,18 +333,18 @@ class KeyValue(Namespace):
         """
         return run(_directory.open_directory(self._node, path, create, exist_ok, layer, timeout))
 
-    def directories(self, path: Path = (), *, timeout: float | None = None) -> Iterator[Directory]:
+    def directories(self, path: Path = (), *, timeout: Duration | None = None) -> Iterator[Directory]:
         """The directories in one, by name; without a path, the outermost. Errors: NotFound."""
         return walk(_directory.Directories(self._node, path, timeout))
 
-    def move_directory(self, source: Path, target: Path, *, timeout: float | None = None) -> Directory:
+    def move_directory(self, source: Path, target: Path, *, timeout: Duration | None = None) -> Directory:
         """Gives a directory, with all that is in it, another path; its prefix stays the same.
 
         Errors: NotFound (also of the new place's parent), AlreadyExists, InvalidArgument (a place inside itself).
         """
         return run(_directory.move(self._node, source, target, timeout))
 
-    def remove_directory(self, path: Path, *, timeout: float | None = None) -> bool:
+    def remove_directory(self, path: Path, *, timeout: Duration | None = None) -> bool:
         """Removes it with all directories and keys in it; whether it was there.
 
         Errors: LimitExceeded when that is more than one step may change: delete keys under its prefix first.

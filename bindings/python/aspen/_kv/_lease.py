@@ -10,11 +10,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Self
 
-from . import _leases
-from ._leases import LeaseInfo
+from .._base._durations import Duration
 from .._base._lifetime import ExcType, Traceback
 from .._base._run import run, walk
 from ..errors import AspenError, NotFound
+from . import _leases
+from ._leases import LeaseInfo
 
 
 class Lease(_leases.LeaseBase):
@@ -30,20 +31,20 @@ class Lease(_leases.LeaseBase):
     it is gone.
     """
 
-    def keep_alive(self, *, timeout: float | None = None) -> float:
+    def keep_alive(self, *, timeout: Duration | None = None) -> float:
         """Gives it all its time again, once; that is how many seconds."""
         return run(_leases.keep_alive(self._node, self, timeout)).remaining
 
-    def info(self, *, timeout: float | None = None) -> LeaseInfo:
+    def info(self, *, timeout: Duration | None = None) -> LeaseInfo:
         """What is left of it."""
         return run(_leases.info(self._node, self, timeout))
 
-    def keys(self, *, timeout: float | None = None) -> Iterator[bytes]:
+    def keys(self, *, timeout: Duration | None = None) -> Iterator[bytes]:
         # asyncio doc: As `aspen.Lease.keys`, for `async for`.
         """The keys that are attached, in order."""
         return walk(_leases.Keys(self._node, self, timeout))
 
-    def revoke(self, *, timeout: float | None = None) -> int:
+    def revoke(self, *, timeout: Duration | None = None) -> int:
         """Deletes its keys, in one step, and the lease; tells how many keys."""
         return run(_leases.revoke(self._node, self, timeout)).keys
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple, Self
 
 from .. import _native
-from .._base._calls import Call, Pages, to_nanoseconds, to_number, to_optional_number
+from .._base._calls import Call, Pages, to_number, to_optional_number
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
@@ -58,7 +59,7 @@ class LeaseBase(int):
 class Keys(Pages[bytes]):
     """The keys of a lease."""
 
-    def __init__(self, node: NodeBase, lease: int, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, lease: int, timeout: Duration | None) -> None:
         self._node = node
         self._lease = lease
         self._timeout_ns = to_nanoseconds(timeout)
@@ -76,7 +77,7 @@ class Keys(Pages[bytes]):
 class Leases(Pages[LeaseInfo]):
     """All leases, by number."""
 
-    def __init__(self, node: NodeBase, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, timeout: Duration | None) -> None:
         self._node = node
         self._timeout_ns = to_nanoseconds(timeout)
         self._after = 0
@@ -100,27 +101,27 @@ def _first(op: _native.Op) -> LeaseInfo:
     return _info(op.leases()[0])
 
 
-def grant(node: NodeBase, ttl: float, timeout: float | None) -> Call[LeaseInfo]:
+def grant(node: NodeBase, ttl: Duration, timeout: Duration | None) -> Call[LeaseInfo]:
     native, ttl_ns, timeout_ns = node._native, to_nanoseconds(ttl, "ttl"), to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.lease_grant(ttl_ns, timeout_ns, queue, tag), _first)
 
 
-def revoke(node: NodeBase, lease: int, timeout: float | None) -> Call[LeaseInfo]:
+def revoke(node: NodeBase, lease: int, timeout: Duration | None) -> Call[LeaseInfo]:
     native, timeout_ns = node._native, to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.lease_revoke(lease, timeout_ns, queue, tag), _first)
 
 
-def keep_alive(node: NodeBase, lease: int, timeout: float | None) -> Call[LeaseInfo]:
+def keep_alive(node: NodeBase, lease: int, timeout: Duration | None) -> Call[LeaseInfo]:
     native, timeout_ns = node._native, to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.lease_keep_alive(lease, timeout_ns, queue, tag), _first)
 
 
-def attach(node: NodeBase, key: Bytes, lease: int | None, timeout: float | None) -> Call[bool]:
+def attach(node: NodeBase, key: Bytes, lease: int | None, timeout: Duration | None) -> Call[bool]:
     native, k, timeout_ns = node._native, to_bytes(key, "key"), to_nanoseconds(timeout)
     id = to_optional_number(lease, "lease")
     return Call(lambda queue, tag: native.lease_attach(id, k, timeout_ns, queue, tag), lambda op: op.changes()[0][0])
 
 
-def info(node: NodeBase, lease: int, timeout: float | None) -> Call[LeaseInfo]:
+def info(node: NodeBase, lease: int, timeout: Duration | None) -> Call[LeaseInfo]:
     native, timeout_ns = node._native, to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.lease_info(lease, None, timeout_ns, queue, tag), _first)

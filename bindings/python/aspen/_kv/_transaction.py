@@ -8,12 +8,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Self, TypeVar
 
-from . import _draft
+from .._base._durations import Duration
 from .._base._keys import to_bytes
 from .._base._lifetime import ExcType, NodeBase, Traceback
 from .._base._run import result_of, run, sleep, walk
 from .._base._types import Bytes, Entry
 from ..errors import Compacted
+from . import _draft
 from ._changes import Event
 
 T = TypeVar("T")
@@ -22,7 +23,7 @@ T = TypeVar("T")
 class _Reads(_draft.Draft):
     __slots__ = ()
 
-    def get(self, key: Bytes, *, timeout: float | None = None) -> Entry | None:
+    def get(self, key: Bytes, *, timeout: Duration | None = None) -> Entry | None:
         """The key's entry; None when it does not exist. One that was put here has revisions of 0."""
         return run(self._get_call(key, timeout))
 
@@ -35,8 +36,8 @@ class _Reads(_draft.Draft):
         limit: int | None = None,
         reverse: bool = False,
         keys_only: bool = False,
-        timeout: float | None = None,
-    # asyncio: ) -> Range:
+        timeout: Duration | None = None,
+        # asyncio: ) -> Range:
     ) -> Iterator[Entry]:
         # asyncio doc: As `aspen.Transaction.range`, for `async for`.
         """As `KeyValue.range`. What counts as read is as far as the replies went."""
@@ -58,8 +59,11 @@ class Transaction(_Reads):
 
 
 def transact(
-    # asyncio: node: NodeBase, fn: Callable[[Transaction], Awaitable[T] | T], attempts: int, timeout: float | None
-    node: NodeBase, fn: Callable[[Transaction], T], attempts: int, timeout: float | None
+    node: NodeBase,
+    # asyncio: fn: Callable[[Transaction], Awaitable[T] | T],
+    fn: Callable[[Transaction], T],
+    attempts: int,
+    timeout: Duration | None,
 ) -> T:
     _draft.check_attempts(attempts)
     for attempt in range(attempts):
@@ -96,18 +100,18 @@ class Branch(_Reads):
     _noun = "branch"
     prefix: bytes
 
-    def branch(self, prefix: Bytes | None = None, *, timeout: float | None = None) -> Branch:
+    def branch(self, prefix: Bytes | None = None, *, timeout: Duration | None = None) -> Branch:
         """A branch of this one; of all its keys, or of those with a longer `prefix`."""
         return open_branch(self._node, self, self.prefix if prefix is None else prefix, timeout)
 
-    def diff(self, *, timeout: float | None = None) -> tuple[Event, ...]:
+    def diff(self, *, timeout: Duration | None = None) -> tuple[Event, ...]:
         """One event for each key that differs from the snapshot, or from the parent branch, in key order.
 
         `previous` is the entry before and `entry` the one after; None means absent. `revision` is 0.
         """
         return run(self._diff_call(timeout))
 
-    def commit(self, *, timeout: float | None = None) -> int:
+    def commit(self, *, timeout: Duration | None = None) -> int:
         """Makes the changes, and gives their revision; of a branch of a branch, in that. The branch is then over.
 
         Errors: Conflict (nothing is changed, and the branch can still be read), LimitExceeded, QuotaExceeded,
@@ -135,7 +139,7 @@ class Branch(_Reads):
             self._end()
 
 
-def open_branch(node: NodeBase, parent: Branch | None, prefix: Bytes, timeout: float | None) -> Branch:
+def open_branch(node: NodeBase, parent: Branch | None, prefix: Bytes, timeout: Duration | None) -> Branch:
     native = run(_draft.branch_call(node, parent, prefix, timeout))
     branch = Branch(node, native, timeout)
     branch.prefix = to_bytes(prefix, "prefix")

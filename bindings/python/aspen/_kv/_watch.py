@@ -5,12 +5,13 @@ from __future__ import annotations
 from threading import get_ident
 from typing import Self
 
-from . import _changes
 from .._base import _gevent
-from .._base._calls import Call, to_nanoseconds
-from ._changes import Event, WatchBatch
+from .._base._calls import Call
+from .._base._durations import Duration, to_nanoseconds, to_seconds
 from .._base._lifetime import ExcType, Traceback
 from ..errors import Cancelled, DeadlineExceeded, InvalidArgument
+from . import _changes
+from ._changes import Event, WatchBatch
 
 
 class Watch(_changes.WatchBase):
@@ -28,7 +29,7 @@ class Watch(_changes.WatchBase):
 
     __slots__ = ()
 
-    def next(self, *, timeout: float | None = None) -> WatchBatch:
+    def next(self, *, timeout: Duration | None = None) -> WatchBatch:
         """All events of one or more whole revisions, or a mark without any; waits for it.
 
         Errors: DeadlineExceeded after `timeout` seconds (nothing is lost by that), Compacted, LimitExceeded (one
@@ -40,7 +41,7 @@ class Watch(_changes.WatchBase):
         finally:
             del self._reading["by"]
 
-    def _next_batch(self, timeout: float | None) -> WatchBatch:
+    def _next_batch(self, timeout: Duration | None) -> WatchBatch:
         if kept := self._kept():
             return kept
         call = self._next_call()
@@ -58,14 +59,14 @@ class Watch(_changes.WatchBase):
             self._interrupted()
             raise
 
-    def _finish(self, call: Call[WatchBatch], timeout: float | None) -> WatchBatch:
+    def _finish(self, call: Call[WatchBatch], timeout: Duration | None) -> WatchBatch:
         assert self._op is not None  # the call made it
         try:
             return call.finish(self._op)
         except Cancelled:
             if timeout is None or self._closed:
                 raise
-            raise DeadlineExceeded(f"no change within {timeout} s", applied="no") from None
+            raise DeadlineExceeded(f"no change within {to_seconds(timeout)} s", applied="no") from None
 
     def __iter__(self) -> Self:
         return self

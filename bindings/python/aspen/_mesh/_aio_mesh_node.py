@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Unpack
 
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._handles import opening
 from .._base._namespace import Namespace
 from .._base._network import Capabilities
@@ -26,53 +27,53 @@ class ConnectionWatch(AsyncReader[ConnectionEvent]):
 class Mesh(Namespace):
     """As `aspen.Mesh`, for asyncio."""
 
-    async def peers(self, *, timeout: float | None = None) -> list[MeshPeer]:
+    async def peers(self, *, timeout: Duration | None = None) -> list[MeshPeer]:
         """As `aspen.Mesh.peers`."""
         return await run(_mesh.peers(self._node, timeout))
 
     async def find(
-        self, tags: Iterable[str] | None = None, *, timeout: float | None = None, **options: Unpack[FindOptions]
+        self, tags: Iterable[str] | None = None, *, timeout: Duration | None = None, **options: Unpack[FindOptions]
     ) -> list[MeshPeer]:
         """As `aspen.Mesh.find`."""
         return await run(_mesh.find(self._node, tags, options, timeout))
 
     async def best(
-        self, tags: Iterable[str] | None = None, *, timeout: float | None = None, **options: Unpack[FindOptions]
+        self, tags: Iterable[str] | None = None, *, timeout: Duration | None = None, **options: Unpack[FindOptions]
     ) -> MeshPeer | None:
         """As `aspen.Mesh.best`."""
         return await run(_mesh.best(self._node, tags, options, timeout))
 
     async def explain(
-        self, tags: Iterable[str] | None = None, *, timeout: float | None = None, **options: Unpack[FindOptions]
+        self, tags: Iterable[str] | None = None, *, timeout: Duration | None = None, **options: Unpack[FindOptions]
     ) -> list[PeerVerdict]:
         """As `aspen.Mesh.explain`."""
         return await run(_mesh.explain(self._node, tags, options, timeout))
 
-    async def set_capabilities(self, changes: Capabilities, *, timeout: float | None = None) -> None:
+    async def set_capabilities(self, changes: Capabilities, *, timeout: Duration | None = None) -> None:
         """As `aspen.Mesh.set_capabilities`."""
         await run(_mesh.set_capabilities(self._node, changes, timeout))
 
-    async def set_subnet_rules(self, rules: Iterable[str], *, timeout: float | None = None) -> None:
+    async def set_subnet_rules(self, rules: Iterable[str], *, timeout: Duration | None = None) -> None:
         """As `aspen.Mesh.set_subnet_rules`."""
         await run(_mesh.set_subnet_rules(self._node, rules, timeout))
 
-    async def subnet_rules(self, *, timeout: float | None = None) -> list[str]:
+    async def subnet_rules(self, *, timeout: Duration | None = None) -> list[str]:
         """As `aspen.Mesh.subnet_rules`."""
         return await run(_mesh.subnet_rules(self._node, timeout))
 
-    async def subnets(self, *, timeout: float | None = None) -> dict[str, str]:
+    async def subnets(self, *, timeout: Duration | None = None) -> dict[str, str]:
         """As `aspen.Mesh.subnets`."""
         return await run(_mesh.subnets(self._node, timeout))
 
     @opening
-    async def watch(self, *, timeout: float | None = None) -> MeshWatch:
+    async def watch(self, *, timeout: Duration | None = None) -> MeshWatch:
         """As `aspen.Mesh.watch`."""
         return MeshWatch(await run(_mesh.watch(self._node, timeout)))
 
-    async def ping(self, node: str, *, timeout: float | None = None) -> Ping:
+    async def ping(self, node: str, *, timeout: Duration | None = None) -> Ping:
         """As `aspen.Mesh.ping`."""
         return await run(_paths.ping(self._node, node, timeout))
 
-    async def nat(self, *, timeout: float | None = None) -> NatStatus:
+    async def nat(self, *, timeout: Duration | None = None) -> NatStatus:
         """As `aspen.Mesh.nat`."""
         return await run(_paths.nat(self._node, timeout))

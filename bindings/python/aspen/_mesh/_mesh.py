@@ -10,7 +10,8 @@ from typing import Any, Literal, TypedDict
 
 from .. import _native
 from .._base._arguments import require_list, to_name, to_tags
-from .._base._calls import Call, _nothing, to_nanoseconds
+from .._base._calls import Call, _nothing
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._network import Capabilities, to_capabilities
@@ -90,7 +91,7 @@ def _peers(op: _native.Op) -> list[MeshPeer]:
     ]
 
 
-def peers(node: NodeBase, timeout: float | None) -> Call[list[MeshPeer]]:
+def peers(node: NodeBase, timeout: Duration | None) -> Call[list[MeshPeer]]:
     return Call(partial(_native.mesh_peers, node._native, to_nanoseconds(timeout)), _peers)
 
 
@@ -99,7 +100,7 @@ def _query(
     node: NodeBase,
     tags: Iterable[str] | None,
     options: FindOptions,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Callable[..., _native.Op]:
     given = Options(options, FindOptions)
     texts = given.text("where"), given.text("tenant"), given.text("region")
@@ -108,26 +109,26 @@ def _query(
 
 
 def find(
-    node: NodeBase, tags: Iterable[str] | None, options: FindOptions, timeout: float | None
+    node: NodeBase, tags: Iterable[str] | None, options: FindOptions, timeout: Duration | None
 ) -> Call[list[MeshPeer]]:
     return Call(_query(_native.mesh_find, node, tags, options, timeout), _peers)
 
 
 def best(
-    node: NodeBase, tags: Iterable[str] | None, options: FindOptions, timeout: float | None
+    node: NodeBase, tags: Iterable[str] | None, options: FindOptions, timeout: Duration | None
 ) -> Call[MeshPeer | None]:
     submit = _query(_native.mesh_find, node, tags, {**options, "ranked": True, "limit": 1}, timeout)
     return Call(submit, lambda op: next(iter(_peers(op)), None))
 
 
 def explain(
-    node: NodeBase, tags: Iterable[str] | None, options: FindOptions, timeout: float | None
+    node: NodeBase, tags: Iterable[str] | None, options: FindOptions, timeout: Duration | None
 ) -> Call[list[PeerVerdict]]:
     submit = _query(_native.mesh_explain, node, tags, options, timeout)
     return Call(submit, lambda op: [PeerVerdict(*row) for row in _native.read_peer_verdict_list(op)])
 
 
-def sign(node: NodeBase, purpose: str, data: Bytes, timeout: float | None) -> Call[bytes]:
+def sign(node: NodeBase, purpose: str, data: Bytes, timeout: Duration | None) -> Call[bytes]:
     arguments = to_name(purpose, "purpose"), to_bytes(data, "data"), to_nanoseconds(timeout)
     return Call(partial(_native.sign, node._native, *arguments), lambda op: op.reply())
 
@@ -138,28 +139,28 @@ def verify_signature(node_id: str, purpose: str, data: Bytes, signature: Bytes) 
     return _native.verify_signature(*names, to_bytes(data, "data"), to_bytes(signature, "signature"))
 
 
-def set_capabilities(node: NodeBase, changes: Capabilities, timeout: float | None) -> Call[None]:
+def set_capabilities(node: NodeBase, changes: Capabilities, timeout: Duration | None) -> Call[None]:
     arguments = to_capabilities(changes), to_nanoseconds(timeout)
     return Call(partial(_native.mesh_set_capabilities, node._native, *arguments), _nothing)
 
 
-def set_subnet_rules(node: NodeBase, rules: Iterable[str], timeout: float | None) -> Call[None]:
+def set_subnet_rules(node: NodeBase, rules: Iterable[str], timeout: Duration | None) -> Call[None]:
     require_list(rules, "rules")
     arguments = [to_name(rule, "rule") for rule in rules], to_nanoseconds(timeout)
     return Call(partial(_native.subnet_set_rules, node._native, *arguments), _nothing)
 
 
-def subnet_rules(node: NodeBase, timeout: float | None) -> Call[list[str]]:
+def subnet_rules(node: NodeBase, timeout: Duration | None) -> Call[list[str]]:
     submit = partial(_native.subnet_get_rules, node._native, to_nanoseconds(timeout))
     return Call(submit, lambda op: _native.read_subnet_rules(op)[0])
 
 
-def subnets(node: NodeBase, timeout: float | None) -> Call[dict[str, str]]:
+def subnets(node: NodeBase, timeout: Duration | None) -> Call[dict[str, str]]:
     submit = partial(_native.subnet_nodes, node._native, to_nanoseconds(timeout))
     return Call(submit, lambda op: dict(_native.read_subnet_node_list(op)))
 
 
-def watch(node: NodeBase, timeout: float | None) -> Call[Source[MeshPeer]]:
+def watch(node: NodeBase, timeout: Duration | None) -> Call[Source[MeshPeer]]:
     def opened(op: _native.Op) -> Source[MeshPeer]:
         handle = _native.take_mesh_watch(op)
         return Source(node, "the mesh watch", handle, partial(_native.mesh_watch_next, handle), _peers)
@@ -167,7 +168,7 @@ def watch(node: NodeBase, timeout: float | None) -> Call[Source[MeshPeer]]:
     return Call(partial(_native.mesh_watch_open, node._native, to_nanoseconds(timeout)), opened)
 
 
-def watch_connection(node: NodeBase, timeout: float | None) -> Call[Source[ConnectionEvent]]:
+def watch_connection(node: NodeBase, timeout: Duration | None) -> Call[Source[ConnectionEvent]]:
     def events(op: _native.Op) -> list[ConnectionEvent]:
         return [ConnectionEvent(*row) for row in _native.read_connection_event_list(op)]
 

@@ -8,7 +8,8 @@ from typing import Literal
 
 from .. import _native
 from .._base._arguments import to_name
-from .._base._calls import Call, to_nanoseconds
+from .._base._calls import Call
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 
 PathKind = Literal["direct", "relayed", "local", "tcp"]
@@ -76,9 +77,9 @@ def _nat_status(op: _native.Op) -> NatStatus:
     return NatStatus(_CLASSES[row[0]], *row[1:6], row[6] or None, *row[7:])
 
 
-def ping(node: NodeBase, peer: str, timeout: float | None) -> Call[Ping]:
+def ping(node: NodeBase, peer: str, timeout: Duration | None) -> Call[Ping]:
     return Call(partial(_native.mesh_ping, node._native, to_name(peer, "node id"), to_nanoseconds(timeout)), _ping)
 
 
-def nat(node: NodeBase, timeout: float | None) -> Call[NatStatus]:
+def nat(node: NodeBase, timeout: Duration | None) -> Call[NatStatus]:
     return Call(partial(_native.mesh_nat, node._native, to_nanoseconds(timeout)), _nat_status)

@@ -7,7 +7,8 @@ from functools import partial
 from typing import Any, Literal
 
 from .. import _native
-from .._base._calls import Call, to_nanoseconds, to_text
+from .._base._calls import Call, to_text
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 
 
@@ -51,6 +52,6 @@ def _activity(row: tuple[Any, ...]) -> Activity:
     )
 
 
-def inspect(node: NodeBase, of: str, engine: bool, timeout: float | None) -> Call[list[Activity]]:
+def inspect(node: NodeBase, of: str, engine: bool, timeout: Duration | None) -> Call[list[Activity]]:
     submit = partial(_native.inspect, node._native, to_text(of, "of"), bool(engine), to_nanoseconds(timeout))
     return Call(submit, lambda op: list(map(_activity, _native.read_activity_list(op))))

@@ -7,7 +7,8 @@ from functools import partial
 from typing import Literal
 
 from .. import _native
-from .._base._calls import Call, to_nanoseconds, to_text
+from .._base._calls import Call, to_text
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 
 HealthState = Literal["healthy", "degraded", "unhealthy"]
@@ -41,7 +42,7 @@ class Finding:
     remedy: str
 
 
-def health(node: NodeBase, timeout: float | None) -> Call[Health]:
+def health(node: NodeBase, timeout: Duration | None) -> Call[Health]:
     def read(op: _native.Op) -> Health:
         state, problems = _native.read_health(op)
         return Health(_STATES[state], problems)
@@ -49,17 +50,17 @@ def health(node: NodeBase, timeout: float | None) -> Call[Health]:
     return Call(partial(_native.health_check, node._native, to_nanoseconds(timeout)), read)
 
 
-def check_ready(node: NodeBase, timeout: float | None) -> Call[None]:
+def check_ready(node: NodeBase, timeout: Duration | None) -> Call[None]:
     return Call(partial(_native.health_ready, node._native, to_nanoseconds(timeout)), lambda op: None)
 
 
-def diagnose(node: NodeBase, timeout: float | None) -> Call[list[Finding]]:
+def diagnose(node: NodeBase, timeout: Duration | None) -> Call[list[Finding]]:
     def read(op: _native.Op) -> list[Finding]:
         return [Finding(check, _VERDICTS[verdict], *rest) for check, verdict, *rest in _native.read_finding_list(op)]
 
     return Call(partial(_native.health_diagnose, node._native, to_nanoseconds(timeout)), read)
 
 
-def metrics(node: NodeBase, of: str, timeout: float | None) -> Call[str]:
+def metrics(node: NodeBase, of: str, timeout: Duration | None) -> Call[str]:
     submit = partial(_native.metrics_text, node._native, to_text(of, "of"), to_nanoseconds(timeout))
     return Call(submit, lambda op: op.reply().decode())

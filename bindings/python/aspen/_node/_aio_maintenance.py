@@ -7,6 +7,7 @@ import os
 from .. import _api_gen as _api
 from .._api_gen import Restored, UpgradeState
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._lifetime import NodeBase
 from .._daemons._daemon_event import refuse_in_daemon
 
@@ -15,29 +16,29 @@ class Maintenance(NodeBase):
     """The methods of a node for restores and upgrades."""
 
     async def store_restore(
-        self, name: str, backup: str | os.PathLike[str], *, new_name: str | None = None, timeout: float | None = None
+        self, name: str, backup: str | os.PathLike[str], *, new_name: str | None = None, timeout: Duration | None = None
     ) -> Restored:
         """As `aspen.Node.store_restore`."""
         refuse_in_daemon()
         return await run(_api.store_restore(self, name, os.fspath(backup), new_name=new_name, timeout=timeout))
 
     async def event_log_restore(
-        self, name: str, backup: str | os.PathLike[str], *, new_name: str | None = None, timeout: float | None = None
+        self, name: str, backup: str | os.PathLike[str], *, new_name: str | None = None, timeout: Duration | None = None
     ) -> Restored:
         """As `aspen.Node.event_log_restore`."""
         refuse_in_daemon()
         return await run(_api.event_log_restore(self, name, os.fspath(backup), new_name=new_name, timeout=timeout))
 
-    async def upgrade_hold(self, *, timeout: float | None = None) -> None:
+    async def upgrade_hold(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Node.upgrade_hold`."""
         refuse_in_daemon()
         await run(_api.upgrade_hold(self, timeout=timeout))
 
-    async def upgrade_finish(self, *, timeout: float | None = None) -> None:
+    async def upgrade_finish(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Node.upgrade_finish`."""
         refuse_in_daemon()
         await run(_api.upgrade_finish(self, timeout=timeout))
 
-    async def upgrade_status(self, *, timeout: float | None = None) -> UpgradeState:
+    async def upgrade_status(self, *, timeout: Duration | None = None) -> UpgradeState:
         """As `aspen.Node.upgrade_status`."""
         return await run(_api.upgrade_status(self, timeout=timeout))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._handles import opening
 from .._base._namespace import namespace
 from .._base._types import Bytes
@@ -30,7 +31,7 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
         return Mesh(self)
 
     @opening
-    async def watch_connection(self, *, timeout: float | None = None) -> ConnectionWatch:
+    async def watch_connection(self, *, timeout: Duration | None = None) -> ConnectionWatch:
         """As `aspen.Node.watch_connection`."""
         return ConnectionWatch(await run(_mesh.watch_connection(self, timeout)))
 
@@ -44,46 +45,48 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
         """As `aspen.Node.wasm`."""
         return Wasm(self)
 
-    async def health(self, *, timeout: float | None = None) -> Health:
+    async def health(self, *, timeout: Duration | None = None) -> Health:
         """As `aspen.Node.health`."""
         return await run(_monitor.health(self, timeout))
 
-    async def check_ready(self, *, timeout: float | None = None) -> None:
+    async def check_ready(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Node.check_ready`."""
         return await run(_monitor.check_ready(self, timeout))
 
-    async def diagnose(self, *, timeout: float | None = None) -> list[Finding]:
+    async def diagnose(self, *, timeout: Duration | None = None) -> list[Finding]:
         """As `aspen.Node.diagnose`."""
         return await run(_monitor.diagnose(self, timeout))
 
-    async def inspect(self, of: str = "self", *, engine: bool = False, timeout: float | None = None) -> list[Activity]:
+    async def inspect(
+        self, of: str = "self", *, engine: bool = False, timeout: Duration | None = None
+    ) -> list[Activity]:
         """As `aspen.Node.inspect`."""
         return await run(_inspector.inspect(self, of, engine, timeout))
 
-    async def metrics(self, of: str = "self", *, timeout: float | None = None) -> str:
+    async def metrics(self, of: str = "self", *, timeout: Duration | None = None) -> str:
         """As `aspen.Node.metrics`."""
         return await run(_monitor.metrics(self, of, timeout))
 
-    async def sign(self, purpose: str, data: Bytes, *, timeout: float | None = None) -> bytes:
+    async def sign(self, purpose: str, data: Bytes, *, timeout: Duration | None = None) -> bytes:
         """As `aspen.Node.sign`."""
         return await run(_mesh.sign(self, purpose, data, timeout))
 
-    async def revoke(self, target: str, *, keep_work: bool = False, timeout: float | None = None) -> Revocation:
+    async def revoke(self, target: str, *, keep_work: bool = False, timeout: Duration | None = None) -> Revocation:
         """As `aspen.Node.revoke`."""
         return await run(_revocation.revoke(self, target, keep_work, timeout))
 
-    async def revoke_member(self, node_id: str, *, timeout: float | None = None) -> RevokedMember:
+    async def revoke_member(self, node_id: str, *, timeout: Duration | None = None) -> RevokedMember:
         """As `aspen.Node.revoke_member`."""
         return await run(_revocation.revoke_member(self, node_id, timeout))
 
-    async def revocations(self, *, timeout: float | None = None) -> list[Revocation]:
+    async def revocations(self, *, timeout: Duration | None = None) -> list[Revocation]:
         """As `aspen.Node.revocations`."""
         return await run(_revocation.revocations(self, timeout))
 
-    async def belongings(self, target: str, *, timeout: float | None = None) -> list[Belonging]:
+    async def belongings(self, target: str, *, timeout: Duration | None = None) -> list[Belonging]:
         """As `aspen.Node.belongings`."""
         return await run(_revocation.belongings(self, target, timeout))
 
-    async def wait_revoked(self, *, timeout: float | None = None) -> None:
+    async def wait_revoked(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Node.wait_revoked`."""
         await run(_revocation.wait_revoked(self, timeout))

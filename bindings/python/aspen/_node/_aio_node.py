@@ -11,6 +11,7 @@ from .._base import _calls, _lifetime
 from .._base._aio_run import Items, run
 from .._base._calls import NodeOptions
 from .._base._defaults import stated_release
+from .._base._durations import Duration
 from .._base._network import Capabilities, NetworkOptions
 from .._base._types import Bytes, Role, Status
 from .._daemons._aio_supervision import hand_over
@@ -29,40 +30,40 @@ from ._placement import Placement, Recovery
 class Node(Maintenance, Partitioning, Messaging):
     """As `aspen.Node`, awaited. Closed by `async with` or `close`."""
 
-    async def status(self, *, timeout: float | None = None) -> Status:
+    async def status(self, *, timeout: Duration | None = None) -> Status:
         """As `aspen.Node.status`."""
         return await run(_calls.status(self._native, timeout))
 
     async def ticket(
         self,
-        valid: float | None = None,
+        valid: Duration | None = None,
         *,
         roles: Role | Collection[Role] | None = None,
         prefix: Bytes | None = None,
         allow: Collection[str] | None = None,
         tags: Iterable[str] | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> str:
         """As `aspen.Node.ticket`."""
         return await run(_calls.ticket(self._native, valid, roles, prefix, allow, tags, timeout))
 
-    async def remove_member(self, node_id: str, *, force: bool = False, timeout: float | None = None) -> bool:
+    async def remove_member(self, node_id: str, *, force: bool = False, timeout: Duration | None = None) -> bool:
         """As `aspen.Node.remove_member`."""
         return await run(_keeping.remove_member(self, node_id, force, timeout))
 
-    async def forget_group(self, number: int, *, timeout: float | None = None) -> None:
+    async def forget_group(self, number: int, *, timeout: Duration | None = None) -> None:
         """As `aspen.Node.forget_group`."""
         await run(_keeping.forget_group(self, number, timeout))
 
-    async def recover_store(self, name: str, *, timeout: float | None = None) -> Recovery:
+    async def recover_store(self, name: str, *, timeout: Duration | None = None) -> Recovery:
         """As `aspen.Node.recover_store`."""
         return await run(_placement.recover_store(self, name, timeout))
 
-    async def recover_group(self, number: int, *, timeout: float | None = None) -> Recovery:
+    async def recover_group(self, number: int, *, timeout: Duration | None = None) -> Recovery:
         """As `aspen.Node.recover_group`."""
         return await run(_placement.recover_group(self, number, timeout))
 
-    def placements(self, *, kind: str = "store", timeout: float | None = None) -> Items[Placement]:
+    def placements(self, *, kind: str = "store", timeout: Duration | None = None) -> Items[Placement]:
         """As `aspen.Node.placements`."""
         return Items(self, _placement.Listing(self, kind, timeout))
 
@@ -74,12 +75,12 @@ class Node(Maintenance, Partitioning, Messaging):
         to: Iterable[str] = (),
         leader: str | None = None,
         unpin: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """As `aspen.Node.move_replicas`."""
         await run(_placement.move(self, kind, name, to, leader, unpin, timeout))
 
-    async def transfer_leadership(self, to: str | None = None, *, timeout: float | None = None) -> str:
+    async def transfer_leadership(self, to: str | None = None, *, timeout: Duration | None = None) -> str:
         """As `aspen.Node.transfer_leadership`."""
         return await run(_keeping.transfer_leadership(self, to, timeout))
 
@@ -90,7 +91,7 @@ class Node(Maintenance, Partitioning, Messaging):
         stale: bool = False,
         code: str | None = None,
         omit_stores: Iterable[str] | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> dict[str, Any]:
         """As `aspen.Node.backup`."""
         return await run(_keeping.backup(self, target, stale, code, omit_stores, timeout))
@@ -102,7 +103,7 @@ class Node(Maintenance, Partitioning, Messaging):
         *,
         key: Bytes | None = None,
         found: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Group:
         """As `aspen.Node.open_group`; the machine's methods are ordinary functions, called on this event loop."""
         return await open_group(self, number, key, machine, found, timeout)
@@ -142,7 +143,7 @@ async def open(
     capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
     defaults: str | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Node:
     """As `aspen.open`."""
     release = stated_release(defaults)
@@ -164,14 +165,14 @@ async def found(
     listen: str,
     *,
     advertise: str | None = None,
-    heartbeat: float | None = None,
-    election: float | None = None,
+    heartbeat: Duration | None = None,
+    election: Duration | None = None,
     restore_from: str | os.PathLike[str] | None = None,
     tags: Iterable[str] | None = None,
     capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
     defaults: str | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
     **network: Unpack[NetworkOptions],
 ) -> Node:
     """As `aspen.found`."""
@@ -204,13 +205,13 @@ async def join(
     expect: int | None = None,
     peers: Iterable[str] | None = None,
     advertise: str | None = None,
-    heartbeat: float | None = None,
-    election: float | None = None,
+    heartbeat: Duration | None = None,
+    election: Duration | None = None,
     tags: Iterable[str] | None = None,
     capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
     defaults: str | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
     **network: Unpack[NetworkOptions],
 ) -> Node:
     """As `aspen.join`."""
@@ -248,7 +249,7 @@ async def connect(
     advertise: str | None = None,
     key_file: str | os.PathLike[str] | None = None,
     defaults: str | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
     **network: Unpack[NetworkOptions],
 ) -> Node:
     """As `aspen.connect`."""

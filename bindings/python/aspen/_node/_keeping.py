@@ -7,19 +7,17 @@ import os
 from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from .. import _native
-from .._base._calls import Call, to_nanoseconds, to_number, to_optional_number
-from .._base._calls import to_optional_text, to_text
-from .._daemons._daemon_event import refuse_in_daemon
+from .._base._calls import Call, to_number, to_optional_number, to_optional_text, to_text
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
-from .._base._values import to_texts
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
-from ..errors import InvalidArgument
-from ..errors import make
+from .._base._values import to_texts
+from .._daemons._daemon_event import refuse_in_daemon
+from ..errors import InvalidArgument, make
 
 
 class Quota(NamedTuple):
@@ -78,7 +76,7 @@ class Verification:
         return self.ok
 
 
-def compact(node: NodeBase, revision: int, timeout: float | None) -> Call[int]:
+def compact(node: NodeBase, revision: int, timeout: Duration | None) -> Call[int]:
     native, at, timeout_ns = node._native, to_number(revision, "revision"), to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.compact(at, timeout_ns, queue, tag), _native.Op.revision)
 
@@ -89,7 +87,7 @@ def set_quota(
     bytes_max: int | None,
     keys_max: int | None,
     covers: str | None,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Call[None]:
     native, p, timeout_ns = node._native, to_bytes(prefix, "prefix"), to_nanoseconds(timeout)
     limits = to_optional_number(bytes_max, "bytes_max"), to_optional_number(keys_max, "keys_max")
@@ -101,24 +99,24 @@ def set_quota(
     return Call(lambda queue, tag: native.quota_set(p, *limits, known.index(covers), timeout_ns, queue, tag), _nothing)
 
 
-def quotas(node: NodeBase, timeout: float | None) -> Call[tuple[Quota, ...]]:
+def quotas(node: NodeBase, timeout: Duration | None) -> Call[tuple[Quota, ...]]:
     native, timeout_ns = node._native, to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.quota_list(timeout_ns, queue, tag), _quotas)
 
 
-def remove_member(node: NodeBase, node_id: str, force: bool, timeout: float | None) -> Call[bool]:
+def remove_member(node: NodeBase, node_id: str, force: bool, timeout: Duration | None) -> Call[bool]:
     refuse_in_daemon()
     arguments = node._native, to_text(node_id, "node_id"), bool(force), to_nanoseconds(timeout)
     return Call(partial(_native.member_decommission, *arguments), lambda op: _native.read_member_removal(op)[0])
 
 
-def forget_group(node: NodeBase, number: int, timeout: float | None) -> Call[None]:
+def forget_group(node: NodeBase, number: int, timeout: Duration | None) -> Call[None]:
     refuse_in_daemon()
     arguments = node._native, to_number(number, "number"), to_nanoseconds(timeout)
     return Call(partial(_native.group_forget, *arguments), _nothing)
 
 
-def transfer_leadership(node: NodeBase, to: str | None, timeout: float | None) -> Call[str]:
+def transfer_leadership(node: NodeBase, to: str | None, timeout: Duration | None) -> Call[str]:
     refuse_in_daemon()
     native, id, timeout_ns = node._native, to_optional_text(to, "to"), to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.leader_transfer(id, timeout_ns, queue, tag), _native.Op.text)
@@ -130,7 +128,7 @@ def backup(
     stale: bool,
     code: str | None,
     omit_stores: Iterable[str] | None,
-    timeout: float | None,
+    timeout: Duration | None,
 ) -> Call[dict[str, Any]]:
     native, timeout_ns = node._native, to_nanoseconds(timeout)
     consistency = _native.READ_STALE if stale else _native.READ_LINEARIZABLE
@@ -175,7 +173,6 @@ def _quotas(op: _native.Op) -> tuple[Quota, ...]:
             quota._use = use
         found.append(quota)
     return tuple(found)
-
 
 
 def _verification(op: _native.Op) -> Verification:

@@ -5,6 +5,7 @@ scripts/gen_asyncio writes the asyncio version of this file.
 
 from __future__ import annotations
 
+from .._base._durations import Duration
 from .._base._namespace import namespace
 from .._base._run import run
 from .._base._types import Bytes
@@ -31,7 +32,7 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
         """The nodes of the network."""
         return Mesh(self)
 
-    def watch_connection(self, *, timeout: float | None = None) -> ConnectionWatch:
+    def watch_connection(self, *, timeout: Duration | None = None) -> ConnectionWatch:
         """Starts reporting when no member is reachable, and when one is again. The node reconnects by itself."""
         return ConnectionWatch(run(_mesh.watch_connection(self, timeout)))
 
@@ -47,19 +48,19 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
         """Sandboxed WebAssembly guests."""
         return Wasm(self)
 
-    def health(self, *, timeout: float | None = None) -> Health:
+    def health(self, *, timeout: Duration | None = None) -> Health:
         """Asks every member to confirm the quorum. An unreachable member is a result, not an error."""
         return run(_monitor.health(self, timeout))
 
-    def check_ready(self, *, timeout: float | None = None) -> None:
+    def check_ready(self, *, timeout: Duration | None = None) -> None:
         """Raises `Unavailable` with the cause unless this node can use the store now."""
         return run(_monitor.check_ready(self, timeout))
 
-    def diagnose(self, *, timeout: float | None = None) -> list[Finding]:
+    def diagnose(self, *, timeout: Duration | None = None) -> list[Finding]:
         """Runs the checks of `aspen doctor`."""
         return run(_monitor.diagnose(self, timeout))
 
-    def inspect(self, of: str = "self", *, engine: bool = False, timeout: float | None = None) -> list[Activity]:
+    def inspect(self, of: str = "self", *, engine: bool = False, timeout: Duration | None = None) -> list[Activity]:
         """The pending operations, running handlers and holds of "self", "all" or a node id. It needs no quorum.
 
         Each row is followed by its children. With `engine`, it lists the engine's regions, tasks and obligations.
@@ -67,15 +68,15 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
         """
         return run(_inspector.inspect(self, of, engine, timeout))
 
-    def metrics(self, of: str = "self", *, timeout: float | None = None) -> str:
+    def metrics(self, of: str = "self", *, timeout: Duration | None = None) -> str:
         """Metrics in Prometheus's text format, of "self", "members", "peers" (all other nodes) or a node id."""
         return run(_monitor.metrics(self, of, timeout))
 
-    def sign(self, purpose: str, data: Bytes, *, timeout: float | None = None) -> bytes:
+    def sign(self, purpose: str, data: Bytes, *, timeout: Duration | None = None) -> bytes:
         """Signs up to 4 MiB with this node's key, for `aspen.verify_signature` with the same `purpose`."""
         return run(_mesh.sign(self, purpose, data, timeout))
 
-    def revoke(self, target: str, *, keep_work: bool = False, timeout: float | None = None) -> Revocation:
+    def revoke(self, target: str, *, keep_work: bool = False, timeout: Duration | None = None) -> Revocation:
         """Revokes a ticket, with everything made from it, or one node, for good. Needs the admin permission.
 
         `target` is a ticket, a ticket id or a node id. Raises InvalidArgument if it would cut off a quorum or
@@ -83,21 +84,21 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
         """
         return run(_revocation.revoke(self, target, keep_work, timeout))
 
-    def revoke_member(self, node_id: str, *, timeout: float | None = None) -> RevokedMember:
+    def revoke_member(self, node_id: str, *, timeout: Duration | None = None) -> RevokedMember:
         """Removes a member and revokes it, with its ticket unless another member or this node depends on that."""
         return run(_revocation.revoke_member(self, node_id, timeout))
 
-    def revocations(self, *, timeout: float | None = None) -> list[Revocation]:
+    def revocations(self, *, timeout: Duration | None = None) -> list[Revocation]:
         """The revoked tickets and nodes, oldest first."""
         return run(_revocation.revocations(self, timeout))
 
-    def belongings(self, target: str, *, timeout: float | None = None) -> list[Belonging]:
+    def belongings(self, target: str, *, timeout: Duration | None = None) -> list[Belonging]:
         """What a ticket, or one made from it, has left in the cluster. Needs the admin permission.
 
         `target` is a ticket or its id, revoked or not. At most 1,000 entries for jobs, and as many for daemons.
         """
         return run(_revocation.belongings(self, target, timeout))
 
-    def wait_revoked(self, *, timeout: float | None = None) -> None:
+    def wait_revoked(self, *, timeout: Duration | None = None) -> None:
         """Waits until this node loses its access, and then raises PermissionDenied or GrantExpired."""
         run(_revocation.wait_revoked(self, timeout))

@@ -9,27 +9,27 @@ from __future__ import annotations
 
 import os
 from collections.abc import Collection, Iterable, Iterator
-from typing import Self, Unpack
-from typing import Any
+from typing import Any, Self, Unpack
 
-from .._base import _calls, _lifetime
-from . import _keeping, _placement
-from ._maintenance import Maintenance
 from .. import _native
+from .._base import _calls, _lifetime
 from .._base._calls import NodeOptions
 from .._base._defaults import stated_release
+from .._base._durations import Duration
 from .._base._network import Capabilities, NetworkOptions
+from .._base._run import run, walk
+from .._base._types import Bytes, Role, Status
+from .._daemons._supervision import hand_over
 from .._groups._group import Group, open_group
 from .._groups._group_worker import ended
-from ._keeping import Verification
 from .._groups._machine import StateMachine
+from .._stores._partitions import Partitioning
+from . import _keeping, _placement
+from ._keeping import Verification
+from ._maintenance import Maintenance
 from ._messaging import Messaging
 from ._opening import as_node, relays
 from ._placement import Placement, Recovery
-from .._stores._partitions import Partitioning
-from .._base._run import run, walk
-from .._daemons._supervision import hand_over
-from .._base._types import Bytes, Role, Status
 
 
 class Node(Maintenance, Partitioning, Messaging):
@@ -39,19 +39,19 @@ class Node(Maintenance, Partitioning, Messaging):
     Any thread may use it. It does not survive a fork: open or connect again in the child.
     """
 
-    def status(self, *, timeout: float | None = None) -> Status:
+    def status(self, *, timeout: Duration | None = None) -> Status:
         """How the node sees itself and its network."""
         return run(_calls.status(self._native, timeout))
 
     def ticket(
         self,
-        valid: float | None = None,
+        valid: Duration | None = None,
         *,
         roles: Role | Collection[Role] | None = None,
         prefix: Bytes | None = None,
         allow: Collection[str] | None = None,
         tags: Iterable[str] | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> str:
         """A new ticket with which others can `join` or `connect`, for `valid` seconds (None: as long as can be).
 
@@ -67,7 +67,7 @@ class Node(Maintenance, Partitioning, Messaging):
         """
         return run(_calls.ticket(self._native, valid, roles, prefix, allow, tags, timeout))
 
-    def remove_member(self, node_id: str, *, force: bool = False, timeout: float | None = None) -> bool:
+    def remove_member(self, node_id: str, *, force: bool = False, timeout: Duration | None = None) -> bool:
         """Moves a member's logs and blobs to the others, takes it out of every Raft group, and removes it.
 
         True when it was one, False when it had been removed before. It stops, serves what it is asked through the
@@ -81,14 +81,14 @@ class Node(Maintenance, Partitioning, Messaging):
         """
         return run(_keeping.remove_member(self, node_id, force, timeout))
 
-    def forget_group(self, number: int, *, timeout: float | None = None) -> None:
+    def forget_group(self, number: int, *, timeout: Duration | None = None) -> None:
         """Stops reporting a program's Raft group as lost. It needs the admin permission.
 
         Errors: NotFound, InvalidArgument (a member still has a part in it).
         """
         run(_keeping.forget_group(self, number, timeout))
 
-    def recover_store(self, name: str, *, timeout: float | None = None) -> Recovery:
+    def recover_store(self, name: str, *, timeout: Duration | None = None) -> Recovery:
         """Restarts a named store that has lost its majority for good, from its newest surviving replica.
 
         Writes that only the lost replicas had are missing. It needs the admin permission. Errors: NotFound,
@@ -96,14 +96,14 @@ class Node(Maintenance, Partitioning, Messaging):
         """
         return run(_placement.recover_store(self, name, timeout))
 
-    def recover_group(self, number: int, *, timeout: float | None = None) -> Recovery:
+    def recover_group(self, number: int, *, timeout: Duration | None = None) -> Recovery:
         """As `recover_store`, for a program's Raft group.
 
         The member with the newest replica must have the group open, and becomes its only member.
         """
         return run(_placement.recover_group(self, number, timeout))
 
-    def placements(self, *, kind: str = "store", timeout: float | None = None) -> Iterator[Placement]:
+    def placements(self, *, kind: str = "store", timeout: Duration | None = None) -> Iterator[Placement]:
         """Where the named stores are that this node may use, by name. Other kinds are "log" and "group"."""
         return walk(_placement.Listing(self, kind, timeout))
 
@@ -115,7 +115,7 @@ class Node(Maintenance, Partitioning, Messaging):
         to: Iterable[str] = (),
         leader: str | None = None,
         unpin: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> None:
         """Pins the replicas or the leader of a store or a log to members. It needs the admin permission.
 
@@ -125,7 +125,7 @@ class Node(Maintenance, Partitioning, Messaging):
         """
         run(_placement.move(self, kind, name, to, leader, unpin, timeout))
 
-    def transfer_leadership(self, to: str | None = None, *, timeout: float | None = None) -> str:
+    def transfer_leadership(self, to: str | None = None, *, timeout: Duration | None = None) -> str:
         """Has the voter with this node id lead, or with None any other than who leads now.
 
         Gives the node id of who leads then; writes wait meanwhile. `timeout` is in seconds (10 when None). Errors:
@@ -141,7 +141,7 @@ class Node(Maintenance, Partitioning, Messaging):
         stale: bool = False,
         code: str | None = None,
         omit_stores: Iterable[str] | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> dict[str, Any]:
         """Writes the store, as it is at one revision, into a new directory, or as a tar archive to a descriptor.
 
@@ -160,7 +160,7 @@ class Node(Maintenance, Partitioning, Messaging):
         *,
         key: Bytes | None = None,
         found: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Group:
         # asyncio doc: As `aspen.Node.open_group`; the machine's methods are ordinary functions, called on this event loop.
         """Takes part in the group `number`, whose members carry out the same commands with a `machine` each.
@@ -197,9 +197,7 @@ class Node(Maintenance, Partitioning, Messaging):
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self, type: _lifetime.ExcType, value: BaseException | None, traceback: _lifetime.Traceback
-    ) -> None:
+    def __exit__(self, type: _lifetime.ExcType, value: BaseException | None, traceback: _lifetime.Traceback) -> None:
         self.close()
 
 
@@ -211,7 +209,7 @@ def open(
     capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
     defaults: str | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
 ) -> Node:
     """A node by itself: a durable store in the directory `dir`, no network.
 
@@ -241,14 +239,14 @@ def found(
     listen: str,
     *,
     advertise: str | None = None,
-    heartbeat: float | None = None,
-    election: float | None = None,
+    heartbeat: Duration | None = None,
+    election: Duration | None = None,
     restore_from: str | os.PathLike[str] | None = None,
     tags: Iterable[str] | None = None,
     capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
     defaults: str | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
     **network: Unpack[NetworkOptions],
 ) -> Node:
     """The first member of a new network; `node.ticket()` admits the others.
@@ -286,13 +284,13 @@ def join(
     expect: int | None = None,
     peers: Iterable[str] | None = None,
     advertise: str | None = None,
-    heartbeat: float | None = None,
-    election: float | None = None,
+    heartbeat: Duration | None = None,
+    election: Duration | None = None,
     tags: Iterable[str] | None = None,
     capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
     defaults: str | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
     **network: Unpack[NetworkOptions],
 ) -> Node:
     """A further member of the network that `ticket` is for; returns when it is one and has caught up.
@@ -336,7 +334,7 @@ def connect(
     advertise: str | None = None,
     key_file: str | os.PathLike[str] | None = None,
     defaults: str | None = None,
-    timeout: float | None = None,
+    timeout: Duration | None = None,
     **network: Unpack[NetworkOptions],
 ) -> Node:
     """A client: uses the network that `ticket` is for, stores nothing. `timeout` is in seconds (30 when None).
@@ -353,7 +351,6 @@ def connect(
         ticket, tags, listen, advertise, key_file, timeout, capabilities, network, secret_file, peers, release
     )
     return run(as_node(Node, call, release, key_file, serves=relays(network)))
-
 
 
 def verify(dir: str | os.PathLike[str]) -> Verification:

@@ -9,7 +9,8 @@ from typing import NamedTuple
 
 from .. import _native
 from .._base._arguments import to_name
-from .._base._calls import Call, Pages, to_nanoseconds, to_number, to_text
+from .._base._calls import Call, Pages, to_number, to_text
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 from .._daemons._daemon_event import refuse_in_daemon
 
@@ -69,7 +70,7 @@ class Recovery:
 class Listing(Pages[Placement]):
     _after = ""
 
-    def __init__(self, node: NodeBase, kind: str, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, kind: str, timeout: Duration | None) -> None:
         self._node, self._kind, self._timeout_ns = node, to_text(kind, "kind"), to_nanoseconds(timeout)
 
     def _submit(self, queue: _native.Queue | None, tag: int) -> _native.Op:
@@ -86,7 +87,7 @@ class Listing(Pages[Placement]):
 
 
 def move(
-    node: NodeBase, kind: str, name: str, to: Iterable[str], leader: str | None, unpin: bool, timeout: float | None
+    node: NodeBase, kind: str, name: str, to: Iterable[str], leader: str | None, unpin: bool, timeout: Duration | None
 ) -> Call[None]:
     refuse_in_daemon()
     nodes = [to] if isinstance(to, str) else [to_text(one, "to") for one in to]
@@ -95,13 +96,13 @@ def move(
     return Call(partial(_native.placement_move, *arguments), lambda _: None)
 
 
-def recover_store(node: NodeBase, name: str, timeout: float | None) -> Call[Recovery]:
+def recover_store(node: NodeBase, name: str, timeout: Duration | None) -> Call[Recovery]:
     refuse_in_daemon()
     arguments = node._native, to_name(name, "store name"), to_nanoseconds(timeout)
     return Call(partial(_native.store_recover, *arguments), _recovery)
 
 
-def recover_group(node: NodeBase, number: int, timeout: float | None) -> Call[Recovery]:
+def recover_group(node: NodeBase, number: int, timeout: Duration | None) -> Call[Recovery]:
     refuse_in_daemon()
     arguments = node._native, to_number(number, "number"), to_nanoseconds(timeout)
     return Call(partial(_native.group_recover, *arguments), _recovery)

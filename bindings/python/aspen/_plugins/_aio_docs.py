@@ -6,6 +6,7 @@ from base64 import b64decode
 from typing import Any
 
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._handles import opening
 from .._base._lifetime import NodeBase
 from .._base._namespace import Namespace
@@ -30,41 +31,41 @@ class Document:
         self._node = node
         self._named = {"name": name}
 
-    async def _call(self, method: str, timeout: float | None, **members: object) -> Any:
+    async def _call(self, method: str, timeout: Duration | None, **members: object) -> Any:
         reply = await run(_plugin_calls.call(self._node, f"docs.{method}", {**members, **self._named}, True, timeout))
         if "id" in reply:
             self._named["id"] = reply["id"]
         return reply
 
-    async def json(self, *, timeout: float | None = None) -> dict[str, Any]:
+    async def json(self, *, timeout: Duration | None = None) -> dict[str, Any]:
         """As `aspen.Document.json`."""
         return dict((await self._call("json", timeout, info=True))["value"])
 
-    async def info(self, *, timeout: float | None = None) -> DocumentInfo:
+    async def info(self, *, timeout: Duration | None = None) -> DocumentInfo:
         """As `aspen.Document.info`."""
         return to_info(await self._call("info", timeout))
 
-    async def apply(self, changes: Bytes, *, timeout: float | None = None) -> DocumentInfo:
+    async def apply(self, changes: Bytes, *, timeout: Duration | None = None) -> DocumentInfo:
         """As `aspen.Document.apply`."""
         return to_info(await self._call("apply", timeout, data=to_base64(changes)))
 
-    async def save(self, *, timeout: float | None = None) -> bytes:
+    async def save(self, *, timeout: Duration | None = None) -> bytes:
         """As `aspen.Document.save`."""
         return b64decode((await self._call("changes", timeout))["data"])
 
-    async def changes(self, since: Heads, *, timeout: float | None = None) -> DocumentUpdate:
+    async def changes(self, since: Heads, *, timeout: Duration | None = None) -> DocumentUpdate:
         """As `aspen.Document.changes`."""
         return to_update(await self._call("changes", timeout, since=to_hex(since)))
 
-    async def set(self, path: str, value: object, *, timeout: float | None = None) -> DocumentInfo:
+    async def set(self, path: str, value: object, *, timeout: Duration | None = None) -> DocumentInfo:
         """As `aspen.Document.set`."""
         return to_info(await self._call("set", timeout, path=path, value=value))
 
-    async def unset(self, path: str, *, timeout: float | None = None) -> DocumentInfo:
+    async def unset(self, path: str, *, timeout: Duration | None = None) -> DocumentInfo:
         """As `aspen.Document.unset`."""
         return to_info(await self._call("unset", timeout, path=path))
 
-    async def sync(self, local: Any, *, timeout: float | None = None) -> None:
+    async def sync(self, local: Any, *, timeout: Duration | None = None) -> None:
         """As `aspen.Document.sync`."""
         core = _doc_values.automerge_core()
         state = core.SyncState()
@@ -83,11 +84,11 @@ class Document:
         source = await run(_plugin_calls.call_stream(self._node, "docs.watch", request, True, None))
         return DocumentWatch(_doc_values.updates(source))
 
-    async def compact(self, *, drop_waiting: bool = False, timeout: float | None = None) -> DocumentInfo:
+    async def compact(self, *, drop_waiting: bool = False, timeout: Duration | None = None) -> DocumentInfo:
         """As `aspen.Document.compact`."""
         return to_info(await self._call("compact", timeout, drop_waiting=drop_waiting))
 
-    async def delete(self, *, timeout: float | None = None) -> bool:
+    async def delete(self, *, timeout: Duration | None = None) -> bool:
         """As `aspen.Document.delete`."""
         return bool((await self._call("delete", timeout))["existed"])
 
@@ -99,7 +100,7 @@ class Docs(Namespace):
         """As `aspen.Docs.open`."""
         return Document(self._node, name)
 
-    async def list(self, prefix: str = "", *, timeout: float | None = None) -> list[DocumentInfo]:
+    async def list(self, prefix: str = "", *, timeout: Duration | None = None) -> list[DocumentInfo]:
         """As `aspen.Docs.list`."""
         found: list[DocumentInfo] = []
         while True:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._handles import opening
 from .._base._namespace import Namespace
 from .._base._reader import AsyncReader
@@ -27,27 +28,27 @@ class Plugins(Namespace):
         version: str = "",
         path: PluginPath = "",
         alias: str = "",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> PluginInfo:
         """As `aspen.Plugins.load`."""
         info = await run(_plugin_calls.load(self._node, name, settings, version, path, alias, timeout))
         self._node._keep_serving(("plugin", self._node._store_name, alias or name))
         return info
 
-    async def unload(self, name: str, *, timeout: float | None = None) -> None:
+    async def unload(self, name: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.Plugins.unload`."""
         await run(_plugin_calls.unload(self._node, name, timeout))
         self._node._stop_serving(("plugin", self._node._store_name, name))
 
     async def call(
-        self, target: str, request: object = None, *, load: bool = False, timeout: float | None = None
+        self, target: str, request: object = None, *, load: bool = False, timeout: Duration | None = None
     ) -> Any:
         """As `aspen.Plugins.call`."""
         return await run(_plugin_calls.call(self._node, target, request, load, timeout))
 
     @opening
     async def call_stream(
-        self, target: str, request: object = None, *, load: bool = False, timeout: float | None = None
+        self, target: str, request: object = None, *, load: bool = False, timeout: Duration | None = None
     ) -> PluginStream:
         """As `aspen.Plugins.call_stream`."""
         return PluginStream(await run(_plugin_calls.call_stream(self._node, target, request, load, timeout)))

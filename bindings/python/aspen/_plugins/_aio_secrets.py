@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
 from . import _plugin_calls
@@ -20,33 +21,33 @@ class Secrets:
         self._node = node
         self._vault = {"vault": vault, "fingerprint": fingerprint}
 
-    async def call(self, method: str, *, timeout: float | None = None, **members: object) -> Any:
+    async def call(self, method: str, *, timeout: Duration | None = None, **members: object) -> Any:
         """As `aspen.Secrets.call`."""
         return await run(_plugin_calls.call(self._node, f"secrets.{method}", {**members, **self._vault}, True, timeout))
 
-    async def get(self, name: str, *, version: int | None = None, timeout: float | None = None) -> bytes:
+    async def get(self, name: str, *, version: int | None = None, timeout: Duration | None = None) -> bytes:
         """As `aspen.Secrets.get`."""
         return b64decode((await self.call("get", name=name, version=version, timeout=timeout))["value"])
 
-    async def put(self, name: str, value: Bytes, *, cas: int | None = None, timeout: float | None = None) -> int:
+    async def put(self, name: str, value: Bytes, *, cas: int | None = None, timeout: Duration | None = None) -> int:
         """As `aspen.Secrets.put`."""
         return int((await self.call("put", name=name, value=to_base64(value), cas=cas, timeout=timeout))["version"])
 
-    async def encrypt(self, key: str, plaintext: Bytes, *, context: str = "", timeout: float | None = None) -> str:
+    async def encrypt(self, key: str, plaintext: Bytes, *, context: str = "", timeout: Duration | None = None) -> str:
         """As `aspen.Secrets.encrypt`."""
         reply = await self.call("encrypt", name=key, plaintext=to_base64(plaintext), context=context, timeout=timeout)
         return str(reply["ciphertext"])
 
-    async def decrypt(self, key: str, ciphertext: str, *, context: str = "", timeout: float | None = None) -> bytes:
+    async def decrypt(self, key: str, ciphertext: str, *, context: str = "", timeout: Duration | None = None) -> bytes:
         """As `aspen.Secrets.decrypt`."""
         reply = await self.call("decrypt", name=key, ciphertext=ciphertext, context=context, timeout=timeout)
         return b64decode(reply["plaintext"])
 
-    async def sign(self, key: str, data: Bytes, *, timeout: float | None = None) -> str:
+    async def sign(self, key: str, data: Bytes, *, timeout: Duration | None = None) -> str:
         """As `aspen.Secrets.sign`."""
         return str((await self.call("sign", name=key, data=to_base64(data), timeout=timeout))["signature"])
 
-    async def verify(self, key: str, data: Bytes, signature: str, *, timeout: float | None = None) -> bool:
+    async def verify(self, key: str, data: Bytes, signature: str, *, timeout: Duration | None = None) -> bool:
         """As `aspen.Secrets.verify`."""
         return bool(
             (await self.call("verify", name=key, data=to_base64(data), signature=signature, timeout=timeout))["valid"]
@@ -60,7 +61,7 @@ class Secrets:
         alt_names: Sequence[str] = (),
         ttl: int | None = None,
         csr: str | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Certificate:
         """As `aspen.Secrets.issue`."""
         members = {"name": role, "common_name": common_name, "alt_names": alt_names, "ttl": ttl, "csr": csr}

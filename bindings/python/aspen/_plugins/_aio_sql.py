@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._handles import opening
 from .._base._lifetime import NodeBase
 from .._base._reader import AsyncReader, Source
@@ -39,7 +40,7 @@ class _Answered(SqlRows):
     def _close(self) -> None:
         self._rows = iter(())
 
-    async def next(self, timeout: float | None = None) -> Row:
+    async def next(self, timeout: Duration | None = None) -> Row:
         for row in self._rows:
             return row
         raise EOFError("the query has ended")
@@ -62,7 +63,7 @@ class Sql(NodeBase):
         memory_max: int | None = None,
         federate: Literal["auto", "always", "never"] | None = None,
         cache: bool | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> SqlRows:
         """As `aspen.Node.sql`."""
         request = _sql_calls.request(query, params, revision, rows_max, memory_max, federate, cache)

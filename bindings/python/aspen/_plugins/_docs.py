@@ -8,6 +8,7 @@ from __future__ import annotations
 from base64 import b64decode
 from typing import Any
 
+from .._base._durations import Duration
 from .._base._lifetime import NodeBase
 from .._base._namespace import Namespace
 from .._base._reader import Reader
@@ -35,41 +36,41 @@ class Document:
         self._node = node
         self._named = {"name": name}
 
-    def _call(self, method: str, timeout: float | None, **members: object) -> Any:
+    def _call(self, method: str, timeout: Duration | None, **members: object) -> Any:
         reply = run(_plugin_calls.call(self._node, f"docs.{method}", {**members, **self._named}, True, timeout))
         if "id" in reply:
             self._named["id"] = reply["id"]
         return reply
 
-    def json(self, *, timeout: float | None = None) -> dict[str, Any]:
+    def json(self, *, timeout: Duration | None = None) -> dict[str, Any]:
         """Its current value."""
         return dict(self._call("json", timeout, info=True)["value"])
 
-    def info(self, *, timeout: float | None = None) -> DocumentInfo:
+    def info(self, *, timeout: Duration | None = None) -> DocumentInfo:
         """Its heads and size."""
         return to_info(self._call("info", timeout))
 
-    def apply(self, changes: Bytes, *, timeout: float | None = None) -> DocumentInfo:
+    def apply(self, changes: Bytes, *, timeout: Duration | None = None) -> DocumentInfo:
         """Merges changes or a saved document. Errors, which store nothing: BadRequest (damaged), LimitExceeded."""
         return to_info(self._call("apply", timeout, data=to_base64(changes)))
 
-    def save(self, *, timeout: float | None = None) -> bytes:
+    def save(self, *, timeout: Duration | None = None) -> bytes:
         """The whole document with its history, for Automerge's `load`."""
         return b64decode(self._call("changes", timeout)["data"])
 
-    def changes(self, since: Heads, *, timeout: float | None = None) -> DocumentUpdate:
+    def changes(self, since: Heads, *, timeout: Duration | None = None) -> DocumentUpdate:
         """What a copy with these heads lacks."""
         return to_update(self._call("changes", timeout, since=to_hex(since)))
 
-    def set(self, path: str, value: object, *, timeout: float | None = None) -> DocumentInfo:
+    def set(self, path: str, value: object, *, timeout: Duration | None = None) -> DocumentInfo:
         """Sets a JSON value at a JSON pointer, such as "/tasks/0/title". "/tasks/-" appends."""
         return to_info(self._call("set", timeout, path=path, value=value))
 
-    def unset(self, path: str, *, timeout: float | None = None) -> DocumentInfo:
+    def unset(self, path: str, *, timeout: Duration | None = None) -> DocumentInfo:
         """Removes the value at a JSON pointer, if there is one."""
         return to_info(self._call("unset", timeout, path=path))
 
-    def sync(self, local: Any, *, timeout: float | None = None) -> None:
+    def sync(self, local: Any, *, timeout: Duration | None = None) -> None:
         """Gives an `automerge.core.Document` and the cluster each other's changes. `timeout` is for each message."""
         core = _doc_values.automerge_core()
         state = core.SyncState()
@@ -87,11 +88,11 @@ class Document:
         source = run(_plugin_calls.call_stream(self._node, "docs.watch", request, True, None))
         return DocumentWatch(_doc_values.updates(source))
 
-    def compact(self, *, drop_waiting: bool = False, timeout: float | None = None) -> DocumentInfo:
+    def compact(self, *, drop_waiting: bool = False, timeout: Duration | None = None) -> DocumentInfo:
         """Stores it as one snapshot, which keeps the history. Writes also do so when it is due."""
         return to_info(self._call("compact", timeout, drop_waiting=drop_waiting))
 
-    def delete(self, *, timeout: float | None = None) -> bool:
+    def delete(self, *, timeout: Duration | None = None) -> bool:
         """Deletes it with its history. False if it did not exist."""
         return bool(self._call("delete", timeout)["existed"])
 
@@ -103,7 +104,7 @@ class Docs(Namespace):
         """A handle for a document, which need not exist yet."""
         return Document(self._node, name)
 
-    def list(self, prefix: str = "", *, timeout: float | None = None) -> list[DocumentInfo]:
+    def list(self, prefix: str = "", *, timeout: Duration | None = None) -> list[DocumentInfo]:
         """The documents whose names start with `prefix`. `timeout` is for each 1,000."""
         found: list[DocumentInfo] = []
         while True:

@@ -10,7 +10,8 @@ from typing import Any
 
 from .. import _native
 from .._base._arguments import to_headers, to_name
-from .._base._calls import Call, _nothing, to_nanoseconds
+from .._base._calls import Call, _nothing
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 from .._base._reader import Source
 from .._rpc._rpc import decode, encode
@@ -41,7 +42,7 @@ def _request(target: str, request: object, load: bool) -> tuple[str, bytes, bool
 
 
 def load(
-    node: NodeBase, name: str, settings: Settings, version: str, path: PluginPath, alias: str, timeout: float | None
+    node: NodeBase, name: str, settings: Settings, version: str, path: PluginPath, alias: str, timeout: Duration | None
 ) -> Call[PluginInfo]:
     arguments = to_name(name, "name"), to_headers(settings), version, os.fspath(path), alias, to_nanoseconds(timeout)
     return Call(
@@ -49,16 +50,18 @@ def load(
     )
 
 
-def unload(node: NodeBase, name: str, timeout: float | None) -> Call[None]:
+def unload(node: NodeBase, name: str, timeout: Duration | None) -> Call[None]:
     return Call(partial(_native.plugin_unload, node._native, to_name(name, "name"), to_nanoseconds(timeout)), _nothing)
 
 
-def call(node: NodeBase, target: str, request: object, load: bool, timeout: float | None) -> Call[Any]:
+def call(node: NodeBase, target: str, request: object, load: bool, timeout: Duration | None) -> Call[Any]:
     submit = partial(_native.plugin_call, node._native, *_request(target, request, load), 0, to_nanoseconds(timeout))
     return Call(submit, lambda op: _decode(*_native.read_plugin_body(op)))
 
 
-def call_stream(node: NodeBase, target: str, request: object, load: bool, timeout: float | None) -> Call[Source[Any]]:
+def call_stream(
+    node: NodeBase, target: str, request: object, load: bool, timeout: Duration | None
+) -> Call[Source[Any]]:
     def read(op: _native.Op) -> list[Any]:
         return [_decode(*part) for part in _native.read_plugin_body_list(op)]
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from .._base._durations import Duration
 from .._base._namespace import Namespace
 from .._base._reader import Reader
 from .._base._run import run
@@ -29,7 +30,7 @@ class Plugins(Namespace):
         version: str = "",
         path: PluginPath = "",
         alias: str = "",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> PluginInfo:
         """Starts aspen-NAME.so, from ASPEN_PLUGIN_PATH, the package or `path`, until it is unloaded or the node closes.
 
@@ -40,12 +41,12 @@ class Plugins(Namespace):
         self._node._keep_serving(("plugin", self._node._store_name, alias or name))
         return info
 
-    def unload(self, name: str, *, timeout: float | None = None) -> None:
+    def unload(self, name: str, *, timeout: Duration | None = None) -> None:
         """Cancels a plug-in's calls, waits for them and stops it."""
         run(_plugin_calls.unload(self._node, name, timeout))
         self._node._stop_serving(("plugin", self._node._store_name, name))
 
-    def call(self, target: str, request: object = None, *, load: bool = False, timeout: float | None = None) -> Any:
+    def call(self, target: str, request: object = None, *, load: bool = False, timeout: Duration | None = None) -> Any:
         """Calls "plugin.method". Bytes travel raw, and anything else as JSON.
 
         With `load`, a plug-in that is not loaded is loaded with its default settings.
@@ -53,7 +54,7 @@ class Plugins(Namespace):
         return run(_plugin_calls.call(self._node, target, request, load, timeout))
 
     def call_stream(
-        self, target: str, request: object = None, *, load: bool = False, timeout: float | None = None
+        self, target: str, request: object = None, *, load: bool = False, timeout: Duration | None = None
     ) -> PluginStream:
         """Like `call`, for a method that replies in parts. `timeout` is that of the whole stream; None is no limit."""
         return PluginStream(run(_plugin_calls.call_stream(self._node, target, request, load, timeout)))

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Literal
 
+from .._base._durations import Duration
 from .._base._lifetime import NodeBase
 from .._base._reader import Reader, Source
 from .._base._run import run
@@ -29,9 +30,7 @@ class SqlRows(Reader[Row]):
     @property
     def summary(self) -> SqlSummary | None:
         """What the query did. It may be None until the iteration has ended."""
-        return (
-            SqlSummary(**self._header["summary"]) if "summary" in self._header else None
-        )
+        return SqlSummary(**self._header["summary"]) if "summary" in self._header else None
 
 
 class _Answered(SqlRows):
@@ -43,8 +42,8 @@ class _Answered(SqlRows):
     def _close(self) -> None:
         self._rows = iter(())
 
-    # asyncio: async def next(self, timeout: float | None = None) -> Row:
-    def next(self, timeout: float | None = None) -> Row:
+    # asyncio: async def next(self, timeout: Duration | None = None) -> Row:
+    def next(self, timeout: Duration | None = None) -> Row:
         for row in self._rows:
             return row
         raise EOFError("the query has ended")
@@ -68,16 +67,14 @@ class Sql(NodeBase):
         memory_max: int | None = None,
         federate: Literal["auto", "always", "never"] | None = None,
         cache: bool | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> SqlRows:
         """Runs a SELECT on the cluster's tables, and returns once it has its first rows.
 
         `params` is a sequence for `?`, or a mapping for `:name`. `timeout` covers the whole query; by default it may
         work for 60 s. Errors: InvalidArgument (with the position), LimitExceeded, DeadlineExceeded, Compacted.
         """
-        request = _sql_calls.request(
-            query, params, revision, rows_max, memory_max, federate, cache
-        )
+        request = _sql_calls.request(query, params, revision, rows_max, memory_max, federate, cache)
         if reply := run(_sql_calls.quick(self._native, request, timeout)):
             return _Answered(reply)
         header: Part = {}

@@ -12,7 +12,8 @@ from numbers import Integral, Real
 from typing import Any
 
 from .. import _native
-from .._base._calls import Call, to_nanoseconds
+from .._base._calls import Call
+from .._base._durations import Duration, to_nanoseconds
 from .._base._reader import Source
 from .._payload._codec import parse
 from .._payload._encoder import to_json
@@ -57,13 +58,7 @@ def _untag(cell: Any) -> Any:
     if type(cell) is not dict:
         return cell
     [(tag, text)] = cell.items()
-    return (
-        base64.b64decode(text)
-        if tag == "blob"
-        else int(text)
-        if tag == "integer"
-        else float(text)
-    )
+    return base64.b64decode(text) if tag == "blob" else int(text) if tag == "integer" else float(text)
 
 
 def request(
@@ -98,7 +93,7 @@ def _read_quick(op: _native.Op) -> Any:
     return parse(_native.read_plugin_body(op)[0])
 
 
-def quick(node: _native.Node, body: bytes, timeout: float | None) -> Call[Part | None]:
+def quick(node: _native.Node, body: bytes, timeout: Duration | None) -> Call[Part | None]:
     """The whole result of a small lookup, and None for any other query."""
     submit = partial(_native.plugin_call, node, "sql.quick", body, True, True, 0, to_nanoseconds(timeout))
     return Call(submit, _read_quick)
@@ -106,11 +101,7 @@ def quick(node: _native.Node, body: bytes, timeout: float | None) -> Call[Part |
 
 def take_rows(part: Part) -> Iterator[Row]:
     lists = part.pop("rows")
-    return (
-        (tuple(map(_untag, row)) for row in lists)
-        if "tagged" in part
-        else map(tuple, lists)
-    )
+    return (tuple(map(_untag, row)) for row in lists) if "tagged" in part else map(tuple, lists)
 
 
 def _read(read_parts: Any, header: Part, op: _native.Op) -> list[Row]:

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Literal, Self
 
 from .. import _native
 from .._base._aio_run import Items, handler_loop, run, wait_for
-from .._base._calls import to_nanoseconds
 from .._base._dispatcher import AsyncServing, describe
+from .._base._durations import Duration, to_nanoseconds, to_optional_seconds
 from .._base._handles import AsyncHandle, opening
 from .._base._lazy import _job_worker
 from .._base._lifetime import ExcType, NodeBase, Traceback
@@ -22,19 +22,19 @@ from ._queue_calls import DeadLetter, Headers, ItemBase, PeekedItem, QueueBase, 
 class QueueItem(ItemBase):
     """As `aspen.QueueItem`, for asyncio."""
 
-    async def ack(self, *, timeout: float | None = None) -> None:
+    async def ack(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.QueueItem.ack`."""
         await run(self._ack(timeout))
 
-    async def nack(self, delay: float | None = None, *, reason: str = "", timeout: float | None = None) -> None:
+    async def nack(self, delay: Duration | None = None, *, reason: str = "", timeout: Duration | None = None) -> None:
         """As `aspen.QueueItem.nack`."""
         await run(self._nack(_native.NACK_ACTION_RETRY, delay, reason, timeout))
 
-    async def reject(self, reason: str = "", *, timeout: float | None = None) -> None:
+    async def reject(self, reason: str = "", *, timeout: Duration | None = None) -> None:
         """As `aspen.QueueItem.reject`."""
         await run(self._nack(_native.NACK_ACTION_REJECT, None, reason, timeout))
 
-    async def release(self, *, timeout: float | None = None) -> None:
+    async def release(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.QueueItem.release`."""
         await run(self._nack(_native.NACK_ACTION_RELEASE, None, "", timeout))
 
@@ -59,11 +59,11 @@ class Worker(AsyncServing):
     if TYPE_CHECKING:
         _dispatcher: _queue_worker.Runner | _job_worker.JobRunner
 
-    async def wait(self, timeout: float | None = None) -> bool:
+    async def wait(self, timeout: Duration | None = None) -> bool:
         """As `aspen.Worker.wait`."""
-        return await wait_for(self._dispatcher.ended, timeout)
+        return await wait_for(self._dispatcher.ended, to_optional_seconds(timeout))
 
-    async def drain(self, grace: float = 30) -> int:
+    async def drain(self, grace: Duration = 30) -> int:
         """As `aspen.Worker.drain`."""
         return await run(self._dispatcher.drain(to_nanoseconds(grace or None, "grace")))
 
@@ -83,12 +83,12 @@ class Queue(QueueBase[QueueItem], AsyncHandle):
     async def put(
         self,
         data: Bytes,
-        delay: float = 0,
+        delay: Duration = 0,
         key: Bytes | None = None,
         dedup_id: Bytes | None = None,
         *,
         headers: Headers = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int:
         """As `aspen.Queue.put`."""
         with Sending(self._node, "queue_put", self.name, headers) as sent:
@@ -97,33 +97,35 @@ class Queue(QueueBase[QueueItem], AsyncHandle):
     async def put_many(
         self,
         items: Iterable[Bytes],
-        delay: float = 0,
+        delay: Duration = 0,
         key: Bytes | None = None,
         dedup_id: Bytes | None = None,
         *,
         headers: Headers = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> list[int]:
         """As `aspen.Queue.put_many`."""
         with Sending(self._node, "queue_put", self.name, headers, items) as sent:
             return await run(self._put(items, delay, key, dedup_id, sent, timeout))
 
-    async def take(self, visibility: float = 30, *, timeout: float | None = None) -> QueueItem:
+    async def take(self, visibility: Duration = 30, *, timeout: Duration | None = None) -> QueueItem:
         """As `aspen.Queue.take`."""
         with self._take(_native.queue_take, 1, visibility, timeout) as call:
             return (await run(call))[0]
 
-    async def take_many(self, count: int, visibility: float = 30, *, timeout: float | None = None) -> list[QueueItem]:
+    async def take_many(
+        self, count: int, visibility: Duration = 30, *, timeout: Duration | None = None
+    ) -> list[QueueItem]:
         """As `aspen.Queue.take_many`."""
         with self._take(_native.queue_take, count, visibility, timeout) as call:
             return await run(call)
 
-    async def try_take(self, visibility: float = 30, *, timeout: float | None = None) -> QueueItem | None:
+    async def try_take(self, visibility: Duration = 30, *, timeout: Duration | None = None) -> QueueItem | None:
         """As `aspen.Queue.try_take`."""
         with self._take(_native.queue_try_take, 1, visibility, timeout) as call:
             return next(iter(await run(call)), None)
 
-    async def ack_many(self, items: Iterable[QueueItem], *, timeout: float | None = None) -> None:
+    async def ack_many(self, items: Iterable[QueueItem], *, timeout: Duration | None = None) -> None:
         """As `aspen.Queue.ack_many`."""
         await run(_queue_calls.ack(self._node, self.name, items, timeout))
 
@@ -132,38 +134,38 @@ class Queue(QueueBase[QueueItem], AsyncHandle):
         self,
         handler: Callable[[QueueItem], object],
         concurrency: int = 1,
-        visibility: float = 30,
+        visibility: Duration = 30,
         *,
-        attempt_timeout: float | None = None,
-        retry_for: float | None = None,
+        attempt_timeout: Duration | None = None,
+        retry_for: Duration | None = None,
         dead_keys: Literal["pass", "hold"] | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Worker:
         """As `aspen.Queue.work`. An `async def` handler runs on this event loop, a plain one on threads."""
         options = _queue_worker.WorkOptions(concurrency, visibility, attempt_timeout, retry_for, dead_keys)
         return Worker(await run(_queue_worker.work(self, handler, options, handler_loop(), timeout)))
 
-    async def peek(self, limit: int = 10, *, after: int = 0, timeout: float | None = None) -> list[PeekedItem]:
+    async def peek(self, limit: int = 10, *, after: int = 0, timeout: Duration | None = None) -> list[PeekedItem]:
         """As `aspen.Queue.peek`."""
         return await run(self._peek(limit, after, timeout))
 
-    def dead_letters(self, *, timeout: float | None = None) -> AsyncIterator[DeadLetter]:
+    def dead_letters(self, *, timeout: Duration | None = None) -> AsyncIterator[DeadLetter]:
         """As `aspen.Queue.dead_letters`."""
         return Items(self._node, _queue_calls.DeadLetters(self._node, self.name, timeout))
 
-    async def redrive(self, id: int | None = None, *, timeout: float | None = None) -> int:
+    async def redrive(self, id: int | None = None, *, timeout: Duration | None = None) -> int:
         """As `aspen.Queue.redrive`."""
         return await run(self._move_dead(_native.queue_redrive, id, timeout))
 
-    async def discard(self, id: int | None = None, *, timeout: float | None = None) -> int:
+    async def discard(self, id: int | None = None, *, timeout: Duration | None = None) -> int:
         """As `aspen.Queue.discard`."""
         return await run(self._move_dead(_native.queue_discard, id, timeout))
 
-    async def info(self, *, timeout: float | None = None) -> QueueInfo:
+    async def info(self, *, timeout: Duration | None = None) -> QueueInfo:
         """As `aspen.Queue.info`."""
         return await run(self._info(timeout))
 
-    async def delete(self, *, timeout: float | None = None) -> None:
+    async def delete(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Queue.delete`."""
         await run(self._delete(timeout))
 
@@ -177,12 +179,12 @@ class Queues(NodeBase):
         attempts_max: int | None = None,
         *,
         items_max: int | None = None,
-        backoff: float | None = None,
-        dedup_window: float | None = None,
+        backoff: Duration | None = None,
+        dedup_window: Duration | None = None,
     ) -> Queue:
         """As `aspen.Node.queue`."""
         return Queue(self, name, attempts_max, items_max, backoff, dedup_window)
 
-    async def queues(self, *, timeout: float | None = None) -> list[QueueInfo]:
+    async def queues(self, *, timeout: Duration | None = None) -> list[QueueInfo]:
         """As `aspen.Node.queues`."""
         return [item async for item in Items(self, _queue_calls.Listing(self, timeout))]

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Literal, Self
 
 from .. import _native
-from .._base._calls import to_nanoseconds
 from .._base._dispatcher import Serving, describe
+from .._base._durations import Duration, to_nanoseconds, to_optional_seconds
 from .._base._handles import Handle
 from .._base._lazy import _job_worker
 from .._base._lifetime import ExcType, NodeBase, Traceback
@@ -30,19 +30,19 @@ class QueueItem(ItemBase):
     the visibility timeout.
     """
 
-    def ack(self, *, timeout: float | None = None) -> None:
+    def ack(self, *, timeout: Duration | None = None) -> None:
         """Removes the item from the queue."""
         run(self._ack(timeout))
 
-    def nack(self, delay: float | None = None, *, reason: str = "", timeout: float | None = None) -> None:
+    def nack(self, delay: Duration | None = None, *, reason: str = "", timeout: Duration | None = None) -> None:
         """Retries the item after `delay` or the queue's back-off. After its last attempt it becomes a dead letter."""
         run(self._nack(_native.NACK_ACTION_RETRY, delay, reason, timeout))
 
-    def reject(self, reason: str = "", *, timeout: float | None = None) -> None:
+    def reject(self, reason: str = "", *, timeout: Duration | None = None) -> None:
         """Makes the item a dead letter without further attempts."""
         run(self._nack(_native.NACK_ACTION_REJECT, None, reason, timeout))
 
-    def release(self, *, timeout: float | None = None) -> None:
+    def release(self, *, timeout: Duration | None = None) -> None:
         """Returns the item to the front of the queue. The attempt does not count."""
         run(self._nack(_native.NACK_ACTION_RELEASE, None, "", timeout))
 
@@ -67,11 +67,11 @@ class Worker(Serving):
     if TYPE_CHECKING:
         _dispatcher: _queue_worker.Runner | _job_worker.JobRunner
 
-    def wait(self, timeout: float | None = None) -> bool:
+    def wait(self, timeout: Duration | None = None) -> bool:
         """Waits until the worker is closed and its handlers have returned, or the node closes. False on timeout."""
-        return wait_for(self._dispatcher.ended, timeout)
+        return wait_for(self._dispatcher.ended, to_optional_seconds(timeout))
 
-    def drain(self, grace: float = 30) -> int:
+    def drain(self, grace: Duration = 30) -> int:
         """Closes the worker and waits up to `grace` seconds for its handlers. Returns how many did not finish.
 
         Their work is handed back with no attempt used, and their tasks are cancelled. A second call can cut the
@@ -95,12 +95,12 @@ class Queue(QueueBase[QueueItem], Handle):
     def put(
         self,
         data: Bytes,
-        delay: float = 0,
+        delay: Duration = 0,
         key: Bytes | None = None,
         dedup_id: Bytes | None = None,
         *,
         headers: Headers = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int:
         """Appends an item of up to 1 MiB, and returns its id once it is durable.
 
@@ -115,18 +115,18 @@ class Queue(QueueBase[QueueItem], Handle):
     def put_many(
         self,
         items: Iterable[Bytes],
-        delay: float = 0,
+        delay: Duration = 0,
         key: Bytes | None = None,
         dedup_id: Bytes | None = None,
         *,
         headers: Headers = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> list[int]:
         """Appends up to 1,000 items of 1 MiB in total: all of them, or none. `dedup_id` stands for the whole batch."""
         with Sending(self._node, "queue_put", self.name, headers, items) as sent:
             return run(self._put(items, delay, key, dedup_id, sent, timeout))
 
-    def take(self, visibility: float = 30, *, timeout: float | None = None) -> QueueItem:
+    def take(self, visibility: Duration = 30, *, timeout: Duration | None = None) -> QueueItem:
         """Waits for an item, by default without a time limit. Errors: DeadlineExceeded (nothing is lost).
 
         The node holds the item until its ack or nack. If the node dies, it is redelivered after `visibility` seconds.
@@ -134,17 +134,17 @@ class Queue(QueueBase[QueueItem], Handle):
         with self._take(_native.queue_take, 1, visibility, timeout) as call:
             return run(call)[0]
 
-    def take_many(self, count: int, visibility: float = 30, *, timeout: float | None = None) -> list[QueueItem]:
+    def take_many(self, count: int, visibility: Duration = 30, *, timeout: Duration | None = None) -> list[QueueItem]:
         """Like `take`, for 1 to `count` items. Does not wait for the batch to fill."""
         with self._take(_native.queue_take, count, visibility, timeout) as call:
             return run(call)
 
-    def try_take(self, visibility: float = 30, *, timeout: float | None = None) -> QueueItem | None:
+    def try_take(self, visibility: Duration = 30, *, timeout: Duration | None = None) -> QueueItem | None:
         """Like `take`, but returns None if no item is ready."""
         with self._take(_native.queue_try_take, 1, visibility, timeout) as call:
             return next(iter(run(call)), None)
 
-    def ack_many(self, items: Iterable[QueueItem], *, timeout: float | None = None) -> None:
+    def ack_many(self, items: Iterable[QueueItem], *, timeout: Duration | None = None) -> None:
         """Acknowledges up to 1,000 items: all of them, or after Fenced none."""
         run(_queue_calls.ack(self._node, self.name, items, timeout))
 
@@ -152,12 +152,12 @@ class Queue(QueueBase[QueueItem], Handle):
         self,
         handler: Callable[[QueueItem], object],
         concurrency: int = 1,
-        visibility: float = 30,
+        visibility: Duration = 30,
         *,
-        attempt_timeout: float | None = None,
-        retry_for: float | None = None,
+        attempt_timeout: Duration | None = None,
+        retry_for: Duration | None = None,
         dead_keys: Literal["pass", "hold"] | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Worker:
         # asyncio doc: {} An `async def` handler runs on this event loop, a plain one on threads.
         """Starts calling `handler` on up to `concurrency` threads. A return acks the item and an exception nacks it.
@@ -169,27 +169,27 @@ class Queue(QueueBase[QueueItem], Handle):
         options = _queue_worker.WorkOptions(concurrency, visibility, attempt_timeout, retry_for, dead_keys)
         return Worker(run(_queue_worker.work(self, handler, options, handler_loop(), timeout)))
 
-    def peek(self, limit: int = 10, *, after: int = 0, timeout: float | None = None) -> list[PeekedItem]:
+    def peek(self, limit: int = 10, *, after: int = 0, timeout: Duration | None = None) -> list[PeekedItem]:
         """Up to 1,000 items with ids above `after`, without taking them. The list ends once it has 16 MiB of data."""
         return run(self._peek(limit, after, timeout))
 
-    def dead_letters(self, *, timeout: float | None = None) -> Iterator[DeadLetter]:
+    def dead_letters(self, *, timeout: Duration | None = None) -> Iterator[DeadLetter]:
         """The items that used up their attempts or were rejected, by id."""
         return walk(_queue_calls.DeadLetters(self._node, self.name, timeout))
 
-    def redrive(self, id: int | None = None, *, timeout: float | None = None) -> int:
+    def redrive(self, id: int | None = None, *, timeout: Duration | None = None) -> int:
         """Appends one dead letter, or all, to the queue again with no attempts counted. Returns how many."""
         return run(self._move_dead(_native.queue_redrive, id, timeout))
 
-    def discard(self, id: int | None = None, *, timeout: float | None = None) -> int:
+    def discard(self, id: int | None = None, *, timeout: Duration | None = None) -> int:
         """Deletes one dead letter, or all. Returns how many."""
         return run(self._move_dead(_native.queue_discard, id, timeout))
 
-    def info(self, *, timeout: float | None = None) -> QueueInfo:
+    def info(self, *, timeout: Duration | None = None) -> QueueInfo:
         """The queue's counts and settings."""
         return run(self._info(timeout))
 
-    def delete(self, *, timeout: float | None = None) -> None:
+    def delete(self, *, timeout: Duration | None = None) -> None:
         """Deletes the queue with its items and settings. Errors: NotFound."""
         run(self._delete(timeout))
 
@@ -203,8 +203,8 @@ class Queues(NodeBase):
         attempts_max: int | None = None,
         *,
         items_max: int | None = None,
-        backoff: float | None = None,
-        dedup_window: float | None = None,
+        backoff: Duration | None = None,
+        dedup_window: Duration | None = None,
     ) -> Queue:
         """A handle to a queue, which its first put or take creates.
 
@@ -213,6 +213,6 @@ class Queues(NodeBase):
         """
         return Queue(self, name, attempts_max, items_max, backoff, dedup_window)
 
-    def queues(self, *, timeout: float | None = None) -> list[QueueInfo]:
+    def queues(self, *, timeout: Duration | None = None) -> list[QueueInfo]:
         """All queues, sorted by name."""
         return list(walk(_queue_calls.Listing(self, timeout)))

@@ -11,7 +11,8 @@ from typing import Any, Generic, Literal, NamedTuple, TypeVar, cast
 
 from .. import _native
 from .._base._arguments import require_list, to_name
-from .._base._calls import Call, Pages, _nothing, to_nanoseconds, to_number
+from .._base._calls import Call, Pages, _nothing, to_number
+from .._base._durations import Duration, to_nanoseconds, to_wait_ns
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase, check_store
 from .._base._types import Bytes
@@ -100,17 +101,17 @@ class ItemBase:
     def _operation(self) -> Operation:
         return Operation("queue_item", self._queue, self.headers, id=str(self.id), attempt=self.attempt)
 
-    def _ack(self, timeout: float | None) -> Call[None]:
+    def _ack(self, timeout: Duration | None) -> Call[None]:
         return ack(self._node, self._queue, [self], timeout)
 
-    def _nack(self, action: int, delay: float | None, reason: str, timeout: float | None) -> Call[None]:
-        delay_ns = 1 if delay == 0 else to_nanoseconds(delay, "delay")
+    def _nack(self, action: int, delay: Duration | None, reason: str, timeout: Duration | None) -> Call[None]:
+        delay_ns = to_wait_ns(delay, "delay")
         arguments = self._queue, [self._receipt], action, str(reason), delay_ns, to_nanoseconds(timeout)
         self._settled = True
         return Call(partial(_native.queue_nack, self._node._native, *arguments), _nothing)
 
 
-def ack(node: NodeBase, queue: str, items: Iterable[ItemBase], timeout: float | None) -> Call[None]:
+def ack(node: NodeBase, queue: str, items: Iterable[ItemBase], timeout: Duration | None) -> Call[None]:
     require_list(items, "items")
     receipts = []
     for item in items:
@@ -134,15 +135,15 @@ class QueueBase(Generic[ItemT]):
         name: str,
         attempts_max: int | None,
         items_max: int | None,
-        backoff: float | None,
-        dedup_window: float | None,
+        backoff: Duration | None,
+        dedup_window: Duration | None,
     ) -> None:
         self._node = node
         self.name = to_name(name, "queue name")
         self._settings = (
             _positive(attempts_max, "attempts_max"),
             _positive(items_max, "items_max", 64),
-            1 if backoff == 0 else to_nanoseconds(backoff, "backoff"),
+            to_wait_ns(backoff, "backoff"),
             to_nanoseconds(dedup_window, "dedup_window"),
         )
         self._closed = False
@@ -162,11 +163,11 @@ class QueueBase(Generic[ItemT]):
     def _put(
         self,
         items: Iterable[Bytes],
-        delay: float,
+        delay: Duration,
         key: Bytes | None,
         dedup_id: Bytes | None,
         sent: Sending,
-        timeout: float | None,
+        timeout: Duration | None,
     ) -> Call[list[int]]:
         require_list(items, "items")
         payloads = [to_bytes(data, "item") for data in items]
@@ -184,8 +185,8 @@ class QueueBase(Generic[ItemT]):
         function: Callable[..., _native.Op],
         count: int,
         what: str,
-        visibility: float,
-        timeout: float | None,
+        visibility: Duration,
+        timeout: Duration | None,
         *of_worker: object,
     ) -> Callable[[_native.Queue | None, int], _native.Op]:
         if self._closed:
@@ -195,7 +196,7 @@ class QueueBase(Generic[ItemT]):
 
     @contextmanager
     def _take(
-        self, function: Callable[..., _native.Op], count: int, visibility: float, timeout: float | None
+        self, function: Callable[..., _native.Op], count: int, visibility: Duration, timeout: Duration | None
     ) -> Iterator[Call[list[ItemT]]]:
         """An interrupted take can still succeed. Its items are then released, because nobody could acknowledge them."""
         start = self._taker(function, count, "count", visibility, timeout)
@@ -220,7 +221,7 @@ class QueueBase(Generic[ItemT]):
             if op is not None and op in self._takes:
                 self._takes.remove(op)
 
-    def _peek(self, limit: int, after: int, timeout: float | None) -> Call[list[PeekedItem]]:
+    def _peek(self, limit: int, after: int, timeout: Duration | None) -> Call[list[PeekedItem]]:
         def items(op: _native.Op) -> list[PeekedItem]:
             return [
                 PeekedItem(id, data, key or None, attempt, reason, headers, cast(ItemState, state))
@@ -230,27 +231,27 @@ class QueueBase(Generic[ItemT]):
         arguments = self.name, to_number(after, "after"), _positive(limit, "limit"), to_nanoseconds(timeout)
         return Call(partial(_native.queue_peek, self._node._native, *arguments), items)
 
-    def _move_dead(self, function: Callable[..., _native.Op], id: int | None, timeout: float | None) -> Call[int]:
+    def _move_dead(self, function: Callable[..., _native.Op], id: int | None, timeout: Duration | None) -> Call[int]:
         submit = partial(function, self._node._native, self.name, _positive(id, "id", 64), to_nanoseconds(timeout))
         return Call(submit, lambda op: _native.read_queue_change(op)[1])
 
-    def _info(self, timeout: float | None) -> Call[QueueInfo]:
+    def _info(self, timeout: Duration | None) -> Call[QueueInfo]:
         submit = partial(_native.queue_get, self._node._native, self.name, to_nanoseconds(timeout))
         return Call(submit, lambda op: QueueInfo(*_native.read_queue_info(op)))
 
-    def _delete(self, timeout: float | None) -> Call[None]:
+    def _delete(self, timeout: Duration | None) -> Call[None]:
         return Call(partial(_native.queue_delete, self._node._native, self.name, to_nanoseconds(timeout)), _nothing)
 
 
 AnyQueue = QueueBase[Any] | str
 
 
-def put_options(delay: float, key: Bytes | None, dedup_id: Bytes | None) -> tuple[int, str, str]:
+def put_options(delay: Duration, key: Bytes | None, dedup_id: Bytes | None) -> tuple[int, str, str]:
     return to_nanoseconds(delay or None, "delay"), _optional_text(key, "key"), _optional_text(dedup_id, "dedup_id")
 
 
 def enqueue_step(
-    store: str, queue: AnyQueue, data: Bytes, delay: float, key: Bytes | None, dedup_id: Bytes | None
+    store: str, queue: AnyQueue, data: Bytes, delay: Duration, key: Bytes | None, dedup_id: Bytes | None
 ) -> tuple[str, bytes, int, str, str]:
     if isinstance(queue, QueueBase):
         check_store(store, f'the queue "{queue.name}"', queue._node)
@@ -274,7 +275,7 @@ def _dead_letter(row: Row) -> DeadLetter:
 
 
 class DeadLetters(Pages[DeadLetter]):
-    def __init__(self, node: NodeBase, name: str, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, name: str, timeout: Duration | None) -> None:
         self._node = node
         self._name = name
         self._timeout_ns = to_nanoseconds(timeout)
@@ -292,7 +293,7 @@ class DeadLetters(Pages[DeadLetter]):
 class Listing(Pages[QueueInfo]):
     _after = ""
 
-    def __init__(self, node: NodeBase, timeout: float | None) -> None:
+    def __init__(self, node: NodeBase, timeout: Duration | None) -> None:
         self._node, self._timeout_ns = node, to_nanoseconds(timeout)
 
     def _submit(self, queue: _native.Queue | None, tag: int) -> _native.Op:

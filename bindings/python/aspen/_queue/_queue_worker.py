@@ -13,8 +13,9 @@ from .. import _native
 from .._base import _origin
 from .._base._arguments import to_name
 from .._base._callables import Bridge, awaited, require_run
-from .._base._calls import Call, to_nanoseconds
+from .._base._calls import Call
 from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async
+from .._base._durations import Duration, to_nanoseconds, to_wait_ns
 from .._base._failure import FailureLog
 from .._base._lazy import asyncio
 from .._base._notebook import replacing
@@ -32,9 +33,9 @@ _CANCEL_DELAY_SECONDS = 0.05  # so that the engine's reason is recorded
 
 class WorkOptions(NamedTuple):
     concurrency: int
-    visibility: float
-    attempt_timeout: float | None
-    retry_for: float | None
+    visibility: Duration
+    attempt_timeout: Duration | None
+    retry_for: Duration | None
     dead_keys: str | None
 
 
@@ -47,7 +48,7 @@ class Runner(Dispatcher):
         self._queue = queue
         self._handler = handler
         self._on_loop = loop is not None and is_async(handler)
-        self._timeout_ns = to_nanoseconds(options.attempt_timeout)
+        self._timeout_ns = to_nanoseconds(options.attempt_timeout, "attempt_timeout")
         threads = (options.concurrency or 1) + (_OVERDUE_MAX if self._timeout_ns else 0)
         self._pool = Pool(f"aspen worker {queue.name}", threads)
         self._failures = FailureLog()
@@ -113,14 +114,14 @@ class Runner(Dispatcher):
 
 
 def work(
-    queue: QueueBase[Any], handler: Handler, options: WorkOptions, loop: Loop, timeout: float | None
+    queue: QueueBase[Any], handler: Handler, options: WorkOptions, loop: Loop, timeout: Duration | None
 ) -> Call[Runner]:
     check_function(handler, "the handler")
     if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
         raise TypeError("the handler is a generator, whose body would never run; use a plain function")
     own = (
         to_nanoseconds(options.attempt_timeout, "attempt_timeout"),
-        1 if options.retry_for == 0 else to_nanoseconds(options.retry_for, "retry_for"),
+        to_wait_ns(options.retry_for, "retry_for"),
         to_name(options.dead_keys or "", "dead_keys"),
     )
     submit = queue._taker(_native.queue_work, options.concurrency, "concurrency", options.visibility, timeout, *own)

@@ -8,6 +8,7 @@ from typing import Any, TypeVar, Unpack, cast, overload
 
 from .._base._aio_run import handler_loop, run
 from .._base._dispatcher import AsyncServing
+from .._base._durations import Duration
 from .._base._handles import opening
 from .._base._lifetime import NodeBase
 from .._base._reader import AsyncReader
@@ -38,11 +39,11 @@ class Stream(AsyncReader[Any]):
 class Duplex(Stream):
     """As `aspen.Duplex`, for asyncio."""
 
-    async def send(self, part: object, *, timeout: float | None = None) -> None:
+    async def send(self, part: object, *, timeout: Duration | None = None) -> None:
         """As `aspen.Duplex.send`."""
         await run(_rpc.send(self._source, part, timeout))
 
-    async def finish(self, *, timeout: float | None = None) -> None:
+    async def finish(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Duplex.finish`."""
         await run(_rpc.finish(self._source, timeout))
 
@@ -52,7 +53,7 @@ class Service(AsyncServing):
 
     _dispatcher: _rpc_server.Server
 
-    async def drain(self, *, grace: float | None = None, timeout: float | None = None) -> None:
+    async def drain(self, *, grace: Duration | None = None, timeout: Duration | None = None) -> None:
         """As `aspen.Service.drain`."""
         await run(self._dispatcher.drain(grace, timeout))
 
@@ -69,11 +70,11 @@ class RpcMethods(NodeBase):
         concurrency_max: int | None = None,
         queue_max: int = 0,
         typed: bool = False,
-        grace: float | None = None,
+        grace: Duration | None = None,
         inherit_deadline: bool | None = None,
         inherit_lifetime: bool | None = None,
         send_stacks: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Service:
         """As `aspen.Node.serve`.
 
@@ -96,7 +97,7 @@ class RpcMethods(NodeBase):
         request: object = None,
         *,
         returns: type[T],
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[CallOptions],
     ) -> T: ...
 
@@ -107,7 +108,7 @@ class RpcMethods(NodeBase):
         request: object = None,
         *,
         returns: Any = ...,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[CallOptions],
     ) -> Any: ...
 
@@ -117,7 +118,7 @@ class RpcMethods(NodeBase):
         request: object = None,
         *,
         returns: Any = Any,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[CallOptions],
     ) -> Any:
         """As `aspen.Node.call`. An async iterator is sent in parts too."""
@@ -138,7 +139,7 @@ class RpcMethods(NodeBase):
         *,
         need: Need = "all",
         returns: Any = Any,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[CallOptions],
     ) -> list[Reply]:
         """As `aspen.Node.call_all`."""
@@ -153,7 +154,7 @@ class RpcMethods(NodeBase):
         request: object = None,
         *,
         returns: Any = Any,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[CallOptions],
     ) -> Stream:
         """As `aspen.Node.call_stream`."""
@@ -162,13 +163,13 @@ class RpcMethods(NodeBase):
 
     @opening
     async def call_duplex(
-        self, target: str, *, returns: Any = Any, timeout: float | None = None, **options: Unpack[CallOptions]
+        self, target: str, *, returns: Any = Any, timeout: Duration | None = None, **options: Unpack[CallOptions]
     ) -> Duplex:
         """As `aspen.Node.call_duplex`."""
         with Streaming(self, target, options) as call:
             return Duplex(call.watch(await run(_rpc.open_call(self, target, timeout, options, returns, duplex=True))))
 
-    async def services(self, *, timeout: float | None = None) -> list[ServiceInfo]:
+    async def services(self, *, timeout: Duration | None = None) -> list[ServiceInfo]:
         """As `aspen.Node.services`."""
         return await run(_rpc.services(self, timeout))
 

@@ -10,7 +10,8 @@ from typing import Any, cast
 
 from .. import _native
 from .._base._arguments import to_name
-from .._base._calls import Call, _nothing, to_nanoseconds
+from .._base._calls import Call, _nothing
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lifetime import NodeBase
 from .._payload._codec import BodyReader, parse, reply_reader
 from .._payload._encoder import to_json
@@ -112,7 +113,7 @@ def _open(node: NodeBase, target: str, submit: Submit, options: CallOptions, ret
 
 
 def call(
-    node: NodeBase, target: str, request: object, timeout: float | None, options: CallOptions, returns: Any = Any
+    node: NodeBase, target: str, request: object, timeout: Duration | None, options: CallOptions, returns: Any = Any
 ) -> Call[Any]:
     read = _read_reply if returns is Any else partial(_read_typed_reply, reply_reader(returns))
     limit_ns = time_limit_ns(target, timeout)
@@ -124,7 +125,7 @@ def call(
 
 
 def call_stream(
-    node: NodeBase, target: str, request: object, timeout: float | None, options: CallOptions, returns: Any = Any
+    node: NodeBase, target: str, request: object, timeout: Duration | None, options: CallOptions, returns: Any = Any
 ) -> Call[ReplySource]:
     if isinstance(request, (Iterator, AsyncIterator)):
         raise TypeError("the request is an iterator; use call_duplex to stream in both directions")
@@ -134,25 +135,25 @@ def call_stream(
 
 
 def open_call(
-    node: NodeBase, target: str, timeout: float | None, options: CallOptions, returns: Any = Any, *, duplex: bool
+    node: NodeBase, target: str, timeout: Duration | None, options: CallOptions, returns: Any = Any, *, duplex: bool
 ) -> Call[ReplySource]:
     limit_ns = time_limit_ns(target, timeout)
     arguments = to_name(target, "target"), duplex, limit_ns, *to_native(options), limit_ns
     return _open(node, target, partial(_native.rpc_open, node._native, *arguments), options, returns)
 
 
-def send(call: ReplySource, part: object, timeout: float | None) -> Call[None]:
+def send(call: ReplySource, part: object, timeout: Duration | None) -> Call[None]:
     handle = cast("_native.RpcStream", call.handle)
     submit = partial(_native.rpc_stream_send, handle, *encode(part, "part"), to_nanoseconds(timeout))
     return filling(Call(submit, _nothing), call.metadata)
 
 
-def finish(call: ReplySource, timeout: float | None) -> Call[None]:
+def finish(call: ReplySource, timeout: Duration | None) -> Call[None]:
     handle = cast("_native.RpcStream", call.handle)
     return filling(Call(partial(_native.rpc_stream_finish, handle, to_nanoseconds(timeout)), _nothing), call.metadata)
 
 
-def services(node: NodeBase, timeout: float | None) -> Call[list[ServiceInfo]]:
+def services(node: NodeBase, timeout: Duration | None) -> Call[list[ServiceInfo]]:
     return Call(
         partial(_native.rpc_services, node._native, to_nanoseconds(timeout)),
         lambda op: [ServiceInfo(*row) for row in _native.read_service_info_list(op)],

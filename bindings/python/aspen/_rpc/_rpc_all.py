@@ -10,6 +10,7 @@ from typing import Any, Literal
 from .. import _native
 from .._base._arguments import to_name
 from .._base._calls import Call
+from .._base._durations import Duration
 from .._base._lifetime import NodeBase
 from .._base._values import to_count
 from .._payload._codec import reply_reader
@@ -62,7 +63,13 @@ def _read_replies(read: Callable[[bytes, bool], Any], op: _native.Op) -> list[Re
 
 
 def call_all(
-    node: NodeBase, target: str, request: object, need: Need, returns: Any, timeout: float | None, options: CallOptions
+    node: NodeBase,
+    target: str,
+    request: object,
+    need: Need,
+    returns: Any,
+    timeout: Duration | None,
+    options: CallOptions,
 ) -> Call[list[Reply]]:
     if isinstance(need, str) and need != "all":
         raise InvalidArgument(f'need is {need!r}; it is "all" or a number of replies')

@@ -13,6 +13,7 @@ from .. import _native
 from .._base._arguments import to_headers, to_name
 from .._base._callables import Bridge
 from .._base._calls import Call, _nothing
+from .._base._durations import Duration, to_seconds
 from .._base._keys import to_bytes
 from .._base._lazy import asyncio
 from .._base._run import run
@@ -83,9 +84,10 @@ class CallContext:
         """Whether the caller has stopped waiting, or this node has closed."""
         return self._cancelled
 
-    def wait_cancelled(self, timeout: float | None = None) -> bool:
+    def wait_cancelled(self, timeout: Duration | None = None) -> bool:
         """Blocks the thread until the call is cancelled (True) or `timeout` seconds pass (False)."""
-        if not self._cancelled and self._running.acquire(timeout=-1 if timeout is None else max(0, timeout)):
+        seconds = -1 if timeout is None else max(0, to_seconds(timeout))
+        if not self._cancelled and self._running.acquire(timeout=seconds):
             self._running.release()
         return self._cancelled
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from .. import _native
-from .._base._calls import to_nanoseconds
+from .._base._durations import Duration, to_nanoseconds
 from .._base._origin import parent
 from ..errors import Cancelled, DeadlineExceeded
 
@@ -51,7 +51,7 @@ class Parent:
                 child.close()
 
 
-def time_limit_ns(target: str, timeout: float | None) -> int:
+def time_limit_ns(target: str, timeout: Duration | None) -> int:
     """The timeout of a call that starts now. Raises if its parent has ended."""
     limit_ns, above = to_nanoseconds(timeout), parent.get()
     if above is None:

@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import Any, TypeVar, Unpack, cast, overload
 
 from .._base._dispatcher import Serving
+from .._base._durations import Duration
 from .._base._lifetime import NodeBase
 from .._base._reader import Reader
 from .._base._run import handler_loop, run
@@ -45,14 +46,14 @@ class Stream(Reader[Any]):
 class Duplex(Stream):
     """A call that streams in both directions. One thread may send while another reads."""
 
-    def send(self, part: object, *, timeout: float | None = None) -> None:
+    def send(self, part: object, *, timeout: Duration | None = None) -> None:
         """Sends a part, waiting while the handler is 1 MiB behind. After a timeout the part stays queued.
 
         Once the call has ended it raises the call's error, or Cancelled if the handler has finished.
         """
         run(_rpc.send(self._source, part, timeout))
 
-    def finish(self, *, timeout: float | None = None) -> None:
+    def finish(self, *, timeout: Duration | None = None) -> None:
         """Ends the request. The rest of the reply can still be read."""
         run(_rpc.finish(self._source, timeout))
 
@@ -62,7 +63,7 @@ class Service(Serving):
 
     _dispatcher: _rpc_server.Server
 
-    def drain(self, *, grace: float | None = None, timeout: float | None = None) -> None:
+    def drain(self, *, grace: Duration | None = None, timeout: Duration | None = None) -> None:
         """Closes the service, and waits until its running calls have ended or the grace period is over.
 
         `grace` counts from now and replaces an earlier grace period; 0 ends the calls at once. If no grace period was
@@ -82,11 +83,11 @@ class RpcMethods(NodeBase):
         concurrency_max: int | None = None,
         queue_max: int = 0,
         typed: bool = False,
-        grace: float | None = None,
+        grace: Duration | None = None,
         inherit_deadline: bool | None = None,
         inherit_lifetime: bool | None = None,
         send_stacks: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Service:
         # asyncio doc: {}
         # asyncio doc:
@@ -125,7 +126,7 @@ class RpcMethods(NodeBase):
         request: object = None,
         *,
         returns: type[T],
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[CallOptions],
     ) -> T: ...
 
@@ -136,7 +137,7 @@ class RpcMethods(NodeBase):
         request: object = None,
         *,
         returns: Any = ...,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[CallOptions],
     ) -> Any: ...
 
@@ -146,7 +147,7 @@ class RpcMethods(NodeBase):
         request: object = None,
         *,
         returns: Any = Any,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[CallOptions],
     ) -> Any:
         # asyncio doc: {} An async iterator is sent in parts too.
@@ -177,7 +178,7 @@ class RpcMethods(NodeBase):
         *,
         need: Need = "all",
         returns: Any = Any,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[CallOptions],
     ) -> list[Reply]:
         """Calls every provider, and returns each one's value or error. A late provider's error is DeadlineExceeded.
@@ -195,7 +196,7 @@ class RpcMethods(NodeBase):
         request: object = None,
         *,
         returns: Any = Any,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[CallOptions],
     ) -> Stream:
         """Like `call`, for a method that replies in parts. `returns` is the type of each.
@@ -206,13 +207,13 @@ class RpcMethods(NodeBase):
             return Stream(call.watch(run(_rpc.call_stream(self, target, request, timeout, options, returns))))
 
     def call_duplex(
-        self, target: str, *, returns: Any = Any, timeout: float | None = None, **options: Unpack[CallOptions]
+        self, target: str, *, returns: Any = Any, timeout: Duration | None = None, **options: Unpack[CallOptions]
     ) -> Duplex:
         """Like `call_stream`, for a call that streams in both directions."""
         with Streaming(self, target, options) as call:
             return Duplex(call.watch(run(_rpc.open_call(self, target, timeout, options, returns, duplex=True))))
 
-    def services(self, *, timeout: float | None = None) -> list[ServiceInfo]:
+    def services(self, *, timeout: Duration | None = None) -> list[ServiceInfo]:
         """The services that live nodes provide."""
         return run(_rpc.services(self, timeout))
 

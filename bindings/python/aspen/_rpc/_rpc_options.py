@@ -7,6 +7,7 @@ from typing import Any, Literal, TypedDict
 
 from .. import _api_gen as _api
 from .._base._arguments import to_headers
+from .._base._durations import Duration
 from ._rpc_context import inherited_headers
 from ._rpc_metadata import ReplyMetadata
 
@@ -29,14 +30,14 @@ class CallOptions(TypedDict, total=False):
     """Allows repeating a call that may have run."""
     attempts_max: int | None
     """Attempts, including the first."""
-    attempt_timeout: float | None
-    backoff: float | None
+    attempt_timeout: Duration | None
+    backoff: Duration | None
     """The longest wait before the first retry: 0.05 by default, then doubling."""
-    hedge_after: float | None
+    hedge_after: Duration | None
     """When a second provider is asked. Needs `idempotency_key`."""
     breaker_failures: int | None
     """After this many failures in a row, calls raise Unavailable for `breaker_cooldown` (5 by default)."""
-    breaker_cooldown: float | None
+    breaker_cooldown: Duration | None
     fail_fast: bool
     """Raise Unavailable instead of waiting for a provider."""
     metadata: ReplyMetadata | None

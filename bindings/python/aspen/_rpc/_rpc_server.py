@@ -13,9 +13,10 @@ from .. import _native
 from .._base import _run
 from .._base._arguments import to_name
 from .._base._callables import Bridge, awaited
-from .._base._calls import Call, _nothing, to_nanoseconds
+from .._base._calls import Call, _nothing
 from .._base._defaults import defaults_of
 from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
+from .._base._durations import Duration, to_nanoseconds, to_wait_ns
 from .._base._failure import FailureLog, stack_of
 from .._base._lazy import _aio_run, asyncio
 from .._base._lifetime import NodeBase
@@ -61,8 +62,8 @@ class Server(Dispatcher):
         self._calls: dict[int, CallContext] = {}  # neither answered nor cancelled
         self._failures = FailureLog()
 
-    def drain(self, grace: float | None, timeout: float | None) -> Call[None]:
-        grace_ns = 1 if grace == 0 else to_nanoseconds(grace, "grace")
+    def drain(self, grace: Duration | None, timeout: Duration | None) -> Call[None]:
+        grace_ns = to_wait_ns(grace, "grace")
         return Call(partial(_native.service_drain_within, self._handle, grace_ns, to_nanoseconds(timeout)), _nothing)
 
     def _fetch(self) -> Call[bool]:
@@ -252,7 +253,7 @@ async def _as_async(parts: Iterator[object]) -> AsyncIterator[object]:
 
 
 def serve(
-    node: NodeBase, name: str, handlers: Handlers, loop: Loop, limits: Limits, timeout: float | None, typed: bool
+    node: NodeBase, name: str, handlers: Handlers, loop: Loop, limits: Limits, timeout: Duration | None, typed: bool
 ) -> Call[Server]:
     if not isinstance(handlers, Mapping):
         raise TypeError(f"handlers is {type(handlers).__name__}; it must be a dict of method names and functions")
@@ -275,7 +276,7 @@ def inherits_lifetime(release: str, inherit_lifetime: bool | None, inherit_deadl
     return defaults_of(release).inherit_lifetime and (inherit_deadline is None or inherit_deadline)
 
 
-def to_limits(concurrency_max: int | None, queue_max: int, grace: float | None) -> Limits:
+def to_limits(concurrency_max: int | None, queue_max: int, grace: Duration | None) -> Limits:
     return (
         to_count(concurrency_max, "concurrency_max"),
         to_count(queue_max, "queue_max", 0),

@@ -9,7 +9,8 @@ from typing import Unpack
 from .. import _api_gen as _api
 from .. import _native
 from .._base._aio_run import run
-from .._base._calls import Call, _nothing, to_nanoseconds
+from .._base._calls import Call, _nothing
+from .._base._durations import Duration, to_nanoseconds
 from .._base._handles import AsyncHandle, opening
 from .._base._lifetime import NodeBase
 from .._daemons import _daemons
@@ -33,10 +34,10 @@ class Scope(AsyncHandle):
         kind: str,
         payload: object = None,
         *,
-        delay: float = 0,
+        delay: Duration = 0,
         after: Iterable[JobBase | str] = (),
         headers: Mapping[str, str] | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[JobOptions],
     ) -> Job:
         """As `aspen.Scope.submit`."""
@@ -54,7 +55,7 @@ class Scope(AsyncHandle):
         name: str,
         on: str | None = None,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[SpawnOptions],
     ) -> DaemonHandle:
         """As `aspen.Scope.spawn`."""
@@ -62,7 +63,7 @@ class Scope(AsyncHandle):
         await run(Call(partial(_native.scope_spawn, self._handle, *arguments), _nothing))
         return DaemonHandle(self._node, *await run(_daemons.info_and_life(self._node, name, timeout)))
 
-    async def close(self, *, timeout: float | None = None) -> None:
+    async def close(self, *, timeout: Duration | None = None) -> None:
         """As `aspen.Scope.close`."""
         try:
             if not self._closed and (not self._node.closed):
@@ -82,7 +83,7 @@ class Scoping(NodeBase):
     """The method of a node that opens scopes."""
 
     @opening
-    async def scope(self, *, lease: float | None = None) -> Scope:
+    async def scope(self, *, lease: Duration | None = None) -> Scope:
         """As `aspen.Node.scope`."""
         submit = partial(_native.scope_open, self._native, to_nanoseconds(lease, "lease"), 0)
         return Scope(self, await run(Call(submit, _native.take_scope)))

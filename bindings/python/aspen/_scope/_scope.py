@@ -11,7 +11,8 @@ from typing import Unpack
 
 from .. import _api_gen as _api
 from .. import _native
-from .._base._calls import Call, _nothing, to_nanoseconds
+from .._base._calls import Call, _nothing
+from .._base._durations import Duration, to_nanoseconds
 from .._base._handles import Handle
 from .._base._lifetime import NodeBase
 from .._base._run import run
@@ -36,10 +37,10 @@ class Scope(Handle):
         kind: str,
         payload: object = None,
         *,
-        delay: float = 0,
+        delay: Duration = 0,
         after: Iterable[JobBase | str] = (),
         headers: Mapping[str, str] | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[JobOptions],
     ) -> Job:
         """Like `node.jobs.submit`. Errors: Fenced once the scope's lease is lost."""
@@ -56,7 +57,7 @@ class Scope(Handle):
         name: str,
         on: str | None = None,
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **options: Unpack[SpawnOptions],
     ) -> DaemonHandle:
         """Like `node.daemons.spawn`. Errors: Fenced once the scope's lease is lost."""
@@ -64,7 +65,7 @@ class Scope(Handle):
         run(Call(partial(_native.scope_spawn, self._handle, *arguments), _nothing))
         return DaemonHandle(self._node, *run(_daemons.info_and_life(self._node, name, timeout)))
 
-    def close(self, *, timeout: float | None = None) -> None:
+    def close(self, *, timeout: Duration | None = None) -> None:
         """Cancels the jobs and waits for their handlers, and then shuts down and deletes the daemons.
 
         By default it waits as long as that takes. After an error they still end, in the background.
@@ -86,7 +87,7 @@ class Scope(Handle):
 class Scoping(NodeBase):
     """The method of a node that opens scopes."""
 
-    def scope(self, *, lease: float | None = None) -> Scope:
+    def scope(self, *, lease: Duration | None = None) -> Scope:
         """Opens a scope, for a `with` block. What it starts outlives a dead process by `lease`, 10 s by default."""
         submit = partial(_native.scope_open, self._native, to_nanoseconds(lease, "lease"), 0)
         return Scope(self, run(Call(submit, _native.take_scope)))

@@ -16,8 +16,8 @@ from contextlib import ExitStack
 from unittest import SkipTest, mock
 
 from .._base import _lifetime
-from .._base._calls import to_nanoseconds
 from .._base._defaults import stated_release
+from .._base._durations import Duration, to_nanoseconds
 from ..errors import InvalidArgument
 from . import _patches, _sources
 from ._scheduler import Process, Scheduler
@@ -42,7 +42,7 @@ def run(
     *,
     seeds: int | range | str = "1..10",
     members: int = 3,
-    busy_max: float | None = None,
+    busy_max: Duration | None = None,
     allow_io: bool = False,
     defaults: str | None = None,
     name: str | None = None,

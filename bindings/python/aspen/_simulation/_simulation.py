@@ -14,7 +14,7 @@ from typing import Any
 
 from .._app._app import App
 from .._base._callables import is_async, wraps_async
-from .._base._calls import to_nanoseconds
+from .._base._durations import Duration, to_optional_seconds, to_wait_ns
 from .._base._lifetime import NodeBase
 from .._node import _aio_node, _node
 from ..errors import AspenError, DeadlineExceeded, Fenced
@@ -126,29 +126,31 @@ class Simulation:
             if not self._scheduler.stopping:
                 self._set_faults(outer)
 
-    def crash(self, host: Place, down: float | None = 1.0) -> None:
+    def crash(self, host: Place, down: Duration | None = 1.0) -> None:
         """Cuts the host's power. It restarts after `down` seconds; with None, when `restart` is called."""
-        self._inject(_CRASH, host, host, down)
+        self._inject(_CRASH, host, host, to_optional_seconds(down, "down"))
 
     def restart(self, host: Place) -> None:
         """Starts a host that has crashed."""
         self._inject(_RESTART, host, host)
 
-    def pause(self, host: Place, seconds: float | None = None) -> None:
+    def pause(self, host: Place, seconds: Duration | None = None) -> None:
         """Stops the host's program and nodes, as SIGSTOP would."""
         self._inject(_PAUSE, host, host, seconds)
 
     def resume(self, host: Place) -> None:
         self._inject(_RESUME, host, host)
 
-    def partition(self, a: Place | Iterable[Place], b: Place | Iterable[Place], seconds: float | None = None) -> None:
+    def partition(
+        self, a: Place | Iterable[Place], b: Place | Iterable[Place], seconds: Duration | None = None
+    ) -> None:
         """Drops all packets between the two sides. A client of `connect` stands for the test's host."""
         sides = [[side] if isinstance(side, Place) else list(side) for side in (a, b)]
         for one, other in itertools.product(*sides):
             if self._index_of(one) != self._index_of(other):
                 self._inject(_PARTITION, one, other, seconds)
 
-    def isolate(self, host: Place, seconds: float | None = None) -> None:
+    def isolate(self, host: Place, seconds: Duration | None = None) -> None:
         """Partitions the host from all others."""
         self._inject(_PARTITION, host, host, seconds)
 
@@ -156,7 +158,7 @@ class Simulation:
         """Ends all partitions."""
         self._inject(_HEAL, self.members[0], self.members[0])
 
-    def fill_disk(self, host: Place, seconds: float | None = None) -> None:
+    def fill_disk(self, host: Place, seconds: Duration | None = None) -> None:
         """Leaves no free space for the host's nodes."""
         self._inject(_FILL_DISK, host, host, seconds)
 
@@ -172,8 +174,8 @@ class Simulation:
         owners = (host for host in self._programs if host._process and host._process.kept.get("node") is node)
         return next((host._index for host in owners), 0)
 
-    def _inject(self, action: int, host: Place, other: Place, seconds: float | None = None) -> None:
-        duration_ns = 1 if seconds == 0 else to_nanoseconds(seconds, "the duration")
+    def _inject(self, action: int, host: Place, other: Place, seconds: Duration | None = None) -> None:
+        duration_ns = to_wait_ns(seconds, "seconds")
         if (fiber := current()) is not None:
             self._scheduler.switches.finish(fiber)
         self._world.check(self._world.inject(action, self._index_of(host), self._index_of(other), duration_ns))

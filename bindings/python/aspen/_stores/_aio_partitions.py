@@ -10,6 +10,7 @@ from .._actors._aio_actors import ActorRegistration
 from .._actors._proxy_type import AsyncProxy
 from .._base import _calls
 from .._base._aio_run import Items, run
+from .._base._durations import Duration
 from .._base._handles import AsyncHandle, opening
 from .._base._types import Bytes, Entry
 from .._queue._aio_queue import Queue, QueueItem, Worker
@@ -55,7 +56,7 @@ class PartitionedQueue:
         self.queues = queues
 
     async def put(
-        self, data: Bytes, delay: float = 0, key: Bytes | None = None, dedup_id: Bytes | None = None, **options: Any
+        self, data: Bytes, delay: Duration = 0, key: Bytes | None = None, dedup_id: Bytes | None = None, **options: Any
     ) -> int:
         """As `aspen.PartitionedQueue.put`."""
         chosen = key or dedup_id
@@ -64,7 +65,7 @@ class PartitionedQueue:
 
     @opening
     async def work(
-        self, handler: Callable[[QueueItem], object], concurrency: int = 1, visibility: float = 30, **options: Any
+        self, handler: Callable[[QueueItem], object], concurrency: int = 1, visibility: Duration = 30, **options: Any
     ) -> PartitionedWorker:
         """As `aspen.PartitionedQueue.work`."""
         started = PartitionedWorker()
@@ -99,7 +100,7 @@ class Partitions:
         limit: int | None = None,
         reverse: bool = False,
         keys_only: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Items[Entry]:
         """As `aspen.Partitions.range`."""
         wanted = (prefix, start, end, limit, reverse, keys_only, None, False, None, False, timeout)
@@ -112,7 +113,7 @@ class Partitions:
         return PartitionedQueue([store.queue(name, **settings) for store in self.stores])
 
     @opening
-    async def register_actors(self, cls: type, *, timeout: float | None = None) -> PartitionedHost:
+    async def register_actors(self, cls: type, *, timeout: Duration | None = None) -> PartitionedHost:
         """As `aspen.Partitions.register_actors`."""
         started = PartitionedHost()
         try:
@@ -125,12 +126,12 @@ class Partitions:
         return started
 
     @overload
-    def actor(self, kind: type[T], id: str, *, timeout: float | None = None) -> AsyncProxy: ...
+    def actor(self, kind: type[T], id: str, *, timeout: Duration | None = None) -> AsyncProxy: ...
 
     @overload
-    def actor(self, kind: str, id: str, *, timeout: float | None = None) -> Any: ...
+    def actor(self, kind: str, id: str, *, timeout: Duration | None = None) -> Any: ...
 
-    def actor(self, kind: Any, id: str, *, timeout: float | None = None) -> Any:
+    def actor(self, kind: Any, id: str, *, timeout: Duration | None = None) -> Any:
         """As `aspen.Partitions.actor`."""
         return self.of(id).actors.get(kind, id, timeout=timeout)
 
@@ -139,7 +140,13 @@ class Partitioning(Stores):
     """The method of a node that opens partitions."""
 
     async def partitions(
-        self, name: str, count: int, *, create: bool = False, replicas: int | None = None, timeout: float | None = None
+        self,
+        name: str,
+        count: int,
+        *,
+        create: bool = False,
+        replicas: int | None = None,
+        timeout: Duration | None = None,
     ) -> Partitions:
         """As `aspen.Node.partitions`."""
         await run(_store_calls.check_partitions(self, name, count, create, replicas, timeout))

@@ -7,6 +7,7 @@ import builtins
 from .._actors._aio_actors import Actors
 from .._admin._aio_admin import Admin
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._namespace import namespace
 from .._collections._aio_collections import Collections
 from .._coord._aio_coord import Coordination
@@ -77,19 +78,19 @@ class Stores(Stored):
         """As `aspen.Node.store`."""
         return Store._of(self, name)
 
-    async def create_store(self, name: str, *, replicas: int | None = None, timeout: float | None = None) -> Store:
+    async def create_store(self, name: str, *, replicas: int | None = None, timeout: Duration | None = None) -> Store:
         """As `aspen.Node.create_store`."""
         await run(_store_calls.create(self, name, replicas, timeout))
         return self.store(name)
 
-    async def set_store_replicas(self, name: str, replicas: int, *, timeout: float | None = None) -> None:
+    async def set_store_replicas(self, name: str, replicas: int, *, timeout: Duration | None = None) -> None:
         """As `aspen.Node.set_store_replicas`."""
         await run(_store_calls.set_replicas(self, name, replicas, timeout))
 
-    async def delete_store(self, name: str, *, timeout: float | None = None) -> None:
+    async def delete_store(self, name: str, *, timeout: Duration | None = None) -> None:
         """As `aspen.Node.delete_store`."""
         await run(_store_calls.delete(self, name, timeout))
 
-    async def stores(self, *, timeout: float | None = None) -> builtins.list[StoreInfo]:
+    async def stores(self, *, timeout: Duration | None = None) -> builtins.list[StoreInfo]:
         """As `aspen.Node.stores`."""
         return await run(_store_calls.listing(self, timeout))

@@ -13,6 +13,7 @@ from typing import Any, TypeVar, overload
 
 from .._actors._actors import ActorRegistration
 from .._base import _calls
+from .._base._durations import Duration
 from .._base._handles import Handle
 from .._base._run import run, walk
 from .._base._types import Bytes, Entry
@@ -60,7 +61,7 @@ class PartitionedQueue:
         self.queues = queues
 
     def put(
-        self, data: Bytes, delay: float = 0, key: Bytes | None = None, dedup_id: Bytes | None = None, **options: Any
+        self, data: Bytes, delay: Duration = 0, key: Bytes | None = None, dedup_id: Bytes | None = None, **options: Any
     ) -> int:
         """`Queue.put` in the partition of `key`, or else of `dedup_id`, or else in any. The id counts within it."""
         chosen = key or dedup_id
@@ -68,7 +69,7 @@ class PartitionedQueue:
         return queue.put(data, delay, key, dedup_id, **options)  # asyncio: await
 
     def work(
-        self, handler: Callable[[QueueItem], object], concurrency: int = 1, visibility: float = 30, **options: Any
+        self, handler: Callable[[QueueItem], object], concurrency: int = 1, visibility: Duration = 30, **options: Any
     ) -> PartitionedWorker:
         """`Queue.work` in every partition, with that `concurrency` in each. It starts all workers, or none."""
         started = PartitionedWorker()
@@ -103,7 +104,7 @@ class Partitions:
         limit: int | None = None,
         reverse: bool = False,
         keys_only: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Iterator[Entry]:
         """`KeyValue.range` over all partitions, in key order. It raises if one is unavailable, and is no snapshot."""
         wanted = prefix, start, end, limit, reverse, keys_only, None, False, None, False, timeout
@@ -113,7 +114,7 @@ class Partitions:
         """The queue with this name. The settings are those of `Node.queue`, and apply to each partition."""
         return PartitionedQueue([store.queue(name, **settings) for store in self.stores])
 
-    def register_actors(self, cls: type, *, timeout: float | None = None) -> PartitionedHost:
+    def register_actors(self, cls: type, *, timeout: Duration | None = None) -> PartitionedHost:
         """`Actors.register` in every partition: in all, or in none."""
         started = PartitionedHost()
         try:
@@ -126,11 +127,11 @@ class Partitions:
         return started
 
     @overload
-    # asyncio: def actor(self, kind: type[T], id: str, *, timeout: float | None = None) -> AsyncProxy: ...
-    def actor(self, kind: type[T], id: str, *, timeout: float | None = None) -> T: ...
+    # asyncio: def actor(self, kind: type[T], id: str, *, timeout: Duration | None = None) -> AsyncProxy: ...
+    def actor(self, kind: type[T], id: str, *, timeout: Duration | None = None) -> T: ...
     @overload
-    def actor(self, kind: str, id: str, *, timeout: float | None = None) -> Any: ...
-    def actor(self, kind: Any, id: str, *, timeout: float | None = None) -> Any:
+    def actor(self, kind: str, id: str, *, timeout: Duration | None = None) -> Any: ...
+    def actor(self, kind: Any, id: str, *, timeout: Duration | None = None) -> Any:
         """`Actors.get` in the partition of `id`."""
         return self.of(id).actors.get(kind, id, timeout=timeout)
 
@@ -139,7 +140,13 @@ class Partitioning(Stores):
     """The method of a node that opens partitions."""
 
     def partitions(
-        self, name: str, count: int, *, create: bool = False, replicas: int | None = None, timeout: float | None = None
+        self,
+        name: str,
+        count: int,
+        *,
+        create: bool = False,
+        replicas: int | None = None,
+        timeout: Duration | None = None,
     ) -> Partitions:
         """The stores NAME-0, NAME-1 and so on, `count` of them. With `create` it makes them if they are new.
 

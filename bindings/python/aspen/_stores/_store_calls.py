@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Self
 
 from .. import _native
 from .._base._arguments import to_name
-from .._base._calls import Call, _nothing, to_nanoseconds, to_number
+from .._base._calls import Call, _nothing, to_number
+from .._base._durations import Duration, to_nanoseconds
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
@@ -92,28 +93,28 @@ def partition_of(key: Bytes, count: int) -> int:
     return _native.partition_of(to_bytes(key, "key"), _count(count, "count"))
 
 
-def create(node: NodeBase, name: str, replicas: int | None, timeout: float | None) -> Call[None]:
+def create(node: NodeBase, name: str, replicas: int | None, timeout: Duration | None) -> Call[None]:
     arguments = to_name(name, "store name"), _replicas(replicas), to_nanoseconds(timeout)
     return Call(partial(_native.store_create, node._native, *arguments), _nothing)
 
 
-def set_replicas(node: NodeBase, name: str, replicas: int, timeout: float | None) -> Call[None]:
+def set_replicas(node: NodeBase, name: str, replicas: int, timeout: Duration | None) -> Call[None]:
     arguments = to_name(name, "store name"), _count(replicas, "replicas"), to_nanoseconds(timeout)
     return Call(partial(_native.store_set_replicas, node._native, *arguments), _nothing)
 
 
-def delete(node: NodeBase, name: str, timeout: float | None) -> Call[None]:
+def delete(node: NodeBase, name: str, timeout: Duration | None) -> Call[None]:
     arguments = to_name(name, "store name"), to_nanoseconds(timeout)
     return Call(partial(_native.store_delete, node._native, *arguments), _nothing)
 
 
-def listing(node: NodeBase, timeout: float | None) -> Call[list[StoreInfo]]:
+def listing(node: NodeBase, timeout: Duration | None) -> Call[list[StoreInfo]]:
     start = partial(_native.store_list, node._native, to_nanoseconds(timeout))
     return Call(start, lambda op: [StoreInfo(*row) for row in _native.read_store_info_list(op)])
 
 
 def check_partitions(
-    node: NodeBase, name: str, count: int, creating: bool, replicas: int | None, timeout: float | None
+    node: NodeBase, name: str, count: int, creating: bool, replicas: int | None, timeout: Duration | None
 ) -> Call[None]:
     wanted = to_name(name, "store name"), _count(count, "count"), bool(creating), _replicas(replicas)
     return Call(partial(_native.store_partitions, node._native, *wanted, to_nanoseconds(timeout)), _nothing)

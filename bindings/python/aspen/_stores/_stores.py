@@ -9,6 +9,7 @@ import builtins
 
 from .._actors._actors import Actors
 from .._admin._admin import Admin
+from .._base._durations import Duration
 from .._base._namespace import namespace
 from .._base._run import run
 from .._collections._collections import Collections
@@ -86,7 +87,7 @@ class Stores(Stored):
         """
         return Store._of(self, name)
 
-    def create_store(self, name: str, *, replicas: int | None = None, timeout: float | None = None) -> Store:
+    def create_store(self, name: str, *, replicas: int | None = None, timeout: Duration | None = None) -> Store:
         """Creates an empty store on 1 to 7 members, 3 by default. Needs the admin permission.
 
         Errors: AlreadyExists, LimitExceeded (256 stores), Unsupported (a member runs an older release).
@@ -94,17 +95,17 @@ class Stores(Stored):
         run(_store_calls.create(self, name, replicas, timeout))
         return self.store(name)
 
-    def set_store_replicas(self, name: str, replicas: int, *, timeout: float | None = None) -> None:
+    def set_store_replicas(self, name: str, replicas: int, *, timeout: Duration | None = None) -> None:
         """Sets a store's number of replicas, from 1 to 7. The moves follow. Needs the admin permission.
 
         Errors: NotFound, Unsupported (a member runs an older release).
         """
         run(_store_calls.set_replicas(self, name, replicas, timeout))
 
-    def delete_store(self, name: str, *, timeout: float | None = None) -> None:
+    def delete_store(self, name: str, *, timeout: Duration | None = None) -> None:
         """Deletes a store with all that is in it. Needs the admin permission. Errors: NotFound."""
         run(_store_calls.delete(self, name, timeout))
 
-    def stores(self, *, timeout: float | None = None) -> builtins.list[StoreInfo]:
+    def stores(self, *, timeout: Duration | None = None) -> builtins.list[StoreInfo]:
         """The named stores that this node's ticket may use, by name."""
         return run(_store_calls.listing(self, timeout))

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Unpack
 
 from .._base._aio_run import run
+from .._base._durations import Duration
 from .._base._handles import AsyncHandle, opening
 from ._wasm_calls import Code, Environment, HostBase, Library, WasmBase, WasmDeployment, WasmGrant, WasmResult, WasmRole
 
@@ -26,8 +27,8 @@ class Wasm(WasmBase):
         library: Library = None,
         names: Iterable[str] = (),
         cache: Library = None,
-        compile_time_limit: float | None = None,
-        timeout: float | None = None,
+        compile_time_limit: Duration | None = None,
+        timeout: Duration | None = None,
         **grant: Unpack[WasmGrant],
     ) -> WasmHost:
         """As `aspen.Wasm.host`."""
@@ -43,7 +44,7 @@ class Wasm(WasmBase):
         local: bool = False,
         args: Iterable[str] = (),
         env: Environment = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **grant: Unpack[WasmGrant],
     ) -> WasmResult:
         """As `aspen.Wasm.run`."""
@@ -58,16 +59,16 @@ class Wasm(WasmBase):
         version: int = 0,
         args: Iterable[str] = (),
         env: Environment = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **grant: Unpack[WasmGrant],
     ) -> WasmDeployment:
         """As `aspen.Wasm.deploy`."""
         return await run(self._deploy(name, code, role, version, args, env, timeout, grant))
 
-    async def remove(self, name: str, *, timeout: float | None = None) -> bool:
+    async def remove(self, name: str, *, timeout: Duration | None = None) -> bool:
         """As `aspen.Wasm.remove`."""
         return await run(self._remove(name, timeout))
 
-    async def deployments(self, *, timeout: float | None = None) -> list[WasmDeployment]:
+    async def deployments(self, *, timeout: Duration | None = None) -> list[WasmDeployment]:
         """As `aspen.Wasm.deployments`."""
         return await run(self._deployments(timeout))

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Unpack
 
+from .._base._durations import Duration
 from .._base._handles import Handle
 from .._base._run import run
 from ._wasm_calls import Code, Environment, HostBase, Library, WasmBase, WasmDeployment, WasmGrant, WasmResult, WasmRole
@@ -28,8 +29,8 @@ class Wasm(WasmBase):
         library: Library = None,
         names: Iterable[str] = (),
         cache: Library = None,
-        compile_time_limit: float | None = None,
-        timeout: float | None = None,
+        compile_time_limit: Duration | None = None,
+        timeout: Duration | None = None,
         **grant: Unpack[WasmGrant],
     ) -> WasmHost:
         """Lets this node run a pool's guests, with at most the `WasmGrant`. It needs Wasmtime's C library: `library`,
@@ -47,7 +48,7 @@ class Wasm(WasmBase):
         local: bool = False,
         args: Iterable[str] = (),
         env: Environment = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **grant: Unpack[WasmGrant],
     ) -> WasmResult:
         """Runs a module once as a job of the pool, or with `local` on this node's host. `data` is bytes, or else
@@ -64,7 +65,7 @@ class Wasm(WasmBase):
         version: int = 0,
         args: Iterable[str] = (),
         env: Environment = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         **grant: Unpack[WasmGrant],
     ) -> WasmDeployment:
         """Has the pool's hosts provide a module as the job kind, service or daemon kind `name`. Needs `admin`.
@@ -73,10 +74,10 @@ class Wasm(WasmBase):
         """
         return run(self._deploy(name, code, role, version, args, env, timeout, grant))
 
-    def remove(self, name: str, *, timeout: float | None = None) -> bool:
+    def remove(self, name: str, *, timeout: Duration | None = None) -> bool:
         """Removes a deployment, and returns whether it existed."""
         return run(self._remove(name, timeout))
 
-    def deployments(self, *, timeout: float | None = None) -> list[WasmDeployment]:
+    def deployments(self, *, timeout: Duration | None = None) -> list[WasmDeployment]:
         """The deployments of all pools, by name."""
         return run(self._deployments(timeout))

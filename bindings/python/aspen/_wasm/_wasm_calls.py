@@ -10,7 +10,8 @@ from typing import Any, Literal, NamedTuple, TypedDict
 
 from .. import _native
 from .._base._arguments import require_list, to_name, to_prefixes
-from .._base._calls import Call, to_nanoseconds, to_number, to_text
+from .._base._calls import Call, to_number, to_text
+from .._base._durations import Duration, to_nanoseconds
 from .._base._lazy import pathlib
 from .._base._lifetime import NodeBase
 from .._base._namespace import Namespace
@@ -38,7 +39,7 @@ class WasmGrant(TypedDict, total=False):
     """Of each job, call or event; an instruction takes about one unit."""
     children: int
     """Instances that a guest may spawn, at a time."""
-    time_limit: float
+    time_limit: Duration
     """Seconds for each job or call."""
     directories: Iterable[str]
     """For a host "[NAME=]PATH[:rw]"; for a guest "NAME" or "NAME:rw". By default none."""
@@ -156,8 +157,8 @@ class WasmBase(Namespace):
         library: Library,
         names: Iterable[str],
         cache: Library,
-        compile_time_limit: float | None,
-        timeout: float | None,
+        compile_time_limit: Duration | None,
+        timeout: Duration | None,
         grant: WasmGrant,
     ) -> Call[_native.WasmHost]:
         counts = _positive(concurrency, "concurrency"), _positive(instances, "instances")
@@ -175,7 +176,7 @@ class WasmBase(Namespace):
         local: bool,
         args: Iterable[str],
         env: Environment,
-        timeout: float | None,
+        timeout: Duration | None,
         grant: WasmGrant,
     ) -> Call[WasmResult]:
         arguments = _code(code), encode(data, "input")[0], *_grant(grant), to_name(entry, "entry"), local
@@ -191,7 +192,7 @@ class WasmBase(Namespace):
         version: int,
         args: Iterable[str],
         env: Environment,
-        timeout: float | None,
+        timeout: Duration | None,
         grant: WasmGrant,
     ) -> Call[WasmDeployment]:
         arguments = to_name(name, "name"), _code(code), to_name(role, "role"), *_grant(grant)
@@ -199,10 +200,10 @@ class WasmBase(Namespace):
         submit = partial(_native.wasm_deploy, self._node._native, *arguments, *own, to_nanoseconds(timeout))
         return Call(submit, lambda op: _to_deployment(_native.read_wasm_deployment(op)))
 
-    def _remove(self, name: str, timeout: float | None) -> Call[bool]:
+    def _remove(self, name: str, timeout: Duration | None) -> Call[bool]:
         submit = partial(_native.wasm_remove, self._node._native, to_name(name, "name"), to_nanoseconds(timeout))
         return Call(submit, lambda op: _native.read_wasm_removed(op)[0])
 
-    def _deployments(self, timeout: float | None) -> Call[list[WasmDeployment]]:
+    def _deployments(self, timeout: Duration | None) -> Call[list[WasmDeployment]]:
         submit = partial(_native.wasm_deployments, self._node._native, to_nanoseconds(timeout))
         return Call(submit, lambda op: list(map(_to_deployment, _native.read_wasm_deployment_list(op))))
