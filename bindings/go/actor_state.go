@@ -185,21 +185,10 @@ func (s *actorState) saveKnown() ([]byte, error) {
 	if format, ok := s.actor.Interface().(ActorFormat); ok {
 		return s.snapshot(format)
 	}
-	writer := stateWriter{out: make([]byte, 0, s.bytes+256), losses: s.class.losses}
-	writer.copier = defaultsCopier{shared: s.class.shared, root: s.actor}
-	var fault *FieldError
-	switch value, layout := s.actor.Elem(), stateLayoutOf(s.actor.Type().Elem()); {
-	case !s.defaults.IsValid():
-		writer.out = append(writer.out, "{}"...)
-	case value.Kind() == reflect.Struct && !layout.custom():
-		writer.depth++
-		fault = writer.writeStruct(value, s.defaults, layout, s.wantedFields(layout))
-	case layout.custom():
-		if fault = writer.marshal(s.actor.Interface()); fault == nil {
-			fault = s.checkCustom(&writer, layout)
-		}
-	default:
-		fault = writer.write(value, s.defaults)
+	writer := s.newWriter()
+	fault := s.write(&writer)
+	if fault == nil {
+		fault = s.checkAliases(&writer)
 	}
 	if fault != nil && (writer.lose(fault) != nil || !s.writePlainly(&writer)) {
 		return nil, fmt.Errorf("cannot store the state: %w", withPath(fault))
@@ -218,6 +207,30 @@ func (s *actorState) saveKnown() ([]byte, error) {
 		}
 	}
 	return json.Marshal(all)
+}
+
+func (s *actorState) newWriter() stateWriter {
+	copier := defaultsCopier{shared: s.class.shared, root: s.actor}
+	return stateWriter{out: make([]byte, 0, s.bytes+256), losses: s.class.losses, copier: copier}
+}
+
+func (s *actorState) write(w *stateWriter) *FieldError {
+	switch value, layout := s.actor.Elem(), stateLayoutOf(s.actor.Type().Elem()); {
+	case !s.defaults.IsValid():
+		w.out = append(w.out, "{}"...)
+		return nil
+	case value.Kind() == reflect.Struct && !layout.custom():
+		w.depth++
+		w.noteSpan(s.actor) // a field may point to another field
+		return w.writeStruct(value, s.defaults, layout, s.wantedFields(layout))
+	case layout.custom():
+		if fault := w.marshal(s.actor.Interface()); fault != nil {
+			return fault
+		}
+		return s.checkCustom(w, layout)
+	default:
+		return w.write(value, s.defaults)
+	}
 }
 
 // writePlainly replaces the output of a writer that has failed with that of encoding/json, and reports whether it loads.

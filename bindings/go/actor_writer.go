@@ -36,6 +36,7 @@ type stateWriter struct {
 	copier defaultsCopier
 	losses lossCheck
 	field  declaredField // the innermost one that is being written, or that has failed
+	spans  []span
 }
 
 // lose is for a value that was written, and that will load in another form.
@@ -74,9 +75,13 @@ func (w *stateWriter) writeMembers(value, base reflect.Value, layout *stateLayou
 	case kind == reflect.Struct:
 		fault = w.writeStruct(value, base, layout, nil)
 	case kind == reflect.Map:
+		w.noteSpan(value)
 		fault = w.writeMap(value)
 	case kind == reflect.Slice && value.Type().Elem().Kind() == reflect.Uint8 && !stateLayoutOf(value.Type().Elem()).writesItself:
 		fault = w.marshal(value.Bytes())
+	case kind == reflect.Slice:
+		w.noteSpan(value)
+		fallthrough
 	default:
 		fault = w.writeList(value, base)
 	}
@@ -128,6 +133,7 @@ func (w *stateWriter) writePointer(pointer, base reflect.Value) *FieldError {
 		w.out = append(w.out, "{}"...)
 		return nil
 	}
+	w.noteSpan(pointer)
 	fault := w.write(pointer.Elem(), reflect.Indirect(base))
 	if fault == nil && string(w.out[start:]) == "null" {
 		return w.lose(&FieldError{Fault: "it points to a null, and would come back nil; make it nil, or point to a value"})

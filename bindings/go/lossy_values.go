@@ -64,6 +64,13 @@ func (c *lossCheck) warn() {
 	}
 }
 
+// hasWarned reports whether a further loss in the field would have no effect.
+func (c *lossCheck) hasWarned(field declaredField) bool {
+	lossWarningsMu.Lock()
+	defer lossWarningsMu.Unlock()
+	return !c.refuses && lossWarnings[lossWarning{c.owner, field}]
+}
+
 func isFirstWarning(warning lossWarning) bool {
 	lossWarningsMu.Lock()
 	defer lossWarningsMu.Unlock()

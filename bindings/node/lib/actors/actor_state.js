@@ -7,6 +7,7 @@
 //     this.coupon = undefined        {"coupon":null,"$aspenUnset":{"coupon":"undefined"}}
 'use strict';
 
+const { aliasError, findAliases, splitIn } = require('./actor_aliases.js');
 const { HiddenState, checkPrivateFields, notSaved } = require('./actor_hidden.js');
 const { Names, fieldsOf, isOwnRecord, isRecord, rename, respeller } = require('./actor_names.js');
 const { unknownMarker, withUnknown } = require('./actor_unknown.js');
@@ -68,6 +69,8 @@ class JsonState {
   #respell;
   #markUnknown;
   #rules;
+  /** @type {Set<string>} the fields with a warning about an alias, which need no further trial */
+  #splitFields = new Set();
   /**
    * `unstorable` has the fields whose default each call must replace or remove. That default is never copied or unset.
    * @type {{ hidden: HiddenState, names: Names, unstorable: Set<string> } | undefined}
@@ -214,9 +217,25 @@ class JsonState {
         if (difference(actor[name], next[name])) this.#rules.lose(notSaved(`the accessor ${name}`), name);
       }
     }
+    this.#checkAliases(changed.reduce((all, name) => ({ ...all, [name]: actor[name] }), fields), state);
     if (!loaded.hasUnknown) return state;
     for (const [name, spelling] of loaded.spellings) fields[spelling] ??= fields[name];
     return Buffer.from(toJson(withUnknown(fields, parse(state))));
+  }
+
+  /**
+   * Reports each object that is stored twice, unless a load makes it one object again.
+   * @type {(fields: Fields, state: Buffer) => void}
+   */
+  #checkAliases(fields, state) {
+    const aliases = findAliases(fields).filter(({ field }) => !this.#splitFields.has(field));
+    if (aliases.length === 0) return;
+    for (const alias of splitIn(aliases, this.load(state, this.#version).actor)) {
+      if (this.#splitFields.has(alias.field)) continue;
+      // Other names may be the keys of a map.
+      this.#rules.lose(aliasError(alias), this.#inspect().names.find(alias.field) ?? 'an alias');
+      this.#splitFields.add(alias.field);
+    }
   }
 
   /**

@@ -11,6 +11,7 @@ from .._base._keys import to_bytes
 from .._payload._codec import parse
 from .._payload._encoder import DEPTH_MAX, _is_plain, _write, to_json
 from .._payload._faults import EncodeError
+from ._aliases import AliasFinder, IsStored
 from ._attributes import MUTABLE, attributes, class_defaults, is_json, is_mutable, layout_of, put, unshared
 from ._derived import Derivations
 from ._names import Names
@@ -125,6 +126,8 @@ class JsonFormat(StateFormat):
     def __init__(self, cls: Any, version: int, rules: StateRules) -> None:
         super().__init__(cls, version, rules)
         self._derivations = Derivations(cls)
+        self._aliases = AliasFinder()
+        self._split_fields: set[str] = set()  # those with a warning, which need no further trial
         if issubclass(cls, MUTABLE):
             problem = "the items of a container are not stored; keep the container in a field"
             if rules.refuses_loss:
@@ -135,6 +138,17 @@ class JsonFormat(StateFormat):
         if self._rules.refuses_loss:
             raise TypeError(_REFUSAL + problem)
         self._rules.warn_of_loss(f"{self._cls.__name__}.{name}", problem)
+
+    def _check_aliases(self, instance: object, state: bytes, is_stored: IsStored) -> None:
+        """Reports each object that is stored twice, unless a load makes it one object again."""
+        found = [alias for alias in self._aliases.find(instance, is_stored) if alias.field not in self._split_fields]
+        again = self.load(state, self._version).instance if found else None
+        for alias in found:
+            if alias.field not in self._split_fields and alias.is_split_in(again):
+                if self._rules.refuses_loss:
+                    raise TypeError(f"{_REFUSAL}{alias}")
+                self._rules.warn_of_loss(alias.field, alias)
+                self._split_fields.add(alias.field)
 
     def _settle_defaults(self, loaded: Loaded) -> None:
         """Leaves the object only those copies of class-level values that it is to store."""
@@ -210,4 +224,7 @@ class AttributeFormat(JsonFormat):
             if value != loaded.resources.get(name, ABSENT):
                 self._lose(name, f"a tuple in the attribute {name!r} would load as a list; use a list")
                 del changing[name]
-        return _encoded({name: value for name, value in held.items() if name not in changing} | loaded.unknown)
+        state = _encoded({name: value for name, value in held.items() if name not in changing} | loaded.unknown)
+        if self._aliases.may_have_any(held.values()):
+            self._check_aliases(loaded.instance, state, lambda _kind, name, _value: name not in changing)
+        return state

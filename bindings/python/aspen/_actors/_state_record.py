@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Set
 from dataclasses import MISSING, Field, fields
+from functools import partial
 from typing import Any
 
 from .._payload._codec import _checked
@@ -130,6 +131,23 @@ class RecordFormat(JsonFormat):
         return loaded
 
     def save(self, loaded: Loaded) -> bytes:
+        stored: set[Attribute] = set()
+        state, instance = self._encode(loaded, stored), loaded.instance
+        if self._aliases.may_have_any(vars(instance).values() if self._has_only_dict else [instance]):
+            self._check_aliases(instance, state, partial(self._is_stored, stored))
+        return state
+
+    def _is_stored(self, stored: set[Attribute], kind: Any, name: str, value: object) -> bool:
+        """Whether a load takes the attribute from the state, and not from a hook."""
+        if name not in layout_of(kind).fields and (kind, name) not in stored:
+            return False
+        if name not in self._derivations.computed(kind):
+            return True
+        is_derived = self._rules.derives and self._derivations.is_derived(kind, name, value)
+        return self._rules.keeps_attributes and not is_derived
+
+    def _encode(self, loaded: Loaded, stored: set[Attribute]) -> bytes:
+        """Adds to `stored` the attributes other than fields that it writes."""
         if loaded.copies:
             self._settle_defaults(loaded)
         for name, value in loaded.derived.items():
@@ -145,14 +163,14 @@ class RecordFormat(JsonFormat):
                 if state == loaded.state or self._reload(plain, loaded) == loaded.instance:
                     return state
         try:
-            return self._save_compared(loaded, proven)
+            return self._save_compared(loaded, proven, stored)
         except MismatchError as error:
             raise error.as_error(EncodeError, _REFUSAL) from None
 
-    def _save_compared(self, loaded: Loaded, proven: dict[str, object]) -> bytes:
+    def _save_compared(self, loaded: Loaded, proven: dict[str, object], stored: set[Attribute]) -> bytes:
         """Each round adds the attributes that the last one would have lost, and omits those that cannot be stored."""
         keeps = self._rules.keeps_attributes
-        stored: set[Attribute] = {(self._cls, one) for one in self._undeclared(loaded.instance) & loaded.keys if keeps}
+        stored |= {(self._cls, one) for one in self._undeclared(loaded.instance) & loaded.keys if keeps}
         writer, omitted = StateWriter(self._package, stored, not self._rules.refuses_loss), set[Attribute]()
         for name, key in self._keys.items():
             if key in proven:

@@ -7,7 +7,7 @@ from typing import Any
 
 from .._payload._encoder import _LEAVES, to_plain
 from .._payload._faults import Decoder, MismatchError
-from ._attributes import put, unshared
+from ._attributes import parts, put, unshared
 from ._derived import Derivations
 from ._state_rules import StateRules
 
@@ -115,5 +115,14 @@ class DerivedValues(StoredValues):
                         self._rules.note_derived(record, name)
                         continue
                 self._rules.note_kept(record, name)
+            elif constructor is not None and self._is_index(built, name, constructor):
+                continue
             kept[name] = value
         super()._put(built, kept, constructor, arguments)
+
+    def _is_index(self, built: Any, name: str, constructor: Constructor) -> bool:
+        """Whether a hook has made the value from objects of other fields. The stored copy would not share them."""
+        if name not in self._derivations.computed(type(built)) or name in self._derivations.methods.assigned:
+            return False
+        others = [getattr(built, other, None) for other in constructor.names.values() if other != name]
+        return bool(own := parts(getattr(built, name, None), set())) and not own.isdisjoint(parts(others, set()))
