@@ -1,6 +1,5 @@
 'use strict';
 
-require('./base/storages.js');  // first, because it asks whether the program has loaded async_hooks
 const native = require('./native.js');
 const { AspenError, ConflictError, RemoteError, errors } = require('./error.js');
 const { Node, open, found, join, connect } = require('./node.js');

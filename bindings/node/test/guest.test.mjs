@@ -5,11 +5,18 @@ import test from 'node:test';
 import * as aspen from 'aspen';
 import { directory, embedded, network, program } from './help.mjs';
 
-for (const name of ['collection', 'contexts', 'first_context', 'realms', 'second_load']) {
+for (const name of ['collection', 'contexts', 'realms', 'second_load']) {
   test(`guest program: ${name}`, async (t) => {
     const env = { ...process.env, ASPEN_TICKET: (await network(t, 1)).ticket, TMPDIR: directory(t) };
     const ended = await program(`import './guest/${name}.cjs';`, { env, flags: ['--expose-gc'], timeoutMs: 120_000 });
     assert.deepEqual(ended, { code: 0, signal: null, out: 'ok\n' });
+  });
+}
+
+for (const made of ['before the import', 'before the import and read', 'after the import', 'in a handler', 'never']) {
+  test(`the first use of a storage that is made ${made}`, async (t) => {
+    const env = { ...process.env, STORAGE_MADE: made, TMPDIR: directory(t) };
+    assert.deepEqual(await program("import './guest/first_context.cjs';", { env }), { code: 0, signal: null, out: 'ok\n' });
   });
 }
 

@@ -2,11 +2,15 @@
 'use strict';
 
 const { AsyncResource } = require('node:async_hooks');
+const { beforeHandler } = require('./storages.js');
 
 /** @typedef {<T>(work: () => T) => T} Runner */
 
 /** @type {Runner} runs `work` in a copy of the current context */
-const isolated = (work) => new AsyncResource('aspen.Handler').runInAsyncScope(work);
+function isolated(work) {
+  beforeHandler();
+  return new AsyncResource('aspen.Handler').runInAsyncScope(work);
+}
 
 /**
  * Returns a function that runs each piece of work in a copy of the context that is current now. A loop needs that:

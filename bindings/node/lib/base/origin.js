@@ -4,7 +4,7 @@
 // lock is the one who waits.
 'use strict';
 
-const { AsyncLocalStorage } = require('node:async_hooks');
+const { OwnStorage } = require('./storages.js');
 const native = /** @type {Record<string, Function>} */ (require('../native.js'));
 
 /**
@@ -17,8 +17,8 @@ const native = /** @type {Record<string, Function>} */ (require('../native.js'))
  * @property {import('../jobs/job_attempt.js').Handling | undefined} [job]
  */
 
-/** @type {AsyncLocalStorage<Origin | undefined>} */
-const origins = new AsyncLocalStorage();
+/** @type {import('node:async_hooks').AsyncLocalStorage<Origin | undefined>} */
+const origins = new OwnStorage();
 
 // A storage in use slows every promise of the process down, so plain services and queue workers do not turn it on.
 let following = false;

@@ -1,7 +1,7 @@
 // The events that a daemon's methods receive. See types/daemon.d.ts.
 'use strict';
 
-const { AsyncLocalStorage } = require('node:async_hooks');
+const { OwnStorage } = require('../base/storages.js');
 
 const api = require('../generated/api_gen.js');
 const { bytes, nanoseconds, text } = require('../call.js');
@@ -15,9 +15,9 @@ const EVENT_KINDS = ['message', 'timer', 'exit', 'down', 'drain', 'shutdown', 'b
 
 /**
  * `replayer` is the daemon's name while it replays an event, or else empty.
- * @type {AsyncLocalStorage<{ replayer: string }>}
+ * @type {import('node:async_hooks').AsyncLocalStorage<{ replayer: string }>}
  */
-const inDaemon = new AsyncLocalStorage();
+const inDaemon = new OwnStorage();
 
 const replayer = () => inDaemon.getStore()?.replayer ?? '';
 

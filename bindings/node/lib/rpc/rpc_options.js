@@ -1,7 +1,7 @@
 // The options of an RPC call, and the trace context that a handler's own calls pass on.
 'use strict';
 
-const { AsyncLocalStorage } = require('node:async_hooks');
+const { OwnStorage } = require('../base/storages.js');
 const named = require('../generated/named_gen.js');
 const { checkOptions, nanoseconds, run } = require('../call.js');
 const { headerList, knownOptions } = require('../base/operation.js');
@@ -15,8 +15,8 @@ const { isSignal } = require('../base/realm.js');
 const NAMES = [...named.RPC_CALL_OPTIONS, 'returns', 'metadata'];
 const NO_DEADLINE_NS = 2 ** 63 - 1024;  // the largest number within 63 bits, which the engine takes for no limit
 
-/** @type {AsyncLocalStorage<Record<string, string> | undefined>} */
-const trace = new AsyncLocalStorage();
+/** @type {import('node:async_hooks').AsyncLocalStorage<Record<string, string> | undefined>} */
+const trace = new OwnStorage();
 
 /**
  * Runs a handler under the trace context in its call's headers. The storage slows every promise down, so it stays off
