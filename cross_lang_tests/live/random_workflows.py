@@ -53,6 +53,7 @@ class Effects:
     """What one run has done."""
 
     steps: dict[str, list[tuple[str, int]]] = field(default_factory=lambda: defaultdict(list))  # keys and tries
+    order: list[tuple[str, int]] = field(default_factory=list)  # the steps' labels and tries
     children: Counter[str] = field(default_factory=Counter)  # how many jobs had the label
     calls: list[str] = field(default_factory=list)
 

@@ -47,8 +47,8 @@ def node(cluster):
 class Interpreter:
     """A worker process, and the effects that it and its predecessors have printed."""
 
-    def __init__(self, programs, language, kind, leaving, effects, interpreter=None):
-        environment = {**programs.environment, "ASPEN_REPLAY_ALWAYS": str(int(leaving))}
+    def __init__(self, programs, language, kind, leaving, effects, interpreter=None, **variables):
+        environment = {**programs.environment, "ASPEN_REPLAY_ALWAYS": str(int(leaving)), **variables}
         arguments = (environment["ASPEN_TICKET"], kind, *(["asyncio"] if language == "asyncio" else []))
         source = "python" if language == "asyncio" else language
         options = {"interpreter": interpreter, "env": environment}
@@ -71,6 +71,7 @@ class Interpreter:
                 _, job, label, key, attempt = line.split()
                 self.jobs.add(job)
                 self.effects[job].steps[label].append((key, int(attempt)))
+                self.effects[job].order.append((label, int(attempt)))
 
     def kill(self):
         assert self._process.poll() is None, "the worker has ended"

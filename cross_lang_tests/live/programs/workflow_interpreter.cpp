@@ -1,4 +1,4 @@
-// The C++ worker of test_random_workflows.py: its payload is a program. Arguments: TICKET KIND.
+// The C++ worker of random_workflows.py and random_failures.py. Arguments: TICKET KIND.
 #include <aspen.hpp>
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -36,19 +36,78 @@ Json step(aspen::Workflow& flow, const std::string& label, int duration_ms = 0) 
   }));
 }
 
+Json failing(aspen::Workflow& flow, const std::string& label, uint32_t failures, bool has_policy) {
+  const auto run = [&] {
+    print_effect(flow.id, label);
+    if (aspen::current_step().attempt <= failures) throw std::runtime_error("flaky");
+    return encode(label);
+  };
+  return decode(has_policy ? flow.step("s", {.attempts_max = 2, .backoff = milliseconds(1)}, run)
+                           : flow.step("s", run));
+}
+
 Json flaky(aspen::Workflow& flow, const std::string& label, uint32_t failures) {
   try {
-    return decode(flow.step("s", {.attempts_max = 2, .backoff = milliseconds(1)}, [&] {
-      print_effect(flow.id, label);
-      if (aspen::current_step().attempt <= failures) throw std::runtime_error("flaky");
-      return encode(label);
-    }));
+    return failing(flow, label, failures, true);
   } catch (const aspen::StepError&) {
     return "failed";
   }
 }
 
 Json evaluate(aspen::Workflow& flow, const Json& node);
+
+Json undone(aspen::Workflow& flow, const std::string& label) {
+  const auto run = [&] {
+    print_effect(flow.id, label);
+    return encode(label);
+  };
+  return decode(
+      flow.step("s", run, [&flow, label](const aspen::Body&) { print_effect(flow.id, "undo-" + label); }));
+}
+
+Json try_except(aspen::Workflow& flow, const Json& node) {
+  std::exception_ptr caught;
+  try {
+    return evaluate(flow, node.at(1));
+  } catch (const aspen::StepError&) {
+    caught = std::current_exception();
+  } catch (const aspen::Error& error) {
+    if (error.code != aspen::Code::kRemoteError) throw;
+    caught = std::current_exception();
+  }
+  const Json value = evaluate(flow, node.at(2));
+  if (node.at(3).get<bool>()) std::rethrow_exception(caught);
+  return Json::array({"caught", value});
+}
+
+Json try_finally(aspen::Workflow& flow, const Json& node) {
+  Json value;
+  try {
+    value = try_except(flow, node);
+  } catch (...) {
+    evaluate(flow, node.at(4));
+    throw;
+  }
+  evaluate(flow, node.at(4));
+  return value;
+}
+
+Json drain(aspen::Workflow& flow, bool closes) {
+  if (closes) flow.close_signals();
+  Json late = Json::array();
+  try {
+    for (;;) late.push_back(decode(flow.wait("late", milliseconds(-1))));
+  } catch (const aspen::Error& error) {
+    if (error.code != aspen::Code::kDeadlineExceeded) throw;
+  }
+  return late;
+}
+
+Json bug() {
+  const char* release = std::getenv("RELEASE");
+  if (release != nullptr && std::string_view(release) == "broken") throw std::out_of_range("region");
+  return nullptr;
+}
 
 Handles spawn_from(aspen::Workflow& flow, const Json& node, size_t first) {
   Handles branches;
@@ -78,6 +137,11 @@ Json evaluate(aspen::Workflow& flow, const Json& node) {
   const std::string kind = node.at(0);
   if (kind == "step") return step(flow, node.at(1), node.at(2));
   if (kind == "flaky") return flaky(flow, node.at(1), node.at(2));
+  if (kind == "fails" || kind == "bare") return failing(flow, node.at(1), node.at(2), kind == "fails");
+  if (kind == "undo") return undone(flow, node.at(1));
+  if (kind == "try") return try_finally(flow, node);
+  if (kind == "drain") return drain(flow, node.at(1));
+  if (kind == "bug") return bug();
   if (kind == "child") return decode(flow.child("echo", encode(node.at(1))));
   if (kind == "signal") return decode(flow.wait(node.at(1).get<std::string>()));
   if (kind == "call")

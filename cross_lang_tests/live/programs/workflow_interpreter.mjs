@@ -1,4 +1,4 @@
-// Runs the programs that test_random_workflows.py generates. Usage: workflow_interpreter.mjs TICKET KIND
+// Runs the programs of random_workflows.py and random_failures.py. Usage: workflow_interpreter.mjs TICKET KIND
 import fs from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as aspen from 'aspen';
@@ -11,6 +11,13 @@ function effect(flow, label) {
   fs.writeSync(1, `effect ${flow.id} ${label} ${key} ${attempt}\n`);
 }
 
+/** @type {(flow: aspen.Workflow, label: string, failures: number, options: aspen.StepOptions<string>) => Promise<string>} */
+const failing = (flow, label, failures, options) => flow.step('s', () => {
+  effect(flow, label);
+  if (aspen.currentStep().attempt <= failures) throw new Error('flaky');
+  return label;
+}, options);
+
 /** @type {Record<string, (flow: aspen.Workflow, ...args: any[]) => Promise<unknown>>} */
 const FORMS = {
   step: (flow, label, ms) => flow.step('s', async () => {
@@ -20,13 +27,38 @@ const FORMS = {
   }),
   async flaky(flow, label, failures) {
     try {
-      return await flow.step('s', () => {
-        effect(flow, label);
-        if (aspen.currentStep().attempt <= failures) throw new Error('flaky');
-        return label;
-      }, { policy: { attemptsMax: 2, backoffMs: 1 } });
+      return await FORMS.fails(flow, label, failures);
     } catch (error) {
       if (error instanceof aspen.StepError) return 'failed';
+      throw error;
+    }
+  },
+  fails: (flow, label, failures) => failing(flow, label, failures, { policy: { attemptsMax: 2, backoffMs: 1 } }),
+  bare: (flow, label, failures) => failing(flow, label, failures, {}),
+  undo: (flow, label) => failing(flow, label, 0, { compensate: (value) => effect(flow, `undo-${value}`) }),
+  async try(flow, body, handler, raises, cleanup) {
+    try {
+      return await run(body, flow);
+    } catch (error) {
+      if (!(error instanceof aspen.StepError || error instanceof aspen.RemoteError)) throw error;
+      const value = await run(handler, flow);
+      if (raises) throw error;
+      return ['caught', value];
+    } finally {
+      await run(cleanup, flow);
+    }
+  },
+  async bug() {
+    if (process.env.RELEASE === 'broken') throw new TypeError('region is undefined');
+    return null;
+  },
+  async drain(flow, closes) {
+    if (closes) await flow.closeSignals();
+    const late = [];
+    try {
+      for (;;) late.push(await flow.wait('late', { timeoutMs: 0 }));
+    } catch (error) {
+      if (error instanceof aspen.AspenError && error.code === 'DEADLINE_EXCEEDED') return late;
       throw error;
     }
   },

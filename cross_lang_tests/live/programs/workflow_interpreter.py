@@ -1,9 +1,10 @@
-"""Runs the programs of random_workflows.py as strict workflows. Arguments: TICKET KIND [asyncio]."""
+"""Runs the programs of random_workflows.py and random_failures.py as workflows. Arguments: TICKET KIND [asyncio]."""
 
 import asyncio
 import os
 import sys
 import time
+from contextlib import suppress
 from typing import Any
 
 import aspen
@@ -30,6 +31,69 @@ async def work_async(label: str, ms: int) -> str:
     effect(label)
     await asyncio.sleep(ms / 1000)
     return label
+
+
+def undo(label: str) -> None:
+    effect(f"undo-{label}")
+
+
+def bug() -> None:
+    if os.environ.get("RELEASE") == "broken":
+        raise KeyError("region")
+
+
+def run_failing(flow: aspen.Workflow, node: list[Any]) -> Any:
+    match node:
+        case ["fails" | "bare" as kind, label, failures]:
+            return flow.step("s", effect, label, failures, policy=TWICE if kind == "fails" else None)
+        case ["undo", label]:
+            return flow.step("s", effect, label, compensate=undo)
+        case ["try", body, handler, raises, cleanup]:
+            try:
+                return run(flow, body)
+            except (aspen.StepError, aspen.RemoteError):
+                value = run(flow, handler)
+                if raises:
+                    raise
+                return ["caught", value]
+            finally:
+                run(flow, cleanup)
+        case ["drain", closes]:
+            if closes:
+                flow.close_signals()
+            late = []
+            with suppress(aspen.DeadlineExceeded):
+                while True:
+                    late.append(flow.wait("late", 0))
+            return late
+    return bug()
+
+
+async def run_failing_async(flow: aio.Workflow, node: list[Any]) -> Any:
+    match node:
+        case ["fails" | "bare" as kind, label, failures]:
+            return await flow.step("s", effect, label, failures, policy=TWICE if kind == "fails" else None)
+        case ["undo", label]:
+            return await flow.step("s", effect, label, compensate=undo)
+        case ["try", body, handler, raises, cleanup]:
+            try:
+                return await run_async(flow, body)
+            except (aspen.StepError, aspen.RemoteError):
+                value = await run_async(flow, handler)
+                if raises:
+                    raise
+                return ["caught", value]
+            finally:
+                await run_async(flow, cleanup)
+        case ["drain", closes]:
+            if closes:
+                await flow.close_signals()
+            late = []
+            with suppress(aspen.DeadlineExceeded):
+                while True:
+                    late.append(await flow.wait("late", 0))
+            return late
+    return bug()
 
 
 def run(flow: aspen.Workflow, node: list[Any]) -> Any:
@@ -62,7 +126,7 @@ def run(flow: aspen.Workflow, node: list[Any]) -> Any:
             first = flow.select(signal=flow.signal_of(label), timer=flow.timer(ms / 1000))
             flow.step("s", work, f"{label}={first.name}", 0)
             return first.name
-    raise aspen.PermanentError(f"unknown node {node}")
+    return run_failing(flow, node)
 
 
 async def run_async(flow: aio.Workflow, node: list[Any]) -> Any:
@@ -113,7 +177,7 @@ async def run_async(flow: aio.Workflow, node: list[Any]) -> Any:
             first = await flow.select(signal=flow.signal_of(label), timer=flow.timer(ms / 1000))
             await flow.step("s", work_async, f"{label}={first.name}", 0)
             return first.name
-    raise aspen.PermanentError(f"unknown node {node}")
+    return await run_failing_async(flow, node)
 
 
 async def serve_async(ticket: str, kind: str) -> None:

@@ -1,4 +1,5 @@
-// Command workflow_interpreter runs the programs of test_random_workflows.py. Its arguments are TICKET and KIND.
+// Command workflow_interpreter runs the programs of random_workflows.py and random_failures.py. Its arguments are TICKET
+// and KIND.
 package main
 
 import (
@@ -30,13 +31,60 @@ func step(flow *aspen.Workflow, label string, duration time.Duration) (string, e
 	})
 }
 
-func flaky(flow *aspen.Workflow, label string, failures uint32) (string, error) {
-	value, err := aspen.StepWith(flow, "s", func(ctx context.Context) (string, error) {
+var twice = aspen.StepOptions[string]{Policy: aspen.StepPolicy{AttemptsMax: 2, Backoff: time.Millisecond}}
+
+func failing(flow *aspen.Workflow, label string, failures uint32, options aspen.StepOptions[string]) (string, error) {
+	return aspen.StepWith(flow, "s", func(ctx context.Context) (string, error) {
 		if effect(ctx, flow, label); aspen.CurrentStep(ctx).Attempt <= failures {
 			return "", errors.New("flaky")
 		}
 		return label, nil
-	}, aspen.StepOptions[string]{Policy: aspen.StepPolicy{AttemptsMax: 2, Backoff: time.Millisecond}})
+	}, options)
+}
+
+func undone(flow *aspen.Workflow, label string) (string, error) {
+	return failing(flow, label, 0, aspen.StepOptions[string]{Compensate: func(ctx context.Context, value string) error {
+		effect(ctx, flow, "undo-"+value)
+		return nil
+	}})
+}
+
+func try(flow *aspen.Workflow, body, handler []any, raises bool, cleanup []any) (value any, err error) {
+	defer func() {
+		if _, failed := evaluate(flow, cleanup); failed != nil {
+			value, err = nil, failed
+		}
+	}()
+	value, err = evaluate(flow, body)
+	var failed *aspen.StepError
+	if !errors.As(err, &failed) && !errors.Is(err, aspen.ErrRemote) {
+		return value, err
+	}
+	value, again := evaluate(flow, handler)
+	if again == nil && raises {
+		return nil, err
+	}
+	return []any{"caught", value}, again
+}
+
+func drain(flow *aspen.Workflow, closes bool) (late []any, err error) {
+	if late = []any{}; closes {
+		err = flow.CloseSignals()
+	}
+	for err == nil {
+		var value any
+		if err = flow.Wait("late", -1, &value); err == nil {
+			late = append(late, value)
+		}
+	}
+	if errors.Is(err, aspen.ErrDeadlineExceeded) {
+		return late, nil
+	}
+	return nil, err
+}
+
+func flaky(flow *aspen.Workflow, label string, failures uint32) (string, error) {
+	value, err := failing(flow, label, failures, twice)
 	var failed *aspen.StepError
 	if errors.As(err, &failed) {
 		return "failed", nil
@@ -97,6 +145,20 @@ func evaluate(flow *aspen.Workflow, node []any) (value any, err error) {
 		return step(flow, node[1].(string), milliseconds(node[2]))
 	case "flaky":
 		return flaky(flow, node[1].(string), uint32(node[2].(float64)))
+	case "fails":
+		return failing(flow, node[1].(string), uint32(node[2].(float64)), twice)
+	case "bare":
+		return failing(flow, node[1].(string), uint32(node[2].(float64)), aspen.StepOptions[string]{})
+	case "undo":
+		return undone(flow, node[1].(string))
+	case "try":
+		return try(flow, node[1].([]any), node[2].([]any), node[3].(bool), node[4].([]any))
+	case "drain":
+		return drain(flow, node[1].(bool))
+	case "bug":
+		if os.Getenv("RELEASE") == "broken" {
+			err = errors.New("the order has no region")
+		}
 	case "sleep":
 		return "slept", flow.Sleep(milliseconds(node[1]))
 	case "child":
