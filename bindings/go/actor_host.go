@@ -199,7 +199,8 @@ func (h *ActorHost) run(ctx context.Context, work, before apiActorWork) (reply, 
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot load the state that version %d saved: %w", before.version, err)
 	}
-	call := &ActorContext{Kind: h.kind, ID: work.actor, Timer: work.timer, Headers: work.headers, host: h.handle, work: work.id}
+	call := &ActorContext{Kind: h.kind, ID: work.actor, Timer: work.timer, Headers: work.headers, Key: work.key,
+		host: h.handle, work: work.id}
 	defer call.ended.Store(true)
 	var result any
 	op := Operation{Kind: OperationActorMethod, Name: h.kind + "." + work.method, ID: work.actor}
@@ -258,6 +259,8 @@ type ActorContext struct {
 	ID      string
 	Timer   string // the name of the timer that made the call, or empty
 	Headers map[string]string
+	// Key is the same whenever the method runs for this call. Make the idempotency keys of its own calls from it.
+	Key string
 
 	host  *apiActorHost
 	work  uint64

@@ -56,6 +56,7 @@ class ActorContext {
     this.kind = kind;
     this.id = work.actor;
     this.timer = work.timer || null;
+    this.key = work.key;
     this.headers = work.headers;
     this.#running = running;
     if (work.timeoutNs > 0) this.#signal = AbortSignal.timeout(Math.min(Math.ceil(work.timeoutNs / 1e6), DELAY_MS_MAX));

@@ -63,6 +63,8 @@ export interface ActorContext {
   readonly id: string;
   /** The name of the timer that made the call. */
   readonly timer: string | null;
+  /** The same whenever the method runs for this call. Make the idempotency keys of its own calls from it. */
+  readonly key: string;
   readonly headers: Readonly<Record<string, string>>;
   /** Aborts after the method's timeout. */
   readonly signal: AbortSignal;

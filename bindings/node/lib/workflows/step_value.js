@@ -96,14 +96,18 @@ function readRecorded(recorded) {
   return { value: restore(json, table, uses), refusal: refused && payloadError(refused.message, refused.field) };
 }
 
+/** No release of the workflow can read these steps' values, so a pause would not help. */
+const refusals = new WeakSet();
+
 /** @type {(recorded: Recorded) => unknown} */
 function decodeStepValue(recorded) {
   const { value, refusal } = readRecorded(recorded);
-  if (refusal) throw refusal;
-  return value;
+  if (!refusal) return value;
+  refusals.add(refusal);
+  throw refusal;
 }
 
 /** @type {(recorded: Recorded) => unknown} */
 const decodeForCompensation = (recorded) => readRecorded(recorded).value;
 
-module.exports = { decodeForCompensation, decodeStepValue, encodeJson, encodeStepValue };
+module.exports = { decodeForCompensation, decodeStepValue, encodeJson, encodeStepValue, refusals };

@@ -18,6 +18,7 @@ const { PromiseWatch } = require('./workflow_promises.js');
 const { Routine, Suspended } = require('./workflow_routine.js');
 const { StepContext, StepError } = require('./workflow_step.js');
 const { isAggregateError, isError } = require('../base/realm.js');
+const { refusals } = require('./step_value.js');
 const { requireRun } = require('../base/generators.js');
 
 /** @import { Rules } from '../base/defaults.js' */
@@ -330,7 +331,7 @@ class WorkflowRun {
         && error?.code === 'BAD_REQUEST' && this.rules.get('badSignals') === 'skip') {
         return this.#change(action.command, api.JOBS_CHANGE_REFUSE, error.message);
       }
-      this.#causes.set(error, action.command);
+      if (!refusals.has(error)) this.#causes.set(error, action.command);
       Object.assign(outcome, { failed: true, value: error });
     }
     this.#issued.delete(action.command);
