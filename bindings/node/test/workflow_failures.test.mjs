@@ -44,7 +44,6 @@ for (const [defaults, races] of [['0.3', ['race', 'select']], ['0.4', Object.key
       test(`a wait behind ${wrapper} that loses ${race} takes no signal, with the defaults of ${defaults}`, async (t) => {
         const { job } = await start(t, cart(WRAPPERS[wrapper], RACES[race]), { defaults });
         for (const signal of [['add', 'tea'], ['add', 'jam'], ['remove', 'tea'], ['checkout', true]]) await job.signal(...signal);
-        if (wrapper === 'async') return assert.match(await pauseOf(job), /has lost a race/);
         assert.equal(await job.result(), 'jam');
         assert.deepEqual(await job.logs(), []);
       });
@@ -66,9 +65,57 @@ for (const wrapper of Object.keys(WRAPPERS)) {
   });
 }
 
-test('a signal that a lost async function has taken pauses the next wait', async (t) => {
+async function nested(wait) {
+  await (async () => await wait())();
+}
+
+inBothModes('an async function that has lost a race takes no signal until it is awaited again', async (t) => {
+  const effects = [];
   const { job } = await start(t, async (_, flow) => {
-    await Promise.race([WRAPPERS.async(() => flow.wait('go'), 'go'), flow.sleep(1)]);
+    const shipping = (async () => {
+      await flow.wait('paid');
+      await flow.wait('go');
+      effects.push('ship');
+    })();
+    await Promise.race([shipping, flow.sleep(1)]);
+    await flow.wait('between');
+    const before = await flow.step('look', () => effects.length);
+    await shipping;
+    return before;
+  }, { defaults: '0.4' });
+  await waitsFor(job, 'between');
+  for (const name of ['paid', 'go', 'between']) await job.signal(name);
+  assert.equal(await job.result(), 0);
+  assert.deepEqual(effects, ['ship']);
+});
+
+test('a loser that something else awaits keeps its wait', async (t) => {
+  const { job } = await start(t, async (_, flow) => {
+    const approval = (async () => await flow.wait('go'))();
+    const later = approval.then((who) => `by ${who}`);
+    await Promise.race([approval, flow.sleep(1)]);
+    await flow.wait('between');
+    return later;
+  }, { defaults: '0.4' });
+  await waitsFor(job, 'between');
+  for (const name of ['between', 'go']) await job.signal(name, 'ada');
+  assert.equal(await job.result(), 'by ada');
+});
+
+test('a wait in a hand-made race pauses the next one', async (t) => {
+  const { job } = await start(t, async (_, flow) => {
+    await new Promise((resolve) => {
+      flow.wait('go').then(resolve);
+      flow.sleep(1).then(resolve);
+    });
+    return flow.wait('go');
+  }, { defaults: '0.4' });
+  assert.match(await pauseOf(job), /has lost a race/);
+});
+
+test('a signal that a nested async function has taken pauses the next wait', async (t) => {
+  const { job } = await start(t, async (_, flow) => {
+    await Promise.race([nested(() => flow.wait('go')), flow.sleep(1)]);
     await flow.wait('between');
     return flow.wait('go');
   }, { defaults: '0.4' });

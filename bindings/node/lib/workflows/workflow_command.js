@@ -3,7 +3,7 @@
 
 const api = require('../generated/api_gen.js');
 const { isPromise } = require('../base/realm.js');
-const { followWait } = require('./workflow_races.js');
+const { followAwait, followWait } = require('./workflow_races.js');
 
 /** @import * as aspen from '../index.js' */
 /** @import { Routine } from './workflow_routine.js' */
@@ -12,6 +12,11 @@ const { then } = Promise.prototype;
 
 /** @type {WeakMap<object, Command>} by their handles */
 const commands = new WeakMap();
+
+/** @type {{ promise?: Promise<unknown> | undefined }} the one whose job runs, as the hook has seen it */
+const resolving = {};
+
+const isInExecutor = () => /^\s+at new Promise /.test(String(new Error().stack).split('\n')[4] ?? '');
 
 /** @type {(handle: Handle) => Command} */
 const commandOf = (handle) => /** @type {Command} */ (commands.get(handle));
@@ -31,7 +36,11 @@ class Handle extends Promise {
     const command = commandOf(this);
     command.join();
     const next = super.then(onValue, onError);
-    if (command.signal !== undefined) followWait(next, command);
+    if (resolving.promise) followAwait(resolving.promise, command);
+    resolving.promise = undefined;
+    if (command.signal === undefined) return next;
+    followWait(next, command);
+    command.isHandMade ||= command.routine.races.isDeep && isInExecutor();
     return next;
   }
 
@@ -52,6 +61,8 @@ class Command {
   done = false;
   /** @type {string | undefined} the name of the one that it waits for */
   signal;
+  /** Whether it was given a listener inside `new Promise`. */
+  isHandMade = false;
   #withdrawn = false;
   #waiters = 0;
   #change;
@@ -156,4 +167,4 @@ function withdrawLosers(routine, racers, raced) {
   return waits.length === 0 ? raced : raced.finally(() => waits.forEach((command) => command.leave()));
 }
 
-module.exports = { Command, Handle, select, withdrawLosers };
+module.exports = { Command, Handle, resolving, select, withdrawLosers };

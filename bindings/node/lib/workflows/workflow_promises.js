@@ -6,8 +6,8 @@
 
 const { promiseHooks } = require('node:v8');
 const { handlers } = require('../jobs/job_attempt.js');
-const { withdrawLosers } = require('./workflow_command.js');
-const { followPromise } = require('./workflow_races.js');
+const { resolving, withdrawLosers } = require('./workflow_command.js');
+const { followFunction, followPromise } = require('./workflow_races.js');
 const { Rejections } = require('./workflow_rejections.js');
 const { hasBaseClass } = require('../base/realm.js');
 
@@ -54,13 +54,15 @@ const standIns = {
 function onInit(promise, parent) {
   const handling = adding ? undefined : handlers.getStore();
   if (handling?.routine === undefined) return;
-  const { promises } = handling.routine;
+  const { promises, races } = handling.routine;
   if (parent !== undefined) {
     promises.awaited(parent);
     followPromise(promise, parent);
   }
   // A handler would call the constructor of a subclass from within itself.
-  if (!handling.inStep && hasBaseClass(promise)) promises.add(promise, parent);
+  if (handling.inStep || !hasBaseClass(promise)) return;
+  if (parent === undefined && races.isDeep) followFunction(promise, listen);
+  promises.add(promise, parent);
 }
 
 /** @type {(promise: Promise<unknown>, onValue: () => void, onError?: (error: unknown) => void) => void} unseen by the hook */
@@ -88,7 +90,7 @@ class PromiseWatch {
     this.#open = true;
     if (watches++ > 0) return;
     try {
-      removeHook = promiseHooks.onInit(onInit);
+      removeHook = promiseHooks.createHook({ init: onInit, before: (promise) => (resolving.promise = promise) });
     } catch {
       rejections ??= new Rejections(() => watches > 0);
     }

@@ -1,19 +1,26 @@
 // Keeps a wait that has lost a race from taking a signal that nothing will see.
 //
-// A wait behind `then`, `catch` or `finally` is known, and can be withdrawn. A wait inside an async function is not.
-// There, only the signs of a loss can be seen, and the run pauses at them.
+// A wait behind `then`, `catch` or `finally` is known, and can be withdrawn. So is one that a racing async function
+// awaits itself. Of one in a nested function or a hand-made promise, only the signs of a loss can be seen, and the run
+// pauses at them.
 'use strict';
 
 /** @import { Command } from './workflow_command.js' */
+/** @typedef {(promise: Promise<unknown>, listener: () => void) => void} Listen without counting as a waiter */
 
 /** @type {WeakMap<object, Interest>} by promise */
 const interests = new WeakMap();
+/** @type {WeakMap<object, Interest>} of an async function, by the promises that it may have made for an `await` */
+const awaiters = new WeakMap();
 
 /** Counts what waits for a promise. When nothing does any more, the promise no longer waits for its own source. */
 class Interest {
   /** Whether a lost race was the last to wait for it. */
   isLeft = false;
+  /** Of an async function: whether it runs. */
+  isPending = false;
   #waiters = 0;
+  #hasLost = false;
   #source;
 
   /**
@@ -32,10 +39,38 @@ class Interest {
   }
 
   leave() {
-    if (--this.#waiters > 0 || this.isLeft) return;
+    this.#hasLost = true;
+    this.forget();
+  }
+
+  /** Takes back a join() that was for no waiter. */
+  forget() {
+    if (--this.#waiters > 0 || this.isLeft || !this.#hasLost) return;
     this.isLeft = true;
     this.#source?.leave();
   }
+
+  /** @param {Command | undefined} wait for which the async function now waits */
+  follow(wait) {
+    this.#source = wait;
+    if (this.isLeft) wait?.leave();
+  }
+}
+
+/** @type {(promise: Promise<unknown>, onSettled: Listen) => void} for one without a parent, such as an async function's */
+function followFunction(promise, onSettled) {
+  const interest = new Interest(undefined, undefined);
+  interest.isPending = true;
+  interests.set(promise, interest);
+  onSettled(promise, () => (interest.isPending = false));
+}
+
+/** @type {(promise: Promise<unknown>, command: Command) => void} when `promise` is resolved with the command's */
+function followAwait(promise, command) {
+  const owner = awaiters.get(promise) ?? interests.get(promise);
+  if (!owner?.isPending) return;
+  if (awaiters.has(promise)) owner.forget();
+  owner.follow(command.signal === undefined ? undefined : command);
 }
 
 /** @type {(promise: Promise<unknown>, wait: Command) => void} for the result of a wait's own `then` */
@@ -48,6 +83,7 @@ function followPromise(promise, parent) {
   const source = interests.get(parent);
   source?.join();
   if (source?.wait) interests.set(promise, new Interest(source, source.wait));
+  else if (source?.isPending) awaiters.set(promise, source);
 }
 
 /** The races of one function or compensation. */
@@ -66,7 +102,7 @@ class Races {
 
   /**
    * @param {boolean} isDeep whether no loser may take a signal
-   * @param {(promise: Promise<unknown>, listener: () => void) => void} onSettled listens without counting as a waiter
+   * @param {Listen} onSettled
    */
   constructor(isDeep, onSettled) {
     this.isDeep = isDeep;
@@ -78,7 +114,10 @@ class Races {
    * @type {(racers: Promise<unknown>[], bare: Command[], raced: Promise<unknown>) => void} `bare` has the flow's own
    */
   add(racers, bare, raced) {
-    const own = racers.flatMap((racer) => interests.get(racer) ?? (this.isDeep ? this.#followFunction(racer) : []));
+    const own = racers.flatMap((racer) => {
+      const known = interests.get(racer);
+      return known?.wait || !this.isDeep ? known ?? [] : this.#followOrphan(racer);
+    });
     const waits = [...bare, ...own.flatMap(({ wait }) => wait ?? [])];
     // Sooner would break a callback that sets a flag, and a loser that is kept for later.
     this.#losers = this.#losers.filter((loser) => {
@@ -91,10 +130,11 @@ class Races {
   }
 
   /** @param {Promise<unknown>} racer */
-  #followFunction(racer) {
-    const interest = new Interest(undefined, undefined);
-    interest.join();
+  #followOrphan(racer) {
+    const interest = interests.get(racer) ?? new Interest(undefined, undefined);
+    if (!interests.has(racer)) interest.join();
     interests.set(racer, interest);
+    if (this.#orphans.has(interest)) return interest;
     this.#orphans.add(interest);
     this.#onSettled(racer, () => {
       this.#orphans.delete(interest);
@@ -122,14 +162,15 @@ class Races {
     if (this.#fresh.size === 0) return undefined;
     const fresh = this.#fresh;
     this.#fresh = new Map();
-    const older = [...this.#orphans].some((orphan) => orphan.isLeft) ? [...open].filter((one) => !fresh.has(one)) : [];
+    const hasOrphan = [...this.#orphans].some((orphan) => orphan.isLeft);
+    const older = [...open].filter((one) => !fresh.has(one) && (hasOrphan || one.isHandMade));
     for (const [{ signal = '' }, place] of fresh) {
       if (!this.#takers.get(signal)?.isLeft && !older.some((one) => one.signal === signal)) continue;
-      return `the wait for the signal ${signal} at ${place} follows one inside an async function that has lost a race, `
+      return `the wait for the signal ${signal} at ${place} follows one inside a function or a promise that has lost a race, `
         + 'and that takes a signal unseen; race the waits themselves, or use flow.select';
     }
     return undefined;
   }
 }
 
-module.exports = { Races, followPromise, followWait };
+module.exports = { Races, followAwait, followFunction, followPromise, followWait };
