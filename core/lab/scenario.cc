@@ -469,6 +469,7 @@ const std::vector<Scenario>& table() {
        .duration = 6 * kSecond,
        .cluster = {.client_machines = 2, .clients_fail = true},
        .pause_mean = 300 * kMillisecond,
+       .script = writer,
        .every = 100 * kMillisecond,
        .load = load<CartLoad>},
       {.info = {"workflows",

@@ -12,6 +12,9 @@
 
 namespace aspen::module {
 
+// In the name of a record, before the number of a retry of its job.
+inline constexpr char kRenewalMark = '+';
+
 inline constexpr size_t kCallIdBytesMax = 64;
 
 // `actor` is KIND/ID.

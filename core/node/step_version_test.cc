@@ -88,7 +88,8 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
 1: [1000] payloads<=1048576 json policy( rank<=200 [8] tags<=255 attempts_max>=1
    backoff<=315360000000000000 timeout<=315360000000000000 retention<=315360000000000000 )
    delay<=315360000000000000 dedup_id<=255 [500] after( kind<=255 id ) +
-   [64] headers( name<=255 value<=16384 )
+   [64] headers( name<=255 value<=16384 ) + address( active_id<=255 signal<=255
+   value( data<=1048576 json ) )
 2: worker( lease number ) count<=1000 waiter
 3: worker( lease number ) waiter
 4: receipt( id token ) ? progress( percent<=100 note<=1024 ) [1000] lines<=1024
@@ -123,6 +124,10 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
 74: actor<=255 record<=64
 75: actor<=255 record<=64
 76:
+79:
+80: child( kind<=255 id ) ? instead( child_kind<=255 payload( data<=1048576
+   json ) policy( rank<=200 [8] tags<=255 attempts_max>=1 backoff<=315360000000000000
+   timeout<=315360000000000000 retention<=315360000000000000 ) )
 . ) caveat<=1024 [64] waits( wait_kind<=255 name<=1024 until )
 64: id attempt reason<=1024 delay<=315360000000000000
 17: retry_for<=315360000000000000 failed_retention<=315360000000000000
@@ -131,6 +136,7 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
    zone_name<=255 missed<=2 payload( data<=1048576 json ) policy( rank<=200
    [8] tags<=255 attempts_max>=1 backoff<=315360000000000000 timeout<=315360000000000000
    retention<=315360000000000000 )
+19: id reason<=255
 . atomic + author( [4] tickets<=52 )
 11: node [256] tags<=255 workflow
 60:
@@ -169,6 +175,13 @@ TEST(StepVersion, ACommandNeedsTheVersionOfItsSteps) {
   }
   const kv::Op advance = to_op(board::make_step("a", board::Batch{{board::Advance()}}));
   EXPECT_EQ(version_with_steps(module::schema(), command_of({advance})).value(), 5U);
+  board::Submit addressed;
+  addressed.address.emplace();
+  const board::Advance closing{.changes = {{.effect = board::CloseSignals()}}};
+  for (const board::Batch& ending : {board::Batch{{addressed}}, board::Batch{{closing}}}) {
+    const kv::Op step = to_op(board::make_step("a", ending));
+    EXPECT_EQ(version_with_steps(module::schema(), command_of({step})).value(), 6U);
+  }
   const kv::Op pin = blob::pin_op(std::string(blob::kDigestSize, '0'), {}).value();
   EXPECT_EQ(version_with_steps(module::schema(), command_of({pin})).value(), 4U);
 }

@@ -328,3 +328,30 @@ def test_an_actors_key_is_the_same_for_a_repeated_call_only(host):
         host.actors.get(Till, id).pay()
     assert keys[0] == keys[1]
     assert len(set(keys)) == 4
+
+
+def test_a_retry_of_the_workflow_keeps_the_key_of_its_call(host):
+    keys = []
+
+    @aspen.actor("retried-till")
+    class Till:
+        def pay(self):
+            keys.append(aspen.current_actor().key)
+            if len(keys) == 1:
+                refuse()
+
+    host.actors.register(Till)
+    with host.jobs.workflow("pay", lambda _, flow: flow.actor(Till, "a").pay()):
+        job = host.jobs.submit("pay", attempts_max=1)
+        assert wait_ended(job).state == "failed"
+        job.retry()
+        job.result(WAIT)
+    assert keys == [keys[0]] * 2
+
+
+def test_an_uncaught_asyncio_timeout_fails_the_job(host):
+    async def order(_, flow):
+        await asyncio.wait_for(flow.wait("never"), 0.01)
+
+    with host.jobs.workflow("order", order, on_error="pause"):
+        assert "TimeoutError" in wait_ended(host.jobs.submit("order", backoff=0)).error

@@ -36,6 +36,8 @@ uint32_t request_version(const T& request) {
     if constexpr (requires { request.claimant; }) {
       if (request.claimant) version = std::max(version, kv::kClusterVersionTeams);
     }
+    if constexpr (requires { request.version_needed(); })
+      version = std::max(version, request.version_needed());
     if constexpr (requires { request.operations; }) {
       for (const auto& operation : request.operations)
         version = std::max(version, request_version<Lists...>(operation));

@@ -11,20 +11,6 @@
 #include "core/modules/jobs/large_results.h"
 #include "core/modules/queue/capacity.h"
 
-namespace aspen::coord::board {
-
-// The versions of the fields that these operations have gained.
-template <typename... Lists>
-uint32_t request_version(const Submit& submit) {
-  return std::max(coord::request_version<Lists...>(submit), submit.version_needed());
-}
-template <typename... Lists>
-uint32_t request_version(const Advance& advance) {
-  return std::max(coord::request_version<Lists...>(advance), advance.version_needed());
-}
-
-}  // namespace aspen::coord::board
-
 namespace aspen::jobs {
 namespace {
 

@@ -55,7 +55,8 @@ def _captured(function: object) -> Iterator[object]:
 def describe_arguments(function: Callable[..., object], args: tuple[object, ...]) -> bytes:
     """Empty if nothing is known. It leaves out what steps usually change: captured containers, and lists."""
     if isinstance(function, partial):
-        function, args = function.func, (*function.args, *args, *function.keywords.values())
+        args = (*function.args, *args, *function.keywords.values())
+        function = function.func
     with suppress(ValueError, RuntimeError):  # a variable without a value, or a container that a step is changing
         items = [arg for arg in args if not isinstance(arg, list)] or args
         found = [*_scalars(items, _DEPTH_MAX), *_scalars(_captured(function), 0)]

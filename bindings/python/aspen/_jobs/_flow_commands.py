@@ -97,6 +97,7 @@ class Commands:
         self._all: list[Command] = []
         self._order = itertools.count(1)
         self._failed: dict[int, int] = {}  # the numbers of commands, by the id of the error
+        self._timeout = 0  # the command of the last `asyncio.timeout` that has fired
         self.turn = Call(partial(_native.jobs_worker_turn, *self._of, 0), _native.read_jobs_action_list)
         self.open = 0  # without deadlines
         self.fenced = False  # nothing that the function does counts
@@ -160,6 +161,8 @@ class Commands:
             error = command.step.error
         if error is not None:
             self._failed[id(error)] = number
+        if command.kind == _native.JOBS_COMMAND_DEADLINE and not command.name:
+            self._timeout = number
         self.open -= command.counts_as_open and not command.withdrawn
         command.step = None
         self.settle(command, value, error)
@@ -194,8 +197,12 @@ class Commands:
         if self.fenced:
             return
         self.fenced = True
-        causes = (self._failed[id(cause)] for cause in _causes(error, set()) if id(cause) in self._failed)
+        causes = filter(None, map(self._command_of, _causes(error, set())))
         _native.jobs_worker_end(*self._of, error is not None, next(causes, 0))
+
+    def _command_of(self, error: BaseException) -> int:
+        is_timeout = type(error) is TimeoutError and type(error.__cause__).__name__ == "CancelledError"
+        return self._failed.get(id(error), self._timeout if is_timeout else 0)
 
     def begin_compensation(self) -> None:
         self.fenced = False

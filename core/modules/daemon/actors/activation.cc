@@ -16,9 +16,11 @@ namespace {
 
 // A call with a row of its own may be repeated by another node.
 std::string key_of_call(const std::string& actor, const std::string& firing, const ActorCall& call) {
-  const std::string identity =
-      call.is_fenced() ? fmt::format("{}:{}", std::to_underlying(call.claim->kind), call.claim->id)
-                       : fmt::format("{} {}", call.session, call.sequence);
+  std::string identity = call.is_fenced()
+                             ? fmt::format("{}:{}", std::to_underlying(call.claim->kind), call.claim->id)
+                             : fmt::format("{} {}", call.session, call.sequence);
+  if (call.is_fenced() && call.claim->kind == ActorClaim::Kind::record)
+    identity.resize(std::min(identity.size(), identity.find(module::kRenewalMark)));
   const Hash whole = hash("aspen actor call", {actor, firing, call.method, identity});
   return fmt::format("{:02x}", fmt::join(std::span(whole).first(16), ""));
 }

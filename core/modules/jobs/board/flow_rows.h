@@ -30,6 +30,8 @@ inline constexpr std::string_view kVersionMark =
 // deadline.
 inline constexpr std::string_view kOpenMark = "\topen ";
 
+inline constexpr DurationNs kPauseAfterLoss = 60 * kSecond;
+
 // How the error of a paused run begins. From cluster version 6 on, a reason that begins with kRaisedMark
 // follows kPausedMark alone.
 inline constexpr std::string_view kPausedMark = "paused, because ";
@@ -65,6 +67,9 @@ inline Bytes queue_prefix(uint64_t id) {
 }
 inline Bytes run_key(uint64_t id) {
   return sortable(id) + 'r';  // RunRow
+}
+inline Bytes pauses_key(uint64_t id) {
+  return sortable(id) + '!';  // empty; the run has the note kPausesKey
 }
 inline Bytes tries_key(uint64_t id) {
   return sortable(id) + 't';  // the number of the last note kTriesKey

@@ -305,6 +305,7 @@ Result<> Board::suspend(JobRow& job, const Finish& /*finish*/, const Continued& 
   if (ends_runs()) {
     ASPEN_CHECK(object_.erase(key(Table::flow, closed_key(job.id))));
     ASPEN_CHECK(object_.erase(key(Table::flow, tries_key(job.id))));
+    ASPEN_CHECK(object_.erase(key(Table::flow, pauses_key(job.id))));
   }
   ASPEN_TRY(FlowRow flow, read_flow(job));
   flow.restarting = true;

@@ -8,10 +8,6 @@
 #include "core/module/call_record.h"
 #include "core/modules/jobs/board/values.h"
 
-namespace aspen::kv {
-inline constexpr uint32_t kClusterVersionRunEndings = 6;
-}
-
 namespace aspen::coord::board {
 
 // Tags of workers, which no job can require because they have a space.
@@ -21,9 +17,8 @@ inline constexpr std::string_view kTurnsTag = "~ turns";  // it also replays ord
 inline constexpr size_t kChangesMax = 1000;  // of one Advance
 
 enum class EntryKind : uint8_t {
-  // Commands, with the numbers of jobs::CommandKind. `text` is a digest of what is sent, and a step's value
-  // one of
-  // its arguments. A sleep or a deadline with a status is loose: a replay may sleep without a command.
+  // Commands, with the numbers of jobs::CommandKind. `text` is a digest of what is sent. A step's value is a
+  // digest of its arguments. A sleep or a deadline with a status is loose: a replay may sleep without it.
   step = 1,
   sleep = 2,
   deadline = 3,
@@ -36,9 +31,8 @@ enum class EntryKind : uint8_t {
   defer = 10,
   version = 11,
   // Events. Of several with one key, the last one counts.
-  outcome =
-      12,  // a value, or with a status the error `text`; with a `delay`, the job's next attempt may reopen it
-  raised = 13,  // the place at which a step without a policy failed
+  outcome = 12,  // a value, or with a status the error `text`; a `delay` lets the next attempt reopen it
+  raised = 13,   // the place at which a step without a policy failed
   // Further facts about the command with that key.
   started = 14,  // the value is the child's id, unless there is a status
   begun = 15,    // a step that has a compensation is about to run, or a deadline or a call starts again
@@ -60,6 +54,8 @@ inline constexpr std::string_view kReleaseKey = "\tdefaults";  // `text` is the 
 inline constexpr std::string_view kFatalKey = "\tfatal";       // as `fatal`, for the child or the call `text`
 // From now on, lost workers and a failing compensation get at least `status` attempts.
 inline constexpr std::string_view kTriesKey = "\ttries";
+// From now on, the run pauses instead of compensating when lost workers have used its attempts.
+inline constexpr std::string_view kPausesKey = "\tpauses";
 
 // Changes the number of compensations that are due if the run fails.
 enum class Debt : uint8_t { none = 0, add = 1, remove = 2 };

@@ -106,6 +106,8 @@ Result<> Board::append(JobRow& job, RunRow& run, const Advance& advance, Entries
     if (is_progress(entry) && (entry.delay == 0 || !ends_runs())) job.failures = 0;
     if (entry.kind == EntryKind::note && entry.key == kTriesKey && ends_runs())
       ASPEN_CHECK(object_.put(key(Table::flow, tries_key(job.id)), sortable(entry.status)));
+    if (entry.kind == EntryKind::note && entry.key == kPausesKey && ends_runs())
+      ASPEN_CHECK(object_.put(key(Table::flow, pauses_key(job.id)), {}));
     if (entry.debt == Debt::add) ++job.uncompensated;
     if (entry.debt == Debt::remove && job.uncompensated > 0) --job.uncompensated;
     run.undone = run.undone || entry.kind == EntryKind::undone;
@@ -238,6 +240,18 @@ Result<uint32_t> Board::step_tries(const JobRow& job) {
   if (!job.workflow || job.extra_bytes == 0 || !ends_runs()) return 0;
   ASPEN_TRY(const std::optional<Bytes> tries, object_.get(key(Table::flow, tries_key(job.id))));
   return tries ? static_cast<uint32_t>(from_sortable(*tries)) : 0;
+}
+
+// A release may crash its process, and its rollback must find the run as it was.
+Result<bool> Board::pause_after_loss(JobRow& job, const std::string& error) {
+  if (job.uncompensated == 0 || !ends_runs() || ASPEN_MUTANT("run-crash-compensates")) return false;
+  ASPEN_TRY(const std::optional<Bytes> pauses, object_.get(key(Table::flow, pauses_key(job.id))));
+  if (!pauses) return false;
+  ASPEN_CHECK(enqueue(job, object_.now() + kPauseAfterLoss));
+  ASPEN_CHECK(
+      mark_diverged(job, fmt::format("{}{} attempts in a row were lost ({}); it may crash its process",
+                                     kRaisedMark, job.failures, error)));
+  return true;
 }
 
 Result<> Board::suspend(JobRow& job, const Finish& /*finish*/, const Parked& parked) {

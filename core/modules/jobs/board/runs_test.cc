@@ -110,6 +110,21 @@ TEST_F(RunsTest, ATerminatedRunIsNeitherCompensatedNorRetried) {
   EXPECT_THAT(run(Retry{1}).refusal->message, testing::HasSubstr("it was terminated"));
 }
 
+TEST_F(RunsTest, LostWorkersPauseARunThatWouldCompensate) {
+  take();
+  advance(0, {{{.kind = EntryKind::note, .key = std::string(kPausesKey)}},
+              {{.kind = EntryKind::begun, .key = "1 a", .debt = Debt::add}}});
+  ClaimId worker = worker_;
+  for (uint32_t lost = 0; lost < kAttemptsDefault; ++lost) {
+    machine_.expire(worker.lease);
+    machine_.advance();
+    worker = open({std::string(kTermsTag), std::string(kTurnsTag)});
+    run(Take{worker, 1});
+  }
+  EXPECT_EQ(status(), Status::delayed);
+  EXPECT_EQ(rows_under(row_key("k", Table::diverged, {})), 1U);
+}
+
 TEST_F(RunsTest, ARepeatedWriteHasNoSecondEffectAndTheSameAnswers) {
   take();
   for (int i = 0; i < 2; ++i) {

@@ -68,7 +68,8 @@ void Commitments::set_ended(Issued& one, bool ended) {
 
 std::string Commitments::idempotency_key(const Issued& one) const {
   const uint32_t renewals = one.record->renewals;
-  return parts_.identity.key_of(scope_, renewals == 0 ? one.key : fmt::format("{}\t{}", one.key, renewals));
+  const std::string key = parts_.identity.key_of(scope_, one.key);
+  return renewals == 0 ? key : fmt::format("{}{}{}", key, module::kRenewalMark, renewals);
 }
 
 bool Commitments::awaits_time_or_signal() const {

@@ -58,6 +58,12 @@ class OrderedRun final : public Run {
     if (!turns_) return;
     for (const auto& [number, call] : calls_) into.push_back(call);
     constexpr auto kOperation = module::Activity::Kind::operation;
+    if (compensating_ && !is_review() && !turns_->commitments().awaits_time_or_signal())
+      into.push_back({.kind = kOperation,
+                      .name = kStepActivity,
+                      .object = "the compensation of " + Replay::describe(turns_->scope()),
+                      .since = scope_began_,
+                      .awaits = "the program's own code"});
     for (const auto& [number, one] : turns_->commitments().all()) {
       if (one.command.kind != CommandKind::step || one.state != Issued::Try::running) continue;
       const DurationNs timeout = one.command.timeout();
@@ -101,10 +107,12 @@ class OrderedRun final : public Run {
       log_.note_release(release.release());
     }
     rules_ = worker_.announce(receipt_.token, release);
+    if (rules_.pauses_on_error) log_.pause_after_losses();
     begin_scope("");
   }
 
   void begin_scope(const std::string& scope) {
+    scope_began_ = now();
     turns_.emplace(RunParts{log_, waits_, identity_}, scope,
                    Turns::Options{rules_, compensating_ && scope.empty(), worker_.options().replay_always});
   }
@@ -502,6 +510,7 @@ class OrderedRun final : public Run {
   uint64_t mail_at_board_time_ = 0;
   uint64_t idle_position_ = 0;
   TimeNs idle_since_ = 0;
+  TimeNs scope_began_ = 0;
 
   bool has_left_ = false;     // the attempt's answer is the function's own
   bool has_overrun_ = false;  // a step has, while the worker asked for no turn

@@ -131,6 +131,8 @@ board::Debt RunLog::debt_for(const Record& record, bool owed) {
 }
 
 uint64_t RunLog::append(board::Change change) {
+  if (change.entry.debt == board::Debt::add && pauses_ && !has_noted_pauses_)
+    append({{.kind = EntryKind::note, .key = std::string(board::kPausesKey)}});
   const uint64_t position = end() + 1;
   note(change.entry, position);
   if (is_result(change.entry)) last_result_ = position;
@@ -152,6 +154,7 @@ void RunLog::note_fact(const Entry& entry) {
     }
   }
   if (entry.kind != EntryKind::note) return;
+  if (entry.key == board::kPausesKey) has_noted_pauses_ = true;
   if (entry.key == board::kTriesKey) tries_ = entry.status;
   if (entry.key == board::kFatalKey) mark_fatal(scope(entry.scope).records[entry.text]);
 }

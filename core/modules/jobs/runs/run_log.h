@@ -104,6 +104,8 @@ class RunLog {
   bool reruns_failures() const { return reruns_; }
   // See board::kTriesKey. note_tries returns the entry's position.
   uint32_t tries() const { return tries_; }
+  // The note kPausesKey will precede the first debt.
+  void pause_after_losses() { pauses_ = true; }
   uint64_t note_tries(uint32_t tries);
   // When the job was last retried, and when its signals were closed; 0: never.
   WallNs retried_at() const { return retried_at_; }
@@ -136,6 +138,8 @@ class RunLog {
   std::vector<Record*> fatal_;  // since the last retry
   bool reruns_ = false;
   uint32_t tries_ = 0;
+  bool pauses_ = false;
+  bool has_noted_pauses_ = false;
   WallNs retried_at_ = 0;
   WallNs closed_at_ = 0;
 };

@@ -30,6 +30,7 @@ Turns::Cause Turns::judge(uint64_t cause) {
   reopen_for_retry(is_recorded ? one : nullptr, tries_again);
   if (cause == kPayloadCause) return Cause::payload;
   if (one == nullptr || one->record == nullptr) return Cause::own;
+  if (one->command.kind == CommandKind::deadline) return Cause::command;
   if (has_value(*one)) return Cause::value;
   if (one->failure && one->failure->status == static_cast<uint32_t>(Code::LIMIT_EXCEEDED))
     return Cause::final;

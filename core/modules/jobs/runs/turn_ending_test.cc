@@ -79,9 +79,9 @@ TEST_F(EndingTest, EveryStepHasAPolicyAndOnlyRetryForReopensItsFailure) {
 
 TEST_F(EndingTest, ACancelStopsOnlyTheStepsThatHaveAGrace) {
   begin_as("0.4");
-  issue({.name = "stream"});
-  issue({.name = "charge", .compensable = true});
-  issue({.name = "book", .compensable = true, .cancel_grace = 9 * kSecond});
+  issue({.name = "stream", .concurrent = true});
+  issue({.name = "charge", .compensable = true, .concurrent = true});
+  issue({.name = "book", .compensable = true, .concurrent = true, .cancel_grace = 9 * kSecond});
   EXPECT_EQ(turn(), "run 1, run 2, run 3");
   turns_->commitments().interrupt(time_);
   time_ += 5 * kSecond;
