@@ -195,7 +195,10 @@ std::string summary(const BackupManifest& manifest) {
   json.update(Json{{"blob_bytes", by_part["blobs"]},
                    {"log_bytes", by_part["event_logs"]},
                    {"total_keys", keys},
-                   {"total_bytes", bytes}});
+                   {"total_bytes", bytes},
+                   {"history", manifest.history.id},
+                   {"parent_history", manifest.history.parent},
+                   {"history_since", manifest.history.since}});
   return json.dump();
 }
 

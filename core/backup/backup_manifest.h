@@ -24,6 +24,7 @@
 #include "core/base/node_id.h"
 #include "core/kv/snapshot_scan.h"
 #include "core/module/backup.h"
+#include "core/module/history.h"
 
 namespace aspen::node {
 
@@ -40,8 +41,9 @@ inline constexpr size_t kBackupFilesMax = 65'536;
 inline constexpr size_t kManifestBytesMax = 16u << 20;
 inline constexpr size_t kBackupChunkBytesMax = limits::kFrameBytesMax;
 
-// A restored store goes on at its backup's revision plus this: beyond all that the store it was made of can
-// have come to since (10,000 writes a second for three years), so that no revision ever means two things.
+// A restored store goes on at its backup's revision plus at least this: beyond all that the store it was made
+// of can have come to since (10,000 writes a second for three years), so that no revision ever means two
+// things.
 inline constexpr uint64_t kRestoreLeap = uint64_t{1} << 40;
 
 // Where a backup is from.
@@ -76,6 +78,7 @@ struct BackupManifest {
   std::vector<module::Omission> omitted = {};  // the first ones
   uint64_t omitted_count = 0;
   std::vector<BackedStore> stores = {};  // by name; not in the file, but counted when the records pass
+  module::History history = {};          // likewise
 
   uint64_t revision() const { return contents.applied; }
   bool operator==(const BackupManifest&) const = default;
@@ -90,7 +93,8 @@ std::string encode_manifest(const BackupManifest& manifest);
 Result<BackupManifest> decode_manifest(BytesView text, const std::string& path);
 
 // For callers: one line of JSON, with the number of files instead of the files. It adds `stores`,
-// `blob_bytes`, `log_bytes`, `total_keys` and `total_bytes`; the other counts are the default store's.
+// `blob_bytes`, `log_bytes`, `total_keys`, `total_bytes` and the history; the other counts are the default
+// store's.
 std::string summary(const BackupManifest& manifest);
 
 std::string to_hex(const Hash& hash);

@@ -107,6 +107,13 @@ Result<Bytes> BackupReader::next() {
   return read(*file_, length);
 }
 
+Result<> BackupReader::finish_file() {
+  if (file_ == nullptr) return {};
+  while (const uint64_t left = manifest_.files[index_].bytes - offset_)
+    ASPEN_CHECK(read(*file_, std::min<uint64_t>(left, kBackupChunkBytesMax)));
+  return end_file();
+}
+
 Result<Bytes> BackupReader::read(const journal::File& file, uint64_t size) {
   if (size > manifest_.files[index_].bytes - offset_) return damaged("is damaged");
   Bytes bytes(size, '\0');

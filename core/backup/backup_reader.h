@@ -36,6 +36,8 @@ class BackupReader {
   void rewind();
   // Makes next() return the records of the module `part` instead, from the first. False if there are none.
   bool select(std::string_view part);
+  // Reads the rest of the current file, which checks it. Errors: as next().
+  Result<> finish_file();
   // Selects the part that follows. Requires: next() has reached the end of the current one.
   bool next_part();
   const std::string& part() const { return part_; }

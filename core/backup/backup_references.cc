@@ -12,6 +12,7 @@ BackupReferences::BackupReferences(const module::Schema& schema) {
 
 void BackupReferences::follow(kv::SnapshotScan& scan) {
   scan.on_system_key = [this](BytesView key, BytesView value, WallNs time) -> Result<> {
+    if (key == module::history_key()) history_ = module::decode_history(value);
     // A row that no module can read refers to nothing.
     for (const auto& [part, references] : parts_) (void)references->row(key, value, time);
     return {};
@@ -46,11 +47,12 @@ Result<> BackupReferences::check(const BackupManifest& manifest) const {
               list_omissions(absent));
 }
 
-std::vector<BackedStore> BackupReferences::stores() const {
+void BackupReferences::describe(BackupManifest& manifest) const {
+  manifest.history = history_;
   for (const auto& [part, references] : parts_) {
-    if (const auto* counter = dynamic_cast<const StoreCounter*>(references.get())) return counter->stores();
+    if (const auto* counter = dynamic_cast<const StoreCounter*>(references.get()))
+      manifest.stores = counter->stores();
   }
-  return {};
 }
 
 std::string list_omissions(const std::vector<module::Omission>& all) {

@@ -28,11 +28,13 @@ class BackupReferences {
   std::vector<module::Omission> missing(const std::vector<module::Omission>& known) const;
   // Errors: CORRUPT, naming them, if objects are missing that the manifest does not admit to.
   Result<> check(const BackupManifest& manifest) const;
-  std::vector<BackedStore> stores() const;
+  // Adds what only the rows and records tell.
+  void describe(BackupManifest& manifest) const;
   const module::References& of(const std::string& part) const { return *parts_.at(part); }
 
  private:
   std::map<std::string, std::unique_ptr<module::References>, std::less<>> parts_;
+  module::History history_;
 };
 
 // "log 'a', blob 9f31... and 3 more"

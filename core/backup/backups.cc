@@ -121,7 +121,7 @@ rt::Task<Result<BackupManifest>> Backups::make(rt::Cx& cx, std::shared_ptr<Copy>
   if (copied) {
     auto finish = [copy]() -> Result<> {
       ASPEN_TRY(copy->manifest, copy->writer->finish());
-      copy->manifest->stores = copy->references.stores();
+      copy->references.describe(*copy->manifest);
       return {};
     };
     copied = co_await lane_.run(cx, finish);
@@ -181,6 +181,7 @@ rt::Task<Result<>> Backups::copy_own(rt::Cx& cx, std::shared_ptr<Copy> copy, con
 }
 
 rt::Task<Result<>> Backups::copy_all(rt::Cx& cx, std::shared_ptr<Copy> copy, const BackupOptions& options) {
+  if (prepare && !options.stale) ASPEN_CO_CHECK(co_await prepare(cx));
   ASPEN_CO_CHECK(co_await (modules != nullptr ? fix_moment(cx, *copy, options.stale)
                                               : open_store(cx, *copy, options.stale)));
   ASPEN_CO_CHECK(

@@ -67,6 +67,8 @@ class Backups {
   void accept(net::Stream& stream);
   // Called on the member that serves a backup, once its revision is fixed.
   std::function<void(const Caller&)> on_begun = [](const Caller&) {};
+  // Awaited before a backup that is not stale.
+  std::function<rt::Task<Result<>>(rt::Cx&)> prepare;
   // Their records follow the store's in a backup. Null: none.
   module::ModuleSet* modules = nullptr;
 

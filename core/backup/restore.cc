@@ -1,11 +1,24 @@
 #include "core/backup/restore.h"
 
+#include "core/backup/new_history.h"
 #include "core/base/mutant.h"
 #include "core/group/group.h"
 #include "core/group/protocol.h"
 #include "core/kv/state_machine.h"
+#include "core/kv_service/cluster_version.h"
 
 namespace aspen::node {
+namespace {
+
+// Retention must not run before the version that makes it wait.
+Result<> raise_restored(kv::StateMachine& machine, bool is_held) {
+  ASPEN_TRY(const kv::GetReply hold, machine.get({upgrade_hold_key()}, kv::Keyspace::system));
+  const uint32_t version =
+      is_held || hold.record ? kv::kClusterVersionSystemKeyspace : kv::kClusterVersionHistories;
+  return machine.amend({{.kind = kv::Command::Kind::raise_version, .cluster_version = version}});
+}
+
+}  // namespace
 
 rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHost& logs,
                                    BackupReader& backup, NodeId node, std::string address,
@@ -16,7 +29,8 @@ rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHo
                    raft::kNumberMax - kRestoreLeap);
   }
   ASPEN_CO_TRY(auto log, raft::LogStore::open(logs.writer(), kStoreGroup, fresh_peer(cx.env())));
-  raft::SnapshotMeta meta{.index = manifest.revision() + kRestoreLeap,
+  const module::Gap gap = module::Gap::between(manifest.contents.time, cx.env().wall_now());
+  raft::SnapshotMeta meta{.index = restored_revision(kDefaultStoreRange, manifest.revision(), gap),
                           .term = manifest.origin.term,
                           .config = {},
                           .time = manifest.contents.time};
@@ -29,13 +43,19 @@ rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHo
   // Shared with the lane, and gone before the machine.
   ASPEN_CO_TRY(std::shared_ptr<raft::SnapshotSink> sink, machine->begin_with(meta));
   for (bool more = true; more;) {
-    auto step = [&backup, sink]() -> Result<bool> {
+    auto step = [&backup, &amendment, sink]() -> Result<bool> {
       ASPEN_TRY(Bytes chunk, backup.next());
       ASPEN_CHECK(chunk.empty() ? sink->finish() : sink->write(chunk));
+      if (!chunk.empty() && amendment.on_chunk) ASPEN_CHECK(amendment.on_chunk(chunk));
       return !chunk.empty();
     };
     ASPEN_CO_TRY(more, co_await lane.run(cx, step));
   }
+  const std::string id = module::new_history_id(cx.env());
+  ASPEN_CO_CHECK(co_await lane.run(cx, [&]() -> Result<> {
+    ASPEN_CHECK(raise_restored(*machine, amendment.holds_upgrade));
+    return begin_history(*machine, id, manifest.revision(), gap);
+  }));
   if (amendment.apply) ASPEN_CO_CHECK(co_await lane.run(cx, [&] { return amendment.apply(*machine); }));
   // The log, which is not there yet, begins after what the state says: Driver::open.
   co_return Result<>();

@@ -16,11 +16,13 @@ namespace aspen::node {
 struct Amendment {
   std::vector<raft::RemovedMember> removed = {};
   const kv::Extension* extension = nullptr;
-  std::function<Result<>(kv::StateMachine&)> apply = {};  // on the lane
+  bool holds_upgrade = false;
+  std::function<Result<>(kv::StateMachine&)> apply = {};   // on the lane
+  std::function<Result<>(BytesView chunk)> on_chunk = {};  // of the store, on the lane
 };
 
-// Before the replica is opened for the first time: its state is that of a backup, which was checked, at the
-// backup's revision and kRestoreLeap, and it is the first member of a new group. May be done again. Errors:
+// Before the replica is opened for the first time: its state is that of a backup, in a new history
+// (new_history.h), and it is the first member of a new group. May be done again. Errors:
 // those of the backup, IO; LIMIT_EXCEEDED.
 rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHost& logs,
                                    BackupReader& backup, NodeId node, std::string address,

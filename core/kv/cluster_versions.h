@@ -32,7 +32,9 @@ inline constexpr uint32_t kClusterVersionStorePins = 5;      // blobs pinned fro
 inline constexpr uint32_t kClusterVersionValueFiles = 6;  // core/store/value_files.h
 inline constexpr uint32_t kClusterVersionPutLeases = 6;   // a put with a TTL is one command
 inline constexpr uint32_t kClusterVersionWholeIndexes = 6;
-inline constexpr uint32_t kClusterVersionKeptWork = 6;  // failed work is kept; limits follow the capacity
+inline constexpr uint32_t kClusterVersionKeptWork = 6;    // failed work is kept; limits follow the capacity
+inline constexpr uint32_t kClusterVersionRunEndings = 6;  // active ids, closed signals, terminated jobs
+inline constexpr uint32_t kClusterVersionHistories = 6;   // ids leap, and retention waits, after a restore
 
 // The newest that this build can apply.
 inline constexpr uint32_t kClusterVersionMax = 6;

@@ -62,7 +62,9 @@ rt::Task<Result<>> Engine::choose_restorer(rt::Cx& cx) {
 
 rt::Task<Result<>> Engine::check_backup(rt::Cx& cx) {
   BackupCheck check(*restored_from_);
-  for (bool more = !ASPEN_MUTANT("node-restore-unchecked"); more;) {
+  // A repository's files are checked as they are restored, so that each is fetched once.
+  for (bool more = !is_fetched_backup(options_.restore_from) && !ASPEN_MUTANT("node-restore-unchecked");
+       more;) {
     ASPEN_CO_TRY(more, co_await backup_lane_->run(cx, [&check] { return check.step(); }));
   }
   identity_->restoring = true;
@@ -71,15 +73,17 @@ rt::Task<Result<>> Engine::check_backup(rt::Cx& cx) {
 
 rt::Task<Result<>> Engine::restore(rt::Cx& cx) {
   const bool spreads = options_.spreads_backup();
-  Amendment amendment;
+  Amendment amendment = restore::plan_lone_founding();
   if (spreads) {
     // The ticket names members of the old cluster.
     std::vector<crypto::TicketPeer> former;
     if (identity_->invitation) former.swap(identity_->invitation->peers);
     const auto plan = [&] { return restore::plan_founding(*restored_from_, *module_identity_, former); };
     ASPEN_CO_TRY(amendment, co_await backup_lane_->run(cx, plan));
-    amendment.extension = &modules_->schema().extension();
+    amendment.on_chunk = modules_->get<restore::Restores>().collect_catalogs();
   }
+  amendment.extension = &modules_->schema().extension();
+  amendment.holds_upgrade = options_.upgrade_hold;
   restored_from_->rewind();
   ASPEN_CO_CHECK(co_await restore_replica(cx, *backup_lane_, *home_, *logs_, *restored_from_, key_->id(),
                                           address_, std::move(amendment)));
@@ -92,6 +96,9 @@ rt::Task<Result<>> Engine::restore(rt::Cx& cx) {
   }
   log(LogLevel::info, "{} is restored at revision {}", backup_name(options_.restore_from),
       restored_from_->manifest().revision());
+  if (const BackupManifest& manifest = restored_from_->manifest(); manifest.omitted_count > 0)
+    log(LogLevel::warn, "the backup lacks {}; restore each from another backup, or delete it",
+        list_omissions(manifest.omitted));
   identity_->restoring = false;
   identity_->has_log = true;
   co_return home_->save(*identity_);
@@ -107,6 +114,15 @@ Result<> Engine::check_restored() {
   if (founding->done)
     log(LogLevel::warn, "`restore_from` is ignored, because {} holds a restored member", options_.dir);
   return {};
+}
+
+std::string Engine::unfinished_restore() const {
+  const Result<> whole = modules_->get<restore::Restores>().check_whole();
+  return whole ? "" : whole.error().message;
+}
+
+rt::Task<Result<>> Engine::name_history(rt::Cx& cx) {
+  return modules_->get<restore::Restores>().name_history(cx);
 }
 
 rt::Task<Result<>> Engine::spread_backup(rt::Cx& cx) {

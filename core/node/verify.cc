@@ -71,7 +71,7 @@ Result<> check_backup(const std::string& path, const OpenFolder& open_folder, Js
     ASPEN_TRY(more, check.step());
   }
   BackupManifest counted = reader->manifest();
-  counted.stores = references.stores();
+  references.describe(counted);
   found["backup"] = Json::parse(summary(counted), nullptr, false);
   const CodedDirectory* coded = reader->coded();
   if (coded != nullptr) found["backup"]["code"] = coded->code().text();

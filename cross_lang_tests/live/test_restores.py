@@ -312,6 +312,108 @@ def test_a_watch_ends_when_another_cluster_has_taken_the_addresses(clusters, opt
                 watch.next(timeout=90)
 
 
+def issue_ids(store):
+    with store.lock("gate", ttl=1) as held:
+        numbers = store.queue("mail").put("x"), store.sequence("orders", block=1).next(), held.token
+    return int(store.jobs.submit("order").id.partition("/")[2]), *numbers
+
+
+def test_no_way_back_issues_an_id_twice(clusters, tmp_path):
+    home, backup = clusters(), tmp_path / "backup"
+    home.add()
+    with aspen.connect(home.ticket) as node:
+        stores = {"": node, "shop": node.create_store("shop")}
+        for store in stores.values():
+            issue_ids(store)
+        histories = [home.json("backup", backup)["history"]]
+        last = {name: issue_ids(store) for name, store in stores.items()}
+
+    def check_rise(cluster, *names):
+        with aspen.connect(cluster.ticket, timeout=60) as node:
+            for name in names:
+                issued = issue_ids(node.store(name))
+                assert all(old < new < 2**53 for old, new in zip(last[name], issued, strict=True)), name
+                assert node.store(name).queue("mail").info().put == 2
+                last[name] = issued
+
+    for number, how in enumerate([(), ("--expect", "1")]):
+        restored = clusters()
+        restored.add("--restore-from", str(backup), *how)
+        check_rise(restored, "", "shop")
+        summary = restored.json("backup", tmp_path / f"backup{number}")
+        assert summary["parent_history"] == histories[0]
+        histories.append(summary["history"])
+    assert len(set(histories)) == 3
+    for _ in range(2):
+        home.json("store", "delete", "shop")
+        home.json("store", "restore", "shop", "--from", backup)
+        check_rise(home, "shop")
+
+
+def test_retention_does_not_count_the_time_since_the_backup(clusters, tmp_path):
+    old, new, backup, kept = clusters(), clusters(), tmp_path / "backup", 4
+    old.add()
+    with aspen.connect(old.ticket) as node:
+        node.event_log("payments").configure(age_max=kept)
+        node.event_log("payments").append("paid")
+        digest = node.blobs.put(b"scan", pin="scan", ttl=kept)
+        job = node.jobs.submit("order", retention=kept)
+        job.cancel()
+        old.json("backup", backup)
+        until(lambda: not node.jobs.list("order") and node.event_log("payments").info().first == 1)
+    new.add("--restore-from", str(backup))
+    with aspen.connect(new.ticket) as node:
+        assert node.jobs.get(job.id).info().state == "cancelled"
+        assert node.blobs.stat(digest).pins == ["scan"]
+        assert node.event_log("payments").info().first == 0
+
+
+def test_an_administrator_sees_and_changes_a_cluster_that_is_being_restored(clusters, tmp_path):
+    old, new, backup = clusters(), clusters(), tmp_path / "backup"
+    old.add()
+    back_up(old, backup)
+    new.add("--restore-from", str(backup), "--expect", "3")
+    ticket = new.ticket
+    mistake = new.add("--join", ticket, "--data-only")
+    new.ticket = ticket
+    new.wait_for_report("unhealthy", "being restored: 2 of 3 members have joined")
+    assert len(new.json("status")["members"]) == 2
+    refused(new, "being restored", "kv", "put", "early", "x", "--timeout", "1s")
+    new.json("member", "remove", mistake.id)
+    for _ in range(2):
+        new.add("--join", ticket)
+    with aspen.connect(ticket, timeout=60) as node:
+        check_store(node, "shop")
+
+
+@pytest.mark.long
+def test_another_member_takes_over_when_the_restoring_one_has_lost_its_volume(clusters, tmp_path):
+    old, new, backup, addresses = clusters(), clusters(), tmp_path / "backup", [free_address() for _ in range(3)]
+    old.add()
+    back_up(old, backup)
+    (tmp_path / "secret").write_text("s" * 40)
+    how = ["--secret-file", str(tmp_path / "secret"), "--expect", "3", "--peer", ",".join(addresses)]
+    how += ["--restore-from", str(backup)]
+    with ThreadPoolExecutor(3) as pool:  # the restore waits, because the blob fits on none of these
+        members = list(pool.map(lambda address: add_at(new, address, *how, "--blob-capacity", "1MiB"), addresses))
+
+    def waiting():
+        return [member for member in members if "cannot restore blob" in Path(member.log.name).read_text()]
+
+    until(waiting)
+    (founder,) = waiting()
+    founder.kill()
+    shutil.rmtree(founder.directory)
+    founder.start(how)
+    until(lambda: len(waiting()) > 1 or new.run("health").returncode == 0)
+    for member in members:
+        if member is not founder:
+            member.kill()
+            member.start(how)
+    with aspen.connect(new.ticket, timeout=600) as node:
+        check_store(node, "shop")
+
+
 @pytest.mark.long
 def test_what_a_lost_member_held_is_restored_again(clusters, tmp_path):
     old, new, backup = clusters(), clusters(), tmp_path / "backup"

@@ -55,8 +55,8 @@ std::vector<std::pair<std::string, std::string>> fields_of(const Json& document,
 }
 
 constexpr std::initializer_list<const char*> kBackupFields = {
-    "network_id", "revision", "keys",       "key_bytes", "leases",     "quotas",     "bytes",
-    "state",      "code",     "blob_bytes", "log_bytes", "total_keys", "total_bytes"};
+    "network_id", "history", "revision", "keys",       "key_bytes", "leases",     "quotas",
+    "bytes",      "state",   "code",     "blob_bytes", "log_bytes", "total_keys", "total_bytes"};
 
 // The fields before this table, such as `keys`, are the default store's.
 void print_stores(const Json& document) {
@@ -180,13 +180,18 @@ Result<int> verify(const Common& common, const BackupSource::Arguments& argument
   aspen_op_wait(raw, -1);
   // With a report, what is wrong is its answer; without, the question could not be asked.
   if (*aspen_op_text(raw) == '\0') return std::unexpected(failure_of(raw, Kind::READ));
-  TOOLS_TRY(const Json report, document_of(raw));
+  TOOLS_TRY(Json report, document_of(raw));
+  const std::optional<std::string> lost = source.check_outside();
+  if (lost) {
+    report["ok"] = false;
+    report["problems"].push_back({{"code", "CORRUPT"}, {"message", *lost}});
+  }
   if (common.format == Format::JSON) {
     print_json(report);
   } else {
     print_report(report);
   }
-  return aspen_op_status(raw) == ASPEN_OK ? kExitOk : kExitFailed;
+  return aspen_op_status(raw) == ASPEN_OK && !lost ? kExitOk : kExitFailed;
 }
 
 }  // namespace
@@ -221,6 +226,7 @@ void add_backup(Program& program) {
 
 void add_verify(Program& program) {
   auto dir = std::make_shared<BackupSource::Arguments>();
+  dir->takes_newest = true;
   CLI::App* command =
       program.command(program.root(), "verify", "check a data directory or a backup", kVerifyExamples,
                       [&program, dir] { return verify(program.common(), *dir); });

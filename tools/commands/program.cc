@@ -169,7 +169,14 @@ CLI::App* Program::command(CLI::App* parent, const std::string& name, const std:
                            const std::string& examples, std::function<Result<int>()> run) {
   CLI::App* command = parent->add_subcommand(name, description)->group("Commands");
   command->footer(examples);
-  command->callback([this, run = std::move(run)] { chosen_ = run; });
+  constexpr std::array kAdministration{"audit",   "doctor", "health", "inspect", "member",
+                                       "metrics", "peers",  "status", "ticket",  "top"};
+  const std::string& family = parent == root() ? name : parent->get_name();
+  const bool administers = std::ranges::count(kAdministration, family) > 0;
+  command->callback([this, administers, run = std::move(run)] {
+    chosen_ = run;
+    common_.administers = administers;
+  });
   return command;
 }
 

@@ -1,5 +1,6 @@
 #include "core/modules/coord/number_rules.h"
 
+#include "core/module/history.h"
 #include "core/modules/coord/limits.h"
 
 namespace aspen::coord {
@@ -24,12 +25,14 @@ Result<Bytes> step_counter(Object& object, const Step& step) {
 Result<Bytes> step_sequence(Object& object, const Step& step) {
   ASPEN_TRY(const SequenceRequest request, codec::decode<SequenceRequest>(step.body, "sequence request"));
   const uint64_t last = from_sortable(object.state());
-  if (last + request.count > INT64_MAX) {
+  ASPEN_TRY(const module::History history, module::history_of(object));
+  const uint64_t issued = last + history.leapt;
+  if (issued + request.count > INT64_MAX) {
     return fail(Code::LIMIT_EXCEEDED, "{} is exhausted at {}; use another name",
-                describe(step.kind, step.name), last);
+                describe(step.kind, step.name), issued);
   }
   object.state() = sortable(last + request.count);
-  return sortable(last + 1);
+  return sortable(issued + 1);
 }
 
 Result<Bytes> step_rate_limiter(Object& object, const Step& step) {

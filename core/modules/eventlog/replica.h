@@ -6,6 +6,7 @@
 
 #include <atomic>
 
+#include "core/module/history.h"
 #include "core/modules/eventlog/catalog.h"
 #include "core/modules/eventlog/hosting.h"
 #include "core/modules/eventlog/machine.h"
@@ -78,6 +79,8 @@ class Replica final : public replicas::Replica {
   rt::Task<Result<>> repair(rt::Cx& cx, StoragePtr storage, uint64_t page);
   rt::Task<Result<>> catch_up_with_trims(rt::Cx& cx);
   rt::Task<Result<>> apply_retention(rt::Cx& cx);
+  // Records before this time are too old.
+  rt::Task<WallNs> age_limit(rt::Cx& cx);
   rt::Task<Result<>> update_entry(rt::Cx& cx);
   rt::Task<Result<uint64_t>> verify(rt::Cx& cx, uint64_t from) override;
   std::optional<raft::Member> partner();
@@ -129,7 +132,8 @@ class Replica final : public replicas::Replica {
   TimeNs scrub_after_ = 0;
   uint64_t scrub_page_ = 0;
   std::set<uint64_t> beyond_repair_;
-  WallNs oldest_time_ = 0;  // no record that is kept is older
+  WallNs oldest_time_ = 0;          // no record that is kept is older
+  std::optional<module::Gap> gap_;  // of the log's last restore, once it has been read
   Storage::Pin export_pin_;
   TimeNs export_until_ = 0;
 };

@@ -10,6 +10,8 @@ namespace {
 constexpr DurationNs kRepairPause = 2 * kSecond;  // after a page that could not be repaired
 constexpr DurationNs kTrimsPause = 2 * kSecond;
 constexpr DurationNs kPeerTime = kSecond;
+constexpr DurationNs kGapTime = kSecond;
+constexpr DurationNs kRestoredGraceMax = 86'400 * kSecond;
 constexpr DurationNs kSurvivorTime = 10 * kSecond;  // for the other replica of two to go on alone
 // Of the subprotocol kStore. An older member holds back its own trims after every export of its state.
 constexpr uint32_t kStateAloneVersion = 5;
@@ -97,9 +99,26 @@ rt::Task<Result<>> Replica::catch_up_with_trims(rt::Cx& cx) {
   co_return co_await host_.writes->run(cx, [&] { return own->remove_released(first_page); });
 }
 
+// Restored records have the time that they had left in the backup. None goes by age during the first
+// `age_max`, or the first day, so the oldest can be read too.
+rt::Task<WallNs> Replica::age_limit(rt::Cx& cx) {
+  const DurationNs age_max = storage_->inspect([](const State& state) { return state.settings.age_max; });
+  if (age_max == 0) co_return 0;
+  const WallNs now = group()->driver().standing().wall_now(cx.env());
+  if (!gap_) {
+    std::ignore = co_await module::within(cx, kGapTime, [this](rt::Cx& task) -> rt::Task<Result<>> {
+      ASPEN_CO_TRY(gap_, co_await module::gap_of_log(task, *host_.context.store, name()));
+      co_return Result<>();
+    });
+  }
+  if (!gap_ || now - gap_->end < std::min(age_max, kRestoredGraceMax)) co_return 0;
+  co_return now - age_max - (now - age_max < gap_->end ? gap_->length() : 0);
+}
+
 rt::Task<Result<>> Replica::apply_retention(rt::Cx& cx) {
   ASPEN_CO_CHECK(leading());
-  const WallNs now = group()->driver().standing().wall_now(cx.env());
+  const WallNs oldest = co_await age_limit(cx);
+  ASPEN_CO_CHECK(leading());
   Release release;
   Query query;
   const bool due = storage_->inspect([&](const State& state) {
@@ -107,7 +126,7 @@ rt::Task<Result<>> Replica::apply_retention(rt::Cx& cx) {
     const Mark& end = state.tail.end;
     query.from = {state.first,
                   limits.bytes_max > 0 ? end.position - std::min(end.position, limits.bytes_max) : 0,
-                  limits.age_max > 0 ? now - limits.age_max : 0};
+                  limits.age_max > 0 ? oldest : 0};
     query.hint = state.first_page();
     release = {state.base, state.settings_index};
     return state.base.offset < end.offset &&

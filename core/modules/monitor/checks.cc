@@ -134,9 +134,12 @@ std::string Checks::quorum() {
   const auto voters = std::ranges::count(survey_.members, true, &MemberView::voter);
   auto able = voters;
   bool troubled = false, old = false;
+  std::string restore;
   for (const MemberView& member : survey_.members) {
     const Answer& answer = survey_.answers.at(member.node);
     const bool trouble = answer.vitals() != nullptr && !answer.vitals()->trouble.empty();
+    if (trouble && mention_of(Reason::restoring, answer.vitals()->trouble))
+      restore = answer.vitals()->trouble;
     if (member.voter && (trouble || (!answer.report && !member.connected))) --able;
     troubled |= member.voter && trouble;
     old |= predates_monitoring(answer);
@@ -147,6 +150,8 @@ std::string Checks::quorum() {
   } else if (!confirmed()) {
     add(Verdict::failure, nullptr, describe_lost_quorum(survey_),
         "start the missing members or repair the network between them; if they are lost, restore a backup");
+  } else if (!restore.empty()) {
+    add(Verdict::failure, nullptr, restore, "programs are refused until it is whole; see what it waits for");
   } else if (troubled && able <= voters / 2) {
     add(Verdict::failure, nullptr,
         fmt::format("writes may fail: {} of {} voters can store data, {} needed", able, voters,
@@ -175,7 +180,7 @@ std::string Checks::replication() {
           "run `aspen verify` on its directory, then restart or replace it");
     } else if (mention_of(Reason::second_cluster, vitals.trouble)) {
       add(Verdict::failure, &member, "reports that " + vitals.trouble, "keep the cluster that has your data");
-    } else if (!vitals.trouble.empty()) {
+    } else if (!vitals.trouble.empty() && !mention_of(Reason::restoring, vitals.trouble)) {
       add(Verdict::failure, &member, "cannot store data: " + vitals.trouble,
           "free space on its disk, or replace the disk");
     } else if (const uint64_t sync = sample_of(answer, "fitness_slow_sync_ns")) {
@@ -391,8 +396,7 @@ std::string Checks::tickets() {
         remedy);
   };
   for (const Heard& one : heard_)
-    check(&one.member, one.answer.report->ticket_expiry,
-          "restart it with --join and a ticket that lasts longer");
+    check(&one.member, one.answer.report->ticket_expiry, revocation::kLongerTicketRemedy);
   check(nullptr, survey_.ticket_expiry, "make one that lasts longer with `aspen ticket create`");
   return first == kNever ? "neither a member's ticket nor this one expires"
                          : "the first ticket expires in " + time_text(first);

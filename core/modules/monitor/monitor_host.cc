@@ -160,6 +160,8 @@ std::optional<monitor::Vitals> MonitorHost::vitals() const {
       .election = node_.options().election > 0 ? node_.options().election : raft::Options().election,
       .disk_bytes = node_.home()->disk_bytes(),
       .free_bytes = node_.home()->free_bytes()};
+  if (vitals.trouble.empty())
+    vitals.trouble = node_.unfinished_restore().substr(0, monitor::kTroubleBytesMax);
   if (vitals.trouble.empty()) vitals.trouble = node_.second_cluster().substr(0, monitor::kTroubleBytesMax);
   raft::SyncTimes syncs = node_.logs()->writer().sync_times();
   const std::span recent(syncs.recent.data(), std::min<size_t>(syncs.count, syncs.recent.size()));

@@ -3,6 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/buggify.h"
 #include "core/base/mutant.h"
+#include "core/module/history.h"
 #include "core/module/steps/limits.h"
 #include "core/modules/queue/deleted_ids.h"
 #include "core/modules/queue/retry_time.h"
@@ -83,6 +84,7 @@ Outcome Backlog::put(const Put& put) {
   }
   configure(put.settings);
 
+  state_.last_id = std::max(state_.last_id, rows_.check(module::history_of(object_)).first_revision);
   const uint64_t first = state_.last_id + 1;
   for (const Bytes& data : put.items) {
     const uint64_t id = ++state_.last_id;

@@ -14,6 +14,8 @@ constexpr size_t kIdleQueuesCheckedMax = 100;
 constexpr DurationNs kUnservedTime = 600 * kSecond;
 
 queue::Info describe_queue(std::string name, const Header& header, const queue::State& state) {
+  constexpr uint64_t kLeaptIds = uint64_t{1} << 36;  // after a restore, they no longer count the items
+  const uint64_t numbered = state.last_id - state.id_base();
   return {.name = std::move(name),
           .ready = state.ready.size,
           .delayed = state.delayed,
@@ -22,7 +24,7 @@ queue::Info describe_queue(std::string name, const Header& header, const queue::
           .dead = state.dead,
           .bytes = state.bytes,
           .takers = header.waiters,
-          .put = state.last_id - state.id_base(),
+          .put = numbered < kLeaptIds ? numbered : state.acked + state.items(),
           .acked = state.acked,
           .attempts_max = state.settings.attempts_max,
           .items_max = state.settings.items_max};

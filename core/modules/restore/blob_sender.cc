@@ -1,6 +1,7 @@
 #include "core/modules/restore/blob_sender.h"
 
 #include "core/base/mutant.h"
+#include "core/module/peer_table.h"
 #include "core/modules/blob/objects.h"
 
 namespace aspen::restore {
@@ -8,9 +9,14 @@ namespace {
 
 constexpr size_t kSmallPutsMax = 16;
 
-bool is_stored(const blob::Info& info) {
+// On members that are there.
+bool is_stored(const blob::Info& info, const module::Context& context) {
+  const auto is_there = [&](const NodeId& node) {
+    return node == context.identity.id() || context.peers.find(node) != nullptr;
+  };
   const Result<module::ErasureCode> code = module::ErasureCode::parse(info.code);
-  return !info.holders.empty() || (code && info.shard_holders.size() >= code->data) ||
+  return std::ranges::any_of(info.holders, is_there) ||
+         (code && std::cmp_greater_equal(std::ranges::count_if(info.shard_holders, is_there), code->data)) ||
          ASPEN_MUTANT("restore-skips-listed-blobs");
 }
 
@@ -48,7 +54,7 @@ rt::Task<Result<>> BlobSender::pin_present(rt::Cx& cx) {
     if (page.empty()) break;
     after = page.back().digest;
     for (const blob::Info& info : page) {
-      if (!left_.contains(info.digest) || !is_stored(info)) continue;
+      if (!left_.contains(info.digest) || !is_stored(info, context_)) continue;
       const WantedPin pin = left_.at(info.digest).front();
       const Result<blob::Info> pinned = co_await blobs_.pin(cx, info.digest, pin.name, pin.ttl);
       if (pinned || pinned.error().code != Code::NOT_FOUND)

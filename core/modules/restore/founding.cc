@@ -3,6 +3,7 @@
 #include "core/base/mutant.h"
 #include "core/kv/state_machine.h"
 #include "core/module/steps/step.h"
+#include "core/modules/blob/catalog.h"
 #include "core/modules/blob/objects.h"
 #include "core/modules/restore/blob_sender.h"
 #include "core/modules/restore/lost_objects.h"
@@ -12,8 +13,11 @@
 namespace aspen::restore {
 namespace {
 
-// A client that outlived the old cluster may have handles of stores that were made after the backup.
-constexpr uint64_t kStoreIdLeap = 256;
+// A store's id decides its range of revisions. Stores that were made after the backup, also in another
+// restore of it, must not share theirs with new ones.
+uint64_t store_id_leap(const module::Gap& gap) {
+  return stores::kStoresMax + static_cast<uint64_t>(gap.end / kSecond * 37 % 499);
+}
 
 Bytes fingerprint_of(const node::BackupManifest& manifest) {
   return {manifest.contents.state.begin(), manifest.contents.state.end()};
@@ -32,16 +36,12 @@ class FirstRows {
   // Stores and logs without a network are awaited. Such outside objects are never deleted.
   template <typename Entry>
   Result<> disown(module::Area area) {
-    const module::Span span = module::Span::prefix(area, {});
-    for (kv::RangeReply page{{}, true, span.start + '\0'}; page.more;) {
-      ASPEN_TRY(page, machine_.range({.start = page.continuation, .end = span.end}, kv::Keyspace::system));
-      for (const kv::KeyRecord& row : page.entries) {
-        ASPEN_TRY(Entry entry, codec::decode<Entry>(row.record.value, "catalog entry"));
-        entry.network = {};
-        put(row.key, codec::encode(entry));
-      }
-    }
-    return {};
+    return for_each(area, [this](const kv::KeyRecord& row) -> Result<> {
+      ASPEN_TRY(Entry entry, codec::decode<Entry>(row.record.value, "catalog entry"));
+      entry.network = {};
+      put(row.key, codec::encode(entry));
+      return {};
+    });
   }
 
   Result<> succeed(const module::Identity& self, const std::vector<raft::RemovedMember>& members) {
@@ -59,18 +59,41 @@ class FirstRows {
         put(head + entry.id, codec::encode(revocation::StoredEntry{entry}));
     }
     put(head, {});
+    return {};
+  }
+
+  // Stores get new ids, and blobs' pins have the time that they had left.
+  Result<> go_on() {
+    if (machine_.cluster_version() < kv::kClusterVersionStores) return {};
+    ASPEN_TRY(const kv::GetReply history, machine_.get({module::history_key()}, kv::Keyspace::system));
+    const module::Gap gap = module::decode_history(history.record.value().value).gap;
     ASPEN_TRY(const kv::GetReply last, machine_.get({stores::entry_key({})}, kv::Keyspace::system));
     put(stores::entry_key({}),
-        coord::sortable((last.record ? coord::from_sortable(last.record->value) : 0) + kStoreIdLeap));
-    return {};
+        coord::sortable((last.record ? coord::from_sortable(last.record->value) : 0) + store_id_leap(gap)));
+    return for_each(module::Area::blob, [&](const kv::KeyRecord& row) -> Result<> {
+      ASPEN_TRY(blob::Entry entry, blob::decode_entry(row.record.value));
+      const auto is_running = [&](const blob::Pin& pin) { return pin.expires > gap.begin; };
+      if (std::ranges::none_of(entry.pins, is_running)) return {};
+      for (blob::Pin& pin : entry.pins) pin.expires += is_running(pin) ? gap.length() : 0;
+      put(row.key, blob::encode_entry(std::move(entry)));
+      return {};
+    });
   }
 
   Result<> apply() { return machine_.amend(commands_); }
 
  private:
+  Result<> for_each(module::Area area, const std::function<Result<>(const kv::KeyRecord&)>& visit) {
+    const module::Span span = module::Span::prefix(area, {});
+    for (kv::RangeReply page{{}, true, span.start + '\0'}; page.more;) {
+      ASPEN_TRY(page, machine_.range({.start = page.continuation, .end = span.end}, kv::Keyspace::system));
+      for (const kv::KeyRecord& row : page.entries) ASPEN_CHECK(visit(row));
+    }
+    return {};
+  }
+
   kv::StateMachine& machine_;
-  std::vector<kv::Command> commands_{
-      {.kind = kv::Command::Kind::raise_version, .cluster_version = kv::kClusterVersionRestores}};
+  std::vector<kv::Command> commands_;
 };
 
 // The most recent ones last. A backup from before cluster version 5 names only the member that made it.
@@ -113,7 +136,10 @@ Result<node::Amendment> plan_founding(node::BackupReader& backup, const module::
   }
   const Founding founding{self.id(), fingerprint_of(backup.manifest())};
   amendment.apply = [&self, founding, removed = amendment.removed](kv::StateMachine& machine) -> Result<> {
+    ASPEN_CHECK(machine.amend(
+        {{.kind = kv::Command::Kind::raise_version, .cluster_version = kv::kClusterVersionRestores}}));
     FirstRows rows(machine);
+    ASPEN_CHECK(rows.go_on());
     rows.put(founding_key(), codec::encode(founding));
     ASPEN_CHECK(rows.disown<stores::Entry>(module::Area::store));
     ASPEN_CHECK(rows.disown<eventlog::Entry>(module::Area::event_log));
@@ -125,24 +151,36 @@ Result<node::Amendment> plan_founding(node::BackupReader& backup, const module::
   return amendment;
 }
 
+node::Amendment plan_lone_founding() {
+  return {.apply = [](kv::StateMachine& machine) -> Result<> {
+    FirstRows rows(machine);
+    ASPEN_CHECK(rows.go_on());
+    return rows.apply();
+  }};
+}
+
+bool is_of(const Founding& founding, const node::BackupManifest& manifest) {
+  return fingerprint_of(manifest) == founding.backup;
+}
+
 // Blobs come last, because they fit into whatever space is left.
 rt::Task<Result<>> spread_backup(rt::Cx& cx, const module::Context& context, module::Host& node,
-                                 rt::Lane& lane, const Founding& founding) {
-  Source source(lane);
-  ASPEN_CO_CHECK(co_await source.open(cx, node.platform(), node.options().restore_from));
-  if (fingerprint_of(source.manifest()) != founding.backup)
-    co_return fail(Code::INVALID_ARGUMENT,
-                   "it began with another backup; start the first member with that one");
+                                 Source& source) {
+  const std::map<NodeId, uint64_t> before = co_await free_space(cx, context);
   replicas::Catalog stores(context, module::Area::store, stores::decode_store);
   ASPEN_CO_TRY(Targets targets, co_await awaited_in(cx, stores, "store", source.stores));
+  // One with a new group is being restored again.
+  std::erase_if(targets,
+                [&](const auto& one) { return one.first != source.stores.at(one.second.name).group(); });
   ASPEN_CO_CHECK(co_await send_objects(cx, context, source, kStoresPart, targets));
   replicas::Catalog logs(context, module::Area::event_log, eventlog::decode_log);
   ASPEN_CO_TRY(targets, co_await awaited_in(cx, logs, "log", source.logs));
-  // One with a new group is being restored again, and must not begin empty.
   std::erase_if(targets, [&](const auto& one) {
     return one.first != eventlog::kFirstLogGroup + source.logs.at(one.second.name).id();
   });
-  ASPEN_CO_CHECK(co_await send_objects(cx, context, source, kLogsPart, targets));
+  ASPEN_CO_TRY(targets, co_await send_objects(cx, context, source, kLogsPart, targets));
+  ASPEN_CO_CHECK(co_await begin_empty_logs(cx, context, targets));
+  ASPEN_CO_CHECK(co_await restore_lost_objects(cx, context, node, source));
 
   WantedBlobs wanted;
   for (const auto& [digest, entry] : source.blobs)
@@ -150,6 +188,12 @@ rt::Task<Result<>> spread_backup(rt::Cx& cx, const module::Context& context, mod
   BlobSender blobs(context, node, source, std::move(wanted));
   ASPEN_CO_CHECK(co_await blobs.pin_present(cx));
   ASPEN_CO_CHECK(co_await blobs.put_saved(cx));
+  const std::map<NodeId, uint64_t> after = co_await free_space(cx, context);
+  for (const auto& [member, bytes] : before) {
+    if (!after.contains(member))
+      co_return fail(Code::UNAVAILABLE, "member {} has stopped; what it held is restored again",
+                     member.short_string());
+  }
   co_return co_await restore_lost_objects(cx, context, node, source);
 }
 

@@ -2,7 +2,8 @@
 //
 // The founder takes only the default store and programs' groups from the backup. It marks all named stores
 // and logs as awaited before it opens. Once the members have joined, it sends them those and the blobs. The
-// catalogs say what is left, so this part can be repeated after any failure.
+// catalogs say what is left, so this part can be repeated after any failure, and by any member with the
+// backup.
 #pragma once
 
 #include "core/backup/restore.h"
@@ -16,8 +17,13 @@ namespace aspen::restore {
 Result<node::Amendment> plan_founding(node::BackupReader& backup, const module::Identity& self,
                                       const std::vector<crypto::TicketPeer>& former);
 
-// One attempt. Errors: INVALID_ARGUMENT for another backup than `founding` began with.
+// For a member that takes the whole backup.
+node::Amendment plan_lone_founding();
+
+// Whether `founding` began with this backup.
+bool is_of(const Founding& founding, const node::BackupManifest& manifest);
+// One attempt.
 rt::Task<Result<>> spread_backup(rt::Cx& cx, const module::Context& context, module::Host& node,
-                                 rt::Lane& lane, const Founding& founding);
+                                 Source& source);
 
 }  // namespace aspen::restore

@@ -13,6 +13,7 @@ namespace aspen::restore {
 namespace {
 
 constexpr DurationNs kAnswerTime = 10 * kSecond;
+constexpr size_t kAskedAtOnce = 64;
 
 struct SavedObject {
   std::string kind;
@@ -22,7 +23,6 @@ struct SavedObject {
   bool is_store() const { return kind == "store"; }
 };
 
-// Stores come first, because each brings its logs along.
 std::vector<SavedObject> objects_of(const Source& source) {
   std::vector<SavedObject> objects;
   objects.reserve(source.stores.size() + source.logs.size());
@@ -50,24 +50,22 @@ rt::Task<Result<>> read_from(rt::Cx& cx, module::ModuleSet& modules, SavedObject
   co_return (co_await reading.wait(cx)).result();
 }
 
-// Returns whether the object is to be restored again. `answering` counts members.
+// Returns whether the object is to be restored again. No client has used it, so nothing is lost with it.
 rt::Task<Result<bool>> delete_if_lost(rt::Cx& cx, const module::Context& context, module::Host& node,
-                                      SavedObject object, size_t answering) {
+                                      SavedObject object, bool all_answer) {
   replicas::Catalog catalog(context, object.is_store() ? module::Area::store : module::Area::event_log,
                             object.is_store() ? stores::decode_store : eventlog::decode_log);
   ASPEN_CO_TRY(const std::optional<replicas::Entry> entry, co_await catalog.find(cx, object.name));
   // An earlier attempt may have ended after the deletion, or after the reservation.
   if (!entry || entry->awaited) co_return !entry || entry->group != object.group;
-  if (!entry->durable || answering >= node.roster().members.size()) co_return false;
+  if (!entry->durable || all_answer) co_return false;
   module::ModuleSet& modules = node.modules();
   if (co_await module::within(cx, kAnswerTime,
                               [&](rt::Cx& task) { return read_from(task, modules, object); }))
     co_return false;
   ASPEN_CO_CHECK(cx.checkpoint());
-  const std::string title = module::object_title(object.kind, object.name);
-  if (answering < node.options().expect)
-    co_return fail(Code::UNAVAILABLE, "{} is on a member that is down; start that member, or add one", title);
-  log(LogLevel::warn, "{} was lost with a member, and is restored again", title);
+  log(LogLevel::warn, "{} was lost with a member, and is restored again",
+      module::object_title(object.kind, object.name));
   ASPEN_CO_CHECK(co_await module::within(cx, kStepTime, [&](rt::Cx& task) {
     return object.is_store() ? modules.get<stores::Stores>().remove(task, object.name)
                              : modules.get<eventlog::EventLogs>().erase(task, object.name);
@@ -75,15 +73,38 @@ rt::Task<Result<bool>> delete_if_lost(rt::Cx& cx, const module::Context& context
   co_return true;
 }
 
+// All at once, because the lost member cannot be replaced while it has the only replica of any.
+rt::Task<Result<std::vector<SavedObject>>> delete_lost(rt::Cx& cx, const module::Context& context,
+                                                       module::Host& node, std::vector<SavedObject> left) {
+  const bool all_answer = (co_await free_space(cx, context)).size() >= node.roster().members.size();
+  Result<std::vector<SavedObject>> lost;
+  rt::Region asking(cx);
+  for (size_t i = 0; i < kAskedAtOnce; ++i) {
+    asking.spawn("find lost objects", [&](rt::Cx& task) -> rt::Task<Result<>> {
+      while (lost && !left.empty()) {
+        const SavedObject object = left.back();
+        left.pop_back();
+        const Result<bool> is_lost = co_await delete_if_lost(task, context, node, object, all_answer);
+        if (!is_lost) lost = std::unexpected(is_lost.error());
+        if (lost && *is_lost) lost->push_back(object);
+      }
+      co_return Result<>();
+    });
+  }
+  co_await asking.close();
+  ASPEN_CO_CHECK(cx.checkpoint());
+  co_return lost;
+}
+
 }  // namespace
 
 rt::Task<Result<>> restore_lost_objects(rt::Cx& cx, const module::Context& context, module::Host& node,
                                         const Source& source) {
   for (bool again = true; std::exchange(again, false);) {
-    const size_t answering = (co_await free_space(cx, context)).size();
-    for (const SavedObject& object : objects_of(source)) {
-      ASPEN_CO_TRY(const bool lost, co_await delete_if_lost(cx, context, node, object, answering));
-      if (!lost) continue;
+    ASPEN_CO_TRY(std::vector<SavedObject> lost, co_await delete_lost(cx, context, node, objects_of(source)));
+    std::ranges::stable_partition(lost, &SavedObject::is_store);
+    for (const SavedObject& object : lost) {
+      if (again && lost.front().is_store() && !object.is_store()) break;  // a store may have brought it along
       ObjectRestore one(context, node, source.lane, object.kind, object.name, {});
       const Result<Restored> restored = co_await one.run(cx, node.options().restore_from);
       if (!restored && one.was_omitted()) continue;

@@ -77,15 +77,21 @@ rt::Task<Result<Restored>> ObjectRestore::run(rt::Cx& cx, std::string backup) {
   // A backup's rows may hold work that runs with any ticket.
   if (!context_.identity.membership.is_member())
     co_return fail(Code::PERMISSION_DENIED, "a restore needs a member's ticket");
+  if (is_store() && name_.empty())
+    co_return fail(
+        Code::INVALID_ARGUMENT,
+        "the default store is restored only with its cluster; to read it, use `aspen up --restore-from`");
   ASPEN_CO_CHECK(is_store() ? stores::check_store_name(new_name_)
                             : module::check_name("log name", new_name_));
   ASPEN_CO_CHECK(
       co_await source_.open(cx, node_.platform(), backup, std::bind_front(&ObjectRestore::take_row, this)));
   if (is_store() ? !source_.stores.contains(name_) : !source_.logs.contains(name_))
     co_return fail(Code::NOT_FOUND, "the backup has no {}", module::object_title(kind_, name_));
+  for (const module::Omission& one : source_.manifest().omitted) {
+    if (one.kind == kind_ && one.name == name_) co_return refuse_omitted();
+  }
   std::erase_if(source_.logs, [this](const auto& one) { return !renamed(one.first); });
   ASPEN_CO_CHECK(co_await module::within(cx, kStepTime, std::bind_front(&ObjectRestore::check_names, this)));
-  ASPEN_CO_CHECK(co_await read_data(cx));
   const Result<> filled = co_await fill(cx);
   if (!filled && reserved_ != 0) {
     const rt::Cx::Mask mask(cx);
@@ -128,6 +134,7 @@ rt::Task<Result<>> ObjectRestore::check_names(rt::Cx& cx) {
     ASPEN_CO_CHECK(co_await cx.sleep(kReservePause));
   }
   ASPEN_CO_TRY(const std::vector<replicas::Entry> logs, co_await logs_.list(cx));
+  ASPEN_CO_CHECK(co_await forget_gaps(cx, logs));
   if (logs.size() + source_.logs.size() > eventlog::logs_max())
     co_return fail(Code::LIMIT_EXCEEDED,
                    "the network would have more than {} logs; delete some, or raise logs in ASPEN_LIMITS",
@@ -142,30 +149,23 @@ rt::Task<Result<>> ObjectRestore::check_names(rt::Cx& cx) {
   co_return Result<>();
 }
 
-// Reading each part to its end also checks its files.
-rt::Task<Result<>> ObjectRestore::read_data(rt::Cx& cx) {
-  std::map<raft::GroupId, std::string> lacking;
-  if (is_store()) lacking[source_.stores.at(name_).group()] = module::object_title(kind_, name_);
-  for (const auto& [name, entry] : source_.logs)
-    lacking[eventlog::kFirstLogGroup + entry.id()] = module::object_title("log", name);
-  for (const char* part : {kStoresPart, kLogsPart}) {
-    if (part == std::string_view(kLogsPart) ? source_.logs.empty() : !is_store()) continue;
-    for (source_.select(part);;) {
-      ASPEN_CO_TRY(const Record record, co_await source_.next(cx));
-      if (record.bytes.empty()) break;
-      if (!lacking.contains(record.group)) continue;
-      ASPEN_CO_CHECK(co_await source_.lane.run(cx, [&] { return mentions_.add(record); }));
-      if (record.last) lacking.erase(record.group);
-    }
-  }
-  for (const auto& [group, title] : lacking) {
-    was_omitted_ = title == module::object_title(kind_, name_);
-    if (was_omitted_)
-      co_return fail(Code::NOT_FOUND,
-                     "the backup lists {}, but was made without its data; use another backup", title);
-    outcome_.omitted.push_back(title);
+rt::Task<Result<>> ObjectRestore::forget_gaps(rt::Cx& cx, const std::vector<replicas::Entry>& logs) {
+  const Bytes prefix = module::log_gap_key({});
+  ASPEN_CO_TRY(
+      const kv::RangeReply page,
+      co_await context_.store->range(cx, {.start = prefix, .end = prefix_end(prefix), .keys_only = true}));
+  for (const kv::KeyRecord& row : page.entries) {
+    if (std::ranges::count(logs, row.key.substr(prefix.size()), &replicas::Entry::name) == 0)
+      ASPEN_CO_CHECK(
+          co_await context_.store->write(cx, {.then = {{.kind = kv::Op::Kind::erase, .key = row.key}}}));
   }
   co_return Result<>();
+}
+
+std::unexpected<Error> ObjectRestore::refuse_omitted() {
+  was_omitted_ = true;
+  return fail(Code::NOT_FOUND, "the backup lists {}, but was made without its data; use another backup",
+              module::object_title(kind_, name_));
 }
 
 rt::Task<Result<>> ObjectRestore::reserve_store(rt::Cx& cx) {
@@ -210,6 +210,9 @@ rt::Task<Result<>> ObjectRestore::reserve_log(rt::Cx& cx, eventlog::Entry entry)
   if (!listed || listed->group != group)
     co_return fail(Code::ALREADY_EXISTS, "{} was made meanwhile; stop its writers, and delete it",
                    module::object_title("log", entry.name));
+  const module::Gap gap = module::Gap::between(source_.manifest().contents.time, cx.env().wall_now());
+  ASPEN_CO_CHECK(co_await context_.store->write(
+      cx, {.then = {{.key = module::log_gap_key(entry.name), .value = codec::encode(gap)}}}));
   log_targets_[eventlog::kFirstLogGroup + saved] = {"log", entry.name, group};
   const Bytes prefix = module::system_key(module::Area::fold, entry.name) + '\0';
   for (auto& [key, value] : fold_rows_) {
@@ -254,6 +257,22 @@ rt::Task<Result<>> ObjectRestore::fill(rt::Cx& cx) {
     ASPEN_CO_CHECK(
         co_await module::within(cx, kStepTime, [&](rt::Cx& task) { return reserve_log(task, log.second); }));
 
+  const SendOptions last{&mentions_, std::bind_front(&ObjectRestore::put_blobs, this)};
+  ASPEN_CO_TRY(Targets lacking, co_await send_objects(cx, context_, source_, kLogsPart, log_targets_,
+                                                      is_store() ? SendOptions{&mentions_} : last));
+  if (is_store()) {
+    for (const auto& [group, log] : lacking) {
+      const std::string saved = crypto::name_in_store(name_, crypto::split_store(log.name).name);
+      outcome_.omitted.push_back(module::object_title("log", saved));
+    }
+    ASPEN_CO_CHECK(co_await begin_empty_logs(cx, context_, lacking));
+    const Targets store{{source_.stores.at(name_).group(), {kind_, new_name_, reserved_}}};
+    ASPEN_CO_TRY(lacking, co_await send_objects(cx, context_, source_, kStoresPart, store, last));
+  }
+  co_return lacking.empty() ? Result<>() : refuse_omitted();
+}
+
+rt::Task<Result<>> ObjectRestore::put_blobs(rt::Cx& cx) {
   ASPEN_CO_TRY(WantedBlobs pinned, co_await wanted_blobs(cx));
   BlobSender blobs(context_, node_, source_, std::move(pinned));
   const size_t wanted = blobs.left().size();
@@ -264,11 +283,7 @@ rt::Task<Result<>> ObjectRestore::fill(rt::Cx& cx) {
   for (const auto& [digest, pins] : blobs.left()) {
     if (outcome_.omitted.size() < kOmittedNamedMax) outcome_.omitted.push_back("blob " + digest);
   }
-
-  ASPEN_CO_CHECK(co_await send_objects(cx, context_, source_, kLogsPart, log_targets_));
-  if (!is_store()) co_return Result<>();
-  const Targets store{{source_.stores.at(name_).group(), {kind_, new_name_, reserved_}}};
-  co_return co_await send_objects(cx, context_, source_, kStoresPart, store);
+  co_return Result<>();
 }
 
 }  // namespace aspen::restore

@@ -1,6 +1,6 @@
 // The restore of one named store or log into a running cluster.
 //
-//   check the names -> read its data -> reserve -> blobs -> folds -> logs -> the store
+//   check the names -> reserve -> folds -> logs -> the store's data -> blobs -> the store comes into use
 //
 // A reserved object has an awaited row with a new id, so handles of an earlier one are refused, and nobody
 // uses it before all that it refers to is there. A restore that fails deletes the row, and so does the next
@@ -35,10 +35,13 @@ class ObjectRestore {
   // Deletes the reserved object, if it has that group or `group` is 0.
   rt::Task<Result<>> release(rt::Cx& cx, raft::GroupId group);
   rt::Task<Result<>> check_names(rt::Cx& cx);
-  rt::Task<Result<>> read_data(rt::Cx& cx);
+  // Of logs that are gone.
+  rt::Task<Result<>> forget_gaps(rt::Cx& cx, const std::vector<replicas::Entry>& logs);
+  std::unexpected<Error> refuse_omitted();
   rt::Task<Result<>> reserve_store(rt::Cx& cx);
   rt::Task<Result<>> reserve_log(rt::Cx& cx, eventlog::Entry entry);
   rt::Task<Result<WantedBlobs>> wanted_blobs(rt::Cx& cx);
+  rt::Task<Result<>> put_blobs(rt::Cx& cx);
   rt::Task<Result<>> fill(rt::Cx& cx);
 
   const module::Context& context_;

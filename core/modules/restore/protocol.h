@@ -13,9 +13,10 @@ namespace aspen::restore {
 
 inline constexpr size_t kRecordsAhead = 4;
 inline constexpr module::Pipe::Limits kPipeLimits{kRecordsAhead + 2, module::kBackupRecordBytesMax};
-inline constexpr size_t kTransfersMax = 8;                // that a member takes at once
-inline constexpr DurationNs kRecordTime = 600 * kSecond;  // the sender may be waiting for object storage
-inline constexpr DurationNs kStepTime = 30 * kSecond;     // for any other use of the cluster
+inline constexpr size_t kTransfersMax = 8;                       // that a member takes at once
+inline constexpr DurationNs kRecordTime = 600 * kSecond;         // for a member's reply
+inline constexpr DurationNs kSenderTime = 7 * 86'400 * kSecond;  // it puts the blobs before the last frame
+inline constexpr DurationNs kStepTime = 30 * kSecond;            // for any other use of the cluster
 inline constexpr size_t kWaitingBytesMax = 1024;
 
 // Of a cluster whose members take its backup while they run.

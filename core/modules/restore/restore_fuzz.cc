@@ -2,6 +2,7 @@
 #include <cstdlib>
 
 #include "core/backup/backup_location.h"
+#include "core/module/history.h"
 #include "core/modules/restore/protocol.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -9,6 +10,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const BytesView bytes = as_bytes(data, size);
   if (!codec::refused_or_canonical<std::variant<restore::Founding, restore::Receive, restore::Reply>>(bytes))
     std::abort();
+  if (!codec::refused_or_canonical<std::variant<module::History, module::Gap>>(bytes)) std::abort();
   if (node::decode_fetch_answer(bytes) && !bytes.starts_with("ok ")) std::abort();
   if (const auto sizes = node::decode_fetch_list(bytes); sizes && sizes->empty() != bytes.empty())
     std::abort();

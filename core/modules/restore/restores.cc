@@ -1,5 +1,7 @@
 #include "core/modules/restore/restores.h"
 
+#include <fmt/chrono.h>
+
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/base/printable.h"
@@ -15,6 +17,10 @@ namespace {
 
 constexpr DurationNs kMembersPeriod = 200 * kMillisecond;
 constexpr DurationNs kRosterTime = 2 * kSecond;
+constexpr DurationNs kNamingTime = 5 * kSecond;
+constexpr DurationNs kJoinTime = 5 * kSecond;      // from a member's admission to its first answer
+constexpr DurationNs kFounderTime = 10 * kSecond;  // after which another member takes its restore over
+constexpr const char* kStartAgain = "to start again, stop all members and empty their directories";
 
 Result<> check_founder(const crypto::Membership& who, BytesView /*value*/) {
   return who.is_member() ? Result<>() : fail(Code::PERMISSION_DENIED, "a restore needs a member's ticket");
@@ -60,7 +66,8 @@ rt::Task<Result<Restored>> Restores::restore_log(rt::Cx& cx, std::string name, s
 std::vector<net::Subprotocol> Restores::subprotocols() {
   net::Subprotocol restore{.id = module::kRestore, .required_roles = crypto::kRoleMember};
   if (node_.is_member()) restore.on_stream = std::bind_front(&Restores::accept, this);
-  return {restore};
+  if (!node_.is_member() && !node_.options().during_restore) return {restore};
+  return {restore, {.id = module::kDuringRestore}};
 }
 
 void Restores::accept(net::Stream& stream) {
@@ -93,14 +100,18 @@ Result<> Restores::check_whole() const {
   const std::optional<Founding> row = founding();
   if (!row || row->done || ASPEN_MUTANT("restore-admits-clients-early")) return {};
   const std::string waiting =
-      context_.peers.find(row->founder) == nullptr
-          ? fmt::format("start its first member, {}, again", row->founder.short_string())
+      row->founder != context_.identity.id() && context_.peers.find(row->founder) == nullptr
+          ? fmt::format("start its first member, {}, again; if that is lost and no member takes over: {}",
+                        row->founder.short_string(), kStartAgain)
           : row->waiting;
   return fail(Code::UNAVAILABLE, "the cluster is being restored{}{}", waiting.empty() ? "" : ": ", waiting);
 }
 
 void Restores::connection_began(net::Connection& connection) {
   if (connection.version(node::kRaft) || connection.peer() == context_.identity.id()) return;
+  if (connection.version(module::kDuringRestore) &&
+      connection.membership().require(crypto::Permission::admin, {}))
+    return;
   if (const Result<> whole = check_whole(); !whole)
     connection.close(whole.error().code, whole.error().message);
 }
@@ -116,48 +127,124 @@ rt::Task<Result<>> Restores::stop(rt::Cx& /*cx*/) {
   co_return Result<>();
 }
 
+std::function<Result<>(BytesView)> Restores::collect_catalogs() {
+  catalogs_ = std::make_shared<Catalogs>();
+  const auto scan = std::make_shared<kv::SnapshotScan>();
+  scan->on_system_key = [catalogs = catalogs_](BytesView key, BytesView value, WallNs /*time*/) {
+    return catalogs->add_row(key, value);
+  };
+  return [scan](BytesView chunk) { return scan->add(chunk); };
+}
+
 rt::Task<Result<>> Restores::spread(rt::Cx& cx) {
   own_ = founding();
-  if (!own_ || own_->done || own_->founder != context_.identity.id()) co_return Result<>();
-  if (node_.options().expect <= 1 && node_.roster().members.size() == 1) co_return co_await try_to_spread(cx);
-  tasks_.spawn("spread backup", [this](rt::Cx& task) -> rt::Task<Result<>> {
-    for (rt::Backoff pause(kSecond, 30 * kSecond);;) {
-      const Result<> spread = co_await try_to_spread(task);
-      if (spread || task.cancelled()) co_return spread;
-      (void)co_await save(task, false, spread.error().message);
-      ASPEN_CO_CHECK(co_await task.sleep(pause.next()));
-    }
-  });
+  const bool leads = own_ && own_->founder == context_.identity.id();
+  if ((own_ && own_->done) || (!leads && (!node_.options().spreads_backup() || node_.replica() == nullptr)))
+    co_return Result<>();
+  if (leads && node_.options().expect <= 1 && node_.roster().members.size() == 1)
+    co_return co_await try_to_spread(cx);
+  tasks_.spawn("spread backup", [this](rt::Cx& task) { return see_through(task); });
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Restores::see_through(rt::Cx& cx) {
+  for (rt::Backoff pause(kSecond, 30 * kSecond);;) {
+    ASPEN_CO_CHECK(co_await await_turn(cx));
+    const Result<> spread = co_await try_to_spread(cx);
+    if (spread || cx.cancelled()) co_return spread;
+    std::string waiting = spread.error().message;
+    if (spread.error().code == Code::CORRUPT) waiting += "; " + std::string(kStartAgain);
+    if (own_ && own_->founder == context_.identity.id())
+      (void)co_await save(cx, false, waiting);
+    else
+      log(LogLevel::warn, "this member cannot take the restore over: {}", waiting);
+    ASPEN_CO_CHECK(co_await cx.sleep(pause.next()));
+  }
+}
+
+// Until this member leads the restore, the one that does has been away for long, or the restore has ended.
+rt::Task<Result<>> Restores::await_turn(rt::Cx& cx) {
+  for (TimeNs heard = cx.now();;) {
+    own_ = founding();
+    if (own_ && (own_->done || own_->founder == context_.identity.id())) co_return Result<>();
+    if (!own_ || context_.peers.find(own_->founder) != nullptr) heard = cx.now();
+    if (cx.now() - heard >= kFounderTime) co_return Result<>();
+    ASPEN_CO_CHECK(co_await cx.sleep(kSecond));
+  }
+}
+
+rt::Task<Result<>> Restores::open_source(rt::Cx& cx, Source& source) {
+  const std::string& location = node_.options().restore_from;
+  if (location.empty())
+    co_return fail(Code::INVALID_ARGUMENT,
+                   "the restore was interrupted; start its first member with `restore_from` again");
+  ASPEN_CO_CHECK(co_await source.open(cx, node_.platform(), location, catalogs_ ? *catalogs_ : Catalogs()));
+  if (!is_of(*own_, source.manifest())) {
+    ASPEN_CO_TRY(const kv::GetReply row, co_await context_.store->get(cx, {module::history_key()}));
+    const WallNs saved = row.record ? module::decode_history(row.record->value).gap.begin : 0;
+    co_return fail(
+        Code::INVALID_ARGUMENT,
+        "it began with another backup, whose last write was at {:%F %T} UTC; start the first member "
+        "with that one, in a repository as REPOSITORY/ID",
+        fmt::gmtime(saved / kSecond));
+  }
+  if (catalogs_) co_return Result<>();
+  ASPEN_CO_CHECK(co_await source.open(cx, node_.platform(), location));
+  catalogs_ = std::make_shared<Catalogs>(source);
   co_return Result<>();
 }
 
 rt::Task<Result<>> Restores::try_to_spread(rt::Cx& cx) {
+  const NodeId founder = own_->founder;
   // After a crash, the replica may not have applied the end yet.
   ASPEN_CO_TRY(const kv::GetReply row, co_await context_.store->get(cx, {founding_key()}));
   ASPEN_CO_TRY(own_, codec::decode<Founding>(row.record ? row.record->value : Bytes(), "restore"));
   if (own_->done) co_return Result<>();
-  const node::NodeOptions& options = node_.options();
-  if (options.restore_from.empty())
-    co_return fail(Code::INVALID_ARGUMENT,
-                   "the restore was interrupted; start its first member with `restore_from` again");
-  for (size_t ready = 0; (ready = (co_await free_space(cx, context_)).size()) < options.expect;) {
-    ASPEN_CO_CHECK(
-        co_await save(cx, false, fmt::format("{} of {} members have joined", ready, options.expect)));
+  if (own_->founder != founder) co_return fail(Code::UNAVAILABLE, "another member has done so");
+  Source source(lane());
+  ASPEN_CO_CHECK(co_await open_source(cx, source));
+  if (founder != context_.identity.id()) {
+    if (source.has(kProgramsPart))
+      co_return fail(Code::UNAVAILABLE, "only member {} has the state machines", founder.short_string());
+    ASPEN_CO_CHECK(co_await save(cx, false, ""));
+    log(LogLevel::warn, "this member takes the restore over from member {}", founder.short_string());
+  }
+  // A member that has joined and is down is not waited for: its replacement waits for the restore.
+  const uint32_t expect = node_.options().expect;
+  for (TimeNs until = kNever;;) {
+    const size_t ready = (co_await free_space(cx, context_)).size();
+    until = node_.roster().members.size() < expect ? kNever : std::min(until, cx.after(kJoinTime));
+    if (ready >= expect || cx.now() >= until) break;
+    ASPEN_CO_CHECK(co_await save(cx, false, fmt::format("{} of {} members have joined", ready, expect)));
     ASPEN_CO_CHECK(co_await cx.sleep(kMembersPeriod));
   }
   if (own_->waiting.ends_with("have joined")) ASPEN_CO_CHECK(co_await save(cx, false, ""));
-  ASPEN_CO_CHECK(co_await spread_backup(cx, context_, node_, lane(), *own_));
+  ASPEN_CO_CHECK(co_await spread_backup(cx, context_, node_, source));
   ASPEN_CO_CHECK(co_await save(cx, true, ""));
+  catalogs_ = nullptr;
   log(LogLevel::info, "the cluster is restored, and accepts clients");
   co_return Result<>();
+}
+
+rt::Task<Result<>> Restores::name_history(rt::Cx& cx) {
+  std::ignore = co_await module::within(cx, kNamingTime, [this](rt::Cx& task) -> rt::Task<Result<>> {
+    const Bytes key = module::history_key();
+    ASPEN_CO_TRY(const kv::GetReply row, co_await context_.store->get(task, {key}));
+    if (row.record) co_return Result<>();
+    const module::History history{.id = module::new_history_id(task.env()), .since = row.revision};
+    ASPEN_CO_CHECK(co_await context_.store->write(
+        task, {.compares = {kv::key_absent(key)}, .then = {{.key = key, .value = codec::encode(history)}}}));
+    co_return Result<>();
+  });
+  co_return cx.checkpoint();
 }
 
 // A write whose outcome is unknown may have ended the restore, so each compares the row.
 rt::Task<Result<>> Restores::save(rt::Cx& cx, bool done, std::string waiting) {
   waiting = printable_message(waiting.substr(0, kWaitingBytesMax / 2)).substr(0, kWaitingBytesMax);
-  if (!done && waiting == own_->waiting) co_return Result<>();
+  if (!done && waiting == own_->waiting && own_->founder == context_.identity.id()) co_return Result<>();
   if (!waiting.empty()) log(LogLevel::warn, "the restore waits: {}", waiting);
-  const Founding next{own_->founder, own_->backup, done, waiting};
+  const Founding next{context_.identity.id(), own_->backup, done, waiting};
   const kv::Compare unchanged{.target = kv::Compare::Target::value,
                               .relation = kv::Compare::Relation::equal,
                               .key = founding_key(),

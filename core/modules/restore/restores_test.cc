@@ -5,6 +5,8 @@
 #include "core/backup/backups.h"
 #include "core/modules/blob/blobs.h"
 #include "core/modules/eventlog/event_logs.h"
+#include "core/modules/jobs/jobs.h"
+#include "core/modules/monitor/monitor.h"
 #include "core/modules/revocation/revocations.h"
 #include "core/node/test_cluster.h"
 
@@ -69,11 +71,55 @@ TEST_F(RestoresTest, KeptTicketsAdmitClientsWhenItIsWholeButNoOldMember) {
   node::NodeOptions early = options(Mode::client, "", *founder.ticket());
   early.open_timeout = 2 * kSecond;
   ASSERT_FALSE(try_open(early));
+  early.during_restore = true;
+  TestNode administrator = open(early);
+  EXPECT_THAT(call(administrator, &monitor::Monitor::health)->problems,
+              testing::Contains(HasSubstr("being restored: 1 of 2 members have joined")));
+  EXPECT_FALSE(call(founder, &monitor::Monitor::ready));
 
   const TestNode second = open(options(Mode::join, "new1", ticket_));
   TestNode client = open(options(Mode::client, "", ticket_));
   EXPECT_EQ(client.value("key"), "saved");
   EXPECT_EQ(call(client, &revocation::Revocations::list)->size(), old.size());
+}
+
+TEST_F(RestoresTest, NoIdIsIssuedInTwoHistories) {
+  std::set<std::string> issued;
+  const auto issue = [&](TestNode& node) {
+    const auto submit = [](jobs::Jobs& jobs, rt::Cx& cx) -> rt::Task<Result<std::string>> {
+      ASPEN_CO_TRY(const auto made, co_await jobs.submit("order", {"x"}, false, {})(cx));
+      co_return made.at(0).id;
+    };
+    EXPECT_TRUE(issued.insert(node.with<jobs::Jobs, std::string>(submit).value()).second);
+  };
+  TestNode first = open(options(Mode::embedded, "first"));
+  issue(first);
+  back_up(first);
+  issue(first);
+  for (const char* name : {"second", "third"}) {
+    node::NodeOptions restoring = options(Mode::embedded, name);
+    restoring.restore_from = backup_;
+    TestNode restored = open(restoring);
+    issue(restored);
+  }
+}
+
+TEST_F(RestoresTest, ARestoredLogKeepsRecordsThatHaveAgedSinceTheBackup) {
+  constexpr DurationNs kAge = 2 * kSecond;
+  TestNode node = open(options(Mode::embedded, "node"));
+  const auto append = [&](eventlog::EventLogs& logs, rt::Cx& cx) -> rt::Task<Result<>> {
+    ASPEN_CO_CHECK(co_await logs.configure(cx, "orders", {.age_max = kAge}));
+    auto appended = logs.append("orders", {"old"}, {});
+    ASPEN_CO_CHECK(co_await appended(cx));
+    co_return Result<>();
+  };
+  const auto first_of = [&](const char* name) { return call(node, &eventlog::EventLogs::info, name)->first; };
+  ASSERT_TRUE(node.with<eventlog::EventLogs>(append));
+  back_up(node);
+  ASSERT_TRUE(eventually([&] { return first_of("orders") == 1; }));
+  ASSERT_TRUE(call(node, &Restores::restore_log, "orders", backup_, "copy"));
+  EXPECT_EQ(first_of("copy"), 0U);
+  EXPECT_TRUE(eventually([&] { return first_of("copy") == 1; }));
 }
 
 }  // namespace

@@ -33,8 +33,19 @@ rt::Task<Result<>> Source::open(rt::Cx& cx, node::Platform& platform, std::strin
   co_return Result<>();
 }
 
+rt::Task<Result<>> Source::open(rt::Cx& cx, node::Platform& platform, std::string location,
+                                const Catalogs& known) {
+  ASPEN_CO_TRY(reader_, co_await open_backup(cx, lane, platform, std::move(location)));
+  Catalogs::operator=(known);
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Source::check_read(rt::Cx& cx) {
+  return lane.run(cx, [this] { return reader_->finish_file(); });
+}
+
 // An object that was being restored when the backup was made has no data in it.
-Result<> Source::add_row(BytesView key, BytesView value) {
+Result<> Catalogs::add_row(BytesView key, BytesView value) {
   if (key.size() < 2) return {};
   const auto area = static_cast<module::Area>(key.front());
   if (area == module::Area::store) {

@@ -15,6 +15,7 @@ namespace aspen::restore {
 inline constexpr const char* kStoresPart = "stores";
 inline constexpr const char* kLogsPart = "event_logs";
 inline constexpr const char* kBlobsPart = "blobs";
+inline constexpr const char* kProgramsPart = "program_groups";
 inline constexpr const char* kMembersPart = "restore";
 inline bool is_spread(std::string_view part) {
   return part == kStoresPart || part == kLogsPart || part == kBlobsPart;
@@ -32,25 +33,35 @@ struct Record {
   Bytes bytes = {};  // empty after the part's last record
 };
 
-class Source {
+// What the backup's default store lists. Blocks.
+struct Catalogs {
+  Result<> add_row(BytesView key, BytesView value);
+
+  std::map<std::string, stores::Entry> stores;
+  std::map<std::string, eventlog::Entry> logs;
+  std::map<std::string, blob::Entry, std::less<>> blobs;
+};
+
+class Source : public Catalogs {
  public:
   explicit Source(rt::Lane& lane) : lane(lane) {}
 
   // Reads the default store. `other_row` sees the system keyspace, on the lane.
   using OnRow = std::function<void(BytesView key, BytesView value)>;
   rt::Task<Result<>> open(rt::Cx& cx, node::Platform& platform, std::string location, OnRow other_row = {});
+  // Reads only the manifest.
+  rt::Task<Result<>> open(rt::Cx& cx, node::Platform& platform, std::string location, const Catalogs& known);
   const node::BackupManifest& manifest() const { return reader_->manifest(); }
 
+  bool has(const char* part) { return reader_->select(part); }
   void select(const char* part) { reader_->select(part); }
   rt::Task<Result<Record>> next(rt::Cx& cx);
+  // Checks the records so far against their file's checksum. Requires: select() comes before next().
+  rt::Task<Result<>> check_read(rt::Cx& cx);
 
   rt::Lane& lane;
-  std::map<std::string, stores::Entry> stores;
-  std::map<std::string, eventlog::Entry> logs;
-  std::map<std::string, blob::Entry, std::less<>> blobs;
 
  private:
-  Result<> add_row(BytesView key, BytesView value);
   Result<Record> read();
 
   std::unique_ptr<node::BackupReader> reader_;

@@ -71,7 +71,7 @@ rt::Task<Result<>> take_records(rt::Cx& cx, const module::Context& context, modu
   if (request.kind.empty()) co_return Result<>();
   const module::BackupSource source = [&](rt::Cx& task) -> rt::Task<Result<Bytes>> {
     pipe.send(codec::encode(Reply{}));
-    ASPEN_CO_TRY(Bytes record, co_await pipe.next(task, kRecordTime));
+    ASPEN_CO_TRY(Bytes record, co_await pipe.next(task, kSenderTime));
     ASPEN_CO_CHECK(context.disk->check_space(record.size()));
     co_return record;
   };
@@ -104,8 +104,8 @@ rt::Task<std::map<NodeId, uint64_t>> free_space(rt::Cx& cx, const module::Contex
   co_return spaces;
 }
 
-rt::Task<Result<>> send_objects(rt::Cx& cx, const module::Context& context, Source& source, const char* part,
-                                Targets targets) {
+rt::Task<Result<Targets>> send_objects(rt::Cx& cx, const module::Context& context, Source& source,
+                                       const char* part, Targets targets, SendOptions options) {
   std::optional<Transfer> transfer;
   raft::GroupId sent = 0;
   for (source.select(part); !targets.empty();) {
@@ -113,13 +113,24 @@ rt::Task<Result<>> send_objects(rt::Cx& cx, const module::Context& context, Sour
     if (record.bytes.empty()) break;
     if (!targets.contains(record.group)) continue;
     if (std::exchange(sent, record.group) != record.group) transfer.emplace(context, targets.at(sent));
+    if (options.mentions != nullptr)
+      ASPEN_CO_CHECK(co_await source.lane.run(cx, [&] { return options.mentions->add(record); }));
     ASPEN_CO_CHECK(co_await transfer->send(cx, std::move(record.bytes)));
     if (!record.last) continue;
+    if (targets.size() == 1) {
+      ASPEN_CO_CHECK(co_await source.check_read(cx));
+      if (options.before_end) ASPEN_CO_CHECK(co_await options.before_end(cx));
+    }
     ASPEN_CO_CHECK(co_await transfer->send(cx, {}));
     targets.erase(sent);
   }
+  co_return targets;
+}
+
+rt::Task<Result<>> begin_empty_logs(rt::Cx& cx, const module::Context& context, Targets targets) {
   for (const auto& [group, target] : targets) {
-    if (target.kind == "log") ASPEN_CO_CHECK(co_await transfer.emplace(context, target).send(cx, {}));
+    Transfer transfer(context, target);
+    ASPEN_CO_CHECK(co_await transfer.send(cx, {}));
   }
   co_return Result<>();
 }

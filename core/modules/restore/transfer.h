@@ -15,9 +15,15 @@ rt::Task<std::map<NodeId, uint64_t>> free_space(rt::Cx& cx, const module::Contex
 
 // Awaited objects, by the group that each has in the backup.
 using Targets = std::map<raft::GroupId, Receive>;
-// A log that the backup lacks begins empty, and such a store stays awaited.
-rt::Task<Result<>> send_objects(rt::Cx& cx, const module::Context& context, Source& source, const char* part,
-                                Targets targets);
+struct SendOptions {
+  Mentions* mentions = nullptr;  // is given the records
+  // Awaited before the last object comes into use. It may use the source.
+  std::function<rt::Task<Result<>>(rt::Cx&)> before_end = {};
+};
+// Reads the part once, as far as needed. Returns the targets that it lacks, which stay awaited.
+rt::Task<Result<Targets>> send_objects(rt::Cx& cx, const module::Context& context, Source& source,
+                                       const char* part, Targets targets, SendOptions options = {});
+rt::Task<Result<>> begin_empty_logs(rt::Cx& cx, const module::Context& context, Targets targets);
 
 // Answers one stream.
 rt::Task<Result<>> receive_object(rt::Cx& cx, const module::Context& context, module::Host& node,

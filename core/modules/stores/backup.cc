@@ -1,6 +1,7 @@
 #include "core/modules/stores/backup.h"
 
 #include "core/backup/backup_references.h"
+#include "core/backup/new_history.h"
 #include "core/backup/replayed_state.h"
 #include "core/base/mutant.h"
 #include "core/crypto/store_name.h"
@@ -140,14 +141,19 @@ Result<> adapt_pins(kv::StateMachine& machine, const std::string& store) {
   return machine.amend(commands);
 }
 
+node::RevisionRange range_of(uint64_t store) {
+  return {node::first_revision_of_store(store), node::kNamedRevisionsApart, kStoreRestoreLeap};
+}
+
 // Blocks on the disk.
 class StoreRestorer {
  public:
   // With `into`, the records are of one store, which becomes that one.
-  StoreRestorer(module::Host& node, raft::Member self, std::optional<Entry> into = {})
+  StoreRestorer(module::Host& node, raft::Member self, WallNs now, std::optional<Entry> into = {})
       : home_(*node.home()),
         extension_(node.modules().schema().extension()),
         self_(std::move(self)),
+        now_(now),
         into_(std::move(into)) {}
 
   rt::Task<Result<>> take_all(rt::Cx& cx, rt::Lane& lane, const module::BackupSource& source) {
@@ -167,6 +173,7 @@ class StoreRestorer {
     const Bytes& chunk = std::get<Chunk>(record).bytes;
     if (!chunk.empty()) return sink_->write(chunk);
     ASPEN_CHECK(sink_->finish());
+    ASPEN_CHECK(node::begin_history(*machine_, {}, first_.revision, module::Gap::between(first_.time, now_)));
     if (into_) ASPEN_CHECK(adapt_pins(*machine_, into_->name));
     id_ = 0;
     whole_ = true;
@@ -187,8 +194,9 @@ class StoreRestorer {
     ASPEN_CHECK(home_.erase_store(id_));
     ASPEN_TRY(auto rows, home_.open_store(id_, kStoreCacheBytes));
     ASPEN_TRY(machine_, kv::StateMachine::open(std::move(rows), &extension_));
+    first_ = first;
     const uint64_t revision =
-        std::max(first.revision + kStoreRestoreLeap, node::first_revision_of_store(id_));
+        node::restored_revision(range_of(id_), first.revision, module::Gap::between(first.time, now_));
     ASPEN_TRY(sink_, machine_->begin_with({revision, first.term, {.members = {self_}}, first.time}));
     return {};
   }
@@ -196,7 +204,9 @@ class StoreRestorer {
   node::Home& home_;
   const kv::Extension& extension_;
   const raft::Member self_;
+  const WallNs now_;
   const std::optional<Entry> into_;
+  Begin first_;
   bool whole_ = false;
   uint64_t id_ = 0;  // that is unfinished
   std::unique_ptr<kv::StateMachine> machine_;
@@ -259,8 +269,9 @@ rt::Task<Result<>> back_up_stores(rt::Cx& cx, Catalog& catalog, module::Backup& 
 rt::Task<Result<>> restore_stores(rt::Cx& cx, const Ground& ground, const module::BackupSource& source) {
   module::Host& node = ground.node;
   const raft::PeerId incarnation = node.logs()->writer().logs().peer(node::kStoreGroup).value();
-  StoreRestorer restorer(
-      node, {incarnation, ground.context.identity.id(), node.address(), raft::MemberRole::voter});
+  StoreRestorer restorer(node,
+                         {incarnation, ground.context.identity.id(), node.address(), raft::MemberRole::voter},
+                         cx.env().wall_now());
   const std::unique_ptr<rt::Lane> lane = ground.context.disk->open_lane();
   co_return co_await restorer.take_all(cx, *lane, source);
 }
@@ -269,7 +280,7 @@ rt::Task<Result<>> Host::write_restored(rt::Cx& cx, replicas::Entry entry,
                                         const module::BackupSource& source) {
   StoreRestorer restorer(node,
                          {node.incarnation(), context.identity.id(), node.address(), raft::MemberRole::voter},
-                         store_of(entry));
+                         cx.env().wall_now(), store_of(entry));
   co_return co_await restorer.take_all(cx, *lanes().background, source);
 }
 

@@ -1,5 +1,6 @@
 #include "core/modules/stores/replica.h"
 
+#include "core/backup/new_history.h"
 #include "core/backup/replayed_state.h"
 #include "core/base/mutant.h"
 #include "core/module/roles.h"
@@ -37,7 +38,9 @@ Result<> begin_empty(kv::StateMachine& machine, const Entry& entry, raft::Config
 Result<> begin_alone(kv::StateMachine& machine, const raft::Durable& log, const raft::SnapshotMeta& alone) {
   ASPEN_TRY(const auto whole, node::replay(machine.store().snapshot(), machine.extension(), log.entries));
   const uint64_t leap = ASPEN_MUTANT("store-recovery-repeats-revisions") ? 1 : kStoreRestoreLeap;
-  return begin_from(machine, *whole, {whole->applied() + leap, alone.term, alone.config, whole->last_time()});
+  ASPEN_CHECK(
+      begin_from(machine, *whole, {whole->applied() + leap, alone.term, alone.config, whole->last_time()}));
+  return node::begin_history(machine, {}, whole->applied(), {});
 }
 
 }  // namespace

@@ -61,7 +61,10 @@ Result<> Board::load() {
   // A named store numbers its jobs within its range of revisions, so no two stores have a job of the same id.
   if (state_.last_id == 0 && object_.index() >= node::kNamedRevisionsBegin)
     state_.last_id = object_.index() - (object_.index() % node::kNamedRevisionsApart);
-  return object_.state().empty() && keeps_by_space() ? continue_ids() : Result<>();
+  if (object_.state().empty() && keeps_by_space()) ASPEN_CHECK(continue_ids());
+  ASPEN_TRY(history_, module::history_of(object_));
+  state_.last_number = std::max(state_.last_number, history_.first_revision);
+  return {};
 }
 
 Result<> Board::save() {
@@ -73,7 +76,7 @@ Result<> Board::save() {
   for (const auto& [id, worker] : workers_) ASPEN_CHECK(object_.grant(id, codec::encode(worker)));
   if (object_.waiters() == 0 || state_.count(Status::ready) == 0) state_.unserved = false;
   ASPEN_TRY(const bool overfull, is_overfull());
-  const WallNs due = std::min(first_time(state_.timers), first_time(state_.expiries));
+  const WallNs due = std::min(first_time(state_.timers), first_expiry());
   object_.set_due(state_.unserved || overfull ? object_.now() : (due == kNever ? 0 : due));
   // Ids are never used twice, so the state of a kind that had a job stays.
   const bool had_job = state_.last_id % node::kNamedRevisionsApart > 0;
@@ -204,6 +207,7 @@ Result<Outcome> Board::add_jobs(const Submit& submit, WallNs tick) {
   }
 
   join_lane(submit.policy, submit.payloads.size());
+  state_.last_id = last_id();
   const uint64_t first = state_.last_id + 1;
   if (!submit.dedup_id.empty()) ASPEN_CHECK(object_.put(key(Table::dedup, submit.dedup_id), sortable(first)));
   for (const Bytes& payload : submit.payloads) {
@@ -312,6 +316,10 @@ Result<> Board::fail_attempt(JobRow& job, const std::string& error, bool retries
   }
   if (++job.failures < std::max(job.policy.attempts_max, tries) && retries)
     return enqueue(job, object_.now() + (backs_off ? backoff_after(job) : 0));
+  if (!job.compensating && retries && !backs_off) {
+    ASPEN_TRY(const bool pauses, pause_after_loss(job, error));
+    if (pauses) return {};
+  }
   if (!job.compensating) return give_up(job);
   job.error = fmt::format("compensation failed: {}{}{}", error, kCompensationCause, job.error);
   return end(job, Status::failed);

@@ -14,6 +14,7 @@
 #include <map>
 #include <memory>
 
+#include "core/module/history.h"
 #include "core/module/steps/object.h"
 #include "core/modules/jobs/board/flow_rows.h"
 
@@ -104,6 +105,8 @@ class Board {
   // The keys are without the table's prefix. Requires: the line is not empty.
   Result<std::vector<kv::KeyRecord>> peek(Line& line, Table table, uint64_t count);
 
+  // No job of an earlier history has a higher one.
+  uint64_t last_id() const { return std::max(state_.last_id, history_.first_revision); }
   Result<Outcome> add_jobs(const Submit& submit, WallNs tick);
   Result<> check_space(const Policy& policy, size_t count);
   void join_lane(const Policy& policy, size_t count);
@@ -144,6 +147,8 @@ class Board {
   Result<bool> settle_reader(const JobRow& job, bool early);
   Result<Bytes> age_key(const JobRow& job);
   Result<bool> is_overfull();
+  // When the first job's retention ends, or kNever.
+  WallNs first_expiry() const;
   Result<> purge_due();
   Result<> purge_oldest();
   // A job with many steps takes several calls. With `early`, its deduplication id stays until `expiry`.
@@ -245,6 +250,8 @@ class Board {
   Result<> apply(JobRow& job, const RejoinChild& rejoin, Entry& entry);  // in flows.cc
   // The attempts that a lost worker or a failing compensation has at least.
   Result<uint32_t> step_tries(const JobRow& job);
+  // Returns whether the run pauses instead of compensating.
+  Result<bool> pause_after_loss(JobRow& job, const std::string& error);
   Result<> suspend(JobRow& job, const Finish& finish, const Parked& parked);
   // Deletes a part of the log, and returns whether any remains.
   Result<bool> erase_log(JobRow& job);
@@ -259,6 +266,7 @@ class Board {
   Object& object_;
   const std::string kind_;
   State state_;
+  module::History history_;
   std::optional<module::Author> author_;
   std::map<ClaimId, WorkerRow> workers_;
   std::map<std::string, std::unique_ptr<Sibling>> siblings_;

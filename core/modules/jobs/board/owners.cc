@@ -12,7 +12,7 @@ Result<Outcome> Board::own(ClaimId id) {
   if (object_.claims() >= kClaimsMax / 2)
     return fail(Code::LIMIT_EXCEEDED, "job kind {} has {} workers and jobs in scopes; close some scopes",
                 kind_, object_.claims());
-  const JobRef next{kind_, state_.last_id + 1};
+  const JobRef next{kind_, last_id() + 1};
   ASPEN_CHECK(object_.grant(id, codec::encode(next)));
   return Outcome{.first_id = next.id};
 }

@@ -265,8 +265,12 @@ Result<> Board::purge_oldest() {
   return fail(Code::CORRUPT, "an index of job kind {} has lost rows", kind_);
 }
 
+WallNs Board::first_expiry() const {
+  return history_.postponed(first_time(state_.expiries));
+}
+
 Result<> Board::purge_due() {
-  const auto has_expired = [this] { return first_time(state_.expiries) <= object_.now(); };
+  const auto has_expired = [this] { return first_expiry() <= object_.now(); };
   while (has_room() && purged_bytes_ < kPurgedBytesMax) {
     ASPEN_TRY(const bool overfull, is_overfull());
     if (!overfull && !has_expired()) break;

@@ -1,0 +1,43 @@
+#include "core/backup/new_history.h"
+
+#include "core/base/mutant.h"
+#include "core/kv/state_machine.h"
+
+namespace aspen::node {
+namespace {
+
+constexpr WallNs kLinesBegin = 1'767'225'600 * kSecond;  // 2026
+// A line crosses its range in 34 years. That is 131,072 revisions a second, or 4,096 in a named store.
+constexpr uint64_t kLineSeconds = uint64_t{1} << 30;
+
+uint64_t lowest_line(const RevisionRange& range, WallNs time) {
+  const auto milliseconds = static_cast<uint64_t>(std::max<DurationNs>(time - kLinesBegin, 0) / kMillisecond);
+  return range.first + (milliseconds * (range.size / kLineSeconds) / 1000);
+}
+
+}  // namespace
+
+uint64_t restored_revision(const RevisionRange& range, uint64_t saved, const module::Gap& gap) {
+  const uint64_t least = saved + range.leap;
+  const uint64_t lacking = least - std::min(least, lowest_line(range, gap.begin));
+  const uint64_t on_line =
+      lowest_line(range, gap.end) + ((lacking + range.leap - 1) / range.leap * range.leap);
+  // A clock that is far ahead must not use up the range.
+  const bool fits = on_line < range.first + (range.size / 4 * 3) && !ASPEN_MUTANT("restore-ignores-clock");
+  return fits ? on_line : std::max(least, range.first);
+}
+
+Result<> begin_history(kv::StateMachine& machine, std::string id, uint64_t saved, const module::Gap& gap) {
+  ASPEN_TRY(const kv::GetReply row, machine.get({module::history_key()}, kv::Keyspace::system));
+  const module::History old = row.record ? module::decode_history(row.record->value) : module::History();
+  const module::History history{.id = std::move(id),
+                                .parent = old.id,
+                                .first_revision = machine.applied(),
+                                .leapt = old.leapt + machine.applied() - saved,
+                                .gap = gap};
+  return machine.amend(
+      {{.transaction = {.then = {{.key = module::history_key(), .value = codec::encode(history)}}},
+        .keyspace = kv::Keyspace::system}});
+}
+
+}  // namespace aspen::node

@@ -1,0 +1,29 @@
+// Begins a new history in a store that has been restored.
+//
+// Two restores know nothing of each other, and share only the clock. So the first revision is on a line that
+// rises with the time, faster than a store is written. It is the lowest such line that was a whole leap above
+// the backup. Lease ids, fencing tokens and the ids of jobs and items all follow the revision.
+#pragma once
+
+#include "core/backup/backup_manifest.h"
+#include "core/kv_service/named_store.h"
+
+namespace aspen::kv {
+class StateMachine;
+}
+
+namespace aspen::node {
+
+struct RevisionRange {
+  uint64_t first = 0;
+  uint64_t size = 0;
+  uint64_t leap = 0;  // that every restore makes at least
+};
+inline constexpr RevisionRange kDefaultStoreRange{0, kNamedRevisionsBegin, kRestoreLeap};
+
+uint64_t restored_revision(const RevisionRange& range, uint64_t saved, const module::Gap& gap);
+
+// `saved` is the backup's revision. Requires: as StateMachine::amend, and the system keyspace. Blocks.
+Result<> begin_history(kv::StateMachine& machine, std::string id, uint64_t saved, const module::Gap& gap);
+
+}  // namespace aspen::node
