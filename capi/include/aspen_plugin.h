@@ -74,7 +74,8 @@ struct aspen_plugin_command {
   int64_t timeout_ns; /* of --timeout; 0: not given */
 
   /* A client for the connection options, the same each time, which `aspen` closes after the command. NULL if
-   * it cannot connect; `aspen` then reports why. */
+   * it cannot connect; `aspen` then reports why. `aspen` ends the command when the client loses its access.
+   * Only `deploy launch` goes on, and may get a new client, which replaces the earlier one. */
   aspen_node_t* (*connect)(aspen_plugin_command_t* command);
   /* Has `aspen` print this error in its usual form, and exit with the usual status. ASPEN_OK as the code
    * means that the command line is wrong. */

@@ -32,6 +32,23 @@ bool reads_pipe(pid_t id) {
   return link_of(id, "fd/0").string().starts_with("pipe:");
 }
 
+// The flags of the process's standard input, if that is /dev/null. Otherwise an empty text.
+std::string null_input_flags(pid_t id) {
+  if (link_of(id, "fd/0") != "/dev/null") return "";
+  std::istringstream lines(text_of("/proc/" + std::to_string(id) + "/fdinfo/0"));
+  for (std::string line; std::getline(lines, line);) {
+    if (line.starts_with("flags:")) return line;
+  }
+  return "";
+}
+
+// A shell opens /dev/null for a command with `&`. That still shows after the command has set its own signal
+// handlers, as nginx and Node.js do.
+bool has_own_null_input(pid_t command, pid_t shell) {
+  const std::string flags = null_input_flags(command);
+  return !flags.empty() && flags != null_input_flags(shell);
+}
+
 }  // namespace
 
 std::optional<ProcessStat> ProcessStat::parse(const std::string& stat) {
@@ -77,8 +94,8 @@ Drain::Processes Drain::find_processes() const {
 std::vector<pid_t> Drain::foreground_of(pid_t shell, const Processes& all) {
   std::vector<pid_t> commands;
   for (const auto& [id, process] : all) {
-    if (process.parent == shell && (!process.ignores_keyboard || all.at(shell).ignores_keyboard))
-      commands.push_back(id);
+    if (process.parent != shell || has_own_null_input(id, shell)) continue;
+    if (!process.ignores_keyboard || all.at(shell).ignores_keyboard) commands.push_back(id);
   }
   if (!std::ranges::all_of(commands, reads_pipe)) std::erase_if(commands, reads_pipe);
   return commands;

@@ -62,7 +62,7 @@ void Launcher::run() {
   if (memory().phase != Phase::kReturning) start_program();
   try {
     for (std::string logged;;) {
-      if (lost_access(aspen::Code::kGrantExpired)) disconnect();
+      follow_ticket();
       bool active = false;
       const std::string error = attempt([&] { active = step(); });
       if (!error.empty() && error != logged) log_line(error);
@@ -111,14 +111,26 @@ bool Launcher::lost_access(aspen::Code code) const {
   return !result && result.error().code == code;
 }
 
-// The next connection reads the ticket's file again.
+// The command replaces its client when the ticket's file has changed, and frees the earlier one.
+void Launcher::follow_ticket() {
+  if (lost_access(aspen::Code::kGrantExpired)) {
+    log_line(
+        "the ticket has expired; the program keeps running, but this host takes no rollouts until it has a "
+        "new ticket");
+    access_.reset();
+    return disconnect();
+  }
+  if (member_ || !target_) return;
+  const aspen_node_t* client = nullptr;
+  attempt([&] { client = command_.connect().handle(); });
+  if (client == target_->node().handle()) return;
+  if (client != nullptr) log_line("using the new ticket");
+  disconnect();
+}
+
 void Launcher::disconnect() {
-  log_line(
-      "the ticket has expired; the program keeps running, but this host takes no rollouts until it has a new "
-      "ticket");
   lease_ = 0;
   keeping_lease_.reset();
-  access_.reset();
   target_.reset();
 }
 
@@ -333,23 +345,26 @@ std::string Launcher::prepare(const Release& release, const Limits& limits) {
 }
 
 // It leaves the memory alone, which says how to go back from the last real switch.
+void Launcher::restart_program(const Rollout& rollout, const Check& abort) {
+  log_line("restarting the program");
+  if (program_) program_->stop(Milliseconds(rollout.limits.grace_ms));
+  program_.reset();
+  start_program();
+  const auto also = [this] { return member_ ? cluster_problem() : ""; };
+  last_restart_ = {rollout.token, await_health(Milliseconds(rollout.limits.healthy_within_ms),
+                                               Milliseconds(rollout.limits.stable_ms), also, abort)};
+}
+
 void Launcher::restart(const Rollout& rollout) {
   if (memory().running.empty()) return void(mark(rollout, Stage::kDeployed));
   if (last_restart_.token != rollout.token) {
     if (!may_stop(rollout) || !mark(rollout, Stage::kSwitching)) return;
-    log_line("restarting the program");
-    if (program_) program_->stop(Milliseconds(rollout.limits.grace_ms));
-    program_.reset();
-    start_program();
     const auto called_off = [&] {
       const std::optional<Rollout> newest = target().newest();
       return newest && newest->token == rollout.token && newest->state == State::kRolling ? ""
                                                                                           : "was called off";
     };
-    last_restart_ = {rollout.token, await_health(
-                                        Milliseconds(rollout.limits.healthy_within_ms),
-                                        Milliseconds(rollout.limits.stable_ms),
-                                        [this] { return member_ ? cluster_problem() : ""; }, called_off)};
+    restart_program(rollout, called_off);
   }
   if (last_restart_.failure.empty()) return void(mark(rollout, Stage::kDeployed));
   abandon(rollout, "the restarted program " + last_restart_.failure);
@@ -432,7 +447,8 @@ void Launcher::catch_up(const Rollout& rollout) {
     if (is_lost(release.digest)) return fetch_again(release, rollout.limits);
     if (host_.healthy && memory().phase == Phase::kStranded)
       state_.remember([](Memory& next) { next.phase = Phase::kReturned; });
-    return waiting_for_.clear();
+    waiting_for_.clear();
+    return catch_up_with_restart(rollout);
   }
   if (Clock::now() < retry_.at) return;
   waiting_for_.clear();
@@ -462,6 +478,22 @@ void Launcher::catch_up(const Rollout& rollout) {
   if (memory().phase != Phase::kReturning) return;
   go_back();
   retry_later(memory().cause);
+}
+
+// A member is never absent from a restart. After a restart that has failed, the remaining hosts keep their
+// processes, and so does this one.
+void Launcher::catch_up_with_restart(const Rollout& newest) {
+  if (member_ || !program_ || retry_.missed_no_restart) return;
+  const std::vector<Rollout> history = target().history();
+  if (history.empty() || identity_of(history[0]) != identity_of(newest)) return;
+  const auto last = std::ranges::find_if(history, &Rollout::is_restart);
+  const Program::Status status = program_->status();
+  retry_.missed_no_restart = last == history.end() || last->state != State::kDeployed ||
+                             last->step_of(host_.name) != nullptr || last->token == last_restart_.token ||
+                             status.pid == 0 || status.started_ms >= last->started_ms;
+  if (retry_.missed_no_restart || !may_stop(newest)) return;
+  restart_program(*last, [this] { return superseded() ? kSuperseded : ""; });
+  if (!last_restart_.failure.empty()) log_line("the restarted program " + last_restart_.failure);
 }
 
 void Launcher::retry_later(const std::string& cause) {

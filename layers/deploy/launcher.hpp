@@ -32,6 +32,7 @@ class Launcher {
   const Target& target();
   // Whether the connection has ended for good with that code.
   bool lost_access(aspen::Code code) const;
+  void follow_ticket();
   void disconnect();
   layers::ProcessTree::Options tree_options() const;
   void start_program();
@@ -54,6 +55,8 @@ class Launcher {
   // Returns why the release is refused, or nothing. Throws if trying again may help.
   std::string prepare(const Release& release, const Limits& limits);
   void roll_forward(const Rollout& rollout);
+  // Notes the result in `last_restart_`.
+  void restart_program(const Rollout& rollout, const Check& abort);
   void restart(const Rollout& rollout);
   void roll_back(const Rollout& rollout);
   // Runs the release that the host has just left, because the previous one does not work.
@@ -62,6 +65,7 @@ class Launcher {
   void fetch_again(const Release& release, const Limits& limits);
   bool runs_reverted_release();
   void catch_up(const Rollout& rollout);
+  void catch_up_with_restart(const Rollout& newest);
   void retry_later(const std::string& cause);
   // Whether a program's host must stop waiting, to take its steps of a newer rollout.
   bool superseded();
@@ -102,6 +106,7 @@ class Launcher {
     std::string rollout;
     Clock::time_point at;
     Milliseconds pause{2000};
+    bool missed_no_restart = false;
   } retry_;
 };
 

@@ -9,6 +9,7 @@
 
 #include "layers/deploy/drain.hpp"
 #include "layers/deploy/strays.hpp"
+#include "layers/support/basics.hpp"
 #include "layers/support/text.hpp"
 
 namespace deploy {
@@ -36,9 +37,10 @@ std::string last_words(std::string_view output) {
 Program::Program(layers::Spawn spawn, const fs::path& record, layers::ProcessTree::Options tree)
     : spawn_(std::move(spawn)), tree_(std::move(tree)) {
   // A full disk must not keep the program from starting. The end of its input says that it has been tagged.
+  // The input is also opened for writing, so that a drain can tell it from that of a background command.
   const std::string script =
       std::string("cat /proc/$$/stat ") + kBootId +
-      R"( >"$RECORD"; read -r RECORD; unset RECORD; export "$1"; shift; exec "$@" </dev/null)";
+      R"( >"$RECORD"; read -r RECORD; unset RECORD; export "$1"; shift; exec "$@" <>/dev/null)";
   spawn_.arguments.insert(spawn_.arguments.begin(), {"/bin/sh", "-c", script, "launch", tree_.mark});
   spawn_.environment["RECORD"] = record;
   spawn_.input = layers::kPipe;
@@ -87,6 +89,7 @@ void Program::supervise() {
 }
 
 std::string Program::run_once() {
+  const int64_t started_ms = layers::unix_ms();
   layers::Process process(spawn_);
   tag_process(process.pid(), tree_.mark);
   process.input.close();
@@ -98,6 +101,7 @@ std::string Program::run_once() {
     relay(process, kPollPause);
     const std::lock_guard lock(mutex_);
     status_.pid = process.pid();
+    status_.started_ms = started_ms;
     if (status_.first_line.empty()) status_.first_line = output_.substr(0, output_.find('\n') + 1);
     if (tree.stopping()) continue;
     if (kill_at_ && !drain) drain.emplace(process.pid(), tree_.mark, *kill_at_ - Clock::now());

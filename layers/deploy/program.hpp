@@ -21,6 +21,7 @@ class Program {
  public:
   struct Status {
     pid_t pid = 0;           // 0: it is not running
+    int64_t started_ms = 0;  // of this process, in Unix time
     std::string first_line;  // that this process has printed
     uint64_t exits = 0;
     std::string last_exit;  // the status, and its last words

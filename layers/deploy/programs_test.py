@@ -28,10 +28,11 @@ wait
 """
 # Its last request waits for a child, which ends a while after the server's SIGTERM. Then it writes to its log.
 DRAINING_SERVER = """
-import pathlib, signal, subprocess
+import pathlib, signal, subprocess, sys
 signals, draining = [], pathlib.Path("draining")
 draining.unlink(missing_ok=True)
-signal.signal(signal.SIGTERM, lambda *_: (signals.append(1), draining.touch()))
+for name in "SIGTERM", *sys.argv[1:]:
+    signal.signal(signal.Signals[name], lambda *_: (signals.append(1), draining.touch()))
 status = subprocess.call("touch a.up; until [ -e draining ]; do sleep 0.05; done; rm a.up; sleep 0.2", shell=True)
 print("done", flush=True)
 pathlib.Path("drained").write_text(f"child {status}, signals {len(signals)}")
@@ -295,6 +296,9 @@ class Programs(ProgramsCase):
             f"trap : TERM; {server}; exit",
             f"{server} | cat; exit",
             f"{server} & trap 'kill $!' TERM; wait; wait; exit",
+            f"{server} SIGQUIT & trap 'kill -QUIT $!; wait' TERM; wait; exit",
+            f"""exec bash -c '{server} SIGQUIT & trap "kill -QUIT $!; wait" TERM; wait'""",
+            f"trap : TERM; {server} SIGQUIT </dev/null; exit",
             f"""exec {sys.executable} -c 'import os; os.system("{server}; exit")'""",
         ]:
             with self.subTest(script):
@@ -340,11 +344,47 @@ class Programs(ProgramsCase):
         ticket.write_text(self.cluster.ok("ticket", "create", "--valid", "5s").split()[0])
         shop.launch("a", options=("--ticket", f"@{ticket}"), ticket="", wait=False)
         until(lambda: "GRANT_EXPIRED" in (errors := shop.launchers["a"].errors()) or "ticket expired" in errors)
+        ticket.write_text(self.cluster.restricted("kv-read:other/"))
+        until(lambda: "kv-read" in shop.launchers["a"].errors())
         ticket.write_text(self.cluster.ticket)
         until((shop.folder / "a.up").exists)
         self.assertEqual(shop.take_events(), ["start a"])
         until(lambda: self.cluster.run("deploy", "restart", shop.name).returncode == 0)
         self.assertEqual(shop.take_events(), ["stop a", "start a"])
+
+    def test_a_ticket_with_too_few_permissions_is_corrected_in_its_file(self):
+        shop = self.shop()
+        ticket, archive = shop.folder / "ticket", shop.release()
+        ticket.write_text(self.cluster.restricted("kv-read:deploy/", "kv-write:deploy/"))
+        shop.launch("a", options=("--ticket", f"@{ticket}"), ticket="")
+        errors = shop.launchers["a"].errors
+        ticket.write_text("no ticket")
+        until(lambda: "error:" in errors())
+        self.assertIn("blob-read", shop.deploy(archive, state="refused")["cause"])
+        ticket.write_text(self.cluster.ticket)
+        until(lambda: "using the new ticket" in errors())
+        shop.deploy(archive)
+
+    def test_a_host_that_has_missed_a_restart_restarts_on_its_return(self):
+        shop = self.shop("a", "c")
+        ticket, archive = shop.folder / "ticket", shop.release()
+        ticket.write_text(self.cluster.ticket)
+        shop.launch("b", options=("--ticket", f"@{ticket}"), ticket="")
+        shop.deploy(archive)
+        shop.launchers["c"].end()
+        ticket.write_text(self.cluster.restricted("kv-read:other/"))
+        until(lambda: "kv-read" in shop.launchers["b"].errors())
+        self.cluster.run("kv", "remove", f"deploy/{shop.name}/hosts/b")  # its lease would take 10 s
+        until(lambda: set(shop.hosts()) == {"a"})
+        self.assertIn("restart when they return: b, c", self.cluster.ok("deploy", "restart", shop.name))
+        shop.deploy(archive)  # the restart is no longer the newest rollout
+        shop.take_events()
+        shop.launch("c")
+        until(lambda: shop.hosts()["c"]["healthy"])
+        ticket.write_text(self.cluster.ticket)
+        until(lambda: "start b" in (shop.folder / "events").read_text() and shop.hosts()["b"]["healthy"])
+        shop.deploy(archive)
+        self.assertEqual(shop.take_events(), ["start c", "stop b", "start b"])
 
     def test_mistakes_are_named(self):
         shop = self.shop("a")

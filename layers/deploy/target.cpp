@@ -38,6 +38,18 @@ bool advance(Rollout& rollout, const std::vector<Host>& hosts) {
          rollout.expire(problem_at_turn(rollout, hosts), layers::unix_ms());
 }
 
+// An absent host has no row, so only the last rollout knows its name.
+std::string absence_note(const Rollout& last, const std::vector<Step>& present) {
+  constexpr size_t kNamesColumnsMax = 500;
+  std::string names;
+  for (const Step& step : last.steps) {
+    if (std::ranges::count(present, step.host, &Step::host) == 0)
+      names += (names.empty() ? "" : ", ") + step.host;
+  }
+  return names.empty() ? ""
+                       : "absent hosts restart when they return: " + layers::display(names, kNamesColumnsMax);
+}
+
 }  // namespace
 
 Target::Target(aspen::Node node, const std::string& prefix, const std::string& name, aspen::Duration timeout)
@@ -238,6 +250,7 @@ Rollout Target::restart(const std::function<Limits(const Limits&)>& limits_after
   limits.check();
   for (Step& step : steps) step.state = Stage::kPrepared;
   return append({.token = std::string(kRestartMark) + layers::random_hex(8),
+                 .cause = absence_note(before[0], steps),
                  .release = release,
                  .previous = release,
                  .steps = steps,

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <condition_variable>
+#include <filesystem>
 #include <ranges>
 #include <thread>
 
@@ -17,8 +18,9 @@ namespace {
 
 using Manifest = aspen_plugin_manifest_t;
 
-constexpr int64_t kHealthTimeNs = 3'000'000'000;  // for all plug-ins together
-constexpr int64_t kUnloadTimeNs = 2'000'000'000;  // after a call was given up
+constexpr int64_t kHealthTimeNs = 3'000'000'000;    // for all plug-ins together
+constexpr int64_t kUnloadTimeNs = 2'000'000'000;    // after a call was given up
+constexpr int64_t kTicketRetryNs = 30'000'000'000;  // of a new ticket that fails while the old one works
 
 std::span<const aspen_plugin_item_t> items_of(const Manifest& manifest) {
   return {manifest.items, manifest.items_count};
@@ -117,6 +119,15 @@ class RevocationGuard {
   std::jthread thread_;
 };
 
+// Empty unless the ticket is in a regular file. Reading a pipe again could block.
+std::string ticket_in_file(const Common& common) {
+  const char* variable = std::getenv("ASPEN_TICKET");
+  const std::string given = common.ticket.empty() && variable != nullptr ? variable : common.ticket;
+  std::error_code ignored;
+  if (!given.starts_with('@') || !std::filesystem::is_regular_file(given.substr(1), ignored)) return "";
+  return read_ticket(given).value_or("");
+}
+
 // The program's side of an aspen_plugin_command_t.
 struct OwnCommand : aspen_plugin_command_t {
   static aspen_node_t* open(aspen_plugin_command_t* command) {
@@ -130,12 +141,25 @@ struct OwnCommand : aspen_plugin_command_t {
     }
     return (*self.node)->get();
   }
-  // Replaces a node that has lost its access. The command goes on after a failure, so that is printed here.
+  // Replaces a node that has lost its access, or whose ticket's file has changed. The command goes on after a
+  // failure, so that is printed here.
   aspen_node_t* reopen() {
-    if (access && access->check()) return (*node)->get();
+    const std::string ticket = ticket_in_file(common);
+    const bool works = access && access->check(), failed_before = ticket == failed_ticket;
+    if (works &&
+        (ticket.empty() || ticket == node_ticket || (failed_before && !retry_failed_ticket.passed())))
+      return (*node)->get();
+    Result<Node> opened = open_client(common, Deadline(common.timeout_ns));
+    if (!opened && works) {
+      if (!failed_before) print_failure(opened.error(), common.format);
+      failed_ticket = ticket;
+      retry_failed_ticket = Deadline(kTicketRetryNs);
+      return (*node)->get();
+    }
     const int32_t code_before = node && !*node ? node->error().code : ASPEN_OK;
     access.reset();
-    node = open_client(common, Deadline(common.timeout_ns));
+    node = std::move(opened);
+    node_ticket = ticket;
     if (!*node) {
       if (node->error().code != code_before) print_failure(node->error(), common.format);
       return nullptr;
@@ -154,6 +178,8 @@ struct OwnCommand : aspen_plugin_command_t {
   bool outlives_ticket = false;  // it gets no RevocationGuard
   std::optional<Result<Node>> node = {};
   std::optional<AccessWatch> access = {};
+  std::string node_ticket = {}, failed_ticket = {};  // as ticket_in_file gave them
+  Deadline retry_failed_ticket{0};
   std::optional<Failure> failure = {};
   std::unique_ptr<RevocationGuard> guard = {};
 };
