@@ -211,6 +211,26 @@ class Volume(MountCase):
             self.assertEqual(a.end(signal.SIGTERM), 0)
         self.assertEqual((self.volume() / "f").read_text(), "kept")
 
+    def test_a_mapping_shows_other_writes_after_an_open_a_read_or_a_stat(self) -> None:
+        a, b = self.volume(), self.volume()
+        writer = self.open(a / "f")
+        os.ftruncate(writer, 4096)
+        reader = self.open(b / "f")
+        mapping = self.enterContext(mmap.mmap(reader, 0, prot=mmap.PROT_READ))
+
+        def write(byte: bytes) -> None:
+            self.assertNotEqual(mapping[:1], byte)
+            os.pwrite(writer, byte, 0)
+            os.fsync(writer)
+
+        write(b"o")
+        self.open(b / "f")
+        self.assertEqual(mapping[:1], b"o")
+        write(b"r")
+        until(lambda: os.pread(reader, 1, 4095) and mapping[:1] == b"r")
+        write(b"s")
+        until(lambda: os.fstat(reader) and mapping[:1] == b"s")
+
     def test_an_open_sees_the_last_close(self):
         a, b = self.volume(), self.volume()
         for size in 5, 100_000, 3, 70_000:
