@@ -133,13 +133,14 @@ TEST_P(BlobObjects, AMissingOneFailsHealthUntilAPut) {
 
 TEST_P(BlobObjects, OutliveTheirBlobWhileABackupNamesThem) {
   ASSERT_TRUE(move());
-  ASSERT_TRUE(call(&reports::Reports::report, "backups/a", {.keeps_since_ms = 1}));
+  ASSERT_TRUE(call(&reports::Reports::report, "backups/a", {.succeeded_ms = 1, .keeps_since_ms = 1}));
+  ASSERT_TRUE(call(&reports::Reports::retire, "backups/a"));
   ASSERT_TRUE(call(&Blobs::unpin, digest_, ""));
   world_.run_for(kSecond);
   EXPECT_EQ(call(&Blobs::collect, 0)->blobs, 1U);
   world_.run_for(kSweepsTime);
   EXPECT_EQ(objects_.size(), kParts);
-  ASSERT_TRUE(call(&reports::Reports::retire, "backups/a"));
+  ASSERT_TRUE(call(&reports::Reports::retire, "backups/a/blobs"));
   world_.run_for(kSweepsTime);
   EXPECT_EQ(objects_.size(), 0U);
 }

@@ -12,6 +12,7 @@ namespace aspen::reports {
 namespace {
 
 constexpr uint32_t kPageRows = 1000;
+constexpr const char* kHoldSuffix = "/blobs";
 
 Bytes key_of(std::string_view name) {
   return module::system_key(module::Area::report, name);
@@ -21,8 +22,20 @@ WallNs expiry_of(const Report& report) {
   return std::min(report.expires_ms, INT64_MAX / kMillisecond) * kMillisecond;
 }
 
+// Work that has never succeeded is as late as its first attempt is old. 0 if neither is known.
+int64_t success_time_ms(const Report& report) {
+  return report.succeeded_ms == 0 && report.period > 0 ? report.keeps_since_ms : report.succeeded_ms;
+}
+
 DurationNs success_age(const Report& report, WallNs now) {
-  return now - (std::clamp<int64_t>(report.succeeded_ms, 0, now / kMillisecond) * kMillisecond);
+  return now - (std::clamp<int64_t>(success_time_ms(report), 0, now / kMillisecond) * kMillisecond);
+}
+
+// Whether it keeps outside objects, and doctor could advise retiring it.
+bool holds_and_warns(const Report& report) {
+  return report.keeps_since_ms > 0 &&
+         (report.succeeded_ms != 0 || report.period != 0 || report.expires_ms != 0 ||
+          !report.problem.empty() || !report.server.empty());
 }
 
 // A leader of an earlier release does not know the area.
@@ -67,8 +80,19 @@ rt::Task<Result<>> Reports::report(rt::Cx& cx, std::string name, Report report) 
 rt::Task<Result<>> Reports::retire(rt::Cx& cx, std::string name) {
   ASPEN_CO_CHECK(module::check_name("object name", name));
   if (served_.erase(name) > 0) mesh_.withdraw({mesh::OfferKind::reported, name});
-  const Result<kv::WriteReply> erased =
-      co_await context_.store->write(cx, {.then = {{.kind = kv::Op::Kind::erase, .key = key_of(name)}}});
+  kv::Transaction change{.then = {{.kind = kv::Op::Kind::erase, .key = key_of(name)}}};
+  // Kept backups still need their outside objects, so the hold on those becomes a report of its own.
+  const Result<kv::GetReply> known = co_await context_.store->get(cx, {key_of(name)});
+  if (!known && known.error().code != Code::PERMISSION_DENIED) co_return std::unexpected(known.error());
+  const Result<Report> report =
+      codec::decode<Report>(known && known->record ? known->record->value : "", "report");
+  if (report && holds_and_warns(*report)) {
+    const Bytes key = key_of(name + kHoldSuffix);
+    ASPEN_CO_TRY(const kv::GetReply hold, co_await context_.store->get(cx, {key}));
+    const Report kept{.title = report->title, .keeps_since_ms = report->keeps_since_ms};
+    if (!hold.record) change.then.push_back({.key = key, .value = codec::encode(kept)});
+  }
+  const Result<kv::WriteReply> erased = co_await context_.store->write(cx, change);
   if (!erased) co_return std::unexpected(explained(erased.error()));
   if (erased->results.at(0).existed) co_return Result<>();
   co_return fail(Code::NOT_FOUND, "nothing was reported as {}; `aspen doctor` shows the names", name);
@@ -108,7 +132,7 @@ rt::Task<module::Counters> Reports::measure(rt::Cx& cx, DurationNs patience) {
   const Visit add = [&](const std::string& name, const Report& report) {
     if (lacks_server(name, report) || !report.problem.empty()) gauges.add("problem", name, 1);
     if (report.expires_ms != 0) gauges.add("expiry_timestamp_ns", name, expiry_of(report));
-    if (report.succeeded_ms != 0)
+    if (success_time_ms(report) != 0)
       gauges.add("since_success_ns", name, success_age(report, cx.env().wall_now()));
     if (report.period != 0) gauges.add("period_ns", name, report.period);
   };
@@ -133,8 +157,10 @@ rt::Task<std::vector<module::Diagnosis>> Reports::find_problems(rt::Cx& cx, Dura
     const WallNs now = cx.env().wall_now();
     if (lacks_server(name, report)) add("has no " + report.server);
     if (!report.problem.empty()) add(report.problem);
-    if (report.succeeded_ms != 0 && report.period > 0 && success_age(report, now) / 2 > report.period)
-      add(fmt::format("last succeeded {} ago", revocation::roughly(success_age(report, now))));
+    if (success_time_ms(report) != 0 && report.period > 0 && success_age(report, now) / 2 > report.period)
+      add(fmt::format("{} {} ago",
+                      report.succeeded_ms != 0 ? "last succeeded" : "has never succeeded, and began",
+                      revocation::roughly(success_age(report, now))));
     if (revocation::expiry_stage(expiry_of(report), now) > 0)
       add(revocation::expiry_text(expiry_of(report), now));
   };
