@@ -2,20 +2,23 @@
 #pragma once
 
 #include "layers/offsite/repository.hpp"
+#include "layers/offsite/retention.hpp"
 
 namespace offsite {
 
 struct BackupPlan {
-  bool repeats() const { return period > aspen::Duration(); }
-
+  Location location;
   aspen::Strings omitted_stores;
-  std::optional<aspen::Duration> period;  // 0: one backup, which ends the schedule
-  uint64_t keep = 0;                      // 0: all
+  std::optional<aspen::Duration> period;  // that health expects; 0 ends the schedule
+  bool repeats = false;                   // this process runs the schedule
+  Policy policy;
   bool stale = false;
   bool full = false;
   bool json = false;
 };
 
-void back_up(const aspen::PluginCommand& command, const Access& access, const BackupPlan& plan);
+// An error of `find`, such as a missing key file, is reported to health like any other.
+void back_up(const aspen::PluginCommand& command, const std::function<Access()>& find,
+             const BackupPlan& plan);
 
 }  // namespace offsite

@@ -9,17 +9,31 @@ namespace offsite {
 namespace {
 
 constexpr uint64_t kFirstBackoffMs = 100, kBackoffMaxMs = 20'000;
+constexpr int kRedirectsMax = 3;
+constexpr long kTemporaryRedirect = 307, kInternalError = 500;
 constexpr long kPartialContent = 206, kPreconditionFailed = 412, kBeyondTheEnd = 416, kNotImplemented = 501;
 
 bool may_pass(long status, const string& code) {
-  return status == 0 || status == 408 || status == 429 || (status >= 500 && status != kNotImplemented) ||
-         code == "RequestTimeout" || code == "SlowDown" || code == "IncompleteBody" ||
-         code == "OperationAborted" || code == "ConditionalRequestConflict" ||
-         code == "XAmzContentSHA256Mismatch";
+  return status == 0 || status == kTemporaryRedirect || status == 408 || status == 429 ||
+         (status >= 500 && status != kNotImplemented) || code == "RequestTimeout" || code == "SlowDown" ||
+         code == "IncompleteBody" || code == "OperationAborted" || code == "ConditionalRequestConflict" ||
+         code == "XAmzContentSHA256Mismatch" || code == "BadDigest";
 }
 
 bool is_denial(long status, const string& code) {
-  return status == 401 || status == 403 || code == "ExpiredToken" || code == "InvalidToken";
+  return status == 401 || status == 403 || code == "ExpiredToken" || code == "InvalidToken" ||
+         code == "TokenRefreshRequired";
+}
+
+// A redirect must not take the credentials from HTTPS to HTTP.
+bool may_follow(const string& from, const string& to) {
+  return to.starts_with("https://") || (to.starts_with("http://") && from.starts_with("http://"));
+}
+
+// The bucket's region, if the answer names one.
+string region_in(Response& response, const Refusal& refusal) {
+  const string region = refusal.region.empty() ? response.headers["x-amz-bucket-region"] : refusal.region;
+  return is_host_word(region) ? region : "";
 }
 
 uint64_t leading_number(const string& text) {
@@ -80,17 +94,28 @@ class Bucket final : public Storage {
     std::vector<Listed> all;
     std::set<string> tokens;
     for (string query = first;;) {
-      auto page = parse_list_page(send(stop, {"GET", "", query}).body, prefix_ + folder);
-      if (!page || !tokens.insert(page->next).second)
+      ListPage page = list_page(stop, query, prefix_ + folder);
+      if (!tokens.insert(page.next).second)
         fail(Code::kIo,
              "the listing of " + location_.text() + " is not valid; the server must support ListObjectsV2");
-      std::ranges::move(page->objects, std::back_inserter(all));
-      if (page->next.empty()) return all;
-      query = "continuation-token=" + percent_encoded(page->next) + '&' + first;
+      std::ranges::move(page.objects, std::back_inserter(all));
+      if (page.next.empty()) return all;
+      query = "continuation-token=" + percent_encoded(page.next) + '&' + first;
     }
   }
 
  private:
+  // S3 may send broken XML with the status 200.
+  ListPage list_page(const Stop& stop, const string& query, const string& prefix) {
+    for (uint64_t attempt = 1;; ++attempt) {
+      if (auto page = parse_list_page(send(stop, {"GET", "", query}).body, prefix)) return *std::move(page);
+      if (attempt >= current_profile().attempts_max)
+        fail(Code::kUnavailable, "the listing of " + location_.text() + " is not valid after attempt " +
+                                     std::to_string(attempt) + "; check the server and AWS_ENDPOINT_URL");
+      aspen::Cancellable(stop).wait_cancelled(backoff(attempt, ""));
+    }
+  }
+
   Response fetch(const Stop& stop, const string& name, std::optional<Range> range) {
     Request request{"GET", prefix_ + name};
     if (range)
@@ -103,6 +128,8 @@ class Bucket final : public Storage {
     const string& bucket = location_.bucket;
     const string rest =
         '/' + percent_encoded(request.key, "/") + (request.query.empty() ? "" : '?' + request.query);
+    if (!profile.endpoint.empty() && profile.virtual_host)
+      return string(profile.endpoint).insert(profile.endpoint.find("//") + 2, bucket + '.') + rest;
     if (!profile.endpoint.empty()) return profile.endpoint + '/' + bucket + rest;
     const string host =
         "s3." + profile.region + ".amazonaws.com" + (profile.region.starts_with("cn-") ? ".cn" : "");
@@ -115,25 +142,53 @@ class Bucket final : public Storage {
     return profile_;
   }
 
+  // Later requests go to the bucket's region too.
+  bool moves_to(const string& region, const Profile& refused) {
+    if (region.empty() || region == refused.region) return false;
+    const std::lock_guard lock(mutex_);
+    profile_.region = learnt_region_ = region;
+    return true;
+  }
+
   bool reloads_other_than(const Profile& refused) try {
     const Profile loaded = load_();
     const std::lock_guard lock(mutex_);
     profile_ = loaded;
-    return loaded != refused;
+    if (!learnt_region_.empty()) profile_.region = learnt_region_;
+    return profile_ != refused;
   } catch (const std::exception&) {
     return false;  // the server's refusal says more
   }
 
+  // One attempt.
+  Response exchange(const Stop& stop, const Profile& profile, const Request& request) {
+    string url = url_of(profile, request);
+    for (int redirects = 0;; ++redirects) {
+      Response response = http_.send(stop, profile, url, request);
+      // S3 sends the status of some slow writes before it knows their outcome.
+      if (request.method != "GET" && response.status == 200 && !parse_refusal(response.body).code.empty())
+        response.status = kInternalError;
+      if (response.status != kTemporaryRedirect || redirects == kRedirectsMax ||
+          !may_follow(url, response.headers["location"]))
+        return response;
+      url = response.headers["location"];
+    }
+  }
+
   // Returns a success, or one of the `expected` statuses. A 404 counts only if it is about the object.
   Response send(const Stop& stop, const Request& request, const std::set<long>& expected = {}) {
-    bool reloaded = false;
+    bool reloaded = false, moved = false;
     for (uint64_t attempt = 1;; ++attempt) {
       const Profile profile = current_profile();
-      Response response = http_.send(stop, profile, url_of(profile, request), request);
+      Response response = exchange(stop, profile, request);
       const long status = response.status;
       if (status / 100 == 2) return response;
       const Refusal refusal = parse_refusal(response.body);
       if (expected.contains(status) && (status != 404 || refusal.code == "NoSuchKey")) return response;
+      if (!moved && moves_to(region_in(response, refusal), profile)) {
+        moved = true;
+        continue;
+      }
       if (is_denial(status, refusal.code) && !std::exchange(reloaded, true) && reloads_other_than(profile))
         continue;
       if (!may_pass(status, refusal.code) || attempt >= profile.attempts_max)
@@ -151,7 +206,7 @@ class Bucket final : public Storage {
     const string answer = refusal.code.empty() ? "HTTP status " + std::to_string(status)
                                                : refusal.code + " (" + refusal.message + ')';
     const string what = subject + " failed: " + (status == 0 ? response.failure : answer) + "; ";
-    const string region = refusal.region.empty() ? response.headers["x-amz-bucket-region"] : refusal.region;
+    const string region = region_in(response, refusal);
     if (may_pass(status, refusal.code))
       fail(Code::kUnavailable,
            what + "gave up after attempt " + std::to_string(profile.attempts_max) + ", so check the server");
@@ -164,8 +219,8 @@ class Bucket final : public Storage {
     if (is_denial(status, refusal.code))
       fail(Code::kPermissionDenied,
            what + "check the credentials in " + profile.origin + " and their rights");
-    if (is_host_word(region) && region != profile.region)
-      fail(Code::kInvalidArgument, what + "set AWS_REGION=" + region);
+    if (!region.empty() && (status == 301 || region != profile.region))
+      fail(Code::kInvalidArgument, what + "set AWS_REGION=" + region + ", and check AWS_ENDPOINT_URL");
     fail(Code::kIo, what + "check AWS_ENDPOINT_URL, AWS_REGION and the bucket's settings");
   }
 
@@ -175,6 +230,7 @@ class Bucket final : public Storage {
   Http http_;
   std::mutex mutex_;
   Profile profile_;
+  string learnt_region_;
 };
 
 }  // namespace

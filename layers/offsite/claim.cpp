@@ -23,8 +23,10 @@ void drop_smallest(std::vector<Listed>& packs) {
 std::vector<Listed> reusable_packs(const Repository& repository, const string& newest) {
   std::map<string, uint64_t> used;
   if (const auto recipe = newest.empty() ? std::nullopt : repository.recipe(newest)) {
-    for (const File& file : recipe->files) {
-      for (const Extent& extent : file.extents) used[recipe->packs[extent.pack]] += extent.length;
+    for (const std::vector<File>* files : {&recipe->files, &recipe->outside_lists}) {
+      for (const File& file : *files) {
+        for (const Extent& extent : file.extents) used[recipe->packs[extent.pack]] += extent.length;
+      }
     }
   }
   std::vector<Listed> packs;
@@ -50,7 +52,7 @@ Claim::Claim(Repository& repository, bool full) : repository_(repository) {
     for (const Listed& pack : packs_) lines += pack.name + '\n';
     repository.write(kClaims + id_, lines);
     if (newest_in(repository.list(kRecipes)) == newest) return;
-    repository.remove(kClaims + id_);
+    repository.discard(kClaims + id_);
   }
   fail(Code::kUnavailable, "other uploaders change " + repository.place() + " too often; run fewer of them");
 }

@@ -3,6 +3,7 @@
 
 #include "layers/offsite/adapter.hpp"
 #include "layers/offsite/backup.hpp"
+#include "layers/offsite/histories.hpp"
 #include "layers/offsite/prune.hpp"
 #include "layers/offsite/source.hpp"
 #include "layers/support/cli.hpp"
@@ -17,10 +18,12 @@ other than AWS.
 
 Examples:
   openssl rand -hex 32 > backup.key
-  aspen backup s3://vault/prod --key-file backup.key --every 1h --keep 48
+  aspen backup s3://vault/prod --key-file backup.key --every 1h --keep 48 --keep-daily 14
   aspen offsite list s3://vault/prod --key-file backup.key
   aspen verify s3://vault/prod --key-file backup.key
   aspen blob serve cold s3://vault/blobs)";
+
+constexpr string_view kSecret = "secret:";
 
 // An option whose empty value, as from an unset shell variable, must not count as leaving it out.
 std::optional<string> single(const string& option, const aspen::Strings& values) {
@@ -30,15 +33,18 @@ std::optional<string> single(const string& option, const aspen::Strings& values)
   return values[0];
 }
 
-Json describe_backup(const Repository& repository, const string& id, const Listing& data) {
+Json describe_backup(const Repository& repository, const string& id, const Listing& data,
+                     Lineages& lineages) {
   Json row{{"id", id},
            {"location", repository.place() + '/' + id},
            {"began_ms", began_ms(id)},
            {"state", "damaged"}};
   const std::optional<Recipe> recipe = repository.recipe(id);
   if (!recipe) return row;
+  lineages[id] = *recipe;
   row.update({{"finished_ms", recipe->finished_ms},
               {"network_id", recipe->network_id},
+              {"parent_history", recipe->parent_history},
               {"revision", recipe->revision},
               {"bytes", recipe->bytes()},
               {"outside_blobs", recipe->outside_blobs}});
@@ -48,24 +54,34 @@ Json describe_backup(const Repository& repository, const string& id, const Listi
   return row;
 }
 
+// 0 if the option is left out.
+uint64_t count_of(const string& option, const aspen::Strings& values) {
+  const std::optional<string> given = single(option, values);
+  const uint64_t count = given ? layers::parse_count(*given) : 0;
+  if (given && count == 0) throw aspen::UsageError(option + " must be at least 1");
+  return count;
+}
+
 class Shell {
  public:
   explicit Shell(aspen::PluginCommand& command)
       : command_(command), cli_(command, "keep backups and blobs in S3 or a folder", kHelp) {}
 
   int run() {
-    on_repository("backup", "add a backup to a repository", &Shell::backup)
+    with_policy(
+        on_repository("backup", "add a backup to a repository, then prune its history", &Shell::backup))
         .option("--every", "TIME", every_, "keep running, and back up this often; 0 ends a schedule")
-        .option("--keep", "N", keep_, "then delete all but this cluster's newest N backups")
+        .option("--expect-every", "TIME", expected_,
+                "how often cron runs this; health names a missing backup")
         .option("--without-store", "NAME", plan_.omitted_stores, "leave out a named store; repeatable")
         .flag("--stale", plan_.stale, "take what can be had, also without a quorum")
         .flag("--full", plan_.full, "send everything again")
         .option("--code", "K+M", code_, "only for plain backups");
     on_repository("list", "show a repository's backups", &Shell::list);
-    on_repository("prune", "delete old backups", &Shell::prune_now)
-        .option("--keep", "N", keep_, "keep the newest N, of whichever cluster")
-        .required();
-    on_repository("source", "give a backup's files to a restore, on standard output", &Shell::source);
+    with_policy(on_repository("prune", "delete the old backups of each history", &Shell::prune_now))
+        .option("--history", "ID", history_, "only this history; with --keep 0, all its backups");
+    on_repository("source", "give a backup's files to a restore, on standard output", &Shell::source)
+        .flag("--newest", takes_newest_, "take the newest backup, of whichever history");
     subcommand("serve", "provide a bucket as outside storage for blobs", &Shell::serve)
         .argument("STORE", store_, "the store's name")
         .argument("LOCATION", location_, "where its objects are");
@@ -90,8 +106,14 @@ class Shell {
         .option("--key-file", "FILE", key_file_, "the encryption key: at least 32 random bytes");
   }
 
+  layers::Cli::Command with_policy(layers::Cli::Command command) {
+    return command.option("--keep", "N", keep_, "keep the newest N backups")
+        .option("--keep-daily", "N", daily_, "and the last backup of each of N days")
+        .option("--keep-weekly", "N", weekly_, "and the last backup of each of N weeks")
+        .option("--keep-monthly", "N", monthly_, "and the last backup of each of N months");
+  }
+
   string read_credentials(const string& given) const {
-    constexpr string_view kSecret = "secret:";
     if (!given.starts_with(kSecret)) return layers::read_file(given, kCredentialsBytesMax);
     const aspen::Node node = command_.connect();
     node.plugin_load("secrets", {.timeout = command_.timeout}).get();
@@ -107,7 +129,8 @@ class Shell {
     const std::lock_guard lock(loading_);
     const std::optional<string> given = single("--credentials", credentials_);
     try {
-      profile_ = given ? profile_from(*given, read_credentials(*given)) : default_profile();
+      profile_ = given ? profile_from(*given, read_credentials(*given), !given->starts_with(kSecret))
+                       : default_profile();
     } catch (const std::runtime_error& error) {
       const auto* coded = dynamic_cast<const aspen::Error*>(&error);
       const string message = (given ? "--credentials " + *given + ": " : "") + error.what();
@@ -124,18 +147,20 @@ class Shell {
     return {Location::parse(location_), Seal(key), [this] { return load_profile(); }};
   }
 
-  Access whole_repository() {
-    Access found = access();
-    if (is_id(found.location.last_part()))
-      throw aspen::UsageError("name the repository, without a backup's id");
-    return found;
+  Location whole_repository() const {
+    Location location = Location::parse(location_);
+    if (is_id(location.last_part())) throw aspen::UsageError("name the repository, without a backup's id");
+    return location;
   }
 
-  uint64_t keep() const {
-    const std::optional<string> given = single("--keep", keep_);
-    const uint64_t count = given ? layers::parse_count(*given) : 0;
-    if (given && count == 0) throw aspen::UsageError("--keep must be at least 1");
-    return count;
+  Repository open_repository() {
+    whole_repository();
+    return {access(), false};
+  }
+
+  Policy policy() const {
+    return {count_of("--keep", keep_), count_of("--keep-daily", daily_), count_of("--keep-weekly", weekly_),
+            count_of("--keep-monthly", monthly_)};
   }
 
   void backup() {
@@ -145,44 +170,74 @@ class Shell {
     if (location_ == "-")
       throw aspen::UsageError(
           "an archive on stdout cannot be encrypted, scheduled or pruned; name a folder or s3://BUCKET/PATH");
-    if (const auto every = single("--every", every_)) plan_.period = layers::parse_duration(*every);
-    if (plan_.repeats() && plan_.period < std::chrono::seconds(1))
-      throw aspen::UsageError("--every must be at least 1s");
-    plan_.keep = keep();
+    if (!every_.empty() && !expected_.empty())
+      throw aspen::UsageError("--expect-every is for a backup that cron starts; leave it out with --every");
+    const string option = every_.empty() ? "--expect-every" : "--every";
+    if (const auto period = single(option, every_.empty() ? expected_ : every_))
+      plan_.period = layers::parse_duration(*period);
+    const bool has_schedule = plan_.period > aspen::Duration();
+    if (has_schedule && plan_.period < std::chrono::seconds(1))
+      throw aspen::UsageError(option + " must be at least 1s");
+    plan_.repeats = has_schedule && !every_.empty();
+    plan_.policy = policy();
     plan_.json = cli_.json();
-    back_up(command_, whole_repository(), plan_);
+    plan_.location = whole_repository();
+    back_up(command_, [this] { return access(); }, plan_);
   }
 
   void list() {
-    const Repository repository(whole_repository(), false);
+    const Repository repository = open_repository();
     const Listing recipes = repository.list(kRecipes), data = repository.list(kData);
+    std::map<string, Json> found;
+    Lineages lineages;
+    for (const auto& [id, object] : recipes) {
+      const Json row = describe_backup(repository, id, data, lineages);
+      if (row["state"] != "damaged" || repository.has(kRecipes + id)) found[id] = row;  // or pruned meanwhile
+    }
+    for (const auto& [id, history] : assign_histories(lineages)) {
+      if (found.contains(id)) found[id]["history"] = history;
+    }
     Json backups = Json::array();
     std::vector<aspen::Strings> rows;
-    for (const auto& [id, object] : recipes) {
-      const Json row = describe_backup(repository, id, data);
-      if (row["state"] == "damaged" && !repository.has(kRecipes + id)) continue;  // pruned meanwhile
+    for (const auto& each : found) {
+      const Json& row = each.second;
       backups.push_back(row);
       const auto number = [&](const char* name) { return row.contains(name) ? row[name].dump() : "-"; };
-      rows.push_back({id, time_text(began_ms(id), "%F %T"), row.value("network_id", "-").substr(0, 8),
-                      number("revision"), number("bytes"), number("outside_blobs"), row["state"]});
+      const auto history = [&](const char* name) {
+        return row.value(name, "").empty() ? "-" : short_history(row[name]);
+      };
+      rows.push_back({each.first, time_text(began_ms(each.first), "%F %T"),
+                      row.value("network_id", "-").substr(0, 8), number("revision"), number("bytes"),
+                      number("outside_blobs"), row["state"], history("history"), history("parent_history")});
     }
     uint64_t stored = 0;
     for (const auto& [name, object] : data) stored += object.bytes;
     if (cli_.json()) return layers::print_json({{"backups", backups}, {"stored_bytes", stored}});
-    layers::print_table({"ID", "BEGAN (UTC)", "NETWORK", "REVISION", "BYTES", "OUTSIDE_BLOBS", "STATE"},
-                        rows);
+    layers::print_table(
+        {"ID", "BEGAN (UTC)", "NETWORK", "REVISION", "BYTES", "OUTSIDE_BLOBS", "STATE", "HISTORY", "PARENT"},
+        rows);
   }
 
   void prune_now() {
-    Repository repository(whole_repository(), false);
-    const Pruned pruned = prune(repository, keep(), "");
+    PrunePlan plan;
+    plan.history = single("--history", history_).value_or("");
+    plan.deletes_history = !plan.history.empty() && single("--keep", keep_) == "0" && daily_.empty() &&
+                           weekly_.empty() && monthly_.empty();
+    if (!plan.deletes_history) plan.policy = policy();
+    if (!plan.deletes_history && plan.policy.keeps_all())
+      throw aspen::UsageError("--keep, --keep-daily, --keep-weekly or --keep-monthly is required");
+    if (!plan.history.empty() && plan.history.size() < kShortHistoryBytes)
+      throw aspen::UsageError("--history takes at least the 8 characters that `aspen offsite list` shows");
+    Repository repository = open_repository();
+    const Pruned pruned = prune(repository, plan);
     if (cli_.json()) return layers::print_json({{"pruned", pruned.backups}, {"freed_bytes", pruned.bytes}});
     layers::print_table({"PRUNED", "FREED_BYTES"},
                         {{std::to_string(pruned.backups), std::to_string(pruned.bytes)}});
   }
 
   void source() {
-    serve_source([this] { return access(); });
+    serve_source(
+        {[this] { return access(); }, [this] { return command_.connect().store(""); }, takes_newest_});
   }
 
   void serve() {
@@ -199,7 +254,8 @@ class Shell {
   aspen::PluginCommand& command_;
   layers::Cli cli_;
   string location_, store_, code_;
-  aspen::Strings key_file_, credentials_, every_, keep_;
+  aspen::Strings key_file_, credentials_, every_, expected_, history_, keep_, daily_, weekly_, monthly_;
+  bool takes_newest_ = false;
   BackupPlan plan_;
   std::mutex loading_;
   std::optional<Profile> profile_;

@@ -19,8 +19,9 @@ inline void from_json(const Json& json, Extent& extent) {
   extent = {json.at(0), json.at(1), json.at(2)};
 }
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(File, name, extents)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Recipe, network_id, revision, omitted_count, consistent, outside_blobs,
-                                   confirmed, finished_ms, period_ns, packs, files)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Lineage, network_id, revision, history, parent_history, history_since)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Recipe, omitted_count, consistent, outside_blobs, confirmed, finished_ms,
+                                   period_ns, packs, files)
 
 string next_id(const string& newest, int64_t now_ms) {
   const string number = std::to_string(newest.empty() ? 1 : std::stoul(newest) + 1);
@@ -58,24 +59,53 @@ uint64_t Recipe::bytes() const {
   return sum;
 }
 
+std::optional<Lineage> Lineage::decode(string_view start) try {
+  const size_t end = start.find(",\n");
+  if (end == string::npos) return std::nullopt;
+  return Json::parse(string(start.substr(0, end)) + '}').get<Lineage>();
+} catch (const Json::exception&) {
+  return std::nullopt;
+}
+
+// One JSON object on two lines.
 string Recipe::encode() const {
-  return Json(*this).dump();
+  string first = Json(static_cast<const Lineage&>(*this)).dump();
+  first.back() = ',';
+  Json rest = *this;
+  if (stores) rest["stores"] = *stores;
+  rest["outside_lists"] = outside_lists;
+  rest["starts_ms"] = starts_ms;
+  return first + '\n' + rest.dump().substr(1);
 }
 
 std::optional<Recipe> Recipe::decode(string_view bytes) try {
-  auto recipe = Json::parse(bytes).get<Recipe>();
+  const Json json = Json::parse(bytes);
+  auto recipe = json.get<Recipe>();
+  static_cast<Lineage&>(recipe) =
+      json.contains("history") ? json.get<Lineage>() : Lineage{json.at("network_id"), json.at("revision")};
+  if (json.contains("stores")) recipe.stores = json["stores"].get<aspen::Strings>();
+  recipe.outside_lists = json.value("outside_lists", std::vector<File>());
+  recipe.starts_ms = json.value("starts_ms", std::vector<int64_t>());
   const auto fits = [&](const Extent& extent) {
     return extent.pack < recipe.packs.size() && extent.length > 0 &&
            uint64_t{extent.offset} + extent.length <= kObjectBytesMax;
   };
-  for (const File& file : recipe.files) {
-    if (file.name.find_first_of("/\n") != string::npos || file.bytes() > kObjectBytesMax ||
-        !std::ranges::all_of(file.extents, fits))
-      return std::nullopt;
-  }
+  const auto is_valid = [&](const File& file) {
+    return file.name.find_first_of("/\n") == string::npos && file.bytes() <= kObjectBytesMax &&
+           std::ranges::all_of(file.extents, fits);
+  };
+  if (!std::ranges::all_of(recipe.files, is_valid) || !std::ranges::all_of(recipe.outside_lists, is_valid) ||
+      std::ranges::any_of(recipe.starts_ms, [](int64_t start) { return start < 0 || start > INT64_MAX / 4; }))
+    return std::nullopt;
   if (std::ranges::any_of(recipe.packs, [](const string& pack) { return id_in(pack).empty(); }))
     return std::nullopt;
   return recipe;
+} catch (const Json::exception&) {
+  return std::nullopt;
+}
+
+std::optional<MovedBlobs> decode_moved_blobs(string_view bytes) try {
+  return Json::parse(bytes).get<MovedBlobs>();
 } catch (const Json::exception&) {
   return std::nullopt;
 }

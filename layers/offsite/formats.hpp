@@ -28,14 +28,24 @@ struct File {
   std::vector<Extent> extents{};
 };
 
-// How to assemble the files of one backup.
-struct Recipe {
+// Where a backup comes from. It is the first line of the recipe, so that it can be read without the rest.
+struct Lineage {
+  // `start` is the beginning of a recipe. Release 0.3 wrote no such line.
+  static std::optional<Lineage> decode(string_view start);
+
+  string network_id;
+  uint64_t revision = 0;
+  string history{};            // empty if the backup records none
+  string parent_history{};     // of the backup from which the cluster was restored
+  uint64_t history_since = 0;  // the revision at which the cluster got its history; 0 after a restore
+};
+
+// How to assemble the files of one backup. Releases ignore the fields that they do not know.
+struct Recipe : Lineage {
   static std::optional<Recipe> decode(string_view bytes);
   string encode() const;
   uint64_t bytes() const;
 
-  string network_id;
-  uint64_t revision = 0;
   uint64_t omitted_count = 0;
   bool consistent = true;
   uint64_t outside_blobs = 0;
@@ -44,7 +54,16 @@ struct Recipe {
   int64_t period_ns = 0;  // of the repository's schedule
   aspen::Strings packs;
   std::vector<File> files;
+
+  // Release 0.3 wrote none of these.
+  std::optional<aspen::Strings> stores;  // the named stores that it has
+  std::vector<File> outside_lists;       // each has MovedBlobs
+  std::vector<int64_t> starts_ms;        // of the latest backups that had no schedule, up to this one
 };
+
+// The location and the size of each blob, as JSON.
+using MovedBlobs = std::vector<std::pair<string, uint64_t>>;
+std::optional<MovedBlobs> decode_moved_blobs(string_view bytes);
 
 // A pack's index has the digest and length of each record, in order.
 struct Indexed {

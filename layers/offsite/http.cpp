@@ -50,13 +50,17 @@ struct Exchange {
   std::array<char, CURL_ERROR_SIZE> error{};
 };
 
-// The server checks the body against this hash. GnuTLS uses the processor's SHA instructions; libsodium does
-// not.
+// The server checks the body against these hashes. GnuTLS uses the processor's SHA instructions; libsodium
+// does not. A bucket with Object Lock refuses an upload without the second.
 std::shared_ptr<curl_slist> header_list(const Profile& profile, const Request& request) {
   string hash(32, '\0');
   gnutls_hash_fast(GNUTLS_DIG_SHA256, request.body.data(), request.body.size(), hash.data());
   aspen::Strings lines = request.headers;
   lines.push_back("x-amz-content-sha256: " + layers::to_hex(hash));
+  string md5(16, '\0');
+  if (request.method == "PUT" &&
+      gnutls_hash_fast(GNUTLS_DIG_MD5, request.body.data(), request.body.size(), md5.data()) == 0)
+    lines.push_back("Content-MD5: " + layers::to_base64(md5));
   if (!profile.token.empty()) lines.push_back("x-amz-security-token: " + profile.token);
   curl_slist* list = nullptr;
   for (const string& line : lines) list = curl_slist_append(list, line.c_str());

@@ -12,6 +12,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   for (const char* part : {"", "blobs-"}) {
     if (Cutter().first_record(part, input).empty() != input.empty()) std::abort();
   }
+  Lineage::decode(input);
+  decode_moved_blobs(input);
   decode_index(input, 0);
   TarHeader::decode(input.substr(0, kTarBlockBytes));
   parse_list_page(input, "data/");
@@ -21,6 +23,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     if (seal.open("a", sealed) != input || seal.open("b", sealed)) std::abort();
     seal.open_blocks("a", 1, input);
   }
+  parse_process_output(input);
   try {
     parse_settings(input, "default");
   } catch (const std::runtime_error&) {

@@ -60,7 +60,7 @@ bool Packer::adopt(size_t pack, bool read_back) {
   return true;
 }
 
-void Packer::add(const string& name, string_view content) {
+File Packer::store(const string& name, string_view content) {
   claim_.renew();
   // Keys, logs and blobs change at different rates, so they share no pack.
   const string part = name.substr(0, name.find_first_of("0123456789"));
@@ -77,7 +77,7 @@ void Packer::add(const string& name, string_view content) {
       extents.push_back(next);
     }
   }
-  recipe_.files.push_back({name, std::move(extents)});
+  return {name, std::move(extents)};
 }
 
 Recipe Packer::finish() {

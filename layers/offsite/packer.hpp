@@ -13,14 +13,16 @@ class Packer {
   // Reads the indexes of the claimed packs, and a sample of the packs. Any damage makes it read all packs.
   Packer(Repository& repository, Claim& claim);
 
-  // Both may wait for transfers.
-  void add(const string& name, string_view content);
-  // The recipe has only its packs and files.
+  // These may wait for transfers.
+  void add(const string& name, string_view content) { recipe_.files.push_back(store(name, content)); }
+  void add(const MovedBlobs& blobs) { recipe_.outside_lists.push_back(store("", Json(blobs).dump())); }
+  // The recipe has only its packs, files and lists.
   Recipe finish();
 
  private:
   // Adds a claimed pack's records to the stored ones, unless it is damaged. Can be called in parallel.
   bool adopt(size_t pack, bool read_back);
+  File store(const string& name, string_view content);
   Extent place(string_view record);
   uint32_t number_of(const string& pack);
   void send_pack();

@@ -1,13 +1,31 @@
 #include "layers/offsite/prune.hpp"
 
-#include <set>
 #include <sstream>
+
+#include "layers/offsite/assemble.hpp"
+#include "layers/offsite/histories.hpp"
 
 namespace offsite {
 namespace {
 
 constexpr int64_t kSilenceMaxMs = int64_t{15} * 60 * 1000;
 constexpr int kPruneAttemptsMax = 3;
+
+Candidate describe_candidate(const Repository& repository, const string& id, const Recipe& recipe,
+                             const Listing& data) {
+  Candidate backup{.id = id, .usable = recipe.confirmed && missing_pack(recipe, data).empty()};
+  backup.stores = recipe.stores;
+  if (recipe.consistent && recipe.omitted_count == 0) return backup;
+  try {
+    const auto manifest = std::ranges::find(recipe.files, "manifest.json", &File::name);
+    if (manifest == recipe.files.end()) return {id};
+    backup.gaps = gaps_in(Json::parse(assemble(repository, recipe, *manifest)));
+    return backup;
+  } catch (const aspen::Error& error) {
+    if (error.code != Code::kCorrupt) throw;
+    return {id};
+  }
+}
 
 // One attempt. Its methods are called in their order here.
 class Pruning {
@@ -19,19 +37,34 @@ class Pruning {
         data_(repository.list(kData)),
         newest_(newest_in(recipes_)) {}
 
-  void choose_backups(uint64_t keep, const string& network_id) {
-    uint64_t whole = 0;
-    for (auto each = recipes_.rbegin(); each != recipes_.rend(); ++each) {
-      const string& id = each->first;
-      now_ms_ = std::max(now_ms_, each->second.modified_ms);
-      const std::optional<Recipe> recipe = repository_.recipe(id);
-      const bool foreign = recipe && !network_id.empty() && recipe->network_id != network_id;
-      if (keep > 0 && whole >= keep && !foreign) {
-        repository_.remove(kRecipes + id);
+  void read_backups(const Policy& policy) {
+    for (const auto& [id, object] : recipes_) {
+      now_ms_ = std::max(now_ms_, object.modified_ms);
+      if (std::optional<Recipe> recipe = repository_.recipe(id)) {
+        candidates_[id] =
+            policy.keeps_all() ? Candidate{id} : describe_candidate(repository_, id, *recipe, data_);
+        lineages_[id] = *recipe;
+        packs_[id] = std::move(recipe->packs);
+      } else if (repository_.has(kRecipes + id)) {
+        candidates_[id] = {id};
+      }
+    }
+  }
+
+  void delete_backups(const PrunePlan& plan) {
+    for (const auto& [history, backups] : histories_of(plan)) {
+      const std::set<string> kept =
+          plan.deletes_history ? std::set<string>() : choose_kept(backups, plan.policy);
+      for (const Candidate& backup : backups) {
+        if (kept.contains(backup.id)) continue;
+        repository_.remove(kRecipes + backup.id);
+        candidates_.erase(backup.id);
         ++pruned_.backups;
-      } else if (recipe) {
-        needed_.insert(recipe->packs.begin(), recipe->packs.end());
-        if (!foreign && recipe->confirmed && missing_pack(*recipe, data_).empty()) ++whole;
+      }
+    }
+    for (const auto& [id, backup] : candidates_) {
+      if (packs_.contains(id)) {
+        needed_.insert(packs_[id].begin(), packs_[id].end());
       } else {
         note_unreadable(kRecipes + id);
       }
@@ -73,6 +106,35 @@ class Pruning {
   }
 
  private:
+  // The backups that the plan concerns. One whose recipe is damaged ages with the next readable one.
+  std::map<string, std::vector<Candidate>> histories_of(const PrunePlan& plan) const {
+    const std::map<string, string> names = assign_histories(lineages_);
+    const auto own = lineages_.find(plan.own_backup);
+    if (!plan.own_backup.empty() && own == lineages_.end()) return {};
+    const auto is_concerned = [&](const string& id, const string& history) {
+      if (own == lineages_.end()) return history.starts_with(plan.history);
+      // Without a history, only a higher revision shows that a backup is of an earlier cluster.
+      return history == names.at(own->first) &&
+             (!own->second.history.empty() || lineages_.at(id).revision <= own->second.revision);
+    };
+    std::map<string, std::vector<Candidate>> histories;
+    for (const auto& [id, backup] : candidates_) {
+      const auto readable = names.lower_bound(id);
+      if (readable != names.end() && is_concerned(readable->first, readable->second))
+        histories[readable->second].push_back(backup);
+    }
+    if (plan.history.empty() || (histories.empty() && pruned_.backups > 0)) return histories;
+    if (histories.size() != 1)
+      fail(histories.empty() ? Code::kNotFound : Code::kInvalidArgument,
+           std::to_string(histories.size()) + " histories of " + repository_.place() + " begin with " +
+               plan.history + "; `aspen offsite list` shows them");
+    if (plan.deletes_history && histories.begin()->second.back().id == newest_)
+      fail(Code::kInvalidArgument, "history " + plan.history +
+                                       " has the repository's newest backup; first make a backup of the "
+                                       "cluster that stays, or delete the whole repository");
+    return histories;
+  }
+
   // A damaged object could name any pack.
   void note_unreadable(const string& name) {
     if (repository_.has(name)) unreadable_ = name;
@@ -92,6 +154,9 @@ class Pruning {
   const Listing data_;
   const string newest_;
   int64_t now_ms_ = 0;  // the latest time that the storage's clock is known to have shown
+  std::map<string, Candidate> candidates_;
+  Lineages lineages_;                       // of those with a readable recipe
+  std::map<string, aspen::Strings> packs_;  // likewise
   std::set<string> needed_;
   std::set<string> running_;
   string unreadable_;
@@ -99,12 +164,13 @@ class Pruning {
 
 }  // namespace
 
-Pruned prune(Repository& repository, uint64_t keep, const string& network_id) {
+Pruned prune(Repository& repository, const PrunePlan& plan) {
   Pruned pruned;
   // If all attempts are overtaken, the uploader that overtook the last one prunes.
   for (int attempt = 0; attempt < kPruneAttemptsMax; ++attempt) {
     Pruning pruning(repository, pruned);
-    pruning.choose_backups(keep, network_id);
+    pruning.read_backups(plan.policy);
+    pruning.delete_backups(plan);
     pruning.read_claims();
     if (!pruning.saw_all_backups()) continue;
     pruning.delete_data();

@@ -1,9 +1,12 @@
 #include "layers/offsite/report.hpp"
 
+#include "layers/offsite/cadence.hpp"
+
 namespace offsite {
 namespace {
 
 constexpr std::chrono::seconds kReportTime(5);
+constexpr const char* kRunRemedy = "check that `aspen backup` runs, and read its errors";
 
 // A report's texts have at most 512 bytes.
 string shortened(const string& text) {
@@ -27,7 +30,16 @@ Report::Report(aspen::Node node, const Location& location, std::optional<aspen::
       period_(period.value_or(aspen::Duration())),
       report_{.timeout = kReportTime,
               .title = shortened("the backup to " + location.text()),
-              .remedy = "check that `aspen backup` runs, and read its errors"} {}
+              .remedy = kRunRemedy,
+              .period = period_} {}
+
+void Report::stamp(Recipe& recipe, int64_t start_ms) const {
+  recipe.period_ns = period_.count();
+  if (sets_period_) return;
+  recipe.starts_ms = starts_ms_;
+  recipe.starts_ms.push_back(start_ms);
+  while (recipe.starts_ms.size() > kStartsMax) recipe.starts_ms.erase(recipe.starts_ms.begin());
+}
 
 bool Report::update(const Repository& repository) {
   int64_t since_ms = layers::unix_ms();
@@ -41,15 +53,23 @@ bool Report::update(const Repository& repository) {
   for (auto each = recipes.rbegin(); each != recipes.rend() && succeeded_ms == 0; ++each) {
     const std::optional<Recipe> recipe = repository.recipe(each->first);
     if (!recipe) continue;
-    if (!std::exchange(knows_period, true)) period_ = aspen::Duration(recipe->period_ns);
+    if (!std::exchange(knows_period, true)) {
+      period_ = aspen::Duration(recipe->period_ns);
+      starts_ms_ = recipe->starts_ms;
+    }
     if (recipe->confirmed) succeeded_ms = recipe->finished_ms;
   }
   if (name_ == first_name_) static_cast<void>(node_.health_retire(name_, {.timeout = kReportTime}).result());
   name_ = first_name_ + '-' + repository.id();
   report_.succeeded_ms = succeeded_ms;
-  report_.period = period_;
+  report_.period = period_ > aspen::Duration() ? period_ : usual_interval(starts_ms_);
+  report_.remedy = kRunRemedy;
+  if (report_.period != period_)
+    report_.remedy += "; if its usual interval has changed, give it --expect-every";
   report_.keeps_since_ms = since_ms;
-  return send();
+  if (!send()) return false;
+  const aspen::HealthReportOptions hold{.timeout = kReportTime, .keeps_since_ms = since_ms};
+  return static_cast<bool>(node_.health_report(name_ + "/blobs", hold).result());
 }
 
 void Report::failed(const string& reason) {

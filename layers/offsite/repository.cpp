@@ -79,6 +79,15 @@ std::optional<Recipe> Repository::recipe(const string& id) const {
   return bytes ? Recipe::decode(*bytes) : std::nullopt;
 }
 
+std::optional<Lineage> Repository::lineage(const string& id) const {
+  const string name = kRecipes + id;
+  const std::optional<string> sealed = storage_->get(stop_, name, Range{0, seal_.sealed_block_bytes()});
+  const std::optional<string> start = sealed ? seal_.open_blocks(name, 0, *sealed) : std::nullopt;
+  if (!start) return std::nullopt;
+  if (std::optional<Lineage> found = Lineage::decode(*start)) return found;
+  return recipe(id);
+}
+
 string Repository::read_range(const string& name, Range range) const {
   const uint64_t first = range.offset / Seal::kBlockBytes, skipped = range.offset % Seal::kBlockBytes;
   const uint64_t blocks = (skipped + range.length - 1) / Seal::kBlockBytes + 1,

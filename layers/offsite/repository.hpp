@@ -6,8 +6,8 @@
 //   3. It writes its recipe before it deletes the claim.
 //   4. Pruning lists the packs, then reads recipes and claims, then checks that no recipe has appeared.
 //   5. Pruning deletes a silent upload's claim only if a later backup exists. So that upload cannot become
-//   the
-//      newest backup, and it fails when it finds its claim gone.
+//      the newest backup, and it fails when it finds its claim gone.
+//   6. Pruning never deletes the newest backup.
 //
 // Thread safety: full.
 #pragma once
@@ -49,9 +49,10 @@ class Repository {
   // Leaves out the objects that this layer did not name.
   Listing list(const string& folder) const;
   bool has(const string& name) const { return storage_->size(stop_, name).has_value(); }
-  // Both give nothing if the object is missing or damaged.
+  // These give nothing if the object is missing or damaged.
   std::optional<string> read(const string& name) const;
   std::optional<Recipe> recipe(const string& id) const;
+  std::optional<Lineage> lineage(const string& id) const;
   // Throws kCorrupt if the object is missing or damaged.
   string read_range(const string& name, Range range) const;
 

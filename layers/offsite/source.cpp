@@ -1,12 +1,19 @@
 #include "layers/offsite/source.hpp"
 
 #include <iostream>
+#include <ranges>
 
+#include "layers/offsite/assemble.hpp"
+#include "layers/offsite/histories.hpp"
+#include "layers/offsite/outside.hpp"
 #include "layers/offsite/progress.hpp"
 #include "layers/support/process.hpp"
 
 namespace offsite {
 namespace {
+
+constexpr std::chrono::seconds kVerifyPatience(10);
+constexpr int kChoicesMax = 50;  // an answer has at most 16 KiB
 
 // Takes the id off the end of the location, if it has one.
 string take_id(Location& location) {
@@ -18,18 +25,46 @@ string take_id(Location& location) {
 
 void warn_of_outside(const Recipe& recipe) {
   if (recipe.outside_blobs == 0) return;
-  warn("this backup needs outside storage for " + std::to_string(recipe.outside_blobs) +
-       " of its blobs; `aspen verify` does not read those, and `aspen health` checks them" +
+  warn("this backup needs outside storage for " + std::to_string(recipe.outside_blobs) + " of its blobs" +
        (recipe.confirmed ? "" : "; some were missing or out of reach when the backup was made"));
+}
+
+string choose_backup(const Repository& repository, bool takes_newest) {
+  const Listing recipes = repository.list(kRecipes);
+  if (recipes.empty())
+    fail(Code::kNotFound,
+         repository.place() + " has no backup: its first upload is running or was interrupted");
+  Lineages backups;
+  for (const auto& [id, object] : recipes) {
+    if (std::optional<Lineage> lineage = repository.lineage(id)) backups[id] = *std::move(lineage);
+  }
+  string newest = newest_in(recipes);
+  const std::map<string, aspen::Strings> histories = group_by_history(backups);
+  if (histories.size() == 1 || !backups.contains(newest)) return newest;
+  const string subject =
+      repository.place() + " has backups of " + std::to_string(histories.size()) + " histories";
+  if (newest_succeeds_all(backups)) {
+    warn(subject + "; using the newest backup, " + newest + ", whose history descends from the others");
+    return newest;
+  }
+  std::map<string, string, std::greater<>> last_backups;
+  for (const auto& [history, ids] : histories) last_backups[ids.back()] = history;
+  string choices;
+  for (const auto& [id, history] : last_backups | std::views::take(kChoicesMax))
+    choices += (choices.empty() ? "" : ", ") + id + " (history " + short_history(history) + ')';
+  const string doubt = subject + ", and the newest may be of an empty replacement or a rehearsal; ";
+  const string remedy = "name a backup as " + repository.place() +
+                        "/ID. The newest of each history: " + choices +
+                        ". `aspen offsite list` shows their sizes";
+  if (!takes_newest) fail(Code::kInvalidArgument, doubt + remedy);
+  warn(doubt + "using " + newest + ". A restore must " + remedy);
+  return newest;
 }
 
 class Source {
  public:
-  explicit Source(Access access) : id_(take_id(access.location)), repository_(access, false) {
-    if (id_.empty()) id_ = newest_in(repository_.list(kRecipes));
-    if (id_.empty())
-      fail(Code::kNotFound,
-           repository_.place() + " has no backup: its first upload is running or was interrupted");
+  Source(Access access, bool takes_newest) : id_(take_id(access.location)), repository_(access, false) {
+    if (id_.empty()) id_ = choose_backup(repository_, takes_newest);
     std::optional<Recipe> recipe = repository_.recipe(id_);
     if (!recipe) {
       check_kept();
@@ -52,7 +87,7 @@ class Source {
     const auto found = files_.find(name);
     if (found == files_.end())
       fail(Code::kNotFound, "backup " + id_ + " has no file " + layers::display(name, 100));
-    string content = assemble(*found->second);
+    string content = assemble(repository_, recipe_, *found->second);
     read_bytes_ += content.size();
     progress_.show("downloaded " + mib_text(read_bytes_) + "; the backup has " + mib_text(total_bytes_));
     if (found->second + 2 >= recipe_.files.data() + recipe_.files.size())
@@ -63,39 +98,41 @@ class Source {
     throw;
   }
 
+  // Throws kCorrupt if an object is lost, and warns if it cannot tell.
+  void check_outside(const std::function<aspen::Node()>& connect) const {
+    if (recipe_.outside_blobs == 0) return;
+    const auto unchecked = [](const string& why) { warn("its outside objects were not checked: " + why); };
+    if (recipe_.outside_lists.empty()) return unchecked("an earlier release made it, and did not list them");
+    if (variable("ASPEN_TICKET").empty())
+      return unchecked("set ASPEN_TICKET to a cluster that has their outside stores");
+    std::optional<aspen::Node> node;
+    string network;
+    try {
+      node = connect();
+      network = Json::parse(node->status({.timeout = kVerifyPatience}).get()).value("network_id", "");
+    } catch (const aspen::Error& error) {
+      return unchecked(error.what());
+    }
+    OutsideCheck check(*node, {}, kVerifyPatience);
+    for (const File& list : recipe_.outside_lists) {
+      const std::optional<MovedBlobs> blobs = decode_moved_blobs(assemble(repository_, recipe_, list));
+      if (!blobs) fail(Code::kCorrupt, "backup " + id_ + " has a damaged list of outside objects");
+      check.add(*blobs);
+    }
+    if (check.lost() == check.blobs() && network != recipe_.network_id)
+      return unchecked("the cluster of ASPEN_TICKET is another network, and its stores have none of them");
+    if (check.lost() > 0)
+      fail(Code::kCorrupt, "outside storage has lost " + std::to_string(check.lost()) +
+                               " of the blobs of backup " + id_ +
+                               "; bring their objects back; the rest can still be restored");
+    if (!check.obstacle().empty()) unchecked(check.obstacle());
+  }
+
  private:
   void check_kept() const {
     if (!repository_.has(kRecipes + id_))
       fail(Code::kNotFound, repository_.place() + " has no backup " + id_ +
                                 ": it was pruned or never finished; see `aspen offsite list`");
-  }
-
-  // One request for each pack. A pack has its records in the order of the files, so the range has few others.
-  string assemble(const File& file) const {
-    struct Share {
-      uint32_t begin = UINT32_MAX, end = 0;
-      std::vector<std::pair<size_t, Extent>> pieces;  // with their positions in the file
-    };
-    std::map<uint32_t, Share> shares;
-    std::vector<uint32_t> packs;
-    size_t size = 0;
-    for (const Extent& extent : file.extents) {
-      Share& share = shares[extent.pack];
-      if (share.pieces.empty()) packs.push_back(extent.pack);
-      share.begin = std::min(share.begin, extent.offset);
-      share.end = std::max(share.end, extent.offset + extent.length);
-      share.pieces.emplace_back(size, extent);
-      size += extent.length;
-    }
-    string content(size, '\0');
-    in_parallel(packs.size(), [&](size_t i) {
-      const Share& share = shares.at(packs[i]);
-      const string bytes = repository_.read_range(kData + recipe_.packs[packs[i]] + kPackSuffix,
-                                                  {share.begin, share.end - share.begin});
-      for (const auto& [at, extent] : share.pieces)
-        bytes.copy(&content[at], extent.length, extent.offset - share.begin);
-    });
-    return content;
   }
 
   string id_;
@@ -118,17 +155,21 @@ string error_line(Code code, string message) {
 
 }  // namespace
 
-void serve_source(const std::function<Access()>& find) {
+void serve_source(const SourcePlan& plan) {
   std::optional<Source> source;
   constexpr std::streamsize kRequestBytesMax = 65'536;
   for (string buffer(kRequestBytesMax, '\0'); std::cin.getline(buffer.data(), kRequestBytesMax);) {
     const string request = buffer.substr(0, buffer.find('\0'));
     string line, body;
     try {
-      if (request != "list" && !request.starts_with("get "))
-        fail(Code::kInvalidArgument, "a request is `list` or `get NAME`");
-      if (!source) source.emplace(find());
-      body = request == "list" ? source->list() : source->get(request.substr(4));
+      if (request != "list" && request != "outside" && !request.starts_with("get "))
+        fail(Code::kInvalidArgument, "a request is `list`, `get NAME` or `outside`");
+      if (!source) source.emplace(plan.find(), plan.takes_newest);
+      if (request == "outside") {
+        source->check_outside(plan.connect);
+      } else {
+        body = request == "list" ? source->list() : source->get(request.substr(4));
+      }
       line = "ok " + std::to_string(body.size());
     } catch (const aspen::Error& error) {
       line = error_line(error.code, error.what());

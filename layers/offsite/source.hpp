@@ -5,8 +5,15 @@
 
 namespace offsite {
 
-// Answers the requests on standard input until it ends (README.md, "Format"). The location is a repository or
-// REPOSITORY/ID. `find` is called with the first request, so that its errors become answers.
-void serve_source(const std::function<Access()>& find);
+struct SourcePlan {
+  // The location is a repository or REPOSITORY/ID. It is called with the first request, so that its errors
+  // become answers.
+  std::function<Access()> find;
+  std::function<aspen::Node()> connect;  // to check outside objects
+  bool takes_newest = false;             // also if the histories leave a doubt
+};
+
+// Answers the requests on standard input until it ends (README.md, "Format").
+void serve_source(const SourcePlan& plan);
 
 }  // namespace offsite

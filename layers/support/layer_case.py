@@ -101,7 +101,7 @@ class Cluster:
     enter: tuple[str, ...] = ()  # a command that runs all of its programs
     with_decoys: ClassVar[set["Cluster"]] = set()
 
-    def __init__(self, size: int = 3, *, restore_from: Path | None = None, small_disk: bool = False) -> None:
+    def __init__(self, size: int = 3, *, restore_from: Path | str | None = None, small_disk: bool = False) -> None:
         self._stack = contextlib.ExitStack()
         self.folder = Path(self._stack.enter_context(tempfile.TemporaryDirectory(prefix="aspen-layer-")))
         self.members: list[Member] = []

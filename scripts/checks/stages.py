@@ -38,7 +38,7 @@ LARGE = {
     "layer_mirror_deletions_long_test": "ring",
     "layer_mirror_distance_long_test": "chain_of_three",
     "layer_mirror_failovers_long_test": "",
-    "layer_offsite_minio_long_test": "contract odd_paths",
+    "layer_offsite_minio_long_test": "contract odd_paths object_lock",
     "layer_offsite_races_long_test": "small_packs",
     "layer_secrets_random_long_test": "",
     "layer_sql_random_long_test": "",

@@ -25,7 +25,8 @@ bool is_repository(const std::filesystem::path& folder) {
 bool asks_for_repository(const std::string& word) {
   const std::string option = word.substr(0, word.find('='));
   return is_url(word) || (!word.empty() && is_repository(word)) || option == "--key-file" ||
-         option == "--every" || option == "--keep" || option == "--credentials";
+         option == "--every" || option == "--expect-every" || option == "--keep" ||
+         option.starts_with("--keep-") || option == "--credentials";
 }
 
 std::vector<char*> c_words(Words& words) {
@@ -72,6 +73,7 @@ Result<std::string> BackupSource::open(const Arguments& arguments, const std::st
   Words words{"aspen", "offsite", "source", location};
   if (!arguments.key_file.empty()) words.insert(words.end(), {"--key-file", arguments.key_file});
   if (!arguments.credentials.empty()) words.insert(words.end(), {"--credentials", arguments.credentials});
+  if (arguments.takes_newest) words.emplace_back("--newest");
   Words variables;
   if (!ticket.empty()) variables.push_back("ASPEN_TICKET=" + ticket);
   for (char** one = environ; *one != nullptr; ++one) variables.emplace_back(*one);
@@ -89,6 +91,18 @@ Result<std::string> BackupSource::open(const Arguments& arguments, const std::st
   ::close(ends[1]);
   if (failed != 0) return fail(ASPEN_IO, "cannot start `aspen offsite`: {}", std::strerror(failed));
   return fmt::format("fd://{}/{}", socket_, location);
+}
+
+std::optional<std::string> BackupSource::check_outside() const {
+  if (socket_ < 0) return std::nullopt;
+  constexpr std::string_view kRequest = "outside\n";
+  // If this fails, so does the receiving.
+  std::ignore = ::send(socket_, kRequest.data(), kRequest.size(), MSG_NOSIGNAL);
+  std::string line;
+  for (char next = 0; ::recv(socket_, &next, 1, MSG_WAITALL) == 1 && next != '\n';) line += next;
+  if (line == "ok 0") return std::nullopt;
+  if (!line.starts_with("error ")) return "the process that checks the outside objects has ended";
+  return line.substr(line.find(' ', line.find(' ') + 1) + 1);
 }
 
 }  // namespace aspen::tools

@@ -16,6 +16,7 @@ class BackupSource {
  public:
   struct Arguments {
     std::string location, key_file, credentials;
+    bool takes_newest = false;  // also if a repository's histories leave a doubt
     // --key-file and --credentials.
     void add_options(CLI::App* command);
   };
@@ -27,6 +28,8 @@ class BackupSource {
   // Returns the location for the library, which is valid while this lives; empty for an empty one. `ticket`
   // is for credentials in a vault.
   Result<std::string> open(const Arguments& arguments, const std::string& ticket = {});
+  // The problem, if the backup names objects that outside storage has lost. Requires: the library is done.
+  std::optional<std::string> check_outside() const;
 
  private:
   int socket_ = -1;

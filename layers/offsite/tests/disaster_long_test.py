@@ -77,7 +77,7 @@ class Disaster(MinioCase):
             uploader = self.start_uploader()
             self.wait_for_new_packs(packs)
             self.server.kill()
-            self.start_server()
+            self.server.start()
             for _ in range(2):
                 self.assertGreater(json.loads(uploader.line())["total_bytes"], DISK_BYTES)
         uploader.kill()

@@ -4,6 +4,7 @@ usage: [ASPEN_TEST_GB=1,10] minio_long_test.py ASPEN
 """
 
 import base64
+import hashlib
 import os
 import re
 import shutil
@@ -30,6 +31,20 @@ class Minio(MinioCase):
         self.fails("create the bucket", "offsite", "backup", "s3://other/prod")
         os.environ["AWS_SECRET_ACCESS_KEY"] = "wrong"
         self.fails("SignatureDoesNotMatch.*check the credentials", "offsite", "backup", URL)
+
+    def test_object_lock_takes_backups_and_keeps_what_pruning_deletes(self) -> None:
+        rule = b"<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>"
+        lock = b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>%s</ObjectLockConfiguration>"
+        checksum = f"Content-MD5: {base64.b64encode(hashlib.md5(lock % rule).digest()).decode()}"
+        self.assertEqual(self.server.request("PUT", "locked", "x-amz-bucket-object-lock-enabled: true"), "")
+        self.assertEqual(self.server.request("PUT", "locked?object-lock=", checksum, body=lock % rule), "")
+        location = "s3://locked/prod"
+        first, second = (self.backup(location, "--keep", 1)["id"] for _ in range(2))
+        self.assertEqual([each["id"] for each in self.backups(location)], [second])
+        self.check_all(location)
+        versions = self.server.request("GET", "locked?versions=")
+        version = re.findall(f"<Version><Key>prod/backups/{first}</Key>.*?<VersionId>(.*?)<", versions)[0]
+        self.assertIn("WORM", self.server.request("DELETE", f"locked/prod/backups/{first}?versionId={version}"))
 
     def test_a_listing_of_several_pages_is_whole(self) -> None:
         self.backup()

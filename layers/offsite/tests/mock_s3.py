@@ -3,6 +3,7 @@
 It checks no signature; the long tests have MinIO for that.
 """
 
+import base64
 import contextlib
 import hashlib
 import re
@@ -103,6 +104,8 @@ class MockS3(ThreadingHTTPServer):
     def _put(self, request: Request) -> Answer:
         if hashlib.sha256(request.body).hexdigest() != request.headers["x-amz-content-sha256"]:
             return refusal(400, "XAmzContentSHA256Mismatch")
+        if base64.b64encode(hashlib.md5(request.body).digest()).decode() != request.headers.get("content-md5"):
+            return refusal(400, "InvalidRequest")  # as with Object Lock
         if "if-none-match" in request.headers and request.key in self.objects:
             return refusal(412, "PreconditionFailed")
         self.objects[request.key] = request.body, time.time() + self.seconds_ahead

@@ -146,7 +146,7 @@ class Repository(OffsiteCase):
             theirs = [other.json("offsite", "backup", URL, "--keep", 1)["id"] for _ in range(2)]
         self.assertEqual([each["id"] for each in self.backups()], [ours, theirs[1]])
         self.check_all()
-        self.assertEqual(self.cluster.json("offsite", "prune", URL, "--keep", 1)["pruned"], 1)
+        self.assertEqual(self.cluster.json("offsite", "prune", URL, "--keep", 1)["pruned"], 0)
         self.assertIn("prod/data/notes.txt", self.s3.objects)
 
     def test_a_schedule_outlasts_an_outage_and_tells_health(self) -> None:

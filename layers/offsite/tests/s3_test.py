@@ -1,11 +1,13 @@
 """Retries, errors, credentials and the blob adapter, against a mock. usage: s3_test.py ASPEN"""
 
 import itertools
+import json
 import os
 import ssl
 import subprocess
 import threading
 import unittest
+from urllib.parse import urlencode
 
 from adapter_checks import check_adapter
 from layer_case import SECONDS_MAX
@@ -25,7 +27,13 @@ class S3(OffsiteCase):
         self.s3.hook = lambda request: None if request.key else answer
 
     def test_passing_failures_are_retried_also_after_the_request_took_effect(self) -> None:
-        failures = refusal(503, "SlowDown"), refusal(500, "InternalError"), refusal(400, "RequestTimeout"), Answer(429)
+        failures = (
+            refusal(503, "SlowDown"),
+            refusal(500, "InternalError"),
+            refusal(400, "RequestTimeout"),
+            Answer(429),
+        )
+        failures += refusal(400, "BadDigest"), Answer(307)
         answers = itertools.cycle(x for each in (*failures, Answer(200, cut_short=True)) for x in (None, None, each))
 
         def unsteady(request: Request) -> Answer:
@@ -47,7 +55,7 @@ class S3(OffsiteCase):
             ("credentials in the environment", refusal(403, "SignatureDoesNotMatch")),
             ("clock", refusal(403, "RequestTimeTooSkewed")),
             ("create the bucket", refusal(404, "NoSuchBucket")),
-            ("AWS_REGION=eu-west-1", refusal(400, "AuthorizationHeaderMalformed", "<Region>eu-west-1</Region>")),
+            ("Malformed.*AWS_REGION", refusal(400, "AuthorizationHeaderMalformed", "<Region>eu-west-1</Region>")),
             ("AWS_REGION=eu-west-2", Answer(301, headers={"X-Amz-Bucket-Region": "eu-west-2"})),
             ("404.*AWS_ENDPOINT_URL", Answer(404, b"<html/>")),
             ("listing .* not valid", Answer(200, b"<html/>")),
@@ -75,12 +83,65 @@ class S3(OffsiteCase):
         self.cluster.ok("secret", "put", "ops/s3", stdin=credentials("ada").encode())
         self.backup(URL, "--credentials", "secret:ops/s3")
         self.download(URL, "--credentials", "secret:ops/s3")
+        self.cluster.ok("secret", "put", "ops/run", stdin=b"credential_process = true")
+        self.fails("cannot have a credential_process", "offsite", "list", URL, "--credentials", "secret:ops/run")
         self.fails("secret:ops/none", "offsite", "list", URL, "--credentials", "secret:ops/none")
 
         self.file(".aws/credentials", (credentials("bob") + credentials("ada", "work")).encode())
         self.fails(r"InvalidAccessKeyId.*\.aws/credentials", "offsite", "list", URL)
         os.environ["AWS_PROFILE"] = "work"
         self.download()
+
+    def test_credentials_come_from_a_process_and_are_renewed(self) -> None:
+        def provide(user: str) -> None:
+            self.file("my keys", json.dumps({"Version": 1, "AccessKeyId": user, "SecretAccessKey": "s"}).encode())
+
+        def rotate(request: Request) -> Answer | None:
+            provide("bob")
+            return None if request.user == "bob" else refusal(400, "TokenRefreshRequired")
+
+        del os.environ["AWS_ACCESS_KEY_ID"], os.environ["AWS_SECRET_ACCESS_KEY"]
+        os.environ["AWS_ENDPOINT_URL"] = self.enterContext(MockS3()).url
+        self.file(".aws/config", credentials("ada").encode())
+        self.allow_only("ada")
+        server = f"services = s\n[services s]\ns3 =\n  endpoint_url = {self.s3.url}\nsts =\n  endpoint_url = x\n"
+        process = f'[default]\ncredential_process = "cat" "{self.folder}/my keys"\n'
+        given = "--credentials", self.file("given", (process + server).encode())
+        self.fails("credential_process .* exited with 1: cat", "offsite", "backup", URL, *given)
+        self.file("my keys", b"hunter2")
+        self.fails("^(?!.*hunter2).*must print JSON", "offsite", "backup", URL, *given)
+        provide("ada")
+        self.backup(URL, *given)
+
+        os.environ["AWS_ENDPOINT_URL"] = self.s3.url
+        self.download()
+        self.file(".aws/config", process.encode())
+        self.s3.hook = rotate
+        self.download()
+
+    def test_redirects_regions_and_errors_inside_a_success_are_handled(self) -> None:
+        front = self.enterContext(MockS3())
+        os.environ["AWS_ENDPOINT_URL"] = front.url
+        broken = {"PUT": refusal(200, "InternalError"), "GET": Answer(200, b"<ListBucketResult><IsTr")}
+
+        def redirect(request: Request) -> Answer:
+            if "/eu-west-1/" not in request.headers["authorization"]:
+                return Answer(301, headers={"X-Amz-Bucket-Region": "eu-west-1"})
+            return Answer(307, headers={"Location": f"{self.s3.url}/vault/{request.key}?{urlencode(request.query)}"})
+
+        front.hook = redirect
+        self.s3.hook = lambda each: broken.pop(each.method, None) if "/backups/" in each.key or each.query else None
+        self.backup()
+        self.assertEqual(broken, {})
+        self.check_all()
+
+    def test_the_bucket_can_be_in_the_host_name(self) -> None:
+        hosts = set()
+        self.file(".aws/config", b"[default]\ns3 =\n  addressing_style = virtual\n")
+        os.environ["AWS_ENDPOINT_URL"] = f"http://localhost:{self.s3.server_port}"  # curl resolves *.localhost itself
+        self.s3.hook = lambda request: hosts.add((request.headers["host"], request.bucket))
+        self.fails("NoSuchBucket", "offsite", "list", URL)
+        self.assertEqual(hosts, {(f"vault.localhost:{self.s3.server_port}", "prod")})
 
     def test_the_certificate_is_checked(self) -> None:
         pem, key = self.folder / "server.pem", self.folder / "server.key"
