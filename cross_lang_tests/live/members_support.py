@@ -42,8 +42,9 @@ class Members:
         self.all: list[Node] = []
         self.ticket = ""
 
-    def add(self, *how: str) -> Node:
+    def add(self, *how: str, listen: str = "127.0.0.1:0") -> Node:
         node = Node("member", str(self.folder / f"member{len(self.all)}"))
+        node.listen = listen
         self.all.append(node)
         self.ticket = node.start(list(how or (["--join", self.ticket] if self.ticket else ["--bootstrap"])))["ticket"]
         return node
