@@ -7,6 +7,7 @@
 #include "core/base/base32.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
+#include "core/crypto/root_key.h"
 
 namespace aspen::crypto {
 namespace {
@@ -114,6 +115,8 @@ Result<Ticket> parse_ticket(std::string_view text, WallNs now) {
     return fail(Code::TICKET_INVALID, "ticket is {} characters; at most {}", text.size(),
                 limits::kTicketBytesMax);
   }
+  if (is_root_key(text))
+    return fail(Code::TICKET_INVALID, "this is a root key, not a ticket; pass its file as `--root-key`");
   if (!text.starts_with(kPrefix)) {
     return fail(Code::TICKET_INVALID, "ticket does not start with \"{}\"{}", kPrefix,
                 text.starts_with("aspen") ? "; it is of another version" : "");
@@ -139,7 +142,7 @@ Result<Ticket> invite(const NetworkId& network, const GrantChain& chain, const K
   if (chain.size() + 2 > limits::kGrantChainMax) {
     return fail(Code::INVALID_ARGUMENT,
                 "the ticket was handed on {} times, and cannot be once more; use one that is nearer to the "
-                "founder's",
+                "founder's, or the root key: `aspen ticket create --root-key FILE`",
                 chain.size() - 1);
   }
   KeyPair invitation = KeyPair::generate();

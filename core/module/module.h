@@ -127,6 +127,8 @@ class Module {
   virtual rt::Task<Result<>> fetch_addresses(rt::Cx& /*cx*/) { co_return Result<>(); }
   // May add other addresses of the members that a new ticket names.
   virtual void add_addresses(std::vector<crypto::TicketPeer>& /*members*/) const {}
+  // Context::identity has another chain, with the same permissions. Also before start().
+  virtual void on_new_ticket() {}
 
   // Null unless the module keeps copies outside the store. Asked on a member, after start().
   virtual Custodian* custodian() { return nullptr; }

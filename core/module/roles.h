@@ -29,6 +29,8 @@ class Gate {
   virtual const Result<>& check() const = 0;
   // On a member: that this or another member is revoked, or its ticket expires soon or has expired; or empty.
   virtual std::string notice(const NodeId& member) const = 0;
+  // On a member: whether that member's directory holds the root key. Nothing if the two have not met.
+  virtual std::optional<bool> holds_root_key(const NodeId& member) const = 0;
 };
 
 // The audit log of a member.

@@ -131,7 +131,7 @@ class Endpoint {
   // What relays and hole punching are built on (paths.h). Null unless the endpoint speaks QUIC.
   virtual Paths* paths() { return nullptr; }
 
-  // A renewed chain, shown from the next connection on.
+  // A renewed chain, shown from the next connection on. Handshakes that have shown the old one are ended.
   virtual void set_membership(crypto::GrantChain chain) = 0;
 
   // Refuses new connections, tells every peer `code` and `reason`, ends all streams and connections with

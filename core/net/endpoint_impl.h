@@ -45,7 +45,7 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   Connection* find(const NodeId& peer);
   std::vector<Connection*> connections();
   Liveness liveness(const NodeId& peer);
-  void set_membership(crypto::GrantChain chain) { options_.membership = std::move(chain); }
+  void set_membership(crypto::GrantChain chain);
   std::string local_address() const { return context_.local.to_string(); }
   void close(Code code, std::string_view reason, std::function<void()> done);
   void close_connection(ConnectionState& state, Code code, std::string_view reason);

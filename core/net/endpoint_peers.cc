@@ -80,6 +80,14 @@ Hello EndpointImpl::own_hello(const Link& link) const {
   return hello;
 }
 
+void EndpointImpl::set_membership(crypto::GrantChain chain) {
+  options_.membership = std::move(chain);
+  const Error why(Code::CONNECTION_LOST, "the node has taken a new ticket");
+  for (auto& [age, link] : links_) {
+    if (link->phase() == LinkPhase::secured) link->close(why, to_wire(why.code), why.message);
+  }
+}
+
 void EndpointImpl::refuse(Link& link, const Error& why) {
   if (!link.dialed()) {
     failed_.add(link.remote().to_string(), executor_.now());

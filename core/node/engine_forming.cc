@@ -30,7 +30,7 @@ void Engine::make_forming() {
       context, Successors::Node{[this] { return own_roster(); }, [this] { return router_->members(); },
                                 std::bind_front(&Router::learn, router_.get()),
                                 [this] { return is_member() && !serving_; }});
-  if (options_.secret.empty()) return;
+  if (options_.secret.empty() || !options_.ticket.empty()) return;
   const auto is_new = [this] {
     return (replica_ ? replica_->group().empty() : may_restore()) && !identity_->has_log &&
            router_->known() == 0;

@@ -121,6 +121,7 @@ nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const
     version = kv::kClusterVersionMax;
     release = Release{release_version(), release_commit()};
   }
+  const std::optional<bool> has_root_key = gate_->holds_root_key(member.node);
   return {{"node_id", member.node.to_string()},
           {"address", member.address},
           {"role", role_name(member.role)},
@@ -130,7 +131,8 @@ nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const
           {"trouble", trouble},
           {"version", version != 0 ? nlohmann::ordered_json(version) : nullptr},
           {"release", release ? nlohmann::ordered_json(release->version) : nullptr},
-          {"release_commit", release ? nlohmann::ordered_json(release->commit) : nullptr}};
+          {"release_commit", release ? nlohmann::ordered_json(release->commit) : nullptr},
+          {"root_key", has_root_key ? nlohmann::ordered_json(*has_root_key) : nullptr}};
 }
 
 std::string Engine::trouble() const {
@@ -205,14 +207,14 @@ Result<crypto::Ticket> Engine::invite(const TicketOptions& wanted) const {
   }
   const crypto::Membership& own = module_identity_->membership;
   ASPEN_CHECK(own.require_some(crypto::Permission::invite));
-  const bool founder = identity_->root_seed.has_value();
-  if (!founder && !identity_->invitation) {
+  const std::optional<crypto::KeyPair> root = root_key();
+  if (!root && !identity_->invitation) {
     return fail(Code::PERMISSION_DENIED, "this node has no ticket that it could hand on");
   }
   const bool as_it_is = wanted == TicketOptions{} && own.allow.empty();
-  if (!founder && as_it_is) return *identity_->invitation;
-  const crypto::GrantChain chain = founder ? crypto::GrantChain() : identity_->invitation->chain;
-  const crypto::Grant most = founder ? crypto::Grant{.roles = crypto::kRolesAll} : chain.back();
+  if (!identity_->root_seed && as_it_is) return *identity_->invitation;
+  const crypto::GrantChain chain = root ? crypto::GrantChain() : identity_->invitation->chain;
+  const crypto::Grant most = root ? crypto::Grant{.roles = crypto::kRolesAll} : chain.back();
   crypto::Grant limits{.roles = wanted.roles, .scope = wanted.scope, .not_after = most.not_after};
   limits.allow = wanted.allow;
   ASPEN_TRY(limits.tags, crypto::derive_tag_rules(most.tags, wanted.tags));
@@ -234,8 +236,7 @@ Result<crypto::Ticket> Engine::invite(const TicketOptions& wanted) const {
     const WallNs until = now + wanted.valid;
     limits.not_after = most.not_after == 0 ? until : std::min(until, most.not_after);
   }
-  const auto key =
-      crypto::KeyPair::from_seed(founder ? *identity_->root_seed : identity_->invitation->invitation_seed);
+  const auto key = crypto::KeyPair::from_seed(root ? root->seed() : identity_->invitation->invitation_seed);
   return crypto::invite(identity_->network, chain, key, std::move(limits));
 }
 

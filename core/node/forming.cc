@@ -5,6 +5,7 @@
 #include "core/base/hash.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/crypto/root_key.h"
 #include "core/net/address.h"
 #include "core/node/successors.h"
 
@@ -65,8 +66,16 @@ Result<crypto::Ticket> ticket_of_secret(const NodeOptions& options) {
   if (options.peers.empty() && options.mode != Mode::client && (options.expect != 1 || options.data_only))
     return fail(Code::INVALID_ARGUMENT, "a secret needs `peers`: the addresses of the first members");
   for (const std::string& address : options.peers) ASPEN_CHECK(net::split_host_port(address));
-  const crypto::KeyPair root = crypto::KeyPair::from_seed(hash("aspen/secret/1", {options.secret}));
-  return crypto::invite(root.id(), {}, root, {.roles = crypto::kRolesAll});
+  ASPEN_TRY(const crypto::KeyPair root, crypto::root_key_of_secret(options.secret));
+  ASPEN_TRY(crypto::Ticket ticket, crypto::invite(root.id(), {}, root, {.roles = crypto::kRolesAll}));
+  if (options.ticket.empty()) return ticket;
+  ASPEN_TRY(crypto::Ticket given, crypto::parse_ticket(options.ticket, 0));
+  if (given.network != ticket.network) {
+    return fail(Code::INVALID_ARGUMENT, "the root key is of network {}, and the ticket of network {}",
+                ticket.network.short_string(), given.network.short_string());
+  }
+  ticket.peers = std::move(given.peers);
+  return ticket;
 }
 
 Forming::Forming(const module::Context& context, const NodeOptions& options, Node node)

@@ -13,7 +13,8 @@
 
 namespace aspen::node {
 
-// With every role. Errors: INVALID_ARGUMENT or LIMIT_EXCEEDED, also about `expect` and `peers`.
+// A new one with every role, and with the addresses of `options.ticket` if there is one.
+// Errors: INVALID_ARGUMENT or LIMIT_EXCEEDED, also about `expect` and `peers`.
 Result<crypto::Ticket> ticket_of_secret(const NodeOptions& options);
 
 class Forming {

@@ -191,9 +191,8 @@ rt::Task<Result<Roster>> Successors::roster_of(rt::Cx& cx, crypto::TicketPeer pe
   }
   if (may_be_one_cluster(ours, theirs)) co_return theirs;
   note_second_cluster(peer);
-  co_return fail(
-      Code::WRONG_PEER,
-      "is in a second cluster founded from the same secret; to use that one, take a ticket from it");
+  co_return fail(Code::WRONG_PEER,
+                 "is in a second cluster with this network's id; to use that one, take a ticket from it");
 }
 
 void Successors::note_second_cluster(const crypto::TicketPeer& peer) {

@@ -34,11 +34,12 @@ def revocation() -> Row:
             valid("frame", "keep work", {"message": 3, "id": revoked, "with_ticket": False, "keeps_work": True}),
             valid("frame", "query", {"message": 4, "with_entries": True}),
             valid("frame", "outcome", {"message": 5, "error": None, "entries": [entry], "warning": ""}),
+            valid("frame", "replace", {"message": 6, "id": revoked}),
         ],
         "invalid": [
             invalid("entry", "a long id", {"message": 1, **entry, "id": "a" * 53}, "over the limit"),
             invalid("frame", "count 10001", {"message": 1, "count": 10_001}, "out of range"),
             invalid("frame", "an id twice", listed | {"ids": [revoked] * 2}, "not ascending"),
-            invalid("frame", "kind 6", {"message": 6}, "unknown kind"),
+            invalid("frame", "kind 7", {"message": 7}, "unknown kind"),
         ],
     }

@@ -22,7 +22,7 @@ logs, blobs or groups would lose their only copy or their quorum. A dead member 
 until it is removed. A running member stops when it is removed, and does not rejoin.
 
 To replace a dead machine, remove it first, then join the new one. To replace a running one, join the new
-one first.
+one first. The founder's directory holds the root key: export it with `aspen ticket root-key`.
 
 Examples:
   aspen member remove wv5jlkpq
@@ -88,10 +88,31 @@ bool follow_move(const Node& node, const Op& removal, bool shown) {
   return true;
 }
 
+// Empty unless the member is, or may be, the founder.
+std::string root_key_warning(const Json& status, const std::string& id) {
+  const Json members = status.value("members", Json::array());
+  const auto root_key_of = [](const Json& member) { return member.value("root_key", Json(false)); };
+  const auto removed =
+      std::ranges::find_if(members, [&](const Json& member) { return member.value("node_id", "") == id; });
+  if (removed == members.end()) return "";
+  const bool is_founder = root_key_of(*removed) == true;
+  const bool may_be_founder =
+      root_key_of(*removed).is_null() &&
+      std::ranges::none_of(members, [&](const Json& member) { return root_key_of(member) == true; });
+  if (!is_founder && !may_be_founder) return "";
+  return fmt::format(
+      "{} the only member with the network's root key. Without that key, a leaked ticket may be impossible "
+      "to "
+      "revoke. Unless you have a copy, run `aspen ticket root-key DIR` before you erase its directory",
+      is_founder ? "this was the founder," : "if this member was started with --bootstrap, it was");
+}
+
 Result<int> remove(const Common& common, const RemoveArguments& arguments, bool limited) {
   Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
   TOOLS_TRY(const std::string id, member_id(node, arguments.node, deadline));
+  const Result<Json> before = cluster_status(node, Deadline(deadline.left_ns() / 4));
+  const std::string warning = before ? root_key_warning(*before, id) : "";
   aspen_member_decommission_options_t options;
   aspen_member_decommission_options_init(&options, sizeof options);
   options.timeout_ns = limited ? deadline.left_ns() : kMoveUnlimitedNs;
@@ -114,6 +135,7 @@ Result<int> remove(const Common& common, const RemoveArguments& arguments, bool 
   if (common.format != Format::JSON) {
     for (const std::string& loss : losses) fmt::print("accepted: {}\n", display(loss, 0));
   }
+  if (!warning.empty()) fmt::print(stderr, "aspen: warning: {}\n", warning);
   if (!limited) deadline = Deadline(common.timeout_ns);
   if (arguments.revoke) return revoke_removed(common, node, deadline, id, std::move(document));
   if (common.format == Format::JSON) {

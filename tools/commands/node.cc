@@ -27,7 +27,8 @@ namespace {
 constexpr const char* kExamples = R"(Prints one line on stdout when it is ready:
   {"event":"ready","node_id":"...","listen":"HOST:PORT","ticket":"aspen1..."}
 The ticket lets nodes join and clients connect; it is null if this node may not invite. It lists the
-current members, and --ticket-file is rewritten when they change.
+current members, and --ticket-file is rewritten when they change or its ticket is revoked.
+The running node takes a renewed ticket from the file of --join @FILE.
 If --dir already contains a node, that node restarts with its identity and data, so the same command
 line starts and restarts it. SIGTERM or Ctrl-C stops it. It exits with 1 if its disk fails, its data
 is corrupt, or it is removed from the cluster or revoked.
@@ -68,7 +69,7 @@ Result<NodeOptions> node_options(const Common& common, const NodeArguments& argu
     options.mode = ASPEN_MODE_JOIN;
   } else if (!arguments.join.empty()) {
     options.mode = ASPEN_MODE_JOIN;
-    TOOLS_TRY(options.ticket, read_ticket(arguments.join));
+    TOOLS_TRY(options.ticket, renewable_ticket(arguments.join));
   } else if (!arguments.bootstrap && arguments.backup.location.empty() && !holds_node(arguments.dir)) {
     if (::access((arguments.dir + "/node").c_str(), F_OK) != 0 && errno != ENOENT && errno != ENOTDIR) {
       return fail_hint(ASPEN_IO, fmt::format("cannot read {}: {}", arguments.dir, std::strerror(errno)),
@@ -156,13 +157,28 @@ Result<Json> status_of(const Node& node) {
   return status;
 }
 
-// Whom a ticket names, and a number that changes with its URLs.
+// Whom a ticket names, and numbers that change with its URLs and with the node's own ticket.
 std::string members_of(const Json& status) {
   std::string members;
   for (const Json& member : status.value("members", Json::array())) {
     members += member.value("node_id", "") + " " + member.value("address", "") + "\n";
   }
-  return members + status.value(Json::json_pointer("/modules/relay/urls_learned_total"), Json()).dump();
+  for (const char* counter : {"/modules/relay/urls_learned_total", "/modules/revocation/tickets_taken"})
+    members += status.value(Json::json_pointer(counter), Json()).dump() + "\n";
+  return members;
+}
+
+// The founder does not depend on the ticket in its file, so only the list shows that this one is revoked.
+Result<bool> holds_revoked_ticket(const Node& node, const std::string& ticket_file) {
+  aspen_revocation_options_t options;
+  aspen_revocation_options_init(&options, sizeof options);
+  options.timeout_ns = 1'000'000'000;
+  TOOLS_TRY(const Op op, call(Kind::READ, [&](aspen_op_t** out) {
+              return aspen_revocations(node.get(), &options, nullptr, 0, out);
+            }));
+  const std::string id = ticket_contents("@" + ticket_file).value("id", "");
+  return std::ranges::any_of(records(aspen_op_revocation_list, op),
+                             [&](const aspen_revocation_t* entry) { return entry->id == id; });
 }
 
 // A member that has stopped for good serves nobody: who runs it has to know. `trouble` begins with the name
@@ -183,6 +199,7 @@ Result<> serve(const Node& node, const NodeArguments& arguments, std::string mem
   constexpr size_t kGroupsPerPeriod = 512;  // the status visits them all, so with many it is read less often
   size_t periods_to_skip = 0;
   bool told = false;
+  uint64_t revocations_checked = 0;
   TOOLS_TRY(const AccessWatch access, AccessWatch::start(node.get()));
   while (!signals.wait(nullptr, kLookPeriod)) {
     if (periods_to_skip > 0 && access.check()) {
@@ -194,7 +211,14 @@ Result<> serve(const Node& node, const NodeArguments& arguments, std::string mem
     periods_to_skip = status->value("groups_omitted", size_t{0}) / kGroupsPerPeriod;
     TOOLS_CHECK(check_serves(*status));
     TOOLS_CHECK(access.check());
-    if (arguments.ticket_file.empty() || members == members_of(*status)) continue;
+    if (arguments.ticket_file.empty()) continue;
+    const auto revocations = status->value(Json::json_pointer("/modules/revocation/revoked"), uint64_t{0});
+    if (revocations != revocations_checked) {
+      const Result<bool> revoked = holds_revoked_ticket(node, arguments.ticket_file);
+      if (revoked) revocations_checked = revocations;
+      if (revoked.value_or(false)) members.clear();
+    }
+    if (members == members_of(*status)) continue;
     const Result<std::string> ticket = node_ticket(node, queue, signals);
     const Result<> written =
         ticket ? save_ticket(arguments, *ticket) : Result<>(std::unexpected(ticket.error()));
@@ -209,9 +233,10 @@ Result<> serve(const Node& node, const NodeArguments& arguments, std::string mem
 // A member is one no longer than the ticket lasts that it joined by.
 void warn_of_end(const std::string& ticket) {
   if (ticket_contents(ticket).value("not_after_unix_ns", int64_t{0}) == 0) return;
-  log_event(ASPEN_LOG_WARN,
-            "aspen: this ticket ends, and with it this node's membership; start the node with --join and a "
-            "later ticket before (`aspen ticket inspect` says when)");
+  log_event(
+      ASPEN_LOG_WARN,
+      "aspen: this ticket ends, and with it this node's membership; before that, write a later ticket to the "
+      "file of --join @FILE, or restart the node with one (`aspen ticket inspect` says when)");
 }
 
 // Each store and busy log keeps several files open, and the usual soft limit is 1,024.

@@ -9,7 +9,10 @@ namespace {
 constexpr const char* kRevokeHelp =
     R"(Revokes a ticket, with all tickets and nodes made from it, or one node. Open connections end within 2 s.
 It cannot be undone. It needs the admin permission, and is refused if it would cut off a quorum of the
-members or the ticket that the command itself uses.
+members or the ticket that the command itself uses. With --root-key, the command depends on no ticket.
+
+Running nodes that were given the ticket as @FILE move to the ticket that this file holds by then. Members
+with a secret make themselves a new one.
 
 A revoked node's ticket still admits new nodes: to keep a machine out, revoke its ticket.
 
@@ -19,6 +22,7 @@ replace a ticket, pass --keep-work, so that this work goes on. Revoking it again
 Examples:
   aspen ticket revoke @contractor.ticket
   aspen ticket revoke --keep-work @last-year.ticket
+  aspen ticket revoke --root-key root.key @leaked.ticket
   aspen ticket revoke ticket-mfrggzdf...     the id from `aspen ticket inspect`
   aspen ticket revoke wv5jlkpq               a node id from `aspen peers`, or a unique prefix)";
 
@@ -138,12 +142,27 @@ Result<int> revoke_removed(const Common& common, const Node& node, const Deadlin
   return kExitOk;
 }
 
+void add_root_key_option(CLI::App* command, std::string& file) {
+  command->add_option("--root-key", file, "use this root key or secret; the ticket then gives only addresses")
+      ->option_text("FILE")
+      ->check([](const std::string& path) { return path.empty() ? "name a file" : ""; });
+}
+
+Common with_root_key(Common common, const std::string& file) {
+  common.root_key_file = file;
+  return common;
+}
+
 void add_revoke(Program& program, CLI::App* ticket_group) {
   auto target = std::make_shared<std::string>();
   auto keep_work = std::make_shared<bool>(false);
-  CLI::App* command = program.command(
-      ticket_group, "revoke", "revoke a ticket or a node", kRevokeHelp,
-      [&program, target, keep_work] { return revoke_target(program.common(), *target, *keep_work); });
+  auto root_key = std::make_shared<std::string>();
+  CLI::App* command =
+      program.command(ticket_group, "revoke", "revoke a ticket or a node", kRevokeHelp,
+                      [&program, target, keep_work, root_key] {
+                        return revoke_target(with_root_key(program.common(), *root_key), *target, *keep_work);
+                      });
+  add_root_key_option(command, *root_key);
   command->add_flag("--keep-work", *keep_work, "let its schedules, timers and other stored work go on");
   command->add_option("TICKET_OR_ID", *target, "a ticket, @FILE, a ticket id or a node id")
       ->option_text(" ")

@@ -11,4 +11,8 @@ void add_revoke(Program& program, CLI::App* ticket_group);
 Result<int> revoke_removed(const Common& common, const Node& node, const Deadline& deadline,
                            const std::string& id, Json removal);
 
+// --root-key FILE, and the command's options with its value.
+void add_root_key_option(CLI::App* command, std::string& file);
+Common with_root_key(Common common, const std::string& file);
+
 }  // namespace aspen::tools

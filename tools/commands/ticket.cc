@@ -1,4 +1,5 @@
-// aspen ticket create and inspect: inviting others, and what a ticket says, without using it.
+// aspen ticket create, inspect and root-key: inviting others, what a ticket says, and the key behind them
+// all.
 #include <unistd.h>
 
 #include <ctime>
@@ -38,17 +39,30 @@ Examples:
 constexpr const char* kCreateExamples =
     R"(Prints a new ticket with at most the permissions of yours. It lists the current members, so replace
 old tickets after the members change. With --valid the default role is client. Membership expires with
-the ticket, unless the member is restarted with --join and a newer one.
+the ticket, unless a newer one is written to the file of the member's --join @FILE.
+
+A ticket is revoked with the one that it was made from. With --root-key it depends on no other.
 
 Examples:
   aspen ticket create > cluster.ticket
   aspen ticket create --role client --valid 24h       clients only, for one day
   aspen ticket create --prefix app/                   only keys that start with app/
   aspen ticket create --allow kv-read:app/ --allow subscribe:news/
-  aspen ticket create --role client --tag +tenant=acme --tag gpu)";
+  aspen ticket create --role client --tag +tenant=acme --tag gpu
+  aspen ticket create --role member --root-key root.key)";
+
+constexpr const char* kRootKeyExamples =
+    R"(Prints the network's root key from the founder's data directory. The founder may be running. With the
+key, `aspen ticket create` and `aspen ticket revoke` work for every ticket, also when the founder is gone.
+The key cannot be revoked, so keep it offline. In a cluster that was formed from a secret, the secret file
+is the root key.
+
+Examples:
+  (umask 077; aspen ticket root-key /var/lib/aspen/data > root.key)
+  aspen ticket revoke --root-key root.key @leaked.ticket)";
 
 struct CreateArguments {
-  std::string role, prefix;
+  std::string role, prefix, root_key_file;
   bool has_prefix = false;
   std::vector<std::string> allow, tags;
   bool no_tags = false;
@@ -90,6 +104,17 @@ Result<int> create(const Common& common, const CreateArguments& arguments) {
   }
   if (common.format == Format::JSON) {
     print_json({{"ticket", aspen_op_text(op.get())}});
+  } else {
+    fmt::print("{}\n", aspen_op_text(op.get()));
+  }
+  return kExitOk;
+}
+
+Result<int> print_root_key(const Common& common, const std::string& dir) {
+  TOOLS_TRY(const Op op,
+            call(Kind::READ, [&](aspen_op_t** out) { return aspen_root_key_export(dir.c_str(), out); }));
+  if (common.format == Format::JSON) {
+    print_json({{"root_key", aspen_op_text(op.get())}});
   } else {
     fmt::print("{}\n", aspen_op_text(op.get()));
   }
@@ -166,8 +191,10 @@ Result<int> inspect(const Common& common) {
 void add_ticket(Program& program) {
   CLI::App* group = program.group("ticket", "create, inspect and revoke tickets", kExamples);
   auto wanted = std::make_shared<CreateArguments>();
-  CLI::App* creation = program.command(group, "create", "create a ticket", kCreateExamples,
-                                       [&program, wanted] { return create(program.common(), *wanted); });
+  CLI::App* creation = program.command(
+      group, "create", "create a ticket", kCreateExamples,
+      [&program, wanted] { return create(with_root_key(program.common(), wanted->root_key_file), *wanted); });
+  add_root_key_option(creation, wanted->root_key_file);
   creation->add_option("--role", wanted->role, "the role to grant (default: your own; with --valid, client)")
       ->option_text("client|member")
       ->check(CLI::IsMember({"client", "member"}));
@@ -208,6 +235,12 @@ void add_ticket(Program& program) {
       ->option_text(" ");
   program.add_output(command);
   add_revoke(program, group);
+
+  auto dir = std::make_shared<std::string>();
+  command = program.command(group, "root-key", "export the network's root key", kRootKeyExamples,
+                            [&program, dir] { return print_root_key(program.common(), *dir); });
+  command->add_option("DIR", *dir, "the founder's data directory")->option_text(" ")->required();
+  program.add_output(command);
 }
 
 }  // namespace aspen::tools

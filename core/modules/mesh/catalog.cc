@@ -139,6 +139,12 @@ bool Catalog::set_capabilities(Capabilities capabilities) {
   return true;
 }
 
+void Catalog::set_chain(crypto::GrantChain chain, crypto::Membership membership) {
+  self_->peer.record.chain = std::move(chain);
+  self_->peer.membership = std::move(membership);
+  raise_version();
+}
+
 void Catalog::leave() {
   self_->peer.record.left = true;
   std::erase_if(self_->peer.record.offers,

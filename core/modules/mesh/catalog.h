@@ -47,6 +47,8 @@ class Catalog {
   bool set_addresses(std::vector<std::string> addresses, const std::string& source = {});
   bool set_reach(Reach reach);
   bool set_capabilities(Capabilities capabilities);
+  // Requires: `membership` is what `chain` amounts to.
+  void set_chain(crypto::GrantChain chain, crypto::Membership membership);
   void leave();
 
   // Takes in what another node says. An entry about this node is refuted if need be.

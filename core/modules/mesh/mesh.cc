@@ -1,6 +1,7 @@
 // Runs Gossip on the node's clock and connections.
 #include "core/modules/mesh/mesh.h"
 
+#include "core/base/mutant.h"
 #include "core/crypto/statement.h"
 #include "core/crypto/tag_rules.h"
 #include "core/kv/limits.h"
@@ -71,6 +72,11 @@ class MeshDriver final : public Mesh {
     const net::LivenessDetector* detector = connection.detector();
     if (phase_ != Phase::inside || detector == nullptr || !detector->was_refused()) return;
     gossip().refused(connection.peer());
+    flush();
+  }
+  void on_new_ticket() override {
+    if (ASPEN_MUTANT("mesh-keeps-old-ticket")) return;
+    catalog_.set_chain(context_.identity.chain, context_.identity.membership);
     flush();
   }
   rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override {

@@ -104,7 +104,9 @@ Diagnosis diagnose_client_tickets(const std::vector<Sample>& samples, WallNs now
         {false,
          fmt::format("a connected client uses {}, which {}", name == module::kOtherSeries ? "a ticket" : name,
                      revocation::expiry_text(expiry, now)),
-         "restart its program with a ticket that lasts longer, unless it ends before"});
+         "write a ticket that lasts longer to its program's @FILE, or restart the program with one, unless "
+         "it "
+         "ends before"});
   }
   return found;
 }

@@ -15,6 +15,7 @@ constexpr module::AreaRule kAreas[] = {
 constexpr module::Metric kMetrics[] = {
     {"revocation_revoked", "Revoked tickets and nodes."},
     {"revocation_lists_refused_total", "Revocation lists that could not be verified."},
+    {"revocation_tickets_taken_total", "New tickets that the running node took from its file or its secret."},
 };
 
 constexpr module::Limit kLimits[] = {

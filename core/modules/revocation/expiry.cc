@@ -36,7 +36,7 @@ std::string expiry_notice(WallNs not_after, WallNs now) {
   if (expiry_stage(not_after, now) == 0) return "";
   const std::string when =
       expiry_text(not_after, now) + (now < not_after ? "" : ", so other nodes refuse it");
-  return "the member's ticket " + when + "; restart it with `--join` and a ticket that lasts longer";
+  return "the member's ticket " + when + "; " + kLongerTicketRemedy;
 }
 
 }  // namespace aspen::revocation

@@ -7,6 +7,9 @@
 
 namespace aspen::revocation {
 
+inline constexpr const char* kLongerTicketRemedy =
+    "write a ticket that lasts longer to the file of its `--join @FILE`, or restart it with one";
+
 // 0 until a week before `not_after`. Rises a day, an hour, ten minutes and a minute before it, at the expiry,
 // and every hour after it. The member logs each step.
 int64_t expiry_stage(WallNs not_after, WallNs now);

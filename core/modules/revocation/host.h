@@ -25,6 +25,8 @@ class Host {
   virtual rt::Task<Result<bool>> remove_member(rt::Cx& cx, NodeId node) = 0;
   // Ends the program's pending operations, because Revocations::check() has begun to fail.
   virtual void cut_off() = 0;
+  // As module::Host says.
+  virtual Result<> take_new_ticket(const std::function<Result<>(const crypto::Membership&)>& is_wanted) = 0;
   // The modules with that role.
   virtual std::vector<module::Belongings*> belongings() = 0;
 

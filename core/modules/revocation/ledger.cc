@@ -75,12 +75,20 @@ rt::Task<Result<>> Ledger::save(rt::Cx& cx) {
 
 void Ledger::remember_tickets() {
   const Roster roster = host_.roster();
+  const auto is_gone = [&](const NodeId& node) { return std::ranges::count(roster.removed, node) > 0; };
+  if (founder_ && is_gone(*founder_)) {
+    log(LogLevel::warn,
+        "the founder {} was removed, and no member holds the root key; export it with `aspen ticket root-key "
+        "DIR` before you erase that directory",
+        std::exchange(founder_, std::nullopt).value().short_string());
+  }
   std::erase_if(tickets_, [&](const auto& one) {
     return std::ranges::count(roster.members, one.first) + std::ranges::count(roster.removed, one.first) == 0;
   });
   for (const NodeId& node : roster.members) {
     if (const net::Connection* connection = context_.peers.find(node))
       tickets_[node] = connection->membership();
+    if (!founder_ && holds_root_key(node).value_or(false)) founder_ = node;
   }
 }
 
@@ -88,6 +96,12 @@ const crypto::Membership* Ledger::ticket_of(const NodeId& node) const {
   if (const net::Connection* connection = context_.peers.find(node)) return &connection->membership();
   const auto known = tickets_.find(node);
   return known != tickets_.end() ? &known->second : nullptr;
+}
+
+// Only the founder's grant is signed by the root key itself.
+std::optional<bool> Ledger::holds_root_key(const NodeId& member) const {
+  const crypto::Membership* ticket = ticket_of(member);
+  return ticket != nullptr ? std::optional(ticket->links.size() == 1) : std::nullopt;
 }
 
 bool Ledger::affects(const std::string& id, const NodeId& member) const {
@@ -121,7 +135,50 @@ rt::Task<std::set<NodeId>> Ledger::confirm(rt::Cx& cx) {
   co_return confirmed;
 }
 
+// Errors: INVALID_ARGUMENT with the member's reason, or those of the exchange.
+rt::Task<Result<>> Ledger::replace_ticket(rt::Cx& cx, NodeId member, std::string id) {
+  const Result<Frame> reply = co_await ask(cx, context_.peers, member, Replace{id}, kReplaceTime);
+  // A member that takes another ticket closes its connections, which may lose the reply.
+  if (!reply && reply.error().code != Code::CONNECTION_LOST && reply.error().code != Code::UNAVAILABLE)
+    co_return std::unexpected(reply.error());
+  const auto* outcome = reply ? std::get_if<Outcome>(&*reply) : nullptr;
+  if (outcome != nullptr && !outcome->warning.empty()) {
+    co_return fail(Code::INVALID_ARGUMENT, "Member {} keeps its ticket: {}", member.short_string(),
+                   outcome->warning);
+  }
+  while (affects(id, member)) {
+    ASPEN_CO_CHECK(co_await cx.sleep(kTickPeriod));
+    (void)co_await context_.peers.connect(cx, member);
+  }
+  remember_tickets();
+  co_return Result<>();
+}
+
+rt::Task<std::string> Ledger::replace_tickets(rt::Cx& cx, std::string id) {
+  std::string obstacle;
+  const auto replace = [&](rt::Cx& task, NodeId member) -> rt::Task<Result<>> {
+    const Result<> replaced = co_await replace_ticket(task, member, id);
+    if (!replaced && replaced.error().code == Code::INVALID_ARGUMENT) obstacle = replaced.error().message;
+    co_return Result<>();
+  };
+  const NodeId self = context_.identity.id();
+  const Roster roster = host_.roster();
+  // The deadline keeps a member that only pretends from holding up its revocation.
+  rt::Region region(cx, {.deadline = cx.after(kReplaceTime), .name = "replace tickets"});
+  for (const NodeId& member : roster.members) {
+    if (member != self && affects(id, member))
+      region.spawn("replace", [&replace, member](rt::Cx& task) { return replace(task, member); });
+  }
+  co_await region.close();
+  // Last, because this ends the caller's connection. The caller then asks again.
+  if (affects(id, self)) (void)co_await replace(cx, self);
+  co_return obstacle;
+}
+
 rt::Task<Result<>> Ledger::check_quorum(rt::Cx& cx, std::string id) {
+  std::string obstacle;
+  if (is_ticket_id(id) && !ASPEN_MUTANT("revocation-replaces-no-ticket"))
+    obstacle = co_await replace_tickets(cx, id);
   const auto affected = [&](const NodeId& node) { return affects(id, node); };
   if (std::ranges::none_of(host_.roster().voters, affected)) co_return Result<>();
   const std::set<NodeId> running = co_await confirm(cx);
@@ -137,15 +194,17 @@ rt::Task<Result<>> Ledger::check_quorum(rt::Cx& cx, std::string id) {
       ++left;
     }
   }
-  if (2 * left > roster.voters.size()) co_return Result<>();
+  if (names.empty() || 2 * left > roster.voters.size()) co_return Result<>();
   co_return fail(
       Code::INVALID_ARGUMENT,
       "revoking {} would leave no quorum: it cuts off {}, and {} of {} voters would remain reachable; "
-      "first {}",
+      "first {}{}{}",
       id, names, left, roster.voters.size(),
-      is_ticket_id(id) ? "restart those members with `--join` and another ticket, or remove them with `aspen "
-                         "member remove`"
-                       : "start the other members, or remove this one with `aspen member remove`");
+      is_ticket_id(id)
+          ? "write another ticket to the file of their `--join @FILE`, restart those members with "
+            "`--join` and another ticket, or remove them with `aspen member remove`"
+          : "start the other members, or remove this one with `aspen member remove`",
+      obstacle.empty() ? "" : ". ", obstacle);
 }
 
 Result<std::string> Ledger::spare_ticket(const NodeId& node, const Ids& caller) const {
@@ -158,8 +217,8 @@ Result<std::string> Ledger::spare_ticket(const NodeId& node, const Ids& caller) 
   const Ids ids = ids_of(node, *ticket);
   if (ids.size() < 2) {
     return fail(Code::NOT_FOUND,
-                "the founder's data directory holds the network's root key, which cannot be revoked; erase "
-                "that directory");
+                "the founder's data directory holds the network's root key, which cannot be revoked; export "
+                "it with `aspen ticket root-key DIR`, then erase that directory");
   }
   const std::string& id = ids[ids.size() - 2];
   if (entries_.contains(id)) return id;
@@ -198,10 +257,11 @@ rt::Task<Result<>> Ledger::add(rt::Cx& cx, Caller caller, std::string id, bool k
     if (entries_.contains(own)) co_return fail(Code::PERMISSION_DENIED, "{} was revoked", own);
     if (own != id) continue;
     // Tickets are not registered, so the caller is the only admin that is known to remain.
-    co_return fail(Code::INVALID_ARGUMENT,
-                   "revoking {} would cut off the caller, which may be the last admin; use an admin ticket "
-                   "that was not made from it, such as the new one that the founder issues at each start",
-                   id);
+    co_return fail(
+        Code::INVALID_ARGUMENT,
+        "revoking {} would cut off the caller, which may be the last admin; use `--root-key FILE`, "
+        "or an admin ticket that was not made from it",
+        id);
   }
   if (!caller.ticket.is_member() &&
       std::ranges::any_of(host_.roster().members, [&](const NodeId& node) { return affects(id, node); })) {

@@ -25,6 +25,7 @@ class Ledger {
   void tick();
   // The ticket that a present or removed member last connected with; null if it never has since this start.
   const crypto::Membership* ticket_of(const NodeId& node) const;
+  std::optional<bool> holds_root_key(const NodeId& member) const;
 
   rt::Task<Result<Frame>> query(rt::Cx& cx, Query request);
   rt::Task<Result<Frame>> revoke(rt::Cx& cx, Caller caller, Revoke request);
@@ -40,6 +41,9 @@ class Ledger {
   bool affects(const std::string& id, const NodeId& member) const;
   // The id of a removed member's ticket, or why that has to stay valid.
   Result<std::string> spare_ticket(const NodeId& node, const Ids& caller) const;
+  // Asks the members that depend on the ticket `id` to take another. Returns why one of them has not.
+  rt::Task<std::string> replace_tickets(rt::Cx& cx, std::string id);
+  rt::Task<Result<>> replace_ticket(rt::Cx& cx, NodeId member, std::string id);
   rt::Task<Result<>> check_quorum(rt::Cx& cx, std::string id);
   rt::Task<Result<>> add(rt::Cx& cx, Caller caller, std::string id, bool keeps_work);
   rt::Task<Result<>> save(rt::Cx& cx);
@@ -53,6 +57,7 @@ class Ledger {
   std::map<std::string, Entry> entries_;
   std::map<uint64_t, std::string> order_;  // their ids, by revision
   std::map<NodeId, crypto::Membership> tickets_;
+  std::optional<NodeId> founder_;    // while it is a member
   std::optional<size_t> inherited_;  // the count of ids from a restored backup, once they are read
   uint64_t revision_ = 0;            // of the head key
   uint64_t saved_revision_ = 0;

@@ -17,6 +17,8 @@ inline constexpr DurationNs kTickPeriod = 100 * kMillisecond;
 inline constexpr DurationNs kRepairPeriod = 500 * kMillisecond;  // between exchanges with a peer that differs
 inline constexpr DurationNs kPeerTime = kSecond;                 // for a connection, or a confirmation
 inline constexpr DurationNs kRequestTime = 5 * kSecond;          // for one attempt at any other request
+inline constexpr DurationNs kTicketFilePeriod = kSecond;  // between reads, while the node's ticket has an end
+inline constexpr DurationNs kReplaceTime = 2 * kSecond;   // for a member to connect with another ticket
 
 // A member's word that this node is revoked counts if no other member is connected between these two times
 // after it.

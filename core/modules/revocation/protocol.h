@@ -70,6 +70,17 @@ struct Outcome {
   }
 };
 
-using Frame = std::variant<Have, SignedList, Revoke, Query, Outcome>;
+// From the leader to a member, before the revocation of a ticket that the member depends on. The reply is an
+// Outcome, whose warning says why the member has not taken another ticket.
+struct Replace {
+  static constexpr uint64_t kKind = 6;
+  std::string id;
+
+  static void fields(auto& self, auto& field) {
+    field("id", self.id, {.max = NodeId::kTextSize, .text = true});
+  }
+};
+
+using Frame = std::variant<Have, SignedList, Revoke, Query, Outcome, Replace>;
 
 }  // namespace aspen::revocation

@@ -13,6 +13,9 @@ struct StorelessHost final : Host {
   rt::Task<Result<NodeId>> leader(rt::Cx&) override { co_return none(); }
   rt::Task<Result<bool>> remove_member(rt::Cx&, NodeId) override { co_return none(); }
   void cut_off() override {}
+  Result<> take_new_ticket(const std::function<Result<>(const crypto::Membership&)>& /*is_wanted*/) override {
+    return fail(Code::NOT_FOUND, "no file");
+  }
   std::vector<module::Belongings*> belongings() override { return {}; }
   bool has_replica() const override { return false; }
   bool is_data_member() const override { return false; }

@@ -21,6 +21,9 @@ class RevocationHost final : public revocation::Host {
     return node_.modules().get<module::CopyKeeper>().retire(cx, node);
   }
   void cut_off() override { node_.cancel_operations(); }
+  Result<> take_new_ticket(const module::Host::TicketCheck& is_wanted) override {
+    return node_.take_new_ticket(is_wanted);
+  }
   std::vector<module::Belongings*> belongings() override {
     std::vector<module::Belongings*> all;
     for (const auto& one : node_.modules().all()) {

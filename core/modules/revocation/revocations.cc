@@ -1,11 +1,13 @@
 #include "core/modules/revocation/revocations.h"
 
+#include "core/base/printable.h"
 #include "core/base/reason.h"
 #include "core/kv/cluster_versions.h"
 #include "core/module/tasks.h"
 #include "core/modules/revocation/expiry.h"
 #include "core/modules/revocation/ledger.h"
 #include "core/modules/revocation/list.h"
+#include "core/modules/revocation/own_ticket.h"
 #include "core/rt/notify.h"
 #include "core/rt/timeout.h"
 
@@ -27,8 +29,8 @@ class RevocationDriver final : public Revocations {
   RevocationDriver(const module::Context& context, std::unique_ptr<Host> host)
       : context_(context),
         host_(std::move(host)),
-        own_ids_(ids_of(context.identity.id(), context.identity.membership)),
         list_(context.identity),
+        own_(context, *host_, list_),
         ledger_(context, *host_,
                 [this](std::set<std::string> ids) {
                   list_.commit(std::move(ids));
@@ -50,7 +52,12 @@ class RevocationDriver final : public Revocations {
     co_return Result<>();
   }
   module::Counters status() const override {
-    return {{"revoked", list_.size()}, {"lists_refused", lists_refused_}};
+    return {
+        {"revoked", list_.size()}, {"lists_refused", lists_refused_}, {"tickets_taken", own_.replacements()}};
+  }
+  void on_new_ticket() override {
+    refusal_.reset();
+    if (host_->has_replica() && list_.size() > 0) list_.commit({});  // the signer's chain must stay valid
   }
 
   rt::Task<Result<Entry>> revoke_with(rt::Cx& cx, std::string target, bool keep_work) override;
@@ -83,6 +90,9 @@ class RevocationDriver final : public Revocations {
   void connection_ended(const NodeId& peer, const Error& why) override;
   const Result<>& check() const override { return access_; }
   std::string notice(const NodeId& member) const override;
+  std::optional<bool> holds_root_key(const NodeId& member) const override {
+    return ledger_.holds_root_key(member);
+  }
 
  private:
   struct Neighbour {
@@ -114,8 +124,8 @@ class RevocationDriver final : public Revocations {
 
   const module::Context context_;
   const std::unique_ptr<Host> host_;
-  const Ids own_ids_;
   List list_;
+  OwnTicket own_;
   Ledger ledger_;
   Responder responder_;
   std::map<NodeId, Neighbour> neighbours_;  // connected peers
@@ -166,8 +176,9 @@ bool RevocationDriver::is_resting() const {
 }
 
 rt::Task<Result<>> RevocationDriver::run(rt::Cx& cx) {
-  const WallNs not_after = context_.identity.membership.not_after;
   for (int64_t logged = 0;;) {
+    own_.extend();
+    const WallNs not_after = context_.identity.membership.not_after;
     if (host_->is_data_member() && list_.size() > saved_.value_or(0)) (void)co_await save_list(cx);
     if (!is_client()) {
       if (host_->has_replica()) ledger_.tick();
@@ -256,16 +267,18 @@ void RevocationDriver::connection_ended(const NodeId& peer, const Error& why) {
   if (net::Connection* newer = context_.peers.find(peer)) connection_began(*newer);
   const std::optional<Mention> revoked = mention_of(Reason::revoked, why.message);
   if (!revoked) return;
-  for (const std::string& id : own_ids_) {
+  for (const std::string& id : own_.ids()) {
     if (!refusal_ && revoked->before.ends_with(id) && is_member(peer))
       refusal_ = Refusal{id, context_.executor.now()};
   }
+  // At once, or the members would refuse the next dial, and with it the requests that wait for it.
+  if (refusal_) own_.replace_revoked(std::string(refusal_->id));
 }
 
 // A revoked node is not sent the list, so it goes by a member's refusal. That member may itself be revoked
 // and lying, so a connection to any member that the id does not cover overrules it.
 std::optional<std::string> RevocationDriver::own_revocation() {
-  if (auto id = list_.find(own_ids_); id || !refusal_) return id;
+  if (auto id = list_.find(own_.ids()); id || !refusal_) return id;
   const DurationNs age = context_.executor.now() - refusal_->time;
   for (const crypto::TicketPeer& member : context_.peers.members()) {
     const net::Connection* connection = context_.peers.find(member.node);
@@ -281,9 +294,9 @@ std::optional<std::string> RevocationDriver::own_revocation() {
 void RevocationDriver::judge_access() {
   const bool had_access = std::exchange(access_, {}).has_value();
   const WallNs not_after = context_.identity.membership.not_after;
-  if (const auto id = own_revocation()) {
+  if (const auto id = own_revocation(); id && !own_.replace_revoked(*id)) {
     access_ = fail(Code::PERMISSION_DENIED, "{}", refusal_text(*id));
-  } else if (is_client() && not_after != 0 && wall_now() >= not_after) {
+  } else if (!id && is_client() && not_after != 0 && wall_now() >= not_after) {
     access_ = fail(Code::GRANT_EXPIRED, "this node's ticket has expired; connect with a new one");
   }
   if (access_ || !had_access) return;
@@ -316,6 +329,13 @@ rt::Task<Result<Frame>> RevocationDriver::handle(rt::Cx& cx, Caller caller, Fram
   if (caller.ticket.from_plain_client) {
     co_return fail(Code::PERMISSION_DENIED,
                    "revocation needs a member's ticket, or one made from that with `--allow admin`");
+  }
+  if (const auto* replace = std::get_if<Replace>(&request)) {
+    if (caller.node != context_.identity.id() && !is_member(caller.node))
+      co_return fail(Code::PERMISSION_DENIED, "only a member may ask a node to replace its ticket");
+    const Result<> replaced = own_.replace(replace->id);
+    co_return Outcome{
+        .warning = replaced ? "" : printable_message(replaced.error().message).substr(0, kWarningBytesMax)};
   }
   if (host_->is_data_member() && std::holds_alternative<Query>(request) && is_member(caller.node)) {
     ASPEN_CO_CHECK(co_await compare_lists(cx, caller.node, kPeerTime));

@@ -1,5 +1,6 @@
 #include "core/modules/upgrade/upgrades.h"
 
+#include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/kv_service/replica.h"
 #include "core/module/peer_table.h"
@@ -45,6 +46,11 @@ bool Upgrades::is_held() const {
 rt::Task<Result<>> Upgrades::start(rt::Cx& cx) {
   // No command could finish the hold of an embedded node, so there it lasts as long as the option.
   if (!node_.options().upgrade_hold || node_.options().mode == node::Mode::embedded) co_return Result<>();
+  if (node_.replica() != nullptr && node_.replica()->machine().cluster_version() == kv::kClusterVersionMax) {
+    log(LogLevel::warn,
+        "the upgrade to this release is finished, and `upgrade_hold` holds the next one; remove that option "
+        "and run `aspen upgrade finish`, unless you mean that");
+  }
   const auto write = std::bind_front(&Upgrades::hold, this);
   // A member also opens without a quorum.
   if (co_await module::within(cx, kWriteTime, write)) co_return Result<>();
