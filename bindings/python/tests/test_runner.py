@@ -204,6 +204,17 @@ def test_a_revoked_runner_exits(member, python_m):
     assert "revoked" in runner.output.partition("aspen: error:")[2]
 
 
+def test_a_runner_with_a_ticket_file_blames_no_ticket_for_its_deleted_store(member, python_m, tmp_path) -> None:
+    (tmp_path / "ticket").write_text(member.ticket(roles="client"))
+    member.create_store("doomed")
+    runner = python_m("aspen", "run", "shop", "--grace", "0.1", "--store", "doomed", ticket="@ticket")
+    runner.says("aspen: serving")
+    member.delete_store("doomed")
+    assert runner.popen.wait(WAIT) == 1
+    said = runner.output.partition("aspen: error:")[2]
+    assert "store" in said and "ticket" not in said
+
+
 def test_reload_survives_a_syntax_error(python_m, tmp_path):
     def save(text):
         (tmp_path / ".new").write_text(text)

@@ -19,10 +19,11 @@ from .._base._callables import awaited
 from .._base._dispatcher import log
 from .._base._durations import Duration, to_nanoseconds, to_optional_seconds
 from .._base._origin import detached
-from ..errors import AspenError, Shutdown, Unavailable
+from ..errors import AspenError, DeadlineExceeded, Shutdown, Unavailable
 from ._handlers import Start, Started
 from ._views import Views
 
+_ACCESS_SECONDS = 0.5  # for a revoked node to learn that it is
 _CLEANUP_SECONDS = 1.0  # for the `finally` blocks of cancelled handlers, before the stop hooks close what they use
 
 # For each outcome that the main thread has waited for, a descriptor that is readable once it is done.
@@ -194,8 +195,15 @@ class RunningApp:
         done, _ = await asyncio.wait([*titles, self._loop.create_future()], return_when=asyncio.FIRST_COMPLETED)
         task = done.pop()
         if not task.cancelled() and not self._plan.node.aio.closed:
-            cause = task.exception() or "its ticket was revoked or has expired, or its node has stopped"
+            cause = task.exception() or await self._lost_access() or "its node has lost its store or its cluster"
             raise Unavailable(f"{titles[task]} takes no more work: {cause}")
+
+    async def _lost_access(self) -> AspenError | None:
+        try:
+            await self._plan.node.aio.wait_revoked(timeout=_ACCESS_SECONDS)
+        except AspenError as error:
+            return None if isinstance(error, DeadlineExceeded) else error
+        return None
 
     async def _shut_down(self, started: Mapping[str, Started], on_stop: list[Callable[[], object]]) -> None:
         node = self._plan.node.aio
