@@ -2,7 +2,9 @@
 FROM debian:13-slim
 
 COPY aspen_*.deb /tmp/
-RUN dpkg --install /tmp/aspen_*.deb && rm /tmp/aspen_*.deb \
+# Backups over HTTPS need the certificates.
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates /tmp/aspen_*.deb \
+ && rm -r /tmp/aspen_*.deb /var/lib/apt/lists/* \
  && install -d -o 10001 -g 10001 -m 0700 /var/lib/aspen
 
 USER 10001:10001

@@ -48,6 +48,7 @@ tests:
   # Work of actors and of revoked tickets is kept.
   - interval: 1m
     input_series:
+      - {series: 'up{job="aspen"}', values: '1x41'}
       - {series: 'aspen_actors_dead', values: '0x20 1x20'}
       - {series: 'aspen_stores_actors_blocked{store="a"}', values: '_x21 1x20'}
       - {series: 'aspen_jobs_revoked{kind="mail"}', values: '_x21 1x20'}
@@ -55,9 +56,25 @@ tests:
     promql_expr_test:
       - {expr: ALERTS, eval_time: 20m, exp_samples: []}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 4}]}
+  # One schedule of backups cannot begin. Another has failed once, and a third is making its first backup.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="aspen"}', values: '1x20'}
+      - {series: 'aspen_reports_period_seconds{object="backups/a"}', values: '3600x20'}
+      - {series: 'aspen_reports_problem{object="backups/a"}', values: '1x20'}
+      - {series: 'aspen_reports_period_seconds{object="backups/b"}', values: '3600x20'}
+      - {series: 'aspen_reports_problem{object="backups/b"}', values: '1x20'}
+      - {series: 'aspen_reports_since_success_seconds{object="backups/b"}', values: '3600+60x20'}
+      - {series: 'aspen_reports_period_seconds{object="backups/c"}', values: '3600x20'}
+      - {series: 'aspen_reports_since_success_seconds{object="backups/c"}', values: '0+60x20'}
+    promql_expr_test:
+      - expr: 'count by (object) (ALERTS{alertname="AspenBackupOverdue", alertstate="firing"})'
+        eval_time: 10m
+        exp_samples: [{labels: '{object="backups/a"}', value: 1}]
   # Only named stores go wrong, each in one way.
   - interval: 1m
     input_series:
+      - {series: 'up{job="aspen"}', values: '1x41'}
       - {series: 'aspen_copies_unavailable_object{object="store a"}', values: '_x21 1x20'}
       - {series: 'aspen_daemon_diverged', values: '0x41'}
       - {series: 'aspen_daemon_failing', values: '0x41'}
@@ -79,3 +96,37 @@ tests:
         eval_time: 22m
         exp_samples: [{labels: '{}', value: 1}]
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 10}]}
+  # One cluster of two vanishes, and then the other.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="aspen",namespace="a",pod="aspen-0"}', values: '1x10 stale'}
+      - {series: 'up{job="aspen",namespace="a",pod="aspen-1"}', values: '1x20 stale'}
+      - {series: 'up{job="aspen",namespace="b",pod="aspen-0"}', values: '1x40 stale'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}
+      - expr: 'count by (alertname, namespace) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="AspenClusterAbsent", namespace="a"}', value: 1}]
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 50m, exp_samples: [{labels: '{}', value: 2}]}
+  # No member was ever scraped.
+  - interval: 1m
+    input_series: []
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="AspenClusterAbsent"}', value: 1}]
+  # Several pods report the same faults.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="aspen"}', values: '1x20'}
+      - {series: 'aspen_raft_has_leader{pod="aspen-0",node="x"}', values: '0x20'}
+      - {series: 'aspen_raft_has_leader{pod="aspen-1",node="y"}', values: '0x20'}
+      - {series: 'aspen_copies_lost_object{object="log a",pod="aspen-0",node="x"}', values: '1x20'}
+      - {series: 'aspen_copies_lost_object{object="log a",pod="aspen-1",node="y"}', values: '1x20'}
+      - {series: 'aspen_copies_lost_object{object="log b",pod="aspen-1",node="y"}', values: '1x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="AspenNoQuorum"}', value: 1}
+          - {labels: '{alertname="AspenDataLost"}', value: 2}

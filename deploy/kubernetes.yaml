@@ -5,7 +5,7 @@ metadata:
   name: aspen
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true  # members must find each other to become ready
+  publishNotReadyAddresses: true  # members must find each other to become ready, also during a restore
   selector: {app: aspen}
   ports:
     - {name: mesh, port: 7000, protocol: UDP}
@@ -50,12 +50,22 @@ spec:
           whenUnsatisfiable: DoNotSchedule
           labelSelector:
             matchLabels: {app: aspen}
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway  # DoNotSchedule is stricter, but refuses nodes without a zone
+          labelSelector:
+            matchLabels: {app: aspen}
       containers:
         - name: aspen
           image: aspen:0.4.0
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
+            # The failure domain is the pod's zone. If the pod has no such label, it is the Kubernetes node.
+            - {name: ASPEN_CAPABILITIES, value: "zone=$(ZONE)"}
+            - {name: ASPEN_TAGS, value: "zone=$(NODE)"}
             - {name: ASPEN_DEFAULTS, value: "0.4"}
             - {name: ASPEN_SECRET_FILE, value: "/etc/aspen/secret"}
             # These two stay as they are when `replicas` grows.

@@ -30,6 +30,7 @@ def write_deb(tree: Path, root: Path) -> None:
         "Maintainer": "The aspen maintainers",
         "Installed-Size": run("du", "-sk", root).split()[0],
         "Depends": ", ".join([*runtime, "libgcc-s1 | libgcc1"]),
+        "Recommends": "ca-certificates",
         "Suggests": "libtorrent-rasterbar2.0, libnatpmp1, libminiupnpc17 | libminiupnpc18, "
         "libhiredis0.14, libnats3.4, bubblewrap, tzdata, fuse3, git, openssh-client",
         "Section": "database",

@@ -7,6 +7,7 @@ import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
+from pathlib import Path
 
 import pytest
 from operator_support import DEPLOY, PATH, fetch, run, until
@@ -28,6 +29,9 @@ class Pod:
         self.variables |= {"ASPEN_LISTEN": f"127.0.0.1:{ports[number]}", "ASPEN_METRICS_LISTEN": "127.0.0.1:0"}
         self.variables["ASPEN_SECRET_FILE"] = self.variables["ASPEN_SECRET_FILE"].replace("/etc/aspen", str(folder))
         self.variables["PATH"] = PATH
+        # Only the first pod has the label of a zone.
+        for name, value in (("$(ZONE)", "" if number else "north"), ("$(NODE)", f"machine-{number}")):
+            self.variables = {key: text.replace(name, value) for key, text in self.variables.items()}
         self.start()
 
     def start(self):
@@ -104,6 +108,23 @@ def test_doctor_measures_a_working_cluster(pods):
     assert "remedy: make one that lasts longer" in pods[0].aspen("doctor", "--ticket", ticket, "--strict", status=1)
 
 
+def test_the_failure_domain_is_the_zone_or_else_the_machine(pods: list[Pod]) -> None:
+    said = pods[0].aspen("doctor", "-o", "json")
+    assert set(re.findall(r"zone=[\w-]*", said)) == {"zone=north", "zone=machine-1", "zone=machine-2"}
+
+
+def test_a_pod_outlives_the_revocation_of_its_ticket(pods: list[Pod]) -> None:
+    pod = pods[1]
+    root_key = "--root-key", pod.variables["ASPEN_SECRET_FILE"]
+    application = pod.aspen("ticket", "create", *root_key, "--prefix", "app/").strip()
+    leaked = (pod.volume / "cluster.ticket").read_text()
+    pod.aspen("ticket", "revoke", *root_key, leaked, "--timeout", "30s")
+    assert "was revoked" in pod.aspen("status", "--ticket", leaked, status=1)
+    until(lambda: pod.aspen("health", "--strict", status=None) == "healthy\n")
+    pod.aspen("kv", "put", "app/key", "value", "--ticket", application)
+    assert pod.process.poll() is None
+
+
 def test_a_lost_volume_and_a_rolling_update_wait_only_for_readiness(pods):
     pods[0].aspen("log", "create", "orders")
     until(lambda: pods[0].aspen("health", "--strict", status=None) == "healthy\n")
@@ -117,6 +138,47 @@ def test_a_lost_volume_and_a_rolling_update_wait_only_for_readiness(pods):
     assert pods[2].aspen("log", "read", "orders").split() == ["2", "1", "0"]
     members = json.loads(pods[2].aspen("status", "-o", "json"))["members"]
     assert {member["node_id"] for member in members} == {pod.id for pod in pods}
+
+
+def test_the_backup_jobs_and_the_restore_patch(pods: list[Pod], tmp_path: Path) -> None:
+    def local(name: str) -> str:
+        text = (DEPLOY / name).read_text().replace("/etc/aspen-backup", str(tmp_path))
+        return text.replace("s3://backups/aspen", str(tmp_path / "bucket")).replace("\\\n", "")
+
+    manual = (DEPLOY.parent / "docs/operating/deployment.md").read_text()
+    create = re.findall(r"`ticket` \| from `aspen (.*)`", manual)[0]
+    (tmp_path / "ticket").write_text(
+        pods[0].aspen(*create.replace("FILE", pods[0].variables["ASPEN_SECRET_FILE"]).split())
+    )
+    (tmp_path / "key").write_text("0123456789abcdef" * 4)
+    (tmp_path / "credentials").write_text("AWS_ACCESS_KEY_ID=unused\nAWS_SECRET_ACCESS_KEY=unused\n")
+    pods[0].aspen("kv", "put", "order", "paid")
+    unit, job = local("aspen-backup.service"), local("kubernetes-backup.yaml")
+    for command, text in (
+        (re.findall(r"ExecStart=(.*)", unit)[0].split(), unit),
+        (["aspen", *re.findall(r"^ {12}- ([^{\s]+)$", job, re.MULTILINE)], job),
+    ):
+        variables = pods[0].variables | {"ASPEN_TICKET": re.findall(r'@[^"\s]+', text)[0]}
+        with subprocess.Popen([*command, "-o", "json"], env=variables, stdout=subprocess.PIPE) as schedule:
+            try:
+                assert schedule.stdout and json.loads(schedule.stdout.readline())["keys"] > 0
+            finally:
+                schedule.terminate()
+    until(lambda: re.search(r"aspen_reports_period_seconds.* 3600", pods[0].aspen("metrics")))
+
+    patch = dict(re.findall(r'(\w+), value: "(.*)"', local("kubernetes-restore.yaml")))
+    for pod in pods:
+        pod.kill()
+        shutil.rmtree(pod.volume / "data")
+    for pod in pods:
+        plain, pod.variables = pod.variables, pod.variables | patch
+        pod.start()
+        pod.variables = plain
+    for pod in pods:
+        pod.wait()
+    assert pods[2].aspen("kv", "get", "order").strip() == "paid"
+    pods[0].aspen("status", "--ticket", f"@{tmp_path}/ticket")
+    until(lambda: pods[0].aspen("health", "--strict", status=None) == "healthy\n")
 
 
 def test_an_outage_is_reported_everywhere(pods):
