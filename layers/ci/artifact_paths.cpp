@@ -1,6 +1,7 @@
 #include "layers/ci/artifact_paths.hpp"
 
 #include <fnmatch.h>
+#include <unistd.h>
 
 #include <filesystem>
 
@@ -16,26 +17,31 @@ constexpr size_t kStepArtifactsMax = 250;
 constexpr size_t kStepEntriesMax = 250'000;
 
 bool is_real_folder(const fs::path& path) {
-  return fs::is_directory(fs::symlink_status(path));
+  std::error_code ignored;
+  return fs::is_directory(fs::symlink_status(path, ignored));
 }
 
-// Adds what one part of a pattern names in the folder. A name such as [id].js means itself if it exists.
-void add_matches(const fs::path& folder, const string& part, std::set<fs::path>& found) {
-  if (!is_real_folder(folder)) return;
-  if (part == "**" && !found.insert(folder).second) return;
-  if (part != "**" && fs::exists(fs::symlink_status(folder / part))) return void(found.insert(folder / part));
-  for (const fs::directory_entry& entry : fs::directory_iterator(folder)) {
-    if (fnmatch(part.c_str(), entry.path().filename().c_str(), FNM_PERIOD) != 0) continue;
-    part == "**" ? add_matches(entry.path(), part, found) : void(found.insert(entry.path()));
+// Whether the pattern matches the path, or a folder above it.
+bool pattern_covers(const fs::path& pattern, const Strings& names) {
+  std::set<size_t> matched{0};  // the numbers of names that the parts so far can match
+  for (const fs::path& part : pattern) {
+    // Whether [id].js has meant itself depended on the step's files.
+    const bool literal = part.string().find('[') != string::npos;
+    const auto matches = [&](size_t at) {
+      return at < names.size() &&
+             (part == names[at] || (!literal && fnmatch(part.c_str(), names[at].c_str(), FNM_PERIOD) == 0));
+    };
+    std::set<size_t> next;
+    for (size_t at : matched) {
+      if (part == "**") {
+        while (next.insert(at).second && matches(at)) ++at;
+      } else if (matches(at)) {
+        next.insert(at + 1);
+      }
+    }
+    matched = std::move(next);
   }
-}
-
-std::set<fs::path> matches_of(const string& root, const string& pattern) {
-  std::set<fs::path> found{root};
-  for (const fs::path& part : fs::path(pattern)) {
-    for (const fs::path& folder : std::exchange(found, {})) add_matches(folder, part, found);
-  }
-  return found;
+  return !matched.empty();
 }
 
 // Below a folder, **/* is written to mean all of it. In a shell it would leave out the folder's own dotfiles.
@@ -63,27 +69,25 @@ class ArtifactSearch {
 
   void add_pattern(const string& written) {
     const string pattern = plain_pattern(written);
-    const std::set<fs::path> found = matches_of(root_, pattern);
-    if (found.empty()) return refuse(written, "is missing, or its folder is a link");
+    const std::set<fs::path> found = matches_of(pattern);
+    if (found.empty() && strict_) refuse(written, "is missing, or its folder is a link");
+    if (found.empty()) return;
     const bool literal = pattern.empty() || found == std::set{fs::path(root_) / pattern};
     if (literal && !is_real_folder(*found.begin())) {
       // A link that is named by itself would be kept without its content.
-      if (fs::is_regular_file(fs::symlink_status(*found.begin()))) return void(named_.insert(pattern));
-      return refuse(written, "is a link or another special file; name its folder, or copy its content");
+      if (!fs::is_regular_file(fs::symlink_status(*found.begin())))
+        return refuse(written, "is a link or another special file; name its folder, or copy its content");
+      if (require_readable(*found.begin())) named_.insert(pattern);
+      return;
     }
     FolderMatches& matches = folders_[literal ? pattern : fixed_folder_of(pattern)];
-    for (const fs::path& path : found) {
-      add_entry(path, matches);
-      if (!is_real_folder(path)) continue;
-      for (const fs::directory_entry& entry : fs::recursive_directory_iterator(path))
-        add_entry(entry.path(), matches);
-    }
+    for (const fs::path& path : found) add_tree(path, matches);
   }
 
   FoundArtifacts result() {
     merge_nested_folders();
     for (;;) {
-      FoundArtifacts found{named_, {}};
+      FoundArtifacts found{named_, {}, problems_};
       FolderMatches* largest = nullptr;
       for (auto& [folder, matches] : folders_) {
         if (matches.needs_archive) continue;
@@ -99,13 +103,57 @@ class ArtifactSearch {
   }
 
  private:
-  void refuse(const string& path, const string& problem) const {
+  void refuse(const string& path, const string& problem) {
     if (strict_) throw Error(Code::kNotFound, "the artifact " + backquoted(path) + " " + problem);
+    problems_.insert(backquoted(path) + " " + problem);
+  }
+
+  string inner_path(const fs::path& path) const {
+    return path == root_ ? "." : path.string().substr(root_.size() + 1);
+  }
+
+  // A step can take the runner's rights to its own files away.
+  bool require_readable(const fs::path& path) {
+    std::error_code ignored;
+    const fs::file_status status = fs::symlink_status(path, ignored);
+    if (fs::is_symlink(status) || access(path.c_str(), fs::is_directory(status) ? R_OK | X_OK : R_OK) == 0)
+      return true;
+    const string cause = std::generic_category().message(errno);
+    refuse(inner_path(path), "cannot be read: " + cause);
+    return false;
+  }
+
+  // Adds what one part of a pattern names in the folder. A name such as [id].js means itself if it exists.
+  void add_matches(const fs::path& folder, const string& part, std::set<fs::path>& found) {
+    if (!is_real_folder(folder) || !require_readable(folder)) return;
+    if (part == "**" && !found.insert(folder).second) return;
+    if (std::error_code ignored; part != "**" && fs::exists(fs::symlink_status(folder / part, ignored)))
+      return void(found.insert(folder / part));
+    for (const fs::directory_entry& entry : fs::directory_iterator(folder)) {
+      if (fnmatch(part.c_str(), entry.path().filename().c_str(), FNM_PERIOD) != 0) continue;
+      part == "**" ? add_matches(entry.path(), part, found) : void(found.insert(entry.path()));
+    }
+  }
+
+  std::set<fs::path> matches_of(const string& pattern) {
+    std::set<fs::path> found{root_};
+    for (const fs::path& part : fs::path(pattern)) {
+      for (const fs::path& folder : std::exchange(found, {})) add_matches(folder, part, found);
+    }
+    return found;
+  }
+
+  void add_tree(const fs::path& path, FolderMatches& matches) {
+    if (!require_readable(path)) return;
+    if (path != root_) add_entry(path, matches);
+    if (!is_real_folder(path)) return;
+    // Listed first, so that a deep tree holds no descriptors.
+    for (const fs::path& inner : std::vector<fs::path>(fs::directory_iterator(path), {}))
+      add_tree(inner, matches);
   }
 
   void add_entry(const fs::path& path, FolderMatches& matches) {
-    if (path == root_) return;
-    const string inner = path.string().substr(root_.size() + 1);
+    const string inner = inner_path(path);
     const fs::file_status status = fs::symlink_status(path);
     if (fs::is_other(status)) return refuse(inner, "is a pipe, a socket or a device");
     if (matches.entries.insert(inner).second && ++entries_ > kStepEntriesMax)
@@ -135,6 +183,7 @@ class ArtifactSearch {
   const bool strict_;
   std::set<string> named_;  // the files that a pattern names without a wildcard
   std::map<string, FolderMatches> folders_;
+  std::set<string> problems_;
   size_t entries_ = 0;
 };
 
@@ -160,6 +209,13 @@ bool is_artifact_pattern(string_view written) {
 
 bool is_within(const string& path, const string& folder) {
   return folder.empty() || path == folder || path.starts_with(folder + "/");
+}
+
+bool patterns_cover(const Strings& patterns, const string& path) {
+  const fs::path parts(path);
+  const Strings names(parts.begin(), parts.end());
+  return std::ranges::any_of(
+      patterns, [&](const string& written) { return pattern_covers(plain_pattern(written), names); });
 }
 
 FoundArtifacts find_artifacts(const string& root, const Strings& patterns, bool strict) {

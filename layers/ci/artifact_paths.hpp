@@ -14,6 +14,7 @@ namespace ci {
 struct FoundArtifacts {
   std::set<string> files;
   std::map<string, std::set<string>> archives;  // their entries, by folder: `dist/`, or `./` for the checkout
+  std::set<string> problems;                    // of what matches but cannot be kept, each with its path
 };
 
 // Without a leading /work/, empty parts and `.`. The checkout itself is an empty text.
@@ -21,6 +22,8 @@ string plain_path(string_view written);
 bool is_artifact_pattern(string_view written);
 // Whether `path` is the folder or is below it. Requires: both are plain.
 bool is_within(const string& path, const string& folder);
+// Whether one of the patterns would keep a file with this plain path.
+bool patterns_cover(const Strings& patterns, const string& path);
 // Searches below `root`, and follows no link. Throws if there are too many entries. If `strict`, it also
 // throws for a pattern that matches nothing, and for what cannot be kept.
 FoundArtifacts find_artifacts(const string& root, const Strings& patterns, bool strict = true);

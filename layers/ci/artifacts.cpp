@@ -63,6 +63,17 @@ Artifact uploaded(const Ledger& ledger, uint64_t run, const layers::Fd& file, co
   return {path, blob.digest, blob.size, is_executable(file)};
 }
 
+void remove_outdated(const fs::path& root, const fs::path& inner,
+                     const std::function<bool(const string&)>& outdated) {
+  for (const fs::path& entry : std::vector<fs::path>(fs::directory_iterator(root / inner), {})) {
+    if (outdated(inner / entry.filename())) {
+      fs::remove_all(entry);
+    } else if (fs::is_directory(fs::symlink_status(entry))) {
+      remove_outdated(root, inner / entry.filename(), outdated);
+    }
+  }
+}
+
 // A link in the last part is an entry itself.
 bool has_entry(const Folder& folder, const string& path) {
   fs::path at = folder.path() + "/work";
@@ -87,10 +98,11 @@ Artifact upload_archive(const Ledger& ledger, uint64_t run, const Folder& folder
 }
 
 void place_artifact(const Ledger& ledger, uint64_t run, const Artifact& artifact, const Folder& folder,
-                    const std::stop_token& stop) {
+                    const std::stop_token& stop, const std::function<bool(const string&)>& outdated) {
   const bool archive = artifact.is_archive();
   if (!archive && !is_inner_path(artifact.path))
     throw Error(Code::kCorrupt, "an artifact's path leaves the checkout");
+  if (outdated && outdated(plain_path(artifact.path))) return;
   const layers::Fd file = folder.create(archive ? "archive" : "work/" + artifact.path, artifact.executable);
   const auto write = [&](string_view bytes) {
     if (!layers::write_all(file.get(), bytes)) fail_with_errno("cannot write " + artifact.path);
@@ -105,6 +117,7 @@ void place_artifact(const Ledger& ledger, uint64_t run, const Artifact& artifact
           {"--extract", "--directory=unpacked", "--no-same-owner", "--no-same-permissions", "--touch"}, "",
           Code::kIo, stop);
   fs::remove(folder.path() + "/archive");
+  if (outdated) remove_outdated(unpacked, "", outdated);
   folder.merge("unpacked", "work");
 }
 

@@ -14,8 +14,9 @@ Artifact upload_archive(const Ledger& ledger, uint64_t run, const Folder& folder
                         const std::set<string>& entries, const std::stop_token& stop);
 
 // Writes its files into the folder's `work`. They replace whatever is in the way, and no link is followed.
+// It leaves out the paths for which `outdated` is true.
 void place_artifact(const Ledger& ledger, uint64_t run, const Artifact& artifact, const Folder& folder,
-                    const std::stop_token& stop);
+                    const std::stop_token& stop, const std::function<bool(const string&)>& outdated = {});
 
 // A file that a step has kept, or a folder as a tar archive. It does not matter which of them are stored in
 // an archive: what is not stored as it is asked for is put together in a temporary folder.

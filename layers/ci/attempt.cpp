@@ -12,6 +12,7 @@ namespace ci {
 namespace {
 
 constexpr size_t kRunArtifactsMax = 4000;
+constexpr size_t kNotedProblemsMax = 20;
 constexpr size_t kSecretBytesMax = 64 << 10;
 constexpr size_t kStepErrorBytesMax = 1024;
 // Then the attempt is lost, so that a repository at its quota does not hold a slot for ever.
@@ -33,9 +34,10 @@ void warn_once_of_unprotected(const Run& run) {
 
 class Attempt {
  public:
-  Attempt(const Ledger& ledger, Run run, const string& step, uint64_t lease, const RunnerOptions& options,
-          std::stop_token runner_stop)
+  Attempt(const Ledger& ledger, Run run, const std::vector<Step>& pipeline, const string& step,
+          uint64_t lease, const RunnerOptions& options, std::stop_token runner_stop)
       : ledger_(ledger),
+        pipeline_(pipeline),
         options_(options),
         lease_(lease),
         runner_stop_(std::move(runner_stop)),
@@ -172,12 +174,7 @@ class Attempt {
         [&] { return step.history ? checkouts.take_with_history(run_, stop) : checkouts.take(run_, stop); });
     if (run_.trusted)
       run_.trusted = patient([&] { return run_.patch.empty() ? is_ref_trusted(step) : is_still_reviewed(); });
-    // In the run's order, so that a step's file replaces that of a step which it waited for.
-    for (const StepState& earlier : run_.steps) {
-      if (std::ranges::count(state_.needs, earlier.name) == 0) continue;
-      for (const Artifact& artifact : earlier.artifacts)
-        patient([&] { place_artifact(ledger_, run_.run, artifact, *folder_, stop); });
-    }
+    place_needed_artifacts(stop);
     const Execution execution{options_.host, ledger_,           step, run_.trusted,
                               *folder_,      environment(step), log_, stop};
     started_ = true;
@@ -187,12 +184,43 @@ class Attempt {
     keep_artifacts(step, true, stop);
   }
 
+  // In the run's order, so that a step's file replaces that of a step which it waited for.
+  void place_needed_artifacts(const std::stop_token& stop) {
+    for (const StepState& earlier : run_.steps) {
+      if (std::ranges::count(state_.needs, earlier.name) == 0) continue;
+      const auto outdated = [&](const string& path) { return is_superseded(earlier.name, path); };
+      for (const Artifact& artifact : earlier.artifacts)
+        patient([&] { place_artifact(ledger_, run_.run, artifact, *folder_, stop, outdated); });
+    }
+  }
+
+  // Whether another needed step has received this path from `keeper`, and has kept its own version of it. If
+  // that step has deleted the file, it stays deleted.
+  bool is_superseded(const string& keeper, const string& path) const {
+    Strings keepers{keeper};
+    for (const StepState& later : run_.steps) {
+      if (later.state != "passed" || std::ranges::find_first_of(later.needs, keepers) == later.needs.end())
+        continue;
+      const auto planned = std::ranges::find(pipeline_, later.name, &Step::name);
+      if (planned == pipeline_.end() || !patterns_cover(planned->artifacts, path)) continue;
+      if (std::ranges::count(state_.needs, later.name) > 0) return true;
+      keepers.push_back(later.name);
+    }
+    return false;
+  }
+
   void keep_artifacts(const Step& step, bool strict, const std::stop_token& stop) {
     const string work = folder_->path() + "/work";
     // A pattern such as `.` does not mean the history, which would replace that of later steps.
     if (std::error_code ignored; step.history)
       std::filesystem::rename(work + "/.git", folder_->path() + "/git", ignored);
     const FoundArtifacts found = find_artifacts(work, step.artifacts, strict);
+    size_t noted = 0;
+    for (const string& problem : found.problems) {
+      if (++noted <= kNotedProblemsMax) log_.note("not kept: " + problem);
+    }
+    if (noted > kNotedProblemsMax)
+      log_.note("not kept: " + std::to_string(noted - kNotedProblemsMax) + " more");
     artifacts_.clear();
     for (const string& path : found.files)
       artifacts_.push_back(
@@ -262,6 +290,7 @@ class Attempt {
   }
 
   const Ledger& ledger_;
+  const std::vector<Step>& pipeline_;
   const RunnerOptions& options_;
   const uint64_t lease_;
   const std::stop_token runner_stop_;
@@ -281,8 +310,9 @@ class Attempt {
 
 }  // namespace
 
-Attempted attempt_step(const Ledger& ledger, uint64_t number, const Step& planned,
-                       const RunnerOptions& options, Checkouts& checkouts, const std::stop_token& stop) {
+Attempted attempt_step(const Ledger& ledger, uint64_t number, const std::vector<Step>& pipeline,
+                       const Step& planned, const RunnerOptions& options, Checkouts& checkouts,
+                       const std::stop_token& stop) {
   const string& name = planned.name;
   const uint64_t lease = ledger.node.lease_grant(options.lease).get(stop).id;
   const aspen::Op<> kept = ledger.node.lease_keep(lease);
@@ -300,9 +330,9 @@ Attempted attempt_step(const Ledger& ledger, uint64_t number, const Step& planne
     if (planned.ordered) txn.put(ledger.work(number, "." + std::to_string(lease) + "/busy"), "", lease);
     claimed = true;
   });
-  const Attempted attempted =
-      claimed ? Attempt(ledger, std::move(run), name, lease, options, stop).run(planned, kept, checkouts)
-              : Attempted();
+  const Attempted attempted = claimed ? Attempt(ledger, std::move(run), pipeline, name, lease, options, stop)
+                                            .run(planned, kept, checkouts)
+                                      : Attempted();
   static_cast<void>(ledger.node.lease_revoke(lease, {.timeout = 1s}).result());
   return attempted;
 }

@@ -40,16 +40,15 @@ bool ends_the_runner(const Error& error) {
   return std::ranges::find(codes, error.code) != codes.end();
 }
 
-Step stored_step(const Ledger& ledger, const Work& work) {
+std::vector<Step> stored_steps(const Ledger& ledger, const Work& work) {
   const std::optional<aspen::Entry> entry = ledger.node.kv_get(ledger.pipeline_key(work.run)).get();
   if (!entry) throw Error(Code::kNotFound, "the run is being removed");
   const PipelineFile file{"the runner cannot read the stored pipeline", entry->value};
   Json document = parse_json_pipeline(file);
   if (document.contains(kPipelineFormat) && document.at(kPipelineFormat) == 2)
     document.erase(kPipelineFormat);
-  for (Step& step : steps_of(document, file)) {
-    if (step.name == work.step) return std::move(step);
-  }
+  std::vector<Step> steps = steps_of(document, file);
+  if (std::ranges::count(steps, work.step, &Step::name) > 0) return steps;
   throw PipelineError("the stored pipeline lacks this step");
 }
 
@@ -241,12 +240,13 @@ class Runner {
       explain(ledger, work, cause);
       return Hold{.unable = true};
     };
-    Step step;
+    std::vector<Step> pipeline;
     try {
-      step = stored_step(ledger, work);
+      pipeline = stored_steps(ledger, work);
     } catch (const PipelineError& error) {
       return unable(error.what());
     }
+    const Step& step = *std::ranges::find(pipeline, work.step, &Step::name);
     if (step.network && !options_.host.network) return unable("it waits for a runner with --network");
     if (!step.secrets.empty() && options_.host.vault.empty() && ledger.get(work.run).trusted)
       return unable("it has secrets, and waits for a runner with --vault");
@@ -256,7 +256,7 @@ class Runner {
       return {.behind = ledger.work(ahead)};
     }
     const Attempted attempted =
-        attempt_step(ledger, work.run, step, options_, checkouts_, aborting_.get_token());
+        attempt_step(ledger, work.run, pipeline, step, options_, checkouts_, aborting_.get_token());
     if (!attempted.claimed) pause(20ms);  // the mirror may lag behind another runner's claim
     if (!attempted.troubled) return {.pause = work.hold.pause};
     const Duration longer = std::clamp<Duration>(work.hold.pause * 5 / 4, 1s, kTroublePauseMax);

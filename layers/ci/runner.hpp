@@ -41,7 +41,8 @@ struct Attempted {
 };
 
 // Claims a step, runs it and records the result. After `stop` it is handed back.
-Attempted attempt_step(const Ledger& ledger, uint64_t number, const Step& step, const RunnerOptions& options,
-                       Checkouts& checkouts, const std::stop_token& stop);
+Attempted attempt_step(const Ledger& ledger, uint64_t number, const std::vector<Step>& pipeline,
+                       const Step& step, const RunnerOptions& options, Checkouts& checkouts,
+                       const std::stop_token& stop);
 
 }  // namespace ci

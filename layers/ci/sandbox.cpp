@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include <cstring>
+#include <future>
 
 #include "layers/ci/system_view.hpp"
 
@@ -33,7 +34,8 @@ layers::Fd memory_file(string_view content) {
 
 // The options travel in a file: secrets stay out of the process list, and a step's variables, such as
 // LD_PRELOAD, cannot act on bubblewrap itself.
-layers::Spawn spawn_of(const Sandbox& box, int handshake, std::vector<layers::Fd>& files) {
+layers::Spawn spawn_of(const Sandbox& box, const Strings& system, int handshake,
+                       std::vector<layers::Fd>& files) {
   Strings words{"--unshare-all",
                 "--die-with-parent",
                 "--new-session",
@@ -48,6 +50,7 @@ layers::Spawn spawn_of(const Sandbox& box, int handshake, std::vector<layers::Fd
   // Its files take memory that belongs to no process.
   if (box.memory_bytes != 0)
     words.insert(words.end(), {"--size", std::to_string(box.memory_bytes), "--tmpfs", "/dev/shm"});
+  words.insert(words.end(), system.begin(), system.end());
   words.insert(words.end(), box.options.begin(), box.options.end());
   Headers contents = box.files;
   const string id =
@@ -101,7 +104,8 @@ pid_t sender_on(int socket) {
 }  // namespace
 
 Sandbox::Sandbox(const Folder& folder)
-    : env{{"PATH", kSandboxPath}, {"HOME", "/tmp"}, {"USER", "ci"}, {"LANG", "C.UTF-8"}} {
+    : env{{"PATH", kSandboxPath}, {"HOME", "/tmp"}, {"USER", "ci"}, {"LANG", "C.UTF-8"}},
+      mounts_place_(folder.path() + "/system") {
   // As root, tar would try to restore owners, and the sandbox has only one user.
   env["TAR_OPTIONS"] = "--no-same-owner";
   mount_view(folder, "");
@@ -109,8 +113,7 @@ Sandbox::Sandbox(const Folder& folder)
 }
 
 void Sandbox::mount_view(const Folder& folder, const string& root) {
-  const Strings system = system_view(root);
-  options.insert(options.end(), system.begin(), system.end());
+  view_roots_.push_back(root);
   options.insert(options.end(),
                  {"--bind", folder.path() + "/work", root + "/work", "--bind", folder.path() + "/tmp",
                   root + "/tmp", "--bind", folder.path() + "/tmp", root + "/var/tmp"});
@@ -122,6 +125,18 @@ void Sandbox::mount_readable(const Headers& paths, const string& root) {
 }
 
 std::optional<int> Sandbox::run(const std::stop_token& stop) const {
+  if (geteuid() != 0 || as_nobody) return run_with(nullptr, stop);
+  const auto run_as_root = [&] {
+    PublicMounts mounts(mounts_place_);
+    return run_with(&mounts, stop);
+  };
+  return std::async(std::launch::async, run_as_root).get();
+}
+
+std::optional<int> Sandbox::run_with(PublicMounts* mounts, const std::stop_token& stop) const {
+  Strings system;
+  for (const string& root : view_roots_)
+    std::ranges::move(system_view(root, mounts), std::back_inserter(system));
   std::array<int, 2> ends{};
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0)
     fail_with_errno("cannot make a socket");
@@ -129,7 +144,7 @@ std::optional<int> Sandbox::run(const std::stop_token& stop) const {
   const int on = 1;
   setsockopt(ours.get(), SOL_SOCKET, SO_PASSCRED, &on, sizeof on);
   std::vector<layers::Fd> opened;
-  layers::Process child(spawn_of(*this, theirs.get(), opened));
+  layers::Process child(spawn_of(*this, system, theirs.get(), opened));
   theirs.close();
 
   layers::ProcessTree tree(child.pid(), {.memory_bytes = memory_bytes, .sandbox = true});

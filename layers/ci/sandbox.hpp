@@ -3,6 +3,7 @@
 #pragma once
 
 #include "layers/ci/folder.hpp"
+#include "layers/ci/public_mounts.hpp"
 
 namespace ci {
 
@@ -32,6 +33,12 @@ struct Sandbox {
   // Called with a process of the sandbox before the command starts. Its result is the command's $CI_LINK.
   std::function<string(pid_t)> on_start;
   std::function<bool()> keep_going;  // asked 20 times a second
+
+ private:
+  std::optional<int> run_with(PublicMounts* mounts, const std::stop_token& stop) const;
+
+  string mounts_place_;
+  Strings view_roots_;
 };
 
 // The path of a program that the sandbox can see, or an empty text.

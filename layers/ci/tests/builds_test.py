@@ -1,6 +1,8 @@
 """What real builds need: history, toolchains, reports and large folders. usage: builds_test.py ASPEN"""
 
 import io
+import os
+import re
 import subprocess
 import tarfile
 import unittest
@@ -10,6 +12,25 @@ from ci_case import Repo, TeamCase, steps
 SITE = """mkdir -p site/pages site/empty lib; cd site; echo deny >.htaccess; echo run >tool; chmod 4700 tool
     for n in $(seq 300); do echo $n >pages/$n.html; done; ln pages/1.html same; ln -s pages/1.html index.html
     ln -s /etc outside; cd ../lib; echo code >x.so.1; ln -s x.so.1 x.so; mkdir ../few; echo one >../few/.a"""
+
+UNPRIVILEGED = "unshare", "--map-user=1000", "--map-group=1000"
+PUBLIC = {
+    *("/etc/maven/m2.conf", "/etc/java-9/net.properties", "/etc/php/8/cli/conf.d/json.ini"),
+    *("etc/tool", "maven-3/conf/toolchains.xml", "lib/node_modules/npm/index.js", "disk/tool"),
+    *("granted/key", "etc/yarnrc"),
+}
+# A private /etc and /usr/local for the runner, with made-up settings.
+HOST = f"""mount -t tmpfs -o mode=755 tmpfs /usr/local; cd /usr/local; cp -a /etc/ld.so.cache .; umask 022
+    mount -t tmpfs tmpfs /etc; mv ld.so.cache /etc; mkdir disk; mount -t tmpfs tmpfs disk
+    for file in {" ".join(PUBLIC)} /etc/maven/settings.xml /etc/java-9/jmx.password /etc/java-9/own/key /etc/pip.conf \
+        /etc/php/8/cli/php.ini ./pip.conf etc/npmrc etc/pip.conf.bak etc/gitconfig etc/key maven-3/conf/settings.xml \
+        lib/node_modules/npm/npmrc app/key closed/file closed/etc/npmrc disk/key
+    do mkdir -p "${{file%/*}}"; echo "value $file" >"$file"; done; ln -s maven-3 maven
+    chmod go= /etc/java-9/jmx.password /etc/java-9/own etc/key app/key closed disk/key granted granted/key
+    cd /; exec "$@" """
+HOST_CHANGES = """cd /usr/local; test -e granted/key; echo value replaced >etc/new; mv etc/new etc/npmrc; umask 077
+    for file in etc/late etc/new app/late /etc/java-9/late; do echo "value $file" >"$file"; done
+    mv etc/new etc/key; touch app/changed"""
 
 
 class Builds(TeamCase):
@@ -158,33 +179,76 @@ class Builds(TeamCase):
             )
         self.assert_removal_leaves_nothing(repo)
 
-    def test_toolchains_have_their_settings_but_not_their_credentials(self) -> None:
+    def test_a_failed_step_keeps_what_is_readable_and_names_the_rest(self) -> None:
         repo = self.repo()
-        # A private /etc and /usr/local for the runner, with made-up settings.
-        host = """mount -t tmpfs tmpfs /usr/local; mkdir /usr/local/etc; cp -a /etc/ld.so.cache /usr/local/etc
-            mount -t tmpfs tmpfs /etc; cp /usr/local/etc/ld.so.cache /etc; umask 022
-            for file in maven/m2.conf maven/settings.xml java-9/net.properties java-9/jmx.password java-9/own/key \
-                ./pip.conf php/8/cli/php.ini php/8/cli/conf.d/json.ini ../usr/local/etc/npmrc ../usr/local/etc/tool
-            do mkdir -p "/etc/${file%/*}"; echo "value $file" >"/etc/$file"; done
-            chmod go= /etc/java-9/jmx.password /etc/java-9/own; exec "$@" """
-        wrapper = "unshare", "-m", "sh", "-ec", host, "host"
+        self.runner(wrapper=UNPRIVILEGED if os.geteuid() == 0 else ())
+        write = "mkdir -p r/closed; touch r/a.xml r/b.xml top.xml; chmod 0 r/closed r/b.xml"
+        repo.push(
+            steps(
+                named={"run": f"{write}; false", "artifacts": ["top.xml", "r", "r/b.xml", "r/closed/c"]},
+                matched={"run": f"{write}; false", "artifacts": ["**/*.xml"]},
+                passing={"run": write, "artifacts": ["**/*.xml"]},
+            )
+        )
+        ended = {step["name"]: step for step in repo.wait(1, "failed")["steps"]}
+        self.assertIn("the artifact `r/closed` cannot be read", ended["passing"]["error"])
+        for name, step in ended.items():
+            self.assertEqual([each["path"] for each in step["artifacts"]], ["r/a.xml", "top.xml"])
+            self.assertEqual(re.findall("not kept: `(.*)` cannot", repo.log(1, name)), ["r/b.xml", "r/closed"])
+            self.assertNotIn(str(self.cluster.folder), repo.log(1, name))
+
+    def test_a_file_that_a_later_step_has_deleted_does_not_return(self) -> None:
+        repo = self.repo()
+        self.runner()
+        show = "echo d/* e/* f/*"
+        write = "mkdir d e f; touch d/old d/same e/old.js e/map f/old; ln -s old d/link; ln -s map e/link"
+        repo.push(
+            steps(
+                first={"run": write, "artifacts": ["d", "e", "f"]},
+                beside={"run": "mkdir d; touch d/beside", "artifacts": ["d"]},
+                second={
+                    "run": "rm d/old d/link e/old.js f/old; touch e/new.js f/new",
+                    "needs": ["first"],
+                    "artifacts": ["d", "**/*.js", "f/"],
+                },
+                third={"run": "true", "needs": ["second"], "artifacts": ["d"]},
+                direct={"run": show, "needs": ["first", "beside", "second"]},
+                indirect={"run": show, "needs": ["first", "third"]},
+            )
+        )
+        repo.wait(1)
+        self.assertEqual(repo.log(1, "direct"), "d/beside d/same e/link e/map e/new.js f/new\n")
+        self.assertEqual(repo.log(1, "indirect"), "d/same e/link e/map e/old.js f/old\n")
+
+    def files_seen(self, *wrapper: str) -> set[str]:
+        """Those of a made-up host that a step can read. The host's files change while the step runs."""
+        wrapper = "unshare", "-m", "sh", "-ec", HOST, "host", *wrapper
         if subprocess.run([*wrapper, "true"], capture_output=True).returncode:
             self.skipTest("mounting a tmpfs needs root")
-        self.runner(wrapper=wrapper)
-        unpack = (
-            "tar -cf /tmp/a.tar --owner=7 --group=7 .aspen; tar -xf /tmp/a.tar -C /tmp"
-        )
-        repo.push(steps(a=f"{unpack}; grep -rhs ^value /etc /usr/local/etc | sort"))
+        repo = self.repo()
+        grants = "--read=/usr/local/granted:/granted", "--read=/usr/local/etc/yarnrc"
+        runner = self.runner(*grants, wrapper=wrapper)
+        script = """tar -cf /tmp/a.tar --owner=7 --group=7 .aspen; tar -xf /tmp/a.tar -C /tmp
+            test ! -e /usr/local/maven/conf/settings.xml; test ! -e /usr/local/etc/gitconfig
+            echo started; until ls /usr/local/app | grep -q changed; do sleep 0.05; done
+            grep -rhs ^value /etc /usr/local /granted || true"""
+        repo.push(steps(a=script))
+        self.addCleanup(self.cluster.run, "ci", "cancel", repo.name, 1)
+        repo.await_log(1, "a", "started")
+        subprocess.run(["nsenter", "--mount", f"--target={runner.process.pid}", "sh", "-ec", HOST_CHANGES], check=True)
         repo.wait(1)
-        self.assertEqual(
-            repo.log(1, "a").split()[1::2],
-            [
-                "../usr/local/etc/tool",
-                "java-9/net.properties",
-                "maven/m2.conf",
-                "php/8/cli/conf.d/json.ini",
-            ],
-        )
+        return set(re.findall("value (.*)", repo.log(1, "a")))
+
+    def test_toolchains_have_their_settings_but_not_their_credentials(self) -> None:
+        self.assertEqual(self.files_seen(), PUBLIC)
+
+    def test_a_root_runner_that_cannot_mount_hides_what_is_private_at_the_start(self) -> None:
+        seen = self.files_seen("unshare", "--map-root-user")
+        self.assertEqual(seen - {"app/late", "/etc/java-9/late"}, PUBLIC)
+
+    def test_an_ordinary_runner_hides_credentials_and_private_settings(self) -> None:
+        its_own = {"app/key", "app/late", "closed/file", "disk/key", "/etc/java-9/late"}
+        self.assertEqual(self.files_seen(*UNPRIVILEGED) - its_own, PUBLIC)
 
     def test_secrets_for_an_unprotected_default_branch_are_announced_or_refused(
         self,

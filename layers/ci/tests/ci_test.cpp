@@ -103,6 +103,16 @@ TEST(Artifacts, TakeTheUsualSpellingsAndGlobs) {
     EXPECT_FALSE(is_artifact_pattern(pattern)) << pattern;
 }
 
+TEST(Artifacts, PatternsCoverWhatTheyWouldKeep) {
+  for (const char* pattern : {".", "d", "d/", "d/**", "d/**/*", "d/*", "**/*.js", "d/**/a.js", "*/e/a.j?"})
+    EXPECT_TRUE(patterns_cover({"other", pattern}, "d/e/a.js")) << pattern;
+  for (const char* pattern : {"e", "d/*.js", "d/e/a.js/b", "**/*.xml", "d/e/[ab].js"})
+    EXPECT_FALSE(patterns_cover({pattern}, "d/e/a.js")) << pattern;
+  EXPECT_TRUE(patterns_cover({"d/**/*"}, "d/.a"));
+  EXPECT_FALSE(patterns_cover({"d/*", "**/*.js"}, "d/.a/b.js"));
+  EXPECT_FALSE(patterns_cover({"*"}, ""));
+}
+
 TEST(Artifacts, OnlyFoldersThatNeedItBecomeArchives) {
   const Folder folder(testing::TempDir());
   const string root = folder.path() + "/work";
